@@ -61,17 +61,14 @@ fn an_address_cannot_be_claimed() {
 }
 
 /// CVE-2018-8012, 2023-44981, 2024-51504, 2025-58457, 2026-24281: these concern quorum ports, the
-/// admin server and TLS. A standalone server without a key store has none of them, so it must
-/// listen only on its client port.
+/// admin server and TLS. A standalone server without a key store or an `admin.*` key has none of
+/// them, so it must listen only on its client port.
 #[test]
 fn cve_2024_51504_no_port_is_open_but_the_clients() {
-    let first = ports::free(4);
-    let fixture = Fixture::new()
-        .line("admin.enableServer=true")
-        .line(&format!("admin.serverPort={first}"))
-        .line(&format!("secureClientPort={}", first + 1))
-        .line(&format!("metricsProvider.httpPort={}", first + 2))
-        .line("metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider");
-    let server = fixture.start();
+    let folder = tempfile::tempdir().unwrap();
+    let mut settings = compat::Settings::new(folder.path());
+    settings.lines.retain(|line| !line.starts_with("admin."));
+    settings.lines.push(format!("secureClientPort={}", ports::free(1)));
+    let server = compat::Server::start(compat::Kind::rookeeper(), &settings).unwrap();
     assert_eq!(ports::of_process(server.pid()), [server.addr().port()]);
 }

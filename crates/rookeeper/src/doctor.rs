@@ -86,6 +86,16 @@ fn print_configuration(config: &ServerConfig) {
     if let Some(secure) = config.listen.secure {
         outln!("  secure client port {}", secure.port);
     }
+    match &config.http.admin {
+        Some(admin) => outln!("  admin server on {}:{}", admin.host, admin.port),
+        None => outln!(
+            "  no admin server; Apache ZooKeeper opens port 8080 by default, Rookeeper with \
+             admin.enableServer=true"
+        ),
+    }
+    if let Some(prometheus) = &config.http.prometheus {
+        outln!("  Prometheus endpoint on {}:{}", prometheus.host, prometheus.port);
+    }
     for note in &config.upgrade_notes {
         outln!("  ! {note}");
     }

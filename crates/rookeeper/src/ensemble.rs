@@ -16,6 +16,10 @@ use tools::{eprint_line, outln};
 use control::Control;
 use member::Member;
 
+/// ZooKeeper's usual ports.
+const CLIENT_PORT: u16 = 2181;
+const ADMIN_PORT: u16 = 8080;
+
 /// Offsets from the client port. They turn 2181 into ZooKeeper's usual 2888 and 3888.
 const QUORUM_PORT_OFFSET: u16 = 707;
 const ELECTION_PORT_OFFSET: u16 = 1707;
@@ -37,7 +41,7 @@ pub(crate) struct Arguments {
     observers: u16,
 
     /// Client port of the first server; the others use the following ports.
-    #[arg(long, default_value_t = 2181, value_parser = clap::value_parser!(u16).range(1..=60000))]
+    #[arg(long, default_value_t = CLIENT_PORT, value_parser = clap::value_parser!(u16).range(1..=60000))]
     port: u16,
 
     /// Directory for configuration and data. Existing data is reused.
@@ -116,8 +120,7 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<PathBuf>
     fs::write(data.join("myid"), format!("{id}\n"))?;
     let role = if id > arguments.servers { "peerType=observer\n" } else { "" };
     let port = arguments.port + id - 1;
-    // Apache's admin server listens on a fixed port, which may be in use.
-    let admin = if arguments.java.is_some() { "admin.enableServer=false\n" } else { "" };
+    let admin = admin_lines(arguments, id);
     let text = format!(
         "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir={}\nclientPort={port}\n{admin}\
          4lw.commands.whitelist=*\nstandaloneEnabled=false\n{role}{lines}",
@@ -126,6 +129,16 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<PathBuf>
     let config = folder.join("zoo.cfg");
     fs::write(&config, text)?;
     Ok(config)
+}
+
+/// Each server logs the address of its admin server.
+fn admin_lines(arguments: &Arguments, id: u16) -> String {
+    if arguments.java.is_some() && id == arguments.servers {
+        return "admin.enableServer=false\n".into();
+    }
+    // With other client ports, the usual admin ports may belong to another ensemble.
+    let port = if arguments.port == CLIENT_PORT { ADMIN_PORT + id - 1 } else { 0 };
+    format!("admin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n")
 }
 
 fn java(home: &Path, config: &Path) -> Vec<OsString> {

@@ -1,5 +1,5 @@
-//! The shell around the `engine`: configuration, sockets, the disk thread, four-letter words
-//! and metrics.
+//! The shell around the `engine`: configuration, sockets, the disk thread, four-letter words,
+//! the admin server and metrics.
 //!
 //! One or more I/O threads, each a single-threaded runtime, serve the sockets, and one disk thread
 //! writes the log. They share the `Driver`, in which any thread that submits a message may run the
@@ -15,6 +15,7 @@ mod quorum;
 mod admin;
 
 mod driver;
+mod http;
 
 mod audit;
 mod net;

@@ -266,6 +266,25 @@ impl DiskWorker {
         Ok(())
     }
 
+    /// Starts a snapshot that is not due, unless the tree may not match the files.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails.
+    ///
+    /// # Panics
+    /// Panics if a snapshot is in progress.
+    pub fn snapshot_now(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
+        assert!(!host.is_snapshot_running(), "a snapshot starts during another");
+        if let Some(file) = host.join_snapshot() {
+            self.policy.record_snapshot(file.bytes);
+        }
+        if self.staged.is_none() && !self.tree_may_differ {
+            self.log.roll()?;
+            self.begin_snapshot(host);
+        }
+        Ok(())
+    }
+
     /// Closes the log, once the queue is closed and empty.
     ///
     /// # Errors

@@ -1,5 +1,11 @@
-//! What operators can ask a running server. `status` collects the facts, and `four_letter` formats
-//! them.
+//! What operators can ask a running server. `status` collects the `views`. Three renderers show
+//! them: `four_letter` as text, `commands` as JSON, and `exporter` as Prometheus metrics.
 
+pub(crate) mod commands;
+pub(crate) mod exporter;
 pub mod four_letter;
+
 pub(crate) mod status;
+
+mod environment;
+mod views;

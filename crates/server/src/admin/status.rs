@@ -1,16 +1,22 @@
-//! Collects the server state that the four-letter words show, and dispatches each word to its
-//! formatter.
+//! Collects the views of the status model from the running server.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicI32, AtomicI64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use base::{Now, ServerId, SessionId, Zxid};
 use node::ServerMode;
-use storage::DataDirectory;
-use tree::{ConnId, SessionTracker};
+use storage::{RealDisk, SnapshotFile, valid_snapshots};
+use tree::{AclList, ConnId, SessionTracker};
 
-use crate::admin::four_letter::{self, BoundedText, Whitelist, Word};
+use super::environment::Environment;
+use super::views::{
+    BufferSizes, ClientView, ConfView, ConnectionEntry, ConnectionView, DirsView, DumpView,
+    ExpirySet, ExpirySets, LatencyView, MemberView, Mode, MonitorView, QuorumConf, ServerView,
+    SessionEntry, SessionView, Sessions, WatchSummary,
+};
+use crate::config::Whitelist;
 use crate::driver::membership::MembershipView;
 use crate::driver::{Driver, DriverState};
 use crate::metrics::{
@@ -18,24 +24,30 @@ use crate::metrics::{
     SessionGauges, TreeGauges, namespace,
 };
 use crate::net::connection_handle::ConnectionHandle;
+use crate::net::link::Link;
 use crate::version::full_version;
 
-/// Size limit of a response, so that a four-byte request cannot exhaust the server's memory.
-const ANSWER_BYTES_MAX: usize = 64 << 20;
+/// Size limit of a response, so that a short request cannot exhaust the server's memory.
+pub(super) const ANSWER_BYTES_MAX: usize = 64 << 20;
 
 /// Java NIO's interest flags.
 const READ: u32 = 1;
 const WRITE: u32 = 4;
 
-/// Answers four-letter words. Holds their static data; the rest is read from the driver.
+/// The collector, once the data is loaded.
+pub(crate) type StatusSlot = OnceLock<Arc<StatusCollector>>;
+
+/// Holds the static part of the status; the rest is read from the driver.
 pub(crate) struct StatusCollector {
+    pub(crate) driver: Arc<Driver>,
     pub(crate) whitelist: Whitelist,
     /// The settings at the start.
-    pub(crate) conf: four_letter::ConfView,
+    pub(crate) conf: ConfView,
     /// The plaintext client port that is open now; -1 if there is none.
     pub(crate) client_port: AtomicI32,
-    pub(crate) environment: four_letter::Environment,
-    pub(crate) directory: Arc<DataDirectory>,
+    /// `clientPortAddress`.
+    pub(crate) client_ip: Option<IpAddr>,
+    pub(crate) environment: Environment,
     /// The timeout of a connection without a session, and the width of the connection buckets in
     /// `dump`.
     pub(crate) idle_bucket_ms: i64,
@@ -43,109 +55,146 @@ pub(crate) struct StatusCollector {
 }
 
 impl StatusCollector {
-    /// Returns the response to a word. `after` holds the bytes that followed the word.
-    pub(crate) fn answer(
-        &self,
-        driver: &Driver,
-        requester: &ConnectionHandle,
-        word: Word,
-        after: &[u8],
-    ) -> String {
-        if !self.whitelist.allows(word) {
-            return word.not_in_whitelist();
-        }
-        let mode = mode(driver);
-        match word {
-            Word::Ruok => four_letter::IMOK.into(),
-            Word::Isro => four_letter::isro(mode).into(),
-            Word::Gtmk => self.trace_mask.load(Ordering::Relaxed).to_string(),
-            Word::Stmk => self.set_trace_mask(after),
-            Word::Envi => four_letter::answer(ANSWER_BYTES_MAX, |out| self.environment.write(out)),
-            _ if mode.is_none() => four_letter::NOT_SERVING.into(),
-            Word::Crst => {
-                driver.lock().clients.values().for_each(|client| client.reset_stats());
-                four_letter::CONNECTION_STATS_RESET.into()
-            }
-            Word::Srst => {
-                driver.metrics.reset();
-                four_letter::SERVER_STATS_RESET.into()
-            }
-            _ => four_letter::answer(ANSWER_BYTES_MAX, |out| {
-                let mode = mode.unwrap_or(four_letter::Mode::Standalone);
-                self.write(driver, mode, requester, word, out)
-            }),
+    /// The server's mode; `None` while it is looking for a leader.
+    pub(super) fn mode(&self) -> Option<Mode> {
+        match self.driver.lock().engine.core.mode() {
+            ServerMode::Standalone => Some(Mode::Standalone),
+            ServerMode::Leading => Some(Mode::Leader),
+            ServerMode::Following => Some(Mode::Follower),
+            ServerMode::Observing => Some(Mode::Observer),
+            ServerMode::ReadOnly => Some(Mode::ReadOnly),
+            ServerMode::Looking => None,
         }
     }
 
-    fn set_trace_mask(&self, after: &[u8]) -> String {
-        let Some(mask) = four_letter::trace_mask(after) else { return String::new() };
-        self.trace_mask.store(mask, Ordering::Relaxed);
-        mask.to_string()
+    pub(super) fn monitor(&self, mode: Mode) -> MonitorView {
+        let entries = self.driver.metrics.snapshot().entries(&self.gauges());
+        let leader = self.driver.lock().engine.core.leader();
+        MonitorView { version: full_version(), mode, leader, entries }
     }
 
-    fn write(
-        &self,
-        driver: &Driver,
-        mode: four_letter::Mode,
-        requester: &ConnectionHandle,
-        word: Word,
-        out: &mut BoundedText,
-    ) -> std::fmt::Result {
-        match word {
-            Word::Srvr => four_letter::srvr(out, &self.server(driver, mode)),
-            Word::Stat => {
-                let server = self.server(driver, mode);
-                four_letter::stat(out, &server, connections(driver, requester))
-            }
-            Word::Cons => four_letter::cons(out, connections(driver, requester)),
-            Word::Conf => four_letter::conf(out, &self.current_conf(driver)),
-            Word::Dirs => four_letter::dirs(out, self.sizes()),
-            Word::Mntr => {
-                let entries = driver.metrics.snapshot().entries(&self.gauges(driver));
-                let leader = driver.lock().engine.core.leader();
-                four_letter::mntr(out, full_version(), mode, leader, &entries)
-            }
-            Word::Hash => {
-                let log: Vec<(Zxid, u64)> =
-                    driver.shared.replica.read().tree.digest_log().collect();
-                four_letter::hash(out, log.into_iter().map(|(zxid, sum)| (zxid, sum.cast_signed())))
-            }
-            Word::Dump => self.dump(driver, mode, out),
-            Word::Wchs => four_letter::wchs(out, watch_summary(driver)),
-            Word::Wchc => four_letter::wchc(out, watches_by_session(driver)),
-            Word::Wchp => four_letter::wchp(out, watches_by_path(driver)),
-            _ => Ok(()),
+    /// `None` on a standalone server, and in read-only mode.
+    pub(super) fn member(&self, mode: Mode) -> Option<MemberView> {
+        let links = self.driver.links.as_ref().filter(|_| mode != Mode::ReadOnly)?;
+        let followed = self.driver.lock().engine.core.leader();
+        let leader = if mode == Mode::Leader { Some(links.me) } else { followed };
+        Some(MemberView { id: links.me, leader, view: links.view() })
+    }
+
+    /// The links to the synchronized observers of a leader or an observer master.
+    pub(super) fn observers(&self) -> Vec<Arc<Link>> {
+        let ids: Vec<ServerId> = self.driver.lock().engine.core.synced_observers().collect();
+        ids.into_iter().filter_map(|id| self.driver.links.as_ref()?.link_to(id)).collect()
+    }
+
+    /// The plaintext client port as `host:port`, if there is one.
+    pub(super) fn client_address(&self) -> Option<String> {
+        let port = u16::try_from(self.client_port.load(Ordering::Relaxed)).ok()?;
+        Some(SocketAddr::new(self.client_ip.unwrap_or([0; 4].into()), port).to_string())
+    }
+
+    /// The ACL of `/`; `None` while the server is not serving, when the tree may be a placeholder.
+    pub(super) fn root_acl(&self) -> Option<AclList> {
+        let state = self.driver.lock();
+        let replica = self.driver.shared.replica.read();
+        let root =
+            replica.tree.node("/").filter(|_| state.engine.core.mode() != ServerMode::Looking);
+        root.map(|root| root.acl().clone())
+    }
+
+    pub(super) fn digests(&self) -> Vec<(Zxid, i64)> {
+        let replica = self.driver.shared.replica.read();
+        replica.tree.digest_log().map(|(zxid, sum)| (zxid, sum.cast_signed())).collect()
+    }
+
+    pub(super) fn last_snapshot(&self) -> Option<SnapshotFile> {
+        valid_snapshots(&RealDisk, &self.driver.shared.directory.layout().snap_dir, 1).ok()?.pop()
+    }
+
+    pub(super) fn response_sizes(&self) -> BufferSizes {
+        let stats = self.driver.metrics.snapshot().server().clone();
+        let (min, max) = (stats.response_bytes.min, stats.response_bytes.max);
+        let sizes = stats.last_response_bytes.map(|last| [last, min, max].map(u64::cast_signed));
+        let [last, min, max] = sizes.unwrap_or([-1; 3]);
+        BufferSizes { last, min, max }
+    }
+
+    /// All client connections. `requester` is the one that has sent a four-letter word.
+    pub(super) fn clients(&self, requester: Option<ConnId>) -> Vec<ClientView> {
+        let clients: Vec<_> =
+            sorted_connections(&self.driver.lock()).into_iter().cloned().collect();
+        let view = |client: &Arc<ConnectionHandle>| {
+            let is_tls = client.outbox.lock().is_tls();
+            let connection = connection(client, Some(client.state.id) == requester);
+            ClientView { connection, established_ms: client.opened_wall_ms, is_tls }
+        };
+        clients.iter().map(view).collect()
+    }
+
+    pub(super) fn reset_connections(&self) {
+        self.driver.lock().clients.values().for_each(|client| client.reset_stats());
+    }
+
+    pub(super) fn watch_summary(&self) -> WatchSummary {
+        let driver = &*self.driver;
+        let replica = driver.shared.replica.read();
+        let summary = replica.watches.with(|watches| watches.summary());
+        WatchSummary {
+            connections: summary.connections as u64,
+            paths: summary.paths as u64,
+            watches: summary.watches as u64,
         }
     }
 
-    fn current_conf(&self, driver: &Driver) -> four_letter::ConfView {
-        let quorum = self.conf.quorum.as_ref().zip(driver.links.as_ref());
+    pub(super) fn watches_by_session(&self) -> Vec<(SessionId, Vec<String>)> {
+        let driver = &*self.driver;
+        let sessions = sessions_of(driver);
+        let replica = driver.shared.replica.read();
+        replica.watches.with(|watches| {
+            let named = watches.by_connection(&replica.tree);
+            named.filter_map(|(conn, paths)| Some((*sessions.get(&conn)?, paths))).collect()
+        })
+    }
+
+    pub(super) fn watches_by_path(&self) -> Vec<(String, Vec<SessionId>)> {
+        let driver = &*self.driver;
+        let sessions = sessions_of(driver);
+        let replica = driver.shared.replica.read();
+        replica.watches.with(|watches| {
+            let named = watches.by_path(&replica.tree);
+            let sessions = |conns: Vec<ConnId>| {
+                conns.iter().filter_map(|conn| sessions.get(conn).copied()).collect()
+            };
+            named.map(|(path, conns)| (path, sessions(conns))).collect()
+        })
+    }
+
+    pub(super) fn conf(&self) -> ConfView {
+        let quorum = self.conf.quorum.as_ref().zip(self.driver.links.as_ref());
         let quorum = quorum.and_then(|(start, links)| {
             quorum_conf(links.me, &links.view(), (start.init_limit, start.sync_limit))
         });
         let client_port = self.client_port.load(Ordering::Relaxed);
-        four_letter::ConfView { client_port, sizes: self.sizes(), quorum, ..self.conf.clone() }
+        ConfView { client_port, sizes: self.sizes(), quorum, ..self.conf.clone() }
     }
 
-    fn sizes(&self) -> four_letter::DirsView {
-        let (data_dir_bytes, log_dir_bytes) = self.directory.sizes().unwrap_or_default();
-        four_letter::DirsView { data_dir_bytes, log_dir_bytes }
+    pub(super) fn sizes(&self) -> DirsView {
+        let (data_dir_bytes, log_dir_bytes) =
+            self.driver.shared.directory.sizes().unwrap_or_default();
+        DirsView { data_dir_bytes, log_dir_bytes }
     }
 
-    fn server(&self, driver: &Driver, mode: four_letter::Mode) -> four_letter::ServerView<'static> {
+    pub(super) fn server(&self, mode: Mode) -> ServerView<'static> {
+        let driver = &*self.driver;
+        let snapshot = driver.metrics.snapshot();
         let state = driver.lock();
         let replica = driver.shared.replica.read();
-        let snapshot = driver.metrics.snapshot();
         let stats = snapshot.server();
         let latency = &stats.request_latency;
-        four_letter::ServerView {
+        ServerView {
             version: full_version(),
             mode,
-            latency: four_letter::LatencyView {
-                min: latency.min,
-                avg: latency.average(),
-                max: latency.max,
-            },
+            latency: LatencyView { min: latency.min, avg: latency.average(), max: latency.max },
             received: stats.packets_received,
             sent: stats.packets_sent,
             connections: state.clients.len() as u64,
@@ -161,12 +210,13 @@ impl StatusCollector {
                     let bytes = leadership.proposal_bytes.map(|bytes| bytes[index]);
                     bytes.and_then(|bytes| i64::try_from(bytes).ok()).unwrap_or(-1)
                 };
-                four_letter::ProposalSizes { last: size(0), min: size(1), max: size(2) }
+                BufferSizes { last: size(0), min: size(1), max: size(2) }
             }),
         }
     }
 
-    fn gauges(&self, driver: &Driver) -> GaugeValues {
+    pub(super) fn gauges(&self) -> GaugeValues {
+        let driver = &*self.driver;
         // Counting descriptors is slow, so do it before taking the locks.
         let files = FileDescriptors::of_process();
         let state = driver.lock();
@@ -212,12 +262,8 @@ impl StatusCollector {
         }
     }
 
-    fn dump(
-        &self,
-        driver: &Driver,
-        mode: four_letter::Mode,
-        out: &mut BoundedText,
-    ) -> std::fmt::Result {
+    pub(super) fn dump(&self, mode: Mode) -> DumpView {
+        let driver = &*self.driver;
         let state = driver.lock();
         let now = driver.clock.now();
         let locals = state.engine.core.local_sessions();
@@ -225,22 +271,16 @@ impl StatusCollector {
         let connections = self.connections_by_expiry(&state, now);
         let replica = driver.shared.replica.read();
         let tree = &replica.tree;
-        let sessions = if matches!(mode, four_letter::Mode::Follower | four_letter::Mode::Observer)
-        {
+        let sessions = if matches!(mode, Mode::Follower | Mode::Observer) {
             let mut known: Vec<_> = tree.sessions().collect();
             known.sort_unstable_by_key(|(id, _)| id.0);
-            four_letter::Sessions::Known(known)
+            Sessions::Known(known)
         } else {
-            four_letter::Sessions::ByExpiry(self.sessions_by_expiry(
-                &state,
-                state.engine.core.sessions(),
-                now,
-            ))
+            Sessions::ByExpiry(self.sessions_by_expiry(&state, state.engine.core.sessions(), now))
         };
         let owners = tree.ephemeral_owners();
         let ephemerals = owners.map(|id| (id, tree.ephemerals(id).collect::<Vec<String>>()));
-        let ephemerals: Vec<_> = ephemerals.collect();
-        four_letter::dump(out, &sessions, locals.as_ref(), ephemerals, &connections)
+        DumpView { sessions, locals, ephemerals: ephemerals.collect(), connections }
     }
 
     /// Groups sessions by expiry time. A session with activity that the core has not seen yet is
@@ -250,8 +290,8 @@ impl StatusCollector {
         state: &DriverState,
         sessions: &SessionTracker,
         now: Now,
-    ) -> four_letter::ExpirySets<four_letter::SessionEntry> {
-        let mut sets: BTreeMap<i64, Vec<four_letter::SessionEntry>> = BTreeMap::new();
+    ) -> ExpirySets<SessionEntry> {
+        let mut sets: BTreeMap<i64, Vec<SessionEntry>> = BTreeMap::new();
         for (due, id) in
             sessions.buckets().flat_map(|(due, ids)| ids.iter().map(move |id| (due, *id)))
         {
@@ -261,17 +301,13 @@ impl StatusCollector {
                 let last_seen_ms = client.state.last_seen_ms(now.mono_ms);
                 bucket(last_seen_ms + i64::from(tracked.timeout_ms), self.conf.tick_time_ms)
             });
-            sets.entry(due.max(touched_due)).or_default().push(four_letter::SessionEntry(id));
+            sets.entry(due.max(touched_due)).or_default().push(SessionEntry(id));
         }
         expiry_sets(sets, now)
     }
 
-    fn connections_by_expiry(
-        &self,
-        state: &DriverState,
-        now: Now,
-    ) -> four_letter::ExpirySets<four_letter::ConnectionEntry> {
-        let mut sets: BTreeMap<i64, Vec<four_letter::ConnectionEntry>> = BTreeMap::new();
+    fn connections_by_expiry(&self, state: &DriverState, now: Now) -> ExpirySets<ConnectionEntry> {
+        let mut sets: BTreeMap<i64, Vec<ConnectionEntry>> = BTreeMap::new();
         for client in sorted_connections(state) {
             let idle_ms = match client.state.timeout_ms() {
                 0 => self.idle_bucket_ms,
@@ -279,25 +315,10 @@ impl StatusCollector {
             };
             let last_seen_ms = client.state.last_seen_ms(now.mono_ms);
             let due = bucket(last_seen_ms + idle_ms, self.idle_bucket_ms);
-            let entry = four_letter::ConnectionEntry {
-                remote: client.peer,
-                session: client.state.session(),
-            };
+            let entry = ConnectionEntry { remote: client.peer, session: client.state.session() };
             sets.entry(due).or_default().push(entry);
         }
         expiry_sets(sets, now)
-    }
-}
-
-/// The server's mode; `None` while it is looking for a leader.
-fn mode(driver: &Driver) -> Option<four_letter::Mode> {
-    match driver.lock().engine.core.mode() {
-        ServerMode::Standalone => Some(four_letter::Mode::Standalone),
-        ServerMode::Leading => Some(four_letter::Mode::Leader),
-        ServerMode::Following => Some(four_letter::Mode::Follower),
-        ServerMode::Observing => Some(four_letter::Mode::Observer),
-        ServerMode::ReadOnly => Some(four_letter::Mode::ReadOnly),
-        ServerMode::Looking => None,
     }
 }
 
@@ -306,13 +327,10 @@ fn bucket(at_ms: i64, width_ms: i64) -> i64 {
     (at_ms / width_ms + 1) * width_ms
 }
 
-fn expiry_sets<T>(sets: BTreeMap<i64, Vec<T>>, now: Now) -> four_letter::ExpirySets<T> {
+fn expiry_sets<T>(sets: BTreeMap<i64, Vec<T>>, now: Now) -> ExpirySets<T> {
     let member_count = sets.values().map(Vec::len).sum();
-    let set = |(due, members)| four_letter::ExpirySet {
-        expires_ms: due + now.wall_ms - now.mono_ms,
-        members,
-    };
-    four_letter::ExpirySets { sets: sets.into_iter().map(set).collect(), member_count }
+    let set = |(due, members)| ExpirySet { expires_ms: due + now.wall_ms - now.mono_ms, members };
+    ExpirySets { sets: sets.into_iter().map(set).collect(), member_count }
 }
 
 /// The connections in the order in which they were accepted.
@@ -340,9 +358,9 @@ pub(crate) fn quorum_conf(
     me: ServerId,
     view: &MembershipView,
     (init_limit, sync_limit): (u32, u32),
-) -> Option<four_letter::QuorumConf> {
+) -> Option<QuorumConf> {
     let (own, committed) = (view.own.peers.first()?, &view.membership.committed);
-    Some(four_letter::QuorumConf {
+    Some(QuorumConf {
         init_limit,
         sync_limit,
         election_port: own.election_port,
@@ -395,21 +413,14 @@ fn outstanding(state: &DriverState) -> u64 {
     state.clients.values().map(|client| client.state.gate.in_flight() as u64).sum()
 }
 
-fn connections(driver: &Driver, requester: &ConnectionHandle) -> Vec<four_letter::ConnectionView> {
-    let state = driver.lock();
-    let view =
-        |client: &Arc<ConnectionHandle>| connection(client, client.state.id == requester.state.id);
-    sorted_connections(&state).into_iter().map(view).collect()
-}
-
-fn connection(client: &ConnectionHandle, is_requester: bool) -> four_letter::ConnectionView {
+fn connection(client: &ConnectionHandle, is_requester: bool) -> ConnectionView {
     let (sent, is_blocked, is_full) = {
         let outbox = client.outbox.lock();
         (outbox.packets, outbox.unsent_bytes() > 0, outbox.is_full())
     };
     let stats = client.stats.lock();
     let (latency, last) = (stats.latency, stats.last);
-    let session = (client.state.session() != SessionId::NONE).then(|| four_letter::SessionView {
+    let session = (client.state.session() != SessionId::NONE).then(|| SessionView {
         id: client.state.session(),
         last_operation: last.op,
         established_ms: client.opened_wall_ms,
@@ -424,7 +435,7 @@ fn connection(client: &ConnectionHandle, is_requester: bool) -> four_letter::Con
     });
     let is_read = !is_full && !client.state.gate.is_paused();
     let interest_ops = if is_read { READ } else { 0 } | if is_blocked { WRITE } else { 0 };
-    four_letter::ConnectionView {
+    ConnectionView {
         remote: client.peer,
         interest_ops: if is_requester { 0 } else { interest_ops },
         queued: client.state.gate.in_flight() as u64,
@@ -434,38 +445,7 @@ fn connection(client: &ConnectionHandle, is_requester: bool) -> four_letter::Con
     }
 }
 
-fn watch_summary(driver: &Driver) -> four_letter::WatchSummary {
-    let replica = driver.shared.replica.read();
-    let summary = replica.watches.with(|watches| watches.summary());
-    four_letter::WatchSummary {
-        connections: summary.connections as u64,
-        paths: summary.paths as u64,
-        watches: summary.watches as u64,
-    }
-}
-
 fn sessions_of(driver: &Driver) -> HashMap<ConnId, SessionId> {
     let state = driver.lock();
     state.clients.iter().map(|(id, client)| (*id, client.state.session())).collect()
-}
-
-fn watches_by_session(driver: &Driver) -> Vec<(SessionId, Vec<String>)> {
-    let sessions = sessions_of(driver);
-    let replica = driver.shared.replica.read();
-    replica.watches.with(|watches| {
-        let named = watches.by_connection(&replica.tree);
-        named.filter_map(|(conn, paths)| Some((*sessions.get(&conn)?, paths))).collect()
-    })
-}
-
-fn watches_by_path(driver: &Driver) -> Vec<(String, Vec<SessionId>)> {
-    let sessions = sessions_of(driver);
-    let replica = driver.shared.replica.read();
-    replica.watches.with(|watches| {
-        let named = watches.by_path(&replica.tree);
-        let sessions = |conns: Vec<ConnId>| {
-            conns.iter().filter_map(|conn| sessions.get(conn).copied()).collect()
-        };
-        named.map(|(path, conns)| (path, sessions(conns))).collect()
-    })
 }

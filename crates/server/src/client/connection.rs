@@ -33,7 +33,7 @@ pub(crate) struct ConnectionContext {
     pub(crate) settings: Arc<node::Settings>,
     /// The credentials with which clients are authenticated, if SASL is on.
     pub(crate) sasl: Option<sasl::ServerLogin>,
-    pub(crate) status: StatusCollector,
+    pub(crate) status: Arc<StatusCollector>,
 }
 
 /// Per-I/O-thread state, lent to each connection while it is polled.

@@ -9,7 +9,7 @@ use node::{
     SaslExchange, SaslStep, WordMatch,
 };
 
-use crate::admin::four_letter::Word;
+use crate::admin::four_letter::{Word, answer_word};
 use crate::client::connection::{ConnectionContext, WorkerContext};
 use crate::driver::Message;
 use crate::driver::throttle::ConnectKind;
@@ -99,7 +99,7 @@ impl ConnectionHost for Host<'_> {
             return WordMatch::Incomplete;
         }
         self.on_event(ConnectionEvent::PacketReceived);
-        let answer = status.answer(&self.context.driver, self.client, word, &bytes[4..]);
+        let answer = answer_word(status, self.client.state.id, word, &bytes[4..]);
         let write = |out: &mut Vec<u8>| out.extend_from_slice(answer.as_bytes());
         self.client.outbox.lock().append_raw(&self.worker.recorder, write);
         WordMatch::Answered

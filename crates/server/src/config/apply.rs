@@ -6,6 +6,7 @@ use tree::DigestAlgorithm;
 use super::audit::Audit;
 use super::ensemble::{Ensemble, MultiAddress};
 use super::error::ConfigError;
+use super::http::Http;
 use super::members::multi_address;
 use super::pitfalls::check_whitelist;
 use super::server_config::{
@@ -31,6 +32,7 @@ impl ServerConfig {
         self.snapshots.apply(settings);
         self.access.apply(settings)?;
         self.audit = Audit::from_settings(settings)?;
+        self.http = Http::from_settings(settings, &self.listen)?;
         self.apply_tls(settings)?;
         self.apply_client_auth(settings)?;
         self.features.apply(settings);

@@ -15,6 +15,7 @@ pub use node::RequestThrottle;
 
 use super::audit::Audit;
 use super::ensemble::Ensemble;
+use super::http::Http;
 use super::notice::Notice;
 use super::sasl::ClientSasl;
 use super::tls::Tls;
@@ -58,6 +59,8 @@ pub struct ServerConfig {
     pub reaper: Reaper,
     /// The enabled four-letter words.
     pub whitelist: Whitelist,
+    /// The admin server and the Prometheus endpoint.
+    pub http: Http,
     /// Messages to log at startup: ignored keys, suspicious values and their replacements.
     pub notices: Vec<Notice>,
     /// One line for each key in use whose effect has changed since the last release.
@@ -88,6 +91,7 @@ impl ServerConfig {
             features: Features::default(),
             reaper: Reaper::default(),
             whitelist: Whitelist::parse(None, false),
+            http: Http::default(),
             notices: Vec::new(),
             upgrade_notes: Vec::new(),
         }

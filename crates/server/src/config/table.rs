@@ -121,8 +121,6 @@ const fn member(unit: &'static str, default: &'static str, meaning: &'static str
 
 const NOT_FOR_ENSEMBLES: Support = Unsupported("this ensemble feature is not implemented");
 const TICKETS: Support = Ignored("tickets are requested from the keytab when they are needed");
-const ADMIN: Support = Unsupported("there is no admin server, so no HTTP port is opened");
-const METRICS: Support = Unsupported("there is no metrics endpoint; mntr reports all metrics");
 const LOGS: Support = Ignored("use --log-file and RUST_LOG to configure logging");
 const JAVA_INTERNAL: Support = Ignored("it tunes internals of the Java server");
 const CACHE: Support =
@@ -255,6 +253,26 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("X509AuthenticationProvider.superUser", any("subject", "none", "Certificate subject of the superuser, who passes every ACL check.")),
         property("netty.server.outstandingHandshake.limit", any("handshakes", "`1000`", "Limit on TLS handshakes with clients in progress. Further connections are closed.")),
     ]),
+    ("Admin server", &[
+        property("admin.enableServer", any("boolean", "true if another admin key is set, or there is no file", "Run the [admin server](admin-server.md).")),
+        property("admin.serverAddress", any("host", "`0.0.0.0`; 127.0.0.1 without a file", "Address to bind.")),
+        property("admin.serverPort", any("port", "`8080`", "Port to bind; 0 lets the system choose, which is the default with `rookeeper server PORT DATADIR` unless PORT is 2181.")),
+        property("admin.commandURL", any("path", "`/commands`", "Prefix of the commands' URLs.")),
+        property("admin.idleTimeout", any("ms", "`30000`", "Close a connection that sends no request, or makes no progress, for this long.")),
+        property("admin.forceHttps", any("boolean", "`false`", "Serve only HTTPS, with the `ssl.quorum.*` stores.")),
+        property("admin.portUnification", any("boolean", "`false`", "Serve both HTTP and HTTPS.")),
+        property("admin.needClientAuth", any("boolean", "`false`", "Require a trusted certificate from HTTPS clients.")),
+        property("admin.snapshot.enabled", any("boolean", "`true`", "Enable the `snapshot` command.")),
+        property("admin.restore.enabled", any("boolean", "`true`", "Enable the `restore` command.")),
+        property("admin.rateLimiterIntervalInMS", any("ms", "`300000`", "Minimum time between two `restore` commands. For `snapshot` it is a thousandth of that, as in Java.")),
+        property("rookeeper.restoreMaxBytes", any("bytes", "16 GiB (`17179869184`)", "Limit on the body of `restore`. Half of the free space in `dataDir` is a limit too.")),
+    ]),
+    ("Prometheus endpoint", &[
+        file("metricsProvider.className", Text, any("class name", "none", "`org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider` opens the [endpoint](../operations/monitoring.md#prometheus).")),
+        file("metricsProvider.httpHost", Text, any("host", "`0.0.0.0`", "Address to bind.")),
+        file("metricsProvider.httpPort", Text, any("port", "`7000`", "Port to bind.")),
+        file("metricsProvider.exportJvmInfo", Text, any("boolean", "`true`", "Export the `process_*` metrics. There are no `jvm_*` metrics.")),
+    ]),
     ("Ensemble membership", &[
         file("server.*", Text, any("address", "none", "One line per member: `server.N=host:quorumPort:electionPort[:observer][;[clientHost:]clientPort]`.")),
         file("dynamicConfigFile", Text, any("path", "none", "File that has the `server`, `group` and `weight` lines in place of `zoo.cfg`.")),
@@ -308,8 +326,14 @@ const INACTIVE: &[Key] = &[
     file("jvm.pause.sleep.time.ms", Long, JVM),
     file("jvm.pause.info-threshold.ms", Long, JVM),
     file("jvm.pause.warn-threshold.ms", Long, JVM),
-    file("metricsProvider.className", Text, METRICS),
-    file("metricsProvider.*", Text, METRICS),
+    file("metricsProvider.numWorkerThreads", Text, JAVA_INTERNAL),
+    file("metricsProvider.maxQueueSize", Text, JAVA_INTERNAL),
+    file("metricsProvider.workerShutdownTimeoutMs", Text, JAVA_INTERNAL),
+    file(
+        "metricsProvider.*",
+        Text,
+        Unsupported("the Prometheus endpoint has only the keys of ZooKeeper 3.9, and no TLS"),
+    ),
     // Wire, sessions, request handling.
     property(
         "request_throttle_stall_time",
@@ -385,7 +409,10 @@ const INACTIVE: &[Key] = &[
     define("zookeeper.clientPortAddress", TESTS),
     property("configuration", TESTS),
     // Authentication and TLS.
-    property("IPAuthenticationProvider.usexforwardedfor", ADMIN),
+    property(
+        "IPAuthenticationProvider.usexforwardedfor",
+        Unsupported("the admin server trusts only the address of the socket"),
+    ),
     property("kerberos.minReLoginTimeMs", TICKETS),
     property("kinit", TICKETS),
     define(
@@ -393,7 +420,7 @@ const INACTIVE: &[Key] = &[
         Ignored("Kerberos is built in, so no system library is loaded"),
     ),
     // Operations.
-    property("admin.*", ADMIN),
+    property("admin.httpVersion", Ignored("the admin server speaks HTTP/1.0 and HTTP/1.1")),
     property("jmx.log4j.disable", LOGS),
     property("jmx.log4j.mbean", LOGS),
     property("log.dir", LOGS),
@@ -423,6 +450,8 @@ mod tests {
     fn documented_defaults_are_the_real_ones() {
         // With two voters, `globalOutstandingLimit` is divided by one.
         const ENSEMBLE: &str = "initLimit=5\nsyncLimit=2\nserver.1=a:1:2\nserver.2=b:1:2";
+        const PROMETHEUS: &str = "metricsProvider.className=\
+            org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("myid"), "1").unwrap();
         let read = |lines: &str, flags: &str| {
@@ -431,7 +460,8 @@ mod tests {
             std::fs::write(&file, text).unwrap();
             let line = CommandLine::read(&[], |name| (name == "JVMFLAGS").then(|| flags.into()));
             let env = SystemEnv::current().unwrap();
-            let config = ServerConfig::from_file(&file, &line.unwrap(), &env).unwrap();
+            let mut config = ServerConfig::from_file(&file, &line.unwrap(), &env).unwrap();
+            config.http.admin.iter_mut().for_each(|admin| admin.disclosed = Default::default());
             ServerConfig { upgrade_notes: Vec::new(), ..config }
         };
         for Key { name, scope, support } in all() {
@@ -439,6 +469,10 @@ mod tests {
                 Implemented(usage) if name.ends_with("_session_weight") => {
                     (usage, "connection_throttle_weight_enabled=true")
                 }
+                Implemented(usage) if name.starts_with("admin.") || name.contains("restore") => {
+                    (usage, "admin.enableServer=true")
+                }
+                Implemented(usage) if name.starts_with("metricsProvider.") => (usage, PROMETHEUS),
                 Implemented(usage) => (usage, ""),
                 Ensemble(usage) if *name == "localSessionsUpgradingEnabled" => {
                     (usage, &*format!("{ENSEMBLE}\nlocalSessionsEnabled=true"))
@@ -471,7 +505,7 @@ mod tests {
             find("metricsProvider.className").map(|key| key.name),
             Some("metricsProvider.className")
         );
-        assert_eq!(find("metricsProvider.httpPort").map(|key| key.name), Some("metricsProvider.*"));
+        assert_eq!(find("metricsProvider.other").map(|key| key.name), Some("metricsProvider.*"));
         assert_eq!(find("ssl.quorum.keyStore.password").map(|key| key.name), Some("ssl.*"));
         assert_eq!(find("ticktime"), None);
     }

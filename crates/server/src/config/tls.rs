@@ -3,9 +3,10 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use tls::Purpose;
+use tls::{ClientAuth, Purpose};
 
 use super::error::ConfigError;
+use super::http::{Admin, Scheme};
 use super::notice::Notice;
 use super::server_config::ServerConfig;
 use super::settings::Settings;
@@ -22,6 +23,8 @@ pub struct Tls {
     pub client: Option<ClientTls>,
     /// TLS between servers; `None` if it is off, or the server is standalone.
     pub quorum: Option<QuorumTls>,
+    /// HTTPS of the admin server; `None` if it is off.
+    pub admin: Option<tls::Settings>,
     /// True if ACLs may use the `x509` scheme.
     pub has_x509_scheme: bool,
     /// `X509AuthenticationProvider.superUser`: the subject that passes every ACL check.
@@ -67,6 +70,8 @@ impl ServerConfig {
         let mut reader = Reader { settings, used: RefCell::default() };
         self.tls.client = self.client_tls(&mut reader)?;
         self.tls.quorum = if self.ensemble.is_some() { reader.quorum_tls()? } else { None };
+        let https = self.http.admin.as_ref().filter(|admin| admin.scheme != Scheme::Http);
+        self.tls.admin = https.map(|admin| reader.admin_tls(admin)).transpose()?;
         reader.report_unused(&self.tls);
         let is_registered = settings.properties().iter().any(|(name, property)| {
             name.starts_with("zookeeper.authProvider.") && property.value.trim() == X509_PROVIDER
@@ -123,6 +128,13 @@ impl Reader<'_> {
         }))
     }
 
+    /// As in Java, the admin server uses the stores of the quorum ports, and checks no host name.
+    fn admin_tls(&mut self, admin: &Admin) -> Result<tls::Settings, ConfigError> {
+        let client_auth = if admin.needs_client_auth { ClientAuth::Need } else { ClientAuth::None };
+        let settings = self.parse(Purpose::Quorum)?;
+        Ok(tls::Settings { client_auth, hostname_verification: false, ..settings })
+    }
+
     fn get(&self, key: &str) -> Option<String> {
         self.used.borrow_mut().insert(key.to_owned());
         self.settings.property(&format!("zookeeper.{key}")).map(|setting| setting.value)
@@ -155,7 +167,7 @@ impl Reader<'_> {
         let keys = keys.filter_map(|name| name.strip_prefix("zookeeper."));
         let unused = keys.filter(|key| key.starts_with("ssl.") && !used.contains(*key));
         let is_on = |key: &&str| match key.starts_with("ssl.quorum.") {
-            true => tls.quorum.is_some(),
+            true => tls.quorum.is_some() || tls.admin.is_some(),
             false => tls.client.is_some(),
         };
         let (unknown, off): (Vec<_>, Vec<_>) = unused.partition(is_on);

@@ -19,8 +19,13 @@ const SASL_KEYS: &[&str] = &[
 ];
 
 /// The keys that only `zoo.cfg` can set.
-const FILE_KEYS: &[&str] =
-    &["reconfigEnabled", "multiAddress.enabled", "observerMasterPort", "oraclePath"];
+const FILE_KEYS: &[&str] = &[
+    "reconfigEnabled",
+    "multiAddress.enabled",
+    "observerMasterPort",
+    "oraclePath",
+    "metricsProvider.className",
+];
 
 /// Returns one line for each such key that is set.
 pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> {
@@ -83,6 +88,12 @@ fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Optio
             "followers listen on this port, and observers connect to them instead of the leader"
         }
         "oraclePath" if is_member => "this file can let one of two voters commit alone",
+        _ if key.starts_with("admin.") && config.http.admin.is_some() => {
+            "the admin server opens an HTTP port, unless admin.enableServer=false"
+        }
+        "metricsProvider.className" if config.http.prometheus.is_some() => {
+            "the Prometheus endpoint opens an HTTP port"
+        }
         "tcpKeepAlive" if is_member => "links between members use keepalive, whatever the value",
         "globalOutstandingLimit" if is_member => {
             let limit = config.limits.global_outstanding_limit;
@@ -127,6 +138,8 @@ mod tests {
             "tcpKeepAlive=true",
             "observerMasterPort=2191",
             "oraclePath=/oracle",
+            "admin.serverPort=9090",
+            "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
             "reconfigEnabled=true",
             "multiAddress.enabled=true",
             "rookeeper.memoryLimit=1g",

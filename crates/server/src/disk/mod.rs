@@ -16,6 +16,7 @@ use engine::{DiskHost, DiskWorker, LiveSnapshot, Synced, Work};
 use node::zab::Membership;
 use node::{LogPosition, PeerInput};
 use storage::{ChunkSynced, Error, SharedDiskThrottle, SnapshotFile, Throttle, ThrottleStep};
+use tokio::sync::oneshot;
 
 use self::commit_delay::CommitDelay;
 use self::membership_files::MembershipFiles;
@@ -33,6 +34,9 @@ const WATERMARK_IDLE_DELAY: Duration = Duration::from_millis(100);
 const WATERMARK_TIME_DIVISOR: u32 = 200;
 const WATERMARK_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
+/// How often an idle disk thread checks whether a requested snapshot can start.
+const SNAPSHOT_REQUEST_INTERVAL: Duration = Duration::from_millis(20);
+
 /// The state of the disk thread, apart from the worker.
 pub(crate) struct DiskThread {
     driver: Arc<Driver>,
@@ -47,6 +51,8 @@ pub(crate) struct DiskThread {
     watermark_interval: Duration,
     /// The thread that is writing a snapshot, if any.
     snapshot: Option<JoinHandle<Option<SnapshotFile>>>,
+    /// The recipient of the snapshot that is being started.
+    requester: Option<oneshot::Sender<SnapshotFile>>,
 }
 
 impl DiskThread {
@@ -59,6 +65,7 @@ impl DiskThread {
             watermark_synced: Instant::now(),
             watermark_interval: Duration::ZERO,
             snapshot: None,
+            requester: None,
         }
     }
 
@@ -90,6 +97,7 @@ impl DiskThread {
     /// Waits for work, meanwhile fsyncing the watermark and starting idle snapshots. Returns `None`
     /// once the queue is closed and empty.
     fn next_work(&mut self, worker: &mut DiskWorker) -> Result<Option<Work>, Error> {
+        self.start_requested_snapshot(worker)?;
         if !worker.is_watermark_synced() {
             if self.watermark_synced.elapsed() < self.watermark_interval
                 && let Some(work) = self.driver.log.take(Some(WATERMARK_IDLE_DELAY))
@@ -110,9 +118,26 @@ impl DiskThread {
                 worker.snapshot_or_roll(self)?;
             }
         }
+        while work.is_none() && !self.driver.log.is_closed() {
+            self.start_requested_snapshot(worker)?;
+            let log = &self.driver.log;
+            work = log.take(log.has_snapshot_request().then_some(SNAPSHOT_REQUEST_INTERVAL));
+        }
         let work = work.or_else(|| self.driver.log.take(None));
         self.watermark_synced = Instant::now();
         Ok(work)
+    }
+
+    /// Starts the snapshot that the admin server has requested, once no other is being written.
+    fn start_requested_snapshot(&mut self, worker: &mut DiskWorker) -> Result<(), Error> {
+        if self.driver.log.has_snapshot_request() && !self.is_snapshot_running() {
+            self.requester = self.driver.log.take_snapshot_request();
+            worker.snapshot_now(self)?;
+            if self.requester.take().is_some() {
+                tracing::warn!("requested snapshot not written; this server is changing its state");
+            }
+        }
+        Ok(())
     }
 
     /// Records a write that took `total` from dequeuing to the end of its `fsync`.
@@ -120,6 +145,7 @@ impl DiskThread {
         self.logged.fetch_add(synced.bytes as u64, Ordering::Relaxed);
         let (now_ms, total_ms, took_ms) = (self.now_ms(), whole_ms(total), whole_ms(fsync));
         if fsync > self.fsync_warning {
+            self.driver.log.slow_fsyncs.fetch_add(1, Ordering::Relaxed);
             tracing::warn!(
                 took_ms,
                 myid = self.driver.myid(),
@@ -163,7 +189,13 @@ impl DiskHost for DiskThread {
 
     fn spawn_snapshot(&mut self, snapshot: LiveSnapshot) {
         let (driver, logged) = (self.driver.clone(), self.logged.clone());
-        let write = move || write_snapshot(snapshot, &driver, &logged);
+        let requester = self.requester.take();
+        let write = move || {
+            let file = write_snapshot(snapshot, &driver, &logged)?;
+            // The requester may have given up.
+            let _ = requester.map(|it| it.send(file.clone()));
+            Some(file)
+        };
         match thread::Builder::new().name("snapshot".into()).spawn(write) {
             Ok(running) => self.snapshot = Some(running),
             Err(error) => tracing::error!(%error, "failed to spawn snapshot thread"),

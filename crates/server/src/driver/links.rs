@@ -197,7 +197,7 @@ impl PeerLinks {
         }
     }
 
-    fn link_to(&self, server: ServerId) -> Option<Arc<Link>> {
+    pub(crate) fn link_to(&self, server: ServerId) -> Option<Arc<Link>> {
         self.table.lock().get(server).cloned()
     }
 

@@ -2,11 +2,13 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use engine::{DiskQueue, Shared, Work};
-use parking_lot::{Condvar, MutexGuard};
-use tokio::sync::Notify;
+use parking_lot::{Condvar, Mutex, MutexGuard};
+use storage::SnapshotFile;
+use tokio::sync::{Notify, oneshot};
 
 use crate::memory::MemoryBudget;
 
@@ -20,6 +22,10 @@ pub(crate) struct LogQueue {
     /// Notified after each fsync, for threads and for tasks.
     has_written: Condvar,
     has_room: Notify,
+    /// The recipient of the next snapshot. It is locked after the queue.
+    snapshot_request: Mutex<Option<oneshot::Sender<SnapshotFile>>>,
+    /// Fsyncs that exceeded `fsync.warningthresholdms`.
+    pub(crate) slow_fsyncs: AtomicU64,
 }
 
 impl LogQueue {
@@ -29,6 +35,8 @@ impl LogQueue {
             changed: Condvar::new(),
             has_written: Condvar::new(),
             has_room: Notify::new(),
+            snapshot_request: Mutex::new(None),
+            slow_fsyncs: AtomicU64::new(0),
         }
     }
 
@@ -40,6 +48,22 @@ impl LogQueue {
     pub(crate) fn update(&self, change: impl FnOnce(&mut DiskQueue)) {
         change(&mut self.lock());
         self.changed.notify_one();
+    }
+
+    /// Asks the disk thread for a new snapshot, in place of any earlier request. The channel closes
+    /// if none is written.
+    pub(crate) fn request_snapshot(&self) -> oneshot::Receiver<SnapshotFile> {
+        let (sender, receiver) = oneshot::channel();
+        self.update(|_| *self.snapshot_request.lock() = Some(sender));
+        receiver
+    }
+
+    pub(crate) fn has_snapshot_request(&self) -> bool {
+        self.snapshot_request.lock().is_some()
+    }
+
+    pub(crate) fn take_snapshot_request(&self) -> Option<oneshot::Sender<SnapshotFile>> {
+        self.snapshot_request.lock().take()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -69,14 +93,16 @@ impl LogQueue {
     }
 
     /// Waits for the next unit of work. Returns `None` after the timeout, or once the queue is
-    /// closed and empty.
+    /// closed and empty. A request for a snapshot ends a wait that has no timeout.
     pub(crate) fn take(&self, timeout: Option<Duration>) -> Option<Work> {
         let mut queue = self.lock();
         queue.is_worker_waiting = true;
         let waits = |queue: &mut DiskQueue| queue.peek().is_none() && !queue.is_closed();
         match timeout {
             Some(timeout) => _ = self.changed.wait_while_for(&mut queue, waits, timeout),
-            None => self.changed.wait_while(&mut queue, waits),
+            None => {
+                self.changed.wait_while(&mut queue, |it| waits(it) && !self.has_snapshot_request())
+            }
         }
         queue.take()
     }

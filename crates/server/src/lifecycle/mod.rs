@@ -5,6 +5,7 @@ mod acceptors;
 mod audit;
 mod auth_gaps;
 pub(crate) mod doctor;
+mod http_thread;
 mod io_threads;
 mod listeners;
 mod ports;
@@ -23,12 +24,13 @@ use node::zab::Input;
 use storage::{DataDirectory, Origin, Recovered};
 use tokio::sync::{mpsc, watch};
 
+use self::http_thread::HttpThread;
 use self::io_threads::{Listeners, io_threads};
 use self::ports::{bind_client_ports_during, bind_peer_ports};
 use self::recovery::recover;
 use self::settings::{connection_context, engine_settings};
 use self::signals::Signals;
-use crate::admin::status::log_status;
+use crate::admin::status::{StatusSlot, log_status};
 use crate::audit::AuditLog;
 use crate::config::ServerConfig;
 use crate::disk::DiskThread;
@@ -108,6 +110,7 @@ pub struct Server {
     disk: JoinHandle<()>,
     threads: Vec<JoinHandle<()>>,
     audit: Option<AuditLog>,
+    _http: HttpThread,
 }
 
 /// The reason that the server stopped serving.
@@ -154,6 +157,8 @@ impl Server {
         let clock = Clock::start();
         let metrics = Metrics::new();
         let tls = ServerTls::load(&config.tls)?;
+        let status = Arc::new(StatusSlot::new());
+        let http = HttpThread::start(config, &tls, &metrics, &status)?;
         // Bind first, so that a port in use is reported before any data file is touched.
         let runtime = single_threaded()?;
         let settings = engine_settings(config);
@@ -186,7 +191,8 @@ impl Server {
             Arc::new(connection_context(config, &driver, settings.core, address));
         let listeners = Listeners { runtime, ports: client_ports, members: tasks };
         let threads = io_threads(config, &connection_context, listeners, &stage)?;
-        Ok(Server { address, driver, stages, failed, disk, threads, audit: None })
+        status.get_or_init(|| connection_context.status.clone());
+        Ok(Server { address, driver, stages, failed, disk, threads, audit: None, _http: http })
     }
 
     /// Returns the address of the plain client port, or of the secure one if there is no other.

@@ -158,14 +158,15 @@ pub(super) fn connection_context(
         driver: driver.clone(),
         settings: Arc::new(settings),
         sasl: config.access.sasl.login.as_ref().map(|login| login.server.clone()),
-        status: StatusCollector {
+        status: Arc::new(StatusCollector {
+            driver: driver.clone(),
             whitelist: config.whitelist,
             client_port: AtomicI32::new(conf.client_port),
             conf,
             environment: Environment::of_process(full_version()),
-            directory: driver.shared.directory.clone(),
+            client_ip: config.listen.ip,
             idle_bucket_ms: i64::from(config.listen.sessionless_cnxn_timeout_ms).max(1),
             trace_mask: AtomicI64::new(four_letter::TRACE_MASK),
-        },
+        }),
     }
 }

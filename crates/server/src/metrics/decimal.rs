@@ -20,8 +20,8 @@ fn round(value: f64) -> f64 {
     format!("{value:.4}").parse().unwrap_or(value)
 }
 
-#[expect(clippy::cast_precision_loss, reason = "an average above 2^53 may be rounded")]
-const fn approximate(value: u64) -> f64 {
+#[expect(clippy::cast_precision_loss, reason = "a value above 2^53 may be rounded")]
+pub(super) const fn approximate(value: u64) -> f64 {
     value as f64
 }
 

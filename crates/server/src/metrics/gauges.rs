@@ -253,15 +253,19 @@ impl GaugeValues {
     }
 }
 
+type QuotaGauge = (&'static str, fn(&NamespaceQuota) -> i64);
+
 impl NamespaceQuota {
+    pub(super) const GAUGES: [QuotaGauge; 4] = [
+        ("quota_bytes_limit_per_namespace", |quota| quota.bytes_limit),
+        ("quota_count_usage_per_namespace", |quota| quota.count_usage),
+        ("quota_count_limit_per_namespace", |quota| quota.count_limit),
+        ("quota_bytes_usage_per_namespace", |quota| quota.bytes_usage),
+    ];
+
     fn entries(&self) -> [Entry; 4] {
-        [
-            ("quota_bytes_limit_per_namespace", self.bytes_limit),
-            ("quota_count_usage_per_namespace", self.count_usage),
-            ("quota_count_limit_per_namespace", self.count_limit),
-            ("quota_bytes_usage_per_namespace", self.bytes_usage),
-        ]
-        .map(|(name, value)| Entry::new(format!("{}_{name}", self.namespace), value))
+        Self::GAUGES
+            .map(|(name, read)| Entry::new(format!("{}_{name}", self.namespace), read(self)))
     }
 }
 

@@ -1,5 +1,6 @@
 //! A log-linear histogram for percentiles.
 
+use std::sync::OnceLock;
 use std::sync::atomic::AtomicU64;
 
 use super::cells::{bump, read, zero};
@@ -17,26 +18,38 @@ const BUCKETS: usize = 32 + (BITS_MAX as usize - 5) * STEPS;
 /// Percentiles are exact below 32 and off by at most 1/32 above, for any number of values (C-021).
 /// Apache ZooKeeper instead computes them from a random sample of 4,096 values.
 pub(super) struct Histogram {
-    buckets: Box<[AtomicU64]>,
+    /// Allocated at the first value, because a thread records few of the summaries.
+    buckets: OnceLock<Box<[AtomicU64]>>,
 }
 
 impl Histogram {
     pub(super) fn new() -> Self {
-        Self { buckets: (0..BUCKETS).map(|_| AtomicU64::new(0)).collect() }
+        Self { buckets: OnceLock::new() }
+    }
+
+    pub(super) fn is_used(&self) -> bool {
+        self.buckets.get().is_some()
+    }
+
+    fn buckets(&self) -> &[AtomicU64] {
+        self.buckets.get().map_or(&[], |buckets| buckets)
     }
 
     /// Records a value. Only the owning thread may call this.
     #[inline]
     pub(super) fn record(&self, value: u64) {
-        bump(&self.buckets[bucket(value)], 1);
+        let buckets =
+            self.buckets.get_or_init(|| (0..BUCKETS).map(|_| AtomicU64::new(0)).collect());
+        bump(&buckets[bucket(value)], 1);
     }
 
     pub(super) fn clear(&self) {
-        self.buckets.iter().for_each(zero);
+        self.buckets().iter().for_each(zero);
     }
 }
 
 /// Sum of the histograms of several threads.
+#[derive(Clone)]
 pub(super) struct Distribution {
     counts: Vec<u64>,
 }
@@ -47,9 +60,20 @@ impl Distribution {
     }
 
     pub(super) fn add(&mut self, histogram: &Histogram) {
-        for (count, bucket) in self.counts.iter_mut().zip(&histogram.buckets) {
+        for (count, bucket) in self.counts.iter_mut().zip(histogram.buckets()) {
             *count = count.wrapping_add(read(bucket));
         }
+    }
+
+    /// Removes the values of an earlier state of the same histograms.
+    pub(super) fn subtract(&mut self, earlier: &Distribution) {
+        for (count, earlier) in self.counts.iter_mut().zip(&earlier.counts) {
+            *count = count.saturating_sub(*earlier);
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.counts.iter().all(|count| *count == 0)
     }
 
     /// The smallest value that at least `permille` thousandths of all values do not exceed; 0 if

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! thread ── Recorder ──► its own cells ─┐
-//! thread ── Recorder ──► its own cells ─┼─► Snapshot ──► mntr, …
+//! thread ── Recorder ──► its own cells ─┼─► Snapshot ──► mntr, Prometheus
 //! GaugeValues (read from the server) ───┘
 //! ```
 //!
@@ -12,15 +12,21 @@
 
 mod cells;
 mod decimal;
+mod export;
+mod family;
 mod gauges;
 mod histogram;
 mod names;
 mod recorder;
 mod registry;
 mod snapshot;
+mod text_format;
 mod value;
+mod window;
 
 pub use decimal::{JavaDouble, average};
+pub use export::{gauge, process_families};
+pub use family::{Family, LABEL_BYTES_MAX, SERIES_MAX, Sample};
 pub use gauges::{
     ConnectionGauges, FileDescriptors, GAUGES, GaugeValues, LeaderGauges, NamespaceQuota,
     QuorumGauges, SessionGauges, TreeGauges,
@@ -29,7 +35,9 @@ pub use names::{Counter, CounterSet, Summary, SummarySet, namespace};
 pub use recorder::{Recorder, SET_KEYS_MAX};
 pub use registry::Metrics;
 pub use snapshot::{Sampled, ServerStats, Snapshot};
+pub use text_format::render_text;
 pub use value::{Entry, Value};
+pub use window::{Distributions, QuantileWindow};
 
 #[cfg(test)]
 mod tests;

@@ -286,18 +286,10 @@ metrics! {
 }
 
 impl Summary {
-    const FIRST_WITH_PERCENTILES: usize = Summary::PrepProcessorQueueTimeMs as usize;
-    pub(super) const WITH_PERCENTILES: usize = Summary::ALL.len() - Self::FIRST_WITH_PERCENTILES;
-
-    /// The index among the summaries with percentiles, if this is one of them.
-    pub(super) const fn percentile_index(self) -> Option<usize> {
-        self.index().checked_sub(Self::FIRST_WITH_PERCENTILES)
-    }
-
     /// Returns true if the summary has percentiles (ZooKeeper's level ADVANCED).
     #[must_use]
     pub const fn has_percentiles(self) -> bool {
-        self.percentile_index().is_some()
+        self.index() >= Summary::PrepProcessorQueueTimeMs.index()
     }
 }
 
@@ -355,8 +347,6 @@ mod tests {
 
     #[test]
     fn percentiles_belong_to_the_last_third_of_the_table() {
-        let with: Vec<_> = Summary::ALL.iter().filter(|s| s.has_percentiles()).collect();
-        assert_eq!(with.len(), Summary::WITH_PERCENTILES);
         assert!(Summary::ReadLatency.has_percentiles() && !Summary::FsyncTime.has_percentiles());
     }
 }

@@ -28,7 +28,7 @@ pub(super) struct Shard {
     generation: AtomicU64,
     pub(super) counters: [AtomicU64; Counter::ALL.len()],
     pub(super) summaries: [Cells; Summary::ALL.len()],
-    pub(super) percentiles: [Histogram; Summary::WITH_PERCENTILES],
+    pub(super) percentiles: [Histogram; Summary::ALL.len()],
     pub(super) server: ServerCells,
     keyed: Mutex<Vec<Arc<Keyed>>>,
 }
@@ -169,9 +169,7 @@ impl Recorder {
     pub fn sample(&self, summary: Summary, value: u64) {
         let shard = self.shard();
         shard.summaries[summary.index()].record(value);
-        if let Some(index) = summary.percentile_index() {
-            shard.percentiles[index].record(value);
-        }
+        shard.percentiles[summary.index()].record(value);
     }
 
     /// Records a sample under a key of a set.

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::names::{Counter, CounterSet, Summary, SummarySet};
 use super::recorder::{Recorder, Shard};
 use super::snapshot::Snapshot;
+use super::window::Distributions;
 
 /// A handle to a server's metrics registry; cheap to clone.
 ///
@@ -43,7 +44,7 @@ impl Metrics {
         Self::default()
     }
 
-    /// Creates a recorder for one thread. The registry keeps one shard of about 100 KiB for each
+    /// Creates a recorder for one thread. The registry keeps one shard of up to 300 KiB for each
     /// recorder that was alive at the same time, so create them per thread, not per connection.
     #[must_use]
     pub fn recorder(&self) -> Recorder {
@@ -94,6 +95,13 @@ impl Metrics {
         let generation = self.0.generation();
         let shards = self.0.shards().all.clone();
         Snapshot::of(&shards, generation)
+    }
+
+    /// Returns the histograms of the summaries, summed over all threads since the last reset.
+    #[must_use]
+    pub fn distributions(&self) -> Distributions {
+        let shards = self.0.shards().all.clone();
+        Distributions::of(&shards, self.0.generation())
     }
 
     /// Resets all values to zero, for `srst`. The keys of sets remain.

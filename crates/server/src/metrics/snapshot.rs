@@ -195,8 +195,7 @@ fn count(shards: &[&Shard], counter: Counter) -> u64 {
 fn sampled(shards: &[&Shard], summary: Summary) -> Sampled {
     let mut sum = Sum::new(summary.has_percentiles());
     for shard in shards {
-        let percentiles = summary.percentile_index().map(|index| &shard.percentiles[index]);
-        sum.add(&shard.summaries[summary.index()], percentiles);
+        sum.add(&shard.summaries[summary.index()], Some(&shard.percentiles[summary.index()]));
     }
     sum.finish()
 }

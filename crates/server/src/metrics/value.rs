@@ -14,6 +14,16 @@ pub enum Value {
     Decimal(f64),
 }
 
+impl Value {
+    #[expect(clippy::cast_precision_loss, reason = "Prometheus has only doubles")]
+    pub(super) const fn to_f64(self) -> f64 {
+        match self {
+            Value::Integer(value) => value as f64,
+            Value::Decimal(value) => value,
+        }
+    }
+}
+
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -18,6 +18,7 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use crate::memory::MemoryBudget;
+use crate::net::link_stats::LinkStats;
 use crate::net::send_buffer::{SendBuffer, Socket};
 use crate::net::tls::stream::DeferEncryption;
 use crate::net::transport::Transport;
@@ -41,6 +42,7 @@ const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct Link {
     pub(crate) peer: ServerId,
     pub(crate) transport: Transport,
+    pub(crate) stats: LinkStats,
     /// True once the peer has announced support for the extension packets.
     has_extensions: AtomicBool,
     outbox: Mutex<Outbox>,
@@ -115,6 +117,7 @@ impl Link {
         Arc::new(Link {
             peer,
             transport,
+            stats: LinkStats::start(),
             has_extensions: AtomicBool::new(false),
             outbox: Mutex::default(),
             blocked: Notify::new(),
@@ -140,6 +143,7 @@ impl Link {
             return;
         }
         outbox.append(write);
+        self.stats.sent.fetch_add(1, Ordering::Relaxed);
         let bytes = outbox.unsent_bytes();
         if bytes > MemoryBudget::LINK.bytes() + outbox.longest {
             tracing::warn!(server = self.peer.0, bytes, "peer send buffer full; closing link");

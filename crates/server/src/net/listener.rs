@@ -22,7 +22,7 @@ pub(crate) const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 /// How long an inbound peer may take to identify itself.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maximum pending handshakes per port. Beyond it the address with the most loses its oldest, so a
+/// Maximum tasks per port. Beyond it the address with the most loses its oldest, so a
 /// host that floods the port aborts only its own.
 const PENDING_MAX: usize = 64;
 
@@ -57,7 +57,7 @@ pub(crate) async fn accept_peers<F: Future<Output = io::Result<()>> + 'static>(
     handshake: impl Fn(Transport) -> F + 'static,
 ) {
     let (handshake, failures) = (Rc::new(handshake), Rc::new(HandshakeFailures::default()));
-    let (mut pending, mut flood) = (PendingHandshakes::default(), LogLimiter::default());
+    let (mut pending, mut flood) = (ConnectionTasks::default(), LogLimiter::default());
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -94,13 +94,13 @@ pub(crate) async fn accept_peers<F: Future<Output = io::Result<()>> + 'static>(
     }
 }
 
-/// The handshakes in progress on one port, oldest first.
+/// The tasks of one port, oldest first: its handshakes, or its HTTP connections.
 #[derive(Default)]
-struct PendingHandshakes(Vec<(IpAddr, AbortHandle)>);
+pub(crate) struct ConnectionTasks(Vec<(IpAddr, AbortHandle)>);
 
-impl PendingHandshakes {
-    /// Adds a handshake. If there are too many, aborts one and returns its address.
-    fn add(&mut self, from: IpAddr, task: AbortHandle) -> Option<IpAddr> {
+impl ConnectionTasks {
+    /// Adds a task. If there are too many, aborts one and returns its address.
+    pub(crate) fn add(&mut self, from: IpAddr, task: AbortHandle) -> Option<IpAddr> {
         self.0.retain(|(_, task)| !task.is_finished());
         self.0.push((from, task));
         if self.0.len() <= PENDING_MAX {

@@ -58,6 +58,12 @@ pub(crate) enum Flushed {
     Ended,
 }
 
+impl Outbox {
+    pub(crate) fn is_tls(&self) -> bool {
+        self.socket.as_ref().is_some_and(|socket| socket.tls().is_some())
+    }
+}
+
 impl<S: Socket> Outbox<S> {
     pub(crate) fn new(socket: Arc<S>, budget: &OutputBudget, pool: &BufferPool) -> Self {
         Outbox {

@@ -25,7 +25,7 @@ pub(crate) enum Transport {
 }
 
 impl Transport {
-    fn socket(&self) -> &TcpStream {
+    pub(crate) fn socket(&self) -> &TcpStream {
         match self {
             Transport::Plain(socket) => socket,
             Transport::Tls(stream) => &stream.socket,

@@ -6,6 +6,7 @@
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::ServerId;
@@ -257,6 +258,7 @@ async fn read(
             inputs.push(PeerInput::Message(link.peer, message));
         }
         let remainder = run.slice(packets.consumed()..);
+        link.stats.received.fetch_add(inputs.len() as u64, Ordering::Relaxed);
         if !inputs.is_empty() && !quorum.driver.submit_from_link(link, inputs) {
             return Ok(());
         }

@@ -1,58 +1,13 @@
 //! The output of `cons` and `stat`.
 
 use std::fmt::{self, Write};
-use std::net::SocketAddr;
 
-use base::{SessionId, Zxid};
 use wire::OpCode;
 
 use super::address::JavaAddress;
-use super::server::{ServerView, write_head, write_state};
+use super::server::{write_head, write_state};
 use super::text::BoundedText;
-
-/// What `cons` and `stat` show of a connection.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConnectionView {
-    /// The client's address.
-    pub remote: SocketAddr,
-    /// Java NIO interest flags: 1 for read, 4 for write. It is 0 for the requesting connection.
-    pub interest_ops: u32,
-    /// Requests received and not yet answered.
-    pub queued: u64,
-    /// Packets received.
-    pub received: u64,
-    /// Packets sent.
-    pub sent: u64,
-    /// The session; `None` before the handshake.
-    pub session: Option<SessionView>,
-}
-
-/// What `cons` shows of a connection that has a session.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SessionView {
-    /// The session id.
-    pub id: SessionId,
-    /// The last operation; `None` before the first.
-    pub last_operation: Option<OpCode>,
-    /// When the connection was accepted, in milliseconds since the Unix epoch.
-    pub established_ms: i64,
-    /// The negotiated session timeout.
-    pub timeout_ms: i64,
-    /// The xid of the last request; `None` before the first.
-    pub last_cxid: Option<i64>,
-    /// The zxid in the last response; -1 before the first.
-    pub last_zxid: Zxid,
-    /// When the last response was sent, on the monotonic clock.
-    pub last_response_ms: i64,
-    /// Latency of the last request.
-    pub last_latency_ms: u64,
-    /// Minimum latency.
-    pub min_latency_ms: u64,
-    /// Average latency, rounded down.
-    pub avg_latency_ms: u64,
-    /// Maximum latency.
-    pub max_latency_ms: u64,
-}
+use crate::admin::views::{ConnectionView, ServerView, SessionView};
 
 /// Writes the output of `cons`: all connections with their statistics.
 ///
@@ -109,6 +64,8 @@ fn write_session(out: &mut BoundedText, session: &SessionView) -> fmt::Result {
 
 #[cfg(test)]
 mod tests {
+    use base::{SessionId, Zxid};
+
     use super::*;
     use crate::admin::four_letter::{LatencyView, Mode, answer};
 

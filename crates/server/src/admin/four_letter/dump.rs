@@ -1,43 +1,12 @@
 //! The output of `dump`.
 
 use std::fmt::{self, Display, Write};
-use std::net::SocketAddr;
 
 use base::SessionId;
 
 use super::address::JavaAddress;
 use super::text::BoundedText;
-
-/// Sessions or connections, grouped by the time at which they expire without further activity.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ExpirySets<T> {
-    /// The sets, earliest first.
-    pub sets: Vec<ExpirySet<T>>,
-    /// The total number of members in all sets.
-    pub member_count: usize,
-}
-
-/// The sessions or connections that expire at the same time.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ExpirySet<T> {
-    /// The expiry time, in milliseconds since the Unix epoch.
-    pub expires_ms: i64,
-    /// The sessions or connections.
-    pub members: Vec<T>,
-}
-
-/// A session in a `dump`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SessionEntry(pub SessionId);
-
-/// A connection in a `dump`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ConnectionEntry {
-    /// The client's address.
-    pub remote: SocketAddr,
-    /// The session id; [`SessionId::NONE`] before the handshake.
-    pub session: SessionId,
-}
+use crate::admin::views::{ConnectionEntry, ExpirySet, ExpirySets, SessionEntry, Sessions};
 
 impl Display for SessionEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -49,15 +18,6 @@ impl Display for ConnectionEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "ip: {} sessionId: {}", JavaAddress(self.remote), self.session)
     }
-}
-
-/// The global sessions.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Sessions {
-    /// Grouped by expiry time, on a leader or standalone server, which expires them.
-    ByExpiry(ExpirySets<SessionEntry>),
-    /// Sorted by id, with their timeouts in milliseconds, on a follower or observer.
-    Known(Vec<(SessionId, i32)>),
 }
 
 /// Writes the output of `dump`: local sessions, global sessions, ephemeral znodes by session, and

@@ -6,24 +6,26 @@
 
 mod address;
 mod connections;
+mod dispatch;
 mod dump;
-mod environment;
 mod server;
 mod text;
 mod watches;
 
 pub use address::JavaAddress;
-pub use connections::{ConnectionView, SessionView, cons, stat};
-pub use dump::{ConnectionEntry, ExpirySet, ExpirySets, SessionEntry, Sessions, dump};
-pub use environment::Environment;
-pub(crate) use environment::user_name;
-pub use server::{
-    ConfView, DirsView, LatencyView, Mode, ProposalSizes, QuorumConf, ServerView, conf, dirs, hash,
-    mntr, srvr,
-};
+pub use connections::{cons, stat};
+pub(crate) use dispatch::answer_word;
+pub use dump::dump;
+pub use server::{conf, dirs, envi, hash, mntr, srvr};
 pub use text::{BoundedText, answer};
-pub use watches::{WatchSummary, wchc, wchp, wchs};
+pub use watches::{wchc, wchp, wchs};
 
+pub use super::environment::Environment;
+pub(crate) use super::environment::user_name;
+pub use super::views::{
+    BufferSizes, ConfView, ConnectionEntry, ConnectionView, DirsView, ExpirySet, ExpirySets,
+    LatencyView, Mode, QuorumConf, ServerView, SessionEntry, SessionView, Sessions, WatchSummary,
+};
 pub use crate::config::{Whitelist, Word};
 
 /// The answer to `ruok`.

@@ -1,98 +1,13 @@
-//! The output of `srvr`, `mntr`, `conf`, `dirs` and `hash`.
+//! The output of `srvr`, `mntr`, `conf`, `envi`, `dirs` and `hash`.
 
-use std::fmt::{self, Display, Write};
-use std::path::PathBuf;
+use std::fmt::{self, Write};
 
 use base::{ServerId, Zxid};
 
 use super::text::BoundedText;
+use crate::admin::environment::Environment;
+use crate::admin::views::{BufferSizes, ConfView, DirsView, LatencyView, Mode, ServerView};
 use crate::metrics::{Entry, JavaDouble};
-
-/// The mode of a server that is serving.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mode {
-    /// Not part of an ensemble.
-    Standalone,
-    /// Leading an ensemble.
-    Leader,
-    /// Following and voting.
-    Follower,
-    /// Following as an observer, without a vote.
-    Observer,
-    /// Partitioned from the quorum, and serving only reads.
-    ReadOnly,
-}
-
-impl Mode {
-    /// The value of `zk_peer_state` in `mntr`. A member serves only in the broadcast phase.
-    fn peer_state(self) -> Option<&'static str> {
-        match self {
-            Mode::Leader => Some("leading - broadcast"),
-            Mode::Follower => Some("following - broadcast"),
-            Mode::Observer => Some("observing - broadcast"),
-            Mode::Standalone | Mode::ReadOnly => None,
-        }
-    }
-}
-
-impl Display for Mode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Mode::Standalone => "standalone",
-            Mode::Leader => "leader",
-            Mode::Follower => "follower",
-            Mode::Observer => "observer",
-            Mode::ReadOnly => "read-only",
-        })
-    }
-}
-
-/// What `srvr` and `stat` show of the server.
-#[derive(Clone, Debug, PartialEq)]
-pub struct ServerView<'a> {
-    /// See [`crate::version::full_version`].
-    pub version: &'a str,
-    /// The server's mode.
-    pub mode: Mode,
-    /// Request latency since the last reset.
-    pub latency: LatencyView,
-    /// Packets received.
-    pub received: u64,
-    /// Packets sent.
-    pub sent: u64,
-    /// Open connections, including the requesting one.
-    pub connections: u64,
-    /// Requests received and not yet answered.
-    pub outstanding: u64,
-    /// The last transaction applied.
-    pub zxid: Zxid,
-    /// Number of znodes.
-    pub node_count: u64,
-    /// Proposal sizes; `None` unless this server leads.
-    pub proposal_sizes: Option<ProposalSizes>,
-}
-
-/// Request latency in milliseconds.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct LatencyView {
-    /// The minimum.
-    pub min: u64,
-    /// The average, to four decimals.
-    pub avg: f64,
-    /// The maximum.
-    pub max: u64,
-}
-
-/// Sizes of proposals in bytes, -1 before the first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ProposalSizes {
-    /// The size of the last proposal.
-    pub last: i64,
-    /// The minimum size.
-    pub min: i64,
-    /// The maximum size.
-    pub max: i64,
-}
 
 /// Writes the output of `srvr`: the server's status.
 ///
@@ -121,7 +36,7 @@ pub(super) fn write_state(out: &mut BoundedText, server: &ServerView<'_>) -> fmt
     writeln!(out, "Zxid: {}", server.zxid)?;
     writeln!(out, "Mode: {}", server.mode)?;
     writeln!(out, "Node count: {}", server.node_count)?;
-    if let Some(ProposalSizes { last, min, max }) = server.proposal_sizes {
+    if let Some(BufferSizes { last, min, max }) = server.proposal_sizes {
         writeln!(out, "Proposal sizes last/min/max: {last}/{min}/{max}")?;
     }
     Ok(())
@@ -150,61 +65,6 @@ pub fn mntr(
     entries.iter().try_for_each(|Entry { key, value }| writeln!(out, "zk_{key}\t{value}"))
 }
 
-/// The configuration that `conf` shows.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConfView {
-    /// The plaintext client port; -1 if there is none.
-    pub client_port: i32,
-    /// The TLS client port; -1 if there is none.
-    pub secure_client_port: i32,
-    /// Directory of the snapshots, `version-2` included.
-    pub data_dir: PathBuf,
-    /// Directory of the transaction log, `version-2` included.
-    pub data_log_dir: PathBuf,
-    /// The sizes of both directories.
-    pub sizes: DirsView,
-    /// `tickTime`.
-    pub tick_time_ms: i64,
-    /// Connections allowed per client address; 0 if unlimited.
-    pub max_client_cnxns: i64,
-    /// `minSessionTimeout`.
-    pub min_session_timeout_ms: i64,
-    /// `maxSessionTimeout`.
-    pub max_session_timeout_ms: i64,
-    /// The listen backlog; -1 for the default.
-    pub client_port_listen_backlog: i64,
-    /// This server's id; 0 if standalone.
-    pub server_id: i64,
-    /// The ensemble settings; `None` if standalone.
-    pub quorum: Option<QuorumConf>,
-}
-
-/// The ensemble settings that `conf` shows.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct QuorumConf {
-    /// `initLimit`: ticks within which a learner must synchronize.
-    pub init_limit: u32,
-    /// `syncLimit`: ticks without contact after which a leader and a learner disconnect.
-    pub sync_limit: u32,
-    /// The port for leader election.
-    pub election_port: u16,
-    /// The port that learners connect to.
-    pub quorum_port: u16,
-    /// True unless this server is an observer.
-    pub votes: bool,
-    /// The member list, in the format that the servers exchange.
-    pub membership: String,
-}
-
-/// Sizes in bytes of all files in the two directories.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct DirsView {
-    /// Size of the snapshot directory.
-    pub data_dir_bytes: u64,
-    /// Size of the transaction log directory.
-    pub log_dir_bytes: u64,
-}
-
 /// Writes the output of `conf`: the effective configuration.
 ///
 /// # Errors
@@ -230,6 +90,15 @@ pub fn conf(out: &mut BoundedText, conf: &ConfView) -> fmt::Result {
     writeln!(out, "quorumPort={}", quorum.quorum_port)?;
     writeln!(out, "peerType={}", u8::from(!quorum.votes))?;
     write!(out, "membership: \n{}", quorum.membership)
+}
+
+/// Writes the output of `envi`.
+///
+/// # Errors
+/// Returns an error if `out` is full.
+pub fn envi(out: &mut BoundedText, environment: &Environment) -> fmt::Result {
+    writeln!(out, "Environment:")?;
+    environment.entries().iter().try_for_each(|(key, value)| writeln!(out, "{key}={value}"))
 }
 
 /// Writes the output of `dirs`: the sizes of the directories.
@@ -285,7 +154,7 @@ mod tests {
 
     #[test]
     fn srvr_of_a_leader_shows_its_proposals() {
-        let sizes = ProposalSizes { last: 36, min: 32, max: 1001 };
+        let sizes = BufferSizes { last: 36, min: 32, max: 1001 };
         let leader = ServerView { mode: Mode::Leader, proposal_sizes: Some(sizes), ..view() };
         let end = "Mode: leader\nNode count: 15\nProposal sizes last/min/max: 36/32/1001\n";
         assert!(shown(&leader).ends_with(end));

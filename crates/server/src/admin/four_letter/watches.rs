@@ -5,17 +5,7 @@ use std::fmt::{self, Display, Write};
 use base::SessionId;
 
 use super::text::BoundedText;
-
-/// Counts of data watches. As in Apache ZooKeeper, child watches are not counted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct WatchSummary {
-    /// Connections with at least one watch.
-    pub connections: u64,
-    /// Paths that are watched.
-    pub paths: u64,
-    /// The total number of watches.
-    pub watches: u64,
-}
+use crate::admin::views::WatchSummary;
 
 /// Writes the output of `wchs`: the watch counts.
 ///

@@ -36,6 +36,8 @@ const BLOCKING_STEPS_MAX: usize = 32;
 pub(crate) struct ServerTls {
     pub(crate) client: Option<Arc<TlsEndpoint>>,
     pub(crate) peers: PeerTls,
+    /// HTTPS of the admin server.
+    pub(crate) admin: Option<Arc<TlsEndpoint>>,
     /// Handshakes with clients that are in progress.
     pub(crate) handshakes: AtomicU64,
     /// The failed handshakes with clients that were logged.
@@ -51,12 +53,14 @@ impl ServerTls {
         let client =
             config.client.as_ref().map(|it| TlsEndpoint::load(&it.settings)).transpose()?;
         let peers = config.quorum.as_ref().map(PeerTls::load).transpose()?.unwrap_or_default();
-        Ok(ServerTls { client, peers, ..ServerTls::default() })
+        let admin = config.admin.as_ref().map(TlsEndpoint::load).transpose()?;
+        Ok(ServerTls { client, peers, admin, ..ServerTls::default() })
     }
 
     /// The endpoints whose stores are reloaded.
     pub(crate) fn reloaded(&self) -> impl Iterator<Item = &Arc<TlsEndpoint>> {
-        self.client.iter().chain(self.peers.endpoint.iter().filter(|_| self.peers.reloads))
+        let peers = self.peers.endpoint.iter().filter(|_| self.peers.reloads);
+        self.client.iter().chain(peers).chain(&self.admin)
     }
 }
 

@@ -1,10 +1,7 @@
-//! The output of `envi`.
+//! The environment of the process, as `envi` shows it.
 
 use std::env;
-use std::fmt::{self, Write};
 use std::fs;
-
-use super::text::BoundedText;
 
 /// Java's placeholder for a missing property.
 const NONE: &str = "<NA>";
@@ -52,15 +49,6 @@ impl Environment {
     #[must_use]
     pub fn entries(&self) -> &[(&'static str, String)] {
         &self.0
-    }
-
-    /// Writes the output of `envi`.
-    ///
-    /// # Errors
-    /// Returns an error if `out` is full.
-    pub fn write(&self, out: &mut BoundedText) -> fmt::Result {
-        writeln!(out, "Environment:")?;
-        self.0.iter().try_for_each(|(key, value)| writeln!(out, "{key}={value}"))
     }
 }
 
@@ -111,6 +99,7 @@ impl Memory {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::admin::four_letter::{answer, envi};
 
     #[test]
     fn looks_up_user_name_by_uid() {
@@ -118,12 +107,11 @@ mod tests {
         assert_eq!(name_in(users, 107).as_deref(), Some("zoo"));
         assert_eq!(name_in(users, 10), None);
     }
-    use crate::admin::four_letter::answer;
 
     #[test]
     fn envi_has_the_keys_of_java_in_their_order() {
         let environment = Environment::of_process("3.9.5-x");
-        let text = answer(usize::MAX, |out| environment.write(out));
+        let text = answer(usize::MAX, |out| envi(out, &environment));
         let mut lines = text.lines();
         assert_eq!(lines.next(), Some("Environment:"));
         let keys: Vec<_> = lines.map(|line| line.split_once('=').unwrap().0).collect();

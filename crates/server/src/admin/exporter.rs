@@ -1,0 +1,61 @@
+//! The Prometheus endpoint. A new family is added to `Exporter::collect`.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use super::status::StatusSlot;
+use super::views::Mode;
+use crate::config::Prometheus;
+use crate::driver::clock::Clock;
+use crate::http::{Handler, Request, Response, StatusCode, respond, respond_text};
+use crate::metrics::{Family, Metrics, QuantileWindow, gauge, process_families, render_text};
+
+pub(crate) struct Exporter {
+    metrics: Metrics,
+    status: Arc<StatusSlot>,
+    exports_process: bool,
+    clock: Clock,
+    started_ms: u64,
+    window: RefCell<QuantileWindow>,
+}
+
+impl Exporter {
+    pub(crate) fn new(config: &Prometheus, metrics: Metrics, status: Arc<StatusSlot>) -> Exporter {
+        let (clock, window) = (Clock::start(), RefCell::default());
+        let started_ms = u64::try_from(clock.now().wall_ms).unwrap_or(0);
+        let exports_process = config.exports_process;
+        Exporter { metrics, status, exports_process, clock, started_ms, window }
+    }
+
+    /// Reads the registry that `mntr` reads and `srst` resets (C-111).
+    fn collect(&self) -> Vec<Family> {
+        let (snapshot, total) = (self.metrics.snapshot(), self.metrics.distributions());
+        let recent = self.window.borrow_mut().advance(total, self.clock.mono_ms());
+        let mut families = snapshot.families(&recent);
+        // As in Java, the gauges exist only while the server serves.
+        if let Some(status) = self.status.get()
+            && let Some(mode) = status.mode()
+        {
+            families.extend(snapshot.gauge_families(&status.gauges()));
+            families.extend((mode == Mode::Follower).then(|| gauge("synced_observers", 0.0)));
+        }
+        if self.exports_process {
+            families.extend(process_families(self.started_ms));
+        }
+        // The sort is stable, so an observer master's own `synced_observers` replaces the zero.
+        families.sort_by(|a, b| a.name().cmp(b.name()));
+        families.dedup_by(|a, b| a.name() == b.name());
+        families
+    }
+}
+
+impl Handler for Exporter {
+    async fn handle(&self, request: Request) -> Response {
+        if request.head.uri.path() != "/metrics" {
+            return respond_text(StatusCode::NOT_FOUND, "not found; the metrics are at /metrics");
+        }
+        let names: Vec<String> = request.query("name[]").collect();
+        let page = render_text(&self.collect(), &names).into_bytes();
+        respond(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", page.into())
+    }
+}

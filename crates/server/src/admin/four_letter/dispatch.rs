@@ -1,0 +1,78 @@
+//! Answers a word: takes its view from the `StatusCollector`, and formats that.
+
+use std::fmt;
+use std::sync::atomic::Ordering;
+
+use tree::ConnId;
+
+use super::{
+    BoundedText, CONNECTION_STATS_RESET, IMOK, NOT_SERVING, SERVER_STATS_RESET, Word, answer, conf,
+    cons, dirs, dump, envi, hash, isro, mntr, srvr, stat, trace_mask, wchc, wchp, wchs,
+};
+use crate::admin::status::{ANSWER_BYTES_MAX, StatusCollector};
+use crate::admin::views::{DumpView, Mode, MonitorView};
+
+/// Returns the response to a word. `after` holds the bytes that followed the word.
+pub(crate) fn answer_word(
+    status: &StatusCollector,
+    requester: ConnId,
+    word: Word,
+    after: &[u8],
+) -> String {
+    if !status.whitelist.allows(word) {
+        return word.not_in_whitelist();
+    }
+    match (word, status.mode()) {
+        (Word::Ruok, _) => IMOK.into(),
+        (Word::Isro, mode) => isro(mode).into(),
+        (Word::Gtmk, _) => status.trace_mask.load(Ordering::Relaxed).to_string(),
+        (Word::Stmk, _) => {
+            let Some(mask) = trace_mask(after) else { return String::new() };
+            status.trace_mask.store(mask, Ordering::Relaxed);
+            mask.to_string()
+        }
+        (Word::Envi, _) => answer(ANSWER_BYTES_MAX, |out| envi(out, &status.environment)),
+        (_, None) => NOT_SERVING.into(),
+        (Word::Crst, _) => {
+            status.reset_connections();
+            CONNECTION_STATS_RESET.into()
+        }
+        (Word::Srst, _) => {
+            status.driver.metrics.reset();
+            SERVER_STATS_RESET.into()
+        }
+        (_, Some(mode)) => {
+            answer(ANSWER_BYTES_MAX, |out| write(status, mode, requester, word, out))
+        }
+    }
+}
+
+fn write(
+    status: &StatusCollector,
+    mode: Mode,
+    requester: ConnId,
+    word: Word,
+    out: &mut BoundedText,
+) -> fmt::Result {
+    let connections = || status.clients(Some(requester)).into_iter().map(|it| it.connection);
+    match word {
+        Word::Srvr => srvr(out, &status.server(mode)),
+        Word::Stat => stat(out, &status.server(mode), connections()),
+        Word::Cons => cons(out, connections()),
+        Word::Conf => conf(out, &status.conf()),
+        Word::Dirs => dirs(out, status.sizes()),
+        Word::Mntr => {
+            let MonitorView { version, mode, leader, entries } = status.monitor(mode);
+            mntr(out, version, mode, leader, &entries)
+        }
+        Word::Hash => hash(out, status.digests()),
+        Word::Dump => {
+            let DumpView { sessions, locals, ephemerals, connections } = status.dump(mode);
+            dump(out, &sessions, locals.as_ref(), ephemerals, &connections)
+        }
+        Word::Wchs => wchs(out, status.watch_summary()),
+        Word::Wchc => wchc(out, status.watches_by_session()),
+        Word::Wchp => wchp(out, status.watches_by_path()),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,134 @@
+//! An HTTP port: binds it, with retries, and accepts its connections.
+
+use std::io;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
+use tokio::task::spawn_local;
+use tokio::time::{sleep, timeout};
+
+use super::Handler;
+use super::connection::Service;
+use crate::metrics::{Counter, Metrics};
+use crate::net::listen_address::ListenAddress;
+use crate::net::listener::{ACCEPT_RETRY, ConnectionTasks};
+use crate::net::log_limits::{HandshakeFailures, LogLimiter};
+use crate::net::tls::{TlsEndpoint, describe_failure, is_tls_next};
+use crate::net::transport::Transport;
+
+const BACKLOG: u32 = 128;
+
+/// Backoff after a failed bind.
+const BIND_RETRY: Duration = Duration::from_secs(1);
+
+/// The limit on the large responses that wait for their clients, together.
+const UNSENT_BYTES_MAX: usize = 64 << 20;
+
+pub(crate) struct Port {
+    /// What the port serves, for the log.
+    pub(crate) name: &'static str,
+    /// The path to show in the log.
+    pub(crate) path: String,
+    pub(crate) address: ListenAddress,
+    pub(crate) idle_timeout: Duration,
+    pub(crate) tls: Option<PortTls>,
+}
+
+pub(crate) struct PortTls {
+    pub(crate) endpoint: Arc<TlsEndpoint>,
+    /// True if the port also serves plaintext.
+    pub(crate) is_unified: bool,
+    /// Counts the plaintext connections.
+    pub(crate) metrics: Metrics,
+}
+
+impl Port {
+    /// The first attempt to bind. A failure is logged, and does not stop the server (C-107).
+    pub(crate) async fn open(&self) -> Option<TcpListener> {
+        let warn = |error: &io::Error| {
+            let (name, address) = (self.name, &self.address);
+            tracing::warn!(%address, %error, "cannot open the port of the {name}; retrying");
+        };
+        self.bind().await.inspect_err(warn).ok()
+    }
+
+    async fn bind(&self) -> io::Result<TcpListener> {
+        let listener = self.address.resolve().await?.bind(BACKLOG)?;
+        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        let (name, address, path) = (self.name, listener.local_addr()?, &self.path);
+        tracing::info!("{name} is at {scheme}://{address}{path}");
+        Ok(listener)
+    }
+
+    /// Serves until the task is dropped. `listener` is the result of [`Port::open`].
+    pub(crate) async fn serve(self, mut listener: Option<TcpListener>, handler: impl Handler) {
+        let listener = loop {
+            if let Some(listener) = listener {
+                break listener;
+            }
+            sleep(BIND_RETRY).await;
+            listener = self.bind().await.ok();
+        };
+        let budget = Arc::new(Semaphore::new(UNSENT_BYTES_MAX));
+        let service = Service { handler, idle_timeout: self.idle_timeout, budget };
+        let name = self.name;
+        let shared = Rc::new((self, service, HandshakeFailures::default()));
+        let (mut tasks, mut flood) = (ConnectionTasks::default(), LogLimiter::default());
+        loop {
+            let Ok((socket, peer)) = listener.accept().await else {
+                sleep(ACCEPT_RETRY).await;
+                continue;
+            };
+            let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
+            let shared = shared.clone();
+            let task = spawn_local(async move {
+                let (port, service, failures) = &*shared;
+                let established = port.establish(socket, peer, failures);
+                if let Ok(Some(transport)) = timeout(port.idle_timeout, established).await {
+                    service.serve(transport, peer).await;
+                }
+            });
+            if let Some(from) = tasks.add(peer.ip(), task.abort_handle())
+                && flood.should_log()
+            {
+                tracing::warn!(
+                    %from,
+                    "too many connections to the {name}; closing those of the address with the most"
+                );
+            }
+        }
+    }
+
+    /// Runs the TLS handshake, if any. A failure is logged here.
+    async fn establish(
+        &self,
+        socket: TcpStream,
+        peer: SocketAddr,
+        failures: &HandshakeFailures,
+    ) -> Option<Transport> {
+        socket.set_nodelay(true).ok()?;
+        let Some(tls) = &self.tls else { return Some(Transport::Plain(socket)) };
+        let cause = match is_tls_next(&socket).await.ok()? {
+            false if tls.is_unified => {
+                tls.metrics.add(Counter::InsecureAdminCount, 1);
+                return Some(Transport::Plain(socket));
+            }
+            false => "the client does not speak TLS".to_owned(),
+            true => match tls.endpoint.accept(socket).await {
+                Ok(stream) => {
+                    failures.record_success(peer.ip());
+                    return Some(Transport::Tls(stream));
+                }
+                Err(error) => describe_failure(&error),
+            },
+        };
+        if failures.should_log(peer.ip(), &cause) {
+            tracing::warn!(%peer, %cause, port = self.name, "TLS handshake failed");
+        }
+        None
+    }
+}

@@ -1,0 +1,112 @@
+//! A request as a handler sees it: its head, its sender, and a body that is read on demand.
+
+use std::future::poll_fn;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::time::Duration;
+
+use bytes::Bytes;
+use hyper::body::{Body, Incoming};
+use hyper::http::request::Parts;
+use tokio::time::timeout;
+
+use super::StatusCode;
+
+pub(crate) struct Request {
+    pub(crate) head: Parts,
+    pub(crate) peer: SocketAddr,
+    /// The subject of the client's verified certificate.
+    pub(crate) subject: Option<String>,
+    pub(super) body: Incoming,
+    pub(super) received_bytes: u64,
+    pub(super) idle_timeout: Duration,
+}
+
+/// Why a request's body was not read.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BodyError {
+    #[error("the request body exceeds the limit of {0} bytes")]
+    TooLarge(u64),
+    #[error("timed out reading the request body")]
+    TimedOut,
+    #[error("the request body is incomplete or malformed")]
+    Broken,
+}
+
+impl BodyError {
+    pub(crate) fn status(&self) -> StatusCode {
+        match self {
+            BodyError::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
+            BodyError::TimedOut => StatusCode::REQUEST_TIMEOUT,
+            BodyError::Broken => StatusCode::BAD_REQUEST,
+        }
+    }
+}
+
+impl Request {
+    /// The decoded values of a query parameter.
+    pub(crate) fn query(&self, name: &str) -> impl Iterator<Item = String> {
+        let pairs = self.head.uri.query().unwrap_or_default().split('&');
+        let pairs = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+        pairs.filter(move |(key, _)| decode(key) == name).map(|(_, value)| decode(value))
+    }
+
+    /// Returns the next part of a body of at most `bytes_max` bytes. The first call answers
+    /// `Expect: 100-continue`, unless the declared length is too large.
+    pub(crate) async fn next_chunk(&mut self, bytes_max: u64) -> Result<Option<Bytes>, BodyError> {
+        if self.received_bytes.saturating_add(self.body.size_hint().lower()) > bytes_max {
+            return Err(BodyError::TooLarge(bytes_max));
+        }
+        let frame = poll_fn(|cx| Pin::new(&mut self.body).poll_frame(cx));
+        let frame = timeout(self.idle_timeout, frame).await.map_err(|_| BodyError::TimedOut)?;
+        // A frame without data holds the trailers, which end the body.
+        let frame = frame.transpose().map_err(|_| BodyError::Broken)?;
+        let Some(chunk) = frame.and_then(|frame| frame.into_data().ok()) else { return Ok(None) };
+        self.received_bytes += chunk.len() as u64;
+        if self.received_bytes > bytes_max {
+            return Err(BodyError::TooLarge(bytes_max));
+        }
+        Ok(Some(chunk))
+    }
+
+    /// Reads a small body into memory. The idle timeout applies to the whole of it.
+    pub(crate) async fn read_body(&mut self, bytes_max: u64) -> Result<Vec<u8>, BodyError> {
+        let idle_timeout = self.idle_timeout;
+        let read = async {
+            let mut body = Vec::new();
+            while let Some(chunk) = self.next_chunk(bytes_max).await? {
+                body.extend_from_slice(&chunk);
+            }
+            Ok(body)
+        };
+        timeout(idle_timeout, read).await.unwrap_or(Err(BodyError::TimedOut))
+    }
+}
+
+/// Decodes `+` and `%XX`. A malformed escape stays as it is.
+fn decode(text: &str) -> String {
+    let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|it| u8::try_from(it).ok());
+    let (mut rest, mut decoded) = (text.as_bytes(), Vec::new());
+    while let [first, tail @ ..] = rest {
+        let escaped = tail.first().and_then(digit).zip(tail.get(1).and_then(digit));
+        let (byte, len) = match (first, escaped) {
+            (b'%', Some((high, low))) => (high << 4 | low, 3),
+            (b'+', _) => (b' ', 1),
+            _ => (*first, 1),
+        };
+        decoded.push(byte);
+        rest = &rest[len..];
+    }
+    String::from_utf8_lossy(&decoded).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn decodes_escapes_and_keeps_malformed_ones() {
+        assert_eq!(decode("name%5b%5D+%C3%A9"), "name[] é");
+        assert_eq!(decode("%zz%4%"), "%zz%4%");
+    }
+}

@@ -1,0 +1,104 @@
+//! The thread that serves the admin server and the Prometheus endpoint. It starts before the data
+//! is loaded, so that liveness probes are answered meanwhile.
+
+use std::io;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::task::LocalSet;
+
+use super::settings::schemes;
+use crate::admin::commands::{AdminServer, Authorizer};
+use crate::admin::exporter::Exporter;
+use crate::admin::status::StatusSlot;
+use crate::config::{Admin, Prometheus, Scheme, ServerConfig};
+use crate::http::{Port, PortTls};
+use crate::metrics::Metrics;
+use crate::net::listen_address::ListenAddress;
+use crate::net::tls::ServerTls;
+use crate::runtime::single_threaded;
+
+const METRICS_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The running thread. Dropping it closes the ports and their connections.
+pub(super) struct HttpThread(Option<(oneshot::Sender<()>, JoinHandle<()>)>);
+
+impl HttpThread {
+    /// Opens the configured ports. Without any, there is no thread.
+    pub(super) fn start(
+        config: &ServerConfig,
+        tls: &ServerTls,
+        metrics: &Metrics,
+        status: &Arc<StatusSlot>,
+    ) -> io::Result<HttpThread> {
+        if config.http.admin.is_none() && config.http.prometheus.is_none() {
+            return Ok(HttpThread(None));
+        }
+        let runtime = single_threaded()?;
+        let admin = config.http.admin.as_ref().map(|admin| {
+            let authorizer =
+                Authorizer { schemes: schemes(config), skip_acl: config.access.skip_acl };
+            let port = admin_port(admin, tls, metrics);
+            let handler = AdminServer::new(admin.clone(), authorizer, status.clone());
+            (runtime.block_on(port.open()), port, handler)
+        });
+        let exporter = config.http.prometheus.as_ref().map(|prometheus| {
+            let port = metrics_port(prometheus);
+            let handler = Exporter::new(prometheus, metrics.clone(), status.clone());
+            (runtime.block_on(port.open()), port, handler)
+        });
+        let (stop, stopped) = oneshot::channel();
+        let thread = thread::Builder::new().name("http".into()).spawn(move || {
+            let tasks = LocalSet::new();
+            if let Some((listener, port, handler)) = admin {
+                tasks.spawn_local(port.serve(listener, handler));
+            }
+            if let Some((listener, port, handler)) = exporter {
+                tasks.spawn_local(port.serve(listener, handler));
+            }
+            // Nothing is ever sent; the sender is dropped.
+            let _ = tasks.block_on(&runtime, stopped);
+            drop(tasks);
+            runtime.shutdown_background();
+        })?;
+        Ok(HttpThread(Some((stop, thread))))
+    }
+}
+
+impl Drop for HttpThread {
+    fn drop(&mut self) {
+        if let Some((stop, thread)) = self.0.take() {
+            drop(stop);
+            // A thread that panicked has already printed its message.
+            let _ = thread.join();
+        }
+    }
+}
+
+fn admin_port(admin: &Admin, tls: &ServerTls, metrics: &Metrics) -> Port {
+    let is_unified = admin.scheme == Scheme::Unified;
+    assert_eq!(tls.admin.is_some(), admin.scheme != Scheme::Http, "HTTPS needs loaded stores");
+    Port {
+        name: "admin server",
+        path: admin.command_url.clone(),
+        address: ListenAddress::new(&admin.host, admin.port),
+        idle_timeout: Duration::from_millis(admin.idle_timeout_ms.into()),
+        tls: (tls.admin.clone()).map(|endpoint| PortTls {
+            endpoint,
+            is_unified,
+            metrics: metrics.clone(),
+        }),
+    }
+}
+
+fn metrics_port(prometheus: &Prometheus) -> Port {
+    Port {
+        name: "Prometheus endpoint",
+        path: "/metrics".into(),
+        address: ListenAddress::new(&prometheus.host, prometheus.port),
+        idle_timeout: METRICS_IDLE_TIMEOUT,
+        tls: None,
+    }
+}
