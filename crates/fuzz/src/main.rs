@@ -86,6 +86,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "log", run: files::log, examples: files::logs },
     Target { name: "snapshot", run: files::snapshot, examples: files::snapshots },
     Target { name: "config", run: text::config, examples: text::configs },
+    Target { name: "members", run: text::members, examples: text::member_lists },
     Target { name: "word", run: text::word, examples: text::words },
     Target { name: "certificate", run: tls::fuzz::certificate, examples: tls_input::certificates },
     Target { name: "jks", run: tls::fuzz::jks, examples: tls_input::jks_files },

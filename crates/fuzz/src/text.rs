@@ -1,9 +1,10 @@
-//! Fuzz targets for text input: configuration files and four-letter words.
+//! Fuzz targets for text input: configuration files, member lists and four-letter words.
 
 use std::io;
 use std::net::IpAddr;
 use std::path::Path;
 
+use node::zab::QuorumConfig;
 use server::config::{CommandLine, HostEnv, ServerConfig};
 use server::four_letter::{Whitelist, Word, trace_mask};
 
@@ -39,6 +40,33 @@ pub(crate) fn configs() -> Vec<Vec<u8>> {
                 clientPort=2181\nautopurge.snapRetainCount=3\n4lw.commands.whitelist=stat, ruok\n\
                 snapshot.compression.method=gz\nclientPortAddress=\\u0031.2.3.4\n";
     vec![text.into(), b"dataDir=/d\nclientPort=1\nserver.1=a:2888:3888:observer;2181\n".into()]
+}
+
+/// Parses the input as the member list that servers exchange. What is accepted must survive its own
+/// text form, because a server saves and forwards that.
+pub(crate) fn members(bytes: &[u8]) {
+    match QuorumConfig::parse(&String::from_utf8_lossy(bytes)) {
+        Ok(config) => {
+            assert!(!config.quorum.is_met(|_| false), "the empty set is a quorum");
+            // A member's addresses are a set, which the text lists in its own order.
+            let sorted = |mut config: QuorumConfig| {
+                config.addresses.values_mut().for_each(|address| address.peers.sort());
+                config
+            };
+            assert_eq!(QuorumConfig::parse(&config.to_text()).map(sorted), Ok(sorted(config)));
+        }
+        Err(error) => assert!(!error.to_string().is_empty()),
+    }
+}
+
+pub(crate) fn member_lists() -> Vec<Vec<u8>> {
+    let lists = [
+        "server.1=a:2888:3888:participant;0.0.0.0:2181\nserver.2=b:2888:3888;2181\n\
+         server.3=[::1]:2888:3888|c:2889:3889:observer;[::]:2181\nversion=100000000",
+        "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\ngroup.1=1:2\ngroup.2=3\nweight.1=2\n\
+         weight.2=0\nversion=0",
+    ];
+    lists.map(Vec::from).into()
 }
 
 /// Parses the input as a four-letter word. The remaining bytes serve as both its argument and the
