@@ -5,10 +5,13 @@ use std::io::Write;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::{Session, encoded};
-use compat::{Kind, Server, Settings};
+use compat::ensemble::Ensemble;
+use compat::{Kind, Server, Settings, wait_until};
 use wire::{Acl, CreateMode, Id, OpCode, Perms, SetAclRequest};
 
-use crate::support::{JAVA, Reply, SUPER, command, connect_admin, request, start, start_ensemble};
+use crate::support::{
+    DEADLINE, JAVA, Reply, SUPER, command, connect_admin, request, settings, start, start_ensemble,
+};
 
 const UNLIMITED: &str = "admin.rateLimiterIntervalInMS=0";
 
@@ -142,7 +145,82 @@ fn restore_authenticates_before_it_reads_a_bounded_body() -> Result<()> {
     ensure!(request(&server, "POST /commands/restore", SUPER, &[0; 2001])?.status == 413);
     ensure!(restore_in_chunks(&server, SUPER, b"")?.0 == [100, 500]);
     let (statuses, text) = restore_in_chunks(&server, SUPER, &file)?;
-    ensure!(statuses == [100, 501] && text.contains("rookeeper restore"), "{text}");
+    ensure!(statuses == [100, 200] && text.contains("last_zxid"), "{text}");
     ensure!(!server.data_dir().join("rookeeper.restore.tmp").exists());
     Ok(())
+}
+
+fn restore(server: &Server, file: &[u8]) -> Result<Reply> {
+    request(server, "POST /commands/restore", SUPER, file)
+}
+
+fn wait_for_children(server: &Server, expected: &[&str]) -> Result<()> {
+    wait_until("the server has these znodes", DEADLINE, || {
+        let session = Session::open(server.addr(), 10_000);
+        let mut children = session.and_then(|mut it| it.children("/", false)).unwrap_or_default();
+        children.sort();
+        Ok(children == expected)
+    })
+}
+
+/// Returns a snapshot with `/kept` and an ephemeral znode, and then creates `/later`.
+fn snapshot_before_a_write(server: &Server) -> Result<Vec<u8>> {
+    let mut session = Session::open(server.addr(), 30_000)?;
+    session.create("/kept", b"", CreateMode::Persistent)?;
+    session.create("/ephemeral", b"", CreateMode::Ephemeral)?;
+    let file = snapshot(server, SUPER)?.body;
+    session.create("/later", b"", CreateMode::Persistent)?;
+    Ok(file)
+}
+
+/// C-108
+#[test]
+fn a_standalone_restore_is_durable_and_a_damaged_one_changes_nothing() -> Result<()> {
+    let (_folder, mut server) = start(Kind::rookeeper(), UNLIMITED)?;
+    let file = snapshot_before_a_write(&server)?;
+    ensure!(restore(&server, &file[..file.len() / 2])?.status == 500);
+    wait_for_children(&server, &["ephemeral", "kept", "later", "zookeeper"])?;
+    let reply = restore(&server, &file)?;
+    ensure!(reply.json()?["last_zxid"] == (1_i64 << 32) + 1, "{}", reply.text());
+    Session::open(server.addr(), 10_000)?.create("/new", b"", CreateMode::Persistent)?;
+    for kind in [Kind::rookeeper(), JAVA] {
+        server.kill9()?;
+        server.restart_as(kind)?;
+        wait_for_children(&server, &["kept", "new", "zookeeper"])?;
+    }
+    Ok(())
+}
+
+/// C-108
+#[test]
+fn any_voter_restores_the_whole_ensemble_and_an_absent_member_resyncs() -> Result<()> {
+    let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::rookeeper(); 3]);
+    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), |it| settings(it, UNLIMITED))?;
+    let leader = ensemble.leader()?;
+    let (follower, absent) = ((leader + 1) % 3, (leader + 2) % 3);
+    let file = snapshot_before_a_write(&ensemble.servers[leader])?;
+    wait_for_children(&ensemble.servers[absent], &["ephemeral", "kept", "later", "zookeeper"])?;
+    ensemble.servers[absent].kill9()?;
+    let mut last = 0;
+    for member in [leader, follower] {
+        let reply = restore(&ensemble.servers[member], &file)?;
+        let zxid = reply.json()?["last_zxid"].as_i64().with_context(|| reply.text())?;
+        ensure!(zxid > std::mem::replace(&mut last, zxid));
+        wait_for_children(&ensemble.servers[follower], &["kept", "zookeeper"])?;
+    }
+    ensemble.servers[follower].kill9()?;
+    ensemble.servers[absent].respawn()?;
+    [leader, absent].iter().try_for_each(|member| {
+        wait_for_children(&ensemble.servers[*member], &["kept", "zookeeper"])
+    })
+}
+
+#[test]
+fn restore_is_refused_beside_a_java_member() -> Result<()> {
+    let (folder, kinds) = (tempfile::tempdir()?, [JAVA, Kind::rookeeper()]);
+    let ensemble = Ensemble::start_with(&kinds, folder.path(), |it| settings(it, UNLIMITED))?;
+    let ours = &ensemble.servers[1];
+    let reply = restore(ours, &snapshot_before_a_write(ours)?)?;
+    ensure!(reply.status == 409 && reply.text().contains("rookeeper restore"), "{}", reply.text());
+    wait_for_children(ours, &["ephemeral", "kept", "later", "zookeeper"])
 }

@@ -6,6 +6,7 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 mod disk_queue;
+mod restore;
 mod shared;
 
 mod boot;

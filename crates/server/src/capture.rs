@@ -301,6 +301,7 @@ fn fmt_peer_message(peer_message: &PeerMessage, f: &mut fmt::Formatter<'_>) -> f
             node::DigestStatus::Differs(zxid) => write!(f, "DIGESTREPORT, differs since {zxid}"),
         },
         PeerMessage::DigestQuery => write!(f, "DIGESTQUERY"),
+        PeerMessage::HandOver => write!(f, "HANDOVER"),
         PeerMessage::Resync => write!(f, "RESYNC"),
         PeerMessage::SyncHeartbeat => write!(f, "PING"),
     }

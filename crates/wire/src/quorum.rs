@@ -129,6 +129,8 @@ kinds! {
     DigestQuery = 1003;
     /// Extension, leader to learner: the learner may replace its tree with a snapshot.
     Resync = 1004;
+    /// Extension, follower to leader: asks the leader to hand over, for a restore.
+    HandOver = 1005;
 }
 
 /// Appended to the data of FOLLOWERINFO, OBSERVERINFO and LEADERINFO if the sender supports the

@@ -183,11 +183,11 @@ impl Role {
     pub(crate) fn handle_accepted_epoch_saved<P: Clone>(
         &mut self,
         epoch: Epoch,
-        history: &History<P>,
+        history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) {
         if let Role::Leading(leader) = self {
-            leader.handle_accepted_epoch_saved(epoch, ctx);
+            leader.handle_accepted_epoch_saved(epoch, history, ctx);
         } else if let Role::Learning(learner) = self {
             learner.handle_accepted_epoch_saved(epoch, history, ctx);
         }

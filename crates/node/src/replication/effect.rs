@@ -24,6 +24,10 @@ pub enum PeerInput {
     SnapshotReceived(LogPosition, Box<Tree>),
     /// The tree has been reloaded from disk ([`Reload::Required`]).
     Reloaded(Box<Tree>),
+    /// Replaces all state with this tree, whose snapshot is staged under this key, at the zxid from
+    /// [`ServerCore::restore_zxid`](crate::ServerCore::restore_zxid). [`Effect::RestoreEnded`]
+    /// follows. A standalone server takes this input too.
+    Restore(LogPosition, Box<Tree>),
     /// The link to the leader is not being read, because the disk is behind.
     Backpressure,
 }
@@ -108,11 +112,24 @@ pub enum Effect {
         /// The voter that has reported the list; `None` for the pending configuration.
         reported_by: Option<ServerId>,
     },
+    /// Reports the outcome of [`PeerInput::Restore`].
+    RestoreEnded(RestoreOutcome),
     /// Frees a tree that is no longer needed, off the request path.
     DropTree(Box<Tree>),
 }
 
-/// A disk operation of an ensemble member, other than an append.
+/// How a restore has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestoreOutcome {
+    /// The new state is durable, on a quorum if the server is in an ensemble.
+    Restored,
+    /// Nothing has changed.
+    Canceled,
+    /// This member has the new state, but lost its quorum. The next election decides.
+    Unknown,
+}
+
+/// A disk operation other than an append.
 #[derive(Clone, Debug)]
 pub enum DiskOp {
     /// Removes the log entries after a position, and reports it like an append. If a reload is
@@ -132,7 +149,8 @@ pub enum DiskOp {
         snapshot: LogPosition,
         /// The last zxid of this server's previous tree.
         own: Zxid,
-        /// True if the previous tree had the wrong digest. Its files are then kept.
+        /// True if the previous tree had the wrong digest, or is replaced by a restore. Its files
+        /// are then kept.
         is_resync: bool,
     },
     /// Deletes a staged snapshot that is no longer needed.

@@ -43,6 +43,17 @@ pub(crate) enum ApplyStep {
     Synced,
     Established(Epoch),
     Looking(Option<ElectionCause>),
+    Restore(RestoreStep),
+}
+
+/// A step of a restore.
+#[derive(Clone, Copy)]
+pub(crate) enum RestoreStep {
+    /// The staged snapshot replaces the files.
+    Install,
+    /// A standalone server has installed it, and serves again.
+    Resume,
+    Cancel,
 }
 
 /// An effect of ZAB that waits for its turn.
@@ -230,6 +241,8 @@ impl QuorumMember {
                 Zab::Confirmed(ping_seq) => Queued::Apply(ApplyStep::Confirmed(ping_seq)),
                 Zab::Established(epoch) => Queued::Apply(ApplyStep::Established(epoch)),
                 Zab::Looking(cause) => Queued::Apply(ApplyStep::Looking(cause)),
+                Zab::Restore(_) => Queued::Apply(ApplyStep::Restore(RestoreStep::Install)),
+                Zab::RestoreCanceled => Queued::Apply(ApplyStep::Restore(RestoreStep::Cancel)),
                 Zab::Send(to, packet) => Queued::Send(to, packet),
                 Zab::Append(position, entry) => Queued::Append(position, entry),
                 Zab::Notify(to, vote) => Queued::Shell(Effect::Notify(to, vote)),

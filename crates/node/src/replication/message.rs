@@ -59,6 +59,8 @@ pub enum PeerMessage {
     DigestQuery,
     /// Leader to learner: a quorum has the leader's digest, so the learner may take a snapshot.
     Resync,
+    /// Follower to leader: hand over, because the follower restores a snapshot.
+    HandOver,
     /// Learner to leader: the sync is still in progress. It is sent as an empty PING, which a Java
     /// leader would mistake for the acknowledgement of NEWLEADER (C-052).
     SyncHeartbeat,
@@ -78,6 +80,7 @@ impl PeerMessage {
                 | PeerMessage::DigestReport(_)
                 | PeerMessage::DigestQuery
                 | PeerMessage::Resync
+                | PeerMessage::HandOver
                 | PeerMessage::SyncHeartbeat
         )
     }
@@ -116,6 +119,7 @@ impl PeerMessage {
             PeerMessage::Synced => write(out, PacketKind::Sync, Zxid::ZERO, None),
             PeerMessage::DigestReport(report) => write_digest_report(*report, out),
             PeerMessage::DigestQuery => write(out, PacketKind::DigestQuery, Zxid::NONE, None),
+            PeerMessage::HandOver => write(out, PacketKind::HandOver, Zxid::NONE, None),
             PeerMessage::Resync => write(out, PacketKind::Resync, Zxid::NONE, None),
         }
     }
@@ -165,6 +169,7 @@ impl PeerMessage {
                 };
                 PeerMessage::DigestReport(DigestReport { status, requests_resync: data.read()? })
             }
+            PacketKind::HandOver => PeerMessage::HandOver,
             PacketKind::Proposal
             | PacketKind::Commit
             | PacketKind::DigestQuery
@@ -229,6 +234,7 @@ impl PeerMessage {
             | PacketKind::FollowerInfo
             | PacketKind::ObserverInfo
             | PacketKind::DigestReport
+            | PacketKind::HandOver
             | PacketKind::AckEpoch => return Err(unexpected(packet)),
         })
     }
@@ -447,6 +453,7 @@ mod tests {
             PeerMessage::Pong(8, vec![SessionTouch { session: SessionId(1), timeout_ms: 4000 }]),
             PeerMessage::Pong(9, vec![]),
             PeerMessage::Request(request),
+            PeerMessage::HandOver,
             PeerMessage::DigestReport(DigestReport {
                 status: DigestStatus::Unknown,
                 requests_resync: false,

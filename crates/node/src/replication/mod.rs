@@ -23,10 +23,12 @@ use base::{Now, Zxid};
 use zab::LogPosition;
 
 pub use self::digests::{DigestReport, DigestStatus};
-pub use self::effect::{DiskOp, Effect, LeaderStats, PeerInput, Reload, ServerMode};
+pub use self::effect::{
+    DiskOp, Effect, LeaderStats, PeerInput, Reload, RestoreOutcome, ServerMode,
+};
 pub(crate) use self::leader_state::{LeaderState, SyncWaiter};
 pub(crate) use self::learner_state::{LearnerState, LearnerSyncWaiter, Revalidation};
-pub(crate) use self::member::{ApplyStep, QuorumMember, ReloadState};
+pub(crate) use self::member::{ApplyStep, QuorumMember, ReloadState, RestoreStep};
 pub use self::message::{
     Entry, ForwardedRequest, PeerMessage, decode_notification, encode_notification,
 };
@@ -70,14 +72,14 @@ impl Replication {
     /// True if a step is ready to run under the write lock.
     pub(crate) fn has_steps(&self, role: &Role) -> bool {
         match self {
-            Replication::Standalone(log) => log.committed.is_some(),
+            Replication::Standalone(log) => log.committed.is_some() || log.restore_step.is_some(),
             Replication::Quorum(member) => member.has_steps(role),
         }
     }
 
     pub(crate) fn next_step(&mut self, role: &mut Role) -> Option<ApplyStep> {
         match self {
-            Replication::Standalone(log) => log.committed.take().map(ApplyStep::Commit),
+            Replication::Standalone(log) => log.next_step(),
             Replication::Quorum(member) => member.next_step(role),
         }
     }
@@ -95,9 +97,16 @@ impl Replication {
         self.member().is_none_or(|member| member.peer.leading_epoch() == Some(zxid.epoch()))
     }
 
+    pub(crate) fn push_effect(&mut self, effect: Effect) {
+        match self {
+            Replication::Standalone(log) => log.effects.push_back(effect),
+            Replication::Quorum(member) => member.push_effect(effect),
+        }
+    }
+
     pub(crate) fn next_effect(&mut self) -> Option<Effect> {
         match self {
-            Replication::Standalone(log) => log.appends.pop_front().map(Effect::Append),
+            Replication::Standalone(log) => log.effects.pop_front(),
             Replication::Quorum(member) => member.next_effect(),
         }
     }

@@ -5,27 +5,52 @@ use alloc::vec::Vec;
 
 use base::{Zxid, mutant};
 
+use super::effect::{DiskOp, Effect};
+use super::member::{ApplyStep, RestoreStep};
 use super::message::Entry;
 use crate::primary::AppendBatch;
 
 #[derive(Default)]
 pub(crate) struct Standalone {
-    /// Batches that the shell has yet to take for the log.
-    pub(super) appends: VecDeque<AppendBatch>,
+    /// The appends and other effects that the shell has yet to take.
+    pub(super) effects: VecDeque<Effect>,
     /// The proposed transactions that are not applied yet.
     entries: VecDeque<(Zxid, Entry)>,
     /// A commit that has not been applied yet.
     pub(super) committed: Option<Zxid>,
+    pub(crate) restore_step: Option<RestoreStep>,
+    /// True while a restore replaces the log. Its transactions then commit no more.
+    is_replaced: bool,
 }
 
 impl Standalone {
     pub(super) fn propose(&mut self, batch: AppendBatch) {
         self.entries.extend(batch.slices());
         mutant!(AnsweredBeforeDurable, self.committed = Some(batch.position.zxid));
-        self.appends.push_back(batch);
+        self.effects.push_back(Effect::Append(batch));
+    }
+
+    /// Drops the transactions that are not applied, and replaces the log through these operations.
+    pub(crate) fn replace(&mut self, ops: impl IntoIterator<Item = DiskOp>) {
+        self.entries.clear();
+        self.is_replaced = true;
+        self.effects.extend(ops.into_iter().map(Effect::Disk));
+    }
+
+    /// Records that the log has been replaced.
+    pub(crate) fn handle_installed(&mut self) {
+        (self.is_replaced, self.restore_step) = (false, Some(RestoreStep::Resume));
+    }
+
+    pub(super) fn next_step(&mut self) -> Option<ApplyStep> {
+        let commit = self.committed.take().map(ApplyStep::Commit);
+        commit.or_else(|| self.restore_step.take().map(ApplyStep::Restore))
     }
 
     pub(super) fn handle_persisted(&mut self, durable: Zxid) {
+        if self.is_replaced {
+            return;
+        }
         let last = self.entries.back().map(|(zxid, _)| *zxid);
         assert!(last.is_none_or(|last| durable <= last), "{durable} is durable but not proposed");
         mutant!(CommitRunsAhead, let durable = last.unwrap_or(durable));

@@ -22,7 +22,11 @@ impl ServerCore {
                 continue;
             }
             self.apply_upto(cx, committed.take());
-            self.run_member_step(cx, step);
+            if let ApplyStep::Restore(step) = step {
+                self.run_restore_step(cx, step);
+            } else {
+                self.run_member_step(cx, step);
+            }
         }
         self.apply_upto(cx, committed);
         self.complete_syncs(&mut cx.shared());

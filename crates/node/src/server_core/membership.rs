@@ -11,13 +11,26 @@ use zab::{ElectionCause, Input, LeaderLostReason, Packet, PeerFault, QuorumConfi
 use super::{ApplyContext, Context, ServerCore};
 use crate::replication::{
     ApplyStep, DiskOp, Effect, Entry, LeaderState, LearnerState, PeerInput, PeerMessage,
-    QuorumMember, Reload, ReloadState, Role, ServerMode, notification_input, parse_config,
+    QuorumMember, Reload, ReloadState, Replication, RestoreOutcome, Role, ServerMode,
+    notification_input, parse_config,
 };
 
 impl ServerCore {
     pub(super) fn handle_peer_input(&mut self, cx: &mut Context<'_>, input: PeerInput) {
-        let Some(member) = self.replication.member_mut() else { return };
+        let member = match (&mut self.replication, &input) {
+            (Replication::Quorum(member), _) => member,
+            (Replication::Standalone(log), PeerInput::Zab(Input::CurrentEpochSaved(_))) => {
+                return log.handle_installed();
+            }
+            (Replication::Standalone(_), _) => {
+                if let PeerInput::Restore(staged, tree) = input {
+                    self.start_restore(cx.now, staged, tree);
+                }
+                return;
+            }
+        };
         match input {
+            PeerInput::Restore(staged, tree) => self.start_restore(cx.now, staged, tree),
             PeerInput::Zab(input) => member.handle_zab_input(&mut self.role, cx.now, input),
             PeerInput::Notified(from, message) => {
                 member.handle_zab_input(&mut self.role, cx.now, notification_input(from, &message));
@@ -83,7 +96,10 @@ impl ServerCore {
             PeerMessage::SyncHeartbeat => {
                 member.handle_zab_input(role, now, Input::SnapshotSending(from))
             }
-            PeerMessage::Request(_) | PeerMessage::Revalidate(_) | PeerMessage::DigestReport(_)
+            PeerMessage::Request(_)
+            | PeerMessage::Revalidate(_)
+            | PeerMessage::DigestReport(_)
+            | PeerMessage::HandOver
                 if !member.is_followed_by(from) => {}
             PeerMessage::Request(request) if member.peer.is_observer_master() => {
                 self.relay_request(now, from, request);
@@ -96,6 +112,7 @@ impl ServerCore {
             PeerMessage::Revalidated(session, is_valid) => self.handle_verdict(session, is_valid),
             PeerMessage::Synced => member.queue_sync_reply(),
             PeerMessage::DigestReport(report) => self.handle_digest_report(from, report),
+            PeerMessage::HandOver => member.handle_zab_input(role, now, Input::HandOver),
             PeerMessage::DigestQuery => self.handle_digest_query(),
             PeerMessage::Resync => self.handle_resync(now, from),
         }
@@ -132,7 +149,9 @@ impl ServerCore {
         let Some(member) = self.replication.member_mut() else { return };
         let tree = &mut cx.replica.tree;
         match step {
-            ApplyStep::Commit(_) => unreachable!("commits are applied in batches"),
+            ApplyStep::Commit(_) | ApplyStep::Restore(_) => {
+                unreachable!("the caller runs this step")
+            }
             ApplyStep::SendSnapshot(to, since) => {
                 member.push_effect(Effect::SendSnapshot { to, since, view: tree.view() });
             }
@@ -167,7 +186,10 @@ impl ServerCore {
                 }
             }
             ApplyStep::Synced => self.handle_sync_reply(&mut cx.shared()),
-            ApplyStep::Established(epoch) => self.start_serving(tree, cx.now, epoch),
+            ApplyStep::Established(epoch) => {
+                self.start_serving(tree, cx.now, epoch);
+                self.end_installed_restore(RestoreOutcome::Restored);
+            }
             ApplyStep::Looking(cause) => {
                 if let Some(staged) = member.staged_tree.take() {
                     member.push_effect(Effect::DropTree(staged));
@@ -183,6 +205,7 @@ impl ServerCore {
                     member.push_disk_op(DiskOp::Reload);
                 }
                 self.stop_serving(cx);
+                self.end_installed_restore(RestoreOutcome::Unknown);
             }
         }
     }
@@ -215,7 +238,7 @@ impl ServerCore {
 
     /// Ends the role and closes all connections. Pending requests get no reply, so their outcome is
     /// unknown to clients.
-    fn stop_serving(&mut self, cx: &mut ApplyContext<'_, '_>) {
+    pub(super) fn stop_serving(&mut self, cx: &mut ApplyContext<'_, '_>) {
         self.role.enter(Role::Looking { since_ms: cx.now.mono_ms });
         self.sessions =
             SessionTracker::new(self.settings.tick_ms, cx.replica.tree.options().hash_seed);

@@ -22,6 +22,7 @@ mod local;
 mod membership;
 mod reconfig;
 mod relay;
+mod restore;
 mod resync;
 mod status;
 
@@ -92,6 +93,7 @@ pub struct ServerCore {
     locals: SessionTracker,
     role: Role,
     replication: Replication,
+    restore: Option<restore::Restore>,
 }
 
 impl ServerCore {
@@ -130,6 +132,7 @@ impl ServerCore {
             locals: SessionTracker::new(settings.tick_ms, hash_seed),
             role: Role::Looking { since_ms: now.mono_ms },
             replication,
+            restore: None,
             settings,
         }
     }

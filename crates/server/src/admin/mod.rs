@@ -5,6 +5,7 @@ pub(crate) mod commands;
 pub(crate) mod exporter;
 pub mod four_letter;
 
+pub(crate) mod restore;
 pub(crate) mod status;
 
 mod environment;

@@ -104,6 +104,11 @@ impl PeerLinks {
         link.is_some_and(|link| link.unsent_bytes() > MemoryBudget::IN_FLIGHT_SOFT.bytes())
     }
 
+    /// True if a connected leader or learner does not support Rookeeper's extensions.
+    pub(crate) fn has_java_peer(&self) -> bool {
+        self.table.lock().iter().any(|(_, link)| !link.has_extensions())
+    }
+
     /// Changes the table, and closes the links that have left it.
     fn update<R>(&self, change: impl FnOnce(&mut LinkTable<Arc<Link>>) -> R) -> R {
         let mut table = self.table.lock();
@@ -158,17 +163,21 @@ impl PeerLinks {
                 self.table.lock().admitted().for_each(|link| link.request_snapshot(position));
             }
             Effect::StartElection(Some(ElectionCause::Shutdown)) => self.leave(),
-            Effect::StartElection(Some(ElectionCause::SteppedDown(
-                StepDownReason::Reconfigured(_),
-            ))) => {
-                // The learners find the successor in the last packets.
+            Effect::StartElection(Some(
+                ElectionCause::SteppedDown(StepDownReason::Reconfigured(_))
+                | ElectionCause::Restore,
+            )) => {
+                // The last packets name the successor, or complete its log.
                 let mut table = self.table.lock();
                 table.disconnect_all();
                 table.take_dropped().into_iter().for_each(|(_, link)| link.close_after_flush());
             }
             Effect::StartElection(_) => self.update(LinkTable::disconnect_all),
             Effect::DropTree(tree) => self.spawn_job(BackgroundJob::DropTree(tree)),
-            Effect::StartServing(..) | Effect::Append(_) | Effect::Disk(_) => {}
+            Effect::StartServing(..)
+            | Effect::Append(_)
+            | Effect::Disk(_)
+            | Effect::RestoreEnded(_) => {}
         }
     }
 

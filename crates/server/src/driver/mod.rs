@@ -16,6 +16,7 @@ pub(crate) mod links;
 pub(crate) mod log_queue;
 pub(crate) mod membership;
 mod quorum_metrics;
+mod restore;
 mod shell;
 mod state_log;
 pub(crate) mod throttle;
@@ -136,6 +137,7 @@ pub(crate) struct Driver {
     pub(crate) audit: Option<Arc<Mutex<Tracker>>>,
     pub(crate) auth_failed: AtomicU64,
     pub(crate) tls: ServerTls,
+    pub(crate) restore: restore::RestoreSlot,
     next_timeout_ms: AtomicI64,
     /// Notified when the core's next timeout moves earlier.
     pub(crate) timer_changed: Notify,
@@ -182,6 +184,7 @@ impl Driver {
             audit: None,
             auth_failed: AtomicU64::new(0),
             tls: ServerTls::default(),
+            restore: restore::RestoreSlot::default(),
             next_timeout_ms: AtomicI64::new(0),
             timer_changed: Notify::new(),
             is_looking: AtomicBool::new(links.is_some()),

@@ -87,8 +87,13 @@ impl Shell for DriverShell<'_> {
                 driver.log.update(|queue| queue.push_append(append, now_ms));
             }
             (Effect::Disk(op), _) => driver.log.update(|queue| queue.push_op(op)),
+            (Effect::RestoreEnded(outcome), _) => driver.restore.report(outcome),
+            // A standalone server has no job queue. If no thread starts, the tree is freed here.
+            (Effect::DropTree(tree), None) => {
+                drop(std::thread::Builder::new().spawn(|| drop(tree)))
+            }
             (effect, Some(links)) => links.execute(effect),
-            (_, None) => unreachable!("a standalone server only appends"),
+            (_, None) => unreachable!("a standalone server has no peers"),
         }
     }
 

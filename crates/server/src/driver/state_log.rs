@@ -113,6 +113,7 @@ fn log_sync(me: ServerId, learner: ServerId, mode: &str, zxid: Zxid) {
 fn describe_election_cause(cause: ElectionCause) -> String {
     match cause {
         ElectionCause::Shutdown => "shutting down".into(),
+        ElectionCause::Restore => "a snapshot is restored".into(),
         ElectionCause::NewConfig => "new configuration".into(),
         ElectionCause::SteppedDown(reason) => match reason {
             StepDownReason::QuorumLost => "quorum lost".into(),

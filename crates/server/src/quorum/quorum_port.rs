@@ -254,6 +254,15 @@ async fn read(
             if packet.announces_extensions() {
                 link.enable_extensions();
             }
+            let has_java_peer =
+                || quorum.driver.links.as_ref().is_some_and(|it| it.has_java_peer());
+            if matches!(message, PeerMessage::HandOver) && has_java_peer() {
+                tracing::warn!(
+                    server = link.peer.0,
+                    "restore refused; the ensemble has a Java member"
+                );
+                continue;
+            }
             is_snapshot_next = matches!(message, PeerMessage::Zab(Packet::Snap(_)));
             inputs.push(PeerInput::Message(link.peer, message));
         }

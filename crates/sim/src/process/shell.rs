@@ -133,7 +133,7 @@ impl Shell for SimShell {
             | Effect::StartServing(..)
             | Effect::MembershipChanged(_)
             | Effect::AwaitingQuorum { .. } => self.effects.push_back(HostEffect::Core(effect)),
-            Effect::DropTree(_) => {}
+            Effect::DropTree(_) | Effect::RestoreEnded(_) => {}
         }
     }
 }

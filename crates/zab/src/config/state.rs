@@ -11,7 +11,7 @@
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 
-use base::{ServerId, Zxid, mutant};
+use base::{Epoch, ServerId, Zxid, mutant};
 
 use super::QuorumConfig;
 use crate::quorum::Quorum;
@@ -90,6 +90,15 @@ impl ConfigState {
     /// The version of the pending configuration, or else of the committed one.
     pub(crate) fn latest_version(&self) -> Zxid {
         self.pending().unwrap_or(self.committed()).version
+    }
+
+    /// The first epoch after `highest` that `leader` may choose. Voters with an oracle choose epochs
+    /// without each other. The lower id takes the odd ones, so that even after a wrong answer no
+    /// zxid names two transactions (C-103).
+    pub(crate) fn epoch_after(&self, highest: Epoch, leader: ServerId) -> Epoch {
+        let next = highest.next();
+        let is_partners = |partner| next.0.is_multiple_of(2) == (leader < partner);
+        if self.oracle_partner(leader).is_some_and(is_partners) { next.next() } else { next }
     }
 
     // --- changes

@@ -12,7 +12,7 @@
 //! # Invariants
 //! - The leader announces an epoch only after its own `acceptedEpoch` is durable, and sends its
 //!   history only after its `currentEpoch` is.
-//! - The leader's log does not change until the epoch is established.
+//! - The leader's log does not change until the epoch is established, except by a restore.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -22,13 +22,13 @@ use base::{Epoch, ServerId, Zxid, mutant};
 use super::learners::LearnerProgress;
 use super::{Leader, Phase, StepDownReason, with_leader};
 use crate::config::QuorumConfig;
-use crate::history::History;
+use crate::history::{History, LogPosition};
 use crate::packet::{LearnerInfo, Packet};
 use crate::peer::{Context, Effect, PeerFault};
 
 /// A learner cannot plausibly be further ahead, because each accepted epoch needed a quorum.
 /// Trusting such a claim could exhaust the epochs.
-const EPOCHS_AHEAD_MAX: u32 = 1 << 16;
+pub(crate) const EPOCHS_AHEAD_MAX: u32 = 1 << 16;
 
 /// True if the zxid names a transaction of a standalone run. Equal zxids then do not imply equal
 /// history.
@@ -54,7 +54,7 @@ impl Leader {
     ) {
         match self.phase {
             Phase::AwaitingLearners => self.choose_epoch(ctx),
-            Phase::AwaitingEpochAcks => self.check_epoch_quorum(ctx),
+            Phase::AwaitingEpochAcks => self.check_epoch_quorum(history, ctx),
             Phase::Synchronizing | Phase::Leading => self.advance_commit(history, ctx),
             Phase::SavingAcceptedEpoch | Phase::SavingCurrentEpoch => {}
         }
@@ -120,14 +120,8 @@ impl Leader {
                 // configuration files.
                 highest = highest.max(ctx.config.latest_version().epoch());
             }
-            self.epoch = highest.next();
-            // Voters with an oracle choose epochs without each other. The lower id takes the odd
-            // ones, so that even after a wrong answer no zxid names two transactions (C-103).
-            if let Some(partner) = ctx.config.oracle_partner(ctx.me)
-                && self.epoch.0.is_multiple_of(2) == (ctx.me < partner)
-            {
-                self.epoch = self.epoch.next();
-            }
+            let restored = ctx.restore.map(|restore| restore.zxid.epoch());
+            self.epoch = ctx.config.epoch_after(highest, ctx.me).max(restored.unwrap_or_default());
             mutant!(EpochUsedAgain, self.epoch = highest);
             mutant!(OldEpochJoined, self.epoch = self.initial.epoch().next());
             self.enter(Phase::SavingAcceptedEpoch, ctx);
@@ -136,9 +130,10 @@ impl Leader {
     }
 
     /// Sends LEADERINFO, now that the leader's own `acceptedEpoch` is durable.
-    pub(crate) fn handle_accepted_epoch_saved<P>(
+    pub(crate) fn handle_accepted_epoch_saved<P: Clone>(
         &mut self,
         epoch: Epoch,
+        history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) {
         if self.phase == Phase::SavingAcceptedEpoch && epoch == self.epoch {
@@ -146,7 +141,7 @@ impl Leader {
             for (server, _) in self.learners.iter() {
                 ctx.send(server, Packet::LeaderInfo(epoch));
             }
-            self.check_epoch_quorum(ctx);
+            self.check_epoch_quorum(history, ctx);
         }
     }
 
@@ -155,7 +150,7 @@ impl Leader {
         &mut self,
         from: ServerId,
         (current, last): (Option<Epoch>, Zxid),
-        history: &History<P>,
+        history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), StepDownReason> {
         if !self.learners.contains(from) {
@@ -181,7 +176,7 @@ impl Leader {
             Phase::AwaitingLearners | Phase::SavingAcceptedEpoch => {
                 self.drop_learner(from, Some(PeerFault::UnexpectedPacket), ctx)
             }
-            Phase::AwaitingEpochAcks => self.check_epoch_quorum(ctx),
+            Phase::AwaitingEpochAcks => self.check_epoch_quorum(history, ctx),
             Phase::SavingCurrentEpoch => {}
             Phase::Synchronizing | Phase::Leading => self.sync_learner(from, history, ctx),
         }
@@ -219,7 +214,7 @@ impl Leader {
         Ok(())
     }
 
-    fn check_epoch_quorum<P>(&mut self, ctx: &mut Context<'_, P>) {
+    fn check_epoch_quorum<P: Clone>(&mut self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
         if has_epoch_quorum(true, |server| self.epoch_acks.contains(&server), ctx) {
             self.enter(Phase::SavingCurrentEpoch, ctx);
             if ctx.config.latest_version() == Zxid::ZERO {
@@ -227,6 +222,12 @@ impl Leader {
                 let config = QuorumConfig::clone(ctx.config.committed());
                 let version = self.epoch.start_zxid();
                 ctx.save_pending(Some(Arc::new(QuorumConfig { version, ..config })));
+            }
+            if let Some(restore) = ctx.restore.take_if(|it| it.zxid.epoch() == self.epoch) {
+                let snapshot =
+                    LogPosition { generation: ctx.next_generation(), zxid: restore.zxid };
+                (*history, self.initial) = (history.after_snapshot(snapshot), snapshot.zxid);
+                ctx.effects.push_back(Effect::Restore(snapshot));
             }
             ctx.save_current_epoch(self.epoch);
         }

@@ -23,6 +23,7 @@ use alloc::collections::BTreeSet;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
+pub(crate) use self::discovery::EPOCHS_AHEAD_MAX;
 pub(crate) use self::discovery::is_standalone_zxid;
 use self::learners::AckTimer;
 pub use self::learners::LearnerStatus;

@@ -11,7 +11,7 @@ use alloc::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
-use super::{Effect, Peer, PeerFault};
+use super::{Effect, Peer, PeerFault, Restore};
 use crate::config::{ConfigState, QuorumConfig};
 use crate::election::ElectionTimeouts;
 use crate::history::History;
@@ -61,6 +61,7 @@ pub(crate) struct Context<'a, P> {
     pub(crate) timing: &'a Timing,
     pub(crate) config: &'a mut ConfigState,
     pub(crate) epochs: &'a mut Epochs,
+    pub(crate) restore: &'a mut Option<Restore>,
     generations: &'a mut u64,
     replaced: &'a mut Option<History<P>>,
     pub(crate) effects: &'a mut VecDeque<Effect<P>>,
@@ -139,6 +140,7 @@ impl<P: Clone> Peer<P> {
             timing: &self.timing,
             config: &mut self.config,
             epochs: &mut self.epochs,
+            restore: &mut self.restore,
             generations: &mut self.generations,
             replaced: &mut self.replaced,
             effects: &mut self.effects,

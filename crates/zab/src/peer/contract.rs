@@ -61,6 +61,12 @@ pub enum Input<P> {
     /// The oracle authorizes this server until this time, on the monotonic clock, or does not. It
     /// has no effect without [`ConfigState::with_oracle`](crate::ConfigState::with_oracle).
     OracleAnswered(Option<i64>),
+    /// Replaces the ensemble's history with a staged snapshot, whose zxid is from
+    /// [`Peer::restore_zxid`](crate::Peer::restore_zxid). On a follower, the caller must pass
+    /// [`Input::HandOver`] to the leader. [`Effect::Restore`] or [`Effect::RestoreCanceled`] follows.
+    Restore(Zxid),
+    /// A follower asks this leader to hand over, because it restores a snapshot.
+    HandOver,
     /// The deadline from [`Peer::poll_timeout`](crate::Peer::poll_timeout) has passed.
     Tick,
 }
@@ -103,6 +109,11 @@ pub enum Effect<P> {
     /// The old tree is discarded. If [`Effect::Looking`] comes before the snapshot is installed,
     /// the tree is rebuilt from the whole log.
     ReceiveSnapshot(LogPosition),
+    /// Uses the snapshot of [`Input::Restore`] like a received one: the next
+    /// [`Effect::SaveCurrentEpoch`] installs it.
+    Restore(LogPosition),
+    /// [`Input::Restore`] has failed, and has changed nothing.
+    RestoreCanceled,
     /// Makes `acceptedEpoch` durable.
     SaveAcceptedEpoch(Epoch),
     /// Makes `currentEpoch` durable and, atomically with that, installs the staged snapshot if
@@ -164,6 +175,8 @@ pub enum ElectionCause {
     LeaderLost(LeaderLostReason),
     /// The server has activated a configuration under which its role cannot go on.
     NewConfig,
+    /// The server was the leader, and has handed over for a [restore](Input::Restore).
+    Restore,
     /// The server is [shutting down](Input::Shutdown), and notifies the others that it abstains.
     Shutdown,
 }

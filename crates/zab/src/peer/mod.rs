@@ -14,6 +14,7 @@ mod contract;
 mod disk;
 mod oracle;
 mod reconfig;
+mod restore;
 mod transitions;
 
 use alloc::collections::{BTreeMap, VecDeque};
@@ -24,6 +25,7 @@ pub(crate) use self::context::Context;
 pub use self::context::{Epochs, Timing};
 pub use self::contract::{Effect, ElectionCause, Input, PeerFault};
 use self::disk::DiskHealth;
+use self::restore::Restore;
 use crate::config::{ConfigState, Membership, QuorumConfig};
 use crate::election::{Election, ElectionContext};
 use crate::follower::Follower;
@@ -61,6 +63,7 @@ pub struct Peer<P> {
     masters: Option<MasterRotation>,
     /// When the oracle's last yes expires; `None` after a no.
     authorized_until_ms: Option<i64>,
+    restore: Option<Restore>,
     disk: DiskHealth,
     is_shutting_down: bool,
     /// True once this server has been found [ahead](LeaderLostReason::Ahead) of a confirmed leader.
@@ -98,6 +101,7 @@ impl<P: Clone> Peer<P> {
             needs_snapshot_in: None,
             masters: None,
             authorized_until_ms: None,
+            restore: None,
             disk: DiskHealth::Healthy,
             is_shutting_down: false,
             is_quarantined: false,
@@ -137,6 +141,12 @@ impl<P: Clone> Peer<P> {
     /// True if this server takes no part in elections any more.
     fn abstains(&self) -> bool {
         self.is_shutting_down || self.is_quarantined
+    }
+
+    /// True from [`Input::Restore`] until its snapshot is used or the restore is canceled.
+    #[must_use]
+    pub fn is_restoring(&self) -> bool {
+        self.restore.is_some()
     }
 
     /// This server's history.
@@ -284,11 +294,14 @@ impl<P: Clone> Peer<P> {
             Input::Shutdown => self.handle_shutdown(now_ms),
             Input::Resync => self.handle_resync(now_ms),
             Input::OracleAnswered(until_ms) => self.authorized_until_ms = until_ms,
+            Input::Restore(zxid) => self.handle_restore(now_ms, zxid),
+            Input::HandOver => self.handle_hand_over(now_ms),
             Input::Tick => self.tick(now_ms),
         }
         self.consult_oracle(now_ms);
         self.end_hand_over(now_ms);
         self.drain_election(now_ms);
+        self.check_restore(now_ms);
         // Replies to looking servers carry the established epoch.
         if let Some(epoch) = self.role.epoch() {
             self.election.handle_established(epoch);

@@ -72,7 +72,10 @@ impl<P: Clone> Peer<P> {
         let own = match self.disk {
             _ if !self.config.is_voter(self.me) => Vote::NONE,
             _ if self.abstains() => vote(Zxid::NONE),
-            DiskHealth::Healthy => vote(self.history.last()),
+            DiskHealth::Healthy => {
+                let restore = self.restore.filter(|_| self.failures == 0);
+                vote(restore.map_or(self.history.last(), |restore| restore.zxid))
+            }
             DiskHealth::Lagging => vote(self.history.persisted()),
             DiskHealth::Stalled => vote(Zxid::NONE),
         };

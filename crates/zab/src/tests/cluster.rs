@@ -13,6 +13,9 @@ use crate::*;
 /// A sequence of transactions.
 pub(super) type Log = Vec<(Zxid, u32)>;
 
+/// The transaction that stands for a restored snapshot.
+pub(super) const RESTORED: u32 = u32::MAX - 1;
+
 /// A queued disk operation. They run in order, and a crash drops those still queued.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum DiskOp {
@@ -67,6 +70,14 @@ pub(super) struct Server {
 }
 
 impl Server {
+    /// Models a restore as one more transaction, after all that the log has.
+    fn stage_restore(&mut self, at: LogPosition) {
+        self.replaced = Some((self.written.clone(), self.state.clone()));
+        self.written.push((at.zxid, RESTORED));
+        self.state = self.written.clone();
+        self.disk_ops.push_back(DiskOp::Stage(at, self.written.clone()));
+    }
+
     /// Asserts that the packet claims nothing that is not durable.
     fn check(&self, packet: &Packet<u32>) {
         match packet {
@@ -392,6 +403,8 @@ impl Cluster {
                     server.disk_ops.push_back(DiskOp::Truncate(to));
                 }
                 Effect::ReceiveSnapshot(state) => server.awaited_snapshot = Some(state),
+                Effect::Restore(at) => server.stage_restore(at),
+                Effect::RestoreCanceled => {}
                 Effect::SaveAcceptedEpoch(epoch) => {
                     server.disk_ops.push_back(DiskOp::Accepted(epoch))
                 }

@@ -12,6 +12,7 @@ mod invalid_input;
 mod known_faults;
 mod learner;
 mod observer_masters;
+mod online_restore;
 mod oracle;
 mod random;
 mod reconfig;

@@ -89,7 +89,7 @@ impl AdminServer {
         let reply = Reply(primary);
         let result = match (command, mode) {
             (Command::Snapshot, _) => self.snapshot(status, request, reply).await,
-            (Command::Restore, _) => self.restore(status, request).await,
+            (Command::Restore, _) => self.restore(status, request, reply).await,
             (Command::ShedConnections, _) => {
                 shed::shed_connections(&status.driver, request, reply).await
             }

@@ -2,16 +2,20 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
+use base::Zxid;
+use serde_json::json;
 use tokio::task::spawn_blocking;
 
 use super::AdminServer;
-use super::reply::Refusal;
+use super::reply::{Refusal, Reply};
+use crate::admin::restore::restore;
 use crate::admin::status::StatusCollector;
+use crate::driver::Driver;
 use crate::http::{Request, Response, StatusCode};
 use crate::metrics::Counter;
 
@@ -45,6 +49,7 @@ impl AdminServer {
         &self,
         status: &StatusCollector,
         request: &mut Request,
+        reply: Reply<'_>,
     ) -> Result<Response, Refusal> {
         if !self.config.restore_enabled {
             let error = "the command is disabled by admin.restore.enabled";
@@ -56,14 +61,23 @@ impl AdminServer {
         let snap_dir = &status.driver.shared.directory.layout().snap_dir;
         let data_dir = snap_dir.parent().unwrap_or(snap_dir);
         let received = receive(request, data_dir, self.config.restore_bytes_max).await;
-        received.and_then(replace_state).inspect_err(count(Counter::RestoreErrorCount))
+        let spool = received.inspect_err(count(Counter::RestoreErrorCount))?;
+        let driver = status.driver.clone();
+        let restored = spawn_blocking(move || replace_state(&driver, &spool.path)).await;
+        let zxid = restored.map_err(|error| Refusal::internal(error.to_string()))??;
+        Ok(reply.show(json!({"last_zxid": zxid.0})))
     }
 }
 
-/// A running server keeps its state, and names the offline command instead (C-108).
-fn replace_state(_snapshot: Arc<Spool>) -> Result<Response, Refusal> {
-    let error = "a running server cannot replace its data; stop it and run `rookeeper restore`";
-    Err(Refusal::new(StatusCode::NOT_IMPLEMENTED, error))
+/// Replaces the state durably, on all members (C-108).
+fn replace_state(driver: &Driver, snapshot: &Path) -> Result<Zxid, Refusal> {
+    restore(driver, snapshot).map_err(|error| {
+        if error.is_refusal() {
+            return Refusal::new(StatusCode::CONFLICT, error.to_string());
+        }
+        driver.metrics.add(Counter::RestoreErrorCount, 1);
+        Refusal::internal(error.to_string())
+    })
 }
 
 /// Spools the body. It may take half of the free space, because the log may share the disk.
@@ -76,10 +90,6 @@ async fn receive(request: &mut Request, dir: &Path, bytes_max: u64) -> Result<Ar
         let spool = spool.clone();
         let written = spawn_blocking(move || (&spool.file).write_all(&chunk)).await;
         written.map_err(io::Error::from).flatten().map_err(failed)?;
-    }
-    let mut magic = [0; 4];
-    if spool.file.read_exact_at(&mut magic, 0).is_err() || magic != *b"ZKSN" {
-        return Err(Refusal::internal("the body is not an uncompressed snapshot"));
     }
     Ok(spool)
 }

@@ -1,0 +1,60 @@
+//! Prepares an administrator's snapshot file for [`PeerInput::Restore`](node::PeerInput::Restore).
+
+use base::{Epoch, Zxid};
+use node::LogPosition;
+use storage::{Disk, Error, FrozenTree, SnapshotFile, SnapshotSource, load_snapshot};
+use tree::Tree;
+
+use crate::shared::Shared;
+
+/// Restores are numbered from here, apart from the snapshots that a leader sends.
+const FIRST_NUMBER: u64 = 1 << 32;
+
+impl Shared {
+    /// Loads and verifies a snapshot. Also returns the last epoch that occurs in it. `seed` is the
+    /// tree's hash seed, and must be unique.
+    ///
+    /// # Errors
+    /// Returns an error if the file is damaged or cannot be read.
+    pub fn load_restore(
+        &self,
+        disk: &dyn Disk,
+        file: &SnapshotFile,
+        seed: u64,
+    ) -> Result<(Box<Tree>, Epoch), Error> {
+        let options = tree::Options { hash_seed: seed, ..self.tree_options };
+        let content = load_snapshot(disk, file, options, &mut |_| {})?;
+        let (mut tree, mut last) =
+            (Box::new(content.tree), content.last_zxid.unwrap_or(Zxid::ZERO));
+        // A snapshot from Java may have no last zxid, or include transactions after it.
+        let mut source = FrozenTree::new(&mut tree);
+        while source.visit(&mut |node| {
+            last = last.max(node.stat.mzxid).max(node.stat.pzxid);
+            true
+        }) {}
+        drop(source);
+        Ok((tree, last.epoch()))
+    }
+
+    /// Removes the tree's sessions, stages it on disk at `zxid`, and returns its key. `attempt`
+    /// counts the restores of this process.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails. The server's own files are untouched.
+    pub fn stage_restore(
+        &self,
+        tree: &mut Tree,
+        zxid: Zxid,
+        attempt: u32,
+    ) -> Result<LogPosition, Error> {
+        tree.restart_without_sessions(zxid);
+        // The snapshot may be of another ensemble. Each member publishes its own configuration.
+        tree.set_config_node("", Zxid::ZERO, 0);
+        let number = FIRST_NUMBER + u64::from(attempt);
+        let mut source = FrozenTree::new(tree);
+        let staged = self.directory.stage_snapshot(number, &mut source, self.snapshot_options)?;
+        let key = LogPosition { generation: number, zxid };
+        self.staging.lock().add(key, staged);
+        Ok(key)
+    }
+}
