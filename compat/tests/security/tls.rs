@@ -166,6 +166,15 @@ fn tls_an_unusable_store_stops_the_start() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn tls_a_restriction_that_only_a_jvm_reads_stops_the_start() -> Result<()> {
+    let pki = Pki::new()?;
+    let settings = pki.settings("")?.0.property("jdk.tls.server.protocols=TLSv1.3");
+    let log = Server::start_expecting_failure(&Kind::rookeeper(), &settings)?.log;
+    ensure!(log.contains("set ssl.enabledProtocols instead"), "{log}");
+    Ok(())
+}
+
 /// C-063: the layout of a mounted Kubernetes secret.
 #[test]
 fn tls_stores_are_reloaded_after_a_symlink_swap() -> Result<()> {

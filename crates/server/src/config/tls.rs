@@ -16,6 +16,13 @@ const X509_PROVIDER: &str = "org.apache.zookeeper.server.auth.X509Authentication
 /// Java has no limit unless one is set (C-065).
 const HANDSHAKES_MAX: u32 = 1000;
 
+/// The JVM's properties that restrict TLS, each with the `ssl.*` key that has the same effect here.
+const JVM_RESTRICTIONS: [(&str, &str); 3] = [
+    ("jdk.tls.server.protocols", "enabledProtocols"),
+    ("jdk.tls.server.cipherSuites", "ciphersuites"),
+    ("com.sun.net.ssl.checkRevocation", "crl"),
+];
+
 /// The TLS configuration.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Tls {
@@ -147,7 +154,23 @@ impl Reader<'_> {
         }
     }
 
+    /// Refuses a JVM property that would leave a port less restricted than in Java.
+    fn check_jvm_restrictions(&self, purpose: Purpose) -> Result<(), ConfigError> {
+        let prefix = if matches!(purpose, Purpose::Quorum) { "ssl.quorum." } else { "ssl." };
+        for (property, key) in JVM_RESTRICTIONS {
+            let key = format!("{prefix}{key}");
+            if let Some(setting) = self.settings.property(property)
+                && !setting.value.trim().eq_ignore_ascii_case("false")
+                && self.get(&key).is_none()
+            {
+                return Err(setting.invalid(format!("only a JVM reads this; set {key} instead")));
+            }
+        }
+        Ok(())
+    }
+
     fn parse(&mut self, purpose: Purpose) -> Result<tls::Settings, ConfigError> {
+        self.check_jvm_restrictions(purpose)?;
         let parsed = tls::Settings::parse(purpose, &|key| self.get(key)).map_err(|error| {
             let (tls::Error::Setting { key, problem } | tls::Error::File { key, problem, .. }) =
                 error;
