@@ -167,6 +167,11 @@ fn check_standalone_backups(kind: Kind) -> Result<()> {
 }
 
 #[test]
+fn a_server_is_backed_up_from_its_files_and_its_admin_server() -> Result<()> {
+    check_standalone_backups(Kind::under_test())
+}
+
+#[test]
 fn a_java_server_is_backed_up_from_its_files_and_its_admin_server() -> Result<()> {
     check_standalone_backups(JAVA)
 }
