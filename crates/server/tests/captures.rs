@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use base::{Epoch, ServerId, Zxid};
 use node::zab::{
-    Effect, ElectionTimeouts, Epochs, History, Input, Notification, Packet, Peer, Quorum,
-    QuorumConfig, Retention, State, Timing, Vote,
+    Effect, ElectionTimeouts, Epochs, History, Input, Notification, Packet, Peer, QuorumConfig,
+    Retention, State, Timing, Vote,
 };
 use node::{Entry, PeerMessage};
 use server::capture::{Chunk, Message, MessageBody, messages};
@@ -68,8 +68,11 @@ struct Member(Peer<Entry>);
 
 impl Member {
     fn new(me: ServerId, epochs: Epochs, last: Zxid) -> Member {
-        let ensemble =
-            QuorumConfig::new(Quorum::Majority((1..=3).map(ServerId).collect()), [].into());
+        let config = recorded().into_iter().find_map(|message| match message.body {
+            MessageBody::FromLeader(PeerMessage::Zab(Packet::NewLeader(_, config))) => config,
+            _ => None,
+        });
+        let ensemble = QuorumConfig::clone(&config.expect("NEWLEADER has the member list"));
         let timing = Timing {
             tick_ms: 1000,
             init_ms: 10_000,
