@@ -33,11 +33,11 @@ impl DiskWorker {
                 directory.save_epoch(EpochFile::Current, epoch.into())?;
                 host.report(PeerInput::Zab(Input::CurrentEpochSaved(epoch)));
             }
-            DiskOp::UseStaged { snapshot, own, is_resync } => {
+            DiskOp::UseStaged { snapshot, own, keeps_old_files } => {
                 let staged = self.shared.staging.lock().select(&snapshot)?;
                 self.staged =
                     Some((staged.expect("a snapshot is staged before use"), snapshot.zxid));
-                if is_resync {
+                if keeps_old_files {
                     self.old_files = OldFiles::Kept;
                 } else if has_unique_txns(own, snapshot.zxid) {
                     tracing::warn!(

@@ -149,9 +149,9 @@ pub enum DiskOp {
         snapshot: LogPosition,
         /// The last zxid of this server's previous tree.
         own: Zxid,
-        /// True if the previous tree had the wrong digest, or is replaced by a restore. Its files
-        /// are then kept.
-        is_resync: bool,
+        /// Keeps the previous files as `replaced.*`. Set if the previous tree had the wrong digest,
+        /// or is replaced by a restore.
+        keeps_old_files: bool,
     },
     /// Deletes a staged snapshot that is no longer needed.
     DiscardStaged(LogPosition),

@@ -41,8 +41,9 @@ impl ServerCore {
                 if member.peer.history().position(position.zxid) == position {
                     member.staged_tree = Some(tree);
                     let own = member.unloaded.unwrap_or(cx.replica.tree.last_zxid());
-                    let is_resync = member.digests.is_resyncing();
-                    member.push_disk_op(DiskOp::UseStaged { snapshot: position, own, is_resync });
+                    let keeps_old_files = member.digests.is_resyncing();
+                    let op = DiskOp::UseStaged { snapshot: position, own, keeps_old_files };
+                    member.push_disk_op(op);
                 } else {
                     member.push_effect(Effect::DropTree(tree));
                     member.push_disk_op(DiskOp::DiscardStaged(position));

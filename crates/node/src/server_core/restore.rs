@@ -55,7 +55,7 @@ impl ServerCore {
         let (snapshot, own) = (restore.staged, cx.replica.tree.last_zxid());
         let epoch = snapshot.zxid.epoch();
         // The old files are kept, because nothing else has their content.
-        let use_staged = DiskOp::UseStaged { snapshot, own, is_resync: true };
+        let use_staged = DiskOp::UseStaged { snapshot, own, keeps_old_files: true };
         let is_too_late = self.role.preparer().is_some_and(|it| it.last_zxid() >= snapshot.zxid);
         match (step, &mut self.replication) {
             (RestoreStep::Cancel, _) => return self.cancel_restore(restore),
