@@ -24,18 +24,22 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use clap::Parser;
+use clap::{ArgGroup, Parser};
 use compat::{process, workspace};
 
 use crate::plan::Plan;
 use crate::record::RecordStore;
+use crate::row::Section;
 use crate::rows::ROWS;
+use crate::subject::Subject;
 
 const FETCH_DEADLINE: Duration = Duration::from_secs(3600);
 
 /// Benchmark Rookeeper against Apache ZooKeeper and a null server.
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask bench")]
+#[command(group = ArgGroup::new("section").conflicts_with_all(["rows", "list", "clients"]))]
+#[command(after_help = "ROOKEEPER_BIN names a binary to measure in place of a new release build.")]
 struct Arguments {
     /// Ids of the rows to measure. Without any, measure all rows and publish them.
     rows: Vec<String>,
@@ -55,8 +59,18 @@ struct Arguments {
     #[arg(long)]
     page: bool,
     /// Measure only the TLS rows, and publish only their section.
-    #[arg(long, conflicts_with_all = ["rows", "list", "clients"])]
+    #[arg(long, group = "section")]
     tls: bool,
+    /// Measure only the cost of monitoring and backups, and publish only that section.
+    #[arg(long, group = "section")]
+    operations: bool,
+}
+
+impl Arguments {
+    fn section(&self) -> Option<Section> {
+        let flags = [(self.tls, Section::Tls), (self.operations, Section::Operations)];
+        flags.into_iter().find_map(|(is_set, section)| is_set.then_some(section))
+    }
 }
 
 fn main() -> ExitCode {
@@ -81,35 +95,47 @@ fn run() -> Result<()> {
         }
         return Ok(());
     }
+    let section = arguments.section();
     if arguments.page {
-        return publish(arguments.tls);
+        return publish(section);
     }
     if arguments.clients {
         fetch()?;
-        workspace::build_release()?;
+        build()?;
         return clients::compare();
     }
     let is_published = arguments.rows.is_empty();
-    let tls_rows = ROWS.iter().filter(|row| row.setup.uses_tls).map(|row| row.id.to_owned());
-    let rows = if arguments.tls { tls_rows.collect() } else { arguments.rows };
+    let rows = match section {
+        Some(section) => {
+            let rows = ROWS.iter().filter(|row| row.setup.section == section);
+            rows.map(|row| row.id.to_owned()).collect()
+        }
+        None => arguments.rows,
+    };
     let plan = Plan { rows, rounds: arguments.rounds, smoke: arguments.smoke };
-    // Report an unknown row before anything is built.
-    plan.setups()?;
-    fetch()?;
-    // A smoke run records nothing, so it may use any binary.
-    if !plan.smoke || std::env::var_os(workspace::BIN).is_none() {
-        workspace::build_release()?;
+    // An unknown row is reported before anything is built.
+    if plan.setups()?.iter().any(|(setup, _)| setup.subjects.contains(&Subject::Java)) {
+        fetch()?;
     }
+    build()?;
     if plan.smoke {
         return plan.smoke();
     }
     plan.run()?;
-    if is_published { publish(arguments.tls) } else { Ok(()) }
+    if is_published { publish(section) } else { Ok(()) }
 }
 
-fn publish(is_tls_only: bool) -> Result<()> {
-    let write = if is_tls_only { page::write_tls } else { page::write };
-    write(&workspace::root().join("docs"), &RecordStore::open(record::path())?)?;
+fn build() -> Result<()> {
+    if std::env::var_os(workspace::BIN).is_some() { Ok(()) } else { workspace::build_release() }
+}
+
+/// Writes one section of the page, or all of it.
+fn publish(section: Option<Section>) -> Result<()> {
+    let (docs, store) = (workspace::root().join("docs"), RecordStore::open(record::path())?);
+    match section {
+        Some(section) => page::write_section(&docs, section, &store)?,
+        None => page::write(&docs, &store)?,
+    }
     println!("wrote docs/benchmarks.md");
     Ok(())
 }

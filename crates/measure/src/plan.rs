@@ -72,7 +72,9 @@ impl Plan {
                 summaries.extend(row.metrics.iter().map(|it| Summary::of(row, *it, &bench.store)));
             }
         }
-        print!("\n{}", summary::table(&summaries));
+        for group in summaries.chunk_by(|a, b| a.row.setup.section == b.row.setup.section) {
+            print!("\n{}", summary::table(group[0].row.setup.section, group));
+        }
         Ok(())
     }
 
@@ -193,9 +195,22 @@ fn first_line(text: &str) -> String {
     text.lines().next().unwrap_or_default().to_owned()
 }
 
-/// Returns the last commit that changed the measured code. Fails if that code has uncommitted
-/// changes.
+/// Returns the commit in the output of `rookeeper --version`.
+fn commit_in(version: &str) -> Result<&str> {
+    let commit = version.split(',').next().and_then(|it| it.trim_end().rsplit('-').next());
+    let commit = commit.filter(|it| it.len() >= 7 && it.chars().all(|it| it.is_ascii_hexdigit()));
+    commit.with_context(|| {
+        format!("results are recorded by commit; the binary is not a clean build of one: {version}")
+    })
+}
+
+/// Returns the commit of `$ROOKEEPER_BIN`, or else the last commit that changed the measured code.
+/// Fails if that code has uncommitted changes.
 fn measured_commit() -> Result<String> {
+    if let Some(binary) = std::env::var_os(workspace::BIN) {
+        let output = Command::new(binary).arg("--version").output().context(workspace::BIN)?;
+        return Ok(commit_in(&String::from_utf8_lossy(&output.stdout))?.to_owned());
+    }
     // The workspace manifest and lock file are omitted, because most of their changes concern
     // tests and tools.
     const MEASURED: &[&str] = &[
@@ -231,6 +246,16 @@ fn scratch() -> Result<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_clean_build_has_a_commit() {
+        let version =
+            |label| format!("rookeeper 3.9.5-rookeeper.0.1.0-{label}, built on 2026-01-31");
+        assert_eq!(commit_in(&version("f765fa5344a8")).unwrap(), "f765fa5344a8");
+        for label in ["f765fa5344a8.dirty", "f765fa5344a8.mutants", "unknown"] {
+            assert!(commit_in(&version(label)).is_err(), "{label}");
+        }
+    }
 
     #[test]
     fn rows_are_chosen_by_id() {

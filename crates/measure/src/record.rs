@@ -17,6 +17,9 @@ use crate::subject::Subject;
 /// The results of one round, keyed by metric.
 pub type Measurements = BTreeMap<String, f64>;
 
+/// The prefix of a metric's key for its value without the row's task.
+pub const BASELINE: &str = "without/";
+
 /// The file that holds the records.
 pub fn path() -> PathBuf {
     workspace::target().join("bench/records.jsonl")

@@ -38,6 +38,19 @@ pub struct Setup {
     pub subjects: &'static [Subject],
     /// The default number of rounds.
     pub rounds: u32,
+    /// The part of the page that shows the setup's rows.
+    pub section: Section,
+}
+
+/// A part of the benchmark page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Section {
+    /// The first table and the plots.
+    Main,
+    /// Loads over TLS.
+    Tls,
+    /// The cost of monitoring and backups. Its servers open their HTTP ports.
+    Operations,
 }
 
 impl Setup {
@@ -118,6 +131,19 @@ pub enum Work {
     Instances(u32),
     /// Measures memory, throughput, startup and snapshot time at the setup's tree size.
     Growth,
+    /// Compares a load with and without a task.
+    Overhead(Traffic, Task),
+}
+
+/// An operator's task that runs beside a load.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Task {
+    /// A Prometheus scrape every second.
+    Scrape,
+    /// `rookeeper backup` from the server's data directory.
+    BackupOfFiles,
+    /// `rookeeper backup` from the admin server.
+    BackupByHttp,
 }
 
 /// The event that triggers a failover.

@@ -2,7 +2,8 @@
 
 use crate::row::Unit::{Attained, Bytes, Count, Microseconds, PerSecond, Seconds, Share};
 use crate::row::{
-    FailoverCause, Metric, Row, Setup, StartData, Traffic, TreeSpec, Unit, WatchLayout, Work,
+    FailoverCause, Metric, Row, Section, Setup, StartData, Task, Traffic, TreeSpec, Unit,
+    WatchLayout, Work,
 };
 use crate::subject::Subject::{self, Java, Null, Rookeeper};
 
@@ -21,6 +22,7 @@ const EMPTY: Setup = Setup {
     members: 1,
     subjects: BOTH,
     rounds: 5,
+    section: Section::Main,
 };
 
 const fn flat(keys: u32, value_bytes: u32) -> Option<TreeSpec> {
@@ -78,10 +80,20 @@ static TLS: Setup = Setup {
     name: "TLS, 100k znodes of 100 B",
     tree: flat(100_000, 100),
     uses_tls: true,
+    section: Section::Tls,
     rounds: 3,
     ..EMPTY
 };
 static TLS_IDLE: Setup = Setup { name: "idle TLS sessions", tree: None, lines: LONG_QUEUE, ..TLS };
+
+static OPERATED: Setup = Setup {
+    name: "1M znodes of 100 B, HTTP ports open",
+    tree: flat(1_000_000, 100),
+    subjects: &[Rookeeper],
+    rounds: 3,
+    section: Section::Operations,
+    ..EMPTY
+};
 
 static THREE: Setup = Setup {
     name: "three servers, 100k znodes of 100 B",
@@ -150,13 +162,21 @@ const P50: Metric = metric("p50_us", "p50 latency", Microseconds);
 const P99: Metric = metric("p99_us", "p99 latency", Microseconds);
 const P99_9: Metric = metric("p99_9_us", "p99.9 latency", Microseconds);
 const BASELINE_P99: Metric = metric("baseline_p99_us", "undisturbed p99 latency", Microseconds);
+const CPU_TIME: Metric = metric("cpu_s_per_million", "CPU time per 1M operations", Seconds);
 const MEMORY: Metric = metric("rss_bytes", "memory", Bytes);
 const STARTUP: Metric = metric("start_s", "startup time", Seconds);
 const PAUSE: Metric = metric("pause_s", "pause in writes", Seconds);
 const REJOIN: Metric = metric("back_s", "time to rejoin", Seconds);
 
 const LOAD: &[Metric] = &[THROUGHPUT, P50, P99, P99_9];
-const CPU: &[Metric] = &[metric("cpu_s_per_million", "CPU time per 1M operations", Seconds)];
+const CPU: &[Metric] = &[CPU_TIME];
+const SCRAPE: &[Metric] = &[THROUGHPUT, CPU_TIME];
+const BACKUP: &[Metric] = &[
+    THROUGHPUT,
+    CPU_TIME,
+    metric("peak_bytes", "peak memory", Bytes),
+    metric("task_s", "time per backup", Seconds),
+];
 const INTERFERENCE: &[Metric] =
     &[THROUGHPUT, P50, metric("others_p99_us", "p99 latency of another client", Microseconds)];
 const PER_SESSION: &[Metric] = &[metric("bytes_each", "memory per session", Bytes)];
@@ -196,6 +216,11 @@ const fn load(
     traffic: Traffic,
 ) -> Row {
     row(id, title, setup, Work::Load(traffic), LOAD)
+}
+
+const fn overhead(id: &'static str, title: &'static str, mix: &'static str, task: Task) -> Row {
+    let metrics = if matches!(task, Task::Scrape) { SCRAPE } else { BACKUP };
+    row(id, title, &OPERATED, Work::Overhead(traffic(mix, 32, 16), task), metrics)
 }
 
 /// All rows. Rows with the same setup must be adjacent. In a title, 32×16 means 32 connections with
@@ -383,6 +408,10 @@ pub static ROWS: &[Row] = &[
     load("R4-TLS", "get 32×16, TLS", &TLS, traffic(GET, 32, 16)),
     load("W3-TLS", "set 32×16, TLS", &TLS, traffic(SET, 32, 16)),
     row("M3-TLS", "1k idle TLS sessions", &TLS_IDLE, Work::IdleSessions(1000), PER_SESSION),
+    overhead("R4-scrape", "get 32×16, a scrape every second", GET, Task::Scrape),
+    overhead("W3-scrape", "set 32×16, a scrape every second", SET, Task::Scrape),
+    overhead("W3-backup", "set 32×16, `backup --data-dir`", SET, Task::BackupOfFiles),
+    overhead("W3-backup-url", "set 32×16, `backup --url`", SET, Task::BackupByHttp),
     load("Q1-leader", "set 32×16, ensemble", &THREE, traffic(SET, 32, 16)),
     row(
         "Q1-follower",

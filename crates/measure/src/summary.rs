@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::record::{Record, RecordStore};
-use crate::row::{Metric, Row, Unit};
+use crate::record::{BASELINE, Record, RecordStore};
+use crate::row::{Metric, Row, Section, Unit};
 use crate::subject::Subject;
 
 /// The minimum, median and maximum over several rounds.
@@ -43,8 +43,12 @@ impl Summary {
 
     /// Returns the subject's value in each round that did not fail.
     fn values(&self, subject: Subject) -> BTreeMap<u32, f64> {
+        self.values_of(subject, self.metric.key)
+    }
+
+    fn values_of(&self, subject: Subject, key: &str) -> BTreeMap<u32, f64> {
         let records = self.records.iter().filter(|record| record.subject == subject);
-        records.filter_map(|it| Some((it.round, *it.figures.get(self.metric.key)?))).collect()
+        records.filter_map(|it| Some((it.round, *it.figures.get(key)?))).collect()
     }
 
     /// Returns the subject's median over all rounds.
@@ -68,7 +72,29 @@ impl Summary {
         self.records.iter().any(|it| it.subject == subject && it.failure.is_some())
     }
 
-    fn table_row(&self) -> String {
+    /// Formats the median and, if the rounds differ, the range.
+    fn format_spread(&self, values: &BTreeMap<u32, f64>) -> String {
+        let Some(spread) = Spread::of(&Vec::from_iter(values.values().copied())) else {
+            return String::new();
+        };
+        let [min, median, max] =
+            [spread.min, spread.median, spread.max].map(|it| format_value(it, self.metric.unit));
+        if min == max { median } else { format!("{median} ({min}–{max})") }
+    }
+
+    /// Returns the values without and with the row's task, and the change within a round.
+    fn overhead_cells(&self) -> Vec<String> {
+        let with = self.values(Subject::Rookeeper);
+        let without = self.values_of(Subject::Rookeeper, &format!("{BASELINE}{}", self.metric.key));
+        let percent = |(round, it): (_, &f64)| Some((it / without.get(round)? - 1.0) * 100.0);
+        let change = Spread::of(&Vec::from_iter(with.iter().filter_map(percent)))
+            .map_or(String::new(), |Spread { min, median, max }| {
+                format!("**{median:+.1}%** ({min:+.1} to {max:+.1})")
+            });
+        vec![self.format_spread(&without), self.format_spread(&with), change]
+    }
+
+    fn comparison_cells(&self) -> Vec<String> {
         let [java, ours, null] =
             [Subject::Java, Subject::Rookeeper, Subject::Null].map(|subject| {
                 match (self.median(subject), self.has_failed(subject)) {
@@ -80,23 +106,35 @@ impl Summary {
                     (None, false) => String::new(),
                 }
             });
-        let ratio = self.ratio().map_or(String::new(), |Spread { min, median, max }| {
+        vec![java, ours, self.format_ratio(), null]
+    }
+
+    fn format_ratio(&self) -> String {
+        self.ratio().map_or(String::new(), |Spread { min, median, max }| {
             format!("**{median:.1}×** ({min:.1}–{max:.1})")
-        });
+        })
+    }
+
+    fn table_row(&self, cells: &[String]) -> String {
         let (title, name) = (self.row.title, self.metric.name);
         let rounds = self.values(Subject::Rookeeper).len();
         let commit = self.records.first().map_or("", |record| &record.commit);
-        format!(
-            "| {title} | {name} | {java} | {ours} | {ratio} | {null} | {rounds} | {commit:.7} |\n"
-        )
+        format!("| {title} | {name} | {} | {rounds} | {commit:.7} |\n", cells.join(" | "))
     }
 }
 
-/// Formats a Markdown table with one row per summary.
-pub fn table(summaries: &[Summary]) -> String {
-    let heading = "| workload | metric | Apache ZooKeeper | Rookeeper | ratio | null server | rounds | commit |\n\
-                   |---|---|--:|--:|--:|--:|--:|---|\n";
-    heading.to_owned() + &summaries.iter().map(Summary::table_row).collect::<String>()
+/// Formats a Markdown table with the columns of `section`, and one row per summary.
+pub fn table(section: Section, summaries: &[Summary]) -> String {
+    type Cells = fn(&Summary) -> Vec<String>;
+    let (columns, cells): (&[&str], Cells) = match section {
+        Section::Main | Section::Tls => {
+            (&["Apache ZooKeeper", "Rookeeper", "ratio", "null server"], Summary::comparison_cells)
+        }
+        Section::Operations => (&["without", "with", "change"], Summary::overhead_cells),
+    };
+    let (names, rules) = (columns.join(" | "), "--:|".repeat(columns.len()));
+    let rows: String = summaries.iter().map(|it| it.table_row(&cells(it))).collect();
+    format!("| workload | metric | {names} | rounds | commit |\n|---|---|{rules}--:|---|\n{rows}")
 }
 
 /// Formats a value for display.

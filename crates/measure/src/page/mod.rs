@@ -1,6 +1,7 @@
 //! Generates `docs/benchmarks.md` and its plots from the records.
 
 mod plot;
+mod sections;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -9,6 +10,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 
 use crate::record::{Record, RecordStore};
+use crate::row::Section;
 use crate::rows::ROWS;
 use crate::subject::Subject::{Java, Rookeeper};
 use crate::summary::{self, Spread, Summary};
@@ -32,15 +34,6 @@ const MEMORY_AND_TIME: &[(&str, &str)] = &[
     ("N1-20M", "start_s"),
 ];
 
-/// The figures of the last section, which can be published by itself.
-const TLS: &[(&str, &str)] = &[
-    ("R4-TLS", "ops_per_s"),
-    ("R4-TLS", "p99_us"),
-    ("W3-TLS", "ops_per_s"),
-    ("W3-TLS", "p99_us"),
-    ("M3-TLS", "bytes_each"),
-];
-
 /// Writes the page and its plots below `docs`.
 ///
 /// # Errors
@@ -51,8 +44,10 @@ pub fn write(docs: &Path, store: &RecordStore) -> Result<()> {
     let latency = summarize(LOADS.iter().map(|&id| (id, "p99_us")), store)?;
     let others = summarize(MEMORY_AND_TIME.iter().copied(), store)?;
     let all = [&throughput[..], &others[..]].concat();
-    let tls = summarize(TLS.iter().copied(), store)?;
-    ensure_measured(&[&all[..], &tls[..]].concat())?;
+    ensure_measured(&all)?;
+    let path = docs.join("benchmarks.md");
+    let old_page = if path.exists() { fs::read_to_string(&path)? } else { String::new() };
+    let sections = sections::render(&old_page, &sections::present(&old_page, store), store)?;
     let steady = throughput.iter().find(|it| it.row.id == "STEADY").context("no steady load")?;
     // The p99.9 latency is neither memory nor the duration of an event.
     let costs = others.iter().filter(|it| it.metric.key != "p99_9_us");
@@ -75,25 +70,22 @@ pub fn write(docs: &Path, store: &RecordStore) -> Result<()> {
     for (name, svg) in plots {
         fs::write(docs.join(format!("benchmarks/{name}.svg")), svg)?;
     }
-    let page = fill(include_str!("template.md"), &all) + "\n" + &fill(include_str!("tls.md"), &tls);
-    Ok(fs::write(docs.join("benchmarks.md"), page)?)
+    Ok(fs::write(path, fill(include_str!("template.md"), Section::Main, &all) + &sections)?)
 }
 
-/// Adds or replaces the TLS section of the page below `docs`, and keeps the rest.
+/// Adds or replaces one section of the page below `docs`, and keeps the rest.
 ///
 /// # Errors
 /// Returns an error, and writes nothing, if the records lack a figure of that section.
-pub fn write_tls(docs: &Path, store: &RecordStore) -> Result<()> {
-    let tls = summarize(TLS.iter().copied(), store)?;
-    ensure_measured(&tls)?;
+pub fn write_section(docs: &Path, section: Section, store: &RecordStore) -> Result<()> {
     let path = docs.join("benchmarks.md");
     let page = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
-    let before = page.split_once("\n## TLS\n").map_or(&*page, |(before, _)| before);
-    Ok(fs::write(path, format!("{before}\n{}", fill(include_str!("tls.md"), &tls)))?)
+    let sections = sections::render(&page, &[section], store)?;
+    Ok(fs::write(path, format!("{}{sections}", sections::split(&page).0))?)
 }
 
-fn fill(template: &str, summaries: &[Summary]) -> String {
-    let text = template.replace("{table}", &summary::table(summaries));
+fn fill(template: &str, section: Section, summaries: &[Summary]) -> String {
+    let text = template.replace("{table}", &summary::table(section, summaries));
     text.replace("{hardware}", &hardware(summaries))
 }
 
@@ -158,18 +150,23 @@ fn hardware(summaries: &[Summary]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::record::BASELINE;
 
-    /// Records three rounds of all rows except `skipped`, with Rookeeper's values 8 times Java's.
+    /// Records three rounds of all rows whose id does not end in `skipped`, with Rookeeper's values
+    /// 8 times Java's.
     fn store(folder: &Path, skipped: &str) -> RecordStore {
         let mut store = RecordStore::open(folder.join("records.jsonl")).unwrap();
-        for row in ROWS.iter().filter(|row| row.id != skipped) {
+        for row in ROWS.iter().filter(|row| skipped.is_empty() || !row.id.ends_with(skipped)) {
             for (round, (subject, value)) in
                 (0..3).flat_map(|n| [(n, (Java, 1e5)), (n, (Rookeeper, 8e5))])
             {
                 let figures = row
                     .metrics
                     .iter()
-                    .map(|it| (it.key.into(), value + f64::from(round)))
+                    .flat_map(|it| {
+                        let baseline = (format!("{BASELINE}{}", it.key), 1e6);
+                        [(it.key.into(), value + f64::from(round)), baseline]
+                    })
                     .collect();
                 store
                     .add(Record { subject, figures, ..Record::example(row.id, round, "abc") })
@@ -194,22 +191,47 @@ mod tests {
         assert!(read("benchmarks/throughput.svg").contains("8.0×"));
     }
 
+    fn read_page(docs: &Path) -> String {
+        fs::read_to_string(docs.join("benchmarks.md")).unwrap()
+    }
+
     #[test]
-    fn the_tls_section_is_published_by_itself() {
+    fn a_section_is_published_by_itself() {
         let [whole, docs, partial] = [(); 3].map(|()| tempfile::tempdir().unwrap());
-        let read = |docs: &Path| fs::read_to_string(docs.join("benchmarks.md")).unwrap();
         write(whole.path(), &store(whole.path(), "")).unwrap();
-        let page = read(whole.path());
-        let section = &page[page.find("\n## TLS\n").unwrap()..];
+        let page = read_page(whole.path());
+        let (_, all) = sections::split(&page);
+        let section = all.iter().find(|it| it.0 == Section::Tls).unwrap().1;
         assert!(section.contains("| get 32×16, TLS | throughput | 100,001/s | 800,001/s |"));
         let (docs, without_r4) = (docs.path(), store(docs.path(), "R4"));
+        let later = "\n## Monitoring and backup\n\nkept too\n";
         for old in ["kept\n", "kept\n\n## TLS\n\nreplaced\n"] {
-            fs::write(docs.join("benchmarks.md"), old).unwrap();
-            write_tls(docs, &without_r4).unwrap();
-            assert_eq!(read(docs), format!("kept\n{section}"));
+            fs::write(docs.join("benchmarks.md"), format!("{old}{later}")).unwrap();
+            write_section(docs, Section::Tls, &without_r4).unwrap();
+            assert_eq!(read_page(docs), format!("kept\n{section}{later}"));
         }
-        assert!(write_tls(docs, &store(partial.path(), "M3-TLS")).is_err());
-        assert_eq!(read(docs), format!("kept\n{section}"));
+        assert!(write_section(docs, Section::Tls, &store(partial.path(), "M3-TLS")).is_err());
+        assert_eq!(read_page(docs), format!("kept\n{section}{later}"));
+    }
+
+    #[test]
+    fn an_overhead_is_shown_as_the_change_from_its_baseline() {
+        let docs = tempfile::tempdir().unwrap();
+        write(docs.path(), &store(docs.path(), "")).unwrap();
+        let line = "| get 32×16, a scrape every second | throughput | 1,000,000/s \
+                    | 800,001/s (800,000/s–800,002/s) | **-20.0%** (-20.0 to -20.0) | 3 | abc |";
+        assert!(read_page(docs.path()).contains(line), "{}", read_page(docs.path()));
+    }
+
+    #[test]
+    fn a_section_needs_records_only_once_it_is_on_the_page() {
+        let [docs, complete] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let (docs, partial) = (docs.path(), store(docs.path(), "-TLS"));
+        write(docs, &partial).unwrap();
+        assert!(!read_page(docs).contains("## TLS"));
+        write(docs, &store(complete.path(), "")).unwrap();
+        assert!(write(docs, &partial).is_err());
+        assert!(read_page(docs).contains("## TLS"));
     }
 
     #[test]

@@ -5,6 +5,7 @@ mod secure_port;
 mod tool;
 
 mod failover;
+mod overhead;
 mod prepared;
 mod recipes;
 
@@ -166,6 +167,13 @@ impl<'a> Fixture<'a> {
                 recipes::instances(self.address(), self.foreign_client()?, self.scale.count(*count))
             }
             Work::Growth => self.growth(),
+            Work::Overhead(traffic, task) => {
+                let RunningServer::Standalone(server) = &self.running else {
+                    anyhow::bail!("an overhead is measured on a standalone server");
+                };
+                let load = self.tool().start_load(traffic, self.path())?;
+                overhead::compare(server, load, *task, self.scale)
+            }
         }
     }
 

@@ -13,8 +13,9 @@ use compat::slow_disk::with_fsync_delay;
 use compat::workspace;
 use compat::{Server, Settings};
 
+use super::overhead;
 use super::secure_port::SecurePort;
-use crate::row::Setup;
+use crate::row::{Section, Setup};
 use crate::subject::Subject;
 
 /// Returns the settings of a server for `setup` in `folder`.
@@ -22,6 +23,9 @@ pub fn settings(setup: &Setup, folder: &Path) -> Settings {
     let mut settings =
         Settings { jvm: vec![format!("-Xmx{}", setup.heap)], ..Settings::new(folder) };
     settings.lines.extend(setup.lines.iter().map(|&line| line.to_owned()));
+    if setup.section == Section::Operations {
+        settings.lines.extend(overhead::http_lines());
+    }
     if setup.sync_delay_us > 0 {
         settings = with_fsync_delay(settings, setup.sync_delay_us);
     }

@@ -75,6 +75,22 @@ impl Tool {
     /// # Errors
     /// Returns an error if the tool fails.
     pub fn load(&self, traffic: &Traffic, length: RunLength, path: Option<&str>) -> Result<Value> {
+        finish(self.load_command(traffic, length, path))
+    }
+
+    /// Starts a load that runs until it is dropped, for an hour at most.
+    ///
+    /// # Errors
+    /// Returns an error if the tool does not start.
+    pub fn start_load(&self, traffic: &Traffic, path: Option<&str>) -> Result<BackgroundLoad> {
+        let length =
+            RunLength::Time { measured: Duration::from_secs(3600), warm_up: Duration::ZERO };
+        let mut command = self.load_command(traffic, length, path);
+        let child = command.stderr(Stdio::inherit()).spawn();
+        Ok(BackgroundLoad(child.context("failed to start `rookeeper bench`")?))
+    }
+
+    fn load_command(&self, traffic: &Traffic, length: RunLength, path: Option<&str>) -> Command {
         let mut command = self.command("load");
         command.args(["--mix", traffic.mix, "-c", &traffic.connections.to_string()]);
         command.args(["-p", &traffic.outstanding.to_string()]);
@@ -95,7 +111,7 @@ impl Tool {
             (_, Some(path)) => command.args(["--at", path]),
             (_, None) => &mut command,
         };
-        finish(command)
+        command
     }
 
     /// Runs a low-rate client that sends `per_second` gets on a fixed schedule.
@@ -134,6 +150,29 @@ impl Tool {
         let held = HeldResources { child, stdin: Some(stdin), stdout };
         ensure!(line.trim() == "ready", "{name} is not ready: {line}");
         Ok(held)
+    }
+}
+
+/// A running load. Dropping this kills the tool.
+#[derive(Debug)]
+pub struct BackgroundLoad(Child);
+
+impl BackgroundLoad {
+    /// Checks that the load has not ended.
+    ///
+    /// # Errors
+    /// Returns an error if the tool has exited.
+    pub fn ensure_running(&mut self) -> Result<()> {
+        ensure!(self.0.try_wait()?.is_none(), "the load ended early");
+        Ok(())
+    }
+}
+
+impl Drop for BackgroundLoad {
+    fn drop(&mut self) {
+        // The process may have exited already.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 }
 

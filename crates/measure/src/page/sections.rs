@@ -1,0 +1,71 @@
+//! The sections after the main table. Each can be measured and published by itself.
+
+use anyhow::Result;
+
+use super::{ensure_measured, fill, summarize};
+use crate::record::RecordStore;
+use crate::row::Section;
+use crate::rows::ROWS;
+use crate::summary::Summary;
+
+/// The sections in the order of the page, with their templates. A template starts with its heading.
+const TEMPLATES: &[(Section, &str)] =
+    &[(Section::Tls, include_str!("tls.md")), (Section::Operations, include_str!("operations.md"))];
+
+/// The figures of the TLS section. The other sections show all metrics of their rows.
+const TLS: &[(&str, &str)] = &[
+    ("R4-TLS", "ops_per_s"),
+    ("R4-TLS", "p99_us"),
+    ("W3-TLS", "ops_per_s"),
+    ("W3-TLS", "p99_us"),
+    ("M3-TLS", "bytes_each"),
+];
+
+/// Splits a page into its main part and its sections.
+pub(super) fn split(page: &str) -> (&str, Vec<(Section, &str)>) {
+    let (mut main, mut sections) = (page, Vec::new());
+    for &(section, template) in TEMPLATES.iter().rev() {
+        let heading = format!("\n{}\n", template.lines().next().unwrap_or_default());
+        if let Some(start) = main.find(&heading) {
+            sections.push((section, &main[start..]));
+            main = &main[..start];
+        }
+    }
+    (main, sections)
+}
+
+/// Returns the text after the main part. The sections `rewritten` come from the records, and the
+/// others from `old_page`.
+///
+/// # Errors
+/// Returns an error if the records lack a figure of a rewritten section.
+pub(super) fn render(old_page: &str, rewritten: &[Section], store: &RecordStore) -> Result<String> {
+    let (_, old_sections) = split(old_page);
+    let mut text = String::new();
+    for &(section, template) in TEMPLATES {
+        let old = old_sections.iter().find(|it| it.0 == section).map_or("", |it| it.1);
+        if rewritten.contains(&section) {
+            let summaries = summaries(section, store)?;
+            ensure_measured(&summaries)?;
+            text += &format!("\n{}", fill(template, section, &summaries));
+        } else {
+            text += old;
+        }
+    }
+    Ok(text)
+}
+
+/// Returns the sections that are on `old_page` or have records.
+pub(super) fn present(old_page: &str, store: &RecordStore) -> Vec<Section> {
+    let recorded = ROWS.iter().filter(|row| !store.newest(row.id).is_empty());
+    let published = split(old_page).1.into_iter().map(|(section, _)| section);
+    published.chain(recorded.map(|row| row.setup.section)).collect()
+}
+
+fn summaries(section: Section, store: &RecordStore) -> Result<Vec<Summary>> {
+    if section == Section::Tls {
+        return summarize(TLS.iter().copied(), store);
+    }
+    let rows = ROWS.iter().filter(|row| row.setup.section == section);
+    summarize(rows.flat_map(|row| row.metrics.iter().map(|it| (row.id, it.key))), store)
+}

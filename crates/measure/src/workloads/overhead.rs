@@ -1,0 +1,171 @@
+//! Measures what a monitoring or backup task costs a saturated server.
+//!
+//! One load runs throughout. Windows with and without the task form pairs, in alternating order, so
+//! that a drift of the machine affects both sides alike. Requests are counted by the server.
+
+use std::fs;
+use std::io::{Read, Write};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::process::Command;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use compat::{Server, ports, process, workspace};
+
+use super::Scale;
+use super::tool::BackgroundLoad;
+use crate::record::{BASELINE, Measurements};
+use crate::row::Task;
+
+/// Time limit for one scrape or backup.
+const DEADLINE: Duration = Duration::from_secs(60);
+
+const METRICS_PORT: &str = "metricsProvider.httpPort=";
+const ADMIN_PORT: &str = "admin.serverPort=";
+
+/// Returns the lines of `zoo.cfg` that open the Prometheus endpoint and the admin server.
+pub fn http_lines() -> [String; 7] {
+    [
+        "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider"
+            .to_owned(),
+        "metricsProvider.httpHost=127.0.0.1".to_owned(),
+        format!("{METRICS_PORT}{}", ports::free(1)),
+        "admin.enableServer=true".to_owned(),
+        "admin.serverAddress=127.0.0.1".to_owned(),
+        format!("{ADMIN_PORT}{}", ports::free(1)),
+        "admin.rateLimiterIntervalInMS=0".to_owned(),
+    ]
+}
+
+/// The sums over the windows of one side.
+#[derive(Default)]
+struct Totals {
+    windows: u32,
+    elapsed: Duration,
+    requests: u64,
+    cpu: Duration,
+}
+
+impl Totals {
+    /// Adds a window that lasts while `during` runs, and returns its length.
+    fn add(&mut self, server: &Server, during: impl FnOnce() -> Result<()>) -> Result<Duration> {
+        let (requests, cpu, begun) = (received(server)?, server.usage()?.cpu, Instant::now());
+        during()?;
+        self.requests += received(server)? - requests;
+        self.cpu += server.usage()?.cpu.saturating_sub(cpu);
+        let elapsed = begun.elapsed();
+        self.elapsed += elapsed;
+        self.windows += 1;
+        Ok(elapsed)
+    }
+
+    fn add_baseline(&mut self, server: &Server, length: Duration) -> Result<Duration> {
+        self.add(server, || {
+            thread::sleep(length);
+            Ok(())
+        })
+    }
+
+    fn figures(&self, peak_bytes: u64) -> [(&'static str, f64); 3] {
+        let requests = self.requests as f64;
+        [
+            ("ops_per_s", requests / self.elapsed.as_secs_f64()),
+            ("cpu_s_per_million", self.cpu.as_secs_f64() * 1e6 / requests),
+            ("peak_bytes", peak_bytes as f64),
+        ]
+    }
+}
+
+/// Compares windows with and without `task`, while `load` runs on `server`.
+///
+/// # Errors
+/// Returns an error if the task fails or the load ends.
+pub fn compare(
+    server: &Server,
+    mut load: BackgroundLoad,
+    task: Task,
+    scale: &Scale,
+) -> Result<Measurements> {
+    // The allocator keeps freed memory, so only the time before the first task is a baseline.
+    reset_peak_memory(server)?;
+    thread::sleep(scale.warm_up);
+    let baseline_peak = server.usage()?.peak_bytes;
+
+    // One second at full scale.
+    let interval = scale.measured / 5;
+    let end = Instant::now() + interval * if task == Task::Scrape { 13 } else { 8 };
+    let archive = server.settings().folder.join("backup.tar");
+    let (mut without, mut with) = (Totals::default(), Totals::default());
+    let mut length = interval;
+    while with.windows == 0 || Instant::now() < end {
+        let is_task_first = with.windows.is_multiple_of(2);
+        if !is_task_first {
+            without.add_baseline(server, length)?;
+        }
+        length = with.add(server, || match task {
+            Task::Scrape => scrape_once_in(server, interval),
+            Task::BackupOfFiles | Task::BackupByHttp => {
+                process::run_quiet(backup(server, task)?.arg(&archive), DEADLINE)
+            }
+        })?;
+        if is_task_first {
+            without.add_baseline(server, length)?;
+        }
+        if task != Task::Scrape {
+            fs::remove_file(&archive)?;
+        }
+    }
+    load.ensure_running()?;
+
+    let mut found: Measurements =
+        with.figures(server.usage()?.peak_bytes).map(|(key, it)| (key.to_owned(), it)).into();
+    found.extend(without.figures(baseline_peak).map(|(key, it)| (format!("{BASELINE}{key}"), it)));
+    found.insert("task_s".into(), (with.elapsed / with.windows).as_secs_f64());
+    Ok(found)
+}
+
+/// Returns the number of requests that the server has received.
+fn received(server: &Server) -> Result<u64> {
+    let reply = server.four_letter("srvr")?;
+    let count = reply.lines().find_map(|line| line.strip_prefix("Received: "));
+    Ok(count.with_context(|| format!("srvr has no request count: {reply}"))?.parse()?)
+}
+
+/// Sets the process's `VmHWM` to its current RSS.
+fn reset_peak_memory(server: &Server) -> Result<()> {
+    let path = format!("/proc/{}/clear_refs", server.pid());
+    fs::write(&path, "5").context(path)
+}
+
+/// Reads the metrics page, and waits for the rest of `interval`.
+fn scrape_once_in(server: &Server, interval: Duration) -> Result<()> {
+    let end = Instant::now() + interval;
+    let mut stream = TcpStream::connect_timeout(&address(server, METRICS_PORT)?, DEADLINE)?;
+    stream.set_read_timeout(Some(DEADLINE))?;
+    stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
+    let mut page = String::new();
+    stream.read_to_string(&mut page)?;
+    ensure!(page.contains("\nznode_count "), "the scrape returned no metrics: {page}");
+    thread::sleep(end.saturating_duration_since(Instant::now()));
+    Ok(())
+}
+
+/// Returns the backup command of `task`, without its archive.
+fn backup(server: &Server, task: Task) -> Result<Command> {
+    let mut command = Command::new(workspace::binary());
+    command.args(["backup", "--server", &server.addr().to_string()]);
+    if task == Task::BackupByHttp {
+        command.arg(format!("--url=http://{}", address(server, ADMIN_PORT)?));
+        command.arg("--auth=digest:bench:bench");
+    } else {
+        command.arg("--data-dir").arg(server.data_dir());
+    }
+    Ok(command)
+}
+
+/// Returns the address of the port that the line with this prefix configures.
+fn address(server: &Server, prefix: &str) -> Result<SocketAddr> {
+    let port = server.settings().lines.iter().find_map(|line| line.strip_prefix(prefix));
+    Ok((Ipv4Addr::LOCALHOST, port.with_context(|| format!("no line {prefix}"))?.parse()?).into())
+}
