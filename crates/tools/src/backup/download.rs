@@ -160,7 +160,9 @@ impl Download<'_> {
         let mut input = BufReader::new(self.request()?);
         let head = Head::read(&mut input)?;
         let mut body = head.body(input);
-        if head.status != 200 {
+        // A server without a quorum answers with status 200 and an error.
+        let is_json = head.get("content-type").is_some_and(|it| it.starts_with("application/json"));
+        if head.status != 200 || is_json {
             return Err(refusal(head.status, body));
         }
         let zxid = head.get("last_zxid").and_then(|zxid| parse_zxid(zxid).ok());

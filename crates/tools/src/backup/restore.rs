@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io::{self, BufReader, IsTerminal, Read};
 use std::path::{Path, PathBuf};
 
-use base::Epoch;
+use base::{Epoch, Zxid};
 use storage::{DirectoryOptions, FileName, Rebuild, RestorePoint, SnapshotOptions};
 
 use super::archive::{ArchiveReader, DATA_PREFIX, damaged};
@@ -61,6 +61,8 @@ pub fn restore(restore: &Restore) -> Result<()> {
     let (tree, start) = (&mut rebuild.tree, epoch.start_zxid());
     let (sessions, nodes) = (tree.sessions().count(), tree.node_count());
     tree.restart_without_sessions(start);
+    // A standalone server would keep this list, and send its clients to the backed-up ensemble.
+    tree.set_config_node("", Zxid::ZERO, 0);
     let summary = format!(
         "zxid {zxid} in epoch {epoch}: {} znodes, digest {:#x}; dropped {sessions} sessions and \
          {} ephemeral znodes",

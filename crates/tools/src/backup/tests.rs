@@ -29,6 +29,7 @@ impl Fixture {
         let dir = fixture.path("data/version-2");
         fs::create_dir_all(&dir).unwrap();
         let mut tree = Tree::new(tree::Options::default());
+        tree.set_config_node("server.1=zk1:2888:3888:participant;2181", Zxid(EPOCH_1), 0);
         let zxids = [EPOCH_1 + 1, EPOCH_1 + 2, EPOCH_1 + 3, EPOCH_2 + 1, EPOCH_2 + 2];
         let mut log = Vec::new();
         for (number, zxid) in (1..).zip(zxids) {
@@ -117,6 +118,15 @@ fn each_restore_writes_the_same_state_in_a_far_later_epoch() {
     }
     fixture.restore("c", RestorePoint::End, Some(8)).unwrap();
     assert_eq!(recover(&fixture.path("c")).tree.last_zxid(), Zxid(8 << 32));
+}
+
+#[test]
+fn a_restore_drops_the_member_list_of_the_backed_up_ensemble() {
+    let fixture = Fixture::new();
+    fixture.back_up(BackupStart::Newest).unwrap();
+    fixture.restore("new", RestorePoint::End, None).unwrap();
+    let tree = recover(&fixture.path("new")).tree;
+    assert_eq!(tree.node("/zookeeper/config").unwrap().data(), Some(&b""[..]));
 }
 
 /// Every release must restore this archive. Never replace it.
@@ -247,6 +257,10 @@ fn a_download_is_archived_only_if_it_is_whole() {
     let denied = b"HTTP/1.1 403 Forbidden\r\n\r\n{\"error\" : \"Not authorized\"}";
     let error = download(&fixture, denied.to_vec()).0.unwrap_err();
     assert!(error.contains("403 (Not authorized); pass --auth"), "{error}");
+    let idle =
+        b"HTTP/1.1 200 OK\r\ncontent-type: application/json\r\n\r\n{\"error\" : \"not serving\"}";
+    let error = download(&fixture, idle.to_vec()).0.unwrap_err();
+    assert!(error.contains("not serving"), "{error}");
     assert_eq!(fs::read_dir(fixture.path("")).unwrap().count(), 1);
     let (result, request) = download(&fixture, response);
     assert_eq!(result, Ok(()));
