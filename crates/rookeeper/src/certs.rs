@@ -59,6 +59,9 @@ fn parse_hosts(text: &str) -> Result<String, String> {
 }
 
 fn parse_client(text: &str) -> Result<String, &'static str> {
+    if text == "ca" {
+        return Err("client-ca.pem is the file of the clients' CA; choose another name");
+    }
     let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "._-@".contains(c));
     let is_valid = is_plain && (1..=64).contains(&text.len());
     is_valid.then(|| text.to_owned()).ok_or("use 1 to 64 letters, digits and ._-@")

@@ -24,6 +24,7 @@ fn certs_keeps_keys_private_and_never_overwrites() {
     for arguments in ["", "--client ../x", "--member a,", "--member a/b", "--client a --days 0"] {
         workspace.run(&format!("rookeeper certs {arguments}"), 2);
     }
+    workspace.expect("rookeeper certs --client ca", 2, "choose another name");
 }
 
 /// C-085
