@@ -63,12 +63,12 @@ fn members_restart_on_request_and_do_not_outlive_it() -> Result<()> {
     ensemble.wait_for_line("type: start 2")?;
     ensemble.send_line("start 2")?;
     let second = wait_for_pid(&mut ensemble, 2)?;
-    ensemble.wait_for_line("is server 2 of 2")?;
+    ensemble.wait_for_line("is server 2 (members: 1, 2)")?;
     ensemble.request("start 3", "no server 3")?;
 
     fs::write(folder.path().join("control"), "restart 1\n")?;
     let first = wait_for_pid(&mut ensemble, 1)?;
-    ensemble.wait_for_line("is server 1 of 2")?;
+    ensemble.wait_for_line("is server 1 (members: 1, 2)")?;
 
     ensemble.signal(Signal::KILL)?;
     wait_until("the servers exit", TIMEOUT, || Ok(!is_running(first) && !is_running(second)))

@@ -71,7 +71,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 fn print_configuration(config: &ServerConfig) {
     outln!("configuration");
     match &config.ensemble {
-        Some(ensemble) => outln!("  server {} of {}", ensemble.my_id, ensemble.member_count()),
+        Some(ensemble) => outln!("  {}", ensemble.describe_ids()),
         None => outln!("  standalone"),
     }
     if let Some(ensemble) = config.ensemble.as_ref().filter(|it| it.files.is_some()) {

@@ -157,9 +157,8 @@ fn start(words: &[String]) -> Result<Server, Failure> {
             "Rookeeper {version} serves clients on {address} in standalone mode, data in {data_dir}"
         ),
         Some(ensemble) => tracing::info!(
-            "Rookeeper {version} is server {} of {}, for clients on {address}, data in {data_dir}",
-            ensemble.my_id,
-            ensemble.member_count(),
+            "Rookeeper {version} is {}, for clients on {address}, data in {data_dir}",
+            ensemble.describe_ids(),
         ),
     }
     Ok(server)

@@ -154,6 +154,13 @@ impl Ensemble {
     pub fn member_count(&self) -> usize {
         self.membership.committed.addresses.len()
     }
+
+    /// This server's id, and those of the voters and observers in the committed configuration.
+    #[must_use]
+    pub fn describe_ids(&self) -> String {
+        let ids = self.membership.committed.addresses.keys().map(|id| id.0.to_string());
+        format!("server {} (members: {})", self.my_id, ids.collect::<Vec<_>>().join(", "))
+    }
 }
 
 /// As in Java, a number below 1 turns the port off.
