@@ -7,14 +7,22 @@ use compat::dynamic::{Change, DynamicEnsemble, TIMEOUT};
 use compat::kdc::{Kdc, jaas_section};
 use compat::{Kind, wait_until};
 
+use crate::cluster_command::Operator;
+
 /// Starts server 3 on another host than 1 and 2, which log `refusal` until it is added.
-fn is_admitted_once_added(mut ensemble: DynamicEnsemble, refusal: &str) -> Result<()> {
+fn is_admitted_once_added(
+    mut ensemble: DynamicEnsemble,
+    refusal: &str,
+    add: fn(&mut DynamicEnsemble, &[String]) -> Result<()>,
+) -> Result<()> {
     let line = ensemble.voter(3).replacen("127.0.0.1", "127.0.0.2", 1);
     let lines = [ensemble.voter(1), ensemble.voter(2), line];
     ensemble.launch(3, &Kind::rookeeper(), &lines)?;
     wait_until(refusal, TIMEOUT, || Ok(ensemble.servers[&1].log().contains(refusal)))?;
     assert_eq!(ensemble.mode(3), None);
-    let config = ensemble.reconfig(1, &Change::add(&lines[2..]))?;
+    add(&mut ensemble, &lines[2..])?;
+    let config = ensemble.config(1)?;
+    assert_eq!(config.voters(), [1, 2, 3]);
     ensemble.wait_until_active(&[1, 2, 3], &config)?;
     ensemble.kill(&[2])?;
     ensemble.wait_until_active(&[1, 3], &config)
@@ -25,7 +33,9 @@ fn strict_membership_admits_an_added_server() -> Result<()> {
     let kinds = [Kind::rookeeper(), Kind::rookeeper()];
     let ensemble =
         DynamicEnsemble::start_with(&kinds, |_, it| it.line("rookeeper.strictMembership=true"))?;
-    is_admitted_once_added(ensemble, "there is no line server.3 here")
+    is_admitted_once_added(ensemble, "there is no line server.3 here", |ensemble, lines| {
+        ensemble.reconfig(1, &Change::add(lines)).map(drop)
+    })
 }
 
 #[test]
@@ -50,5 +60,9 @@ fn kerberos_authorizes_the_host_of_an_added_server() -> Result<()> {
             .property(format!("java.security.auth.login.config={jaas}"))
             .property(format!("java.security.krb5.conf={}", krb5_conf.display()))
     })?;
-    is_admitted_once_added(ensemble, "is not a principal of a host in the server.N lines")
+    let refusal = "is not a principal of a host in the server.N lines";
+    is_admitted_once_added(ensemble, refusal, |ensemble, lines| {
+        let words = format!("add --via-observer {}", lines[0]);
+        Operator::new(ensemble.addrs(&[1])).expect(&words, 0, "is now a voter").map(drop)
+    })
 }

@@ -35,13 +35,13 @@ fn start(ids: &[Id]) -> Result<DynamicEnsemble> {
 }
 
 /// Runs the binary against some servers.
-struct Operator {
+pub struct Operator {
     servers: String,
     auth: Option<String>,
 }
 
 impl Operator {
-    fn new(servers: String) -> Operator {
+    pub fn new(servers: String) -> Operator {
         Operator { servers, auth: Some(format!("digest:{SUPER_USER}")) }
     }
 
@@ -70,7 +70,7 @@ impl Operator {
     }
 
     /// Runs `rookeeper cluster WORDS`, and checks its exit code and a part of its output.
-    fn expect(&self, words: &str, exit_code: i32, text: &str) -> Result<String> {
+    pub fn expect(&self, words: &str, exit_code: i32, text: &str) -> Result<String> {
         let output = self.run_with(&format!("cluster {words}"), exit_code, |_| {})?;
         ensure!(output.contains(text), "{words}: no {text:?} in\n{output}");
         Ok(output)
@@ -120,12 +120,34 @@ fn add_waits_for_the_joiner_and_can_be_repeated() -> Result<()> {
 }
 
 #[test]
+fn add_goes_via_the_observer_role_if_only_members_are_admitted() -> Result<()> {
+    let mut ensemble = new_ensemble("rookeeper.strictMembership=true")?;
+    let lines = ensemble.voters(&[1, 2, 3]);
+    launch_all(&mut ensemble, &[1, 2], &lines[..2])?;
+    ensemble.launch(3, &Kind::rookeeper(), &lines)?;
+    let (operator, line) = (Operator::new(ensemble.addrs(&[1])), &lines[2]);
+    operator.expect(&format!("add --wait 1 {line}"), 1, "use cluster add --via-observer")?;
+    operator.expect(&format!("add --via-observer --dry-run {line}"), 0, "would make server 3")?;
+    assert_eq!(ensemble.config(1)?.ids(), [1, 2]);
+    operator.expect(&format!("add --via-observer {line}"), 0, "server 3 is now a voter")?;
+    assert_eq!(ensemble.config(3)?.voters(), [1, 2, 3]);
+    Ok(())
+}
+
+#[test]
 fn add_refuses_a_server_that_leads_its_own_ensemble() -> Result<()> {
     let mut ensemble = start(&[1])?;
     let line = ensemble.voter(2);
     launch_all(&mut ensemble, &[2], std::slice::from_ref(&line))?;
     let operator = Operator::new(ensemble.addrs(&[1]));
     operator.expect(&format!("add --wait 1 {line}"), 1, "another configuration")?;
+    let observer = ensemble.observer(2);
+    operator.expect(
+        &format!("add --via-observer --wait 1 {observer}"),
+        1,
+        "another configuration",
+    )?;
+    operator.expect(&format!("add --via-observer {line}"), 1, "at least two voters")?;
     assert_eq!(ensemble.config(1)?.ids(), [1]);
     Ok(())
 }

@@ -18,9 +18,16 @@ use crate::output::CommandOutput;
 /// How often a wait reports an unchanged cause.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
+/// The advice for a joiner that runs and finds no leader. No server reveals whether it admits only
+/// members.
+const MAY_BE_REFUSED: &str = "with rookeeper.strictMembership or Kerberos between servers, it is \
+    refused until it is a member, so use cluster add --via-observer";
+
 /// What a server must be before the next step.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Goal {
+    /// Started, and not part of another ensemble.
+    Running,
     /// Caught up, in any role.
     Serving,
     /// Caught up as a follower or the leader, so that its vote counts.
@@ -31,6 +38,7 @@ enum Goal {
 impl Goal {
     fn is_met_by(self, state: &State) -> bool {
         match self {
+            Goal::Running => matches!(state, State::Looking(_)) || state.problem().is_none(),
             Goal::Serving => state.problem().is_none(),
             Goal::AbleToVote => state.can_vote(),
             Goal::Observing => *state == State::Observer,
@@ -58,7 +66,7 @@ impl<'a> Change<'a> {
         Ok(Change { admin, options, first_version: config.version, config, steps: Vec::new() })
     }
 
-    pub(super) async fn add(mut self, member: &Member) -> Result<(), Error> {
+    pub(super) async fn add(mut self, member: &Member, via_observer: bool) -> Result<(), Error> {
         let (id, role) = (member.id, role_name(member.role));
         if let Some(existing) = self.config.member(id) {
             if rules::has_member(&self.config, member) {
@@ -66,6 +74,9 @@ impl<'a> Change<'a> {
             }
             let is_promotion =
                 existing.role == Role::Observer && rules::has_same_addresses(existing, member);
+            if is_promotion && via_observer {
+                return self.promote(id).await;
+            }
             return Err(Error::rejected(format!(
                 "server {id} is already a member, as {existing}; {}",
                 match is_promotion {
@@ -75,7 +86,10 @@ impl<'a> Change<'a> {
             )));
         }
         self.check_preconditions().await?;
-        self.join(member).await?;
+        match via_observer {
+            true => self.join_via_observer(member).await?,
+            false => self.join(member).await?,
+        }
         self.finish_change(&format!("server {id} is now {role}"))
     }
 
@@ -147,6 +161,34 @@ impl<'a> Change<'a> {
             let reports = self.survey_voters().await;
             self.check_quorum(&voters, &reports, Some(member.id))?;
         }
+        self.commit_member(member).await
+    }
+
+    /// Adds a server that cannot catch up before it is a member. As an observer it is in no quorum,
+    /// so the ensemble does not depend on it meanwhile.
+    async fn join_via_observer(&mut self, member: &Member) -> Result<(), Error> {
+        let (id, mut voters) = (member.id, rules::voters(&self.config));
+        voters.insert(id);
+        let is_voter = member.role == Role::Participant;
+        if is_voter
+            && rules::spare_voters(&voters, &able_to_vote(&self.survey_voters().await)).is_none()
+        {
+            return Err(Error::rejected(format!(
+                "refused, because a quorum of the new voters {} needs server {id}, and the leader \
+                 counts no observer; --via-observer needs at least two voters, and enough of them up",
+                list(&voters)
+            )));
+        }
+        self.wait_for(member, Goal::Running, "start").await?;
+        let mut observer = member.clone();
+        observer.role = Role::Observer;
+        self.commit_member(&observer).await?;
+        if !is_voter {
+            return Ok(());
+        }
+        let stays = |error: Error| error.advise(&format!("server {id} stays an observer"));
+        let reports = self.survey_voters().await;
+        self.check_quorum(&voters, &reports, Some(id)).map_err(stays)?;
         self.commit_member(member).await
     }
 
@@ -250,7 +292,13 @@ impl<'a> Change<'a> {
         let before = self.admin.last_zxid();
         let reports = self.admin.survey(&self.config, slice::from_ref(member)).await;
         if let Some(report) = reports.iter().find(|report| !goal.is_met_by(&report.state)) {
-            return Ok(Some(report.describe()));
+            let is_joiner = self.config.member(member.id).is_none();
+            return Ok(Some(match report.state {
+                State::Looking(_) if is_joiner => {
+                    format!("{}; {MAY_BE_REFUSED}", report.describe())
+                }
+                _ => report.describe(),
+            }));
         }
         // A zxid between two of the ensemble's own is evidence of the same history.
         self.check_version().await?;

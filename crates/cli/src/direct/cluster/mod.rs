@@ -64,6 +64,11 @@ pub struct Add {
     #[arg(value_name = "LINE", value_parser = parse_line)]
     member: Member,
 
+    /// Add it as an observer before it has caught up, and give it the vote afterwards. Needed with
+    /// rookeeper.strictMembership or Kerberos between servers, which admit only members.
+    #[arg(long)]
+    via_observer: bool,
+
     #[command(flatten)]
     change: ChangeOptions,
 }
@@ -112,7 +117,9 @@ impl Cluster {
     async fn run_with(&self, admin: &mut Admin) -> Result<(), Error> {
         match self {
             Cluster::List(List { options }) => list::run(admin, options.json).await,
-            Cluster::Add(it) => Change::begin(admin, &it.change).await?.add(&it.member).await,
+            Cluster::Add(it) => {
+                Change::begin(admin, &it.change).await?.add(&it.member, it.via_observer).await
+            }
             Cluster::Remove(it) => Change::begin(admin, &it.change).await?.remove(it.id).await,
             Cluster::Promote(it) => Change::begin(admin, &it.change).await?.promote(it.id).await,
         }

@@ -21,6 +21,8 @@ pub(super) enum State {
     Leader,
     Follower,
     Observer,
+    /// The server runs, and is starting, electing or syncing.
+    Looking(String),
     /// The server runs, but not as part of this ensemble's quorum.
     NotServing(String),
     Down(String),
@@ -34,7 +36,7 @@ impl State {
             State::Leader => "leader",
             State::Follower => "follower",
             State::Observer => "observer",
-            State::NotServing(_) => "not-serving",
+            State::Looking(_) | State::NotServing(_) => "not-serving",
             State::Down(_) => "down",
             State::Unknown(_) => "unknown",
         }
@@ -44,7 +46,10 @@ impl State {
     pub(super) fn problem(&self) -> Option<&str> {
         match self {
             State::Leader | State::Follower | State::Observer => None,
-            State::NotServing(cause) | State::Down(cause) | State::Unknown(cause) => Some(cause),
+            State::Looking(cause)
+            | State::NotServing(cause)
+            | State::Down(cause)
+            | State::Unknown(cause) => Some(cause),
         }
     }
 
@@ -70,7 +75,7 @@ impl Report {
             State::Leader => "the leader",
             State::Follower => "a follower",
             State::Observer => "an observer",
-            State::NotServing(_) => "not serving",
+            State::Looking(_) | State::NotServing(_) => "not serving",
             State::Down(_) => "down",
             State::Unknown(_) => "not found",
         };
@@ -224,6 +229,9 @@ impl Surveyor {
         let srvr = match send(address, b"srvr", timeout, &self.connection.settings.security).await {
             Ok(srvr) => srvr,
             Err(WordError::Unreachable(cause)) => return failed(State::Down, &cause),
+            Err(error @ WordError::NotServing) => {
+                return failed(State::Looking, &error.to_string());
+            }
             Err(error) => return failed(State::NotServing, &error.to_string()),
         };
         let state = match field(&srvr, "Mode") {
@@ -231,7 +239,7 @@ impl Surveyor {
             Some("follower") => State::Follower,
             Some("observer") => State::Observer,
             Some("standalone") => return failed(State::NotServing, "it runs standalone"),
-            Some(_) => return failed(State::NotServing, "it has no quorum"),
+            Some(_) => return failed(State::Looking, "it has no quorum"),
             None => return failed(State::Down, "the response is not ZooKeeper's"),
         };
         match self.read_through(address, timeout).await {
