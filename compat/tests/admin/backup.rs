@@ -183,10 +183,13 @@ fn a_standalone_restore_is_durable_and_a_damaged_one_changes_nothing() -> Result
     let reply = restore(&server, &file)?;
     ensure!(reply.json()?["last_zxid"] == (1_i64 << 32) + 1, "{}", reply.text());
     Session::open(server.addr(), 10_000)?.create("/new", b"", CreateMode::Persistent)?;
+    let left_by_crash = server.data_dir().join("rookeeper.restore.tmp");
+    fs::write(&left_by_crash, &file)?;
     for kind in [Kind::rookeeper(), JAVA] {
         server.kill9()?;
         server.restart_as(kind)?;
         wait_for_children(&server, &["kept", "new", "zookeeper"])?;
+        ensure!(!left_by_crash.exists());
     }
     Ok(())
 }
@@ -215,12 +218,19 @@ fn any_voter_restores_the_whole_ensemble_and_an_absent_member_resyncs() -> Resul
     })
 }
 
+/// Only the leader is connected to the Java observer, so the follower must ask the leader (C-108).
 #[test]
 fn restore_is_refused_beside_a_java_member() -> Result<()> {
-    let (folder, kinds) = (tempfile::tempdir()?, [JAVA, Kind::rookeeper()]);
-    let ensemble = Ensemble::start_with(&kinds, folder.path(), |it| settings(it, UNLIMITED))?;
-    let ours = &ensemble.servers[1];
-    let reply = restore(ours, &snapshot_before_a_write(ours)?)?;
-    ensure!(reply.status == 409 && reply.text().contains("rookeeper restore"), "{}", reply.text());
-    wait_for_children(ours, &["ephemeral", "kept", "later", "zookeeper"])
+    let (folder, kinds) = (tempfile::tempdir()?, [Kind::rookeeper(), Kind::rookeeper(), JAVA]);
+    let ensemble = Ensemble::start_with_observers(&kinds, folder.path(), |it| settings(it, ""), 1)?;
+    let leader = ensemble.leader()?;
+    let (leader, follower) = (&ensemble.servers[leader], &ensemble.servers[1 - leader]);
+    let file = snapshot_before_a_write(leader)?;
+    let mut session = Session::open(follower.addr(), 30_000)?;
+    for (server, expected) in [(leader, &[409][..]), (leader, &[409]), (follower, &[100, 409])] {
+        let (statuses, text) = restore_in_chunks(server, SUPER, &file)?;
+        ensure!(statuses == expected && text.contains("rookeeper restore"), "{statuses:?} {text}");
+    }
+    session.create("/same-session", b"", CreateMode::Persistent)?;
+    wait_for_children(leader, &["ephemeral", "kept", "later", "same-session", "zookeeper"])
 }

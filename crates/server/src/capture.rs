@@ -302,6 +302,7 @@ fn fmt_peer_message(peer_message: &PeerMessage, f: &mut fmt::Formatter<'_>) -> f
         },
         PeerMessage::DigestQuery => write!(f, "DIGESTQUERY"),
         PeerMessage::HandOver => write!(f, "HANDOVER"),
+        PeerMessage::HandOverRefused => write!(f, "HANDOVER refused"),
         PeerMessage::Resync => write!(f, "RESYNC"),
         PeerMessage::SyncHeartbeat => write!(f, "PING"),
     }

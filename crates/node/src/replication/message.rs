@@ -61,6 +61,9 @@ pub enum PeerMessage {
     Resync,
     /// Follower to leader: hand over, because the follower restores a snapshot.
     HandOver,
+    /// Leader to follower: the leader does not hand over, because the ensemble has a Java member.
+    /// It has the packet type of the request.
+    HandOverRefused,
     /// Learner to leader: the sync is still in progress. It is sent as an empty PING, which a Java
     /// leader would mistake for the acknowledgement of NEWLEADER (C-052).
     SyncHeartbeat,
@@ -81,6 +84,7 @@ impl PeerMessage {
                 | PeerMessage::DigestQuery
                 | PeerMessage::Resync
                 | PeerMessage::HandOver
+                | PeerMessage::HandOverRefused
                 | PeerMessage::SyncHeartbeat
         )
     }
@@ -119,7 +123,9 @@ impl PeerMessage {
             PeerMessage::Synced => write(out, PacketKind::Sync, Zxid::ZERO, None),
             PeerMessage::DigestReport(report) => write_digest_report(*report, out),
             PeerMessage::DigestQuery => write(out, PacketKind::DigestQuery, Zxid::NONE, None),
-            PeerMessage::HandOver => write(out, PacketKind::HandOver, Zxid::NONE, None),
+            PeerMessage::HandOver | PeerMessage::HandOverRefused => {
+                write(out, PacketKind::HandOver, Zxid::NONE, None);
+            }
             PeerMessage::Resync => write(out, PacketKind::Resync, Zxid::NONE, None),
         }
     }
@@ -224,6 +230,7 @@ impl PeerMessage {
             PacketKind::Rejected => PeerMessage::Zab(Packet::Rejected(zxid)),
             PacketKind::DigestQuery => PeerMessage::DigestQuery,
             PacketKind::Resync => PeerMessage::Resync,
+            PacketKind::HandOver => PeerMessage::HandOverRefused,
             PacketKind::Sync => PeerMessage::Synced,
             PacketKind::Revalidate => {
                 let mut data = Reader::new(data, Limits::default());
@@ -234,7 +241,6 @@ impl PeerMessage {
             | PacketKind::FollowerInfo
             | PacketKind::ObserverInfo
             | PacketKind::DigestReport
-            | PacketKind::HandOver
             | PacketKind::AckEpoch => return Err(unexpected(packet)),
         })
     }
@@ -490,6 +496,7 @@ mod tests {
             PeerMessage::Synced,
             PeerMessage::DigestQuery,
             PeerMessage::Resync,
+            PeerMessage::HandOverRefused,
         ] {
             assert_eq!(round_trip(&message, PeerMessage::decode_from_leader), message);
         }

@@ -114,6 +114,9 @@ impl ServerCore {
             PeerMessage::Synced => member.queue_sync_reply(),
             PeerMessage::DigestReport(report) => self.handle_digest_report(from, report),
             PeerMessage::HandOver => member.handle_zab_input(role, now, Input::HandOver),
+            PeerMessage::HandOverRefused => {
+                member.handle_zab_input(role, now, Input::HandOverRefused);
+            }
             PeerMessage::DigestQuery => self.handle_digest_query(),
             PeerMessage::Resync => self.handle_resync(now, from),
         }

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{fmt, sync};
 
@@ -54,7 +55,7 @@ impl fmt::Display for RestoreError {
             RestoreError::Canceled => write!(
                 f,
                 "nothing was restored, because this server did not become the leader; try again \
-                 at the leader or, if the ensemble has a Java member, {OFFLINE}"
+                 at the leader"
             ),
             RestoreError::Unknown => write!(
                 f,
@@ -79,15 +80,20 @@ pub(crate) fn restore(driver: &Driver, snapshot: &Path) -> Result<Zxid, RestoreE
     tracing::warn!(%zxid, nodes, "restoring a snapshot; all sessions end, and the old files are kept as `replaced.*`");
     let (sender, outcome) = sync::mpsc::sync_channel(1);
     *driver.restore.waiter.lock() = Some(sender);
+    driver.restore.is_refused.store(false, Ordering::Relaxed);
     driver.submit([PeerInput::Restore(staged, tree).into()]);
     match outcome.recv_timeout(RESTORE_TIMEOUT) {
         Ok(RestoreOutcome::Restored) => Ok(zxid),
+        Ok(RestoreOutcome::Canceled) if driver.restore.is_refused.load(Ordering::Relaxed) => {
+            Err(RestoreError::BesideJava)
+        }
         Ok(RestoreOutcome::Canceled) => Err(RestoreError::Canceled),
         Ok(RestoreOutcome::Unknown) | Err(_) => Err(RestoreError::Unknown),
     }
 }
 
-fn check_server(driver: &Driver) -> Result<(), RestoreError> {
+/// Fails if this server already knows that it cannot restore.
+pub(crate) fn check_server(driver: &Driver) -> Result<(), RestoreError> {
     let Some(links) = &driver.links else { return Ok(()) };
     let is_serving =
         matches!(driver.lock().engine.core.mode(), ServerMode::Leading | ServerMode::Following);

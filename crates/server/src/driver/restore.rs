@@ -1,5 +1,6 @@
 //! Passes the outcome of a restore from the core to the thread that waits for it.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::mpsc::SyncSender;
 
 use node::RestoreOutcome;
@@ -10,6 +11,8 @@ pub(crate) struct RestoreSlot {
     /// The number of restores so far. It is locked while one runs.
     pub(crate) attempts: Mutex<u32>,
     pub(crate) waiter: Mutex<Option<SyncSender<RestoreOutcome>>>,
+    /// True if the leader has refused to hand over for the latest restore.
+    pub(crate) is_refused: AtomicBool,
 }
 
 impl RestoreSlot {

@@ -30,6 +30,7 @@ use self::ports::{bind_client_ports_during, bind_peer_ports};
 use self::recovery::recover;
 use self::settings::{connection_context, engine_settings};
 use self::signals::Signals;
+use crate::admin::commands::remove_spool;
 use crate::admin::status::{StatusSlot, log_status};
 use crate::audit::AuditLog;
 use crate::config::ServerConfig;
@@ -164,6 +165,7 @@ impl Server {
         let settings = engine_settings(config);
         let loading = bind_client_ports_during(config, &tls, load(config, &settings, &metrics));
         let ((directory, recovered, ports), client_ports) = runtime.block_on(loading)?;
+        remove_spool(directory.layout());
         let no_port = || std::io::Error::other("no client port is configured");
         let address = client_ports.first().ok_or_else(no_port)?.listener.local_addr()?;
         let is_lost = recovered.origin == Origin::Unformatted;

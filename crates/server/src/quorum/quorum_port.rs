@@ -98,6 +98,18 @@ impl QuorumContext {
         }
     }
 
+    /// Refuses a follower's request for a hand-over if a Java server is connected (C-108). Returns
+    /// true if it has.
+    fn refuse_restore_beside_java(&self, follower: &Link) -> bool {
+        if !self.driver.links.as_ref().is_some_and(PeerLinks::has_java_peer) {
+            return false;
+        }
+        tracing::warn!(server = follower.peer.0, "restore refused; the ensemble has a Java member");
+        follower.append(|out| PeerMessage::HandOverRefused.write(self.me, out));
+        follower.flush();
+        true
+    }
+
     /// Checks that a learner has come to the right port. A follower serves only observers, and only
     /// on the observer master port.
     fn check_port(
@@ -254,14 +266,12 @@ async fn read(
             if packet.announces_extensions() {
                 link.enable_extensions();
             }
-            let has_java_peer =
-                || quorum.driver.links.as_ref().is_some_and(|it| it.has_java_peer());
-            if matches!(message, PeerMessage::HandOver) && has_java_peer() {
-                tracing::warn!(
-                    server = link.peer.0,
-                    "restore refused; the ensemble has a Java member"
-                );
-                continue;
+            match message {
+                PeerMessage::HandOver if quorum.refuse_restore_beside_java(link) => continue,
+                PeerMessage::HandOverRefused => {
+                    quorum.driver.restore.is_refused.store(true, Ordering::Relaxed);
+                }
+                _ => {}
             }
             is_snapshot_next = matches!(message, PeerMessage::Zab(Packet::Snap(_)));
             inputs.push(PeerInput::Message(link.peer, message));

@@ -180,7 +180,7 @@ cases! {
     Unfinished "unfinished" Warn
         "a snapshot was being written when the server stopped"; "it was removed"
     Replaced "replaced" Warn
-        "this file was damaged, or held transactions that the ensemble lacks; the leader's data replaced it";
+        "a restore or the leader's data replaced this file, which may be damaged or hold transactions that the ensemble lacks";
         "remove it when it is no longer needed"
     EpochUnreadable "epoch-unreadable" Warn
         "an epoch file holds no number"; "it is not needed as long as this server does not vote"

@@ -67,6 +67,8 @@ pub enum Input<P> {
     Restore(Zxid),
     /// A follower asks this leader to hand over, because it restores a snapshot.
     HandOver,
+    /// The leader has refused to hand over for this follower's restore.
+    HandOverRefused,
     /// The deadline from [`Peer::poll_timeout`](crate::Peer::poll_timeout) has passed.
     Tick,
 }

@@ -296,6 +296,7 @@ impl<P: Clone> Peer<P> {
             Input::OracleAnswered(until_ms) => self.authorized_until_ms = until_ms,
             Input::Restore(zxid) => self.handle_restore(now_ms, zxid),
             Input::HandOver => self.handle_hand_over(now_ms),
+            Input::HandOverRefused => self.cancel_restore(),
             Input::Tick => self.tick(now_ms),
         }
         self.consult_oracle(now_ms);

@@ -67,7 +67,12 @@ impl<P: Clone> Peer<P> {
             || self.failures > 0 && self.role.epoch().is_none()
             || now_ms >= restore.deadline_ms
         {
-            self.restore = None;
+            self.cancel_restore();
+        }
+    }
+
+    pub(super) fn cancel_restore(&mut self) {
+        if self.restore.take().is_some() {
             self.effects.push_back(Effect::RestoreCanceled);
         }
     }

@@ -24,6 +24,7 @@ use serde_json::json;
 pub(crate) use self::auth::Authorizer;
 use self::rate_limit::RateLimiter;
 use self::reply::{Refusal, Reply, to_json};
+pub(crate) use self::restore::remove_spool;
 use self::table::{COMMANDS, Command};
 use super::status::{StatusCollector, StatusSlot};
 use super::views::Mode;

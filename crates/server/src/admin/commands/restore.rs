@@ -9,18 +9,34 @@ use std::time::Instant;
 
 use base::Zxid;
 use serde_json::json;
+use storage::Layout;
 use tokio::task::spawn_blocking;
 
 use super::AdminServer;
 use super::reply::{Refusal, Reply};
-use crate::admin::restore::restore;
+use crate::admin::restore::{check_server, restore};
 use crate::admin::status::StatusCollector;
 use crate::driver::Driver;
 use crate::http::{Request, Response, StatusCode};
 use crate::metrics::Counter;
 
-/// The name in `dataDir`. A file that a crash leaves behind is overwritten by the next `restore`.
-const SPOOL_FILE: &str = "rookeeper.restore.tmp";
+/// The file in `dataDir` that takes the body.
+fn spool_path(layout: &Layout) -> PathBuf {
+    layout.snap_dir.parent().unwrap_or(&layout.snap_dir).join("rookeeper.restore.tmp")
+}
+
+/// Removes the body of a `restore`, if there is one. A crash leaves it behind.
+pub(crate) fn remove_spool(layout: &Layout) {
+    remove(&spool_path(layout));
+}
+
+fn remove(path: &Path) {
+    if let Err(error) = fs::remove_file(path)
+        && error.kind() != io::ErrorKind::NotFound
+    {
+        tracing::warn!(path = %path.display(), %error, "failed to remove a restore's file");
+    }
+}
 
 /// The file with a request's body. Dropping it removes the file.
 struct Spool {
@@ -29,8 +45,8 @@ struct Spool {
 }
 
 impl Spool {
-    fn create(dir: &Path) -> io::Result<Spool> {
-        let (path, mut options) = (dir.join(SPOOL_FILE), File::options());
+    fn create(path: PathBuf) -> io::Result<Spool> {
+        let mut options = File::options();
         options.read(true).write(true).create(true).truncate(true).mode(0o600);
         Ok(Spool { file: options.open(&path)?, path })
     }
@@ -38,9 +54,7 @@ impl Spool {
 
 impl Drop for Spool {
     fn drop(&mut self) {
-        if let Err(error) = fs::remove_file(&self.path) {
-            tracing::warn!(path = %self.path.display(), %error, "failed to remove a restore's file");
-        }
+        remove(&self.path);
     }
 }
 
@@ -55,12 +69,14 @@ impl AdminServer {
             let error = "the command is disabled by admin.restore.enabled";
             return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, error));
         }
+        // A request to the wrong member sends no body, and does not count for the rate limit.
+        check_server(&status.driver)
+            .map_err(|error| Refusal::new(StatusCode::CONFLICT, error.to_string()))?;
         let count = |counter| move |_: &Refusal| status.driver.metrics.add(counter, 1);
         let permit = self.restores.admit(Instant::now());
         let _permit = permit.inspect_err(count(Counter::RestoreRateLimitedCount))?;
-        let snap_dir = &status.driver.shared.directory.layout().snap_dir;
-        let data_dir = snap_dir.parent().unwrap_or(snap_dir);
-        let received = receive(request, data_dir, self.config.restore_bytes_max).await;
+        let path = spool_path(status.driver.shared.directory.layout());
+        let received = receive(request, path, self.config.restore_bytes_max).await;
         let spool = received.inspect_err(count(Counter::RestoreErrorCount))?;
         let driver = status.driver.clone();
         let restored = spawn_blocking(move || replace_state(&driver, &spool.path)).await;
@@ -81,9 +97,13 @@ fn replace_state(driver: &Driver, snapshot: &Path) -> Result<Zxid, Refusal> {
 }
 
 /// Spools the body. It may take half of the free space, because the log may share the disk.
-async fn receive(request: &mut Request, dir: &Path, bytes_max: u64) -> Result<Arc<Spool>, Refusal> {
+async fn receive(
+    request: &mut Request,
+    path: PathBuf,
+    bytes_max: u64,
+) -> Result<Arc<Spool>, Refusal> {
     let failed = |error: io::Error| Refusal::internal(format!("cannot store the body: {error}"));
-    let spool = Arc::new(Spool::create(dir).map_err(failed)?);
+    let spool = Arc::new(Spool::create(path).map_err(failed)?);
     let space = rustix::fs::fstatvfs(&spool.file).map_err(|error| failed(error.into()))?;
     let free_bytes = space.f_bavail.saturating_mul(space.f_frsize);
     while let Some(chunk) = request.next_chunk(bytes_max.min(free_bytes / 2)).await? {
