@@ -25,7 +25,7 @@ pub struct QueuedBatch {
 pub enum Work {
     /// Batches to write with one fsync.
     Batches(Vec<QueuedBatch>),
-    /// Another disk operation; only in an ensemble member.
+    /// Another disk operation, of an ensemble member or of a standalone server's restore.
     Op(DiskOp),
 }
 

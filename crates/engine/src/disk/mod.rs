@@ -161,7 +161,7 @@ impl DiskWorker {
     /// Writes batches, or runs an operation to its end.
     ///
     /// # Errors
-    /// Returns an error if the disk fails or the membership has changed.
+    /// Returns an error if the disk fails.
     ///
     /// # Panics
     /// Panics if the last batches are not durable yet.
