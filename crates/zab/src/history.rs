@@ -198,6 +198,12 @@ impl<P: Clone> History<P> {
         self.entries.push_back((zxid, txn));
     }
 
+    /// The size of the applied entries that are retained for learners, in bytes.
+    #[must_use]
+    pub fn retained_bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Drops entries up to `zxid`, which the tree has applied, until the retention limits are met.
     pub fn compact(&mut self, zxid: Zxid, size: impl Fn(&P) -> usize) {
         let fresh = self.after(self.sized_upto).take_while(|(kept, _)| *kept <= zxid);

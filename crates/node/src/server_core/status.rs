@@ -76,6 +76,12 @@ impl ServerCore {
         self.replication.member().map_or(Zxid::ZERO, |member| member.peer.history().last())
     }
 
+    /// The bytes of applied transactions that a member keeps in memory for learners.
+    #[must_use]
+    pub fn history_bytes(&self) -> usize {
+        self.replication.member().map_or(0, |member| member.peer.history().retained_bytes())
+    }
+
     /// Leader statistics; `None` unless this server leads an ensemble.
     #[must_use]
     pub fn leader_stats(&self) -> Option<LeaderStats> {
