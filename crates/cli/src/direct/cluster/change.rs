@@ -18,6 +18,9 @@ use crate::output::CommandOutput;
 /// How often a wait reports an unchanged cause.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
+/// How long a cause lasts before advice is printed. Every joiner needs a moment to find the leader.
+const ADVICE_DELAY: Duration = Duration::from_secs(2);
+
 /// The advice for a joiner that runs and finds no leader. No server reveals whether it admits only
 /// members.
 const MAY_BE_REFUSED: &str = "with rookeeper.strictMembership or Kerberos between servers, it is \
@@ -270,7 +273,7 @@ impl<'a> Change<'a> {
         let action = format!("server {} to {action}", member.id);
         if self.options.dry_run {
             let obstacle = self.find_obstacle(member, goal).await?;
-            let now = obstacle.unwrap_or_else(|| "it is ready".to_owned());
+            let now = obstacle.map_or_else(|| "it is ready".to_owned(), |it| it.cause);
             self.step(format!("would wait for {action}; now {now}"));
             return Ok(());
         }
@@ -287,28 +290,26 @@ impl<'a> Change<'a> {
         &mut self,
         member: &Member,
         goal: Goal,
-    ) -> Result<Option<String>, Error> {
+    ) -> Result<Option<Obstacle>, Error> {
         self.check_version().await?;
         let before = self.admin.last_zxid();
         let reports = self.admin.survey(&self.config, slice::from_ref(member)).await;
         if let Some(report) = reports.iter().find(|report| !goal.is_met_by(&report.state)) {
             let is_joiner = self.config.member(member.id).is_none();
-            return Ok(Some(match report.state {
-                State::Looking(_) if is_joiner => {
-                    format!("{}; {MAY_BE_REFUSED}", report.describe())
-                }
-                _ => report.describe(),
-            }));
+            let may_be_refused = is_joiner && matches!(report.state, State::Looking(_));
+            let advice = may_be_refused.then_some(MAY_BE_REFUSED);
+            return Ok(Some(Obstacle { cause: report.describe(), advice }));
         }
         // A zxid between two of the ensemble's own is evidence of the same history.
         self.check_version().await?;
         let current = before..=self.admin.last_zxid();
         let zxid = reports.iter().filter_map(|it| it.zxid).find(|zxid| !current.contains(zxid));
         Ok(zxid.map(|zxid| {
-            format!(
+            let cause = format!(
                 "server {} is at zxid {:#x}, the ensemble at {:#x}",
                 member.id, zxid.0, before.0
-            )
+            );
+            Obstacle { cause, advice: None }
         }))
     }
 
@@ -331,7 +332,8 @@ impl<'a> Change<'a> {
                 return Ok(());
             }
             let missing = reports.iter().filter(|report| !report.state.can_vote());
-            wait.pause(missing.map(Report::describe).collect::<Vec<_>>().join("; ")).await?;
+            let cause = missing.map(Report::describe).collect::<Vec<_>>().join("; ");
+            wait.pause(Obstacle { cause, advice: None }).await?;
         }
     }
 
@@ -368,6 +370,13 @@ impl<'a> Change<'a> {
     }
 }
 
+/// Why a wait goes on.
+struct Obstacle {
+    cause: String,
+    /// What may help if the cause lasts.
+    advice: Option<&'static str>,
+}
+
 /// The deadline and the progress lines of one wait.
 struct Wait {
     action: String,
@@ -383,8 +392,12 @@ impl Wait {
     }
 
     /// Reports `obstacle` and sleeps until the next look, or fails after the deadline.
-    async fn pause(&mut self, obstacle: String) -> Result<(), Error> {
+    async fn pause(&mut self, Obstacle { cause, advice }: Obstacle) -> Result<(), Error> {
         let elapsed = self.start.elapsed();
+        let obstacle = match advice.filter(|_| elapsed >= ADVICE_DELAY.min(self.limit)) {
+            Some(advice) => format!("{cause}; {advice}"),
+            None => cause,
+        };
         if elapsed >= self.limit {
             let (seconds, action) = (self.limit.as_secs(), &self.action);
             return Err(Error::rejected(format!(
