@@ -1,4 +1,4 @@
-//! `xtask dist`: builds the release archive with `bin/`, `conf/`, `docs/` and the binary.
+//! `xtask dist`: builds the release archive with `bin/`, `conf/`, `deploy/`, `docs/` and the binary.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ const BUILD_DEADLINE: Duration = Duration::from_secs(3600);
 
 /// Folders and files that are copied unchanged.
 const PARTS: &[&str] =
-    &["bin", "conf", "docs", "README.md", "README.zh-CN.md", "CHANGELOG.md", "LICENSE"];
+    &["bin", "conf", "deploy", "docs", "README.md", "README.zh-CN.md", "CHANGELOG.md", "LICENSE"];
 
 /// Creates an installation in `folder` with this binary.
 ///

@@ -123,8 +123,9 @@ fn a_standalone_server_answers_as_java_does() -> Result<()> {
     for name in ["ruok", "wchs", "voting_view", "isro", "nope"] {
         ensure!(command(&ours, name)?.text() == command(&java, name)?.text(), "layout of {name}");
     }
-    let shed = "<a href=\"/commands/shed_connections\">shed_connections</a>\n<br/>\n";
-    ensure!(command(&ours, "")?.text().replace(shed, "") == command(&java, "")?.text());
+    let link = |name| format!("<a href=\"/commands/{name}\">{name}</a>\n<br/>\n");
+    let index = command(&ours, "")?.text().replace(&link("shed_connections"), "");
+    ensure!(index.replace(&link("busiest"), "") == command(&java, "")?.text());
     Ok(())
 }
 

@@ -14,8 +14,8 @@ use crate::support::{
     DEADLINE, Reply, SUPER, command, connect_admin, request, send, settings, start,
 };
 
-const CA: &str = "certs/ca.pem";
-const KEY: &str = "certs/member-localhost.pem";
+pub const CA: &str = "certs/ca.pem";
+pub const KEY: &str = "certs/member-localhost.pem";
 
 #[test]
 fn a_connection_is_kept_alive_and_bad_requests_are_refused() -> Result<()> {

@@ -2,7 +2,9 @@
 
 mod backup;
 mod commands;
+mod dashboards;
 mod http;
+mod metrics;
 mod ports;
 mod prometheus;
 mod support;

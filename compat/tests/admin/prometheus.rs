@@ -7,16 +7,10 @@ use compat::client::Session;
 use compat::{Kind, Server, wait_until};
 use wire::CreateMode;
 
-use crate::support::{
-    DEADLINE, JAVA, Reply, address, command, connect, prometheus_lines, send, start, start_ensemble,
-};
+use crate::support::{DEADLINE, JAVA, command, prometheus_lines, scrape, start, start_ensemble};
 
-fn scrape(server: &Server, line: &str) -> Result<Reply> {
-    send(connect(address(server, "metricsProvider.httpPort")?)?, line, "", b"")
-}
-
-/// Each series as `TYPE NAME{LABELS}`. Left out are those of the JVM, those per learner (C-043),
-/// and those of the system's own namespace, which Java counts from the start.
+/// Each series as `TYPE NAME{LABELS}`. Left out are those of the JVM, Rookeeper's own, those per
+/// learner (C-043), and those of the system's own namespace, which Java counts from the start.
 fn series(server: &Server) -> Result<BTreeSet<String>> {
     let (page, mut kind, mut all) = (scrape(server, "GET /metrics")?.text(), "", BTreeSet::new());
     for line in page.lines() {
@@ -29,7 +23,8 @@ fn series(server: &Server) -> Result<BTreeSet<String>> {
             _ => ensure!(line.starts_with("# HELP "), "{line}"),
         }
     }
-    let skipped = [" jvm_", " learner_handler_qp_", " ack_latency", "key=\"zookeeper\""];
+    let skipped =
+        [" jvm_", " rookeeper_", " learner_handler_qp_", " ack_latency", "key=\"zookeeper\""];
     all.retain(|it| it.contains(" jvm_pause") || !skipped.iter().any(|part| it.contains(part)));
     if !all.contains("gauge znode_count") {
         // The one gauge that Java does not remove when it stops serving.

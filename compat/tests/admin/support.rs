@@ -1,5 +1,6 @@
 //! Servers with HTTP ports, and a small HTTP client.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -139,4 +140,29 @@ pub fn request(server: &Server, line: &str, headers: &str, body: &[u8]) -> Resul
 
 pub fn command(server: &Server, name: &str) -> Result<Reply> {
     request(server, &format!("GET /commands/{name}"), "", b"")
+}
+
+/// Sends a request to the Prometheus endpoint.
+pub fn scrape(server: &Server, line: &str) -> Result<Reply> {
+    send(connect(address(server, "metricsProvider.httpPort")?)?, line, "", b"")
+}
+
+/// The value of each series on the metrics page, by `NAME{LABELS}`.
+pub fn samples(server: &Server) -> Result<BTreeMap<String, f64>> {
+    let page = scrape(server, "GET /metrics")?.text();
+    let parse = |line: &str| {
+        let (series, value) = line.rsplit_once(' ').with_context(|| line.to_owned())?;
+        Ok((series.to_owned(), value.parse()?))
+    };
+    page.lines().filter(|line| !line.starts_with('#')).map(parse).collect()
+}
+
+/// The value of one series; NaN if it does not exist.
+pub fn sample(server: &Server, series: &str) -> Result<f64> {
+    Ok(samples(server)?.get(series).copied().unwrap_or(f64::NAN))
+}
+
+/// The name of a series, without its labels.
+pub fn name_of(series: &str) -> &str {
+    series.split_once('{').map_or(series, |(name, _)| name)
 }

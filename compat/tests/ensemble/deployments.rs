@@ -112,7 +112,7 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
 
 #[test]
 fn four_letter_words_match_java_in_every_role() -> Result<()> {
-    /// Metrics that Rookeeper does not export (C-043).
+    /// Metrics that Rookeeper does not export, or not for observers (C-043).
     const LEFT_OUT: [&str; 2] = ["_learner_handler_qp_", "_zookeeper_write_per_namespace"];
     const EQUAL: [&str; 12] = [
         "zk_observer_master_id",

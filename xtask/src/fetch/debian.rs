@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use super::pins::{DEBIAN, DEBIAN_KERBEROS, DEBIAN_PYTHON_KERBEROS};
+use super::pins::{DEBIAN, DEBIAN_KERBEROS, DEBIAN_PROMETHEUS, DEBIAN_PYTHON_KERBEROS};
 use super::{Item, client, text};
 use crate::workspace::cache;
 
@@ -14,6 +14,7 @@ pub(super) fn items() -> Vec<Item> {
         item("C client (Debian)", "deb", DEBIAN),
         item("KDC (Debian)", "krb5", DEBIAN_KERBEROS),
         item("Kerberos for kazoo (Debian)", "python-kerberos", DEBIAN_PYTHON_KERBEROS),
+        item("Prometheus (Debian)", "prometheus", DEBIAN_PROMETHEUS),
     ]
 }
 

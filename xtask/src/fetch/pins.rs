@@ -153,6 +153,9 @@ pub const DEBIAN_KERBEROS: &[&str] = &[
 /// headers. It is built for the distribution's version of Python.
 pub const DEBIAN_PYTHON_KERBEROS: &[&str] = &["python3-kerberos"];
 
+/// Debian package: Prometheus, which runs the queries of the dashboard and the alert rules.
+pub const DEBIAN_PROMETHEUS: &[&str] = &["prometheus"];
+
 /// npm packages.
 pub const NODE: &[&str] = &["node-zookeeper-client@1.1.3"];
 

@@ -12,7 +12,9 @@ use clap::{Arg, Command, CommandFactory};
 use compat::configuration::document::replace;
 use compat::workspace::root;
 use server::config::table::{self, Key, Scope, Support};
-use server::metrics::{Counter, CounterSet, GAUGES, Summary, SummarySet};
+use server::metrics::{
+    Counter, CounterSet, GAUGES, Operation, OwnMetric, Refusal, Summary, SummarySet,
+};
 use tools::options::OptionSpec;
 
 /// An option that this many commands have is listed once, as a shared option.
@@ -101,7 +103,29 @@ fn the_metrics_page_is_current() {
     zero.sort();
     let gauges = GAUGES.iter().map(|(name, meaning)| format!("| `{name}` | gauge | {meaning} |\n"));
     let sections = [("gauges", gauges.collect()), ("recorded", recorded), ("zero", zero)];
-    check_page("metrics", sections.map(|(name, rows)| (name, header.to_owned() + &rows.concat())));
+    let [gauges, recorded, zero] =
+        sections.map(|(name, rows)| (name, header.to_owned() + &rows.concat()));
+    let operations = label_table("op", Operation::ALL.iter().map(|it| (it.name(), it.meaning())));
+    let causes = label_table("cause", Refusal::ALL.iter().map(|it| (it.name(), it.meaning())));
+    let own = ("own", own_metrics_table());
+    check_page(
+        "metrics",
+        [gauges, recorded, zero, own, ("operations", operations), ("causes", causes)],
+    );
+}
+
+fn own_metrics_table() -> String {
+    let rows = OwnMetric::ALL.iter().map(|metric| {
+        let (kind, labels) = metric.shape();
+        let labels: Vec<_> = labels.iter().map(|label| format!("`{label}`")).collect();
+        format!("| `{}` | {kind} | {} | {} |\n", metric.name(), labels.join(", "), metric.meaning())
+    });
+    format!("| metric | kind | labels | meaning |\n|---|---|---|---|\n{}", rows.collect::<String>())
+}
+
+fn label_table<'t>(label: &str, values: impl Iterator<Item = (&'t str, &'t str)>) -> String {
+    let rows = values.map(|(value, meaning)| format!("| `{value}` | {meaning} |\n"));
+    format!("| `{label}` | meaning |\n|---|---|\n{}", rows.collect::<String>())
 }
 
 /// Returns the Rust code below `path`, without tests and without the definitions of the metrics.

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
+use super::own_gauges::own_gauges;
 use super::status::StatusSlot;
 use super::views::Mode;
 use crate::config::Prometheus;
@@ -32,6 +33,8 @@ impl Exporter {
         let (snapshot, total) = (self.metrics.snapshot(), self.metrics.distributions());
         let recent = self.window.borrow_mut().advance(total, self.clock.mono_ms());
         let mut families = snapshot.families(&recent);
+        families.extend(self.metrics.own_families());
+        families.extend(own_gauges(self.status.get().map(Arc::as_ref)));
         // As in Java, the gauges exist only while the server serves.
         if let Some(status) = self.status.get()
             && let Some(mode) = status.mode()

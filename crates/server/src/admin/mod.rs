@@ -9,4 +9,5 @@ pub(crate) mod restore;
 pub(crate) mod status;
 
 mod environment;
+mod own_gauges;
 mod views;

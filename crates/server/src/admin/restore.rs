@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fmt, sync};
 
 use base::Zxid;
@@ -12,6 +12,7 @@ use node::{PeerInput, RestoreOutcome, ServerMode};
 use storage::{Compression, RealDisk, SnapshotFile};
 
 use crate::driver::Driver;
+use crate::metrics::Summary;
 use crate::runtime::random_seed;
 
 /// The longest wait for the new epoch, which includes sending the snapshot to a quorum.
@@ -71,6 +72,7 @@ pub(crate) fn restore(driver: &Driver, snapshot: &Path) -> Result<Zxid, RestoreE
     let mut attempts = driver.restore.attempts.try_lock().ok_or(RestoreError::InProgress)?;
     *attempts += 1;
     check_server(driver)?;
+    let started = Instant::now();
     let file = snapshot_file(snapshot).map_err(RestoreError::Unreadable)?;
     let loaded = driver.shared.load_restore(&RealDisk, &file, random_seed());
     let (mut tree, epoch) = loaded.map_err(RestoreError::Storage)?;
@@ -83,7 +85,10 @@ pub(crate) fn restore(driver: &Driver, snapshot: &Path) -> Result<Zxid, RestoreE
     driver.restore.is_refused.store(false, Ordering::Relaxed);
     driver.submit([PeerInput::Restore(staged, tree).into()]);
     match outcome.recv_timeout(RESTORE_TIMEOUT) {
-        Ok(RestoreOutcome::Restored) => Ok(zxid),
+        Ok(RestoreOutcome::Restored) => {
+            driver.metrics.sample_time(Summary::RestoreTime, started.elapsed());
+            Ok(zxid)
+        }
         Ok(RestoreOutcome::Canceled) if driver.restore.is_refused.load(Ordering::Relaxed) => {
             Err(RestoreError::BesideJava)
         }

@@ -20,8 +20,8 @@ use crate::config::Whitelist;
 use crate::driver::membership::MembershipView;
 use crate::driver::{Driver, DriverState};
 use crate::metrics::{
-    ConnectionGauges, FileDescriptors, GaugeValues, LeaderGauges, NamespaceQuota, QuorumGauges,
-    SessionGauges, TreeGauges, namespace,
+    BusiestView, ConnectionGauges, FileDescriptors, GaugeValues, LeaderGauges, NamespaceQuota,
+    QuorumGauges, SessionGauges, TreeGauges, namespace,
 };
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::link::Link;
@@ -129,6 +129,13 @@ impl StatusCollector {
             ClientView { connection, established_ms: client.opened_wall_ms, is_tls }
         };
         clients.iter().map(view).collect()
+    }
+
+    /// The `limit` busiest paths, client addresses and sessions.
+    pub(super) fn busiest(&self, limit: usize) -> BusiestView {
+        // Reads wait for this lock, so the sorting is done on a copy.
+        let busiest = self.driver.busiest.lock().clone();
+        busiest.into_view(limit, self.driver.clock.mono_ms())
     }
 
     pub(super) fn reset_connections(&self) {

@@ -23,7 +23,7 @@ use crate::client::connection::{Connection, ConnectionContext, WorkerContext};
 use crate::client::secure::SecurePort;
 use crate::client::startup_port::Waiting;
 use crate::config::Listen;
-use crate::metrics::Counter;
+use crate::metrics::{Counter, Refusal};
 use crate::net::buffer_pool::BufferPool;
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::listener::ACCEPT_RETRY;
@@ -146,6 +146,7 @@ pub(crate) async fn accept(
         };
         if !has_fd_headroom(&socket) {
             metrics.add(Counter::ConnectionRejected, 1);
+            metrics.refused(Refusal::FileLimit);
             if full.should_log() {
                 tracing::error!(%peer, "too many open files to accept clients; raise ulimit -n");
             }
@@ -154,6 +155,7 @@ pub(crate) async fn accept(
         let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
         let Some(permit) = limiter.try_acquire(peer.ip()) else {
             metrics.add(Counter::ConnectionRejected, 1);
+            metrics.refused(Refusal::ConnectionLimit);
             tracing::warn!(%peer, "too many connections: maxClientCnxns or maxCnxns is reached");
             continue;
         };
@@ -233,6 +235,7 @@ fn init_connection(
         && let Err(error) = connection.protocol.authenticate_certificate(&subject)
     {
         driver.auth_failed.fetch_add(1, Ordering::Relaxed);
+        driver.metrics.refused(Refusal::Authentication);
         tracing::warn!(%peer, scheme = "x509", %error, "closing the connection");
         return None;
     }
@@ -255,6 +258,7 @@ async fn serve(
             // Close a connection that sends no handshake in time.
             if handshake_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready()) {
                 worker.recorder.add(Counter::SessionlessConnectionsExpired, 1);
+                worker.recorder.refused(Refusal::HandshakeTimeout);
                 return Poll::Ready(());
             }
         } else {

@@ -3,11 +3,12 @@
 //!
 //! Backpressure is applied by not reading the socket.
 
+use std::cell::Cell;
 use std::future::Future;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use node::{ClientConnection, ClientInput, Input};
 use tokio::time::{Sleep, sleep};
@@ -16,10 +17,11 @@ use crate::admin::status::StatusCollector;
 use crate::client::host::Host;
 use crate::driver::{Driver, Event, Message};
 use crate::memory::{InputPermit, MemoryBudget, UNCOUNTED_BYTES};
-use crate::metrics::{Counter, Recorder};
+use crate::metrics::{Counter, Recorder, Refusal, Sampler};
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::outbox::Flushed;
 use crate::net::transport::Transport;
+use crate::runtime::random_seed;
 
 /// Size of the per-thread buffer that sockets are read into.
 const SCRATCH_BYTES: usize = 64 << 10;
@@ -48,6 +50,9 @@ pub(crate) struct WorkerContext {
     /// Wakes the thread's flush task.
     flush_waker: Option<Waker>,
     pub(crate) recorder: Recorder,
+    pub(crate) sampler: Sampler,
+    /// The last clock reading of a connection: when the requests in hand were received.
+    pub(crate) received: Cell<Instant>,
 }
 
 impl WorkerContext {
@@ -59,6 +64,8 @@ impl WorkerContext {
             unmeasured_bytes: 0,
             flush_waker: None,
             recorder,
+            sampler: Sampler::new(random_seed()),
+            received: Cell::new(Instant::now()),
         }
     }
 
@@ -255,6 +262,7 @@ impl Connection {
         let (peer, session) = (self.client.peer, self.client.state.session());
         let error = "large request stalled while others wait for buffer space";
         tracing::warn!(%peer, %session, %error, "closing the connection");
+        self.context.driver.metrics.refused(Refusal::LargeRequest);
         Poll::Ready(())
     }
 }
@@ -262,7 +270,12 @@ impl Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         self.client.state.set_closed();
-        self.client.outbox.lock().abort();
+        let mut outbox = self.client.outbox.lock();
+        if outbox.is_evicted {
+            self.context.driver.metrics.refused(Refusal::SlowClient);
+        }
+        outbox.abort();
+        drop(outbox);
         let disconnected = ClientInput::Disconnected { conn: self.client.state.id };
         self.context.driver.submit([Message::Core(Input::Client(disconnected))]);
     }

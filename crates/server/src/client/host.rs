@@ -2,19 +2,21 @@
 //! connection throttle, logs and metrics.
 
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use base::SessionId;
 use node::{
     ClientError, ClientInput, ConnectionEvent, ConnectionHost, DirectReads, Handshake, Input,
     SaslExchange, SaslStep, WordMatch,
 };
+use wire::OpCode;
 
 use crate::admin::four_letter::{Word, answer_word};
 use crate::client::connection::{ConnectionContext, WorkerContext};
-use crate::driver::Message;
 use crate::driver::throttle::ConnectKind;
-use crate::metrics::{Counter, Summary};
-use crate::net::connection_handle::ConnectionHandle;
+use crate::driver::{Driver, Message};
+use crate::metrics::{Counter, Refusal, SampledRequest, Summary};
+use crate::net::connection_handle::{ConnectionHandle, TimedRequest};
 use crate::net::traffic::record_read;
 
 /// Capacity reserved for the replies to a batch of small reads.
@@ -27,9 +29,35 @@ pub(crate) struct Host<'c> {
     pub(crate) worker: &'c mut WorkerContext,
 }
 
+/// Counts a sampled request for its path and its client.
+#[cold]
+fn attribute(driver: &Driver, client: &ConnectionHandle, op: OpCode, body: &[u8], weight: u64) {
+    let (client, session) = (client.peer.ip(), client.state.session());
+    let now_ms = driver.clock.mono_ms();
+    driver.busiest.lock().record(&SampledRequest { op, body, client, session, weight }, now_ms);
+}
+
+fn refusal_of(error: &ClientError<'_>) -> Refusal {
+    match error {
+        ClientError::BadFrame(_)
+        | ClientError::Malformed(_)
+        | ClientError::WrongProtocol(_)
+        | ClientError::HandshakeTooLong => Refusal::BadRequest,
+        ClientError::TooLarge(_) => Refusal::LargeRequest,
+        ClientError::AuthFailed(..)
+        | ClientError::TooManyIdentities(_)
+        | ClientError::SaslFailed(_)
+        | ClientError::AuthRequired
+        | ClientError::AuthTimedOut => Refusal::Authentication,
+        ClientError::WrongEnsemble => Refusal::WrongEnsemble,
+    }
+}
+
 impl ConnectionHost for Host<'_> {
     fn now_ms(&self) -> i64 {
-        self.context.driver.clock.mono_ms()
+        let now = Instant::now();
+        self.worker.received.set(now);
+        self.context.driver.clock.mono_ms_at(now)
     }
 
     fn append(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
@@ -37,25 +65,40 @@ impl ConnectionHost for Host<'_> {
     }
 
     fn serve_reads(&mut self, mut reads: DirectReads<'_, '_>) {
-        let replica = self.context.driver.shared.replica.read();
+        let driver = &*self.context.driver;
+        let replica = driver.shared.replica.read();
         let (mut outbox, mut stats) = (self.client.outbox.lock(), self.client.stats.lock());
-        let recorder = &self.worker.recorder;
+        let (WorkerContext { recorder, sampler, received, .. }, mut count) = (&mut *self.worker, 0);
         outbox.append(recorder, |out| {
             out.reserve(BATCH_BYTES);
             while let Some((answered, body, bytes_read)) = reads.serve_next(&replica, out) {
                 if let Some(bytes) = bytes_read {
                     record_read(recorder, body, bytes);
                 }
-                stats.received += 1;
+                count += 1;
                 stats.record_response(answered, answered.received_ms);
-                recorder.packet_received();
-                recorder.request_answered(0);
-                recorder.sample(Summary::ReadLatency, 0);
+                recorder.count_request(answered.op);
+                if let Some(weight) = sampler.pick(answered.received_ms) {
+                    recorder.direct_read_timed(answered.op, received.get().elapsed(), weight);
+                    attribute(driver, self.client, answered.op, body, weight);
+                }
             }
         });
+        stats.received += count;
+        recorder.direct_reads_answered(count);
+        if driver.links.is_some() {
+            recorder.sample(Summary::ReadCommitProcIssued, count);
+        }
     }
 
     fn submit(&mut self, input: ClientInput) {
+        if let ClientInput::Requested { xid, op, ref body, received_ms, .. } = input
+            && let Some(weight) = self.worker.sampler.pick(received_ms)
+        {
+            let received = self.worker.received.get();
+            self.client.stats.lock().begin_timing(TimedRequest { xid, op, received, weight });
+            attribute(&self.context.driver, self.client, op, body, weight);
+        }
         self.worker.enqueue(&self.context.driver, Message::Core(Input::Client(input)));
     }
 
@@ -63,6 +106,7 @@ impl ConnectionHost for Host<'_> {
         self.client.outbox.lock().close();
         let Some(error) = error else { return };
         let (peer, session) = (self.client.peer, self.client.state.session());
+        self.worker.recorder.refused(refusal_of(&error));
         match &error {
             ClientError::AuthFailed(scheme, _) | ClientError::TooManyIdentities(scheme) => {
                 self.context.driver.auth_failed.fetch_add(1, Ordering::Relaxed);
@@ -112,7 +156,11 @@ impl ConnectionHost for Host<'_> {
         let kind = if is_new { limiter.new_session } else { ConnectKind::Renew };
         // Attempts during an election are refused anyway. They must not use up the tokens that
         // the same clients need once there is a leader.
-        if !driver.is_looking.load(Ordering::Relaxed) && !limiter.try_admit(kind, self.now_ms()) {
+        if driver.is_looking.load(Ordering::Relaxed) {
+            recorder.add(Counter::CnxnClosedWithoutZkServerRunning, 1);
+            recorder.refused(Refusal::NotServing);
+        } else if !limiter.try_admit(kind, self.now_ms()) {
+            recorder.refused(Refusal::ConnectionThrottle);
             recorder.add(Counter::ConnectionRejected, 1);
             let peer = self.client.peer;
             tracing::warn!(%peer, "closing the connection: too many clients connect at once");

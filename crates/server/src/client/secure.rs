@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
 use crate::driver::Driver;
-use crate::metrics::Counter;
+use crate::metrics::{Counter, Refusal};
 use crate::net::tls::{self, TlsEndpoint};
 use crate::net::transport::Transport;
 
@@ -46,6 +46,7 @@ impl SecurePort {
         let deadline = Instant::now() + self.timeout;
         let Ok(is_tls) = timeout_at(deadline, tls::is_tls_next(&socket)).await else {
             driver.metrics.add(Counter::SessionlessConnectionsExpired, 1);
+            driver.metrics.refused(Refusal::HandshakeTimeout);
             return None;
         };
         // Health probes connect and disconnect without a byte, so that is no failed handshake.
@@ -57,6 +58,7 @@ impl SecurePort {
                 let _in_progress = InProgress(&driver.tls.handshakes);
                 if pending >= self.handshakes_max {
                     driver.metrics.add(Counter::TlsHandshakeExceeded, 1);
+                    driver.metrics.refused(Refusal::TlsHandshakeLimit);
                     tracing::warn!(%peer, "closing the connection: too many TLS handshakes at once");
                     return None;
                 }
@@ -66,6 +68,7 @@ impl SecurePort {
         };
         let failed = |error: &io::Error| {
             driver.metrics.add(Counter::UnsuccessfulHandshake, 1);
+            driver.metrics.refused(Refusal::TlsHandshakeFailed);
             driver.auth_failed.fetch_add(tls::is_auth_failure(error).into(), Ordering::Relaxed);
             let cause = tls::describe_failure(error);
             if driver.tls.failures.should_log(peer.ip(), &cause) {

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use engine::{DiskHost, DiskWorker, LiveSnapshot, Synced, Work};
 use node::zab::Membership;
-use node::{LogPosition, PeerInput};
+use node::{DiskOp, LogPosition, PeerInput, Reload};
 use storage::{ChunkSynced, Error, SharedDiskThrottle, SnapshotFile, Throttle, ThrottleStep};
 use tokio::sync::oneshot;
 
@@ -79,8 +79,13 @@ impl DiskThread {
         let mut commit_delay = CommitDelay::default();
         while let Some(work) = self.next_work(&mut worker)? {
             let started = Instant::now();
+            let reloads =
+                matches!(work, Work::Op(DiskOp::Reload | DiskOp::Truncate(_, Reload::Required)));
             worker.start(work, &mut self)?;
             let written = Instant::now();
+            if reloads {
+                self.driver.metrics.sample_time(Summary::DbInitTime, written - started);
+            }
             let Some(synced) = worker.sync()? else { continue };
             let now = Instant::now();
             self.record_synced(&synced, now - started, now - written);
@@ -153,11 +158,10 @@ impl DiskThread {
             );
         }
         self.driver.metrics.local(|recorder| {
-            recorder.sample(Summary::FsyncTime, took_ms);
-            recorder.sample(Summary::SyncProcessorQueueFlushTimeMs, took_ms);
+            recorder.log_synced(fsync);
             recorder.sample(Summary::SyncProcessorQueueSize, synced.txns);
             recorder.sample(Summary::SyncProcessorBatchSize, synced.txns);
-            recorder.sample(Summary::SyncProcessTime, total_ms);
+            recorder.sample_time(Summary::SyncProcessTime, total);
             for batch in &synced.batches {
                 let waited_ms = u64::try_from(now_ms - batch.queued_ms).unwrap_or(0);
                 recorder
@@ -234,8 +238,9 @@ fn write_snapshot(
     let written = snapshot.write(&mut throttle);
     match &written {
         Ok(file) => {
-            let took_ms = whole_ms(started.elapsed());
-            driver.metrics.sample(Summary::SnapshotTime, took_ms);
+            let took = started.elapsed();
+            driver.metrics.sample_time(Summary::SnapshotTime, took);
+            let took_ms = whole_ms(took);
             let (path, bytes) = (file.path.display().to_string(), file.bytes);
             tracing::info!(path, bytes, took_ms, myid = driver.myid(), "snapshot written");
         }

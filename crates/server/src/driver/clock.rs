@@ -15,12 +15,21 @@ impl Clock {
     }
 
     pub(crate) fn mono_ms(self) -> i64 {
+        self.mono_ms_at(Instant::now())
+    }
+
+    /// Converts a current reading, which the caller also needs at full precision.
+    pub(crate) fn mono_ms_at(self, now: Instant) -> i64 {
         mutant!(WallClock, return wall_ms());
-        i64::try_from(self.0.elapsed().as_millis()).unwrap_or(i64::MAX)
+        i64::try_from(now.duration_since(self.0).as_millis()).unwrap_or(i64::MAX)
     }
 
     pub(crate) fn now(self) -> Now {
-        Now { mono_ms: self.mono_ms(), wall_ms: wall_ms() }
+        self.now_at(Instant::now())
+    }
+
+    pub(crate) fn now_at(self, now: Instant) -> Now {
+        Now { mono_ms: self.mono_ms_at(now), wall_ms: wall_ms() }
     }
 }
 

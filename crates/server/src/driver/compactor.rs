@@ -30,7 +30,7 @@ impl Compactor {
 
     /// Starts a compaction if one is due. Call it periodically, with no lock held.
     pub(crate) fn check(&mut self, driver: &Arc<Driver>) {
-        let bytes = size(&driver.shared.replica.read().tree);
+        let bytes = tree_bytes(&driver.shared.replica.read().tree);
         self.peak_bytes = self.peak_bytes.max(bytes);
         let has_shrunk = self.peak_bytes - bytes > MemoryBudget::COMPACTION_GAIN.bytes();
         let is_idle = self.running.as_ref().is_none_or(JoinHandle::is_finished);
@@ -46,7 +46,8 @@ impl Compactor {
     }
 }
 
-fn size(tree: &Tree) -> usize {
+/// The approximate memory of the znodes.
+pub(crate) fn tree_bytes(tree: &Tree) -> usize {
     tree.data_size() + tree.node_count() * ZNODE_BYTES
 }
 

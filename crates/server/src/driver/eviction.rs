@@ -4,6 +4,7 @@ use node::ServerMode;
 
 use crate::driver::Driver;
 use crate::memory::MemoryBudget;
+use crate::metrics::Refusal;
 use crate::net::connection_handle::ConnectionHandle;
 
 impl Driver {
@@ -27,6 +28,7 @@ impl Driver {
             // Disconnect first, so that the client cannot read a change whose watch event it
             // missed.
             evict(&client, "closing client with too many watches on missing paths");
+            self.metrics.refused(Refusal::WatchLimit);
             self.shared.replica.read().watches.with(|watches| watches.remove_conn(conn));
         }
     }
@@ -44,6 +46,7 @@ impl Driver {
         lagging.sort_unstable_by_key(|(since, _)| *since);
         for (_, client) in lagging.iter().take_while(|_| output.bytes() > bytes_max / 4 * 3) {
             evict(client, "closing slow client");
+            self.metrics.refused(Refusal::SlowClient);
         }
     }
 }

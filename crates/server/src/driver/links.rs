@@ -14,6 +14,7 @@ use tokio::sync::{mpsc, watch};
 use tree::{Tree, View};
 
 use crate::driver::membership::{MembershipView, log_awaited_quorum, log_pending};
+use crate::driver::quorum_metrics::Transfers;
 use crate::driver::{Event, Message};
 use crate::memory::MemoryBudget;
 use crate::net::link::{Link, SyncWriter};
@@ -52,6 +53,8 @@ pub(crate) struct PeerLinks {
     jobs: mpsc::UnboundedSender<BackgroundJob>,
     /// Held while a snapshot is received. The number names its staged files.
     pub(crate) transfer: Arc<tokio::sync::Mutex<u64>>,
+    pub(crate) diffs: Transfers,
+    pub(crate) snaps: Transfers,
 }
 
 impl PeerLinks {
@@ -63,8 +66,8 @@ impl PeerLinks {
         if let Some(pending) = &view.borrow().membership.pending {
             log_pending(me, pending);
         }
-        let (table, followed, votes, transfer) = Default::default();
-        PeerLinks { me, table, left: Condvar::new(), view, followed, votes, jobs, transfer }
+        let (table, left, followed, votes, transfer, diffs, snaps) = Default::default();
+        PeerLinks { me, table, left, view, followed, votes, jobs, transfer, diffs, snaps }
     }
 
     /// The current membership.
@@ -210,16 +213,19 @@ impl PeerLinks {
         self.table.lock().get(server).cloned()
     }
 
+    /// The links that the core has admitted.
+    pub(crate) fn admitted(&self) -> Vec<Arc<Link>> {
+        self.table.lock().admitted().cloned().collect()
+    }
+
     /// Flushes all links.
     pub(crate) fn flush(&self) {
-        let links: Vec<Arc<Link>> = self.table.lock().admitted().cloned().collect();
-        links.iter().for_each(|link| link.flush());
+        self.admitted().iter().for_each(|link| link.flush());
     }
 
     /// Frees the memory that lagging learners take.
     pub(crate) fn close_lagging(&self) {
-        let links: Vec<Arc<Link>> = self.table.lock().admitted().cloned().collect();
-        links.iter().for_each(|link| link.close_if_lagging());
+        self.admitted().iter().for_each(|link| link.close_if_lagging());
     }
 
     /// Waits until the core has left the ensemble or the timeout passes, then closes all links.

@@ -9,9 +9,10 @@
 //! - Client outboxes and links are flushed after the lock is released.
 
 pub(crate) mod clock;
-mod compactor;
+pub(crate) mod compactor;
 mod eviction;
 mod flush_queue;
+mod follower_lag;
 pub(crate) mod links;
 pub(crate) mod log_queue;
 pub(crate) mod membership;
@@ -21,10 +22,12 @@ mod shell;
 mod state_log;
 pub(crate) mod throttle;
 pub(crate) mod timer;
+mod turn_metrics;
 
 use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::time::Instant;
 
 use base::Prng;
 use engine::{Engine, Inbox, Shared};
@@ -40,10 +43,11 @@ use self::quorum_metrics::QuorumMetrics;
 use self::shell::{Connections, DriverShell};
 use self::state_log::StateLog;
 use self::throttle::{ConnectKind, ConnectionThrottle};
+use self::turn_metrics::TurnMetrics;
 use crate::audit::Tracker;
 use crate::config::ServerConfig;
 use crate::memory::Memory;
-use crate::metrics::{Counter, Metrics, Recorder, Summary};
+use crate::metrics::{Busiest, Counter, Metrics, Recorder};
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::link::Link;
 use crate::net::tls::ServerTls;
@@ -68,7 +72,7 @@ pub(crate) struct DriverState {
     pub(crate) engine: Engine<Event>,
     pub(crate) clients: Connections,
     recorder: Recorder,
-    quorum_metrics: QuorumMetrics,
+    pub(crate) quorum_metrics: QuorumMetrics,
     state_log: StateLog,
 }
 
@@ -131,6 +135,8 @@ pub(crate) struct Driver {
     flush_queue: FlushQueue,
     pub(crate) clock: Clock,
     pub(crate) metrics: Metrics,
+    /// Locked only for sampled requests. No other lock is taken while it is held.
+    pub(crate) busiest: Mutex<Busiest>,
     pub(crate) connect_limiter: Mutex<ConnectRateLimiter>,
     pub(crate) memory: Memory,
     /// `None` if the audit log is disabled.
@@ -178,6 +184,7 @@ impl Driver {
             flush_queue: FlushQueue::default(),
             clock,
             metrics,
+            busiest: Mutex::new(Busiest::new()),
             connect_limiter: Mutex::new(connect_limiter),
             memory: Memory::of_process(shared.backpressure.clone()),
             shared,
@@ -297,27 +304,29 @@ impl Driver {
 
     fn run_turn(&self, state: &mut DriverState, dirty: &mut Vec<Arc<ConnectionHandle>>) {
         let DriverState { engine, clients, recorder, quorum_metrics, state_log } = state;
-        let (now, recorder) = (self.clock.now(), &*recorder);
+        let started = Instant::now();
+        let (now, recorder) = (self.clock.now_at(started), &*recorder);
         let shell = &mut DriverShell {
             driver: self,
             now,
             clients,
             recorder,
             quorum_metrics,
+            turn: TurnMetrics::new(recorder, engine.core.mode(), started),
             state_log,
             dirty,
         };
         let before = engine.core.pending_changes();
         let load = engine.handle_inbox(&self.inbox, now, shell);
-        if load.requests > 0 {
-            let took_ms = u64::try_from(self.clock.mono_ms() - now.mono_ms).unwrap_or(0);
-            recorder.sample(Summary::PrepProcessorQueueSize, load.requests as u64);
-            recorder.sample(Summary::PrepProcessTime, took_ms);
+        shell.turn.end_inbox(load.requests as u64, &engine.core);
+        if self.links.is_some() && engine.core.load().requests > 0 {
+            shell.quorum_metrics.survey_queues(shell.clients, now.mono_ms, recorder);
         }
         let prepared = engine.core.pending_changes();
         engine.apply(now, shell);
+        shell.turn.end_apply(&engine.core);
         let left = engine.core.pending_changes();
-        let queued = prepared.max(left) - before;
+        let queued = prepared.max(left).saturating_sub(before);
         recorder.add(Counter::OutstandingChangesQueued, queued as u64);
         recorder.add(Counter::OutstandingChangesRemoved, prepared.saturating_sub(left) as u64);
         engine.update_backpressure(&self.inbox, now, shell);

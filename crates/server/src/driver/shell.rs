@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use base::{Now, SessionId, Zxid};
 use engine::Shell;
@@ -11,13 +12,14 @@ use node::{
     ClientWrite, Completion, Decision, Effect, Input, PeerInput, ServerCore, ServerMode, Sink,
 };
 use tree::{Change, ConnId, Outcome, Tree};
-use wire::{EventType, LogEntry, TxnHeader};
+use wire::{EventType, LogEntry, OpCode, TxnHeader};
 
-use super::quorum_metrics::QuorumMetrics;
+use super::quorum_metrics::{EffectContext, QuorumMetrics};
 use super::state_log::StateLog;
+use super::turn_metrics::TurnMetrics;
 use crate::audit::Tracker;
 use crate::driver::{Driver, Event};
-use crate::metrics::{Counter, CounterSet, Recorder, Summary, namespace};
+use crate::metrics::{Counter, CounterSet, Recorder, Refusal, Summary, namespace};
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::traffic::{record_read, record_write};
 
@@ -28,6 +30,10 @@ pub(crate) type Connections = HashMap<ConnId, Arc<ConnectionHandle>, foldhash::f
 /// change may send to all clients.
 const INITIAL_CAPACITY: usize = 128;
 
+/// A request that takes longer than this is timed by the core's clock, in whole milliseconds, and
+/// not by sampling. So the histograms miss no outlier.
+const SAMPLED_LATENCY_MAX_MS: u64 = 10;
+
 /// What the engine sees of the server during one turn.
 pub(crate) struct DriverShell<'d> {
     pub(crate) driver: &'d Driver,
@@ -35,6 +41,7 @@ pub(crate) struct DriverShell<'d> {
     pub(crate) clients: &'d mut Connections,
     pub(crate) recorder: &'d Recorder,
     pub(crate) quorum_metrics: &'d mut QuorumMetrics,
+    pub(crate) turn: TurnMetrics<'d>,
     pub(crate) state_log: &'d mut StateLog,
     /// Connections with new output to flush, each listed once.
     pub(crate) dirty: &'d mut Vec<Arc<ConnectionHandle>>,
@@ -79,7 +86,8 @@ impl Shell for DriverShell<'_> {
                 self.audit(Tracker::abandon_all);
             }
             self.state_log.record(&effect, links.me, core, now_ms);
-            self.quorum_metrics.record_effect(&effect, now_ms, self.recorder);
+            let cx = EffectContext { now_ms, core, links, recorder: self.recorder };
+            self.quorum_metrics.record_effect(&effect, &cx);
         }
         match (effect, &driver.links) {
             (Effect::Append(append), _) => {
@@ -102,8 +110,9 @@ impl Shell for DriverShell<'_> {
     }
 
     fn on_input(&mut self, input: &Input) {
-        if let Input::Peer(input) = input {
-            QuorumMetrics::record_input(input, self.recorder);
+        self.turn.record_input(input);
+        if let Some(links) = &self.driver.links {
+            self.quorum_metrics.record_input(input, links.me, self.now, self.recorder);
         }
     }
 }
@@ -146,14 +155,19 @@ impl Sink for DriverShell<'_> {
         let (recorder, waited_ms) = (self.recorder, u64::try_from(waited_ms).unwrap_or(0));
         match decision {
             Decision::Hold => return recorder.add(Counter::RequestThrottleWaitCount, 1),
-            Decision::Drop => return recorder.add(Counter::StaleRequestsDropped, 1),
-            Decision::Reject => recorder.add(Counter::ThrottledOps, 1),
+            Decision::Drop => {
+                recorder.refused(Refusal::StaleRequest);
+                return recorder.add(Counter::StaleRequestsDropped, 1);
+            }
+            Decision::Reject => {
+                let is_short = self.driver.memory.is_short();
+                recorder.refused(if is_short { Refusal::Memory } else { Refusal::QueueTimeout });
+                recorder.add(Counter::ThrottledOps, 1);
+            }
             Decision::AdmitStale => recorder.add(Counter::StaleRequests, 1),
             Decision::Admit => {}
         }
-        recorder.add(Counter::PrepProcessorRequestQueued, 1);
-        recorder.sample(Summary::RequestThrottleQueueTimeMs, waited_ms);
-        recorder.sample(Summary::PrepProcessorQueueTimeMs, waited_ms);
+        self.turn.record_admitted(waited_ms);
     }
 
     fn on_session_expired(&mut self, session: SessionId, timeout_ms: i32) {
@@ -163,11 +177,21 @@ impl Sink for DriverShell<'_> {
 
     fn on_completed(&mut self, conn: ConnId, answered: Completion) {
         let Some(client) = self.clients.get(&conn) else { return };
-        let latency_ms = client.stats.lock().record_response(answered, self.now.mono_ms);
-        self.recorder.request_answered(latency_ms);
-        let is_write = answered.op.is_write();
-        let summary = if is_write { Summary::UpdateLatency } else { Summary::ReadLatency };
-        self.recorder.sample(summary, latency_ms);
+        let (recorder, op, mut stats) = (self.recorder, answered.op, client.stats.lock());
+        let latency_ms = stats.record_response(answered, self.now.mono_ms);
+        let timed = stats.take_timed(answered);
+        drop(stats);
+        recorder.request_answered(latency_ms);
+        let summary = if op.is_write() { Summary::UpdateLatency } else { Summary::ReadLatency };
+        recorder.sample(summary, latency_ms);
+        recorder.count_request(op);
+        // A handshake is no request, so the sampler does not see it.
+        if latency_ms > SAMPLED_LATENCY_MAX_MS || op == OpCode::CreateSession {
+            recorder.request_timed(op, Duration::from_millis(latency_ms), 1);
+        } else if let Some(timed) = timed {
+            recorder.request_timed(op, timed.received.elapsed(), timed.weight);
+        }
+        self.turn.record_answered(op, latency_ms, &client.state);
     }
 
     fn on_read(&mut self, body: &[u8], bytes: usize) {
@@ -175,9 +199,7 @@ impl Sink for DriverShell<'_> {
     }
 
     fn on_commit(&mut self, header: &TxnHeader) {
-        if let Ok(latency_ms) = u64::try_from(self.now.wall_ms - header.time_ms) {
-            self.recorder.sample(Summary::PropagationLatency, latency_ms);
-        }
+        self.turn.record_commit(self.now.wall_ms.saturating_sub(header.time_ms).try_into().ok());
     }
 
     fn on_write_started(&mut self, write: &ClientWrite<'_>) {
@@ -202,6 +224,7 @@ impl Sink for DriverShell<'_> {
     }
 
     fn on_quota_exceeded(&mut self, path: &str) {
+        self.recorder.refused(Refusal::Quota);
         if let Some(namespace) = namespace(path) {
             self.recorder.add_set(CounterSet::QuotaExceededErrorPerNamespace, namespace, 1);
         }

@@ -7,6 +7,7 @@ use tokio::sync::watch;
 
 use super::Driver;
 use super::compactor::Compactor;
+use crate::metrics::{Metrics, Summary};
 use crate::runtime::{Stage, closing};
 
 /// The longest interval between ticks.
@@ -21,7 +22,7 @@ const PAUSES_MAX: usize = 3;
 
 /// Sleeps, and sleeps again after waking much too late. The process or its machine was then paused,
 /// and the pings received meanwhile must be read before sessions are expired (C-031).
-async fn sleep_detecting_pause(mut wait: Duration) {
+async fn sleep_detecting_pause(mut wait: Duration, metrics: &Metrics) {
     for _ in 0..PAUSES_MAX {
         let wakes = Instant::now() + wait;
         tokio::time::sleep(wait).await;
@@ -29,6 +30,7 @@ async fn sleep_detecting_pause(mut wait: Duration) {
         if late < PAUSE_THRESHOLD {
             return;
         }
+        metrics.sample_time(Summary::JvmPauseTimeMs, late);
         tracing::warn!(
             "the server woke up {} ms late: it was stopped, or is overloaded",
             late.as_millis()
@@ -44,7 +46,7 @@ pub(crate) async fn tick(driver: Arc<Driver>, mut stage: watch::Receiver<Stage>)
         let due_ms = driver.next_timeout_ms() - driver.clock.mono_ms();
         let wait = Duration::from_millis(u64::try_from(due_ms).unwrap_or(0).max(1)).min(TICK_MAX);
         tokio::select! {
-            () = sleep_detecting_pause(wait) => {}
+            () = sleep_detecting_pause(wait, &driver.metrics) => {}
             () = driver.timer_changed.notified() => continue,
             () = closing(&mut stage) => return,
         }

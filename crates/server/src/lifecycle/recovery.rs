@@ -74,11 +74,11 @@ fn record_recovery(metrics: &Metrics, stopwatch: &Stopwatch, recovered: &Recover
     let whole_ms = |took: Duration| u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
     let took = stopwatch.started.elapsed();
     let replay = stopwatch.replay_started.map_or(Duration::ZERO, |begun| begun.elapsed());
-    metrics.sample(Summary::DbInitTime, whole_ms(took));
-    metrics.sample(Summary::StartupSnapLoadTime, whole_ms(took.saturating_sub(replay)));
+    metrics.sample_time(Summary::DbInitTime, took);
+    metrics.sample_time(Summary::StartupSnapLoadTime, took.saturating_sub(replay));
     if recovered.origin != Origin::FirstStart {
         metrics.sample(Summary::StartupTxnsLoaded, recovered.replayed_txns);
-        metrics.sample(Summary::StartupTxnsLoadTime, whole_ms(replay));
+        metrics.sample_time(Summary::StartupTxnsLoadTime, replay);
     }
     let is_mismatch = |case| matches!(case, Case::LogDigest | Case::SnapshotDigest);
     let mismatches = recovered.findings.iter().filter(|finding| is_mismatch(finding.case));

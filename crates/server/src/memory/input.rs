@@ -44,6 +44,11 @@ impl InputBudget {
         ))
     }
 
+    /// The bytes that are reserved.
+    pub(crate) fn bytes(&self) -> usize {
+        (self.bytes_max as usize).saturating_sub(self.free.available_permits())
+    }
+
     /// True if a connection may be waiting: the semaphore assigns all remaining permits to the
     /// first waiter.
     pub(crate) fn is_full(&self) -> bool {

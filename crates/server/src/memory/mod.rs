@@ -66,6 +66,15 @@ impl Memory {
         self.backpressure.is_memory_short()
     }
 
+    pub(crate) fn limit_bytes(&self) -> usize {
+        self.limit_bytes
+    }
+
+    /// The usage that is compared with the limit; `None` if the system does not report it.
+    pub(crate) fn used_bytes(&self) -> Option<usize> {
+        self.gauge.used_bytes()
+    }
+
     /// Reads the current usage and updates the low-memory state. Returns true if it is critical.
     pub(crate) fn measure(&self) -> bool {
         let Some(used_bytes) = self.gauge.used_bytes() else { return false };

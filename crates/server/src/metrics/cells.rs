@@ -39,8 +39,14 @@ impl Cells {
     /// Records a value. Only the owning thread may call this.
     #[inline]
     pub(super) fn record(&self, value: u64) {
-        bump(&self.count, 1);
-        bump(&self.sum, value);
+        self.record_many(value, 1);
+    }
+
+    /// Records a value `count` times, which must not be zero.
+    #[inline]
+    pub(super) fn record_many(&self, value: u64, count: u64) {
+        bump(&self.count, count);
+        bump(&self.sum, value.wrapping_mul(count));
         if value < read(&self.min) {
             self.min.store(value, Relaxed);
         }

@@ -20,8 +20,9 @@ fn round(value: f64) -> f64 {
     format!("{value:.4}").parse().unwrap_or(value)
 }
 
+/// Converts a count to a double.
 #[expect(clippy::cast_precision_loss, reason = "a value above 2^53 may be rounded")]
-pub(super) const fn approximate(value: u64) -> f64 {
+pub(crate) const fn approximate(value: u64) -> f64 {
     value as f64
 }
 

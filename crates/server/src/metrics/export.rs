@@ -14,15 +14,16 @@ impl Snapshot {
     /// The counters and summaries. `recent` has the samples for the quantiles.
     #[must_use]
     pub fn families(&self, recent: &Distributions) -> Vec<Family> {
-        let summary = |name, key: &str, sampled: &Sampled| {
+        let summary = |name, key: &str, sampled: &Sampled, fraction_us: u64| {
             let permilles: &[u16] =
                 if sampled.percentiles.is_some() { &[500, 900, 990] } else { &[500] };
             let quantile = |permille: &u16| {
                 let value = recent.quantile(name, key, *permille);
                 (f64::from(*permille) / 1000.0, value.map_or(f64::NAN, approximate))
             };
-            let (quantiles, sum) = (permilles.iter().map(quantile).collect(), sampled.sum);
-            Sample::Summary { quantiles, count: sampled.count, sum: approximate(sum) }
+            let quantiles = permilles.iter().map(quantile).collect();
+            let sum = approximate(sampled.sum) + approximate(fraction_us) / 1000.0;
+            Sample::Summary { quantiles, count: sampled.count, sum }
         };
         let counters = Counter::ALL.iter().map(|it| {
             Family::single(it.name(), it.meaning(), Sample::Counter(approximate(self.counter(*it))))
@@ -35,12 +36,13 @@ impl Snapshot {
             family
         });
         let summaries = Summary::ALL.iter().map(|it| {
-            Family::single(it.name(), it.meaning(), summary(it.name(), "", self.summary(*it)))
+            let sample = summary(it.name(), "", self.summary(*it), self.fraction_us(*it));
+            Family::single(it.name(), it.meaning(), sample)
         });
         let summary_sets = SummarySet::ALL.iter().map(|set| {
             let mut family = Family::new(set.name(), set.meaning());
             for (key, sampled) in self.summary_set(*set) {
-                family.insert(&[("key", key)], summary(set.name(), key, sampled));
+                family.insert(&[("key", key)], summary(set.name(), key, sampled, 0));
             }
             family
         });

@@ -88,7 +88,7 @@ pub struct QuorumGauges {
     pub served_observers: Option<u64>,
 }
 
-/// The gauges of a leader. There are none per learner (C-043).
+/// The gauges of a leader.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LeaderGauges {
     /// Connected learners.

@@ -38,9 +38,15 @@ impl Histogram {
     /// Records a value. Only the owning thread may call this.
     #[inline]
     pub(super) fn record(&self, value: u64) {
+        self.record_many(value, 1);
+    }
+
+    /// Records a value `count` times.
+    #[inline]
+    pub(super) fn record_many(&self, value: u64, count: u64) {
         let buckets =
             self.buckets.get_or_init(|| (0..BUCKETS).map(|_| AtomicU64::new(0)).collect());
-        bump(&buckets[bucket(value)], 1);
+        bump(&buckets[bucket(value)], count);
     }
 
     pub(super) fn clear(&self) {

@@ -8,8 +8,10 @@
 //!
 //! Metrics are sharded per thread. An increment costs about a nanosecond and a sample a few.
 //! Neither touches a cache line that another core writes, so the cost per request does not grow
-//! with the number of threads.
+//! with the number of threads. What costs more, such as a clock reading, is done per batch or for
+//! the requests that a `Sampler` picks.
 
+mod busiest;
 mod cells;
 mod decimal;
 mod export;
@@ -17,13 +19,18 @@ mod family;
 mod gauges;
 mod histogram;
 mod names;
+mod own_cells;
+mod own_names;
 mod recorder;
 mod registry;
+mod sampler;
 mod snapshot;
 mod text_format;
 mod value;
 mod window;
 
+pub(crate) use busiest::{Busiest, BusiestView, Rates, SampledRequest};
+pub(crate) use decimal::approximate;
 pub use decimal::{JavaDouble, average};
 pub use export::{gauge, process_families};
 pub use family::{Family, LABEL_BYTES_MAX, SERIES_MAX, Sample};
@@ -32,8 +39,10 @@ pub use gauges::{
     QuorumGauges, SessionGauges, TreeGauges,
 };
 pub use names::{Counter, CounterSet, Summary, SummarySet, namespace};
+pub use own_names::{Operation, OwnMetric, Refusal};
 pub use recorder::{Recorder, SET_KEYS_MAX};
 pub use registry::Metrics;
+pub(crate) use sampler::Sampler;
 pub use snapshot::{Sampled, ServerStats, Snapshot};
 pub use text_format::render_text;
 pub use value::{Entry, Value};

@@ -15,7 +15,7 @@ macro_rules! metrics {
             /// All variants, in output order.
             pub const ALL: &'static [$enum] = &[$($enum::$variant,)*];
 
-            /// Returns ZooKeeper's name for the metric, without the prefix `zk_`.
+            /// Returns the exported name, without `mntr`'s prefix `zk_`.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
@@ -31,12 +31,14 @@ macro_rules! metrics {
                 }
             }
 
+            #[allow(dead_code, reason = "an `OwnMetric` has no cell")]
             pub(super) const fn index(self) -> usize {
                 self as usize
             }
         }
     };
 }
+pub(super) use metrics;
 
 metrics! {
     /// A value that only increases, until `srst` resets it.
@@ -83,7 +85,7 @@ metrics! {
         DiffCount = "diff_count",
         /// Admitted handshakes that asked to resume a session.
         ConnectionRevalidateCount = "connection_revalidate_count",
-        /// Times that the leader stepped down because too few voters followed.
+        /// Times that a leader stepped down, or gave up its new epoch, for lack of a quorum.
         QuitLeadingDueToDisloyalVoter = "quit_leading_due_to_disloyal_voter",
         /// Faults that stopped the server.
         UnrecoverableErrorCount = "unrecoverable_error_count",
@@ -93,7 +95,7 @@ metrics! {
         CommitCount = "commit_count",
         /// Pending changes added by the prepare stage.
         OutstandingChangesQueued = "outstanding_changes_queued",
-        /// Requests passed to the commit stage.
+        /// Members only: requests that were queued for the core.
         RequestCommitQueued = "request_commit_queued",
         /// Ensemble name checks that were skipped.
         EnsembleAuthSkip = "ensemble_auth_skip",
@@ -107,7 +109,7 @@ metrics! {
         OutstandingChangesRemoved = "outstanding_changes_removed",
         /// Restores that failed.
         RestoreErrorCount = "restore_error_count",
-        /// Connections closed because the server was not serving.
+        /// Handshakes refused because the server had no leader.
         CnxnClosedWithoutZkServerRunning = "cnxn_closed_without_zk_server_running",
         /// Elections entered.
         LookingCount = "looking_count",
@@ -121,7 +123,7 @@ metrics! {
         DeadWatchersCleared = "dead_watchers_cleared",
         /// Connections that named this ensemble.
         EnsembleAuthSuccess = "ensemble_auth_success",
-        /// Commits received as learner.
+        /// COMMIT and INFORM packets received as learner.
         LearnerCommitReceivedCount = "learner_commit_received_count",
         /// Snapshots that failed.
         SnapshotErrorCount = "snapshot_error_count",
@@ -152,19 +154,19 @@ metrics! {
     Summary {
         /// Time to close a socket.
         SocketClosingTime = "socket_closing_time",
-        /// Time to pass a request from the proposal stage to the next.
+        /// Leader only: time to prepare and propose a batch.
         ProposalProcessTime = "proposal_process_time",
         /// Time from the start of an election until serving; the same as `unavailable_time`.
         LeaderUnavailableTime = "leader_unavailable_time",
         /// Watches fired by one creation.
         NodeCreatedWatchCount = "node_created_watch_count",
-        /// Session queues emptied at once by the commit stage.
+        /// Members only: sessions whose last request in flight one commit batch has answered.
         SessionQueuesDrained = "session_queues_drained",
-        /// Writes waiting at the commit stage.
+        /// Members only: writes taken from the input queue at once.
         WriteCommitProcReqQueued = "write_commit_proc_req_queued",
         /// Tokens missing from the connection throttle's bucket at a handshake.
         ConnectionTokenDeficit = "connection_token_deficit",
-        /// Reads waiting at the commit stage.
+        /// Members only: reads taken from the input queue at once, which wait for earlier writes.
         ReadCommitProcReqQueued = "read_commit_proc_req_queued",
         /// Watches fired by one deletion.
         NodeDeletedWatchCount = "node_deleted_watch_count",
@@ -174,17 +176,17 @@ metrics! {
         SyncProcessorQueueSize = "sync_processor_queue_size",
         /// Time to synchronize as a follower.
         FollowerSyncTime = "follower_sync_time",
-        /// Requests taken from the input queue at once.
+        /// Requests taken from the input queue at once, including forwarded ones.
         PrepProcessorQueueSize = "prep_processor_queue_size",
         /// Time of one fsync of the log.
         FsyncTime = "fsynctime",
-        /// Snapshots being sent to learners.
+        /// Snapshots being sent to learners, when one starts.
         InflightSnapCount = "inflight_snap_count",
-        /// Reads released from a session's queue at once.
+        /// Members only: waiting reads that one commit batch has released.
         ReadsIssuedFromSessionQueue = "reads_issued_from_session_queue",
-        /// Time to restore the database from a snapshot.
+        /// Time of an online restore, from the received snapshot until the new state is durable.
         RestoreTime = "restore_time",
-        /// Learner requests queued.
+        /// Leader only: forwarded requests taken from the input queue at once.
         LearnerRequestProcessorQueueSize = "learner_request_processor_queue_size",
         /// Time to write a snapshot.
         SnapshotTime = "snapshottime",
@@ -192,38 +194,40 @@ metrics! {
         UnavailableTime = "unavailable_time",
         /// Transactions replayed at startup.
         StartupTxnsLoaded = "startup_txns_loaded",
-        /// Reads queued after one write of their session.
+        /// Members only: reads that have waited for one write of their session, if any have.
         ReadsAfterWriteInSessionQueue = "reads_after_write_in_session_queue",
-        /// Requests in a session's queue.
+        /// Members only: requests in flight per session that has any; sampled once a second.
         RequestsInSessionQueue = "requests_in_session_queue",
-        /// Writes released by the commit stage.
+        /// Members only: transactions applied in one commit batch.
         WriteCommitProcIssued = "write_commit_proc_issued",
         /// Time to prepare a batch of requests.
         PrepProcessTime = "prep_process_time",
-        /// Sessions with requests in their queue.
+        /// Members only: sessions with requests in flight; sampled once a second while there are
+        /// any.
         PendingSessionQueueSize = "pending_session_queue_size",
-        /// Time that a write waits for reads to finish.
+        /// Members only: time that a commit batch waits for reads to release the tree.
         TimeWaitingEmptyPoolInCommitProcessorReadMs =
             "time_waiting_empty_pool_in_commit_processor_read_ms",
-        /// Time of one round of the commit stage.
+        /// Members only: time to apply a commit batch, including the wait for reads.
         CommitProcessTime = "commit_process_time",
-        /// Time to load the database at startup.
+        /// Time to load the database: at startup, or again after a TRUNC or a failed SNAP.
         DbInitTime = "dbinittime",
-        /// DIFFs being sent to learners.
+        /// DIFFs being sent to learners, when one starts.
         InflightDiffCount = "inflight_diff_count",
         /// Bytes queued for a client.
         NettyQueuedBufferCapacity = "netty_queued_buffer_capacity",
         /// Duration of an election.
         ElectionTime = "election_time",
-        /// Commits waiting at the commit stage.
+        /// Members only: committed transactions that wait to be applied; the same as
+        /// `write_commit_proc_issued`.
         CommitCommitProcReqQueued = "commit_commit_proc_req_queued",
         /// Transactions written with one fsync.
         SyncProcessorBatchSize = "sync_processor_batch_size",
         /// Child watches fired by one change.
         NodeChildrenWatchCount = "node_children_watch_count",
-        /// Time to apply a batch of writes.
+        /// Members only: time to apply a commit batch.
         WriteBatchTimeInCommitProcessor = "write_batch_time_in_commit_processor",
-        /// Reads released by the commit stage.
+        /// Members only: reads of one connection that are answered at once, without waiting.
         ReadCommitProcIssued = "read_commit_proc_issued",
         /// Requests processed concurrently.
         ConcurrentRequestProcessingInCommitProcessor =
@@ -238,15 +242,16 @@ metrics! {
         StartupSnapLoadTime = "startup_snap_load_time",
         /// Time from receiving a request until it is prepared.
         PrepProcessorQueueTimeMs = "prep_processor_queue_time_ms",
-        /// Duration of pauses of the whole process.
+        /// Duration of pauses of the process that last at least 500 ms.
         JvmPauseTimeMs = "jvm_pause_time_ms",
-        /// Time to prepare a session close.
+        /// Time to prepare a client's `closeSession`.
         CloseSessionPrepTime = "close_session_prep_time",
-        /// Time that a read spends in the commit stage.
+        /// Members only: time that a read waits for earlier requests of its session.
         ReadCommitProcTimeMs = "read_commitproc_time_ms",
         /// Time from receiving a write to answering it.
         UpdateLatency = "updatelatency",
-        /// Time from receiving a local client's write to its commit.
+        /// Members only: time from learning of a commit to applying it, for a write of this
+        /// server's clients.
         LocalWriteCommittedTimeMs = "local_write_committed_time_ms",
         /// Time from receiving a request until it is admitted.
         RequestThrottleQueueTimeMs = "request_throttle_queue_time_ms",
@@ -254,33 +259,36 @@ metrics! {
         ReadLatency = "readlatency",
         /// Time from a proposal until a quorum has acknowledged it.
         QuorumAckLatency = "quorum_ack_latency",
-        /// Time to forward a commit to observers.
+        /// Observer masters only: time to handle a batch of commits, and to queue them for the
+        /// observers.
         OmCommitProcessTimeMs = "om_commit_process_time_ms",
-        /// Time to answer a read.
+        /// Time to answer a read that does not wait; estimated from a sample.
         ReadFinalProcTimeMs = "read_final_proc_time_ms",
-        /// Time from the leader's commit to its arrival at this server.
+        /// Learners only: time from a transaction's timestamp until its commit arrives.
         CommitPropagationLatency = "commit_propagation_latency",
         /// Time of one round of dead watcher cleanup.
         DeadWatchersCleanerLatency = "dead_watchers_cleaner_latency",
-        /// Time to apply and answer a write.
+        /// Members only: time to apply and answer a write, as the average of its batch.
         WriteFinalProcTimeMs = "write_final_proc_time_ms",
-        /// Time from receiving a request to acknowledging its proposal.
+        /// Leader and followers: time from the timestamp of a batch's first transaction until the
+        /// batch is durable here.
         ProposalAckCreationLatency = "proposal_ack_creation_latency",
-        /// Time from receiving a request to proposing it.
+        /// Followers only: time from a transaction's timestamp until its proposal arrives.
         ProposalLatency = "proposal_latency",
-        /// Time to forward a proposal to observers.
+        /// Observer masters only: time to add a batch of proposals to the history that observers
+        /// are served from.
         OmProposalProcessTimeMs = "om_proposal_process_time_ms",
         /// Time from queuing a batch for the log until it is durable.
         SyncProcessorQueueAndFlushTimeMs = "sync_processor_queue_and_flush_time_ms",
         /// Time from a transaction's timestamp until this server applies it.
         PropagationLatency = "propagation_latency",
-        /// Time from receiving any write to its commit.
+        /// Members only: time from learning of a commit to applying it, for any other transaction.
         ServerWriteCommittedTimeMs = "server_write_committed_time_ms",
         /// Time that a batch waits in the log queue.
         SyncProcessorQueueTimeMs = "sync_processor_queue_time_ms",
         /// Time of one fsync of the log; the same as `fsynctime`.
         SyncProcessorQueueFlushTimeMs = "sync_processor_queue_flush_time_ms",
-        /// Time that a write spends in the commit stage.
+        /// Members only: time that a write waits for its commit.
         WriteCommitProcTimeMs = "write_commitproc_time_ms",
     }
 }
@@ -300,11 +308,11 @@ metrics! {
         ReadPerNamespace = "read_per_namespace",
         /// Bytes written (path and data).
         WritePerNamespace = "write_per_namespace",
-        /// Packets waiting for one learner.
+        /// Leader only: proposals that a follower has not acknowledged, at each ping.
         LearnerHandlerQpSize = "learner_handler_qp_size",
-        /// Time of a packet in the queue of one learner.
+        /// Leader only: age of the oldest such proposal, at each ping.
         LearnerHandlerQpTimeMs = "learner_handler_qp_time_ms",
-        /// Time from a proposal to one server's acknowledgment.
+        /// Leader only: time from proposing a batch to one server's acknowledgment.
         AckLatency = "ack_latency",
     }
 }

@@ -7,10 +7,15 @@ use std::sync::atomic::{
     Ordering::{Acquire, Relaxed, Release},
 };
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use wire::OpCode;
 
 use super::cells::{Cells, bump, zero};
 use super::histogram::Histogram;
 use super::names::{Counter, CounterSet, Summary, SummarySet};
+use super::own_cells::{OwnCells, opcode_slot, whole_us};
+use super::own_names::{Operation, Refusal};
 use super::registry::Registry;
 
 /// Maximum keys per set and thread. Clients choose znode names, so the number must be bounded.
@@ -29,7 +34,10 @@ pub(super) struct Shard {
     pub(super) counters: [AtomicU64; Counter::ALL.len()],
     pub(super) summaries: [Cells; Summary::ALL.len()],
     pub(super) percentiles: [Histogram; Summary::ALL.len()],
+    /// The microseconds that a summary of whole milliseconds has dropped (C-117).
+    pub(super) fractions_us: [AtomicU64; Summary::ALL.len()],
     pub(super) server: ServerCells,
+    pub(super) own: OwnCells,
     keyed: Mutex<Vec<Arc<Keyed>>>,
 }
 
@@ -77,7 +85,9 @@ impl Shard {
             counters: [const { AtomicU64::new(0) }; _],
             summaries: [const { Cells::new() }; _],
             percentiles: std::array::from_fn(|_| Histogram::new()),
+            fractions_us: [const { AtomicU64::new(0) }; _],
             server: ServerCells::new(),
+            own: OwnCells::new(),
             keyed: Mutex::new(Vec::new()),
         }
     }
@@ -96,7 +106,9 @@ impl Shard {
         self.counters.iter().for_each(zero);
         self.summaries.iter().for_each(Cells::clear);
         self.percentiles.iter().for_each(Histogram::clear);
+        self.fractions_us.iter().for_each(zero);
         self.server.clear();
+        self.own.clear();
         self.keyed().iter().for_each(|keyed| keyed.clear());
         self.generation.store(generation, Release);
     }
@@ -172,6 +184,28 @@ impl Recorder {
         shard.percentiles[summary.index()].record(value);
     }
 
+    /// Records `count` equal samples.
+    #[inline]
+    pub fn sample_many(&self, summary: Summary, value: u64, count: u64) {
+        if count > 0 {
+            let shard = self.shard();
+            shard.summaries[summary.index()].record_many(value, count);
+            shard.percentiles[summary.index()].record_many(value, count);
+        }
+    }
+
+    /// Records a time. Only the exported sum keeps the fraction of a millisecond.
+    pub fn sample_time(&self, summary: Summary, time: Duration) {
+        self.sample_times(summary, time, 1);
+    }
+
+    /// Records `count` equal times.
+    pub fn sample_times(&self, summary: Summary, time: Duration, count: u64) {
+        let us = whole_us(time);
+        self.sample_many(summary, us / 1000, count);
+        bump(&self.shard().fractions_us[summary.index()], us % 1000 * count);
+    }
+
     /// Records a sample under a key of a set.
     pub fn sample_set(&self, set: SummarySet, key: &str, value: u64) {
         self.with_key(Set::Summary(set), key, |keyed| {
@@ -201,6 +235,56 @@ impl Recorder {
     #[inline]
     pub fn request_answered(&self, latency_ms: u64) {
         self.shard().server.request_latency.record(latency_ms);
+    }
+
+    /// Records reads that were received and answered without waiting.
+    #[inline]
+    pub fn direct_reads_answered(&self, count: u64) {
+        if count > 0 {
+            let server = &self.shard().server;
+            bump(&server.packets_received, count);
+            server.request_latency.record_many(0, count);
+            self.sample_many(Summary::ReadLatency, 0, count);
+        }
+    }
+
+    /// Adds the time of one such read, which stands for `weight` of them.
+    pub fn direct_read_timed(&self, op: OpCode, time: Duration, weight: u64) {
+        self.request_timed(op, time, weight);
+        self.sample_times(Summary::ReadFinalProcTimeMs, time, weight);
+        let fraction_us = &self.shard().fractions_us[Summary::ReadLatency.index()];
+        bump(fraction_us, whole_us(time).wrapping_mul(weight));
+    }
+
+    /// Counts an answered request by its operation.
+    #[inline]
+    pub fn count_request(&self, op: OpCode) {
+        bump(&self.shard().own.requests[opcode_slot(op)], 1);
+    }
+
+    /// Records the duration of a request that stands for `weight` requests.
+    pub fn request_timed(&self, op: OpCode, time: Duration, weight: u64) {
+        self.shard().own.durations[Operation::of(op).index()].record(time, weight);
+    }
+
+    /// Counts a reply with this error code.
+    #[inline]
+    pub fn error_sent(&self, code: i32) {
+        if let Some(cell) = self.shard().own.errors.get(code.unsigned_abs() as usize) {
+            bump(cell, 1);
+        }
+    }
+
+    /// Counts a refused connection or request.
+    pub fn refused(&self, cause: Refusal) {
+        bump(&self.shard().own.refusals[cause.index()], 1);
+    }
+
+    /// Records one fsync of the log.
+    pub fn log_synced(&self, time: Duration) {
+        self.shard().own.fsyncs.record(time, 1);
+        self.sample_time(Summary::FsyncTime, time);
+        self.sample_time(Summary::SyncProcessorQueueFlushTimeMs, time);
     }
 
     /// Records the size of an encoded response.

@@ -6,8 +6,12 @@ use std::sync::atomic::{
     Ordering::{Relaxed, Release},
 };
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
+use super::family::Family;
 use super::names::{Counter, CounterSet, Summary, SummarySet};
+use super::own_cells::OwnCells;
+use super::own_names::Refusal;
 use super::recorder::{Recorder, Shard};
 use super::snapshot::Snapshot;
 use super::window::Distributions;
@@ -44,7 +48,7 @@ impl Metrics {
         Self::default()
     }
 
-    /// Creates a recorder for one thread. The registry keeps one shard of up to 300 KiB for each
+    /// Creates a recorder for one thread. The registry keeps one shard of up to 400 KiB for each
     /// recorder that was alive at the same time, so create them per thread, not per connection.
     #[must_use]
     pub fn recorder(&self) -> Recorder {
@@ -61,6 +65,16 @@ impl Metrics {
     #[inline]
     pub fn sample(&self, summary: Summary, value: u64) {
         self.local(|recorder| recorder.sample(summary, value));
+    }
+
+    /// Records a time.
+    pub fn sample_time(&self, summary: Summary, time: Duration) {
+        self.local(|recorder| recorder.sample_time(summary, time));
+    }
+
+    /// Counts a refused connection or request.
+    pub fn refused(&self, cause: Refusal) {
+        self.local(|recorder| recorder.refused(cause));
     }
 
     /// Records a sample under a key of a set.
@@ -102,6 +116,15 @@ impl Metrics {
     pub fn distributions(&self) -> Distributions {
         let shards = self.0.shards().all.clone();
         Distributions::of(&shards, self.0.generation())
+    }
+
+    /// Returns Rookeeper's own counters and histograms, summed over all threads since the last
+    /// reset.
+    #[must_use]
+    pub fn own_families(&self) -> Vec<Family> {
+        let (shards, generation) = (self.0.shards().all.clone(), self.0.generation());
+        let live = shards.iter().filter(|shard| shard.has_generation(generation));
+        OwnCells::families(&live.map(|shard| &shard.own).collect::<Vec<_>>())
     }
 
     /// Resets all values to zero, for `srst`. The keys of sets remain.

@@ -18,6 +18,7 @@ type ByKey<T> = BTreeMap<Box<str>, T>;
 pub struct Snapshot {
     counters: Vec<u64>,
     summaries: Vec<Sampled>,
+    fractions_us: Vec<u64>,
     counter_sets: Vec<ByKey<u64>>,
     summary_sets: Vec<ByKey<Sampled>>,
     server: ServerStats,
@@ -65,6 +66,7 @@ impl Snapshot {
         Self {
             counters: Counter::ALL.iter().map(|counter| count(&live, *counter)).collect(),
             summaries: Summary::ALL.iter().map(|summary| sampled(&live, *summary)).collect(),
+            fractions_us: Summary::ALL.iter().map(|it| fraction_us(&live, *it)).collect(),
             counter_sets,
             summary_sets,
             server: ServerStats::of(&live),
@@ -81,6 +83,11 @@ impl Snapshot {
     #[must_use]
     pub fn summary(&self, summary: Summary) -> &Sampled {
         &self.summaries[summary.index()]
+    }
+
+    /// The microseconds that the summary's sum lacks, because its samples are whole milliseconds.
+    pub(super) fn fraction_us(&self, summary: Summary) -> u64 {
+        self.fractions_us[summary.index()]
     }
 
     /// The counters of a set, by key.
@@ -190,6 +197,10 @@ impl Sampled {
 
 fn count(shards: &[&Shard], counter: Counter) -> u64 {
     shards.iter().fold(0, |sum, shard| sum.wrapping_add(read(&shard.counters[counter.index()])))
+}
+
+fn fraction_us(shards: &[&Shard], summary: Summary) -> u64 {
+    shards.iter().fold(0, |sum, shard| sum.wrapping_add(read(&shard.fractions_us[summary.index()])))
 }
 
 fn sampled(shards: &[&Shard], summary: Summary) -> Sampled {

@@ -1,7 +1,9 @@
 //! The shared half of a client connection: its outbox, flags and statistics.
 
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Instant;
 
 use atomic_waker::AtomicWaker;
 use base::Zxid;
@@ -10,6 +12,9 @@ use parking_lot::Mutex;
 use wire::OpCode;
 
 use crate::net::outbox::{Flushed, Outbox};
+
+/// The limit on a connection's requests that are timed at once.
+const TIMED_MAX: usize = 256;
 
 /// The connection state that the connection's task, the driver and the four-letter words share.
 #[derive(Debug)]
@@ -29,6 +34,18 @@ pub(crate) struct ConnectionStats {
     pub(crate) received: u64,
     pub(crate) last: LastResponse,
     pub(crate) latency: Latency,
+    /// The sampled requests in flight, oldest first.
+    timed: VecDeque<TimedRequest>,
+}
+
+/// A request in flight that the sampler has picked.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TimedRequest {
+    pub(crate) xid: i32,
+    pub(crate) op: OpCode,
+    pub(crate) received: Instant,
+    /// The number of requests that it stands for.
+    pub(crate) weight: u64,
 }
 
 /// The most recently answered request.
@@ -69,6 +86,23 @@ impl Latency {
 }
 
 impl ConnectionStats {
+    pub(crate) fn begin_timing(&mut self, request: TimedRequest) {
+        if self.timed.len() < TIMED_MAX {
+            self.timed.push_back(request);
+        }
+    }
+
+    /// Returns the answered request if it was timed. Replies follow request order.
+    #[inline]
+    pub(crate) fn take_timed(&mut self, answered: Completion) -> Option<TimedRequest> {
+        let timed = self.timed.pop_front_if(|it| (it.xid, it.op) == (answered.xid, answered.op))?;
+        if self.timed.is_empty() {
+            // An idle connection holds no allocation.
+            self.timed = VecDeque::new();
+        }
+        Some(timed)
+    }
+
     /// Records a response and returns its latency in milliseconds.
     pub(crate) fn record_response(&mut self, answered: Completion, now_ms: i64) -> u64 {
         let latency_ms = u64::try_from(now_ms - answered.received_ms).unwrap_or(0);

@@ -45,6 +45,8 @@ pub(crate) struct Outbox<S = Transport> {
     pub(crate) packets: u64,
     /// True if the connection is already listed for flushing after the current batch.
     pub(crate) is_dirty: bool,
+    /// True if the connection was closed because the client did not read its output.
+    pub(crate) is_evicted: bool,
 }
 
 /// The result of a flush.
@@ -74,6 +76,7 @@ impl<S: Socket> Outbox<S> {
             stage: Stage::Open,
             packets: 0,
             is_dirty: false,
+            is_evicted: false,
         }
     }
 
@@ -106,6 +109,7 @@ impl<S: Socket> Outbox<S> {
         self.update_usage();
         if self.budget.is_over_limit() {
             tracing::warn!(unsent = self.unsent_bytes(), "closing slow client");
+            self.is_evicted = true;
             self.abort();
         }
     }

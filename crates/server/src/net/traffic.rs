@@ -9,6 +9,9 @@ use crate::metrics::{Counter, Recorder, SummarySet};
 /// The wire size of a stat, which is added to the size of each read.
 const STAT_BYTES: usize = 68;
 
+/// The offset of the error code in a reply, after the xid and the zxid.
+const ERROR_OFFSET: usize = 12;
+
 /// Records the replies and events in a sequence of complete frames. Returns their number.
 pub(crate) fn record_sent(recorder: &Recorder, mut frames: &[u8]) -> u64 {
     let mut packets = 0;
@@ -31,6 +34,10 @@ fn record_packet(recorder: &Recorder, payload: &[u8]) {
         // As in Java, ping and auth replies do not count as response bytes.
         Some(ReplyHeader::PING_XID | ReplyHeader::AUTH_XID) | None => {}
         Some(_) => recorder.add(Counter::ResponseBytes, bytes),
+    }
+    let error = payload.get(ERROR_OFFSET..).and_then(|rest| rest.first_chunk());
+    if let Some(code) = error.map(|code| i32::from_be_bytes(*code)).filter(|code| *code != 0) {
+        recorder.error_sent(code);
     }
 }
 

@@ -14,7 +14,7 @@ use storage::{LogRange, SnapshotSource, send_snapshot};
 use super::snapshot::REPORT_INTERVAL;
 use crate::driver::Driver;
 use crate::memory::MemoryBudget;
-use crate::metrics::Counter;
+use crate::metrics::{Counter, Summary};
 use crate::net::link::SyncWriter;
 
 /// Size of each write of a DIFF.
@@ -46,8 +46,12 @@ impl SyncSource<'_> {
         let mut writer = ProgressWriter { driver, me: links.me, writer, reported: Instant::now() };
         let missing = since.and_then(|since| self.missing(server, since, state.view().last_zxid()));
         let sent = match missing {
-            Some(missing) => Self::send_diff(state, missing, &mut writer),
-            None => Self::send_snap(state, &mut writer),
+            Some(missing) => links.diffs.run(Summary::InflightDiffCount, &driver.metrics, || {
+                Self::send_diff(state, missing, &mut writer)
+            }),
+            None => links.snaps.run(Summary::InflightSnapCount, &driver.metrics, || {
+                Self::send_snap(state, &mut writer)
+            }),
         };
         match sent {
             Ok(counter) => {

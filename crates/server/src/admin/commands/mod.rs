@@ -4,6 +4,7 @@
 //! method, whether it is enabled, and its rate limit.
 
 mod auth;
+mod busiest;
 mod clients;
 mod ensemble;
 mod rate_limit;
@@ -97,6 +98,7 @@ impl AdminServer {
             (Command::Environment, _) => Ok(reply
                 .show(status.environment.entries().iter().cloned().collect::<BTreeMap<_, _>>())),
             (Command::SystemProperties, _) => Ok(reply.show(self.system_properties(status))),
+            (Command::Busiest, _) => busiest::busiest(status, request, reply),
             (Command::GetTraceMask, _) => Ok(trace_mask(status, reply)),
             (Command::SetTraceMask, _) => set_trace_mask(status, request, reply),
             (Command::ZabState, _) => Ok(reply.show(ensemble::zab_state(status, mode))),

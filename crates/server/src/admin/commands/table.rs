@@ -4,6 +4,7 @@ use super::auth::Access;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Command {
+    Busiest,
     Configuration,
     ConnectionStatReset,
     Connections,
@@ -37,6 +38,7 @@ pub(super) enum Command {
 
 /// Each command with its primary name and its aliases, sorted by the primary name.
 pub(super) const COMMANDS: &[(Command, &str, &[&str])] = &[
+    (Command::Busiest, "busiest", &[]),
     (Command::Configuration, "configuration", &["conf", "config"]),
     (Command::ConnectionStatReset, "connection_stat_reset", &["crst"]),
     (Command::Connections, "connections", &["cons"]),
@@ -75,14 +77,20 @@ impl Command {
         found.map(|(command, primary, _)| (*command, *primary))
     }
 
-    /// False for the commands that Java also runs without a quorum.
+    /// False for the commands that Java also runs without a quorum, and for `busiest`.
     pub(super) fn needs_serving(self) -> bool {
         use Command::{
-            Environment, GetTraceMask, Monitor, SetTraceMask, SystemProperties, ZabState,
+            Busiest, Environment, GetTraceMask, Monitor, SetTraceMask, SystemProperties, ZabState,
         };
         !matches!(
             self,
-            Environment | GetTraceMask | Monitor | SetTraceMask | SystemProperties | ZabState
+            Busiest
+                | Environment
+                | GetTraceMask
+                | Monitor
+                | SetTraceMask
+                | SystemProperties
+                | ZabState
         )
     }
 

@@ -1,0 +1,224 @@
+//! Finds the busiest paths, client addresses and sessions among the sampled requests, in bounded
+//! memory (Misra-Gries, with eviction by the median).
+//!
+//! An evicted key loses its count, so eviction can only lower a rate.
+
+use std::borrow::Borrow;
+use std::cmp::Reverse;
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::net::IpAddr;
+
+use base::SessionId;
+use serde::Serialize;
+use wire::{OpCode, path};
+
+use super::decimal::average;
+use super::family::LABEL_BYTES_MAX;
+
+const KEYS_MAX: usize = 512;
+
+/// Rates cover the previous period and the current one.
+const PERIOD_MS: i64 = 30_000;
+
+/// The bytes before the first operation of a multi: its type, a flag and an error code.
+const MULTI_HEADER_BYTES: usize = 9;
+
+/// A request that the sampler has picked.
+pub(crate) struct SampledRequest<'r> {
+    pub(crate) op: OpCode,
+    pub(crate) body: &'r [u8],
+    pub(crate) client: IpAddr,
+    pub(crate) session: SessionId,
+    /// The number of requests that it stands for.
+    pub(crate) weight: u64,
+}
+
+impl SampledRequest<'_> {
+    /// The request's first path, shortened to the length of a label.
+    fn path(&self) -> Option<&str> {
+        let is_multi = matches!(self.op, OpCode::Multi | OpCode::MultiRead);
+        let path = path::leading(self.body.get(if is_multi { MULTI_HEADER_BYTES } else { 0 }..)?)?;
+        let path = path[..path.len().min(LABEL_BYTES_MAX)].utf8_chunks().next()?.valid();
+        path.starts_with('/').then_some(path)
+    }
+}
+
+/// Estimated requests per second.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub(crate) struct Rates {
+    pub(crate) reads_per_second: f64,
+    pub(crate) writes_per_second: f64,
+}
+
+/// The busiest keys, in descending order.
+pub(crate) struct BusiestView {
+    pub(crate) window_ms: i64,
+    pub(crate) paths: Vec<(String, Rates)>,
+    pub(crate) clients: Vec<(IpAddr, Rates)>,
+    pub(crate) sessions: Vec<((SessionId, IpAddr), Rates)>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Counts {
+    reads: u64,
+    writes: u64,
+    /// The requests, less what evictions have subtracted.
+    rank: u64,
+}
+
+/// The counts of the previous period and of the current one.
+#[derive(Clone)]
+struct Table<K>([HashMap<K, Counts, foldhash::fast::RandomState>; 2]);
+
+impl<K: Clone + Hash + Ord> Table<K> {
+    fn new() -> Table<K> {
+        Table(Default::default())
+    }
+
+    fn add<Q>(&mut self, key: &Q, request: &SampledRequest<'_>)
+    where
+        Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
+        K: Borrow<Q>,
+    {
+        let current = &mut self.0[1];
+        let add = |counts: &mut Counts| {
+            *if request.op.is_write() { &mut counts.writes } else { &mut counts.reads } +=
+                request.weight;
+            counts.rank += request.weight;
+        };
+        if let Some(counts) = current.get_mut(key) {
+            return add(counts);
+        }
+        if current.len() == KEYS_MAX {
+            let mut ranks: Vec<u64> = current.values().map(|counts| counts.rank).collect();
+            let median = *ranks.select_nth_unstable(KEYS_MAX / 2).1;
+            current.retain(|_, counts| {
+                counts.rank = counts.rank.saturating_sub(median);
+                counts.rank > 0
+            });
+        }
+        add(current.entry(key.to_owned()).or_default());
+    }
+
+    fn begin_period(&mut self) {
+        self.0.swap(0, 1);
+        self.0[1].clear();
+    }
+
+    fn top(&self, limit: usize, window_ms: i64) -> Vec<(K, Rates)> {
+        let mut sums = HashMap::<&K, (u64, u64)>::new();
+        for (key, counts) in self.0.iter().flatten() {
+            let sum = sums.entry(key).or_default();
+            *sum = (sum.0 + counts.reads, sum.1 + counts.writes);
+        }
+        let mut sums: Vec<_> = sums.into_iter().collect();
+        sums.sort_unstable_by_key(|(key, (reads, writes))| (Reverse(reads + writes), *key));
+        let rate = |count: u64| average(count * 1000, window_ms.unsigned_abs());
+        let rates = |(reads, writes)| Rates {
+            reads_per_second: rate(reads),
+            writes_per_second: rate(writes),
+        };
+        sums.into_iter().take(limit).map(|(key, sum)| (key.clone(), rates(sum))).collect()
+    }
+}
+
+/// The request counts of the last 30 to 60 seconds.
+#[derive(Clone)]
+pub(crate) struct Busiest {
+    /// The number of the current period on the monotonic clock.
+    period: i64,
+    paths: Table<String>,
+    clients: Table<IpAddr>,
+    sessions: Table<(SessionId, IpAddr)>,
+}
+
+impl Busiest {
+    pub(crate) fn new() -> Busiest {
+        Busiest { period: 0, paths: Table::new(), clients: Table::new(), sessions: Table::new() }
+    }
+
+    /// Counts a request, unless it is a ping.
+    pub(crate) fn record(&mut self, request: &SampledRequest<'_>, now_ms: i64) {
+        if request.op == OpCode::Ping {
+            return;
+        }
+        self.advance(now_ms);
+        if let Some(path) = request.path() {
+            self.paths.add(path, request);
+        }
+        self.clients.add(&request.client, request);
+        self.sessions.add(&(request.session, request.client), request);
+    }
+
+    /// Returns the `limit` busiest keys of each kind.
+    pub(crate) fn into_view(mut self, limit: usize, now_ms: i64) -> BusiestView {
+        self.advance(now_ms);
+        let window_ms = (now_ms - (self.period - 1).max(0) * PERIOD_MS).max(1);
+        BusiestView {
+            window_ms,
+            paths: self.paths.top(limit, window_ms),
+            clients: self.clients.top(limit, window_ms),
+            sessions: self.sessions.top(limit, window_ms),
+        }
+    }
+
+    fn advance(&mut self, now_ms: i64) {
+        let period = self.period.max(now_ms / PERIOD_MS);
+        for _ in 0..(period - self.period).min(2) {
+            self.paths.begin_period();
+            self.clients.begin_period();
+            self.sessions.begin_period();
+        }
+        self.period = period;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record(busiest: &mut Busiest, op: OpCode, path: &[u8], now_ms: i64) {
+        let header = if op == OpCode::Multi { &[0; MULTI_HEADER_BYTES][..] } else { &[] };
+        let body = &[header, &u32::try_from(path.len()).unwrap().to_be_bytes(), path].concat();
+        let (client, session) = ([127, 0, 0, 1].into(), SessionId(1));
+        busiest.record(&SampledRequest { op, body, client, session, weight: 10 }, now_ms);
+    }
+
+    fn paths(busiest: &Busiest, now_ms: i64) -> Vec<(String, f64, f64)> {
+        let paths = busiest.clone().into_view(2, now_ms).paths.into_iter();
+        paths.map(|(path, it)| (path, it.reads_per_second, it.writes_per_second)).collect()
+    }
+
+    #[test]
+    fn a_busy_path_is_found_among_many_in_bounded_memory() {
+        let mut busiest = Busiest::new();
+        for n in 0..20_000 {
+            record(&mut busiest, OpCode::GetData, format!("/{n}").as_bytes(), 0);
+            if n % 100 == 0 {
+                record(&mut busiest, OpCode::Multi, b"/busy", 0);
+            }
+            assert!(busiest.paths.0[1].len() <= KEYS_MAX);
+        }
+        assert_eq!(paths(&busiest, 1000)[0], ("/busy".into(), 0.0, 2000.0));
+    }
+
+    #[test]
+    fn old_requests_leave_the_window() {
+        let mut busiest = Busiest::new();
+        record(&mut busiest, OpCode::GetData, b"/a", 10_000);
+        record(&mut busiest, OpCode::SetData, b"/b", 35_000);
+        assert_eq!(paths(&busiest, 50_000), [("/a".into(), 0.2, 0.0), ("/b".into(), 0.0, 0.2)]);
+        assert_eq!(paths(&busiest, 70_000), [("/b".into(), 0.0, 0.25)]);
+        assert_eq!(paths(&busiest, 90_000), []);
+    }
+
+    #[test]
+    fn a_path_is_shortened_to_valid_text() {
+        let mut busiest = Busiest::new();
+        for path in [format!("/{}", "é".repeat(500)).as_bytes(), b"relative", b"", b"\xff"] {
+            record(&mut busiest, OpCode::Exists, path, 0);
+        }
+        assert_eq!(paths(&busiest, 1000), [(format!("/{}", "é".repeat(127)), 10.0, 0.0)]);
+    }
+}
