@@ -73,6 +73,14 @@ const CAMPAIGNS: &[Campaign] = &[
         unit: "rounds of 24 kills, 12 partitions and 2 pauses on three and five hosts, with history checks",
     },
     Campaign {
+        name: "replacements",
+        suite: &[REAL, "--test", "history", "replacing_every_member"],
+        variable: "ROOKEEPER_MIXED_ROUNDS",
+        slice: 5,
+        total: 10,
+        unit: "replacements of all members of a mixed ensemble under kills, with history checks",
+    },
+    Campaign {
         name: "kills",
         suite: &[REAL, "--test", "ensemble", "servers_keep_acknowledged_writes_through_kills"],
         variable: "ROOKEEPER_KILLS",

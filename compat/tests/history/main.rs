@@ -39,7 +39,7 @@ fn standalone_server_passes_history_checks_under_kills() -> Result<()> {
     let kills = std::env::var("ROOKEEPER_KILLS").map_or(Ok(10), |text| text.parse())?;
     let folder = tempfile::tempdir()?;
     let mut server = Server::start(Kind::under_test(), &load::settings(folder.path()))?;
-    let lives = run_clients(vec![server.addr()], |workload| {
+    let lives = run_clients(vec![server.addr()], &[Kind::under_test()], |workload| {
         let mut counted = 0;
         for _ in 0..10 * kills {
             server.kill9()?;
@@ -63,12 +63,14 @@ fn standalone_server_passes_history_checks_under_kills() -> Result<()> {
 /// Runs the clients while `inject_faults` executes, and returns their session histories.
 fn run_clients(
     servers: Vec<SocketAddr>,
+    kinds: &[Kind],
     inject_faults: impl FnOnce(&Workload) -> Result<()>,
 ) -> Result<Vec<SessionHistory>> {
     let mut prng = Prng::new(workspace::seed()?);
     let (answered, cut_off, served, is_over) = Default::default();
     let workload = Workload {
         servers,
+        has_java: kinds.iter().any(|kind| matches!(kind, Kind::Java(_))),
         begun: Instant::now(),
         answered,
         interrupted: cut_off,

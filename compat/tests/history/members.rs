@@ -56,7 +56,8 @@ fn run_scenario(network: &Network, servers: usize, faults: &[Fault]) -> Result<(
     let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::under_test(); servers]);
     let mut ensemble = Ensemble::start_on(network, &kinds, folder.path(), without_snapshots)?;
     let mut longest = Duration::ZERO;
-    let lives = run_clients(ensemble.servers.iter().map(Server::addr).collect(), |workload| {
+    let addresses = ensemble.servers.iter().map(Server::addr).collect();
+    let lives = run_clients(addresses, &kinds, |workload| {
         for fault in faults {
             let pause = inject_fault(&mut ensemble, network, workload, fault)
                 .context(format!("{fault:?}"))?;

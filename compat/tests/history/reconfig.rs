@@ -1,12 +1,13 @@
 //! History checks on an ensemble whose members are replaced while servers are killed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, ensure};
 use base::{Prng, Zxid};
 use compat::dynamic::{Change, DynamicEnsemble, Id, TIMEOUT};
-use compat::{Kind, wait_until, workspace};
-use sim::history::History;
+use compat::{Kind, Release, wait_until, workspace};
+use session::Outcome;
+use sim::history::{History, SessionEvent, SessionHistory};
 use wire::{ErrorCode, Limits, LogEntry, OpCode, Txn};
 
 use crate::{check_history, read_history, read_log, run_clients, wait_until_all_served};
@@ -14,22 +15,35 @@ use crate::{check_history, read_history, read_log, run_clients, wait_until_all_s
 /// The successive member lists. The last has none of the first three servers.
 const LISTS: [&[Id]; 4] = [&[1], &[1, 2, 3], &[1, 2, 3, 4, 5], &[4, 5, 6]];
 
-/// Runs one round by default. `ROOKEEPER_ROUNDS` overrides that.
+/// The implementation of each server.
+type Kinds = fn(Id) -> Kind;
+
+/// Runs one round by default. `ROOKEEPER_ROUNDS` overrides that, and `ROOKEEPER_MIXED_ROUNDS` adds
+/// rounds with Apache ZooKeeper among the members.
 #[test]
 fn replacing_every_member_passes_history_checks_under_kills() -> Result<()> {
-    let rounds = std::env::var("ROOKEEPER_ROUNDS").map_or(Ok(1), |text| text.parse())?;
+    let rounds = |name, default: u32| std::env::var(name).map_or(Ok(default), |text| text.parse());
     let mut prng = Prng::new(workspace::seed()?);
-    (0..rounds).try_for_each(|_| run_round(&mut prng))
+    (0..rounds("ROOKEEPER_ROUNDS", 1)?)
+        .try_for_each(|_| run_round(|_| Kind::under_test(), &mut prng))?;
+    (0..rounds("ROOKEEPER_MIXED_ROUNDS", 0)?).try_for_each(|_| run_round(mixed, &mut prng))
 }
 
-fn run_round(prng: &mut Prng) -> Result<()> {
-    let mut ensemble = DynamicEnsemble::start_with(&[Kind::under_test()], |_, settings| {
+/// Java is the only voter at first, and a minority of each later list.
+fn mixed(id: Id) -> Kind {
+    if matches!(id, 1 | 4) { Kind::Java(Release::V3_9) } else { Kind::under_test() }
+}
+
+fn run_round(kinds: Kinds, prng: &mut Prng) -> Result<()> {
+    let mut ensemble = DynamicEnsemble::start_with(&[kinds(1)], |_, settings| {
         let settings = settings.property("zookeeper.extendedTypesEnabled=true");
         settings.line("snapCount=100000000").line("commitLogCount=100000000")
     })?;
-    let sessions = run_clients((1..=6).map(|id| ensemble.addr(id)).collect(), |workload| {
+    let (addresses, all): (_, Vec<_>) = (1..=6).map(|id| (ensemble.addr(id), kinds(id))).unzip();
+    let mut sessions = run_clients(addresses, &all, |workload| {
         for (old, new) in LISTS.iter().zip(&LISTS[1..]) {
-            change_under_kills(&mut ensemble, old, new, prng).context(format!("to {new:?}"))?;
+            change_under_kills(&mut ensemble, kinds, old, new, prng)
+                .context(format!("to {new:?}"))?;
             wait_until_all_served(workload)?;
         }
         Ok(())
@@ -37,6 +51,9 @@ fn run_round(prng: &mut Prng) -> Result<()> {
     let leader = ensemble.leader()?;
     let last = read_history(ensemble.server(leader)?)?;
     let log = join_logs(&ensemble, last.log.last().context("the log is empty")?)?;
+    if has_java(&ensemble) {
+        hide_epoch_starts(&mut sessions, &log)?;
+    }
     let replies = check_history(&History { sessions, log, ..last })?;
     println!("1, 3, 5 and 3 members: {replies} replies verified");
     Ok(())
@@ -46,17 +63,22 @@ fn run_round(prng: &mut Prng) -> Result<()> {
 /// change if it was lost. Then stops the servers that it has removed.
 fn change_under_kills(
     ensemble: &mut DynamicEnsemble,
+    kinds: Kinds,
     old: &[Id],
     new: &[Id],
     prng: &mut Prng,
 ) -> Result<()> {
     let joiners: Vec<Id> = new.iter().copied().filter(|id| !old.contains(id)).collect();
-    ensemble.join(&joiners, &Kind::under_test())?;
+    joiners.iter().try_for_each(|id| ensemble.join(&[*id], &kinds(*id)))?;
     let (all, leader) = ([old, &joiners].concat(), ensemble.leader()?);
     ensemble.wait_until_active(&all, &ensemble.config(leader)?)?;
     let mut victims: Vec<Id> = all.iter().copied().filter(|_| prng.bits() & 1 == 0).collect();
+    // A joiner may have logged more than the killed leader, and must then lead. A Java server
+    // cannot follow it before the change is active, so a sole Java voter would leave no quorum.
+    let spares_leader = old == [leader] && matches!(kinds(leader), Kind::Java(_));
+    victims.retain(|id| !spares_leader || *id != leader);
     if victims.is_empty() {
-        victims.push(leader);
+        victims.push(if spares_leader { joiners[0] } else { leader });
     }
     println!("changing to {new:?} with leader {leader}, and killing {victims:?}");
     let (change, mut session) = (Change::bulk(&ensemble.voters(new)), ensemble.session(leader)?);
@@ -85,7 +107,8 @@ fn restart(ensemble: &mut DynamicEnsemble, id: Id) -> Result<()> {
     if stored.servers.contains_key(&id) {
         return ensemble.respawn(&[id]);
     }
-    ensemble.launch(id, &Kind::under_test(), &[stored.lines(), ensemble.voters(&[id])].concat())
+    let kind = ensemble.server(id)?.kind().clone();
+    ensemble.launch(id, &kind, &[stored.lines(), ensemble.voters(&[id])].concat())
 }
 
 /// Returns the history that ends with the entry `last`. No single log holds it, because a joiner
@@ -104,11 +127,37 @@ fn join_logs(ensemble: &DynamicEnsemble, last: &[u8]) -> Result<Vec<Vec<u8>>> {
     let mut entry = entries.get(&LogEntry::decode(last, Limits::default())?.header.zxid);
     let mut log = Vec::new();
     while let Some((payload, previous)) = entry {
-        log.push(without_reconfig(payload)?);
+        let mut decoded = LogEntry::decode(payload, Limits::default())?;
+        hide_reconfig(&mut decoded);
+        if has_java(ensemble) {
+            repair_failed_multi(&mut decoded);
+        }
+        let mut encoded = Vec::new();
+        decoded.write(&mut encoded);
+        log.push(encoded);
         entry = entries.get(previous);
     }
     log.reverse();
     Ok(log)
+}
+
+fn has_java(ensemble: &DynamicEnsemble) -> bool {
+    ensemble.servers.values().any(|server| matches!(server.kind(), Kind::Java(_)))
+}
+
+/// Until an epoch's first write, Apache ZooKeeper can answer with the counter 0, which no
+/// transaction has. Gives such a reply the zxid of the last transaction before it.
+fn hide_epoch_starts(sessions: &mut [SessionHistory], log: &[Vec<u8>]) -> Result<()> {
+    let zxids = log.iter().map(|it| Ok(LogEntry::decode(it, Limits::default())?.header.zxid));
+    let zxids = zxids.collect::<Result<BTreeSet<Zxid>>>()?;
+    for (_, event) in sessions.iter_mut().flat_map(|session| &mut session.events) {
+        if let SessionEvent::Completed(_, Outcome::Answered(reply)) = event
+            && reply.zxid.counter() == 0
+        {
+            reply.zxid = zxids.range(..reply.zxid).next_back().copied().unwrap_or(Zxid::ZERO);
+        }
+    }
+    Ok(())
 }
 
 /// Compares the headers of log entries. During a sync, Apache ZooKeeper omits the digest and marks
@@ -120,13 +169,23 @@ fn is_same_txn(one: &[u8], other: &[u8]) -> Result<bool> {
 
 /// Turns a change of the configuration into a failed write, which takes a zxid and has no effect.
 /// The checkers accept only the changes that their own clients have requested.
-fn without_reconfig(payload: &[u8]) -> Result<Vec<u8>> {
-    let mut entry = LogEntry::decode(payload, Limits::default())?;
+fn hide_reconfig(entry: &mut LogEntry<'_>) {
     if matches!(entry.txn, Txn::Reconfig(_)) {
         entry.txn = Txn::Error(ErrorCode::BadArguments.code());
         entry.header.op = OpCode::Error.code();
     }
-    let mut encoded = Vec::new();
-    entry.write(&mut encoded);
-    Ok(encoded)
+}
+
+/// Gives the operations before the failed one of a multi the code 0, which the client received.
+///
+/// When Apache ZooKeeper applies a failed multi, it marks those operations as errors and keeps
+/// their records. A sync can log that form, in which the length of a path reads as an error code.
+fn repair_failed_multi(entry: &mut LogEntry<'_>) {
+    const ROLLED_BACK: &[u8] = &0_i32.to_be_bytes();
+    let Txn::Multi(parts) = &mut entry.txn else { return };
+    for part in parts.iter_mut().filter(|part| part.op == OpCode::Error.code()) {
+        if part.data.is_some_and(|record| record.len() > ROLLED_BACK.len()) {
+            part.data = Some(ROLLED_BACK);
+        }
+    }
 }

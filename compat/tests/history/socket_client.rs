@@ -23,6 +23,8 @@ const LINK: LinkId = LinkId(1);
 /// State shared by all clients.
 pub(crate) struct Workload {
     pub(crate) servers: Vec<SocketAddr>,
+    /// True if a server is Apache ZooKeeper.
+    pub(crate) has_java: bool,
     pub(crate) begun: Instant,
     /// Number of answered requests. `interrupted` counts those that were sent and will never be
     /// answered.
@@ -47,6 +49,7 @@ pub(crate) struct SocketClient<'v> {
 impl<'v> SocketClient<'v> {
     pub(crate) fn new(workload: &'v Workload, number: usize, seed: u64) -> SocketClient<'v> {
         let client = Client::new(number, workload.servers.len(), seed, 0);
+        let client = if workload.has_java { client.for_java() } else { client };
         SocketClient { workload, number, client, socket: None, counted: 0, in_flight: 0 }
     }
 

@@ -30,6 +30,7 @@ pub struct Client {
     session: Session,
     link: Option<LinkId>,
     prng: Prng,
+    is_for_java: bool,
     request_count: u64,
     /// A request to send after closeSession, which a well-behaved client would not do.
     after_close: Vec<u8>,
@@ -77,6 +78,14 @@ impl Client {
         Client::with_credentials(number, servers, credentials, seed, now_ms)
     }
 
+    /// Leaves out setACL and `sync`, for which the checkers expect more than Apache ZooKeeper does.
+    /// Java uses the old ACL while a setACL is in flight (C-027), and its leader can answer a
+    /// `sync` ahead of its commits.
+    #[must_use]
+    pub fn for_java(self) -> Client {
+        Client { is_for_java: true, ..self }
+    }
+
     /// Creates a client of the super user, which by itself only reads the configuration.
     pub(crate) fn operator(number: usize, servers: usize, seed: u64) -> Client {
         Client::with_credentials(number, servers, Some(OPERATOR_CREDENTIALS), seed, 0)
@@ -98,6 +107,7 @@ impl Client {
             servers,
             link: None,
             prng,
+            is_for_java: false,
             request_count: 0,
             after_close: Vec::new(),
             protocol_errors: 0,
@@ -223,7 +233,9 @@ impl SimClient for Client {
         }
         let name = self.next_name();
         let mut operation = Operation::random(&mut self.prng, &name);
-        while self.number == READ_ONLY_CLIENT && operation.is_write() {
+        while (self.number == READ_ONLY_CLIENT && operation.is_write())
+            || (self.is_for_java && matches!(operation, Operation::SetAcl { .. } | Operation::Sync))
+        {
             operation = Operation::random(&mut self.prng, &name);
         }
         self.submit(now_us, operation);
