@@ -28,4 +28,6 @@ pub use harness::kdc::{self, Kdc};
 pub use harness::kind::{self, Kind, Release, class_path, java};
 pub use harness::server::{self, Server, Settings, StartFailure, four_letter_word};
 pub use harness::wait::wait_until;
-pub use harness::{availability_probe, client, dir_checksum, javac, ports, process, workspace};
+pub use harness::{
+    availability_probe, client, curator_load, dir_checksum, javac, ports, process, workspace,
+};

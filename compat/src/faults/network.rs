@@ -40,10 +40,7 @@ impl Network {
         if env::var_os(IS_ROUTER).is_some() {
             return test(&Network::new(hosts)?);
         }
-        let mut again = Command::new("unshare");
-        again.args(["--net", "--map-root-user"]).arg(env::current_exe()?);
-        again.args(["--exact", name, "--nocapture"]).env(IS_ROUTER, "");
-        let output = again.env("PATH", env::var("PATH")? + ":/usr/sbin:/sbin").output()?;
+        let output = Network::router_command()?.args(["--exact", name, "--nocapture"]).output()?;
         let [stdout, errors] =
             [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
         ensure!(stdout.contains("test result: ok. 1 passed"), "{stdout}{errors}");
@@ -52,7 +49,24 @@ impl Network {
         Ok(())
     }
 
-    fn new(hosts: usize) -> Result<Network> {
+    /// Returns a command that runs this program again in new user and network namespaces, where it
+    /// can call [`Network::new`].
+    ///
+    /// # Errors
+    /// Returns an error if the program's path or `PATH` is unknown.
+    pub fn router_command() -> Result<Command> {
+        let mut again = Command::new("unshare");
+        again.args(["--net", "--map-root-user"]).arg(env::current_exe()?);
+        again.env(IS_ROUTER, "").env("PATH", env::var("PATH")? + ":/usr/sbin:/sbin");
+        Ok(again)
+    }
+
+    /// Creates a network of `hosts` hosts.
+    ///
+    /// # Errors
+    /// Returns an error unless [`Network::router_command`] has started this process.
+    pub fn new(hosts: usize) -> Result<Network> {
+        ensure!(env::var_os(IS_ROUTER).is_some(), "this process has no network of its own");
         fs::write("/proc/sys/net/ipv4/ip_forward", "1")?;
         let mut network = Network { holders: Vec::new() };
         for host in 0..hosts {

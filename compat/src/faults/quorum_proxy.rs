@@ -1,4 +1,4 @@
-//! A TCP proxy between the members of an ensemble that can hold and record their traffic.
+//! A TCP proxy between the members of an ensemble that can hold, delay and record their traffic.
 //!
 //! Held bytes are delivered on release if the connection still exists, as after a temporary
 //! partition.
@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use server::capture::{Chunk, Port};
 
@@ -18,6 +19,9 @@ pub type Link = (usize, usize);
 
 /// Size of the forwarding buffer, in bytes.
 const BATCH: usize = 64 << 10;
+
+/// Number of reads that a delayed connection holds before the proxy stops reading from it.
+const DELAYED_READS_MAX: usize = 4096;
 
 /// Forwards the traffic between members. Each member is configured with the proxy's ports for its
 /// peers.
@@ -35,6 +39,8 @@ struct ProxyState {
     /// For each held link, the number of bytes that may still pass.
     held: Mutex<BTreeMap<Link, usize>>,
     changed: Condvar,
+    /// The one-way delay of new connections.
+    delay: Mutex<Duration>,
     has_ended: AtomicBool,
     record: Capture,
 }
@@ -69,6 +75,7 @@ impl QuorumProxy {
         let state = ProxyState {
             held: Mutex::default(),
             changed: Condvar::new(),
+            delay: Mutex::default(),
             has_ended: AtomicBool::new(false),
             record,
         };
@@ -102,6 +109,12 @@ impl QuorumProxy {
     pub fn recorded(&self) -> Vec<Chunk> {
         let chunks = self.state.record.chunks.as_ref();
         chunks.map_or_else(Vec::new, |chunks| lock(chunks).clone())
+    }
+
+    /// Delays the bytes of later connections by `one_way` in each direction. Their bandwidth and
+    /// TCP's handshake are not affected.
+    pub fn delay_new_connections(&self, one_way: Duration) {
+        *lock(&self.state.delay) = one_way;
     }
 
     /// Holds the traffic on `links` and releases all other links. New connections succeed, but
@@ -199,9 +212,10 @@ fn forward(
     link: Link,
     connection: Connection,
     mut from: TcpStream,
-    mut to: TcpStream,
+    to: TcpStream,
     state: Arc<ProxyState>,
 ) {
+    let mut to = Outlet::new(to, *lock(&state.delay));
     thread::spawn(move || {
         let mut bytes = vec![0; BATCH];
         loop {
@@ -211,19 +225,77 @@ fn forward(
                 break;
             }
             state.record.append(link, connection, &bytes[..read]);
-            if to.write_all(&bytes[..read]).is_err() {
+            if !to.send(&bytes[..read]) {
                 break;
             }
         }
-        // Propagate the close. Either socket may be closed already.
-        let _ = to.shutdown(Shutdown::Write);
+        // Dropping `to` propagates the close. The socket may be closed already.
         let _ = from.shutdown(Shutdown::Read);
     });
+}
+
+/// The writing end of one direction of a connection. Dropping it closes that direction, after all
+/// bytes that it has accepted.
+enum Outlet {
+    Direct(TcpStream),
+    /// A thread writes each read at its time.
+    Delayed(Duration, SyncSender<(Instant, Vec<u8>)>),
+}
+
+impl Outlet {
+    fn new(stream: TcpStream, delay: Duration) -> Outlet {
+        let mut direct = Outlet::Direct(stream);
+        if delay.is_zero() {
+            return direct;
+        }
+        let (sender, reads) = sync_channel::<(Instant, Vec<u8>)>(DELAYED_READS_MAX);
+        thread::spawn(move || {
+            for (due, bytes) in reads {
+                thread::sleep(due.saturating_duration_since(Instant::now()));
+                if !direct.send(&bytes) {
+                    break;
+                }
+            }
+        });
+        Outlet::Delayed(delay, sender)
+    }
+
+    /// Returns false if the connection is closed.
+    fn send(&mut self, bytes: &[u8]) -> bool {
+        match self {
+            Outlet::Direct(stream) => stream.write_all(bytes).is_ok(),
+            Outlet::Delayed(delay, reads) => {
+                reads.send((Instant::now() + *delay, bytes.to_vec())).is_ok()
+            }
+        }
+    }
+}
+
+impl Drop for Outlet {
+    fn drop(&mut self) {
+        if let Outlet::Direct(stream) = self {
+            // The socket may be closed already.
+            let _ = stream.shutdown(Shutdown::Write);
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn delayed_bytes_arrive_late_and_before_the_close() {
+        const DELAY: Duration = Duration::from_millis(50);
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let proxy = QuorumProxy::new(&[[0; 2], [port; 2]], false).unwrap();
+        proxy.delay_new_connections(DELAY);
+        let ([link, _], begun) = (proxy.ports((0, 1)).unwrap(), Instant::now());
+        TcpStream::connect((Ipv4Addr::LOCALHOST, link)).unwrap().write_all(b"late").unwrap();
+        assert_eq!(io::read_to_string(listener.accept().unwrap().0).unwrap(), "late");
+        assert!(begun.elapsed() >= DELAY);
+    }
 
     #[test]
     fn held_bytes_arrive_after_release() {

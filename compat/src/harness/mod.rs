@@ -21,5 +21,6 @@ pub mod client;
 
 // Clients in other processes.
 pub mod child_process;
+pub mod curator_load;
 pub mod foreign_client;
 pub mod javac;

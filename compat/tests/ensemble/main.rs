@@ -3,6 +3,7 @@
 
 mod addresses;
 mod backups;
+mod curator;
 mod deployments;
 mod digests;
 mod handshakes;
