@@ -64,11 +64,22 @@ struct Arguments {
     /// Measure only the cost of monitoring and backups, and publish only that section.
     #[arg(long, group = "section")]
     operations: bool,
+    /// Measure only leader faults, beside etcd, and publish only that section. Its long rows run
+    /// only when they are named.
+    #[arg(long, group = "section")]
+    failover: bool,
+    /// Run one trial as the router of a new network. The program passes this to itself.
+    #[arg(long, hide = true, exclusive = true)]
+    isolated: Option<String>,
 }
 
 impl Arguments {
     fn section(&self) -> Option<Section> {
-        let flags = [(self.tls, Section::Tls), (self.operations, Section::Operations)];
+        let flags = [
+            (self.tls, Section::Tls),
+            (self.operations, Section::Operations),
+            (self.failover, Section::Failover),
+        ];
         flags.into_iter().find_map(|(is_set, section)| is_set.then_some(section))
     }
 }
@@ -86,6 +97,9 @@ fn main() -> ExitCode {
 fn run() -> Result<()> {
     process::end_children_on_interrupt()?;
     let arguments = Arguments::parse();
+    if let Some(trial) = &arguments.isolated {
+        return workloads::trials::run_isolated(trial);
+    }
     if arguments.list {
         for row in ROWS {
             println!(
@@ -107,15 +121,19 @@ fn run() -> Result<()> {
     let is_published = arguments.rows.is_empty();
     let rows = match section {
         Some(section) => {
-            let rows = ROWS.iter().filter(|row| row.setup.section == section);
+            let rows = ROWS.iter().filter(|row| row.setup.section == section && !row.setup.is_long);
             rows.map(|row| row.id.to_owned()).collect()
         }
         None => arguments.rows,
     };
     let plan = Plan { rows, rounds: arguments.rounds, smoke: arguments.smoke };
     // An unknown row is reported before anything is built.
-    if plan.setups()?.iter().any(|(setup, _)| setup.subjects.contains(&Subject::Java)) {
+    let subjects: Vec<_> = plan.setups()?.iter().flat_map(|(setup, _)| setup.subjects).collect();
+    if subjects.contains(&&Subject::Java) {
         fetch()?;
+    }
+    if subjects.contains(&&Subject::Etcd) {
+        workloads::etcd::install()?;
     }
     build()?;
     if plan.smoke {

@@ -9,11 +9,11 @@ use tempfile::TempDir;
 
 use crate::machine::{self, Disk, Machine};
 use crate::record::{self, Measurements, Record, RecordStore};
-use crate::row::{Row, Setup, Work};
+use crate::row::{Row, Section, Setup, Work};
 use crate::rows::ROWS;
 use crate::subject::Subject;
 use crate::summary::{self, Summary};
-use crate::workloads::{Fixture, Scale};
+use crate::workloads::{Scale, Workbench, etcd};
 
 /// What to measure.
 #[derive(Debug, Clone, Default)]
@@ -83,14 +83,15 @@ impl Plan {
         for (setup, rows) in self.setups()? {
             for &subject in setup.subjects {
                 let folder = tempfile::tempdir()?;
-                let mut fixture = Fixture::set_up(setup, subject, &Scale::SMOKE, folder.path())?;
+                let mut fixture = Workbench::set_up(setup, subject, &Scale::SMOKE, folder.path())?;
                 for row in rows.iter().filter(|row| row.is_for(subject)) {
                     let figures = fixture.work(&row.work);
                     let figures =
                         figures.with_context(|| format!("{} on {}", row.id, subject.title()))?;
                     let missing = row.metrics.iter().find(|f| !figures.contains_key(f.key));
                     ensure!(missing.is_none(), "{} lacks {missing:?}", row.id);
-                    println!("{:<16} {:<18} {} figures", row.id, subject.title(), figures.len());
+                    let shown = format_figures(row, &figures);
+                    println!("{:<16} {:<18} {shown}", row.id, subject.title());
                 }
             }
         }
@@ -135,9 +136,12 @@ impl Bench {
         if rows.is_empty() {
             return Ok(());
         }
-        machine::settle();
+        // The servers of these rows leave too little behind to disturb the next ones.
+        if setup.section != Section::Failover || setup.is_long {
+            machine::settle();
+        }
         let folder = tempfile::tempdir_in(self.scratch.path())?;
-        let mut fixture = Fixture::set_up(setup, subject, &Scale::FULL, folder.path())
+        let mut fixture = Workbench::set_up(setup, subject, &Scale::FULL, folder.path())
             .with_context(|| format!("starting {} with {}", subject.title(), setup.name));
         for row in rows {
             let before = machine::ticks()?;
@@ -147,11 +151,11 @@ impl Bench {
             };
             let after = machine::ticks()?;
             let stolen = (after.0 - before.0) as f64 / (after.1 - before.1).max(1) as f64;
-            // A failure of Apache ZooKeeper is recorded as a result. Any other failure aborts the
-            // run.
+            // A failure of Apache ZooKeeper or etcd is recorded as a result. Any other failure
+            // aborts the run.
             let (figures, failure) = match found {
                 Ok(figures) => (figures, None),
-                Err(error) if subject == Subject::Java => {
+                Err(error) if matches!(subject, Subject::Java | Subject::Etcd) => {
                     (Measurements::new(), Some(first_line(&format!("{error:#}"))))
                 }
                 Err(error) => {
@@ -168,6 +172,7 @@ impl Bench {
             self.store.add(Record {
                 row: row.id.into(),
                 subject,
+                version: (subject == Subject::Etcd).then(etcd::version).transpose()?,
                 round,
                 commit: self.commit.clone(),
                 day: self.day.clone(),

@@ -32,6 +32,9 @@ pub struct Record {
     pub row: String,
     /// The measured server.
     pub subject: Subject,
+    /// The server's version, if no commit or pin of this repository determines it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
     /// The round, counted from 0.
     pub round: u32,
     /// The last commit that changed the measured code.
@@ -114,6 +117,7 @@ impl Record {
         Self {
             row: row.into(),
             subject: Subject::Rookeeper,
+            version: None,
             round,
             commit: commit.into(),
             day: "2026-01-31".into(),

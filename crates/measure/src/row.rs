@@ -40,6 +40,8 @@ pub struct Setup {
     pub rounds: u32,
     /// The part of the page that shows the setup's rows.
     pub section: Section,
+    /// True if the section's flag skips the rows. The page shows them once they are measured.
+    pub is_long: bool,
 }
 
 /// A part of the benchmark page.
@@ -51,6 +53,8 @@ pub enum Section {
     Tls,
     /// The cost of monitoring and backups. Its servers open their HTTP ports.
     Operations,
+    /// Leader faults, beside etcd. Each of its rows is a [`Trial`].
+    Failover,
 }
 
 impl Setup {
@@ -133,6 +137,43 @@ pub enum Work {
     Growth,
     /// Compares a load with and without a task.
     Overhead(Traffic, Task),
+    /// A workload that starts its own ensemble.
+    Trial(Trial),
+}
+
+/// A workload of the failover section.
+#[derive(Debug, Clone, Copy)]
+pub enum Trial {
+    /// Measures the pause in writes after the leader gets SIGSTOP.
+    PauseLeader,
+    /// Measures the pause in writes after all packets between the leader and its peers are dropped.
+    DropPackets,
+    /// Counts what Curator clients at the followers notice of a fault.
+    Curator(LeaderFault),
+    /// Measures the CPU use without clients.
+    Idle,
+    /// Counts the elections during a load of this many seconds.
+    Saturate(Traffic, u32),
+    /// Counts the elections over delayed links, which are idle for the first half of the time.
+    SlowLinks {
+        /// The load of the second half.
+        traffic: Traffic,
+        /// The round-trip time that a proxy adds between members.
+        round_trip_ms: u64,
+        /// The whole duration.
+        seconds: u32,
+    },
+}
+
+/// What happens to the leader under a Curator load.
+#[derive(Debug, Clone, Copy)]
+pub enum LeaderFault {
+    /// SIGKILL.
+    Killed,
+    /// SIGTERM.
+    Terminated,
+    /// SIGSTOP.
+    Paused,
 }
 
 /// An operator's task that runs beside a load.

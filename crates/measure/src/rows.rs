@@ -2,10 +2,10 @@
 
 use crate::row::Unit::{Attained, Bytes, Count, Microseconds, PerSecond, Seconds, Share};
 use crate::row::{
-    FailoverCause, Metric, Row, Section, Setup, StartData, Task, Traffic, TreeSpec, Unit,
-    WatchLayout, Work,
+    FailoverCause, LeaderFault, Metric, Row, Section, Setup, StartData, Task, Traffic, TreeSpec,
+    Trial, Unit, WatchLayout, Work,
 };
-use crate::subject::Subject::{self, Java, Null, Rookeeper};
+use crate::subject::Subject::{self, Etcd, Java, Null, Rookeeper};
 
 const BOTH: &[Subject] = &[Java, Rookeeper];
 const ALL: &[Subject] = &[Java, Rookeeper, Null];
@@ -23,6 +23,7 @@ const EMPTY: Setup = Setup {
     subjects: BOTH,
     rounds: 5,
     section: Section::Main,
+    is_long: false,
 };
 
 const fn flat(keys: u32, value_bytes: u32) -> Option<TreeSpec> {
@@ -139,6 +140,33 @@ static THREE_SLOW_WITH_MILLION: Setup = Setup {
     ..THREE_WITH_MILLION
 };
 
+static SILENT_LEADER: Setup = Setup {
+    name: "three new members, beside etcd",
+    heap: "2g",
+    members: 3,
+    subjects: &[Java, Etcd, Rookeeper],
+    rounds: 3,
+    section: Section::Failover,
+    ..EMPTY
+};
+static CURATOR: Setup =
+    Setup { name: "three new members, Curator clients", subjects: BOTH, ..SILENT_LEADER };
+static CURATOR_SILENT: Setup =
+    Setup { name: "three new members, Curator clients, a silent leader", rounds: 2, ..CURATOR };
+static THREE_IDLE: Setup = Setup { name: "three idle members", rounds: 1, ..SILENT_LEADER };
+static SATURATED: Setup = Setup {
+    name: "three members, 1M znodes of 100 B, ten minutes",
+    tree: flat(1_000_000, 100),
+    subjects: &[Rookeeper],
+    is_long: true,
+    ..THREE_IDLE
+};
+static SLOW_LINKS: Setup = Setup {
+    name: "three members behind a proxy, two minutes",
+    tree: flat(10_000, 100),
+    ..SATURATED
+};
+
 const fn growth(name: &'static str, keys: u32, subjects: &'static [Subject]) -> Setup {
     Setup { name, tree: production(keys), heap: "14g", subjects, rounds: 1, ..EMPTY }
 }
@@ -181,6 +209,15 @@ const INTERFERENCE: &[Metric] =
     &[THROUGHPUT, P50, metric("others_p99_us", "p99 latency of another client", Microseconds)];
 const PER_SESSION: &[Metric] = &[metric("bytes_each", "memory per session", Bytes)];
 const PER_WATCH: &[Metric] = &[metric("bytes_each", "memory per watch", Bytes)];
+const ELECTIONS: Metric = metric("elections", "elections", Count);
+const NOTICED: &[Metric] = &[
+    PAUSE,
+    metric("connection_losses", "ConnectionLoss", Count),
+    metric("suspensions", "SUSPENDED", Count),
+    metric("other_errors", "other errors", Count),
+    metric("lost", "lost writes", Count),
+    metric("doubled", "doubled writes", Count),
+];
 const CATCH_UP: &[Metric] = &[REJOIN, BASELINE_P99, P99];
 const GROWTH_AND_SNAPSHOT: &[Metric] = &[
     MEMORY,
@@ -221,6 +258,15 @@ const fn load(
 const fn overhead(id: &'static str, title: &'static str, mix: &'static str, task: Task) -> Row {
     let metrics = if matches!(task, Task::Scrape) { SCRAPE } else { BACKUP };
     row(id, title, &OPERATED, Work::Overhead(traffic(mix, 32, 16), task), metrics)
+}
+
+const fn curator(
+    id: &'static str,
+    title: &'static str,
+    setup: &'static Setup,
+    fault: LeaderFault,
+) -> Row {
+    row(id, title, setup, Work::Trial(Trial::Curator(fault)), NOTICED)
 }
 
 /// All rows. Rows with the same setup must be adjacent. In a title, 32×16 means 32 connections with
@@ -516,6 +562,42 @@ pub static ROWS: &[Row] = &[
         &THREE_SLOW_WITH_MILLION,
         Work::Rejoin(traffic(SET, 32, 16), MISSED_WRITES),
         CATCH_UP,
+    ),
+    row("FO-paused", "leader paused", &SILENT_LEADER, Work::Trial(Trial::PauseLeader), &[PAUSE]),
+    row(
+        "FO-dropped",
+        "leader's packets dropped",
+        &SILENT_LEADER,
+        Work::Trial(Trial::DropPackets),
+        &[PAUSE],
+    ),
+    curator("FO-curator-kill", "Curator, leader killed", &CURATOR, LeaderFault::Killed),
+    curator("FO-curator-term", "Curator, leader shut down", &CURATOR, LeaderFault::Terminated),
+    curator("FO-curator-pause", "Curator, leader paused", &CURATOR_SILENT, LeaderFault::Paused),
+    row(
+        "FO-idle",
+        "idle ensemble",
+        &THREE_IDLE,
+        Work::Trial(Trial::Idle),
+        &[metric("cpu_share", "share of a core, busiest member", Share)],
+    ),
+    row(
+        "FO-load",
+        "set 32×16 on 1M znodes for ten minutes",
+        &SATURATED,
+        Work::Trial(Trial::Saturate(traffic(SET, 32, 16), 600)),
+        &[ELECTIONS, metric("snapshots", "snapshots of all members", Count), THROUGHPUT],
+    ),
+    row(
+        "FO-slow-links",
+        "100 ms round trip: a minute idle, a minute of set 32×16",
+        &SLOW_LINKS,
+        Work::Trial(Trial::SlowLinks {
+            traffic: traffic(SET, 32, 16),
+            round_trip_ms: 100,
+            seconds: 120,
+        }),
+        &[ELECTIONS, THROUGHPUT],
     ),
     row("N1-1k", "1k production-like znodes", &GROWTH_1K, Work::Growth, GROWTH),
     row("N1-100k", "100k production-like znodes", &GROWTH_100K, Work::Growth, GROWTH),

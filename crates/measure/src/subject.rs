@@ -1,4 +1,4 @@
-//! The benchmarked servers: Apache ZooKeeper, Rookeeper and the null server.
+//! The benchmarked servers: Apache ZooKeeper, Rookeeper, the null server and etcd.
 
 use compat::{Kind, Release};
 use serde::{Deserialize, Serialize};
@@ -13,6 +13,8 @@ pub enum Subject {
     Rookeeper,
     /// The null server.
     Null,
+    /// etcd, which only the failover section measures.
+    Etcd,
 }
 
 impl Subject {
@@ -22,15 +24,16 @@ impl Subject {
             Self::Java => "Apache ZooKeeper",
             Self::Rookeeper => "Rookeeper",
             Self::Null => "null server",
+            Self::Etcd => "etcd",
         }
     }
 
-    /// Returns the harness's kind for this server, or `None` for the null server.
+    /// Returns the harness's kind for this server, or `None` for the null server and etcd.
     pub fn kind(self) -> Option<Kind> {
         match self {
             Self::Java => Some(Kind::Java(Release::V3_9)),
             Self::Rookeeper => Some(Kind::rookeeper()),
-            Self::Null => None,
+            Self::Null | Self::Etcd => None,
         }
     }
 }

@@ -94,17 +94,36 @@ impl Summary {
         vec![self.format_spread(&without), self.format_spread(&with), change]
     }
 
+    /// A count is summed, because a median would hide a write that one round has lost.
+    fn failover_cells(&self) -> Vec<String> {
+        let is_count = self.metric.unit == Unit::Count;
+        let cell = |subject| {
+            let values = self.values(subject);
+            let text = if is_count {
+                format_value(values.values().sum(), Unit::Count)
+            } else {
+                self.format_spread(&values)
+            };
+            self.with_failures(subject, (!values.is_empty()).then_some(text))
+        };
+        let ratio = if is_count { String::new() } else { self.format_ratio() };
+        vec![cell(Subject::Java), cell(Subject::Etcd), cell(Subject::Rookeeper), ratio]
+    }
+
+    fn with_failures(&self, subject: Subject, value: Option<String>) -> String {
+        match (value, self.has_failed(subject)) {
+            (Some(value), false) => value,
+            (Some(value), true) => value + ", some rounds failed",
+            (None, true) => "failed".into(),
+            (None, false) => String::new(),
+        }
+    }
+
     fn comparison_cells(&self) -> Vec<String> {
         let [java, ours, null] =
             [Subject::Java, Subject::Rookeeper, Subject::Null].map(|subject| {
-                match (self.median(subject), self.has_failed(subject)) {
-                    (Some(median), false) => format_value(median, self.metric.unit),
-                    (Some(median), true) => {
-                        format_value(median, self.metric.unit) + ", some rounds failed"
-                    }
-                    (None, true) => "failed".into(),
-                    (None, false) => String::new(),
-                }
+                let median = self.median(subject).map(|it| format_value(it, self.metric.unit));
+                self.with_failures(subject, median)
             });
         vec![java, ours, self.format_ratio(), null]
     }
@@ -131,6 +150,9 @@ pub fn table(section: Section, summaries: &[Summary]) -> String {
             (&["Apache ZooKeeper", "Rookeeper", "ratio", "null server"], Summary::comparison_cells)
         }
         Section::Operations => (&["without", "with", "change"], Summary::overhead_cells),
+        Section::Failover => {
+            (&["Apache ZooKeeper", "etcd", "Rookeeper", "ratio"], Summary::failover_cells)
+        }
     };
     let (names, rules) = (columns.join(" | "), "--:|".repeat(columns.len()));
     let rows: String = summaries.iter().map(|it| it.table_row(&cells(it))).collect();

@@ -12,7 +12,7 @@ use anyhow::{Context, Result, ensure};
 use crate::record::{Record, RecordStore};
 use crate::row::Section;
 use crate::rows::ROWS;
-use crate::subject::Subject::{Java, Rookeeper};
+use crate::subject::Subject::{Etcd, Java, Rookeeper};
 use crate::summary::{self, Spread, Summary};
 
 /// The loads on the page. The table has their throughput, and a plot their p99 latency.
@@ -86,7 +86,10 @@ pub fn write_section(docs: &Path, section: Section, store: &RecordStore) -> Resu
 
 fn fill(template: &str, section: Section, summaries: &[Summary]) -> String {
     let text = template.replace("{table}", &summary::table(section, summaries));
-    text.replace("{hardware}", &hardware(summaries))
+    let records = summaries.iter().flat_map(|summary| &summary.records);
+    let etcd = records.filter(|it| it.subject == Etcd).filter_map(|it| it.version.as_deref());
+    let etcd = Vec::from_iter(BTreeSet::from_iter(etcd)).join(" and ");
+    text.replace("{hardware}", &hardware(summaries)).replace("{etcd}", &etcd)
 }
 
 fn ensure_measured(summaries: &[Summary]) -> Result<()> {
@@ -114,7 +117,7 @@ fn summarize<'a>(
 /// Returns true if each real server of the row has a result or a recorded failure.
 fn is_measured(summary: &Summary) -> bool {
     let mut servers =
-        [Java, Rookeeper].into_iter().filter(|it| summary.row.setup.subjects.contains(it));
+        [Java, Etcd, Rookeeper].into_iter().filter(|it| summary.row.setup.subjects.contains(it));
     servers.all(|server| summary.median(server).is_some() || summary.has_failed(server))
 }
 
@@ -158,7 +161,7 @@ mod tests {
         let mut store = RecordStore::open(folder.join("records.jsonl")).unwrap();
         for row in ROWS.iter().filter(|row| skipped.is_empty() || !row.id.ends_with(skipped)) {
             for (round, (subject, value)) in
-                (0..3).flat_map(|n| [(n, (Java, 1e5)), (n, (Rookeeper, 8e5))])
+                (0..3).flat_map(|n| [(n, (Java, 1e5)), (n, (Etcd, 2e5)), (n, (Rookeeper, 8e5))])
             {
                 let figures = row
                     .metrics
@@ -168,9 +171,9 @@ mod tests {
                         [(it.key.into(), value + f64::from(round)), baseline]
                     })
                     .collect();
-                store
-                    .add(Record { subject, figures, ..Record::example(row.id, round, "abc") })
-                    .unwrap();
+                let version = (subject == Etcd).then(|| "3.4.0".to_owned());
+                let record = Record::example(row.id, round, "abc");
+                store.add(Record { subject, version, figures, ..record }).unwrap();
             }
         }
         store
@@ -232,6 +235,21 @@ mod tests {
         write(docs, &store(complete.path(), "")).unwrap();
         assert!(write(docs, &partial).is_err());
         assert!(read_page(docs).contains("## TLS"));
+    }
+
+    #[test]
+    fn the_failover_section_sums_counts_and_keeps_a_published_long_row() {
+        let [docs, complete] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let (docs, short) = (docs.path(), store(docs.path(), "FO-load"));
+        write(docs, &short).unwrap();
+        for text in ["| lost writes | 300,003 | 600,003 | 2,400,003 |  | 3 | abc |", "etcd 3.4.0 "]
+        {
+            assert!(read_page(docs).contains(text), "{text}");
+        }
+        assert!(!read_page(docs).contains("snapshots of all members"));
+        write_section(docs, Section::Failover, &store(complete.path(), "")).unwrap();
+        assert!(write_section(docs, Section::Failover, &short).is_err());
+        assert!(read_page(docs).contains("snapshots of all members"));
     }
 
     #[test]

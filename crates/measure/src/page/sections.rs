@@ -4,13 +4,16 @@ use anyhow::Result;
 
 use super::{ensure_measured, fill, summarize};
 use crate::record::RecordStore;
-use crate::row::Section;
+use crate::row::{Row, Section};
 use crate::rows::ROWS;
 use crate::summary::Summary;
 
 /// The sections in the order of the page, with their templates. A template starts with its heading.
-const TEMPLATES: &[(Section, &str)] =
-    &[(Section::Tls, include_str!("tls.md")), (Section::Operations, include_str!("operations.md"))];
+const TEMPLATES: &[(Section, &str)] = &[
+    (Section::Tls, include_str!("tls.md")),
+    (Section::Operations, include_str!("operations.md")),
+    (Section::Failover, include_str!("failover.md")),
+];
 
 /// The figures of the TLS section. The other sections show all metrics of their rows.
 const TLS: &[(&str, &str)] = &[
@@ -45,7 +48,7 @@ pub(super) fn render(old_page: &str, rewritten: &[Section], store: &RecordStore)
     for &(section, template) in TEMPLATES {
         let old = old_sections.iter().find(|it| it.0 == section).map_or("", |it| it.1);
         if rewritten.contains(&section) {
-            let summaries = summaries(section, store)?;
+            let summaries = summaries(section, old, store)?;
             ensure_measured(&summaries)?;
             text += &format!("\n{}", fill(template, section, &summaries));
         } else {
@@ -62,10 +65,14 @@ pub(super) fn present(old_page: &str, store: &RecordStore) -> Vec<Section> {
     published.chain(recorded.map(|row| row.setup.section)).collect()
 }
 
-fn summaries(section: Section, store: &RecordStore) -> Result<Vec<Summary>> {
+/// A long row is included if it has records or is in `old_text`.
+fn summaries(section: Section, old_text: &str, store: &RecordStore) -> Result<Vec<Summary>> {
     if section == Section::Tls {
         return summarize(TLS.iter().copied(), store);
     }
-    let rows = ROWS.iter().filter(|row| row.setup.section == section);
+    let is_shown = |row: &&Row| {
+        !row.setup.is_long || old_text.contains(row.title) || !store.newest(row.id).is_empty()
+    };
+    let rows = ROWS.iter().filter(|row| row.setup.section == section).filter(is_shown);
     summarize(rows.flat_map(|row| row.metrics.iter().map(|it| (row.id, it.key))), store)
 }

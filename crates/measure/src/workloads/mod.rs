@@ -1,5 +1,6 @@
 //! Implements each benchmark workload.
 
+pub mod etcd;
 mod running;
 mod secure_port;
 mod tool;
@@ -8,6 +9,7 @@ mod failover;
 mod overhead;
 mod prepared;
 mod recipes;
+pub mod trials;
 
 use std::fs;
 use std::net::SocketAddr;
@@ -25,9 +27,10 @@ use serde_json::Value;
 use self::running::RunningServer;
 use self::secure_port::SecurePort;
 use self::tool::{RunLength, Tool};
+use self::trials::TrialSite;
 use crate::machine;
 use crate::record::Measurements;
-use crate::row::{FailoverCause, Setup, StartData, Traffic, TreeSpec, WatchLayout, Work};
+use crate::row::{FailoverCause, Section, Setup, StartData, Traffic, TreeSpec, WatchLayout, Work};
 use crate::subject::Subject;
 
 /// The duration and size of the workloads.
@@ -62,6 +65,47 @@ impl Scale {
 
     fn tree(&self, full: TreeSpec) -> TreeSpec {
         TreeSpec { keys: self.count(full.keys), ..full }
+    }
+}
+
+/// Runs the rows of one setup for one subject.
+pub enum Workbench<'a> {
+    /// The rows share a running server.
+    Shared(Box<Fixture<'a>>),
+    /// Each row starts its own ensemble.
+    PerTrial(TrialSite<'a>),
+}
+
+impl<'a> Workbench<'a> {
+    /// Starts the server that the rows share, if any.
+    ///
+    /// # Errors
+    /// Returns an error if the server does not start serving or the tool fails.
+    pub fn set_up(
+        setup: &'a Setup,
+        subject: Subject,
+        scale: &'a Scale,
+        folder: &'a Path,
+    ) -> Result<Self> {
+        if setup.section == Section::Failover {
+            return Ok(Self::PerTrial(TrialSite { setup, subject, scale, folder }));
+        }
+        Ok(Self::Shared(Box::new(Fixture::set_up(setup, subject, scale, folder)?)))
+    }
+
+    /// Runs a workload and returns its measurements.
+    ///
+    /// # Errors
+    /// Returns an error if a server or a client fails.
+    pub fn work(&mut self, work: &Work) -> Result<Measurements> {
+        match (self, work) {
+            (Self::Shared(fixture), _) => fixture.work(work),
+            (Self::PerTrial(site), Work::Trial(trial)) => {
+                let folder = tempfile::tempdir_in(site.folder)?;
+                TrialSite { folder: folder.path(), ..*site }.run(*trial)
+            }
+            (Self::PerTrial(_), _) => anyhow::bail!("the failover section has only trials"),
+        }
     }
 }
 
@@ -167,6 +211,7 @@ impl<'a> Fixture<'a> {
                 recipes::instances(self.address(), self.foreign_client()?, self.scale.count(*count))
             }
             Work::Growth => self.growth(),
+            Work::Trial(_) => anyhow::bail!("a trial belongs to the failover section"),
             Work::Overhead(traffic, task) => {
                 let RunningServer::Standalone(server) = &self.running else {
                     anyhow::bail!("an overhead is measured on a standalone server");
