@@ -424,7 +424,12 @@ impl Election {
             let supports = |server| {
                 server == self.me && votes || search.received.get(&server).is_some_and(follows)
             };
-            if quorum.is_met(supports) && leads(&search.received) {
+            // Leading takes the joint quorum. A joiner that has missed the change follows too early.
+            let has_quorum = match vote.leader == self.me {
+                true => ctx.config.is_election_quorum(supports),
+                false => quorum.is_met(supports),
+            };
+            if has_quorum && leads(&search.received) {
                 return true;
             }
         }

@@ -103,7 +103,7 @@ impl<P: Clone> Peer<P> {
     }
 
     /// Adopts a newer committed configuration. Adopts a pending one in two cases:
-    /// - The sender votes for a joiner that this server does not know, and that has history that
+    /// - The sender votes for a server that only the change lets lead, and that has history that
     ///   this server lacks.
     /// - This server has logged the change, but has restarted with files that lack it.
     fn adopt_membership(&mut self, notification: Notification, report: &Membership) -> bool {
@@ -113,11 +113,12 @@ impl<P: Clone> Peer<P> {
         let may_adopt = notification.state == State::Looking
             && report.committed.version == self.config().version
             && self.config.pending().is_none();
-        let is_unknown_ahead =
-            (epoch, zxid) > (self.epochs.current, last) && !self.config.is_voter(candidate);
+        let is_unknown_ahead = (epoch, zxid) > (self.epochs.current, last)
+            && !self.config().quorum.may_lead(candidate);
         let has_logged = |version: Zxid| version.epoch() == last.epoch() && version <= last;
         let pending = report.pending.clone().filter(|it| {
-            may_adopt && (is_unknown_ahead && it.is_voter(candidate) || has_logged(it.version))
+            may_adopt
+                && (is_unknown_ahead && it.quorum.may_lead(candidate) || has_logged(it.version))
         });
         pending.is_some() && self.config.set_pending(pending) || is_activated
     }

@@ -142,6 +142,35 @@ fn a_sole_voter_that_changes_its_port_begins_a_new_epoch() {
     run.assert_one_history(1);
 }
 
+/// The old leader is a quorum of the old configuration alone. It has saved the change but not
+/// logged it, so the only follower that has logged it must lead. Another follower knows nothing of
+/// it.
+#[test]
+fn a_change_that_only_one_follower_has_logged_does_not_stall_the_election() {
+    for (seed, has_no_weight) in (0..20).zip([false, true].into_iter().cycle()) {
+        let mut run = Run::with_joiners(seed, 3);
+        let leader = ServerId(run.leaders()[0]);
+        let [logger, other] = [leader.0 % 3 + 1, (leader.0 + 1) % 3 + 1];
+        let weights =
+            format!("{},group.1=1:2:3,weight.{logger}=0,weight.{other}=0", members(1..=3));
+        run.change_to(&if has_no_weight { weights } else { members([leader.0]) }).unwrap();
+        run.converge();
+        run.change_to(&members([logger, other])).unwrap();
+        let logger = ServerId(logger);
+        let (saves, receives) = (Action::Write(logger), Action::Deliver(leader, logger));
+        for action in [Action::Write(leader), receives, saves, saves, Action::Crash(leader)] {
+            run.cluster.act(action);
+        }
+        run.converge();
+        run.start(&[leader.0]);
+        run.converge();
+        run.assert_one_history(seed);
+        // No epoch was lost to an attempt of the old leader.
+        let epochs: Vec<u32> = run.cluster.leaders.keys().map(|epoch| epoch.0).collect();
+        assert_eq!(epochs, [1, 2], "seed {seed}");
+    }
+}
+
 #[test]
 fn the_old_quorum_alone_does_not_serve_while_a_change_is_pending() {
     let mut run = Run::with_joiners(1, 6);
