@@ -22,3 +22,18 @@ fn the_successor_leads_without_an_election() -> Result<()> {
     ensure!(lost_leaders(&ensemble) == before, "a hand-over fell back to an election");
     Ok(())
 }
+
+/// The other voter needs the commit from the leader, because it is no quorum of the old list alone.
+/// The signal races with that packet, so the test has several rounds.
+#[test]
+fn a_leader_that_is_stopped_right_after_its_removal_leaves_a_successor() -> Result<()> {
+    for _ in 0..6 {
+        let mut ensemble = DynamicEnsemble::start(&[(); 2].map(|()| Kind::rookeeper()))?;
+        let leader = ensemble.leader()?;
+        let config = ensemble.reconfig(leader, &Change::remove(&[leader]))?;
+        ensemble.server(leader)?.terminate()?;
+        ensemble.wait_until_active(&config.ids(), &config)?;
+        ensemble.wait_until_serving(&config.ids())?;
+    }
+    Ok(())
+}

@@ -2,8 +2,8 @@
 //! input to the inbox.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
 use base::{ServerId, Zxid};
 use engine::{Attempt, Inbox, LinkTable};
@@ -40,6 +40,8 @@ pub(crate) enum BackgroundJob {
 pub(crate) struct PeerLinks {
     pub(crate) me: ServerId,
     table: Mutex<LinkTable<Arc<Link>>>,
+    /// The links of the last hand-over, which send their last packets before they close.
+    lingering: Mutex<Vec<Weak<Link>>>,
     /// Notified when the server has left the ensemble.
     left: Condvar,
     /// The membership, for the tasks. It changes only while `votes` is locked.
@@ -66,8 +68,20 @@ impl PeerLinks {
         if let Some(pending) = &view.borrow().membership.pending {
             log_pending(me, pending);
         }
-        let (table, left, followed, votes, transfer, diffs, snaps) = Default::default();
-        PeerLinks { me, table, left, view, followed, votes, jobs, transfer, diffs, snaps }
+        let (table, lingering, left, followed, votes, transfer, diffs, snaps) = Default::default();
+        PeerLinks {
+            me,
+            table,
+            lingering,
+            left,
+            view,
+            followed,
+            votes,
+            jobs,
+            transfer,
+            diffs,
+            snaps,
+        }
     }
 
     /// The current membership.
@@ -173,7 +187,10 @@ impl PeerLinks {
                 // The last packets name the successor, or complete its log.
                 let mut table = self.table.lock();
                 table.disconnect_all();
-                table.take_dropped().into_iter().for_each(|(_, link)| link.close_after_flush());
+                let links = table.take_dropped();
+                links.iter().for_each(|(_, link)| link.close_after_flush());
+                *self.lingering.lock() =
+                    links.iter().map(|(_, link)| Arc::downgrade(link)).collect();
             }
             Effect::StartElection(_) => self.update(LinkTable::disconnect_all),
             Effect::DropTree(tree) => self.spawn_job(BackgroundJob::DropTree(tree)),
@@ -232,6 +249,14 @@ impl PeerLinks {
     pub(crate) fn wait_until_left(&self, timeout: Duration) {
         self.left.wait_while_for(&mut self.table.lock(), |table| !table.is_shut_down(), timeout);
         self.leave();
+    }
+
+    /// Waits until the links of the last hand-over have closed, or the timeout passes. Their
+    /// packets may be the only word of a change that has removed this server.
+    pub(crate) fn wait_for_lingering(&self, timeout: Duration) {
+        let (links, deadline) =
+            (std::mem::take(&mut *self.lingering.lock()), Instant::now() + timeout);
+        links.iter().filter_map(Weak::upgrade).for_each(|link| link.wait_until_closed(deadline));
     }
 
     /// Closes all links for shutdown and refuses new ones.

@@ -238,6 +238,7 @@ impl Server {
             links.wait_until_left(LEAVE_TIMEOUT);
             close_connections(&self.driver);
         }
+        self.driver.links.iter().for_each(|links| links.wait_for_lingering(LEAVE_TIMEOUT));
         self.stages.send_replace(Stage::Closing);
         self.driver.log.update(DiskQueue::close);
         join(self.disk);

@@ -239,6 +239,15 @@ impl Link {
         self.close_requested.notify_one();
     }
 
+    /// Blocks until the link is closed, or the deadline has passed.
+    pub(crate) fn wait_until_closed(&self, deadline: std::time::Instant) {
+        self.drained.wait_while_until(
+            &mut self.outbox.lock(),
+            |outbox| !outbox.is_closed,
+            deadline,
+        );
+    }
+
     /// Ends the link's task. After [`Link::close_after_flush`], it first sends the rest and reads
     /// until the peer closes: data that arrives at a closed socket resets the connection, and the
     /// peer could lose the last commits.
