@@ -94,6 +94,20 @@ impl Ensemble {
         settings: impl Fn(&Path) -> Settings,
         is_recorded: bool,
     ) -> Result<Ensemble> {
+        Ensemble::start_proxied_with_observers(kinds, folder, settings, is_recorded, 0)
+    }
+
+    /// Like [`Ensemble::start_proxied`], and the last `observers` members are observers.
+    ///
+    /// # Errors
+    /// Returns an error if a server does not start serving.
+    pub fn start_proxied_with_observers(
+        kinds: &[Kind],
+        folder: &Path,
+        settings: impl Fn(&Path) -> Settings,
+        is_recorded: bool,
+        observers: u16,
+    ) -> Result<Ensemble> {
         let count = u16::try_from(kinds.len())?;
         let first = ports::free(3 * count);
         let own: Vec<[u16; 2]> = (0..count).map(|n| own_ports(first, n)).collect();
@@ -101,7 +115,7 @@ impl Ensemble {
             first,
             kinds,
             member_settings(kinds, folder, settings),
-            0,
+            observers,
             Some(QuorumProxy::new(&own, is_recorded)?),
         )
     }

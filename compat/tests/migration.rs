@@ -82,7 +82,7 @@ fn replace(ensemble: &mut Ensemble, load: &mut Load, member: usize, kind: &Kind)
     let leader = ensemble.leader()?;
     // Clients of the leader are unaffected when a follower stops.
     let (at, burst_end) = match member == leader {
-        true => ((member + 1) % 3, BurstEnd::Interrupted),
+        true => ((member + 1) % 3, BurstEnd::LeaderLost),
         false => (leader, BurstEnd::Drained),
     };
     load.resume(ensemble.addr(at))?;

@@ -4,6 +4,7 @@
 
 static int slowly(long call, int file) {
     usleep(DELAY_US);
+    while (access(STALL_FILE, F_OK) == 0) usleep(10000);
     return syscall(call, file);
 }
 

@@ -6,7 +6,11 @@ use std::process::Command;
 
 use crate::Settings;
 
-/// Adds `delay_us` microseconds to every fsync and fdatasync of the server.
+/// No fsync returns while a file of this name is in the server's [folder](Settings::folder).
+pub const STALL_FILE: &str = "fsync.stalled";
+
+/// Adds `delay_us` microseconds to every fsync and fdatasync of the server, and enables
+/// [`STALL_FILE`].
 ///
 /// # Panics
 /// Panics if the library cannot be compiled.
@@ -15,6 +19,7 @@ pub fn with_fsync_delay(mut settings: Settings, delay_us: u32) -> Settings {
     let library = settings.folder.join("slow_disk.so");
     let mut cc = Command::new("cc");
     cc.args(["-shared", "-fPIC", &format!("-DDELAY_US={delay_us}"), "-o"]).arg(&library);
+    cc.arg(format!("-DSTALL_FILE=\"{STALL_FILE}\""));
     cc.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/src/faults/slow_disk.c"));
     let made = fs::create_dir_all(&settings.folder).and_then(|()| cc.status());
     assert!(made.as_ref().is_ok_and(|status| status.success()), "{cc:?}: {made:?}");

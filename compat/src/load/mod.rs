@@ -47,6 +47,9 @@ pub enum BurstEnd {
     Drained,
     /// The workers lose their connections with requests in flight.
     Interrupted,
+    /// The workers' server loses its leader. Each worker writes on until it is disconnected, or
+    /// until the burst has reached its goal a second time.
+    LeaderLost,
 }
 
 /// The result of a burst.
@@ -65,6 +68,8 @@ pub struct Control {
     acknowledged: AtomicUsize,
     reached: Sender<Result<()>>,
     draining: AtomicBool,
+    /// The number of acknowledged writes at which the workers drain.
+    drain_at: AtomicUsize,
     interrupted: AtomicBool,
 }
 
@@ -78,6 +83,7 @@ impl Control {
 
     fn is_draining(&self) -> bool {
         self.draining.load(Ordering::Acquire)
+            || self.acknowledged.load(Ordering::Relaxed) >= self.drain_at.load(Ordering::Relaxed)
     }
 
     fn is_interrupted(&self) -> bool {
@@ -133,6 +139,7 @@ impl Load {
             acknowledged: AtomicUsize::new(0),
             reached,
             draining: AtomicBool::new(false),
+            drain_at: AtomicUsize::new(usize::MAX),
             interrupted: AtomicBool::new(false),
         };
         let control = &control;
@@ -148,11 +155,14 @@ impl Load {
                 .recv_timeout(BURST_TIMEOUT)
                 .context("timed out waiting for acknowledgments");
             let flag =
-                if how == BurstEnd::Interrupted { &control.interrupted } else { &control.draining };
+                if how == BurstEnd::Drained { &control.draining } else { &control.interrupted };
             flag.store(true, Ordering::Release);
             let outcome = reached.and_then(|reached| reached).and_then(|()| end());
             if outcome.is_err() {
                 control.draining.store(true, Ordering::Release);
+            } else if how == BurstEnd::LeaderLost {
+                let acknowledged = control.acknowledged.load(Ordering::Relaxed);
+                control.drain_at.store(acknowledged + goal, Ordering::Relaxed);
             }
             outcome
         });

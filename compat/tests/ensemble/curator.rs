@@ -3,7 +3,9 @@
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::curator_load::CuratorLoad;
+use compat::ensemble::Ensemble;
 use compat::{Kind, Server, Settings};
+use rustix::process::Signal;
 use wire::CreateMode;
 
 #[test]
@@ -22,5 +24,36 @@ fn the_curator_load_reports_a_disconnect_and_lost_and_doubled_writes() -> Result
     let report = load.finish()?;
     ensure!((report.lost, report.doubled) == (1, 2), "{report:?}");
     ensure!(report.connection_losses > 0 && report.suspensions > 0, "{report:?}");
+    Ok(())
+}
+
+#[test]
+fn clients_at_the_followers_do_not_notice_a_killed_leader() -> Result<()> {
+    check_unnoticed(Server::kill9)
+}
+
+#[test]
+fn clients_at_the_followers_do_not_notice_a_terminated_leader() -> Result<()> {
+    check_unnoticed(|leader| leader.terminate().map(drop))
+}
+
+#[test]
+fn clients_at_the_followers_do_not_notice_a_paused_leader() -> Result<()> {
+    check_unnoticed(|leader| leader.signal(Signal::STOP))
+}
+
+/// The ensemble has `tickTime=2000` and `syncLimit=5`, so a member that waits for `syncLimit`
+/// outlasts the clients' read timeout.
+fn check_unnoticed(fault: fn(&mut Server) -> Result<()>) -> Result<()> {
+    let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::rookeeper(); 3]);
+    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), |it| Settings::new(it))?;
+    let members = ensemble.leader_first()?;
+    let load = CuratorLoad::start(&[ensemble.addr(members[1]), ensemble.addr(members[2])])?;
+    ensure!(ensemble.leader()? == members[0], "the leader changed early\n{}", ensemble.logs());
+    fault(&mut ensemble.servers[members[0]])?;
+    let report = load.finish().with_context(|| ensemble.logs())?;
+    let noticed = report.connection_losses + report.suspensions + report.other_errors;
+    ensure!((noticed, report.lost, report.doubled) == (0, 0, 0), "{report:?}\n{}", ensemble.logs());
+    println!("{report:?}");
     Ok(())
 }

@@ -6,10 +6,13 @@ mod backups;
 mod curator;
 mod deployments;
 mod digests;
+mod failover;
 mod handshakes;
+mod leases;
 mod logs;
 mod outages;
 mod peers;
+mod pipelines;
 mod reads;
 mod restores;
 mod resync;
@@ -107,7 +110,11 @@ fn check_kills(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<(
             _ => (0..count).collect(),
         };
         // Clients notice nothing if their server and the leader both survive.
-        let how = if victims.contains(&leader) { BurstEnd::Interrupted } else { BurstEnd::Drained };
+        let how = match (victims.contains(&at), victims.contains(&leader)) {
+            (true, _) => BurstEnd::Interrupted,
+            (false, true) => BurstEnd::LeaderLost,
+            (false, false) => BurstEnd::Drained,
+        };
         let servers = &mut ensemble.servers;
         let burst = load.burst(address, goal, how, || {
             victims.iter().try_for_each(|victim| servers[*victim].kill9())
@@ -124,7 +131,7 @@ fn check_kills(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<(
         ensemble
             .assert_converged(&mut load)
             .with_context(|| format!("seed {seed}, kill {kill}"))?;
-        if how == BurstEnd::Interrupted {
+        if how != BurstEnd::Drained {
             at = any(count);
             load.resume(ensemble.addr(at))
                 .with_context(|| format!("seed {seed}, kill {kill}\n{}", ensemble.logs()))?;

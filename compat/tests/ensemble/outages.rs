@@ -44,7 +44,7 @@ fn replace_the_leader(
     let address = ensemble.addr(other);
     let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
     let mut injected_at = Instant::now();
-    load.burst(address, ACKNOWLEDGED, BurstEnd::Interrupted, || {
+    load.burst(address, ACKNOWLEDGED, BurstEnd::LeaderLost, || {
         inject_fault(ensemble, leader).inspect(|()| injected_at = Instant::now())
     })?;
     ensemble.wait_for_write(other)?;
@@ -183,13 +183,18 @@ fn a_snapshot_sync_that_outlasts_init_limit_completes() -> Result<()> {
     Ok(())
 }
 
-/// The follower stops reading from the leader, whose pings then queue after the proposals.
+/// The follower stops reading from the leader, whose pings then queue after the proposals. With
+/// fast failover its leases end instead, which `leases` tests.
 #[test]
 fn a_follower_with_a_stalled_disk_keeps_its_sessions_alive() -> Result<()> {
     let folder = tempfile::tempdir()?;
     // With this limit, the follower stops reading at 1 MiB of unwritten proposals.
-    let settings =
-        |folder: &Path| settings(folder).line("syncLimit=60").line("rookeeper.memoryLimit=64m");
+    let settings = |folder: &Path| {
+        settings(folder)
+            .line("syncLimit=60")
+            .line("rookeeper.memoryLimit=64m")
+            .line("rookeeper.failoverTimeout=0")
+    };
     let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
     let leader = ensemble.leader()?;
     let stalled = (leader + 1) % 3;

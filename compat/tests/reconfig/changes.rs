@@ -86,7 +86,6 @@ fn a_follower_becomes_an_observer_and_a_voter_again() -> Result<()> {
         ensemble.wait_for_mode(1, mode)?;
         assert_settled(&ensemble, &[1, 2, 3], &config)?;
         assert_connected(&mut others)?;
-        own = own.reconnect_with_retry(ensemble.addr(1))?;
         own.set_data("/ephemeral", mode.as_bytes())?;
     }
     ensemble.respawn(&[1])?;

@@ -5,11 +5,12 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use compat::ensemble::Ensemble;
 use compat::harness::kdc::{Kdc, REALM, jaas_section};
 use compat::{Kind, Release, Server, Settings, ports, workspace};
 use rookeeper_client::{Client, ClientBuilder, ConnectError, Sasl, Tls};
+use rustix::process::Signal;
 use tempfile::tempdir;
 
 use crate::tls_support::{LOCALHOST, Pki, issue_and_revoke};
@@ -129,6 +130,43 @@ fn the_printed_lines_secure_a_mixed_ensemble() -> Result<()> {
          rookeeper status --timeout 20 {stores} => 0 follower"
     );
     check(folder.path(), &format!("localhost:{first},localhost:{}", first + 1), &script).map(drop)
+}
+
+/// Both the client's link and the links between the servers use TLS.
+#[test]
+fn a_tls_connection_survives_the_loss_of_the_leader() -> Result<()> {
+    const WRITES: i32 = 200;
+    let (folder, first) = (tempdir()?, ports::free(3));
+    let lines = check(folder.path(), "", "rookeeper certs --member localhost --client app => 0")?;
+    ensure!(lines.contains("sslQuorum=true"), "{lines}");
+    let member = |port: u16| {
+        Settings::new(folder.path().join(port.to_string()))
+            .line(lines.replace("Port=2281", &format!("Port={port}")))
+            .line("secureClientPortAddress=127.0.0.1\nsyncLimit=150")
+    };
+    let members = (first..first + 3).map(member).collect();
+    let mut ensemble = Ensemble::start_with_settings(&vec![Kind::rookeeper(); 3], members)?;
+    let leader = ensemble.leader()?;
+    let address = format!("localhost:{}", usize::from(first) + (leader + 1) % 3);
+    let [ca, key] = ["certs/ca.pem", "certs/client-app.pem"].map(|name| folder.path().join(name));
+    let tls = Tls::builder().trust_store(ca, "").key_store(key, "").load()?;
+    let scenario = async {
+        let client =
+            Client::connect(&address).session_timeout(Duration::from_secs(30)).tls(tls).await?;
+        client.create("/n", b"").await?;
+        let mut watch = client.watch("/n").await?;
+        for version in 1..=WRITES {
+            if version == WRITES / 2 {
+                ensemble.servers[leader].signal(Signal::STOP)?;
+            }
+            ensure!(client.set("/n", &[7; 20_000]).await?.version == version);
+            ensure!(watch.next().await.is_some_and(|event| event.path == "/n"));
+        }
+        ensure!(client.status().connections == 1, "the client has reconnected");
+        Ok(())
+    };
+    let limited = async { tokio::time::timeout(Duration::from_secs(60), scenario).await? };
+    tokio::runtime::Runtime::new()?.block_on(limited).with_context(|| ensemble.logs())
 }
 
 #[test]

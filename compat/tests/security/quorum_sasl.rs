@@ -117,7 +117,7 @@ fn a_java_ensemble_with_digest_md5_migrates_and_rolls_back_under_load() -> Resul
         for member in ensemble.leader_first()?.into_iter().rev() {
             let leader = ensemble.leader()?;
             let (address, end) = match member == leader {
-                true => (ensemble.addr((member + 1) % 3), BurstEnd::Interrupted),
+                true => (ensemble.addr((member + 1) % 3), BurstEnd::LeaderLost),
                 false => (ensemble.addr(leader), BurstEnd::Drained),
             };
             load.resume(address)?;

@@ -49,7 +49,7 @@ fn tls_quorum_of_java_is_migrated_and_back_under_load() -> Result<()> {
         for member in ensemble.leader_first()?.into_iter().rev() {
             let leader = ensemble.leader()?;
             let (address, end) = match member == leader {
-                true => (ensemble.addr((member + 1) % 3), BurstEnd::Interrupted),
+                true => (ensemble.addr((member + 1) % 3), BurstEnd::LeaderLost),
                 false => (ensemble.addr(leader), BurstEnd::Drained),
             };
             let server = &mut ensemble.servers[member];

@@ -128,9 +128,16 @@ mutants! {
     EpochUsedAgain "a leader reuses an epoch that other servers have already accepted (ZOOKEEPER-335, ZOOKEEPER-1081)"
     ZxidCounterOverflows "a leader whose zxid counter is exhausted uses zxids of the next epoch (ZOOKEEPER-1277, ZOOKEEPER-2789)"
     OldEpochJoined "a leader derives its epoch from its log alone, and learners accept it (ZOOKEEPER-582)"
-    ClientsOutliveLeader "clients stay connected when their server loses its leader"
     SyncSkipsProposals "a `sync` does not wait for earlier proposals"
     AheadMemberDeposes "a member that is ahead of a restored quorum makes its leader step down"
+
+    // Fast failover.
+    PreVoteSkipped "a follower that does not hear its leader leaves it without asking the others"
+    LeaseIgnored "a member answers a session whose lease has ended"
+    WritesRepeatedInEpoch "writes in flight are forwarded again in the same epoch"
+    MovesNotLogged "a session's old connection is resumed after the session has moved"
+    ClientsOutliveSnapshot "clients stay connected while a snapshot replaces the tree"
+    SyncBlocksMatch "a write that the new history contains is missed if a `sync` precedes it"
 
     // Reconfiguration.
     CommitIgnoresNewQuorum "a change commits without a quorum of the new configuration"

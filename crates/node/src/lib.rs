@@ -41,7 +41,7 @@ pub use replica::{Replica, SharedWatches, WatchLock};
 pub use replication::{
     DigestReport, DigestStatus, DiskOp, DurableState, Effect, Entry, ForwardedRequest, LeaderStats,
     LocalSessions, PeerInput, PeerMessage, QuorumSettings, Reload, RestoreOutcome, ServerMode,
-    decode_notification, encode_notification,
+    TouchBatch, decode_notification, encode_notification,
 };
 pub use server_core::{Context, Input, ServerCore};
 pub use settings::{AuthPolicy, RequestThrottle, SessionLimits, Settings};

@@ -258,6 +258,7 @@ impl fmt::Display for MessageBody {
                     0 => "LOOKING",
                     1 => "FOLLOWING",
                     2 => "LEADING",
+                    4 => "SUSPECTING",
                     _ => "OBSERVING",
                 };
                 write!(
@@ -294,6 +295,10 @@ fn fmt_peer_message(peer_message: &PeerMessage, f: &mut fmt::Formatter<'_>) -> f
         PeerMessage::Revalidated(session, is_valid) => {
             write!(f, "REVALIDATE session={session} valid={is_valid}")
         }
+        PeerMessage::Touch(batch) => {
+            write!(f, "TOUCH renewed={} resumed={}", batch.renewed.len(), batch.resumed.len())
+        }
+        PeerMessage::Touched(refused) => write!(f, "TOUCHED refused={}", refused.len()),
         PeerMessage::Synced => write!(f, "SYNC"),
         PeerMessage::DigestReport(report) => match report.status {
             node::DigestStatus::Unknown => write!(f, "DIGESTREPORT, not compared"),
@@ -323,6 +328,8 @@ fn fmt_packet(packet: &Packet<node::Entry>, f: &mut fmt::Formatter<'_>) -> fmt::
         Packet::Snap(zxid) => write!(f, "SNAP {zxid}"),
         Packet::NewLeader(epoch, _) => write!(f, "NEWLEADER epoch={epoch}"),
         Packet::Rejected(end) => write!(f, "REJECTED, ahead of {end}"),
+        Packet::Failover(timeout_ms) => write!(f, "FAILOVER timeout_ms={timeout_ms}"),
+        Packet::TakeOver { after_stall } => write!(f, "TAKEOVER after_stall={after_stall}"),
         Packet::UpToDate => write!(f, "UPTODATE"),
         Packet::Proposal(zxid, entry) => write!(f, "PROPOSAL {zxid} {}", TxnSummary(entry)),
         Packet::Inform(zxid, entry) => write!(f, "INFORM {zxid} {}", TxnSummary(entry)),

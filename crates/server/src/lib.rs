@@ -23,6 +23,7 @@ mod net;
 pub mod config;
 
 pub mod capture;
+mod clock;
 mod memory;
 pub mod metrics;
 mod runtime;

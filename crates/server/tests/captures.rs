@@ -74,6 +74,7 @@ impl Member {
         });
         let ensemble = QuorumConfig::clone(&config.expect("NEWLEADER has the member list"));
         let timing = Timing {
+            failover_ms: None,
             tick_ms: 1000,
             init_ms: 10_000,
             sync_ms: 5000,

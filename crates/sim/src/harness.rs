@@ -124,7 +124,14 @@ impl MemberHarness {
 
     fn start_on(disk: FakeDisk, mode: MembershipMode) -> MemberHarness {
         let lists = Lists { committed: MemberList::new(3, 1, &[]), pending: None };
-        let topology = Topology { me: MemberHarness::ME, lists, mode, epoch_txns_max: u32::MAX };
+        let topology = Topology {
+            me: MemberHarness::ME,
+            lists,
+            mode,
+            epoch_txns_max: u32::MAX,
+            has_failover: false,
+            observer_master_seed: None,
+        };
         let mut prng = Prng::new(1);
         let process = start(&disk, START, &mut prng, Some(&topology), SaslPolicy::Optional);
         MemberHarness {
@@ -199,7 +206,8 @@ fn start(
     topology: Option<&Topology>,
     policy: SaslPolicy,
 ) -> Process {
-    let profile = Profile { capacity: Capacity::Unlimited, sasl: Some(policy) };
+    let profile =
+        Profile { has_short_history: false, capacity: Capacity::Unlimited, sasl: Some(policy) };
     Process::start(disk, now, prng, topology, profile)
         .unwrap_or_else(|error| panic!("the server failed to start: {error}"))
 }

@@ -40,6 +40,9 @@ struct Arguments {
     /// Grow from three to five voters by a rolling restart with static member lists
     #[arg(long, conflicts_with_all = ["recipe", "restore", "sasl", "reconfig", "voters", "clients"])]
     grow: bool,
+    /// Check the promises of fast failover in drills, then strike the leader again and again
+    #[arg(long, conflicts_with_all = ["recipe", "restore", "sasl", "reconfig", "grow", "voters", "clients"])]
+    failover: bool,
     /// Run only seeds with this number of voters (1 to 7)
     #[arg(long, value_name = "COUNT", value_parser = within(1..=7))]
     voters: Option<usize>,
@@ -73,6 +76,7 @@ fn main() -> ExitCode {
         None if arguments.sasl => Plan::for_sasl(seed),
         None if arguments.reconfig => Plan::for_reconfig(seed),
         None if arguments.grow => Plan::for_growth(seed),
+        None if arguments.failover => Plan::for_failover(seed),
         None => Plan::from_seed(seed),
         Some(None) => Plan::for_any_recipe(seed),
         Some(Some(recipe)) => Plan::for_recipe(seed, recipe),

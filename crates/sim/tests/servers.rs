@@ -67,6 +67,11 @@ fn an_ensemble_passes_all_checks_while_it_reconfigures() {
 }
 
 #[test]
+fn fast_failover_keeps_its_promises() {
+    run_seeds(Plan::for_failover, " --failover", seeds((run_count(RUNS) / 5).max(8)));
+}
+
+#[test]
 fn growth_by_rolling_restart_keeps_one_history() {
     run_seeds(Plan::for_growth, " --grow", seeds((run_count(RUNS) / 10).max(4)));
 }

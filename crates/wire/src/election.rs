@@ -84,7 +84,8 @@ impl ElectionGreeting {
 /// any other it names the leader that the sender has settled on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ElectionNotification {
-    /// The sender's state: 0 LOOKING, 1 FOLLOWING, 2 LEADING, 3 OBSERVING.
+    /// The sender's state: 0 LOOKING, 1 FOLLOWING, 2 LEADING, 3 OBSERVING. With fast failover, 4
+    /// is a pre-vote.
     pub state: i32,
     /// The proposed or current leader.
     pub leader: ServerId,
@@ -128,7 +129,7 @@ impl ElectionNotification {
         let mut input = Reader::new(payload, Limits::new(NOTIFICATION_BYTES_MAX, 0));
         let input = &mut input;
         let state: i32 = input.read()?;
-        if !(0..=3).contains(&state) {
+        if !(0..=4).contains(&state) {
             return Err(DecodeError::Unknown { what: "server state", value: state });
         }
         let (leader, zxid, round) = (ServerId(input.read()?), input.read::<Zxid>()?, input.read()?);
@@ -233,5 +234,9 @@ mod tests {
             assert!(ElectionNotification::read(&bytes[..end]).is_err(), "{end} bytes");
         }
         assert!(ElectionNotification::read(&[0xff; 64]).is_err());
+        for (state, is_known) in [(4, true), (5, false)] {
+            bytes[3] = state;
+            assert_eq!(ElectionNotification::read(&bytes).is_ok(), is_known, "state {state}");
+        }
     }
 }

@@ -37,7 +37,9 @@ pub use jute::{Buffer, DecodeError, Limits, Reader, Record, Text, text};
 pub use multi::{MultiHeader, MultiResult, read_results};
 pub use op::OpCode;
 pub use password::{password_matches, session_password};
-pub use quorum::{EXTENSIONS, LearnerInfo, PacketKind, Packets, QuorumPacket, SessionTouch};
+pub use quorum::{
+    EXTENSIONS, FAST_FAILOVER, LearnerInfo, PacketKind, Packets, QuorumPacket, SessionTouch,
+};
 pub use quorum_auth::{QuorumAuthPacket, QuorumAuthStatus};
 pub use request::{
     AddWatchMode, AddWatchRequest, AuthPacket, CheckVersionRequest, CheckWatchesRequest,

@@ -131,6 +131,14 @@ kinds! {
     Resync = 1004;
     /// Extension, follower to leader: asks the leader to hand over, for a restore.
     HandOver = 1005;
+    /// Fast failover, leader to learner: the timeout, in place of the zxid.
+    Failover = 1006;
+    /// Fast failover, leader to follower: the follower is the leader's successor.
+    TakeOver = 1007;
+    /// Fast failover, learner to leader: sessions whose leases the learner wants to extend.
+    Touch = 1008;
+    /// Fast failover, leader to learner: answers the oldest touch, with the sessions it refuses.
+    Touched = 1009;
 }
 
 /// Appended to the data of FOLLOWERINFO, OBSERVERINFO and LEADERINFO if the sender supports the
@@ -138,17 +146,31 @@ kinds! {
 /// (C-046).
 pub const EXTENSIONS: &[u8] = b"RKPR\0\0\0\x01";
 
+/// Follows [`EXTENSIONS`] in FOLLOWERINFO and OBSERVERINFO if the learner takes part in fast
+/// failover.
+pub const FAST_FAILOVER: &[u8] = b"FAIL\0\0\0\x01";
+
 impl QuorumPacket<'_> {
     /// True if this is the first packet of a server that supports the extension packets.
     #[must_use]
     pub fn announces_extensions(&self) -> bool {
+        self.announced().is_some()
+    }
+
+    /// True if this is the first packet of a learner that takes part in fast failover.
+    #[must_use]
+    pub fn announces_fast_failover(&self) -> bool {
+        self.announced().is_some_and(|rest| rest.starts_with(FAST_FAILOVER))
+    }
+
+    /// The bytes after [`EXTENSIONS`], if the packet has those.
+    fn announced(&self) -> Option<&[u8]> {
         let standard_len = match PacketKind::from_code(self.kind) {
             Some(PacketKind::FollowerInfo | PacketKind::ObserverInfo) => 20,
             Some(PacketKind::LeaderInfo) => 4,
-            _ => return false,
+            _ => return None,
         };
-        let rest = self.data.and_then(|data| data.get(standard_len..));
-        rest.is_some_and(|rest| rest.starts_with(EXTENSIONS))
+        self.data?.get(standard_len..)?.strip_prefix(EXTENSIONS)
     }
 }
 

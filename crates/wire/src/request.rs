@@ -182,6 +182,20 @@ numbered! {
     }
 }
 
+impl ReconfigRequest<'_> {
+    /// The next leader, if this is Rookeeper's request for a transfer of the leadership:
+    /// `leader=ID` in place of the joining servers. Other servers reject that as a malformed server
+    /// line.
+    #[must_use]
+    pub fn successor(&self) -> Option<base::ServerId> {
+        let id = self.joining_servers.as_deref()?.strip_prefix("leader=")?.parse().ok()?;
+        let is_alone = self.leaving_servers.as_deref().unwrap_or_default().is_empty()
+            && self.new_members.as_deref().unwrap_or_default().is_empty()
+            && self.config_id == -1;
+        is_alone.then_some(base::ServerId(id))
+    }
+}
+
 impl CreateMode {
     /// Whether the session owns the node.
     #[must_use]

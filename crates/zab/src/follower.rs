@@ -5,6 +5,7 @@
 
 use base::{ServerId, Zxid, mutant};
 
+use crate::failover::STALL_BACKOFF_MS;
 use crate::history::History;
 use crate::link::{
     LeaderLink, LeaderLostReason, PendingAcks, activate_upto, commit_upto, log_proposal,
@@ -40,7 +41,7 @@ impl Follower {
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
-        self.link.due_ms = ctx.now_ms + ctx.timing.sync_ms;
+        self.link.record_packet(ctx);
         match packet {
             Packet::Proposal(zxid, txn) => {
                 self.pending_acks.add(zxid);
@@ -59,6 +60,18 @@ impl Follower {
             }
             Packet::Ping(ping_seq) => {
                 ctx.send(self.link.leader, Packet::Pong(ping_seq));
+                self.master.relay_heartbeat(self.link.failover_timeout_ms(), ctx);
+                Ok(())
+            }
+            Packet::Failover(timeout_ms) => {
+                self.link.set_failover(timeout_ms.into(), ctx);
+                Ok(())
+            }
+            Packet::TakeOver { after_stall } => {
+                ctx.failover.is_successor = true;
+                if after_stall {
+                    ctx.failover.stall_backoff_until_ms = ctx.now_ms + STALL_BACKOFF_MS;
+                }
                 Ok(())
             }
             Packet::LearnerInfo { .. }

@@ -93,22 +93,21 @@ pub(crate) struct Learner {
 impl Learner {
     /// Starts discovery on a newly opened link, by sending FOLLOWERINFO or OBSERVERINFO.
     pub(crate) fn start<P>(
-        LeaderLink { leader, elected, .. }: LeaderLink,
+        link: LeaderLink,
         needs_snapshot_in: Option<Epoch>,
         ctx: &mut Context<'_, P>,
     ) -> Learner {
         let (accepted, is_observer) = (ctx.epochs.accepted, ctx.config.is_observer(ctx.me));
         let config_version = ctx.config.committed().version;
-        let info = LearnerInfo { accepted, is_observer, config_version };
-        ctx.send(leader, Packet::LearnerInfo(info));
+        let supports_failover = ctx.timing.failover_ms.is_some();
+        let info = LearnerInfo { accepted, is_observer, config_version, supports_failover };
+        ctx.send(link.leader, Packet::LearnerInfo(info));
+        let due_ms = match ctx.failover.previous_timeout_ms.take() {
+            Some(_) => link.due_ms,
+            None => ctx.now_ms + ctx.timing.init_ms,
+        };
         Learner {
-            link: LeaderLink {
-                leader,
-                elected,
-                epoch: Epoch::ZERO,
-                is_observer,
-                due_ms: ctx.now_ms + ctx.timing.init_ms,
-            },
+            link: LeaderLink { is_observer, due_ms, ..link },
             phase: Phase::AwaitingLeaderInfo,
             committed: Zxid::ZERO,
             pending_acks: PendingAcks::default(),
@@ -177,6 +176,9 @@ impl Learner {
             {
                 self.handle_new_leader(config, history, ctx)?;
             }
+            (Phase::AwaitingUpToDate, Packet::Failover(timeout_ms)) => {
+                self.link.set_failover(timeout_ms.into(), ctx);
+            }
             (Phase::AwaitingUpToDate, Packet::UpToDate) => {
                 return self.finish_sync(history, ctx).map(Some);
             }
@@ -220,6 +222,8 @@ impl Learner {
             | Packet::NewLeader(..)
             | Packet::UpToDate
             | Packet::Ping(_)
+            | Packet::Failover(_)
+            | Packet::TakeOver { .. }
             | Packet::Rejected(_) => return Err(LeaderLostReason::ProtocolViolation),
         };
         if let Some(txn) = txn {
@@ -429,7 +433,8 @@ impl Learner {
         ctx.activate_upto(self.committed.max(epoch.start_zxid()));
         check_role(self.link.elected, &self.link, ctx)?;
         ctx.effects.push_back(Effect::Established(epoch));
-        let link = LeaderLink { due_ms: ctx.now_ms + ctx.timing.sync_ms, ..self.link };
+        let mut link = LeaderLink { due_ms: ctx.now_ms + ctx.timing.sync_ms, ..self.link };
+        link.set_failover(link.failover_timeout_ms().unwrap_or(0), ctx);
         let pending_acks = core::mem::take(&mut self.pending_acks);
         Ok(match link.is_observer {
             true => Role::Observing(Observer { link }),

@@ -19,6 +19,7 @@ extern crate std;
 mod ahead;
 mod config;
 mod election;
+mod failover;
 mod follower;
 mod history;
 mod leader;
@@ -40,7 +41,7 @@ pub use config::{
 };
 pub use election::ElectionTimeouts;
 pub use history::{History, LogPosition, Retention};
-pub use leader::{LearnerStatus, StepDownReason};
+pub use leader::{LearnerStatus, StepDownReason, TransferError};
 pub use link::LeaderLostReason;
 pub use packet::{LearnerInfo, Packet, PingSeq};
 pub use peer::{Effect, ElectionCause, Epochs, Input, Peer, PeerFault, Timing};

@@ -5,6 +5,7 @@ use alloc::collections::VecDeque;
 
 use base::{Epoch, ServerId, Zxid};
 
+use crate::failover::SilenceTimer;
 use crate::history::History;
 use crate::packet::Packet;
 use crate::peer::{Context, Effect};
@@ -14,6 +15,9 @@ use crate::peer::{Context, Effect};
 pub enum LeaderLostReason {
     /// The leader sent nothing within the timeout.
     Timeout,
+    /// Neither this server nor a quorum of voters has heard the leader within the failover timeout,
+    /// or the observer master is silent.
+    Silent,
     /// The link closed or could not be opened, or the election result turned out to be stale.
     Disconnected,
     /// The leader's epoch is older than this server's `acceptedEpoch`.
@@ -52,6 +56,33 @@ pub(crate) struct LeaderLink {
     pub(crate) is_observer: bool,
     /// When the leader times out, on the monotonic clock, in milliseconds.
     pub(crate) due_ms: i64,
+    /// `None` unless the leader has turned fast failover on.
+    pub(crate) silence: Option<SilenceTimer>,
+}
+
+impl LeaderLink {
+    /// Restarts the timeouts of a synchronized learner, after a packet has arrived.
+    pub(crate) fn record_packet<P>(&mut self, ctx: &Context<'_, P>) {
+        self.due_ms = ctx.now_ms + ctx.timing.sync_ms;
+        if let Some(timer) = &mut self.silence {
+            (timer.ticks, timer.is_unread) = (0, false);
+        }
+    }
+
+    /// Adopts the leader's failover timeout. It also tells whether all voters support that.
+    pub(crate) fn set_failover<P>(&mut self, timeout_ms: i64, ctx: &mut Context<'_, P>) {
+        self.silence = SilenceTimer::start(timeout_ms, ctx.now_ms);
+        ctx.failover.supporters = ctx.config.voters().filter(|_| timeout_ms > 0).collect();
+    }
+
+    pub(crate) fn failover_timeout_ms(&self) -> Option<i64> {
+        self.silence.map(|timer| timer.timeout_ms)
+    }
+
+    /// When the link's next timer is due, once the learner is synchronized.
+    pub(crate) fn next_timer_ms(&self) -> i64 {
+        self.silence.map_or(self.due_ms, |timer| timer.due_ms.min(self.due_ms))
+    }
 }
 
 /// Proposals that still need an ACK. Each gets its own, in order.

@@ -14,6 +14,7 @@ use crate::ahead::is_ahead;
 use crate::config::QuorumConfig;
 use crate::history::History;
 use crate::leader::{AckKind, LearnerSet, LearnerStatus, is_standalone_zxid};
+use crate::link::LeaderLink;
 use crate::packet::{LearnerInfo, Packet};
 use crate::peer::{Context, PeerFault};
 
@@ -38,15 +39,16 @@ impl ObserverMaster {
         self.due_ms
     }
 
-    /// Handles a packet from an observer. `epoch` is the one that this server follows.
+    /// Handles a packet from an observer. `link` leads to this server's leader.
     pub(crate) fn receive<P: Clone>(
         &mut self,
         from: ServerId,
         packet: &Packet<P>,
-        epoch: Epoch,
+        link: &LeaderLink,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
+        let epoch = link.epoch;
         self.record_activity(from, ctx.now_ms);
         let result = match *packet {
             Packet::LearnerInfo(info) => self.admit(from, info, epoch, ctx),
@@ -57,6 +59,7 @@ impl ObserverMaster {
             }
             Packet::Ack(zxid) => match self.observers.record_ack(from, zxid, epoch) {
                 AckKind::NewLeader => {
+                    self.observers.announce_failover(link.failover_timeout_ms(), ctx);
                     self.observers.activate(from, epoch, history.committed(), ctx);
                     Ok(())
                 }
@@ -81,6 +84,8 @@ impl ObserverMaster {
             | Packet::NewLeader(..)
             | Packet::UpToDate
             | Packet::Rejected(_)
+            | Packet::Failover(_)
+            | Packet::TakeOver { .. }
             | Packet::Ping(_) => Err(PeerFault::UnexpectedPacket),
         };
         if let Err(fault) = result {
@@ -146,6 +151,14 @@ impl ObserverMaster {
         for (zxid, txn) in history.after(since).take_while(|(zxid, _)| *zxid <= committed) {
             let successor = change.filter(|(at, _)| at == zxid).map(|(_, leader)| leader);
             self.observers.send_commit(*zxid, txn, successor, ctx);
+        }
+    }
+
+    /// Passes on the leader's failover timeout and, with fast failover, its heartbeat.
+    pub(crate) fn relay_heartbeat<P>(&mut self, timeout_ms: Option<i64>, ctx: &mut Context<'_, P>) {
+        self.observers.announce_failover(timeout_ms, ctx);
+        if timeout_ms.is_some() {
+            self.observers.send_pings(ctx);
         }
     }
 

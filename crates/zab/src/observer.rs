@@ -18,7 +18,7 @@ impl Observer {
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
-        self.link.due_ms = ctx.now_ms + ctx.timing.sync_ms;
+        self.link.record_packet(ctx);
         match packet {
             Packet::Inform(zxid, txn) => {
                 log_proposal(zxid, txn, history, ctx)?;
@@ -34,6 +34,10 @@ impl Observer {
                 ctx.send(self.link.leader, Packet::Pong(ping_seq));
                 Ok(())
             }
+            Packet::Failover(timeout_ms) => {
+                self.link.set_failover(timeout_ms.into(), ctx);
+                Ok(())
+            }
             // These are meant for voters. Java observers ignore them too.
             Packet::Proposal(..) | Packet::Commit(_) | Packet::CommitAndActivate(..) => Ok(()),
             Packet::LearnerInfo { .. }
@@ -46,6 +50,7 @@ impl Observer {
             | Packet::Snap(_)
             | Packet::NewLeader(..)
             | Packet::Rejected(_)
+            | Packet::TakeOver { .. }
             | Packet::UpToDate => Err(LeaderLostReason::ProtocolViolation),
         }
     }

@@ -19,13 +19,15 @@ pub struct LearnerInfo {
     pub is_observer: bool,
     /// The version of the learner's committed configuration.
     pub config_version: Zxid,
+    /// True if the learner takes part in fast failover, and understands its packets.
+    pub supports_failover: bool,
 }
 
 impl LearnerInfo {
     /// A follower whose configuration has no version.
     #[must_use]
     pub fn follower(accepted: Epoch) -> LearnerInfo {
-        LearnerInfo { accepted, is_observer: false, config_version: Zxid::ZERO }
+        LearnerInfo { accepted, ..LearnerInfo::default() }
     }
 }
 
@@ -94,6 +96,15 @@ pub enum Packet<P> {
     /// merely stale. An extension of the protocol: the shell drops it on links to servers that do
     /// not know it.
     Rejected(Zxid),
+    /// Leader to learner, an extension. The timeout of fast failover, in milliseconds; 0 turns it
+    /// off. The first one precedes UPTODATE.
+    Failover(u32),
+    /// Leader to follower, an extension. The leader proposes nothing more, and names the follower
+    /// as its successor.
+    TakeOver {
+        /// True if the leader's disk has stalled.
+        after_stall: bool,
+    },
 }
 
 impl<P> Packet<P> {

@@ -70,6 +70,20 @@ impl Role {
         self.link().filter(|_| matches!(self, Role::Following(_) | Role::Observing(_)))
     }
 
+    pub(crate) fn serving_link_mut(&mut self) -> Option<&mut LeaderLink> {
+        let (Role::Following(Follower { link, .. }) | Role::Observing(Observer { link })) = self
+        else {
+            return None;
+        };
+        Some(link)
+    }
+
+    /// The failover timeout, if this server serves with fast failover.
+    pub(crate) fn failover_timeout_ms(&self) -> Option<i64> {
+        let of_learner = || self.serving_link()?.failover_timeout_ms();
+        self.leader().and_then(Leader::failover_timeout_ms).or_else(of_learner)
+    }
+
     /// True if this server may adopt a configuration from a notification. A learner with a link
     /// gets changes from its leader instead, in order with the transactions.
     pub(crate) fn is_open_to_configs(&self) -> bool {
@@ -104,9 +118,10 @@ impl Role {
             Role::Backoff(_, due_ms) => Some(*due_ms),
             Role::Leading(leader) => Some(leader.due_ms()),
             Role::Following(Follower { link, master, .. }) => {
-                Some(master.due_ms().map_or(link.due_ms, |due_ms| due_ms.min(link.due_ms)))
+                Some(link.next_timer_ms().min(master.due_ms().unwrap_or(i64::MAX)))
             }
-            Role::Looking | Role::Connecting(_) | Role::Learning(_) | Role::Observing(_) => {
+            Role::Observing(Observer { link }) => Some(link.next_timer_ms()),
+            Role::Looking | Role::Connecting(_) | Role::Learning(_) => {
                 self.link().map(|link| link.due_ms)
             }
         }

@@ -32,6 +32,9 @@ pub enum State {
     Leading = 2,
     /// OBSERVING: the server follows a leader, and does not vote.
     Observing = 3,
+    /// An extension for fast failover, the pre-vote: the server still follows its leader, but has
+    /// not heard from it within the failover timeout.
+    Suspecting = 4,
 }
 
 /// An election message, from any server to a voter or in reply to a looking server. It reports the

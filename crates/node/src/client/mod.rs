@@ -30,12 +30,12 @@ pub use gate::ReadGate;
 pub use host::{
     ClientError, ClientInput, ConnectionEvent, ConnectionHost, SaslExchange, SaslStep, WordMatch,
 };
-pub(crate) use queue::{ClientRequest, PendingRequest, RequestMeta};
+pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta};
 pub use read::{ReadContext, read};
 pub(crate) use reply::{error_of, write_outcome};
 pub use session::Handshake;
 pub(crate) use session::SessionIds;
 pub use sink::{ClientWrite, Completion, Sink};
 pub use state::ConnectionState;
-pub(crate) use table::Connections;
+pub(crate) use table::{Connection, Connections};
 pub use wrong_protocol::WrongProtocol;

@@ -1,10 +1,11 @@
 //! The per-connection FIFO queue of unanswered requests.
 
 use alloc::collections::VecDeque;
+use alloc::sync::Arc;
 
 use bytes::Bytes;
 use tree::ConnId;
-use wire::{ErrorCode, OpCode};
+use wire::{ErrorCode, Id, OpCode, TxnHeader};
 
 use super::backpressure::Load;
 
@@ -18,6 +19,25 @@ pub(crate) struct RequestMeta {
     pub(crate) received_ms: i64,
 }
 
+impl RequestMeta {
+    /// True if this transaction of the same session is the result of this write.
+    pub(crate) fn is_request_of(&self, header: &TxnHeader) -> bool {
+        // Sessions also expire without a request, and a failed request has the error opcode. So
+        // only session opcodes are compared.
+        let of_session = |op: i32| {
+            [OpCode::CreateSession, OpCode::CloseSession].into_iter().find(|it| it.code() == op)
+        };
+        self.xid == header.cxid && of_session(self.op.code()) == of_session(header.op)
+    }
+}
+
+/// What it takes to start a write again under another leader.
+pub(crate) struct KeptWrite {
+    pub(crate) body: Bytes,
+    /// The identities that the connection had when the write arrived.
+    pub(crate) identities: Arc<[Id<'static>]>,
+}
+
 /// A request with its connection and body.
 pub(crate) struct ClientRequest {
     pub(crate) conn: ConnId,
@@ -28,9 +48,11 @@ pub(crate) struct ClientRequest {
 /// A request in a connection's queue.
 pub(crate) enum PendingRequest {
     /// A write that this server has prepared. It waits until its transaction is applied.
-    Write(RequestMeta),
+    Write(RequestMeta, Option<KeptWrite>),
     /// A write that was forwarded to the leader. It waits until its transaction is applied.
-    Forwarded(RequestMeta),
+    Forwarded(RequestMeta, Option<KeptWrite>),
+    /// A write that no leader will execute unless it is started again.
+    Held(RequestMeta, KeptWrite),
     /// A `sync` that the leader has not answered yet.
     Sync(RequestMeta, Bytes),
     /// A read that waits for the requests before it.
@@ -42,11 +64,21 @@ pub(crate) enum PendingRequest {
 }
 
 impl PendingRequest {
+    /// The request, if it is a write that a leader may execute.
+    fn write_in_flight(&self) -> Option<&RequestMeta> {
+        let (PendingRequest::Write(meta, _) | PendingRequest::Forwarded(meta, _)) = self else {
+            return None;
+        };
+        Some(meta)
+    }
+
     fn held_bytes(&self) -> usize {
         match self {
             PendingRequest::Read(_, body) | PendingRequest::Sync(_, body) => body.len(),
-            PendingRequest::Forwarded(meta) => meta.bytes,
-            PendingRequest::Write(_)
+            PendingRequest::Write(meta, Some(_))
+            | PendingRequest::Forwarded(meta, _)
+            | PendingRequest::Held(meta, _) => meta.bytes,
+            PendingRequest::Write(_, None)
             | PendingRequest::Rejected(..)
             | PendingRequest::CloseLocalSession(_) => 0,
         }
@@ -56,7 +88,7 @@ impl PendingRequest {
 /// The unanswered requests of one connection, in arrival order. The front always waits for a commit
 /// or for the leader: other requests are answered as soon as they reach it.
 ///
-/// `totals` sums up all queues. Its bytes are those of requests that are not transactions here.
+/// `totals` sums up all queues. Its bytes are those that are kept apart from the transactions.
 #[derive(Default)]
 pub(crate) struct RequestQueue(VecDeque<PendingRequest>);
 
@@ -85,13 +117,54 @@ impl RequestQueue {
 
     /// The front request, if it is a write.
     pub(crate) fn next_write(&self) -> Option<&RequestMeta> {
-        match self.0.front()? {
-            PendingRequest::Write(meta) | PendingRequest::Forwarded(meta) => Some(meta),
-            PendingRequest::Sync(..)
-            | PendingRequest::Read(..)
-            | PendingRequest::Rejected(..)
-            | PendingRequest::CloseLocalSession(_) => None,
+        self.0.front()?.write_in_flight()
+    }
+
+    /// True if the front request is a `sync`, and this transaction is the result of the next write.
+    pub(crate) fn has_sync_before(&self, header: &TxnHeader) -> bool {
+        let write = || self.0.iter().find_map(PendingRequest::write_in_flight);
+        matches!(self.0.front(), Some(PendingRequest::Sync(..)))
+            && write().is_some_and(|meta| meta.is_request_of(header))
+    }
+
+    /// True if the client waits for the reply to closeSession, which is always its last request.
+    pub(crate) fn closes_session(&self) -> bool {
+        matches!(
+            self.0.back(),
+            Some(PendingRequest::Write(meta, _) | PendingRequest::Forwarded(meta, _) | PendingRequest::Held(meta, _))
+                if meta.op == OpCode::CloseSession
+        )
+    }
+
+    /// Turns the writes in flight into held ones. Returns false if there is one that cannot be
+    /// started again: it was not kept, or it may still be executed because its epoch has not ended.
+    pub(crate) fn hold_writes(&mut self, has_epoch_ended: bool, totals: &mut Load) -> bool {
+        let mut is_complete = true;
+        for pending in self.take_all(totals) {
+            let pending = match pending {
+                PendingRequest::Write(meta, Some(kept))
+                | PendingRequest::Forwarded(meta, Some(kept))
+                    if has_epoch_ended =>
+                {
+                    PendingRequest::Held(meta, kept)
+                }
+                PendingRequest::Write(..)
+                | PendingRequest::Forwarded(..)
+                | PendingRequest::Held(..)
+                | PendingRequest::Sync(..)
+                | PendingRequest::Read(..)
+                | PendingRequest::Rejected(..)
+                | PendingRequest::CloseLocalSession(_) => pending,
+            };
+            is_complete &= pending.write_in_flight().is_none();
+            self.push(pending, totals);
         }
+        is_complete
+    }
+
+    /// Removes all requests, and returns them in order.
+    pub(crate) fn take_all(&mut self, totals: &mut Load) -> VecDeque<PendingRequest> {
+        core::iter::from_fn(|| self.pop(totals)).collect()
     }
 
     /// Completes the oldest `sync`, which from now on is an ordinary read.
@@ -108,9 +181,10 @@ impl RequestQueue {
     /// reads.
     pub(crate) fn ready_reads(&self) -> impl Iterator<Item = &[u8]> {
         self.0.iter().map_while(|queued| match queued {
-            PendingRequest::Write(_) | PendingRequest::Forwarded(_) | PendingRequest::Sync(..) => {
-                None
-            }
+            PendingRequest::Write(..)
+            | PendingRequest::Forwarded(..)
+            | PendingRequest::Held(..)
+            | PendingRequest::Sync(..) => None,
             PendingRequest::Read(_, body) => Some(&body[..]),
             PendingRequest::Rejected(..) | PendingRequest::CloseLocalSession(_) => Some(&[][..]),
         })

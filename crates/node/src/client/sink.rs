@@ -45,11 +45,18 @@ pub trait Sink {
     /// Appends to the connection's outbox. Does nothing if the connection is closed.
     fn append(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>));
 
+    /// Has the connection's outbox sent, whose output was withheld.
+    fn flush(&mut self, _conn: ConnId) {}
+
     /// Closes the connection after its outbox has been sent.
     fn close(&mut self, conn: ConnId);
 
     /// Called when the handshake is complete. The connection's task must be woken.
     fn on_established(&mut self, _conn: ConnId) {}
+
+    /// Called when the server has closed all connections. It may never see the outcome of their
+    /// writes.
+    fn on_all_closed(&mut self) {}
 
     /// Called when the core has handled a connection's last input.
     fn on_disconnected(&mut self, _conn: ConnId) {}

@@ -3,11 +3,13 @@
 use alloc::sync::Arc;
 use core::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicUsize, Ordering};
 
-use base::SessionId;
+use base::{SessionId, mutant};
 use tree::ConnId;
 
 use super::backpressure::Backpressure;
 use super::gate::ReadGate;
+
+const NO_LEASE: i64 = i64::MAX;
 
 /// The state of a connection that its task and the core share, without a lock.
 #[derive(Debug)]
@@ -25,6 +27,12 @@ pub struct ConnectionState {
     /// True while the server's backpressure keeps the client from being read.
     is_backpressured: AtomicBool,
     is_closed: AtomicBool,
+    /// When the lease ends, on the monotonic clock; [`NO_LEASE`] if output needs none.
+    lease_until_ms: AtomicI64,
+    /// True if output has been withheld since the lease was last set.
+    has_withheld: AtomicBool,
+    /// True if the core has been told that the current lease has ended.
+    is_renewal_requested: AtomicBool,
     /// Bytes of this connection's large requests in flight.
     large_bytes: AtomicUsize,
 }
@@ -42,6 +50,9 @@ impl ConnectionState {
             last_seen_ms: AtomicI64::new(now_ms),
             is_backpressured: AtomicBool::new(false),
             is_closed: AtomicBool::new(false),
+            lease_until_ms: AtomicI64::new(NO_LEASE),
+            has_withheld: AtomicBool::new(false),
+            is_renewal_requested: AtomicBool::new(false),
             large_bytes: AtomicUsize::new(0),
         }
     }
@@ -88,6 +99,39 @@ impl ConnectionState {
             self.touch(now_ms());
             self.is_backpressured.store(is_backpressured, Ordering::Release);
         }
+    }
+
+    /// When the connection's lease ends, on the monotonic clock; `None` if its output needs none.
+    pub fn lease_until_ms(&self) -> Option<i64> {
+        Some(self.lease_until_ms.load(Ordering::SeqCst)).filter(|until_ms| *until_ms != NO_LEASE)
+    }
+
+    /// False if the lease has ended. The shell must then send nothing, not even before it closes
+    /// the connection: any packet would make the client trust its session for longer (C-125). The
+    /// core has the outbox flushed when it extends the lease.
+    pub fn may_send(&self, now_ms: impl FnOnce() -> i64) -> bool {
+        mutant!(LeaseIgnored, return true);
+        let Some(until_ms) = self.lease_until_ms() else { return true };
+        let now_ms = now_ms();
+        if now_ms <= until_ms {
+            return true;
+        }
+        // Set the flag, then check again: an extension before that has caused no flush.
+        self.has_withheld.store(true, Ordering::SeqCst);
+        now_ms <= self.lease_until_ms.load(Ordering::SeqCst)
+    }
+
+    /// Sets the end of the lease. Returns true if the outbox must be flushed.
+    pub(crate) fn set_lease(&self, until_ms: Option<i64>) -> bool {
+        self.lease_until_ms.store(until_ms.unwrap_or(NO_LEASE), Ordering::SeqCst);
+        self.is_renewal_requested.store(false, Ordering::Relaxed);
+        self.has_withheld.swap(false, Ordering::SeqCst)
+    }
+
+    /// True once per lease, after it has ended.
+    pub(crate) fn take_renewal_request(&self, now_ms: i64) -> bool {
+        now_ms > self.lease_until_ms.load(Ordering::Relaxed)
+            && !self.is_renewal_requested.swap(true, Ordering::Relaxed)
     }
 
     /// Records that the socket has closed. Requests that still wait for the core are stale.

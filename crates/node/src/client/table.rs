@@ -7,7 +7,7 @@ use base::{SessionId, Zxid};
 use foldhash::quality::FixedState;
 use hashbrown::HashMap;
 use tree::ConnId;
-use wire::{Id, OpCode, ReplyHeader, TxnHeader, write_reply};
+use wire::{Id, ReplyHeader, TxnHeader, write_reply};
 
 use super::backpressure::Load;
 use super::queue::{PendingRequest, RequestMeta, RequestQueue};
@@ -23,6 +23,13 @@ pub(crate) struct Connection {
     /// The read-only flag of the connect response; `None` for old clients.
     pub(crate) read_only: Option<bool>,
     pub(crate) requests: RequestQueue,
+    /// When the session was last touched at the leader for a lease, on the monotonic clock.
+    pub(crate) touched_ms: Option<i64>,
+    /// True from the loss of the leader until the next one has revalidated the session. Writes and
+    /// `sync` requests wait meanwhile.
+    pub(crate) is_held: bool,
+    /// True if the session has moved on before this connection's handshake was complete.
+    pub(crate) is_superseded: bool,
 }
 
 impl Connection {
@@ -34,6 +41,19 @@ impl Connection {
             write(out);
             self.state.gate.leave();
         });
+    }
+
+    /// When the connection is closed if its lease cannot be renewed. The client then has a third of
+    /// its timeout to reach another server.
+    pub(crate) fn give_up_ms(&self) -> Option<i64> {
+        Some(self.state.lease_until_ms()? + i64::from(self.state.timeout_ms()) / 3)
+    }
+
+    /// Sets the end of the lease, and has any withheld output sent.
+    pub(crate) fn set_lease(&self, sink: &mut dyn Sink, until_ms: Option<i64>) {
+        if self.state.set_lease(until_ms) {
+            sink.flush(self.state.id);
+        }
     }
 
     /// Answers a request with a reply that has no body.
@@ -81,7 +101,16 @@ impl Connections {
         read_only: Option<bool>,
     ) {
         let (conn, session, requests) = (state.id, SessionId::NONE, RequestQueue::default());
-        let connection = Connection { state, session, identities, read_only, requests };
+        let connection = Connection {
+            state,
+            session,
+            identities,
+            read_only,
+            requests,
+            touched_ms: None,
+            is_held: false,
+            is_superseded: false,
+        };
         assert!(self.by_id.insert(conn, connection).is_none(), "a connection id is used twice");
     }
 
@@ -96,6 +125,11 @@ impl Connections {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Connection> {
         self.by_id.values()
+    }
+
+    /// The ids of all connections, for a caller that changes the table.
+    pub(crate) fn ids(&self) -> Vec<ConnId> {
+        self.by_id.keys().copied().collect()
     }
 
     /// The connection that serves a session.
@@ -130,15 +164,7 @@ impl Connections {
     /// The connection that waits for this transaction, if any.
     pub(crate) fn find_waiter(&self, header: &TxnHeader) -> Option<ConnId> {
         let conn = self.serving(header.session)?;
-        let meta = self.get(conn)?.requests.next_write()?;
-        // Sessions also expire without a request, and a failed request has the error opcode. So
-        // only session opcodes are compared.
-        let of_session = |op: i32| {
-            [OpCode::CreateSession, OpCode::CloseSession].into_iter().find(|it| it.code() == op)
-        };
-        let is_match =
-            meta.xid == header.cxid && of_session(meta.op.code()) == of_session(header.op);
-        is_match.then_some(conn)
+        self.get(conn)?.requests.next_write()?.is_request_of(header).then_some(conn)
     }
 
     /// Removes a connection and drops its requests. Also returns true if it served its session.

@@ -1,5 +1,5 @@
 //! The leader's state on behalf of its learners and clients: session owners, pending `sync`
-//! requests and pause detection.
+//! requests and touches, and pause detection.
 //!
 //! `sync` is linearizable, like Raft's ReadIndex: it completes only after a quorum has confirmed
 //! the leader and all earlier transactions are committed.
@@ -11,6 +11,7 @@ use tree::ConnId;
 use zab::PingSeq;
 
 use super::digests::ResyncArbiter;
+use super::message::TouchBatch;
 use super::settings::LocalSessions;
 
 /// A longer gap between two ticks counts as a pause of the process, in milliseconds.
@@ -46,6 +47,14 @@ struct PendingSync {
     ping_seq: Option<PingSeq>,
 }
 
+/// Session touches that wait until a quorum has confirmed the leader.
+struct PendingTouches {
+    /// `None` for the leader's own.
+    from: Option<ServerId>,
+    batch: TouchBatch,
+    ping_seq: Option<PingSeq>,
+}
+
 #[derive(Default)]
 pub(crate) struct LeaderState {
     /// True on a standalone server, which has no learners to hear from.
@@ -54,7 +63,15 @@ pub(crate) struct LeaderState {
     epoch_start: Zxid,
     /// The learner that serves each session. Sessions served by the leader have no entry.
     pub(crate) owners: BTreeMap<SessionId, ServerId>,
+    /// The time that sessions get in addition to their timeout, when the epoch begins.
+    pub(crate) session_grace_ms: i64,
+    /// True once fast failover has been on in this epoch.
+    pub(crate) logs_moves: bool,
+    /// The transaction that records each session's last move in this epoch; the greatest zxid if
+    /// the move was not logged.
+    moves: BTreeMap<SessionId, Zxid>,
     syncs: VecDeque<PendingSync>,
+    touches: VecDeque<PendingTouches>,
     pub(crate) arbiter: ResyncArbiter,
     confirmed: PingSeq,
     /// The time of the last tick. After a pause, no session expires before `grace_until_ms`.
@@ -94,9 +111,45 @@ impl LeaderState {
     /// Records that a session has closed.
     pub(crate) fn forget_session(&mut self, session: SessionId, local_sessions: LocalSessions) {
         self.owners.remove(&session);
+        self.moves.remove(&session);
         if local_sessions != LocalSessions::Disabled {
             self.closed.insert(session, self.ticked_ms);
         }
+    }
+
+    pub(crate) fn record_move(&mut self, session: SessionId, zxid: Zxid) {
+        self.moves.insert(session, zxid);
+    }
+
+    /// Gives a session to the learner that has held its connection, unless the session has moved
+    /// after the last transaction that the learner has `applied`. Returns true if it did.
+    pub(crate) fn resume_session(
+        &mut self,
+        session: SessionId,
+        learner: ServerId,
+        applied: Zxid,
+    ) -> bool {
+        let has_stayed = self.moves.get(&session).is_none_or(|moved| *moved <= applied);
+        if has_stayed {
+            self.owners.insert(session, learner);
+        }
+        has_stayed
+    }
+
+    pub(crate) fn queue_touches(&mut self, from: Option<ServerId>, batch: TouchBatch) {
+        self.touches.push_back(PendingTouches { from, batch, ping_seq: None });
+    }
+
+    /// The number of a learner's batches that wait.
+    pub(crate) fn pending_touches(&self, learner: ServerId) -> usize {
+        self.touches.iter().filter(|touches| touches.from == Some(learner)).count()
+    }
+
+    /// Removes the oldest batch if a quorum has answered its ping.
+    pub(crate) fn pop_confirmed_touches(&mut self) -> Option<(Option<ServerId>, TouchBatch)> {
+        let is_confirmed =
+            |it: &mut PendingTouches| it.ping_seq.is_some_and(|it| it <= self.confirmed);
+        self.touches.pop_front_if(is_confirmed).map(|touches| (touches.from, touches.batch))
     }
 
     /// True if the session closed so recently that a learner may not know yet.
@@ -131,15 +184,19 @@ impl LeaderState {
         self.syncs.len()
     }
 
-    /// True if a `sync` waits for a ping that has not been sent yet.
+    /// True if a `sync` or a touch waits for a ping that has not been sent yet.
     pub(crate) fn needs_ping(&self) -> bool {
         self.syncs.back().is_some_and(|sync| sync.ping_seq.is_none())
+            || self.touches.back().is_some_and(|touches| touches.ping_seq.is_none())
     }
 
-    /// Assigns the ping just sent to every `sync` that has none.
+    /// Assigns the ping just sent to every `sync` and touch that has none.
     pub(crate) fn record_ping(&mut self, ping_seq: PingSeq) {
         for sync in self.syncs.iter_mut().rev().take_while(|sync| sync.ping_seq.is_none()) {
             sync.ping_seq = Some(ping_seq);
+        }
+        for touches in self.touches.iter_mut().rev().take_while(|it| it.ping_seq.is_none()) {
+            touches.ping_seq = Some(ping_seq);
         }
     }
 
@@ -175,6 +232,7 @@ impl LeaderState {
     /// or reconnected.
     pub(crate) fn forget_learner(&mut self, server: ServerId) {
         self.syncs.retain(|sync| sync.waiter != SyncWaiter::Learner(server));
+        self.touches.retain(|touches| touches.from != Some(server));
         self.arbiter.forget(server);
     }
 }
@@ -197,6 +255,28 @@ mod tests {
             state.record_confirmed(1);
             assert_eq!(state.pop_completed_sync(Zxid(4 << 32 | 7)).is_some(), is_answered);
         }
+    }
+
+    #[test]
+    fn touches_wait_for_a_ping_that_was_sent_after_them() {
+        let mut state = LeaderState::new(Zxid::ZERO, Now { mono_ms: 0, wall_ms: 0 });
+        state.record_confirmed(1);
+        state.queue_touches(None, TouchBatch::default());
+        assert!(state.needs_ping() && state.pop_confirmed_touches().is_none());
+        state.record_ping(2);
+        assert!(state.pop_confirmed_touches().is_none());
+        state.record_confirmed(2);
+        assert!(state.pop_confirmed_touches().is_some());
+    }
+
+    #[test]
+    fn a_session_is_resumed_only_by_a_learner_that_knows_of_its_last_move() {
+        let mut state = LeaderState::new(Zxid::ZERO, Now { mono_ms: 0, wall_ms: 0 });
+        let (session, learner) = (SessionId(7), ServerId(2));
+        state.record_move(session, Zxid(5));
+        assert!(!state.resume_session(session, learner, Zxid(4)) && state.owners.is_empty());
+        assert!(state.resume_session(session, learner, Zxid(5)));
+        assert_eq!(state.owners.get(&session), Some(&learner));
     }
 
     /// A leader that is late on every tick is overloaded, and must still expire sessions.

@@ -83,6 +83,10 @@ pub(crate) struct QuorumMember {
     /// transaction.
     pub(crate) epoch_start: Zxid,
     pub(crate) leader_serves: bool,
+    /// True from the loss of a silent leader until the next epoch is established.
+    pub(crate) follows_silence: bool,
+    /// `syncLimit`, in milliseconds.
+    pub(crate) sync_limit_ms: i64,
     pub(crate) local_sessions: LocalSessions,
     /// `None` if the membership never changes.
     pub(crate) reconfig: Option<ReconfigRules>,
@@ -117,6 +121,8 @@ impl QuorumMember {
             next_heartbeat_ms: 0,
             epoch_start: Zxid::ZERO,
             leader_serves: settings.leader_serves,
+            follows_silence: false,
+            sync_limit_ms: timing.sync_ms,
             local_sessions: settings.local_sessions,
             reconfig,
             read_only_after_ms: settings.read_only_after_ms,
@@ -179,7 +185,7 @@ impl QuorumMember {
     }
 
     /// Proposes a prepared batch. If this server no longer leads, the rest is dropped; its clients
-    /// are about to be disconnected.
+    /// are about to be held or disconnected.
     pub(super) fn propose(&mut self, role: &mut Role, now: Now, batch: &AppendBatch) {
         for (zxid, entry) in batch.slices() {
             if let Some(leader) = role.leader_mut() {
@@ -210,7 +216,7 @@ impl QuorumMember {
         tree.set_config_node(&config.to_text(), config.version, now.wall_ms);
     }
 
-    /// Starts a ping round that confirms leadership, if a `sync` waits for one.
+    /// Starts a ping round that confirms leadership, if a `sync` or a touch waits for one.
     pub(crate) fn confirm_leadership(&mut self, role: &mut Role, now: Now) {
         if let Some(leader) = role.leader_mut().filter(|leader| leader.needs_ping()) {
             if let Some(ping_seq) = self.peer.confirm_leadership(now.mono_ms) {
@@ -404,7 +410,15 @@ mod tests {
             reconfig: None,
             has_oracle: false,
             observer_master_seed: None,
-            timing: Timing { tick_ms, init_ms, sync_ms, backoff_ms_max, election, epoch_txns_max },
+            timing: Timing {
+                failover_ms: None,
+                tick_ms,
+                init_ms,
+                sync_ms,
+                backoff_ms_max,
+                election,
+                epoch_txns_max,
+            },
             leader_serves: true,
             local_sessions: LocalSessions::Disabled,
             read_only_after_ms: None,

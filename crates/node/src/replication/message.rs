@@ -9,8 +9,8 @@ use alloc::vec::Vec;
 use base::{Epoch, ServerId, SessionId, Zxid};
 use bytes::Bytes;
 use wire::{
-    DecodeError, EXTENSIONS, ElectionNotification, Id, LearnerInfo, Limits, OpCode, PacketKind,
-    QuorumPacket, Reader, Record, SessionTouch,
+    DecodeError, EXTENSIONS, ElectionNotification, FAST_FAILOVER, Id, LearnerInfo, Limits, OpCode,
+    PacketKind, QuorumPacket, Reader, Record, SessionTouch,
 };
 use zab::{Membership, Notification, Packet, QuorumConfig, State, Vote};
 
@@ -32,6 +32,18 @@ pub struct ForwardedRequest {
     pub body: Bytes,
     /// The client's authenticated identities.
     pub identities: Vec<Id<'static>>,
+}
+
+/// The sessions whose leases a member wants to extend.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TouchBatch {
+    /// The member's last applied zxid. It knows of each session's moves up to there.
+    pub applied: Zxid,
+    /// The sessions that the leader has on record for this member.
+    pub renewed: Vec<SessionId>,
+    /// The sessions whose connections the member has held through an election, each with the
+    /// timeout that its connection has negotiated.
+    pub resumed: Vec<SessionTouch>,
 }
 
 /// A decoded message of the quorum port.
@@ -64,6 +76,12 @@ pub enum PeerMessage {
     /// Leader to follower: the leader does not hand over, because the ensemble has a Java member.
     /// It has the packet type of the request.
     HandOverRefused,
+    /// Learner to leader, once the leader has turned fast failover on.
+    Touch(TouchBatch),
+    /// Leader to learner. A quorum has confirmed the leader after the oldest unanswered
+    /// [`PeerMessage::Touch`] arrived. Lists the sessions that have ended or moved; the timeouts of
+    /// the others have restarted.
+    Touched(Vec<SessionId>),
     /// Learner to leader: the sync is still in progress. It is sent as an empty PING, which a Java
     /// leader would mistake for the acknowledgement of NEWLEADER (C-052).
     SyncHeartbeat,
@@ -126,6 +144,17 @@ impl PeerMessage {
             PeerMessage::HandOver | PeerMessage::HandOverRefused => {
                 write(out, PacketKind::HandOver, Zxid::NONE, None);
             }
+            PeerMessage::Touch(TouchBatch { applied, renewed, resumed }) => {
+                let mut data = Vec::new();
+                renewed.write(&mut data);
+                resumed.write(&mut data);
+                write(out, PacketKind::Touch, *applied, Some(&data));
+            }
+            PeerMessage::Touched(refused) => {
+                let mut data = Vec::new();
+                refused.write(&mut data);
+                write(out, PacketKind::Touched, Zxid::NONE, Some(&data));
+            }
             PeerMessage::Resync => write(out, PacketKind::Resync, Zxid::NONE, None),
         }
     }
@@ -144,6 +173,7 @@ impl PeerMessage {
                     accepted: zxid.epoch(),
                     is_observer: kind == PacketKind::ObserverInfo,
                     config_version: Zxid(info.config_version),
+                    supports_failover: packet.announces_fast_failover(),
                 }))
             }
             PacketKind::AckEpoch => {
@@ -176,7 +206,15 @@ impl PeerMessage {
                 PeerMessage::DigestReport(DigestReport { status, requests_resync: data.read()? })
             }
             PacketKind::HandOver => PeerMessage::HandOver,
+            PacketKind::Touch => PeerMessage::Touch(TouchBatch {
+                applied: zxid,
+                renewed: data.read()?,
+                resumed: data.read()?,
+            }),
             PacketKind::Proposal
+            | PacketKind::Failover
+            | PacketKind::TakeOver
+            | PacketKind::Touched
             | PacketKind::Commit
             | PacketKind::DigestQuery
             | PacketKind::Resync
@@ -236,7 +274,16 @@ impl PeerMessage {
                 let mut data = Reader::new(data, Limits::default());
                 PeerMessage::Revalidated(data.read()?, data.read()?)
             }
+            PacketKind::Failover => {
+                let timeout_ms = u32::try_from(zxid.0).map_err(|_| unexpected(packet))?;
+                PeerMessage::Zab(Packet::Failover(timeout_ms))
+            }
+            PacketKind::TakeOver => PeerMessage::Zab(Packet::TakeOver { after_stall: zxid.0 == 1 }),
+            PacketKind::Touched => {
+                PeerMessage::Touched(Reader::new(data, Limits::default()).read()?)
+            }
             PacketKind::Request
+            | PacketKind::Touch
             | PacketKind::Ack
             | PacketKind::FollowerInfo
             | PacketKind::ObserverInfo
@@ -278,6 +325,7 @@ pub fn decode_notification(message: &ElectionNotification) -> Notification {
         0 => State::Looking,
         1 => State::Following,
         2 => State::Leading,
+        4 => State::Suspecting,
         _ => State::Observing,
     };
     let epoch = Epoch::clamped(message.peer_epoch);
@@ -320,7 +368,12 @@ fn owned(identities: &[Id<'_>]) -> Vec<Id<'static>> {
 
 fn write_packet(packet: &Packet<Entry>, me: ServerId, out: &mut Vec<u8>) {
     match packet {
-        Packet::LearnerInfo(zab::LearnerInfo { accepted, is_observer, config_version }) => {
+        Packet::LearnerInfo(zab::LearnerInfo {
+            accepted,
+            is_observer,
+            config_version,
+            supports_failover,
+        }) => {
             let info = LearnerInfo {
                 server: me,
                 protocol: LearnerInfo::PROTOCOL,
@@ -329,6 +382,9 @@ fn write_packet(packet: &Packet<Entry>, me: ServerId, out: &mut Vec<u8>) {
             let mut data = Vec::with_capacity(20);
             info.write(&mut data);
             data.extend_from_slice(EXTENSIONS);
+            if *supports_failover {
+                data.extend_from_slice(FAST_FAILOVER);
+            }
             let kind =
                 if *is_observer { PacketKind::ObserverInfo } else { PacketKind::FollowerInfo };
             write(out, kind, accepted.start_zxid(), Some(&data));
@@ -363,6 +419,12 @@ fn write_packet(packet: &Packet<Entry>, me: ServerId, out: &mut Vec<u8>) {
         }
         Packet::UpToDate => write(out, PacketKind::UpToDate, Zxid::NONE, None),
         Packet::Rejected(end) => write(out, PacketKind::Rejected, *end, None),
+        Packet::Failover(timeout_ms) => {
+            write(out, PacketKind::Failover, Zxid((*timeout_ms).into()), None)
+        }
+        Packet::TakeOver { after_stall } => {
+            write(out, PacketKind::TakeOver, Zxid((*after_stall).into()), None)
+        }
         Packet::Ping(ping_seq) => write(out, PacketKind::Ping, Zxid(*ping_seq), None),
     }
 }
@@ -452,6 +514,7 @@ mod tests {
                 accepted: Epoch(4),
                 is_observer: true,
                 config_version: Zxid(5),
+                supports_failover: true,
             })),
             PeerMessage::Zab(Packet::AckEpoch { current: Some(Epoch(3)), last: Zxid(3 << 32 | 9) }),
             PeerMessage::Zab(Packet::AckEpoch { current: None, last: Zxid::ZERO }),
@@ -460,6 +523,11 @@ mod tests {
             PeerMessage::Pong(9, vec![]),
             PeerMessage::Request(request),
             PeerMessage::HandOver,
+            PeerMessage::Touch(TouchBatch {
+                applied: Zxid(4),
+                renewed: vec![SessionId(1)],
+                resumed: vec![SessionTouch { session: SessionId(2), timeout_ms: 4000 }],
+            }),
             PeerMessage::DigestReport(DigestReport {
                 status: DigestStatus::Unknown,
                 requests_resync: false,
@@ -493,6 +561,9 @@ mod tests {
             PeerMessage::Zab(Packet::Ping(3)),
             PeerMessage::Zab(Packet::Rejected(zxid)),
             PeerMessage::Revalidated(SessionId(2), true),
+            PeerMessage::Zab(Packet::Failover(600)),
+            PeerMessage::Zab(Packet::TakeOver { after_stall: true }),
+            PeerMessage::Touched(vec![SessionId(2)]),
             PeerMessage::Synced,
             PeerMessage::DigestQuery,
             PeerMessage::Resync,

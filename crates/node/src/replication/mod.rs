@@ -27,10 +27,10 @@ pub use self::effect::{
     DiskOp, Effect, LeaderStats, PeerInput, Reload, RestoreOutcome, ServerMode,
 };
 pub(crate) use self::leader_state::{LeaderState, SyncWaiter};
-pub(crate) use self::learner_state::{LearnerState, LearnerSyncWaiter, Revalidation};
+pub(crate) use self::learner_state::{LearnerState, LearnerSyncWaiter, Revalidation, TouchWaiter};
 pub(crate) use self::member::{ApplyStep, QuorumMember, ReloadState, RestoreStep};
 pub use self::message::{
-    Entry, ForwardedRequest, PeerMessage, decode_notification, encode_notification,
+    Entry, ForwardedRequest, PeerMessage, TouchBatch, decode_notification, encode_notification,
 };
 pub(crate) use self::message::{notification_input, parse_config};
 pub(crate) use self::role::Role;

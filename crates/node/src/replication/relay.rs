@@ -28,6 +28,12 @@ impl Relay {
         self.revalidations.push_back((session, Some(observer)));
     }
 
+    /// Records that an observer resumes a session after an election, unless the session has
+    /// connected since.
+    pub(crate) fn record_resumed(&mut self, session: SessionId, observer: ServerId) {
+        self.owners.entry(session).or_insert(observer);
+    }
+
     /// Records that a session moves to the master itself.
     pub(crate) fn record_reconnect(&mut self, session: SessionId, master: ServerId) {
         self.owners.entry(session).and_modify(|owner| *owner = master);

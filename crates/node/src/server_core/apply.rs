@@ -30,6 +30,7 @@ impl ServerCore {
         }
         self.apply_upto(cx, committed);
         self.complete_syncs(&mut cx.shared());
+        self.complete_touches(&mut cx.shared());
     }
 
     /// Applies committed transactions. A local `sync` is answered before any transaction that was
@@ -62,9 +63,12 @@ impl ServerCore {
     }
 
     fn apply_entry(&mut self, cx: &mut ApplyContext<'_, '_>, entry: &[u8]) {
-        let (Replica { tree, watches }, sink) = (&mut *cx.replica, &mut *cx.sink);
-        let entry = LogEntry::decode(entry, tree.options().limits);
+        let entry = LogEntry::decode(entry, cx.replica.tree.options().limits);
         let entry = entry.expect("a transaction is decoded before it is logged");
+        if self.suspension.is_some() {
+            self.complete_syncs_before(&mut cx.shared(), &entry.header);
+        }
+        let (Replica { tree, watches }, sink) = (&mut *cx.replica, &mut *cx.sink);
         let (header, zxid, watches) = (entry.header, entry.header.zxid, watches.0.get_mut());
         assert!(zxid > tree.last_zxid(), "{zxid} is applied after {}", tree.last_zxid());
         sink.on_commit(&header);
@@ -96,6 +100,8 @@ impl ServerCore {
         }
         if let Some(conn) = waiter {
             self.reply_to_write(cx, conn, &header, &outcome);
+        } else if header.cxid < 0 {
+            self.handle_move(cx, &header);
         }
     }
 
@@ -158,6 +164,8 @@ impl ServerCore {
             return self.establish(cx, conn);
         }
         if meta.op == OpCode::CloseSession {
+            // The client no longer relies on its session, so this reply needs no lease.
+            connection.set_lease(cx.sink, None);
             self.close_connection(cx, conn);
         } else if connection.requests.has_ready() {
             self.drain_requests(cx, conn);
@@ -195,8 +203,9 @@ impl ServerCore {
                     return self.close_connection(cx, conn);
                 }
                 Some(
-                    PendingRequest::Write(_)
-                    | PendingRequest::Forwarded(_)
+                    PendingRequest::Write(..)
+                    | PendingRequest::Forwarded(..)
+                    | PendingRequest::Held(..)
                     | PendingRequest::Sync(..),
                 )
                 | None => return,

@@ -48,7 +48,7 @@ impl ServerCore {
     /// Creates a global session. Its transaction precedes all later requests of the connection.
     pub(super) fn create_global_session(
         &mut self,
-        cx: &Context<'_>,
+        cx: &mut Context<'_>,
         conn: ConnId,
         session: SessionId,
         timeout_ms: i32,
@@ -60,11 +60,12 @@ impl ServerCore {
             received_ms: cx.now.mono_ms,
         };
         self.sessions.track(session, timeout_ms, cx.now.mono_ms);
+        self.start_lease(cx, conn, timeout_ms);
         if let Some(preparer) = self.role.preparer_mut() {
-            self.connections.enqueue(conn, PendingRequest::Write(meta));
+            self.connections.enqueue(conn, PendingRequest::Write(meta, None));
             preparer.prepare_session(&cx.replica.tree, cx.now, Caller::server(session), timeout_ms);
         } else {
-            self.connections.enqueue(conn, PendingRequest::Forwarded(meta));
+            self.connections.enqueue(conn, PendingRequest::Forwarded(meta, None));
             let request = ForwardedRequest::new_session(session, timeout_ms);
             self.send_to_leader(PeerMessage::Request(request));
         }
@@ -83,6 +84,10 @@ impl ServerCore {
         self.close_connection_of(cx, session);
         self.refresh_session(session, timeout_ms, cx.now);
         self.connections.attach(conn, session);
+        if self.locals.session(session).is_none() {
+            self.start_lease(cx, conn, timeout_ms);
+            self.log_move(cx.now, session, None);
+        }
         if let Role::Leading(preparer, leader) = &mut self.role {
             leader.owners.remove(&session);
             let after = preparer.last_zxid();
@@ -124,8 +129,9 @@ impl ServerCore {
     /// Tells the client that its session is invalid (expired, unknown, or wrong password), and
     /// closes the connection.
     pub(super) fn reject_session(&mut self, cx: &mut Context<'_>, conn: ConnId) {
-        let read_only = self.connections.get(conn).and_then(|connection| connection.read_only);
-        let response = ConnectResponse::invalid(read_only);
+        let Some(connection) = self.connections.get(conn) else { return };
+        let response = ConnectResponse::invalid(connection.read_only);
+        connection.set_lease(cx.sink, None);
         cx.sink.append(conn, &mut |out| write_connect_response(out, &response));
         self.close_connection(cx, conn);
     }

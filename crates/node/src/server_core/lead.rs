@@ -1,11 +1,16 @@
 //! The leader's handling of forwarded requests, session revalidation and `sync`.
 
-use base::{ServerId, mutant};
+use base::{Now, ServerId, mutant};
 use wire::{ErrorCode, OpCode, SessionTouch, WriteRequest};
+use zab::{Input, PeerFault};
 
 use super::{Context, ServerCore};
 use crate::primary::Caller;
-use crate::replication::{Effect, ForwardedRequest, PeerMessage, Role, SyncWaiter};
+use crate::replication::{Effect, ForwardedRequest, PeerMessage, Role, SyncWaiter, TouchBatch};
+
+/// The most batches of session touches that may wait for one learner. It has one of its own, and
+/// one for each of its observers.
+pub(super) const TOUCH_BATCHES_MAX: usize = 1024;
 
 impl ServerCore {
     /// Handles a request that a learner has forwarded. A write always becomes a transaction, even
@@ -76,8 +81,28 @@ impl ServerCore {
             mutant!(MovedSessionUnowned, leader.owners.remove(&session));
             self.sessions.track(session, timeout_ms, cx.now.mono_ms);
             self.close_connection_of(cx, session);
+            self.log_move(cx.now, session, Some(from));
         }
         self.send(from, PeerMessage::Revalidated(session, is_alive));
+    }
+
+    /// Queues a learner's session touches until a quorum has confirmed this leader.
+    pub(super) fn queue_touches(&mut self, now: Now, from: ServerId, batch: TouchBatch) {
+        match self.role.leader_mut() {
+            Some(leader) if leader.pending_touches(from) < TOUCH_BATCHES_MAX => {
+                leader.queue_touches(Some(from), batch)
+            }
+            Some(_) => self.drop_overloading_learner(now, from),
+            None => {}
+        }
+    }
+
+    /// Disconnects a learner that has too many requests waiting for a reply.
+    pub(super) fn drop_overloading_learner(&mut self, now: Now, learner: ServerId) {
+        if let Some(member) = self.replication.member_mut() {
+            member.push_effect(Effect::Disconnect(learner, Some(PeerFault::RelayFull)));
+            member.handle_zab_input(&mut self.role, now, Input::Disconnected(learner));
+        }
     }
 
     /// Answers each `sync` whose preceding transactions are applied and whose ping a quorum has

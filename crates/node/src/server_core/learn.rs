@@ -1,9 +1,11 @@
 //! The learner's handling of clients: it forwards writes and `sync` to the leader, replies once it
 //! has applied the result, and reports active sessions.
 
+use alloc::vec::Vec;
+
 use base::{Now, SessionId, mutant};
 use tree::ConnId;
-use wire::SessionTouch;
+use wire::{Id, SessionTouch};
 
 use super::{Context, ServerCore};
 use crate::client::{ClientRequest, Handshake, PendingRequest};
@@ -32,6 +34,7 @@ impl ServerCore {
         self.connections.attach(conn, session);
         let is_local = self.locals.session(session).is_some_and(|known| !known.closing);
         if !is_local {
+            self.start_lease(cx, conn, timeout_ms);
             self.send_to_leader(PeerMessage::Revalidate(SessionTouch { session, timeout_ms }));
         }
         mutant!(MovedSessionUnsynced, {
@@ -52,13 +55,16 @@ impl ServerCore {
     /// Starts a `sync`: the client will see every transaction that was committed before it.
     pub(super) fn start_sync(&mut self, request: ClientRequest) {
         let conn = request.conn;
+        let Some(connection) = self.connections.get(conn) else { return };
         match &mut self.role {
+            _ if connection.is_held => {}
             Role::Leading(preparer, leader) => {
                 leader.queue_sync(SyncWaiter::Client(conn), preparer.last_zxid());
             }
             Role::Learning(learner) => {
                 learner.syncs.push_back(LearnerSyncWaiter::Client(conn));
-                self.forward(&request);
+                let (session, identities) = (connection.session, connection.identities.to_vec());
+                self.forward(session, identities, &request);
             }
             Role::Looking { .. } | Role::ReadOnly => return,
         }
@@ -66,12 +72,15 @@ impl ServerCore {
     }
 
     /// Sends a client's request to the leader.
-    pub(super) fn forward(&mut self, request: &ClientRequest) {
-        let Some(connection) = self.connections.get(request.conn) else { return };
-        let identities = connection.identities.to_vec();
+    pub(super) fn forward(
+        &mut self,
+        session: SessionId,
+        identities: Vec<Id<'static>>,
+        request: &ClientRequest,
+    ) {
         mutant!(SuperNotForwarded, let identities = identities.into_iter().filter(|id| id.scheme() != "super").collect());
         self.send_to_leader(PeerMessage::Request(ForwardedRequest {
-            session: connection.session,
+            session,
             cxid: request.meta.xid,
             op: request.meta.op.code(),
             body: request.body.clone(),
@@ -119,6 +128,9 @@ impl ServerCore {
             // history.
             return self.close_connection(cx, conn);
         }
+        if self.connections.get(conn).is_some_and(|connection| connection.is_superseded) {
+            return self.close_connection(cx, conn);
+        }
         self.establish(cx, conn);
     }
 
@@ -126,7 +138,11 @@ impl ServerCore {
     pub(super) fn collect_touches(&mut self, now: Now) {
         let Some(learner) = self.role.learner_mut() else { return };
         mutant!(TouchesNotReported, return);
-        if now.mono_ms - learner.touched_ms < TOUCH_INTERVAL_MS || learner.is_full() {
+        // With leases, these reports matter only while the leader's replies are delayed.
+        let interval_ms = if self.leases.is_active { self.settings.tick_ms / 2 } else { 0 };
+        if now.mono_ms - learner.touched_ms < interval_ms.max(TOUCH_INTERVAL_MS)
+            || learner.is_full()
+        {
             return;
         }
         let since_ms = core::mem::replace(&mut learner.touched_ms, now.mono_ms);
@@ -155,10 +171,12 @@ impl ServerCore {
     /// Stops tracking a session whose connection has closed, and queues its last activity for the
     /// next report to the leader.
     pub(super) fn record_disconnect(&mut self, session: SessionId, last_seen_ms: i64) {
-        if let Some(learner) = self.role.learner_mut()
+        if self.role.preparer().is_none()
             && let Some(tracked) = self.sessions.session(session)
         {
-            if last_seen_ms >= learner.touched_ms {
+            if let Some(learner) =
+                self.role.learner_mut().filter(|it| last_seen_ms >= it.touched_ms)
+            {
                 learner.touched.push(SessionTouch { session, timeout_ms: tracked.timeout_ms });
             }
             self.sessions.remove(session);

@@ -1,11 +1,11 @@
 //! Local sessions: only this server knows them, they cost no transaction, and they are lost when
-//! the server stops serving.
+//! the server disconnects all clients.
 //!
 //! Clients get them from members with `localSessionsEnabled`, and from a member in read-only mode
 //! (`readonlymode.enabled`, C-032).
 
 use base::SessionId;
-use tree::ConnId;
+use tree::{ConnId, TrackedSession};
 use wire::{ErrorCode, OpCode, WriteRequest};
 
 use super::{Context, ServerCore};
@@ -53,32 +53,48 @@ impl ServerCore {
     /// the session if the request creates an ephemeral node.
     pub(super) fn handle_local_request(
         &mut self,
-        cx: &Context<'_>,
+        cx: &mut Context<'_>,
         session: SessionId,
         request: &ClientRequest,
     ) -> Option<PendingRequest> {
         if self.locals.is_empty() {
             return None;
         }
-        let (meta, timeout_ms) = (request.meta, self.locals.session(session)?.timeout_ms);
-        let creates_ephemeral = || {
-            let write = WriteRequest::decode(meta.op, &request.body, self.settings.limits);
-            write.is_ok_and(|write| write.makes_ephemeral())
-        };
+        let meta = self.locals.session(session).map(|_| request.meta)?;
         if meta.op == OpCode::CloseSession {
             self.locals.set_closing(session);
             Some(PendingRequest::CloseLocalSession(meta))
         } else if self.role.is_read_only() && (meta.op.is_write() || meta.op == OpCode::Sync) {
             Some(PendingRequest::Rejected(meta, ErrorCode::NotReadOnly))
-        } else if !meta.op.is_write() || !creates_ephemeral() {
-            None
         } else if self.local_session_mode() == LocalSessions::Upgradable {
-            self.locals.remove(session);
-            self.create_global_session(cx, request.conn, session, timeout_ms);
+            self.upgrade_if_needed(cx, session, request);
             None
         } else {
-            Some(PendingRequest::Rejected(meta, ErrorCode::EphemeralOnLocalSession))
+            let rejected = PendingRequest::Rejected(meta, ErrorCode::EphemeralOnLocalSession);
+            self.creates_ephemeral(request).then_some(rejected)
         }
+    }
+
+    /// Makes a local session global before it creates an ephemeral node. On a held connection, that
+    /// waits until the request is started.
+    pub(super) fn upgrade_if_needed(
+        &mut self,
+        cx: &mut Context<'_>,
+        session: SessionId,
+        request: &ClientRequest,
+    ) {
+        if let Some(&TrackedSession { timeout_ms, .. }) = self.locals.session(session)
+            && self.connections.get(request.conn).is_some_and(|connection| !connection.is_held)
+            && self.creates_ephemeral(request)
+        {
+            self.locals.remove(session);
+            self.create_global_session(cx, request.conn, session, timeout_ms);
+        }
+    }
+
+    fn creates_ephemeral(&self, request: &ClientRequest) -> bool {
+        let write = || WriteRequest::decode(request.meta.op, &request.body, self.settings.limits);
+        request.meta.op.is_write() && write().is_ok_and(|write| write.makes_ephemeral())
     }
 
     /// Expires idle local sessions.

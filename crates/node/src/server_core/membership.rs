@@ -3,8 +3,8 @@
 
 use alloc::sync::Arc;
 
-use base::{Epoch, Now, ServerId, Zxid, mutant};
-use tree::{SessionTracker, Tree};
+use base::{Epoch, ServerId, Zxid, mutant};
+use tree::Tree;
 use wire::{LogEntry, Txn};
 use zab::{ElectionCause, Input, LeaderLostReason, Packet, PeerFault, QuorumConfig};
 
@@ -56,7 +56,10 @@ impl ServerCore {
                     "the tree is reloaded unasked"
                 );
             }
-            PeerInput::Backpressure => self.report_touches(cx.now),
+            PeerInput::Backpressure => {
+                member.handle_zab_input(&mut self.role, cx.now, Input::Backpressure);
+                self.report_touches(cx.now);
+            }
         }
     }
 
@@ -101,6 +104,7 @@ impl ServerCore {
             | PeerMessage::Revalidate(_)
             | PeerMessage::DigestReport(_)
             | PeerMessage::HandOver
+            | PeerMessage::Touch(_)
                 if !member.is_followed_by(from) => {}
             PeerMessage::Request(request) if member.peer.is_observer_master() => {
                 self.relay_request(now, from, request);
@@ -108,6 +112,11 @@ impl ServerCore {
             PeerMessage::Revalidate(touch) if member.peer.is_observer_master() => {
                 self.relay_revalidation(cx, from, touch);
             }
+            PeerMessage::Touch(batch) if member.peer.is_observer_master() => {
+                self.relay_touches(cx, from, batch)
+            }
+            PeerMessage::Touch(batch) => self.queue_touches(now, from, batch),
+            PeerMessage::Touched(refused) => self.handle_touch_reply(cx, refused),
             PeerMessage::Request(request) => self.handle_forwarded(cx, from, &request),
             PeerMessage::Revalidate(touch) => self.revalidate(cx, from, touch),
             PeerMessage::Revalidated(session, is_valid) => self.handle_verdict(session, is_valid),
@@ -123,9 +132,16 @@ impl ServerCore {
     }
 
     /// Drives ZAB's timeouts, and enters read-only mode after a long time without a leader.
-    pub(super) fn tick_member(&mut self, now: Now) {
+    pub(super) fn tick_member(&mut self, cx: &mut Context<'_>) {
+        let now = cx.now;
+        let read_only_at_ms =
+            self.replication.member().and_then(|it| it.read_only_at_ms(&self.role));
+        let enters_read_only = read_only_at_ms.is_some_and(|due_ms| due_ms <= now.mono_ms);
+        if enters_read_only {
+            self.disconnect_clients(cx);
+        }
         let Some(member) = self.replication.member_mut() else { return };
-        if member.read_only_at_ms(&self.role).is_some_and(|due_ms| due_ms <= now.mono_ms) {
+        if enters_read_only {
             self.role.enter(Role::ReadOnly);
             member.push_effect(Effect::StartServing(ServerMode::ReadOnly, Epoch::ZERO));
         }
@@ -138,7 +154,7 @@ impl ServerCore {
     pub(super) fn prepare_for_steps(&mut self, cx: &mut ApplyContext<'_, '_>) {
         if self.role.is_read_only() {
             // Synchronization may roll back state that clients have seen.
-            self.stop_serving(cx);
+            self.stop_serving(&mut cx.shared());
         }
         if let Some(member) = self.replication.member_mut()
             && let Some(ReloadState::Done(tree)) =
@@ -150,6 +166,10 @@ impl ServerCore {
 
     /// Runs a step other than a commit.
     pub(super) fn run_member_step(&mut self, cx: &mut ApplyContext<'_, '_>, step: ApplyStep) {
+        if self.suspension.is_some() && replaces_tree(&step, &cx.replica.tree) {
+            // The events and the outcomes of writes in between cannot be known.
+            self.disconnect_clients(&mut cx.shared());
+        }
         let Some(member) = self.replication.member_mut() else { return };
         let tree = &mut cx.replica.tree;
         match step {
@@ -191,7 +211,7 @@ impl ServerCore {
             }
             ApplyStep::Synced => self.handle_sync_reply(&mut cx.shared()),
             ApplyStep::Established(epoch) => {
-                self.start_serving(tree, cx.now, epoch);
+                self.start_serving(cx, epoch);
                 self.end_installed_restore(RestoreOutcome::Restored);
             }
             ApplyStep::Looking(cause) => {
@@ -203,20 +223,23 @@ impl ServerCore {
                     let own = member.peer.history().last();
                     member.push_disk_op(DiskOp::Quarantine { own, leader });
                 }
+                member.follows_silence |=
+                    cause == Some(ElectionCause::LeaderLost(LeaderLostReason::Silent));
                 member.push_effect(Effect::StartElection(cause));
                 if member.unloaded.is_some() && cause != Some(ElectionCause::Shutdown) {
                     member.reload = Some(ReloadState::InProgress);
                     member.push_disk_op(DiskOp::Reload);
                 }
-                self.stop_serving(cx);
+                self.suspend_clients(&mut cx.shared(), cause);
                 self.end_installed_restore(RestoreOutcome::Unknown);
             }
         }
     }
 
     /// Starts serving clients in a newly established epoch.
-    fn start_serving(&mut self, tree: &mut Tree, now: Now, epoch: Epoch) {
+    fn start_serving(&mut self, cx: &mut ApplyContext<'_, '_>, epoch: Epoch) {
         let Some(member) = self.replication.member_mut() else { return };
+        let (tree, now) = (&mut cx.replica.tree, cx.now);
         assert!(member.unloaded.is_none(), "epoch {epoch} is established without a tree");
         member.epoch_start = epoch.start_zxid();
         member.digests.handle_epoch_established();
@@ -231,28 +254,55 @@ impl ServerCore {
             (None, None) => return,
         };
         member.push_effect(Effect::StartServing(mode, epoch));
-        if let Some(next) = member.peer.next_zxid() {
-            let leader = LeaderState::new(epoch.start_zxid(), now);
-            self.start_leading(tree, now, Zxid(next.0 - 1), leader);
+        let (next_zxid, has_failover) =
+            (member.peer.next_zxid(), member.peer.failover_timeout_ms().is_some());
+        // An observer without fast failover serves its clients for `syncLimit` after the leader has
+        // fallen silent, and reports none of their sessions meanwhile.
+        let has_stale_observers = core::mem::take(&mut member.follows_silence)
+            && !member.peer.config().observers.is_empty();
+        let session_grace_ms = if has_stale_observers { member.sync_limit_ms } else { 0 };
+        let (cx, serves) = (&mut cx.shared(), next_zxid.is_none() || member.leader_serves);
+        if self.suspension.is_some() && !(has_failover && serves) {
+            self.disconnect_clients(cx);
+        }
+        self.leases.restart(has_failover, now);
+        if let Some(next) = next_zxid {
+            let mut leader = LeaderState::new(epoch.start_zxid(), now);
+            leader.session_grace_ms = session_grace_ms;
+            self.start_leading(&cx.replica.tree, now, Zxid(next.0 - 1), leader);
         } else {
             let learner = LearnerState { touched_ms: now.mono_ms, ..LearnerState::default() };
             self.role.enter(Role::Learning(learner));
         }
+        self.resume_clients(cx, epoch);
     }
 
-    /// Ends the role and closes all connections. Pending requests get no reply, so their outcome is
-    /// unknown to clients.
-    pub(super) fn stop_serving(&mut self, cx: &mut ApplyContext<'_, '_>) {
+    /// Ends the role and closes all connections.
+    pub(super) fn stop_serving(&mut self, cx: &mut Context<'_>) {
         self.role.enter(Role::Looking { since_ms: cx.now.mono_ms });
-        self.sessions =
-            SessionTracker::new(self.settings.tick_ms, cx.replica.tree.options().hash_seed);
+        self.disconnect_clients(cx);
+    }
+
+    /// Closes all connections of a server without a role. Pending requests get no reply, so their
+    /// outcome is unknown to clients.
+    pub(super) fn disconnect_clients(&mut self, cx: &mut Context<'_>) {
+        self.suspension = None;
+        self.leases.restart(false, cx.now);
+        self.sessions = self.new_tracker(&cx.replica.tree);
         self.locals = self.sessions.clone();
         for conn in self.connections.drain() {
-            cx.replica.watches.0.get_mut().remove_conn(conn);
-            mutant!(ClientsOutliveLeader, continue);
             cx.sink.close(conn);
+            cx.replica.watches.with(|watches| watches.remove_conn(conn));
         }
+        cx.sink.on_all_closed();
     }
+}
+
+/// True if the step begins to replace the tree, instead of applying transactions to it.
+fn replaces_tree(step: &ApplyStep, tree: &Tree) -> bool {
+    mutant!(ClientsOutliveSnapshot, return false);
+    matches!(step, ApplyStep::ReceiveSnapshot(_))
+        || matches!(step, ApplyStep::Truncate(to) if tree.last_zxid() > to.zxid)
 }
 
 /// The result of validating a packet from another server.

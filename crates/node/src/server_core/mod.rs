@@ -18,6 +18,7 @@ mod sessions;
 
 mod lead;
 mod learn;
+mod leases;
 mod local;
 mod membership;
 mod reconfig;
@@ -25,6 +26,8 @@ mod relay;
 mod restore;
 mod resync;
 mod status;
+mod suspension;
+mod transfer;
 
 use alloc::boxed::Box;
 
@@ -94,6 +97,9 @@ pub struct ServerCore {
     role: Role,
     replication: Replication,
     restore: Option<restore::Restore>,
+    leases: leases::Leases,
+    /// Set while the connections are held through an election.
+    suspension: Option<suspension::Suspension>,
 }
 
 impl ServerCore {
@@ -133,6 +139,8 @@ impl ServerCore {
             role: Role::Looking { since_ms: now.mono_ms },
             replication,
             restore: None,
+            leases: leases::Leases::default(),
+            suspension: None,
             settings,
         }
     }
@@ -147,12 +155,14 @@ impl ServerCore {
             }
             Input::Tick { is_expiry_suspended } => self.tick(cx, is_expiry_suspended),
         }
+        self.check_suspension(cx);
         self.admit_held(cx);
     }
 
     /// Proposes the transactions prepared since the last call as one batch, and starts one ping
-    /// round for all new `sync` requests.
+    /// round for all new `sync` requests and session touches.
     pub fn propose(&mut self, now: Now) {
+        self.send_touches(now);
         let Role::Leading(preparer, leader) = &mut self.role else { return };
         if let Some(batch) = preparer.batch.take(0) {
             leader.proposed_bytes += batch.bytes.len();
@@ -183,20 +193,25 @@ impl ServerCore {
             member.and_then(|member| member.peer.poll_timeout()),
             member.and_then(|member| member.read_only_at_ms(&self.role)),
             self.role.preparer().map(Preparer::deadline_ms),
+            self.leases.scan_at_ms,
+            self.suspension.as_ref().map(|suspension| suspension.due_ms),
             self.sessions.next_deadline(),
             self.locals.next_deadline(),
         ];
         deadlines.into_iter().flatten().min()
     }
 
-    /// Becomes the primary. Every session in the tree gets its full timeout from now.
+    /// Becomes the primary. Every session in the tree gets its full timeout, after the leader's
+    /// grace period.
     fn start_leading(&mut self, tree: &Tree, now: Now, last_zxid: Zxid, leader: LeaderState) {
+        let from_ms = now.mono_ms + leader.session_grace_ms;
         let preparer = Box::new(Preparer::new(&self.settings, tree, last_zxid, now));
         self.role.enter(Role::Leading(preparer, leader));
+        self.sessions = self.new_tracker(tree);
         mutant!(SessionsForgotten, return);
         for (session, timeout_ms) in tree.sessions() {
             mutant!(HalfTimeAfterStart, let timeout_ms = timeout_ms / 2);
-            self.sessions.track(session, timeout_ms, now.mono_ms);
+            self.sessions.track(session, timeout_ms, from_ms);
             if timeout_ms == 0 {
                 // The session has begun to end in steps (C-051).
                 self.sessions.set_closing(session);

@@ -19,6 +19,9 @@ impl ServerCore {
         caller: Caller<'_>,
         request: ReconfigRequest<'_>,
     ) {
+        if let Some(successor) = request.successor() {
+            return self.start_transfer(tree, now, caller, successor);
+        }
         // The new version is the next zxid, so the earlier transactions must be proposed.
         self.propose(now);
         let Role::Leading(preparer, leader) = &mut self.role else { return };

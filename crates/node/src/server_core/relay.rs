@@ -6,12 +6,16 @@
 //! - A `sync` is answered after every INFORM that the leader's reply follows, and before any other.
 //! - Once a session has moved, no write from its previous connection takes effect (C-101).
 
+use alloc::vec::Vec;
+
 use base::{Now, ServerId, SessionId};
 use wire::{OpCode, SessionTouch};
-use zab::{Input, PeerFault};
 
+use super::lead::TOUCH_BATCHES_MAX;
 use super::{Context, ServerCore};
-use crate::replication::{Effect, ForwardedRequest, LearnerSyncWaiter, PeerMessage};
+use crate::replication::{
+    ForwardedRequest, LearnerSyncWaiter, PeerMessage, TouchBatch, TouchWaiter,
+};
 
 /// The most `sync` requests and revalidations that may await the leader's reply. An observer that
 /// adds another is disconnected.
@@ -69,6 +73,43 @@ impl ServerCore {
         }
     }
 
+    /// Relays an observer's session touches, except those of sessions that have left it.
+    pub(super) fn relay_touches(
+        &mut self,
+        cx: &Context<'_>,
+        from: ServerId,
+        mut batch: TouchBatch,
+    ) {
+        let Some(learner) = self.role.learner_mut() else { return };
+        if learner.touch_waiters.len() + 1 >= TOUCH_BATCHES_MAX {
+            return self.drop_overloading_learner(cx.now, from);
+        }
+        let relay = &mut learner.relay;
+        let resumed = batch.resumed.iter().map(|touch| touch.session);
+        for session in resumed.filter(|session| cx.replica.tree.has_session(*session)) {
+            relay.record_resumed(session, from);
+        }
+        let mut moved: Vec<_> =
+            batch.renewed.extract_if(.., |it| relay.has_moved(*it, from)).collect();
+        let resumed = batch.resumed.extract_if(.., |it| relay.has_moved(it.session, from));
+        moved.extend(resumed.map(|touch| touch.session));
+        learner.touch_waiters.push_back(TouchWaiter::Observer(Some(from), moved));
+        self.send_to_leader(PeerMessage::Touch(batch));
+    }
+
+    /// Handles the leader's reply to the oldest batch of touches, this server's own or an
+    /// observer's.
+    pub(super) fn handle_touch_reply(&mut self, cx: &mut Context<'_>, mut refused: Vec<SessionId>) {
+        match self.role.learner_mut().and_then(|learner| learner.touch_waiters.pop_front()) {
+            Some(TouchWaiter::Own) => self.handle_touched(cx, refused),
+            Some(TouchWaiter::Observer(Some(observer), moved)) => {
+                refused.extend(moved);
+                self.send(observer, PeerMessage::Touched(refused));
+            }
+            Some(TouchWaiter::Observer(None, _)) | None => {}
+        }
+    }
+
     /// Reports active sessions at once while the observers' reports fill a ping reply.
     pub(super) fn report_excess_touches(&mut self) {
         while let Some(learner) = self.role.learner_mut().filter(|learner| learner.is_full()) {
@@ -81,9 +122,8 @@ impl ServerCore {
     fn reserve_reply(&mut self, now: Now, observer: ServerId) -> bool {
         let Some(learner) = self.role.learner_mut() else { return false };
         let has_room = learner.syncs.len() + learner.relay.pending_revalidations() < AWAITED_MAX;
-        if !has_room && let Some(member) = self.replication.member_mut() {
-            member.push_effect(Effect::Disconnect(observer, Some(PeerFault::RelayFull)));
-            member.handle_zab_input(&mut self.role, now, Input::Disconnected(observer));
+        if !has_room {
+            self.drop_overloading_learner(now, observer);
         }
         has_room
     }

@@ -5,7 +5,8 @@ use wire::{DecodeError, ErrorCode, OpCode, WriteRequest};
 
 use super::{Context, ServerCore};
 use crate::client::{
-    Candidate, ClientInput, ClientRequest, ClientWrite, Decision, PendingRequest, RequestMeta,
+    Candidate, ClientInput, ClientRequest, ClientWrite, Decision, KeptWrite, PendingRequest,
+    RequestMeta,
 };
 use crate::primary::Caller;
 
@@ -49,7 +50,9 @@ impl ServerCore {
             ClientInput::Connected { state, .. } => {
                 (state.id, Candidate::new(state, OpCode::CreateSession, &[], tree))
             }
-            ClientInput::Authenticated { .. } | ClientInput::Disconnected { .. } => {
+            ClientInput::Authenticated { .. }
+            | ClientInput::LeaseLapsed { .. }
+            | ClientInput::Disconnected { .. } => {
                 self.start(cx, input, Decision::Admit);
                 return None;
             }
@@ -87,6 +90,7 @@ impl ServerCore {
                 let request = ClientRequest { conn, meta, body };
                 self.handle_request(cx, request, decision == Decision::Reject);
             }
+            ClientInput::LeaseLapsed { conn } => self.handle_lease_lapsed(conn),
             ClientInput::Disconnected { conn } => {
                 self.remove_connection(cx, conn);
                 cx.sink.on_disconnected(conn);
@@ -138,32 +142,53 @@ impl ServerCore {
         cx.sink.on_write_rejected(&ClientWrite { session, identities, xid, op, request });
     }
 
-    /// Prepares a write, or forwards it to the leader.
+    /// Starts a client's write. With fast failover it is kept, for the next leader.
     fn start_write(
         &mut self,
         cx: &mut Context<'_>,
         request: &ClientRequest,
         write: Option<&WriteRequest<'_>>,
     ) {
+        let Some(connection) = self.connections.get(request.conn) else { return };
+        let (session, identities) = (connection.session, &connection.identities);
+        let RequestMeta { xid, op, .. } = request.meta;
+        cx.sink.on_write_started(&ClientWrite { session, identities, xid, op, request: write });
+        let keep = || KeptWrite { body: request.body.clone(), identities: identities.clone() };
+        let kept = self.leases.is_active.then(keep);
+        self.submit_write(cx, request, write, kept);
+    }
+
+    /// Prepares a write, forwards it to the leader, or holds it until there is one.
+    pub(super) fn submit_write(
+        &mut self,
+        cx: &mut Context<'_>,
+        request: &ClientRequest,
+        write: Option<&WriteRequest<'_>>,
+        mut kept: Option<KeptWrite>,
+    ) {
         let Some((connection, totals)) = self.connections.get_mut(request.conn) else { return };
         let (session, meta) = (connection.session, request.meta);
-        let (identities, xid, op) = (&connection.identities, meta.xid, meta.op);
-        cx.sink.on_write_started(&ClientWrite { session, identities, xid, op, request: write });
         if meta.op == OpCode::CloseSession {
             self.sessions.set_closing(session);
         }
+        if let Some(kept) = kept.take_if(|_| connection.is_held) {
+            return connection.requests.push(PendingRequest::Held(meta, kept), totals);
+        }
+        let identities = kept.as_ref().map_or(&connection.identities, |kept| &kept.identities);
         let Some(preparer) = self.role.preparer_mut() else {
-            connection.requests.push(PendingRequest::Forwarded(meta), totals);
-            return self.forward(request);
+            let identities = identities.to_vec();
+            connection.requests.push(PendingRequest::Forwarded(meta, kept), totals);
+            return self.forward(session, identities, request);
         };
-        connection.requests.push(PendingRequest::Write(meta), totals);
         if let Some(WriteRequest::Reconfig(reconfig)) = write {
-            let identities = &connection.identities.to_vec();
+            let identities = &identities.to_vec();
+            connection.requests.push(PendingRequest::Write(meta, kept), totals);
             let caller = Caller { session, cxid: meta.xid, identities };
             return self.start_reconfig(&cx.replica.tree, cx.now, caller, reconfig.clone());
         }
-        let caller = Caller { session, cxid: meta.xid, identities: &connection.identities };
+        let caller = Caller { session, cxid: meta.xid, identities };
         preparer.prepare_request(&cx.replica.tree, cx.now, caller, write);
+        connection.requests.push(PendingRequest::Write(meta, kept), totals);
         if let Some(path) = preparer.overlay.take_exceeded_quota() {
             cx.sink.on_quota_exceeded(&path);
         }

@@ -51,6 +51,9 @@ impl ServerCore {
     }
 
     pub(super) fn run_restore_step(&mut self, cx: &mut ApplyContext<'_, '_>, step: RestoreStep) {
+        if self.suspension.is_some() && matches!(step, RestoreStep::Install) {
+            self.disconnect_clients(&mut cx.shared());
+        }
         let mut restore = self.restore.take().expect("a restore is in progress");
         let (snapshot, own) = (restore.staged, cx.replica.tree.last_zxid());
         let epoch = snapshot.zxid.epoch();
@@ -68,7 +71,7 @@ impl ServerCore {
                 let ops =
                     [DiskOp::SaveAcceptedEpoch(epoch), use_staged, DiskOp::InstallSnapshot(epoch)];
                 log.replace(ops);
-                self.stop_serving(cx);
+                self.stop_serving(&mut cx.shared());
             }
             (RestoreStep::Resume, replication) => {
                 let mut tree = restore.tree.expect("a standalone server swaps its tree last");

@@ -48,7 +48,9 @@ impl ServerCore {
     /// Runs the timers: drives ZAB's timeouts, expires sessions, and deletes expired containers and
     /// TTL nodes.
     pub(super) fn tick(&mut self, cx: &mut Context<'_>, is_expiry_suspended: bool) {
-        self.tick_member(cx.now);
+        self.tick_member(cx);
+        self.update_leases(cx);
+        self.scan_leases(cx);
         if let Some(preparer) = self.role.preparer_mut() {
             preparer.continue_closing(&cx.replica.tree, cx.now);
         }

@@ -126,6 +126,19 @@ impl ServerCore {
         self.replication.member()?.peer.followed_leader()
     }
 
+    /// The current timeout for a silent leader; `None` unless this server serves with fast
+    /// failover.
+    #[must_use]
+    pub fn failover_timeout_ms(&self) -> Option<i64> {
+        self.replication.member()?.peer.failover_timeout_ms()
+    }
+
+    /// True while this server holds its clients through an election.
+    #[must_use]
+    pub fn is_holding_clients(&self) -> bool {
+        self.suspension.is_some()
+    }
+
     /// The number of voters in the ensemble; `None` on a standalone server.
     #[must_use]
     pub fn voters(&self) -> Option<usize> {

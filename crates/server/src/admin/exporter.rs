@@ -6,8 +6,8 @@ use std::sync::Arc;
 use super::own_gauges::own_gauges;
 use super::status::StatusSlot;
 use super::views::Mode;
+use crate::clock::Clock;
 use crate::config::Prometheus;
-use crate::driver::clock::Clock;
 use crate::http::{Handler, Request, Response, StatusCode, respond, respond_text};
 use crate::metrics::{Family, Metrics, QuantileWindow, gauge, process_families, render_text};
 

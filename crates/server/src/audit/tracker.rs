@@ -122,8 +122,8 @@ impl Tracker {
         }
     }
 
-    /// Logs all waiting writes as invoked. After the loss of its leader, this server may never see
-    /// their transactions: they can be discarded, or arrive within a snapshot (C-116).
+    /// Logs all waiting writes as invoked. Once it has closed all connections, this server may
+    /// never see their transactions: they can be discarded, or arrive within a snapshot (C-116).
     pub(crate) fn abandon_all(&mut self) {
         self.bytes = 0;
         for write in std::mem::take(&mut self.pending).into_values().flatten() {

@@ -227,9 +227,9 @@ fn init_connection(
     }
     let subject = transport.tls().and_then(|stream| stream.peer_subject());
     let outbox = Outbox::new(transport.clone(), &driver.memory.output, buffers);
-    let now = driver.clock.now();
-    let state = ConnectionState::new(conn, driver.shared.backpressure.clone(), now.mono_ms);
-    let client = ConnectionHandle::new(state, peer, outbox, now.wall_ms);
+    let state =
+        ConnectionState::new(conn, driver.shared.backpressure.clone(), driver.clock.mono_ms());
+    let client = ConnectionHandle::new(state, peer, outbox, driver.clock);
     let mut connection = Connection::new(context.clone(), Arc::new(client), transport);
     if let Some(subject) = subject
         && let Err(error) = connection.protocol.authenticate_certificate(&subject)

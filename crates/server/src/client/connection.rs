@@ -120,6 +120,8 @@ pub(crate) struct Connection {
     pub(crate) protocol: ClientConnection,
     /// The reservation for the first buffered frame, if that frame is large.
     permit: Option<Box<InputPermit>>,
+    /// True while the task waits for the socket to accept more.
+    is_blocked: bool,
     /// Set once the connection is closing and its socket is full.
     linger: Option<Pin<Box<Sleep>>>,
 }
@@ -133,7 +135,15 @@ impl Connection {
         context.driver.submit([Message::Shell(Event::Opened(client.clone()))]);
         let protocol =
             ClientConnection::new(context.settings.clone(), client.state.clone(), client.peer.ip());
-        Connection { context, client, transport, protocol, permit: None, linger: None }
+        Connection {
+            context,
+            client,
+            transport,
+            protocol,
+            permit: None,
+            is_blocked: false,
+            linger: None,
+        }
     }
 
     /// Makes all progress that is possible without waiting. Ready once the connection has closed.
@@ -169,9 +179,14 @@ impl Connection {
     /// Flushes the outbox. Pending while the socket is full and the connection can do nothing else.
     fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<Flushed> {
         let (mut outbox, clock) = (self.client.outbox.lock(), self.context.driver.clock);
+        if self.is_blocked && self.transport.poll_write_ready(cx).is_ready() {
+            // The client has read. That must renew its lease, or nothing more could be sent.
+            self.is_blocked = false;
+            self.client.state.touch(clock.mono_ms());
+        }
         loop {
             let before = outbox.unsent_bytes();
-            let flushed = outbox.flush();
+            let flushed = self.client.flush_outbox(&mut outbox);
             if flushed != Flushed::Blocked {
                 return Poll::Ready(flushed);
             }
@@ -182,6 +197,7 @@ impl Connection {
                 self.linger = None;
             }
             if self.transport.poll_write_ready(cx).is_pending() {
+                self.is_blocked = true;
                 break;
             }
         }

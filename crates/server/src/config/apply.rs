@@ -62,6 +62,11 @@ impl Ensemble {
             settings.at_least(1, "zookeeper.cnxTimeout", self.connect_timeout_ms);
         self.multi_address = MultiAddress::from_settings(settings);
         self.strict_membership = settings.flag("zookeeper.rookeeper.strictMembership", false);
+        let timeout =
+            |text: &str| text.trim().parse().ok().filter(|ms: &u32| *ms == 0 || *ms >= 60);
+        let expected = "0, or at least 60 milliseconds";
+        let timeout_ms = settings.read("zookeeper.rookeeper.failoverTimeout", expected, timeout);
+        self.failover_timeout_ms = timeout_ms.or(self.failover_timeout_ms).filter(|ms| *ms > 0);
         self.leader_serves =
             settings.property("zookeeper.leaderServes").is_none_or(|setting| setting.value != "no");
         // Java starts the zxid counter at this value. Rookeeper treats a gap in zxids as lost data,

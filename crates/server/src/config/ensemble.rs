@@ -69,6 +69,8 @@ pub struct Ensemble {
     /// `rookeeper.strictMembership`: refuse servers that no `server.N` line names, instead of
     /// letting them follow without a vote.
     pub strict_membership: bool,
+    /// `rookeeper.failoverTimeout`; `None` turns fast failover off.
+    pub failover_timeout_ms: Option<u32>,
     /// `observerMasterPort`: where followers serve observers.
     pub observer_master_port: Option<u16>,
     /// `oraclePath`: the file that may authorize this server to go on without the other voter.
@@ -130,6 +132,7 @@ impl Ensemble {
             leader_serves: true,
             sasl: QuorumSasl::read(settings)?,
             strict_membership: false,
+            failover_timeout_ms: Some(600),
             local_sessions: local_sessions(settings),
             listen_on_all_ips: settings.flag_in_file("quorumListenOnAllIPs", false),
             observer_master_port: observer_master_port(settings)?,

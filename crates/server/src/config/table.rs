@@ -281,6 +281,7 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         file("group*", Text, member("server ids", "none", "`group.G=1:2:3` puts voters in a group. A quorum is then a majority of the weight in a majority of the groups.")),
         file("weight*", Text, member("weight", "1", "`weight.N=W` sets the weight of a voter within its group.")),
         property("rookeeper.strictMembership", member("boolean", "`false`", "Refuse servers that no `server.N` line lists. If false, they can follow without a vote.")),
+        property("rookeeper.failoverTimeout", member("milliseconds", "600", "Replace a leader that is silent for this long, and keep clients connected meanwhile: see [failover](../operations/failover.md). At least 60; 0 on any voter turns this off.")),
         file("reconfigEnabled", Bool, any("boolean", "`false`", "Accept `reconfig` in an ensemble, and take over the members that the leader has. The server then [rewrites `zoo.cfg`](#files-that-the-server-writes). Set it alike on all members.")),
         define("zookeeper.multiAddress.enabled", member("boolean", "`false`", "Allow [several addresses](../operations/deployment.md#several-addresses-per-member) in a `server.N` line.")),
         file("multiAddress.enabled", Bool, member("boolean", "the property", "Use version 2 of the election handshake. As in Java, several addresses still need the `-D` property.")),

@@ -181,7 +181,11 @@ impl PeerLinks {
             }
             Effect::StartElection(Some(ElectionCause::Shutdown)) => self.leave(),
             Effect::StartElection(Some(
-                ElectionCause::SteppedDown(StepDownReason::Reconfigured(_))
+                ElectionCause::SteppedDown(
+                    StepDownReason::Reconfigured(_)
+                    | StepDownReason::Transferred(_)
+                    | StepDownReason::ZxidRollover,
+                )
                 | ElectionCause::Restore,
             )) => {
                 // The last packets name the successor, or complete its log.

@@ -8,7 +8,6 @@
 //!   message is stranded.
 //! - Client outboxes and links are flushed after the lock is released.
 
-pub(crate) mod clock;
 pub(crate) mod compactor;
 mod eviction;
 mod flush_queue;
@@ -35,7 +34,6 @@ use node::{Input, LocalSessions, LogPosition, PeerInput, PeerMessage};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
-use self::clock::Clock;
 use self::flush_queue::FlushQueue;
 use self::links::PeerLinks;
 use self::log_queue::LogQueue;
@@ -45,6 +43,7 @@ use self::state_log::StateLog;
 use self::throttle::{ConnectKind, ConnectionThrottle};
 use self::turn_metrics::TurnMetrics;
 use crate::audit::Tracker;
+use crate::clock::Clock;
 use crate::config::ServerConfig;
 use crate::memory::Memory;
 use crate::metrics::{Busiest, Counter, Metrics, Recorder};

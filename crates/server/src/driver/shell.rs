@@ -83,7 +83,6 @@ impl Shell for DriverShell<'_> {
                 driver.is_looking.store(core.mode() == ServerMode::Looking, Ordering::Relaxed);
                 let follows = matches!(effect, Effect::StartServing(ServerMode::Following, _));
                 links.followed.send_replace(core.leader().filter(|_| follows));
-                self.audit(Tracker::abandon_all);
             }
             self.state_log.record(&effect, links.me, core, now_ms);
             let cx = EffectContext { now_ms, core, links, recorder: self.recorder };
@@ -142,6 +141,18 @@ impl Sink for DriverShell<'_> {
             tracing::debug!(peer = %client.peer, %session, timeout_ms, "session established");
             client.waker.wake();
         }
+    }
+
+    fn flush(&mut self, conn: ConnId) {
+        if let Some(client) = self.clients.get(&conn)
+            && !std::mem::replace(&mut client.outbox.lock().is_dirty, true)
+        {
+            self.dirty.push(client.clone());
+        }
+    }
+
+    fn on_all_closed(&mut self) {
+        self.audit(Tracker::abandon_all);
     }
 
     fn on_disconnected(&mut self, conn: ConnId) {

@@ -37,6 +37,7 @@ impl StateLog {
                 let (myid, zxid) = (me.0, core.last_logged_zxid());
                 tracing::info!(
                     myid, %from, after_ms, leader = self.leader, epoch = epoch.0, %zxid,
+                    failover_timeout_ms = core.failover_timeout_ms(),
                     "state changed to {state}; this server serves clients"
                 );
             }
@@ -90,10 +91,17 @@ impl StateLog {
                 myid, %from, after_ms, leader, epoch, %zxid, successor = successor.0,
                 "state changed to LOOKING; the new configuration changes the leader or this role"
             ),
+            Some(ElectionCause::SteppedDown(StepDownReason::Transferred(successor))) => {
+                tracing::info!(
+                    myid, %from, after_ms, leader, epoch, %zxid, successor = successor.0,
+                    "state changed to LOOKING; an operator has transferred the leadership"
+                )
+            }
             // Logged once the quarantine is durable.
             Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))) => {}
             Some(cause) => tracing::warn!(
                 myid, %from, after_ms, leader, epoch, %zxid, why = describe_election_cause(cause),
+                holds_clients = core.is_holding_clients(),
                 "state changed to LOOKING; looking for a leader, and not serving until one is elected"
             ),
         }
@@ -123,11 +131,13 @@ fn describe_election_cause(cause: ElectionCause) -> String {
             }
             StepDownReason::ZxidRollover => "zxid rollover".into(),
             StepDownReason::Reconfigured(id) => format!("reconfiguration; server {} leads", id.0),
+            StepDownReason::Transferred(id) => format!("leadership transferred to server {}", id.0),
             StepDownReason::NoDatabase => "elected without a database".into(),
             StepDownReason::DiskStalled => "disk stalled".into(),
         },
         ElectionCause::LeaderLost(reason) => match reason {
             LeaderLostReason::Timeout => "leader timed out".into(),
+            LeaderLostReason::Silent => "leader silent for rookeeper.failoverTimeout".into(),
             LeaderLostReason::Disconnected => "no connection to the leader".into(),
             LeaderLostReason::OldEpoch(_) => "leader's epoch is older than acceptedEpoch".into(),
             LeaderLostReason::NeedsSnapshot => "TRUNC goes too far back; snapshot needed".into(),

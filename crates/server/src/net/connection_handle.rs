@@ -11,6 +11,7 @@ use node::{Completion, ConnectionState};
 use parking_lot::Mutex;
 use wire::OpCode;
 
+use crate::clock::Clock;
 use crate::net::outbox::{Flushed, Outbox};
 
 /// The limit on a connection's requests that are timed at once.
@@ -22,6 +23,7 @@ pub(crate) struct ConnectionHandle {
     pub(crate) state: Arc<ConnectionState>,
     pub(crate) peer: SocketAddr,
     pub(crate) opened_wall_ms: i64,
+    clock: Clock,
     pub(crate) outbox: Mutex<Outbox>,
     /// Wakes the connection's task, for example when the handshake completes or the socket is full.
     pub(crate) waker: AtomicWaker,
@@ -124,12 +126,13 @@ impl ConnectionHandle {
         state: ConnectionState,
         peer: SocketAddr,
         outbox: Outbox,
-        wall_ms: i64,
+        clock: Clock,
     ) -> ConnectionHandle {
         ConnectionHandle {
             state: Arc::new(state),
             peer,
-            opened_wall_ms: wall_ms,
+            opened_wall_ms: clock.now().wall_ms,
+            clock,
             outbox: Mutex::new(outbox),
             waker: AtomicWaker::new(),
             stats: Mutex::default(),
@@ -142,13 +145,22 @@ impl ConnectionHandle {
         self.outbox.lock().packets = 0;
     }
 
+    /// Writes as much as the socket accepts, unless the session's lease has ended. The core then
+    /// has the outbox flushed again.
+    pub(crate) fn flush_outbox(&self, outbox: &mut Outbox) -> Flushed {
+        if outbox.unsent_bytes() > 0 && !self.state.may_send(|| self.clock.mono_ms()) {
+            return outbox.withhold();
+        }
+        outbox.flush()
+    }
+
     /// Writes as much as the socket accepts. Wakes the connection's task if it is paused, or if the
     /// socket is full or closed.
     pub(crate) fn flush(&self) {
         let flushed = {
             let mut outbox = self.outbox.lock();
             outbox.is_dirty = false;
-            outbox.flush()
+            self.flush_outbox(&mut outbox)
         };
         if flushed != Flushed::All || self.state.gate.take_paused() {
             self.waker.wake();

@@ -52,7 +52,7 @@ pub(crate) struct Outbox<S = Transport> {
 /// The result of a flush.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flushed {
-    /// Everything was sent.
+    /// Everything was sent that may be sent now.
     All,
     /// The socket is full, and data remains.
     Blocked,
@@ -161,6 +161,16 @@ impl<S: Socket> Outbox<S> {
 
     pub(crate) fn is_open(&self) -> bool {
         self.stage == Stage::Open
+    }
+
+    /// Sends nothing, and charges the output to the budget. A closing connection drops it.
+    pub(crate) fn withhold(&mut self) -> Flushed {
+        if self.is_open() {
+            self.evict_if_slow()
+        } else {
+            self.abort()
+        }
+        if self.socket.is_some() { Flushed::All } else { Flushed::Ended }
     }
 
     /// Writes as much as the socket accepts without blocking.

@@ -12,7 +12,7 @@ use std::time::Duration;
 use base::ServerId;
 use bytes::{Bytes, BytesMut};
 use engine::{Attempt, LiveSnapshot};
-use node::zab::Packet;
+use node::zab::{Input, Packet};
 use node::{PeerInput, PeerMessage, WrongProtocol};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
@@ -278,6 +278,9 @@ async fn read(
         }
         let remainder = run.slice(packets.consumed()..);
         link.stats.received.fetch_add(inputs.len() as u64, Ordering::Relaxed);
+        if inputs.is_empty() && !remainder.is_empty() {
+            inputs.push(PeerInput::Zab(Input::Receiving(link.peer)));
+        }
         if !inputs.is_empty() && !quorum.driver.submit_from_link(link, inputs) {
             return Ok(());
         }

@@ -103,6 +103,7 @@ pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> Quo
             tick_ms,
             init_ms: ticks(ensemble.init_limit),
             sync_ms: ticks(ensemble.sync_limit),
+            failover_ms: ensemble.failover_timeout_ms.map(i64::from),
             backoff_ms_max: BACKOFF_MS_MAX,
             election: ElectionTimeouts::default(),
             epoch_txns_max: ensemble.epoch_txns_max,

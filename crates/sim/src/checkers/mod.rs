@@ -1,10 +1,12 @@
 //! Checkers, one file per property.
 //!
-//! `online`, `protocol`, `delivery` and `membership` watch the servers during a run. The others
-//! check its history afterward, and are independent of the server's code. They use only what clients
-//! observed, the order of writes in the log, each epoch's first configuration, and the final tree.
+//! `online`, `protocol`, `delivery`, `leases` and `membership` watch the servers during a run. The
+//! others check its history afterward, and are independent of the server's code. They use only what
+//! clients observed, the order of writes in the log, each epoch's first configuration, and the
+//! final tree.
 
 mod delivery;
+mod leases;
 pub(crate) mod membership;
 pub(crate) mod online;
 pub(crate) mod protocol;

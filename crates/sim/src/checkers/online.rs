@@ -11,6 +11,7 @@ use wire::{Limits, LogEntry, OpCode, Reader, Txn, TxnHeader};
 
 use crate::checkers::Violation;
 use crate::checkers::delivery::DeliveryChecker;
+use crate::checkers::leases::LeaseChecker;
 use crate::checkers::membership::MembershipChecker;
 use crate::checkers::protocol::ProtocolChecker;
 use crate::model::members::MemberList;
@@ -77,6 +78,7 @@ pub(crate) struct OnlineChecker {
     /// Injected delays of peer messages: the maximum delay and the time at which it ended.
     pub(crate) delays: Vec<(u64, u64)>,
     pub(crate) protocol: ProtocolChecker,
+    pub(crate) leases: LeaseChecker,
     /// Present if reconfiguration is enabled.
     pub(crate) membership: Option<MembershipChecker>,
     pub(crate) violation: Option<Violation>,
@@ -93,6 +95,7 @@ impl OnlineChecker {
             started_us: 0,
             delays: Vec::new(),
             protocol: ProtocolChecker::default(),
+            leases: LeaseChecker::default(),
             membership: None,
             violation: None,
         }
@@ -191,6 +194,7 @@ impl OnlineChecker {
         if header.op != OpCode::CloseSession.code() || header.cxid != 0 {
             return;
         }
+        self.leases.on_expiry_proposed(header.zxid, header.session);
         let epoch = i64::from(header.zxid.epoch().0);
         if self.deliveries.newest_epoch() > Some(epoch) || self.deliveries.is_restored(header.zxid)
         {

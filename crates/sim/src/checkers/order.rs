@@ -2,6 +2,7 @@
 //!
 //! - A session never sees an older state than it saw before.
 //! - A session's requests take effect in FIFO order.
+//! - A write is executed at most once, even if it is forwarded to several leaders.
 //! - A `sync` reflects everything that any client saw before it was issued. On a standalone server,
 //!   every request does.
 
@@ -27,8 +28,24 @@ pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(), Viola
             }
         }
     }
+    check_once(log)?;
     check_fifo(history, &written(log))?;
     check_acknowledged(history)
+}
+
+/// The simulator's clients count their xids from 1, and never reuse one in a session.
+fn check_once(log: &[LogEntry<'_>]) -> Result<(), Violation> {
+    let mut executed = HashMap::new();
+    for header in log.iter().map(|entry| entry.header).filter(|header| header.cxid > 0) {
+        if let Some(first) = executed.insert((header.session, header.cxid), header.zxid) {
+            let what = format!(
+                "request {} of {} is executed at {first} and at {}",
+                header.cxid, header.session, header.zxid
+            );
+            return Err(Violation::new("once", what));
+        }
+    }
+    Ok(())
 }
 
 /// A write may be applied although its reply was lost. It must then precede all later requests of

@@ -48,7 +48,9 @@ impl SyncStep {
             | Packet::CommitAndActivate(..)
             | Packet::InformAndActivate(..) => Err(SyncStep::History),
             Packet::Rejected(_) => Err(SyncStep::LearnerInfo),
-            Packet::Ping(_) => Err(SyncStep::NewLeader),
+            Packet::Ping(_) | Packet::Failover(_) | Packet::TakeOver { .. } => {
+                Err(SyncStep::NewLeader)
+            }
             Packet::Ack(_) | Packet::Pong(_) => Err(SyncStep::NewLeaderAck),
         }
     }

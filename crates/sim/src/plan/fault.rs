@@ -55,6 +55,11 @@ pub enum Fault {
         /// The client's index.
         client: usize,
     },
+    /// A client gives up its connection. The server does not notice, and data in flight arrives.
+    Abandon {
+        /// The client's index.
+        client: usize,
+    },
     /// A client's traffic is delayed for a while.
     SlowLink {
         /// The client's index.
@@ -117,6 +122,14 @@ pub enum Fault {
     Stop,
     /// The fault is injected into each server in turn.
     Rolling(&'static Fault),
+    /// The fault is injected into the leader.
+    AtLeader(&'static Fault),
+    /// The first fault is injected, and the second into the same server 400 ms later.
+    Sequence(&'static [Fault; 2]),
+    /// The server is asked to hand its leadership to another voter.
+    Transfer,
+    /// A fault is injected if the ensemble is healthy, and the outcome is checked.
+    Drill(Drill),
     /// All hosts lose power at once.
     Blackout,
     /// A fault is injected at a chosen step of the next learner synchronization.
@@ -135,6 +148,30 @@ pub enum Fault {
         /// The duration, in microseconds.
         for_us: u64,
     },
+}
+
+/// The fault of a drill. All but the last strike the leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Drill {
+    /// The process is killed.
+    Kill,
+    /// The process shuts down gracefully.
+    Stop,
+    /// The process is paused.
+    Pause,
+    /// All packets to and from its peers are dropped.
+    Isolate,
+    /// An operator transfers the leadership.
+    Transfer,
+    /// A follower receives nothing from its peers.
+    HalfConnectFollower,
+}
+
+impl Drill {
+    pub(crate) const ALL: [Drill; 6] = {
+        use Drill::*;
+        [Kill, Stop, Pause, Isolate, Transfer, HalfConnectFollower]
+    };
 }
 
 /// A fault that is triggered by a synchronization packet. A learner synchronizes within
@@ -277,6 +314,11 @@ impl fmt::Display for Fault {
             Fault::Partition { shape, for_us } => write!(f, "{shape} for {for_us} us"),
             Fault::SlowPeer { by_us } => write!(f, "peer traffic is up to {by_us} us slower"),
             Fault::Rolling(fault) => write!(f, "on each server in turn: {fault}"),
+            Fault::AtLeader(fault) => write!(f, "on the leader: {fault}"),
+            Fault::Sequence([first, second]) => write!(f, "{first}; then {second}"),
+            Fault::Transfer => write!(f, "the server is asked to transfer its leadership"),
+            Fault::Drill(drill) => write!(f, "the drill {drill:?} begins"),
+            Fault::Abandon { client } => write!(f, "client {client} abandons its connection"),
             Fault::Reset => write!(f, "the server's peer connections are reset"),
             Fault::UnnoticedReset { for_us } => {
                 write!(f, "the leader's connections break, undetected for {for_us} us")

@@ -1,6 +1,7 @@
 //! The plan of a run: its topology, workload and fault schedule, derived from a seed.
 
 pub(crate) mod change;
+mod failover;
 pub(crate) mod fault;
 pub(crate) mod membership;
 
@@ -58,6 +59,27 @@ pub enum Recipe {
 /// The maximum clock drift in either direction, in parts per thousand.
 pub(crate) const CLOCK_DRIFT_MAX: i64 = 2;
 
+/// Which members take part in fast failover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Failover {
+    /// None does.
+    Off,
+    /// All do.
+    On,
+    /// All but the first do, so it is on only while that one has no vote.
+    Mixed,
+}
+
+impl Failover {
+    fn from_seed(seed: u64) -> Failover {
+        match Prng::new(seed ^ 0x6661_696c).below(8) {
+            0 => Failover::Off,
+            1 => Failover::Mixed,
+            _ => Failover::On,
+        }
+    }
+}
+
 /// All inputs of a run. Equal plans give identical runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
@@ -71,6 +93,10 @@ pub struct Plan {
     pub spares: usize,
     /// How the membership changes.
     pub mode: MembershipMode,
+    /// Which members take part in fast failover.
+    pub failover: Failover,
+    /// True if followers serve the observers.
+    pub has_observer_masters: bool,
     /// Number of clients.
     pub clients: usize,
     /// The duration of the run, in simulated seconds.
@@ -141,6 +167,8 @@ impl Plan {
             observers,
             spares: 0,
             mode: MembershipMode::Fixed,
+            failover: Failover::from_seed(seed),
+            has_observer_masters: Prng::new(seed ^ 0x6d61_7374).one_in(2),
             clients,
             seconds,
             rate,
@@ -152,7 +180,9 @@ impl Plan {
     }
 
     pub(crate) fn profile(&self) -> Profile {
-        Profile { capacity: self.capacity(), sasl: self.sasl }
+        let has_short_history =
+            self.failover == Failover::On && Prng::new(self.seed ^ 0x7368_6f72).one_in(4);
+        Profile { capacity: self.capacity(), has_short_history, sasl: self.sasl }
     }
 
     /// How much load the servers accept. One run in four has backpressure.
@@ -223,6 +253,8 @@ impl Plan {
             observers: prng.pick(2),
             spares: 0,
             mode: MembershipMode::Fixed,
+            failover: Failover::from_seed(seed),
+            has_observer_masters: false,
             clients: 2,
             seconds: SETTLED_US / SECOND_US + 20 + QUIET_S,
             rate: 12,
@@ -265,6 +297,9 @@ impl Plan {
             lists: Lists { committed: self.members(), pending: None },
             mode: self.mode,
             epoch_txns_max: self.epoch_txns_max(),
+            has_failover: self.failover == Failover::On
+                || self.failover == Failover::Mixed && number > 0,
+            observer_master_seed: self.has_observer_masters.then_some(self.seed ^ number as u64),
         })
     }
 

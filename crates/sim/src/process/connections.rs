@@ -16,7 +16,7 @@ use super::shell::LearnerConnected;
 /// The server's end of one client connection.
 pub(crate) struct Connection {
     pub(super) protocol: ClientConnection,
-    pub(super) state: Arc<ConnectionState>,
+    pub(crate) state: Arc<ConnectionState>,
     pub(super) has_sasl: bool,
     /// Bytes that have arrived, and that the server has not read yet.
     pub(super) unread: Vec<u8>,

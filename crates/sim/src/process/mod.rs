@@ -95,6 +95,10 @@ impl Process {
         self.engine.core.mode()
     }
 
+    pub(crate) fn failover_timeout_ms(&self) -> Option<i64> {
+        self.engine.core.failover_timeout_ms()
+    }
+
     /// Returns the data and stat of every node, by path.
     pub(crate) fn tree(&self) -> BTreeMap<String, (Vec<u8>, Stat)> {
         let replica = self.replica();

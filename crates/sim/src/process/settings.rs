@@ -36,13 +36,15 @@ pub(crate) enum Capacity {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Profile {
     pub(crate) capacity: Capacity,
+    /// True if members retain so little of the log that even a short absence takes a snapshot.
+    pub(crate) has_short_history: bool,
     /// `None` for a server without a SASL login and without the `sasl` and `x509` schemes.
     pub(crate) sasl: Option<SaslPolicy>,
 }
 
 pub(super) fn settings(
     topology: Option<&Topology>,
-    Profile { capacity, sasl }: Profile,
+    Profile { capacity, has_short_history, sasl }: Profile,
     hash_seed: u64,
 ) -> EngineSettings {
     let reconfig_enabled = topology.is_some_and(|topology| topology.mode.is_reconfigured());
@@ -79,7 +81,8 @@ pub(super) fn settings(
         recovery: RecoveryOptions {
             tree: tree::Options { hash_seed, types, ..tree::Options::default() },
             is_member: topology.is_some(),
-            tail_entries_max: topology.map_or(0, |_| RETAINED_ENTRIES),
+            tail_entries_max: topology
+                .map_or(0, |_| if has_short_history { 2 } else { RETAINED_ENTRIES }),
             tail_bytes_max: 1 << 20,
             ..RecoveryOptions::default()
         },

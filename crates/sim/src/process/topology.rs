@@ -71,6 +71,9 @@ pub(crate) struct Topology {
     pub(crate) lists: Lists,
     pub(crate) mode: MembershipMode,
     pub(crate) epoch_txns_max: u32,
+    pub(crate) has_failover: bool,
+    /// Set if followers serve the observers.
+    pub(crate) observer_master_seed: Option<u64>,
 }
 
 impl Topology {
@@ -101,11 +104,12 @@ impl Topology {
                 }
             },
             has_oracle: false,
-            observer_master_seed: None,
+            observer_master_seed: self.observer_master_seed,
             timing: Timing {
                 tick_ms: 1000,
                 init_ms: 5000,
                 sync_ms: 3000,
+                failover_ms: self.has_failover.then_some(600),
                 backoff_ms_max: 1000,
                 election: ElectionTimeouts::default(),
                 epoch_txns_max: self.epoch_txns_max,

@@ -3,7 +3,7 @@
 use base::{Mutant, plant};
 
 use crate::checkers::Violation;
-use crate::plan::{Plan, Recipe};
+use crate::plan::{Failover, Plan, Recipe};
 use crate::simulation::run;
 
 /// The detection of a mutant.
@@ -37,6 +37,15 @@ const RECONFIG_MUTANTS: &[Mutant] = &[
     Mutant::ReconfigIgnoresVersion,
 ];
 
+const FAILOVER_MUTANTS: &[Mutant] = &[
+    Mutant::PreVoteSkipped,
+    Mutant::LeaseIgnored,
+    Mutant::WritesRepeatedInEpoch,
+    Mutant::MovesNotLogged,
+    Mutant::ClientsOutliveSnapshot,
+    Mutant::SyncBlocksMatch,
+];
+
 /// Runs `work` with the mutant enabled, and then disables it.
 pub fn with_mutant<R>(mutant: Mutant, work: impl FnOnce() -> R) -> R {
     plant(Some(mutant));
@@ -48,14 +57,19 @@ pub fn with_mutant<R>(mutant: Mutant, work: impl FnOnce() -> R) -> R {
 /// Returns the plan for `seed`, of a kind that can expose the mutant.
 #[must_use]
 pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
-    match CLIENT_MUTANTS.iter().find(|(candidate, _)| *candidate == mutant) {
+    if FAILOVER_MUTANTS.contains(&mutant) {
+        return Plan::for_failover(seed);
+    }
+    let plan = match CLIENT_MUTANTS.iter().find(|(candidate, _)| *candidate == mutant) {
         Some((_, recipe)) => Plan::for_recipe(seed, *recipe),
         None if mutant == Mutant::AheadMemberDeposes => Plan::for_restore(seed),
         None if mutant == Mutant::ForeignListIgnored => Plan::for_growth(seed),
         None if RECONFIG_MUTANTS.contains(&mutant) => Plan::for_reconfig(seed),
         None if SASL_MUTANTS.contains(&mutant) => Plan::for_sasl(seed),
         None => Plan::from_seed(seed),
-    }
+    };
+    // Fast failover repeats some of the rules that these mutants break, and would hide them.
+    Plan { failover: Failover::Off, has_observer_masters: false, ..plan }
 }
 
 /// Returns the first of these seeds whose run detects the mutant.

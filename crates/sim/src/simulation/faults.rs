@@ -68,6 +68,7 @@ impl Simulation {
                     self.cut(link, client, &[]);
                 }
             }
+            Fault::Abandon { client } => self.abandon_links(client),
             Fault::SlowLink { client, by_us } => {
                 self.network.slow_down(client, by_us, self.now_us + 3_000_000);
             }
@@ -122,6 +123,15 @@ impl Simulation {
             Fault::AtReconfig(trigger) => {
                 self.reconfig_triggers.push((trigger, self.now_us + ReconfigTrigger::ARMED_US));
             }
+            Fault::AtLeader(fault) => {
+                self.inject(self.newest_leader().map_or(server, |(leader, _)| leader), *fault);
+            }
+            Fault::Sequence([first, second]) => {
+                self.inject(server, *first);
+                self.queue.schedule(self.now_us + 400_000, Event::Fault(server, *second));
+            }
+            Fault::Transfer => self.transfer_leadership(server),
+            Fault::Drill(drill) => self.start_drill(drill),
             Fault::Reset => self.reset_peers(server),
             Fault::UnnoticedReset { for_us } => {
                 let leads = |host: &Host| host.process.is_some() && host.last_committed.is_some();

@@ -76,6 +76,16 @@ impl Simulation {
         }
     }
 
+    /// Makes a client give up its connections, without notifying the servers.
+    pub(super) fn abandon_links(&mut self, client: usize) {
+        if self.clients[client].paused_until_us <= self.now_us {
+            for link in self.clients[client].user.links() {
+                self.clients[client].user.handle(self.now_us, ClientEvent::Disconnected(link));
+            }
+            self.drive_client(client);
+        }
+    }
+
     pub(super) fn open(&mut self, client: usize, link: LinkId) {
         if !self.clients[client].user.has_link(link) {
             return;

@@ -6,6 +6,7 @@
 //! - A server step runs only in the process generation that scheduled it.
 
 mod addresses;
+mod drills;
 mod faults;
 mod host;
 mod links;
@@ -103,6 +104,8 @@ enum Event {
     Fault(usize, Fault),
     /// A client sends a reconfig request.
     Reconfig(usize, Box<Reconfig>),
+    /// The outcome of a drill is checked.
+    EndDrill(Box<drills::Baseline>),
     /// The operator of a reconfigured ensemble looks at the servers.
     Inspect,
     /// A client's pause ends.
@@ -345,6 +348,7 @@ impl Simulation {
             Event::Peer(server, peer_event) => self.deliver(server, *peer_event),
             Event::Fault(server, fault) => self.inject_into_used_host(server, fault),
             Event::Reconfig(client, request) => self.send_reconfig(client, *request),
+            Event::EndDrill(baseline) => self.end_drill(&baseline),
             Event::Inspect => self.inspect(),
             Event::ResumeClient(client) => self.resume_client(client),
             Event::ResumeServer(server) => self.resume_server(server),
@@ -547,7 +551,12 @@ impl Simulation {
         let mut ended = Vec::new();
         process.serve_clients(now);
         for (conn, connection) in &mut process.shell.connections {
-            if !connection.outbox.bytes.is_empty() {
+            let state = &connection.state;
+            if !connection.outbox.bytes.is_empty() && state.may_send(|| now.mono_ms) {
+                if state.lease_until_ms().is_some() {
+                    let result = self.checker.leases.on_answer(state.session(), self.now_us);
+                    self.checker.record_result(server, result);
+                }
                 sends.push((LinkId(conn.0), std::mem::take(&mut connection.outbox.bytes)));
             }
             if connection.outbox.is_closing {

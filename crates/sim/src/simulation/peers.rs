@@ -61,7 +61,7 @@ pub(super) struct Peers {
     slow_us: BTreeMap<usize, (u64, u64)>,
 }
 
-fn id(server: usize) -> ServerId {
+pub(super) fn id(server: usize) -> ServerId {
     ServerId(i64::try_from(server).unwrap_or(i64::MAX) + 1)
 }
 
@@ -155,7 +155,11 @@ impl Simulation {
     pub(super) fn run_effects(&mut self, server: usize) {
         loop {
             let Some(process) = &mut self.hosts[server].process else { return };
-            for append in process.shell.logged.drain(..) {
+            // A new leader proposes its held writes in the step in which it starts to lead.
+            let starts_leading = process.shell.effects.iter().any(|effect| {
+                matches!(effect, HostEffect::Core(Effect::StartServing(ServerMode::Leading, _)))
+            });
+            for append in process.shell.logged.extract_if(.., |_| !starts_leading) {
                 self.checker.on_append(server, &append, self.now_us);
             }
             let applied = std::mem::take(&mut process.shell.applied);
@@ -164,6 +168,8 @@ impl Simulation {
             for (before, zxid) in applied {
                 self.checker.on_delivery(server, before, zxid);
                 self.check_joint_commit(server, zxid);
+                let result = self.checker.leases.on_applied(zxid, self.now_us);
+                self.checker.record_result(server, result);
             }
             if let Some(zxid) = mismatch {
                 self.check_may_diverge(server, &format!("differs from its leader at {zxid}"));

@@ -172,6 +172,9 @@ impl Election {
         notification: Notification,
         ctx: ElectionContext<'_>,
     ) {
+        if notification.state == State::Suspecting {
+            return self.answer_pre_vote(from, notification);
+        }
         match notification.state == State::Looking && has_no_database(notification.vote) {
             true => self.mark_lost(from, ctx),
             false => drop(self.lost.remove(&from)),
@@ -189,6 +192,34 @@ impl Election {
             self.effects.push_back(Effect::Notify(from, mine));
         }
         self.receive_while_looking(search, from, notification, ctx);
+    }
+
+    /// Tells a server that suspects its leader what this server does, unless it has the same
+    /// leader.
+    fn answer_pre_vote(&mut self, from: ServerId, pre_vote: Notification) {
+        let is_same =
+            |vote: Vote| (vote.leader, vote.epoch) == (pre_vote.vote.leader, pre_vote.vote.epoch);
+        let answer = match &self.stage {
+            Stage::Looking(search) => self.looking(search.vote),
+            Stage::Found(found) if !is_same(found.notification.vote) => found.notification,
+            Stage::Found(_) | Stage::Idle => return,
+        };
+        self.effects.push_back(Effect::Notify(from, answer));
+    }
+
+    /// Tells the voters whom this server follows, and whether it suspects that leader.
+    pub fn announce_leader(&mut self, is_suspected: bool, ctx: ElectionContext<'_>) {
+        let Stage::Found(Found { notification, .. }) = self.stage else { return };
+        let state = if is_suspected { State::Suspecting } else { notification.state };
+        let others =
+            ctx.config.voters().filter(|it| ![self.me, notification.vote.leader].contains(it));
+        self.effects
+            .extend(others.map(|it| Effect::Notify(it, Notification { state, ..notification })));
+    }
+
+    /// True if the voter is unreachable or abstains.
+    pub fn is_lost(&self, voter: ServerId) -> bool {
+        self.lost.contains(&voter)
     }
 
     /// Records that a server is unreachable, so that the election does not wait for its vote.
@@ -359,7 +390,7 @@ impl Election {
                     return self.decide(&search, notification.vote, notification.round, ctx);
                 }
             }
-            State::Observing => {}
+            State::Observing | State::Suspecting => {}
         }
         self.try_decide(search, ctx);
     }
@@ -416,7 +447,7 @@ impl Election {
             search.received.insert(from, notification);
             let follows = |other: &Notification| match other.state {
                 State::Looking => (other.vote, other.round) == (vote, round),
-                State::Following | State::Leading | State::Observing => {
+                State::Following | State::Leading | State::Observing | State::Suspecting => {
                     other.vote.leader == vote.leader
                 }
             };
@@ -424,7 +455,8 @@ impl Election {
             let supports = |server| {
                 server == self.me && votes || search.received.get(&server).is_some_and(follows)
             };
-            // Leading takes the joint quorum. A joiner that has missed the change follows too early.
+            // Leading takes the joint quorum. A joiner that has missed the change follows too
+            // early.
             let has_quorum = match vote.leader == self.me {
                 true => ctx.config.is_election_quorum(supports),
                 false => quorum.is_met(supports),

@@ -41,7 +41,7 @@ impl Leader {
         );
         if last.counter() >= txns_max {
             let cause = ElectionCause::SteppedDown(StepDownReason::ZxidRollover);
-            self.hand_over(cause, ctx.now_ms, ctx.timing);
+            self.hand_over_to_best(cause, ctx);
         }
         if self.handing_over.is_some() || self.is_displaced {
             return None;
@@ -79,6 +79,9 @@ impl Leader {
                 }
                 let is_established = self.is_leading();
                 mutant!(EpochNotAwaited, let is_established = true);
+                if self.is_leading() {
+                    self.update_failover(ctx);
+                }
                 if is_established {
                     self.learners.activate(from, self.epoch, history.committed(), ctx);
                 }
@@ -152,14 +155,14 @@ impl Leader {
         }
     }
 
-    /// Returns the cause of the hand-over once all proposals are committed or its deadline has
-    /// passed.
+    /// Returns the cause of the hand-over once all proposals are committed and the successor is
+    /// informed, or its deadline has passed.
     pub(crate) fn finished_hand_over<P: Clone>(
         &self,
         history: &History<P>,
         now_ms: i64,
     ) -> Option<ElectionCause> {
-        self.handing_over
-            .filter(|_| history.committed() >= history.last() || now_ms >= self.phase_deadline_ms)
+        let is_done = || history.committed() >= history.last() && self.is_successor_informed();
+        self.handing_over.filter(|_| is_done() || now_ms >= self.phase_deadline_ms)
     }
 }

@@ -55,6 +55,9 @@ impl Leader {
             "ping {confirmed} is confirmed, but {last_ping} is the last sent"
         );
         self.confirmed = confirmed;
+        if let Some(heartbeat) = &mut self.heartbeat {
+            heartbeat.record_confirmed(confirmed, ctx.now_ms);
+        }
         ctx.effects.push_back(Effect::Confirmed(confirmed));
         for (learner, rejection) in self.ahead.take_confirmed(confirmed) {
             ctx.send(learner, Packet::Rejected(rejection.end));

@@ -304,6 +304,7 @@ impl Leader {
         history.commit(self.initial);
         ctx.effects.push_back(Effect::Commit(self.initial));
         ctx.effects.push_back(Effect::Established(self.epoch));
+        self.update_failover(ctx);
         self.learners.activate_synced(ctx);
     }
 }

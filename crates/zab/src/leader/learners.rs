@@ -77,6 +77,9 @@ pub(crate) struct LearnerProgress {
     catch_up_ping: Option<PingSeq>,
     acked_ping: PingSeq,
     last_seen_ms: i64,
+    supports_failover: bool,
+    /// The failover timeout that the learner has been told.
+    failover_ms: Option<i64>,
 }
 
 /// What an ACK acknowledges.
@@ -102,6 +105,11 @@ impl AckTimer {
         } else if self.0.is_none_or(|(awaited, _)| durable >= awaited) {
             self.0 = Some((last, now_ms));
         }
+    }
+
+    /// The awaited zxid, if the wait has lasted this long.
+    pub(crate) fn awaited_for(self, wait_ms: i64, now_ms: i64) -> Option<Zxid> {
+        self.0.filter(|(_, since_ms)| now_ms - since_ms >= wait_ms).map(|(awaited, _)| awaited)
     }
 
     /// True if the wait has exceeded `syncLimit`.
@@ -135,6 +143,15 @@ impl LearnerProgress {
         self.acked >= Some(zxid)
     }
 
+    /// The highest zxid that the learner has acknowledged.
+    pub(crate) fn acked(&self) -> Option<Zxid> {
+        self.acked
+    }
+
+    pub(crate) fn supports_failover(&self) -> bool {
+        self.supports_failover
+    }
+
     /// The last ping that the learner has answered.
     pub(crate) fn acked_ping(&self) -> PingSeq {
         self.acked_ping
@@ -158,8 +175,14 @@ impl LearnerSet {
             false if ctx.config.is_dynamic() || ctx.config.is_voter(server) => Feed::Proposals,
             false => Feed::Commits,
         };
-        let (accepted, last_seen_ms) = (info.accepted, ctx.now_ms);
-        let learner = LearnerProgress { accepted, feed, last_seen_ms, ..Default::default() };
+        let (LearnerInfo { accepted, supports_failover, .. }, last_seen_ms) = (info, ctx.now_ms);
+        let learner = LearnerProgress {
+            accepted,
+            feed,
+            last_seen_ms,
+            supports_failover,
+            ..Default::default()
+        };
         self.learners.insert(server, learner);
     }
 
@@ -381,6 +404,22 @@ impl LearnerSet {
     pub(crate) fn send_pings<P>(&self, ctx: &mut Context<'_, P>) {
         for (server, _) in self.receivers() {
             ctx.send(server, Packet::Ping(self.last_ping));
+        }
+    }
+
+    /// Tells the failover timeout to each synchronized learner that supports it and has another.
+    pub(crate) fn announce_failover<P>(
+        &mut self,
+        timeout_ms: Option<i64>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        for (server, learner) in &mut self.learners {
+            if learner.supports_failover && learner.is_synced() && learner.failover_ms != timeout_ms
+            {
+                learner.failover_ms = timeout_ms;
+                let timeout_ms = u32::try_from(timeout_ms.unwrap_or(0)).unwrap_or(u32::MAX);
+                ctx.send(*server, Packet::Failover(timeout_ms));
+            }
         }
     }
 

@@ -6,6 +6,7 @@
 //! 2. [`broadcast`]: a proposal is committed, in order, once a quorum has logged it.
 //! 3. [`confirm`]: ping rounds prove that the leader still leads.
 //! 4. [`reconfig`]: a committed change of the configuration is activated.
+//! 5. [`heartbeat`] and [`succession`]: fast failover, and planned changes of the leader.
 //!
 //! The leader decides, and [`learners`] tracks and feeds the individual learners.
 //!
@@ -16,8 +17,10 @@
 mod broadcast;
 mod confirm;
 mod discovery;
+mod heartbeat;
 mod learners;
 mod reconfig;
+mod succession;
 
 use alloc::collections::BTreeSet;
 
@@ -25,9 +28,11 @@ use base::{Epoch, ServerId, Zxid, mutant};
 
 pub(crate) use self::discovery::EPOCHS_AHEAD_MAX;
 pub(crate) use self::discovery::is_standalone_zxid;
+use self::heartbeat::Heartbeat;
 use self::learners::AckTimer;
 pub use self::learners::LearnerStatus;
 pub(crate) use self::learners::{AckKind, LearnerSet};
+pub use self::succession::TransferError;
 use crate::ahead::AheadLearners;
 use crate::history::History;
 use crate::packet::{Packet, PingSeq};
@@ -69,8 +74,12 @@ pub(crate) struct Leader {
     confirmed: PingSeq,
     /// The wait for the leader's own log.
     disk_timer: AckTimer,
+    /// `None` unless fast failover is on.
+    heartbeat: Option<Heartbeat>,
     /// The cause of the hand-over, if one is in progress.
     handing_over: Option<ElectionCause>,
+    /// The named successor, and the first ping after the packet that names it.
+    successor: Option<(ServerId, PingSeq)>,
     /// True once this server has proposed a configuration that it cannot lead.
     is_displaced: bool,
     /// The deadline of the current phase or, while leading, of the hand-over.
@@ -93,6 +102,8 @@ pub enum StepDownReason {
     ZxidRollover,
     /// A reconfiguration has named this server as the next leader. No election follows.
     Reconfigured(ServerId),
+    /// An operator has named this server as the next leader.
+    Transferred(ServerId),
     /// The elected server has no database.
     NoDatabase,
     /// The leader's disk has stalled, either during discovery or while the others form a quorum
@@ -132,7 +143,9 @@ impl Leader {
             initial,
             confirmed: 0,
             disk_timer: AckTimer::default(),
+            heartbeat: None,
             handing_over: None,
+            successor: None,
             is_displaced: false,
             phase_deadline_ms: due_ms,
             due_ms,
@@ -153,7 +166,8 @@ impl Leader {
     }
 
     pub(crate) fn due_ms(&self) -> i64 {
-        self.handing_over.map_or(self.due_ms, |_| self.due_ms.min(self.phase_deadline_ms))
+        let due_ms = self.heartbeat.map_or(self.due_ms, |it| it.due_ms.min(self.due_ms));
+        self.handing_over.map_or(due_ms, |_| due_ms.min(self.phase_deadline_ms))
     }
 
     /// The last zxid, or the start of the epoch if that has no transaction yet.
@@ -193,7 +207,11 @@ impl Leader {
                 self.handle_ack_epoch(from, (current, last), history, ctx)?;
             }
             Packet::Ack(zxid) => self.handle_ack(from, zxid, history, ctx),
-            Packet::Pong(ping_seq) => self.handle_pong(from, ping_seq, ctx),
+            Packet::Pong(ping_seq) => {
+                self.handle_pong(from, ping_seq, ctx);
+                // After a pause, the caller delays its ticks until it has read its sockets.
+                self.tick_heartbeat(history, ctx)?;
+            }
             // Only a leader sends these.
             Packet::LeaderInfo(_)
             | Packet::Diff(_)
@@ -207,6 +225,8 @@ impl Leader {
             | Packet::NewLeader(..)
             | Packet::UpToDate
             | Packet::Rejected(_)
+            | Packet::Failover(_)
+            | Packet::TakeOver { .. }
             | Packet::Ping(_) => self.drop_learner(from, Some(PeerFault::UnexpectedPacket), ctx),
         }
         Ok(())
@@ -249,12 +269,14 @@ impl Leader {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), StepDownReason> {
+        self.tick_heartbeat(history, ctx)?;
         if ctx.now_ms < self.due_ms {
             return Ok(());
         }
         match self.phase {
             Phase::Leading => {
                 self.check_liveness(history, ctx)?;
+                self.update_failover(ctx);
                 for (server, fault) in self.learners.check_timeouts(history.last(), ctx) {
                     self.drop_learner(server, Some(fault), ctx);
                 }

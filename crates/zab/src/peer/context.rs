@@ -14,6 +14,7 @@ use base::{Epoch, ServerId, Zxid, mutant};
 use super::{Effect, Peer, PeerFault, Restore};
 use crate::config::{ConfigState, QuorumConfig};
 use crate::election::ElectionTimeouts;
+use crate::failover::FailoverState;
 use crate::history::History;
 use crate::packet::Packet;
 use crate::role::Role;
@@ -45,6 +46,9 @@ pub struct Timing {
     pub init_ms: i64,
     /// The timeout between a leader and a synchronized learner (`syncLimit` ticks).
     pub sync_ms: i64,
+    /// The timeout for a silent leader if all voters support fast failover. `None` if this server
+    /// takes no part in that.
+    pub failover_ms: Option<i64>,
     /// The maximum backoff after failed attempts to lead or learn.
     pub backoff_ms_max: i64,
     /// The timeouts of an election.
@@ -62,6 +66,7 @@ pub(crate) struct Context<'a, P> {
     pub(crate) config: &'a mut ConfigState,
     pub(crate) epochs: &'a mut Epochs,
     pub(crate) restore: &'a mut Option<Restore>,
+    pub(crate) failover: &'a mut FailoverState,
     generations: &'a mut u64,
     replaced: &'a mut Option<History<P>>,
     pub(crate) effects: &'a mut VecDeque<Effect<P>>,
@@ -141,6 +146,7 @@ impl<P: Clone> Peer<P> {
             config: &mut self.config,
             epochs: &mut self.epochs,
             restore: &mut self.restore,
+            failover: &mut self.failover,
             generations: &mut self.generations,
             replaced: &mut self.replaced,
             effects: &mut self.effects,

@@ -8,8 +8,8 @@
 //! - No packet or notification causes a panic. An invalid one is ignored, or ends its link.
 //! - [`Effect::Commit`]: all transactions up to that zxid are committed for good, and must be
 //!   applied.
-//! - [`Effect::Looking`]: the server must not answer clients on behalf of the ensemble until the
-//!   next [`Effect::Established`].
+//! - [`Effect::Looking`]: the server commits nothing, and cannot reach a leader, until the next
+//!   [`Effect::Established`].
 
 use alloc::sync::Arc;
 
@@ -69,6 +69,13 @@ pub enum Input<P> {
     HandOver,
     /// The leader has refused to hand over for this follower's restore.
     HandOverRefused,
+    /// Hands the leadership to this server, if
+    /// [`Peer::check_transfer`](crate::Peer::check_transfer) allows that.
+    TransferLeadership(ServerId),
+    /// The link to the leader is not being read, because the disk is behind.
+    Backpressure,
+    /// Part of a packet has arrived from the leader or from a learner.
+    Receiving(ServerId),
     /// The deadline from [`Peer::poll_timeout`](crate::Peer::poll_timeout) has passed.
     Tick,
 }

@@ -4,7 +4,7 @@
 //! This file holds the state, the public methods and the dispatch of inputs. [`contract`] defines
 //! the inputs and effects, [`transitions`] changes the role, [`disk`] handles completed disk
 //! operations, [`reconfig`] changes the membership, [`oracle`] lets one of two voters go on alone,
-//! and [`context`] lends the state to the current role.
+//! [`pre_vote`] leaves a silent leader, and [`context`] lends the state to the current role.
 //!
 //! # Invariant
 //! The peer alone owns what outlives a role: the configuration, the epochs and the history.
@@ -13,6 +13,7 @@ mod context;
 mod contract;
 mod disk;
 mod oracle;
+mod pre_vote;
 mod reconfig;
 mod restore;
 mod transitions;
@@ -28,9 +29,10 @@ use self::disk::DiskHealth;
 use self::restore::Restore;
 use crate::config::{ConfigState, Membership, QuorumConfig};
 use crate::election::{Election, ElectionContext};
+use crate::failover::FailoverState;
 use crate::follower::Follower;
 use crate::history::History;
-use crate::leader::{Leader, LearnerStatus};
+use crate::leader::{Leader, LearnerStatus, StepDownReason, TransferError};
 use crate::link::LeaderLostReason;
 use crate::master::{MasterRotation, ObserverMaster};
 use crate::packet::{LearnerInfo, Packet, PingSeq};
@@ -64,6 +66,7 @@ pub struct Peer<P> {
     /// When the oracle's last yes expires; `None` after a no.
     authorized_until_ms: Option<i64>,
     restore: Option<Restore>,
+    failover: FailoverState,
     disk: DiskHealth,
     is_shutting_down: bool,
     /// True once this server has been found [ahead](LeaderLostReason::Ahead) of a confirmed leader.
@@ -102,6 +105,7 @@ impl<P: Clone> Peer<P> {
             masters: None,
             authorized_until_ms: None,
             restore: None,
+            failover: FailoverState::default(),
             disk: DiskHealth::Healthy,
             is_shutting_down: false,
             is_quarantined: false,
@@ -179,6 +183,38 @@ impl<P: Clone> Peer<P> {
     #[must_use]
     pub fn is_looking(&self) -> bool {
         matches!(self.role, Role::Looking | Role::Backoff(..))
+    }
+
+    /// The established epoch in which this server leads, follows or observes.
+    #[must_use]
+    pub fn serving_epoch(&self) -> Option<Epoch> {
+        self.role.epoch()
+    }
+
+    /// The current timeout for a silent leader, if this server serves with fast failover.
+    #[must_use]
+    pub fn failover_timeout_ms(&self) -> Option<i64> {
+        self.role.failover_timeout_ms()
+    }
+
+    /// False if so many voters are known to be down or to abstain that no election can succeed.
+    #[must_use]
+    pub fn has_reachable_quorum(&self) -> bool {
+        self.config.is_election_quorum(|voter| !self.election.is_lost(voter))
+    }
+
+    /// Checks that this server leads, and could hand over to `successor` now.
+    ///
+    /// # Errors
+    /// Returns the first condition that is not met.
+    pub fn check_transfer(
+        &mut self,
+        now_ms: i64,
+        successor: ServerId,
+    ) -> Result<(), TransferError> {
+        self.with_role(now_ms, |role, _, ctx| {
+            role.leader().ok_or(TransferError::NotReady)?.check_successor(successor, ctx)
+        })
     }
 
     /// This server's id.
@@ -297,6 +333,9 @@ impl<P: Clone> Peer<P> {
             Input::Restore(zxid) => self.handle_restore(now_ms, zxid),
             Input::HandOver => self.handle_hand_over(now_ms),
             Input::HandOverRefused => self.cancel_restore(),
+            Input::TransferLeadership(successor) => self.handle_transfer(now_ms, successor),
+            Input::Receiving(from) => self.handle_receiving(now_ms, from),
+            Input::Backpressure => self.handle_backpressure(),
             Input::Tick => self.tick(now_ms),
         }
         self.consult_oracle(now_ms);
@@ -309,7 +348,19 @@ impl<P: Clone> Peer<P> {
         }
     }
 
+    fn handle_transfer(&mut self, now_ms: i64, successor: ServerId) {
+        self.with_role(now_ms, |role, _, ctx| {
+            if let Some(leader) = role.leader_mut()
+                && leader.check_successor(successor, ctx).is_ok()
+            {
+                let cause = ElectionCause::SteppedDown(StepDownReason::Transferred(successor));
+                leader.hand_over_to(Some(successor), cause, ctx);
+            }
+        });
+    }
+
     fn handle_notification(&mut self, now_ms: i64, from: ServerId, notification: Notification) {
+        self.record_pre_vote(now_ms, from, notification);
         if let Some(leader) = self.role.leader_mut()
             && notification.state == State::Looking
             && self.config.is_voter(from)
@@ -348,7 +399,7 @@ impl<P: Clone> Peer<P> {
         if self.is_observer_master() && !self.role.is_linked_to(from) {
             return self.with_role(now_ms, |role, history, ctx| {
                 if let Role::Following(Follower { link, master, .. }) = role {
-                    master.receive(from, &packet, link.epoch, history, ctx);
+                    master.receive(from, &packet, link, history, ctx);
                 }
             });
         }
@@ -375,6 +426,7 @@ impl<P: Clone> Peer<P> {
             return self.enter_role(now_ms, leader);
         }
         self.try_with_role(now_ms, |role, history, ctx| role.tick(history, ctx));
+        self.tick_silence(now_ms);
         self.recheck_quorums(now_ms);
     }
 }

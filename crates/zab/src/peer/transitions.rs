@@ -6,11 +6,14 @@
 //!   [`Effect::Looking`]. The exception is a learner that reconnects to ask for a snapshot.
 //! - A server that is shutting down, quarantined or stalled abstains.
 
+use alloc::collections::BTreeMap;
+
 use base::{Epoch, ServerId, Zxid, mutant};
 
 use super::disk::DiskHealth;
 use super::{Context, Effect, ElectionCause, Peer};
 use crate::election::{self, ElectionContext};
+use crate::failover::FailoverState;
 use crate::history::History;
 use crate::leader::{Leader, StepDownReason};
 use crate::learner::Learner;
@@ -28,6 +31,9 @@ const BACKOFF_DOUBLINGS: u32 = 10;
 
 /// The number of backoffs that are shorter than a second.
 const SHORT_BACKOFFS: u32 = 5;
+
+/// After fast failover, the first attempt waits this many failover timeouts for LEADERINFO.
+const FIRST_ATTEMPT_TIMEOUTS: i64 = 3;
 
 impl<P: Clone> Peer<P> {
     /// Ends the current role. An election follows, unless a reconfiguration has named the leader.
@@ -55,8 +61,16 @@ impl<P: Clone> Peer<P> {
         let cause = if self.is_shutting_down { Some(ElectionCause::Shutdown) } else { cause };
         let had_leader = self.role.epoch().is_some();
         self.failures = if cause.is_none() || had_leader { 0 } else { self.failures + 1 };
+        self.failover = FailoverState {
+            suspecters: BTreeMap::new(),
+            is_suspecting: false,
+            previous_timeout_ms: self.role.failover_timeout_ms(),
+            ..core::mem::take(&mut self.failover)
+        };
         self.role.change_to(Role::Looking);
-        if cause == Some(ElectionCause::SteppedDown(StepDownReason::DiskStalled)) {
+        // The disk may have caught up during a hand-over, and would then report no more progress.
+        let is_behind = !had_leader || self.history.persisted() < self.history.last();
+        if cause == Some(ElectionCause::SteppedDown(StepDownReason::DiskStalled)) && is_behind {
             self.disk = DiskHealth::Stalled;
         }
         mutant!(AbortedSnapKeepsHistory, self.replaced = None);
@@ -74,7 +88,9 @@ impl<P: Clone> Peer<P> {
             _ if self.abstains() => vote(Zxid::NONE),
             DiskHealth::Healthy => {
                 let restore = self.restore.filter(|_| self.failures == 0);
-                vote(restore.map_or(self.history.last(), |restore| restore.zxid))
+                let last = self.history.last();
+                let last = if self.failover.is_successor { last.next() } else { last };
+                vote(restore.map_or(last, |restore| restore.zxid))
             }
             DiskHealth::Lagging => vote(self.history.persisted()),
             DiskHealth::Stalled => vote(Zxid::NONE),
@@ -113,6 +129,7 @@ impl<P: Clone> Peer<P> {
 
     /// Starts to lead, or connects to the elected leader.
     pub(super) fn enter_role(&mut self, now_ms: i64, leader: ServerId) {
+        self.failover.is_successor = false;
         if leader == self.me {
             return self.start_leading(now_ms);
         }
@@ -133,12 +150,16 @@ impl<P: Clone> Peer<P> {
 
     /// Connects to `leader`, which is the `elected` leader or an observer master.
     fn connect(&mut self, now_ms: i64, leader: ServerId, elected: ServerId) {
+        // The old leader can win the election although it only sends, and receives nothing.
+        let (init_ms, previous_ms) = (self.timing.init_ms, self.failover.previous_timeout_ms);
+        let wait_ms = previous_ms.map_or(init_ms, |ms| init_ms.min(FIRST_ATTEMPT_TIMEOUTS * ms));
         self.role.change_to(Role::Connecting(LeaderLink {
             leader,
             elected,
             epoch: Epoch::ZERO,
             is_observer: self.is_observer(),
-            due_ms: now_ms + self.timing.init_ms,
+            due_ms: now_ms + wait_ms,
+            silence: None,
         }));
         self.effects.push_back(match leader == elected {
             true => Effect::Connect(leader),
@@ -205,10 +226,11 @@ impl<P: Clone> Peer<P> {
 
     pub(super) fn handle_shutdown(&mut self, now_ms: i64) {
         self.is_shutting_down = true;
-        match self.role.leader_mut() {
-            Some(leader) => leader.hand_over(ElectionCause::Shutdown, now_ms, &self.timing),
-            None => self.start_election(now_ms, Some(ElectionCause::Shutdown)),
-        }
+        self.try_with_role(now_ms, |role, _, ctx| {
+            let leader = role.leader_mut().ok_or(ElectionCause::Shutdown)?;
+            leader.hand_over_to_best(ElectionCause::Shutdown, ctx);
+            Ok(())
+        });
     }
 
     pub(super) fn handle_resync(&mut self, now_ms: i64) {

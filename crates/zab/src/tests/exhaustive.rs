@@ -11,6 +11,7 @@ use crate::{ElectionTimeouts, Timing};
 
 /// All timeouts are zero, so any timer may fire at any moment.
 const TIMING: Timing = Timing {
+    failover_ms: None,
     tick_ms: 0,
     init_ms: 0,
     sync_ms: 0,

@@ -20,9 +20,10 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
     let odd = pick(prng, &[Zxid::NONE, Zxid::ZERO, Zxid(i64::MAX), Zxid(last.0.wrapping_sub(1))]);
     let zxid = if prng.below(8) == 0 { odd } else { pick(prng, &zxids) };
     let from = ServerId(pick(prng, &[2, 2, 2, 2, 2, 1, 3]));
-    let packet = match prng.below(24) {
+    let packet = match prng.below(26) {
         0..4 => {
-            let state = pick(prng, &[State::Looking, State::Leading, State::Following]);
+            let state =
+                pick(prng, &[State::Looking, State::Leading, State::Following, State::Suspecting]);
             let vote = Vote { epoch, zxid, leader: ServerId(pick(prng, &[1, 2])) };
             let round = pick(prng, &[1, 50, i64::MAX, i64::MAX]);
             return Input::Notified(from, Notification { state, vote, round });
@@ -30,6 +31,7 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
         4 => return pick(prng, &[Input::Unreachable as fn(_) -> _, Input::Disconnected])(from),
         5 | 6 => Packet::LearnerInfo(LearnerInfo {
             is_observer: from == ServerId(3),
+            supports_failover: !prng.one_in(4),
             ..LearnerInfo::follower(epoch)
         }),
         7 | 8 => Packet::AckEpoch { current: pick(prng, &[None, Some(Epoch::ZERO)]), last: zxid },
@@ -44,6 +46,8 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
         20 => Packet::Inform(zxid, 7),
         21 => Packet::NewLeader(epoch, None),
         22 => Packet::UpToDate,
+        23 => Packet::Failover(pick(prng, &[0, 1, 600, u32::MAX])),
+        24 => Packet::TakeOver { after_stall: prng.one_in(2) },
         _ => Packet::Rejected(zxid),
     };
     Input::Received(from, packet)
@@ -57,7 +61,8 @@ fn no_input_from_the_network_causes_a_panic() {
         let config = QuorumConfig::new(Quorum::Majority([1, 2].map(ServerId).into()), [].into());
         let history =
             History::recovered(Zxid::ZERO, [], Zxid::ZERO, Retention { count: 3, bytes: 9 });
-        let mut peer = Peer::new(ServerId(1), config, TIMING, Epochs::default(), history, 0);
+        let timing = Timing { failover_ms: (seed % 3 > 0).then_some(60), ..TIMING };
+        let mut peer = Peer::new(ServerId(1), config, timing, Epochs::default(), history, 0);
         if seed % 2 == 0 {
             peer.enable_observer_masters(seed);
         }

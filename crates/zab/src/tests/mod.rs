@@ -7,6 +7,7 @@
 mod catch_up;
 mod cluster;
 mod exhaustive;
+mod failover;
 mod fingerprint;
 mod invalid_input;
 mod known_faults;

@@ -8,6 +8,7 @@ use super::cluster::{Action, Cluster};
 use crate::{ElectionTimeouts, Input, Timing};
 
 pub(super) const TIMING: Timing = Timing {
+    failover_ms: None,
     tick_ms: 1000,
     init_ms: 10_000,
     sync_ms: 5000,

@@ -57,7 +57,9 @@ impl ConnectionHost for Host {
             | ClientInput::Authenticated { identities, .. } => {
                 identities[1..].iter().map(text).collect::<Vec<_>>().join(" ")
             }
-            ClientInput::Requested { .. } | ClientInput::Disconnected { .. } => "request".into(),
+            ClientInput::Requested { .. }
+            | ClientInput::LeaseLapsed { .. }
+            | ClientInput::Disconnected { .. } => "request".into(),
         });
     }
 

@@ -1,0 +1,239 @@
+//! Fast failover: clients keep their connections through a change of the leader, unless a voter
+//! does not support that.
+
+use std::fs;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use compat::client::Session;
+use compat::dynamic::{Change, DynamicEnsemble};
+use compat::ensemble::Ensemble;
+use compat::slow_disk::{STALL_FILE, with_fsync_delay};
+use compat::{Kind, Release, Server, Settings, ports, process, wait_until, workspace};
+use rustix::process::Signal;
+use server::capture::{self, Message, MessageBody};
+use wire::CreateMode;
+
+use crate::pipelines::check_connections_survive;
+use crate::{TIMEOUT, ours};
+
+/// The member that observes three voters.
+const OBSERVER: usize = 3;
+
+/// `syncLimit` is longer than any deadline of these tests, so it detects none of their faults.
+pub fn settings(folder: &Path) -> Settings {
+    Settings::new(folder)
+        .line("tickTime=200\ninitLimit=150\nsyncLimit=1500")
+        .line("maxSessionTimeout=60000\ncommitLogCount=100000\npreAllocSize=1024\nskipACL=yes")
+}
+
+/// Starts three voters and an observer, and injects `fault` at the leader. The clients of the other
+/// members must notice nothing.
+fn check_leader_fault(
+    settings: impl Fn(&Path) -> Settings,
+    fault: impl FnOnce(&mut Server) -> Result<()>,
+) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut ensemble = Ensemble::start_with_observers(&ours(4), folder.path(), settings, 1)?;
+    let members = ensemble.leader_first()?;
+    let others: Vec<_> = members[1..].iter().map(|member| ensemble.addr(*member)).collect();
+    check_connections_survive(&others, 1, || fault(&mut ensemble.servers[members[0]]))
+        .with_context(|| ensemble.logs())
+}
+
+#[test]
+fn connections_survive_a_killed_leader() -> Result<()> {
+    check_leader_fault(settings, Server::kill9)
+}
+
+#[test]
+fn connections_survive_a_terminated_leader() -> Result<()> {
+    check_leader_fault(settings, |leader| leader.terminate().map(drop))
+}
+
+#[test]
+fn connections_survive_a_paused_leader() -> Result<()> {
+    check_leader_fault(settings, |leader| leader.signal(Signal::STOP))
+}
+
+#[test]
+fn connections_of_local_sessions_survive_a_killed_leader() -> Result<()> {
+    check_leader_fault(|folder| settings(folder).line("localSessionsEnabled=true"), Server::kill9)
+}
+
+/// All members share `observerMasterPort`, so each has a loopback address of its own.
+#[test]
+fn connections_behind_an_observer_master_survive_a_paused_leader() -> Result<()> {
+    let port = ports::free(1);
+    let with_masters = |folder: &Path| {
+        let id = (1..=4).find(|id: &u8| folder.ends_with(id.to_string())).unwrap_or(1);
+        let settings = settings(folder).line(format!("observerMasterPort={port}"));
+        Settings { host: Ipv4Addr::new(127, 0, 0, id), ..settings }
+    };
+    check_leader_fault(with_masters, |leader| leader.signal(Signal::STOP))
+}
+
+#[test]
+fn a_leader_whose_disk_stalls_hands_over() -> Result<()> {
+    check_leader_fault(
+        |folder| with_fsync_delay(settings(folder), 0),
+        |leader| Ok(fs::write(leader.settings().folder.join(STALL_FILE), "")?),
+    )
+}
+
+/// The old leader keeps its clients too (C-126).
+#[test]
+fn all_connections_survive_a_transfer_of_the_leadership() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = Ensemble::start_with_observers(&ours(4), folder.path(), settings, 1)?;
+    let successor = (ensemble.leader()? + 1) % 3;
+    let all: Vec<_> = ensemble.servers.iter().map(Server::addr).collect();
+    let transfer = || {
+        let mut command = Command::new(workspace::binary());
+        command.args(["cluster", "transfer-leader", &(successor + 1).to_string()]);
+        let status = process::run(command.args(["--server", &ensemble.addrs()]), TIMEOUT)?;
+        ensure!(status.success(), "transfer-leader: {status}");
+        Ok(())
+    };
+    check_connections_survive(&all, 1, transfer).with_context(|| ensemble.logs())?;
+    ensure!(ensemble.leader()? == successor, "{}", ensemble.logs());
+    Ok(())
+}
+
+/// The removed server keeps its clients too, and then follows without a vote.
+#[test]
+fn all_connections_survive_the_removal_of_the_leader() -> Result<()> {
+    let ensemble = DynamicEnsemble::start(&ours(3))?;
+    let leader = ensemble.leader()?;
+    let remove = || ensemble.reconfig(leader % 3 + 1, &Change::remove(&[leader])).map(drop);
+    check_connections_survive(&[1, 2, 3].map(|id| ensemble.addr(id)), 1, remove)
+}
+
+#[test]
+fn all_connections_survive_zxid_rollovers() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let property = format!("zookeeper.testingonly.initialZxid={}", u32::MAX - 1000);
+    let short_epochs = |folder: &Path| settings(folder).property(&property);
+    let ensemble = Ensemble::start_with_observers(&ours(4), folder.path(), short_epochs, 1)?;
+    let all: Vec<_> = ensemble.servers.iter().map(Server::addr).collect();
+    check_connections_survive(&all, 3, || Ok(())).with_context(|| ensemble.logs())
+}
+
+/// The follower asks for an election again and again. The other follower hears the leader.
+#[test]
+fn a_half_connected_follower_deposes_nobody() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = Ensemble::start_proxied(&ours(3), folder.path(), settings, true)?;
+    let proxy = ensemble.proxy.as_ref().context("no proxy")?;
+    let members = ensemble.leader_first()?;
+    let (leader, cut_off) = (members[0], members[1]);
+    let mut writer = Session::open(ensemble.addr(members[2]), 30_000)?;
+    let mut waiting = Session::open(ensemble.addr(cut_off), 30_000)?;
+    writer.create("/n", b"", CreateMode::Persistent)?;
+    let epoch = writer.last_zxid.epoch();
+    proxy.hold(&[(leader, cut_off), (cut_off, leader)]);
+    wait_until("the follower has sent ten pre-votes", TIMEOUT, || {
+        writer.set_data("/n", b"")?;
+        ensure!(writer.last_zxid.epoch() == epoch, "the leader was deposed");
+        Ok(recorded(&ensemble).iter().filter(|it| is_pre_vote(it)).count() >= 10)
+    })
+    .with_context(|| ensemble.logs())?;
+    proxy.hold(&[]);
+    waiting.set_data("/n", b"")?;
+    ensure!(waiting.last_zxid.epoch() == epoch, "the leader was deposed\n{}", ensemble.logs());
+    Ok(())
+}
+
+/// The transaction tells the member that the session has left to close its connection (C-129).
+#[test]
+fn a_reconnect_is_logged_as_one_transaction() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let members = ensemble.leader_first()?;
+    let mut session = Session::open(ensemble.addr(members[0]), 60_000)?;
+    session.create("/n", b"", CreateMode::Ephemeral)?;
+    for member in [members[1], members[2], members[0]] {
+        let before = session.set_data("/n", b"")?.mzxid;
+        // The member must have caught up, or it refuses the session.
+        wait_until("the member has the write", TIMEOUT, || {
+            Ok(ensemble.servers[member].four_letter("srvr")?.contains(&format!("Zxid: {before}")))
+        })?;
+        let mut moved = session.reconnect(ensemble.addr(member))?;
+        let after = moved.set_data("/n", b"")?.mzxid;
+        ensure!(after.0 == before.0 + 2, "the write after {before} has {after}");
+        ensure!(session.connection.next_frame()?.is_none(), "the old connection is open");
+        session = moved;
+    }
+    Ok(())
+}
+
+#[test]
+fn a_java_voter_turns_fast_failover_off() -> Result<()> {
+    check_turned_off(&[Kind::Java(Release::V3_9), Kind::rookeeper(), Kind::rookeeper()], "")
+}
+
+#[test]
+fn a_timeout_of_zero_on_one_voter_turns_fast_failover_off() -> Result<()> {
+    check_turned_off(&ours(3), "rookeeper.failoverTimeout=0")
+}
+
+/// The first member has `line`, and does not support fast failover. A paused leader is then
+/// replaced after `syncLimit`, and clients are disconnected.
+fn check_turned_off(kinds: &[Kind], line: &str) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let settings = |folder: &Path| {
+        settings(folder).line("syncLimit=15").line(if folder.ends_with("1") { line } else { "" })
+    };
+    let mut ensemble = Ensemble::start_proxied(kinds, folder.path(), settings, true)?;
+    let leader = ensemble.leader()?;
+    ensure!(leader != 0, "the lowest id has won the first election");
+    let follower = 3 - leader;
+    let mut session = Session::open(ensemble.addr(follower), 30_000)?;
+    session.create("/n", b"", CreateMode::Ephemeral)?;
+    ensemble.servers[leader].signal(Signal::STOP)?;
+    ensure!(session.connection.next_frame()?.is_none(), "the connection was kept");
+    let mut session = session.reconnect_with_retry(ensemble.addr(follower))?;
+    session.set_data("/n", b"")?;
+    let new = recorded(&ensemble).into_iter().find(is_extension);
+    ensure!(new.is_none(), "{new:?}\n{}", ensemble.logs());
+    Ok(())
+}
+
+#[test]
+fn a_java_observer_leaves_fast_failover_on() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let kinds = [ours(3), vec![Kind::Java(Release::V3_9)]].concat();
+    let mut ensemble =
+        Ensemble::start_proxied_with_observers(&kinds, folder.path(), settings, true, 1)?;
+    let leader = ensemble.leader()?;
+    let mut observed = Session::open(ensemble.addr(OBSERVER), 30_000)?;
+    observed.create("/n", b"", CreateMode::Ephemeral)?;
+    let followers = [1, 2].map(|further| ensemble.addr((leader + further) % 3));
+    check_connections_survive(&followers, 1, || ensemble.servers[leader].kill9())
+        .with_context(|| ensemble.logs())?;
+    ensemble.wait_for_write(OBSERVER)?;
+    observed.reconnect_with_retry(ensemble.addr(OBSERVER))?.set_data("/n", b"")?;
+    let new: Vec<Message> = recorded(&ensemble).into_iter().filter(is_extension).collect();
+    ensure!(!new.is_empty(), "the capture shows no packet of fast failover");
+    let java = i64::try_from(OBSERVER + 1)?;
+    let to_java = new.iter().find(|message| message.to == java);
+    ensure!(to_java.is_none(), "{to_java:?}");
+    Ok(())
+}
+
+fn recorded(ensemble: &Ensemble) -> Vec<Message> {
+    ensemble.proxy.iter().flat_map(|proxy| capture::messages(&proxy.recorded())).collect()
+}
+
+/// ZooKeeper's states end with OBSERVING, which is 3.
+fn is_pre_vote(message: &Message) -> bool {
+    matches!(&message.body, MessageBody::Vote(vote) if vote.state > 3)
+}
+
+/// True for a message that only a server with fast failover understands.
+fn is_extension(message: &Message) -> bool {
+    let text = message.body.to_string();
+    is_pre_vote(message) || ["FAILOVER", "TAKEOVER", "TOUCH"].iter().any(|it| text.starts_with(it))
+}

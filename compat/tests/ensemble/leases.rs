@@ -1,0 +1,153 @@
+//! Lock safety under fast failover (C-125). A client gives up a silent connection after two thirds
+//! of its session timeout, so its last answer must precede the session's expiry by that much.
+
+use std::fs;
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use compat::client::Session;
+use compat::ensemble::Ensemble;
+use compat::slow_disk::{STALL_FILE, with_fsync_delay};
+use compat::{ports, wait_until};
+use wire::{CreateMode, ErrorCode};
+
+use crate::failover::settings;
+use crate::{TIMEOUT, ours};
+
+const SESSION_TIMEOUT_MS: u16 = 3000;
+
+#[test]
+fn a_follower_that_is_cut_off_stops_answering_before_its_locks_move() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = Ensemble::start_proxied(&ours(3), folder.path(), settings, false)?;
+    let members = ensemble.leader_first()?;
+    check_locks(&ensemble, &members[1..2], &members[..1])
+}
+
+/// The observer still hears its master, which is cut off from the other voters.
+#[test]
+fn an_observer_stops_answering_before_its_locks_move() -> Result<()> {
+    let (folder, port) = (tempfile::tempdir()?, ports::free(1));
+    // The lowest id does not win the first election.
+    let settings = |folder: &Path| match folder.ends_with("1") || folder.ends_with("4") {
+        true => settings(folder).line(format!("observerMasterPort={port}")),
+        false => settings(folder),
+    };
+    let ensemble =
+        Ensemble::start_proxied_with_observers(&ours(4), folder.path(), settings, false, 1)?;
+    let metrics = ensemble.servers[0].four_letter("mntr")?;
+    ensure!(metrics.contains("zk_synced_observers\t1"), "server 1 is no master:\n{metrics}");
+    check_locks(&ensemble, &[3, 0], &[1, 2])
+}
+
+#[test]
+fn a_leader_with_a_minority_stops_answering_before_its_locks_move() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = Ensemble::start_proxied(&ours(5), folder.path(), settings, false)?;
+    let members = ensemble.leader_first()?;
+    check_locks(&ensemble, &members[..2], &members[2..])
+}
+
+/// Under backpressure, the follower reads no renewals. Its clients must leave while their sessions
+/// are alive.
+#[test]
+fn a_follower_whose_disk_stalls_lets_its_clients_move_in_time() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    // With this limit, the follower stops reading at 1 MiB of unwritten proposals.
+    let settings =
+        |folder: &Path| with_fsync_delay(settings(folder).line("rookeeper.memoryLimit=64m"), 0);
+    let ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let members = ensemble.leader_first()?;
+    let Lock { path, mut holder, mut contender } =
+        Lock::acquire(&ensemble, members[1], members[0])?;
+    fs::write(ensemble.servers[members[1]].settings().folder.join(STALL_FILE), "")?;
+    let mut moved = thread::scope(|scope| {
+        let mover = scope.spawn(|| {
+            read_until_disconnected(&mut holder, &path)?;
+            holder.reconnect(ensemble.addr(members[0]))
+        });
+        (0..30).try_for_each(|_| contender.set_data("/", &vec![7; 100_000]).map(drop))?;
+        mover.join().expect("the client does not panic")
+    })
+    .with_context(|| ensemble.logs())?;
+    ensure!(moved.exists(&path, false)?.is_some_and(|it| it.ephemeral_owner == holder.id.0));
+    Ok(())
+}
+
+/// A client at each member of `cut_off` holds a lock, and keeps reading it. Those members lose
+/// their links to `others`, where another client takes the locks.
+fn check_locks(ensemble: &Ensemble, cut_off: &[usize], others: &[usize]) -> Result<()> {
+    let proxy = ensemble.proxy.as_ref().context("no proxy")?;
+    let pairs = cut_off.iter().flat_map(|a| others.iter().flat_map(|b| [(*a, *b), (*b, *a)]));
+    let links: Vec<_> = pairs.collect();
+    let locks = cut_off.iter().map(|member| Lock::acquire(ensemble, *member, others[0]));
+    let mut locks = locks.collect::<Result<Vec<_>>>()?;
+    proxy.hold(&links);
+    thread::scope(|scope| {
+        let (mut readers, mut takers) = (Vec::new(), Vec::new());
+        for Lock { path, holder, contender } in &mut locks {
+            let path = path.as_str();
+            readers.push(scope.spawn(move || read_until_disconnected(holder, path)));
+            takers.push(scope.spawn(move || take(contender, path)));
+        }
+        let taken: Vec<_> =
+            takers.into_iter().map(|it| it.join().expect("the client does not panic")).collect();
+        // A holder that is still connected is disconnected when its member learns of the expiry.
+        proxy.hold(&[]);
+        let timeout = Duration::from_millis(SESSION_TIMEOUT_MS.into());
+        for (reader, taken) in readers.into_iter().zip(taken) {
+            let (sent, read) = reader.join().expect("the client does not panic")?;
+            let taken = taken?;
+            let gaps = [sent, read].map(|it| taken.saturating_duration_since(it));
+            // The second limit finds a withheld answer that is sent late. It allows for a delay of
+            // the reading thread.
+            let is_safe = gaps[0] >= timeout * 2 / 3 && gaps[1] >= timeout / 2;
+            ensure!(is_safe, "the lock moved {gaps:?} after the last request and its answer");
+        }
+        Ok(())
+    })
+    .with_context(|| ensemble.logs())
+}
+
+struct Lock {
+    path: String,
+    holder: Session,
+    contender: Session,
+}
+
+impl Lock {
+    fn acquire(ensemble: &Ensemble, holder_at: usize, contender_at: usize) -> Result<Lock> {
+        let contender = Session::open(ensemble.addr(contender_at), 30_000)?;
+        let mut holder = Session::open(ensemble.addr(holder_at), SESSION_TIMEOUT_MS.into())?;
+        let path = holder.create(&format!("/lock{holder_at}"), b"", CreateMode::Ephemeral)?;
+        Ok(Lock { path, holder, contender })
+    }
+}
+
+/// Returns when the last answered request was sent, and when its answer was read.
+fn read_until_disconnected(holder: &mut Session, path: &str) -> Result<(Instant, Instant)> {
+    let mut last = None;
+    wait_until("the holder is disconnected", TIMEOUT, || {
+        let sent = Instant::now();
+        match holder.exists(path, false) {
+            Ok(_) => last = Some((sent, Instant::now())),
+            Err(error) if error.to_string() == "the server disconnected" => return Ok(true),
+            Err(error) => return Err(error),
+        }
+        Ok(false)
+    })?;
+    last.context("the holder got no answer within its lease")
+}
+
+/// Returns when the contender had the lock.
+fn take(contender: &mut Session, path: &str) -> Result<Instant> {
+    wait_until("the lock is free", TIMEOUT, || {
+        match contender.create(path, b"", CreateMode::Ephemeral) {
+            Err(error) if error.downcast_ref() == Some(&ErrorCode::NodeExists) => Ok(false),
+            created => created.map(|_| true),
+        }
+    })?;
+    Ok(Instant::now())
+}

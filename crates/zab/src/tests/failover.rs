@@ -1,0 +1,171 @@
+//! Fast failover: detection, the pre-vote, and planned changes of the leader.
+
+use base::ServerId;
+
+use super::cluster::{Action, Cluster};
+use super::random::{Run, TIMING};
+use crate::{Input, Peer, Timing, TransferError};
+
+const FAST: Timing = Timing { failover_ms: Some(600), ..TIMING };
+
+impl Run {
+    /// Starts the servers, and returns their leader once it has fast failover on.
+    fn with_failover(seed: u64, voters: i64, observers: i64) -> (Run, ServerId) {
+        let mut run = Run::of_three(seed, FAST);
+        run.cluster = Cluster::new(voters, observers, FAST);
+        (1..=voters + observers).for_each(|id| run.start(&[id]));
+        run.commit(1);
+        run.run_for(1000, |_| false);
+        let leader = run.await_leader();
+        assert_eq!(run.running_peer(leader).failover_timeout_ms(), Some(600));
+        (run, leader)
+    }
+
+    fn running_peer(&self, id: ServerId) -> &Peer<u32> {
+        self.cluster.servers[&id].peer.as_ref().unwrap()
+    }
+
+    fn run_for(&mut self, ms: i64, is_held: impl Fn(&Action) -> bool) {
+        let end_ms = self.cluster.now_ms + ms;
+        self.run_holding_back(is_held, |run| run.cluster.now_ms >= end_ms);
+    }
+
+    /// Runs until another epoch is established, and returns its leader and the time that it took.
+    fn await_next_epoch(&mut self, is_held: impl Fn(&Action) -> bool) -> (ServerId, i64) {
+        let (epochs, start_ms) = (self.cluster.leaders.len(), self.cluster.now_ms);
+        self.run_holding_back(is_held, |run| run.cluster.leaders.len() > epochs);
+        (*self.cluster.leaders.values().last().unwrap(), self.cluster.now_ms - start_ms)
+    }
+}
+
+/// The sender and the receiver of a message.
+fn ends(action: &Action) -> Option<(ServerId, ServerId)> {
+    let (Action::Deliver(from, to) | Action::Notify(from, to)) = *action else { return None };
+    Some((from, to))
+}
+
+fn other_than(server: ServerId) -> ServerId {
+    ServerId(server.0 % 3 + 1)
+}
+
+#[test]
+fn a_silent_leader_is_replaced_in_under_a_second() {
+    for (seed, voters) in (0..20).zip([3, 5].into_iter().cycle()) {
+        let (mut run, leader) = Run::with_failover(seed, voters, 1);
+        let is_cut =
+            |action: &Action| ends(action).is_some_and(|it| leader == it.0 || leader == it.1);
+        let (next, took_ms) = run.await_next_epoch(is_cut);
+        assert!(next != leader && (500..1000).contains(&took_ms), "{next:?} after {took_ms} ms");
+        run.run_for(1000, is_cut);
+        assert_eq!(run.running_peer(ServerId(voters + 1)).followed_leader(), Some(next));
+        assert_eq!(run.running_peer(leader).leading_epoch(), None);
+    }
+}
+
+#[test]
+fn a_follower_that_hears_no_leader_follows_until_sync_limit_and_deposes_nobody() {
+    let (mut run, leader) = Run::with_failover(1, 3, 0);
+    let follower = other_than(leader);
+    let is_cut = |action: &Action| ends(action) == Some((leader, follower));
+    run.run_for(FAST.sync_ms - 500, is_cut);
+    assert_eq!(run.running_peer(follower).followed_leader(), Some(leader));
+    run.run_for(FAST.sync_ms, is_cut);
+    assert_eq!(run.running_peer(follower).followed_leader(), None);
+    assert_eq!(run.cluster.leaders.len(), 1);
+}
+
+#[test]
+fn followers_under_backpressure_do_not_suspect_their_leader() {
+    let (mut run, leader) = Run::with_failover(1, 3, 0);
+    run.settle();
+    for follower in [other_than(leader), other_than(other_than(leader))] {
+        run.cluster.handle(follower, Input::Backpressure);
+    }
+    run.run_for(3000, |action| matches!(action, Action::Deliver(from, _) if *from == leader));
+    run.commit(1);
+    assert_eq!(run.cluster.leaders.len(), 1);
+}
+
+#[test]
+fn a_long_packet_on_its_way_is_no_silence() {
+    let (mut run, leader) = Run::with_failover(1, 3, 0);
+    for _ in 0..10 {
+        run.run_for(300, |action| ends(action).is_some_and(|(from, _)| from == leader));
+        for follower in [other_than(leader), other_than(other_than(leader))] {
+            run.cluster.handle(follower, Input::Receiving(leader));
+        }
+    }
+    run.commit(1);
+    assert_eq!(run.cluster.leaders.len(), 1);
+}
+
+#[test]
+fn the_timeout_rises_on_slow_links_and_falls_again() {
+    let (mut run, leader) = Run::with_failover(1, 3, 0);
+    let is_packet = |action: &Action| ends(action).is_some();
+    run.run_for(400, is_packet);
+    run.run_for(300, |_| false);
+    let timeout_ms = |run: &Run| run.running_peer(other_than(leader)).failover_timeout_ms();
+    assert!(timeout_ms(&run) > Some(1000), "{:?}", timeout_ms(&run));
+    run.run_for(900, is_packet);
+    (0..3).for_each(|_| run.run_for(20_000, |_| false));
+    assert_eq!((timeout_ms(&run), run.cluster.leaders.len()), (Some(600), 1));
+}
+
+#[test]
+fn it_is_off_until_every_voter_has_announced_support() {
+    let mut run = Run::of_three(1, FAST);
+    run.start(&[1, 2]);
+    let leader = run.await_leader();
+    run.run_for(3000, |_| false);
+    assert_eq!(run.running_peer(leader).failover_timeout_ms(), None);
+    run.start(&[3]);
+    run.run_for(3000, |_| false);
+    // The next leader knows of the old one's support, although that one is down.
+    run.crash(leader);
+    let next = run.await_leader();
+    assert_eq!(run.running_peer(next).failover_timeout_ms(), Some(600));
+}
+
+#[test]
+fn the_named_successor_leads_at_once_and_has_every_proposal() {
+    for seed in 0..30 {
+        let (mut run, leader) = Run::with_failover(seed, 3, 1);
+        let successor = ServerId((leader.0 + i64::from(seed % 2 == 0)) % 3 + 1);
+        (0..3).for_each(|_| run.cluster.act(Action::Propose(leader)));
+        run.cluster.handle(leader, Input::TransferLeadership(successor));
+        assert_eq!(run.await_next_epoch(|_| false), (successor, 0));
+        assert_eq!(run.cluster.committed.len(), 4);
+    }
+}
+
+#[test]
+fn only_a_synchronized_voter_can_be_named() {
+    let (mut run, leader) = Run::with_failover(1, 3, 1);
+    run.crash(other_than(leader));
+    run.settle();
+    let (mut peer, now_ms) = (run.running_peer(leader).clone(), run.cluster.now_ms);
+    assert_eq!(peer.check_transfer(now_ms, other_than(leader)), Err(TransferError::NotReady));
+    assert_eq!(peer.check_transfer(now_ms, ServerId(4)), Err(TransferError::NotEligible));
+    assert_eq!(peer.check_transfer(now_ms, other_than(other_than(leader))), Ok(()));
+}
+
+#[test]
+fn a_stalled_leader_hands_over_and_its_successor_backs_off() {
+    let (mut run, mut leader) = Run::with_failover(1, 3, 0);
+    for expected_ms in [2000..2500, FAST.sync_ms..FAST.sync_ms + 2500] {
+        run.cluster.act(Action::Propose(leader));
+        let (next, took_ms) = run.await_next_epoch(|action| *action == Action::Write(leader));
+        assert!(next != leader && expected_ms.contains(&took_ms), "{next:?} after {took_ms} ms");
+        leader = next;
+        run.run_for(3000, |_| false);
+    }
+}
+
+#[test]
+fn a_stalled_leader_stays_while_no_other_log_advances() {
+    let (mut run, leader) = Run::with_failover(1, 3, 0);
+    run.cluster.act(Action::Propose(leader));
+    run.run_for(FAST.sync_ms - 500, |action| matches!(action, Action::Write(_)));
+    assert!(run.running_peer(leader).leading_epoch().is_some());
+}
