@@ -338,3 +338,49 @@ fn outcome_is_learned_after_a_lost_request_or_reply() -> Result<()> {
     }
     Ok(())
 }
+
+/// The command needs the permission of a `reconfig`, but not `reconfigEnabled` (C-126).
+#[test]
+fn transfer_leader_makes_a_follower_the_leader() -> Result<()> {
+    let mut ensemble = new_ensemble("reconfigEnabled=false")?;
+    let lines = [ensemble.voters(&[1, 2, 3]), vec![ensemble.observer(4)]].concat();
+    launch_all(&mut ensemble, &[1, 2, 3, 4], &lines)?;
+    let (operator, old) = (Operator::new(ensemble.addrs(&[4])), ensemble.leader()?);
+    let anonymous = Operator { auth: None, ..Operator::new(ensemble.addrs(&[1])) };
+    anonymous.expect("transfer-leader", 1, "no permission to write /zookeeper/config")?;
+    operator.expect("transfer-leader 4", 1, "server 4 is an observer")?;
+    operator.expect("transfer-leader 9", 1, "server 9 is not a member")?;
+    operator.expect(&format!("transfer-leader {old}"), 0, "already the leader; nothing changed")?;
+    assert_eq!(ensemble.leader()?, old);
+
+    let chosen = operator.json("transfer-leader")?;
+    assert_ne!(ensemble.leader()?, old);
+    assert_eq!(chosen["leader"], ensemble.leader()?);
+    assert_eq!((&chosen["changed"], &chosen["previousLeader"]), (&true.into(), &old.into()));
+    operator.expect(&format!("transfer-leader {old}"), 0, "is now the leader")?;
+    assert_eq!(ensemble.leader()?, old);
+
+    let (down, up) = (old % 3 + 1, (old + 1) % 3 + 1);
+    ensemble.wait_until_serving(&[down, up])?;
+    ensemble.kill(&[down])?;
+    operator.expect(&format!("transfer-leader --wait 1 {down}"), 1, "is down")?;
+    operator.expect("transfer-leader", 0, &format!("server {up} is now the leader"))?;
+    Ok(())
+}
+
+#[test]
+fn transfer_leader_explains_why_it_cannot_work() -> Result<()> {
+    let alone = start(&[1])?;
+    Operator::new(alone.addrs(&[1])).expect("transfer-leader", 1, "only one voter may lead")?;
+
+    let mut turned_off = new_ensemble("rookeeper.failoverTimeout=0")?;
+    let lines = turned_off.voters(&[1, 2]);
+    launch_all(&mut turned_off, &[1, 2], &lines)?;
+    Operator::new(turned_off.addrs(&[1])).expect("transfer-leader", 1, "fast failover is off")?;
+
+    let java_leads = DynamicEnsemble::start(&[Kind::rookeeper(), crate::JAVA])?;
+    let before = java_leads.config(2)?;
+    Operator::new(java_leads.addrs(&[1])).expect("transfer-leader", 1, "cannot hand over")?;
+    assert_eq!((java_leads.leader()?, java_leads.config(2)?), (2, before));
+    Ok(())
+}

@@ -24,6 +24,9 @@ const NO_PERMISSION: &str = "no permission to write /zookeeper/config; authentic
     user (DigestAuthenticationProvider.superDigest on the servers, and --auth \
     digest:super:PASSWORD), or as a user to whom the super user has granted the right with setAcl";
 
+const NO_TRANSFER: &str = "the leader cannot hand over on request, because it runs Apache \
+    ZooKeeper or an older Rookeeper; restart it instead, and the others elect a leader";
+
 /// One incremental reconfiguration.
 #[derive(Clone, Copy)]
 pub(super) enum Edit<'a> {
@@ -39,6 +42,14 @@ impl Edit<'_> {
             Edit::Leave(id) => config.member(id).is_none(),
         }
     }
+}
+
+/// The result of a request to transfer the leadership.
+pub(super) enum TransferReply {
+    /// The hand-over has begun, or the successor leads already.
+    Accepted,
+    NotReady,
+    Lost,
 }
 
 pub(super) struct Admin {
@@ -194,6 +205,20 @@ impl Admin {
         }
     }
 
+    /// Asks the leader to hand over to `successor`. The request can be repeated safely.
+    ///
+    /// It is a `reconfig` that other servers reject, and its reply is always an error code (C-126).
+    pub(super) async fn request_transfer(&self, successor: i64) -> Result<TransferReply, Error> {
+        let line = format!("leader={successor}");
+        match timeout(self.timeout(), self.client.reconfigure().joining(&line)).await {
+            Ok(Ok(_)) => Err(Error::rejected(NO_TRANSFER)),
+            Ok(Err(ReconfigError::ReconfigInProgress)) => Ok(TransferReply::Accepted),
+            Ok(Err(ReconfigError::NewConfigNoQuorum)) => Ok(TransferReply::NotReady),
+            Ok(Err(error)) if !is_reply_lost(&error) => Err(explain_transfer(&error)),
+            Ok(Err(_)) | Err(_) => Ok(TransferReply::Lost),
+        }
+    }
+
     /// Returns `None` if the reply cannot be parsed.
     async fn send(
         &self,
@@ -235,6 +260,22 @@ fn explain(error: &ReconfigError) -> Error {
              distinct addresses, a single voter needs standaloneEnabled=false, and several \
              addresses need multiAddress.enabled"
         }
+        code => return Error::request(CONFIG, code, error),
+    })
+}
+
+fn explain_transfer(error: &ReconfigError) -> Error {
+    Error::rejected(match error.code() {
+        Some(ErrorCode::NoAuth) => NO_PERMISSION,
+        Some(ErrorCode::Unimplemented) => {
+            "fast failover is off, because a voter runs Apache ZooKeeper or an older Rookeeper, has \
+             rookeeper.failoverTimeout=0, or has not been up since the others started; restart the \
+             leader instead, and the others elect a leader"
+        }
+        // The successor is known to be a voter that may lead, so the request was not understood.
+        Some(
+            ErrorCode::ReconfigDisabled | ErrorCode::BadArguments | ErrorCode::MarshallingError,
+        ) => NO_TRANSFER,
         code => return Error::request(CONFIG, code, error),
     })
 }

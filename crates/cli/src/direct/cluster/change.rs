@@ -5,21 +5,15 @@ use std::time::Duration;
 
 use rookeeper_client::{EnsembleConfig, Member, Role};
 use serde_json::json;
-use tokio::time::{Instant, sleep};
 use tools::eprint_line;
 
 use super::ChangeOptions;
-use super::admin::{Admin, Edit, POLL_INTERVAL, outdated};
+use super::admin::{Admin, Edit, outdated};
 use super::rules::{self, Ids};
 use super::survey::{Report, State};
+use super::wait::{Obstacle, Wait};
 use crate::direct::error::Error;
 use crate::output::CommandOutput;
-
-/// How often a wait reports an unchanged cause.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
-
-/// How long a cause lasts before advice is printed. Every joiner needs a moment to find the leader.
-const ADVICE_DELAY: Duration = Duration::from_secs(2);
 
 /// The advice for a joiner that runs and finds no leader. No server reveals whether it admits only
 /// members.
@@ -115,7 +109,7 @@ impl<'a> Change<'a> {
             is_leader = reports.iter().any(|it| it.id == id && it.state == State::Leader);
         }
         if is_leader {
-            self.step(format!("server {id} leads; all clients reconnect when another takes over"));
+            self.step(format!("server {id} leads, so another voter takes over"));
         }
         self.commit(Edit::Leave(id), &format!("remove server {id}")).await?;
         if is_leader && !self.options.dry_run {
@@ -366,51 +360,6 @@ impl<'a> Change<'a> {
             "steps": self.steps,
         });
         CommandOutput::new(text, value).print(self.options.options.json);
-        Ok(())
-    }
-}
-
-/// Why a wait goes on.
-struct Obstacle {
-    cause: String,
-    /// What may help if the cause lasts.
-    advice: Option<&'static str>,
-}
-
-/// The deadline and the progress lines of one wait.
-struct Wait {
-    action: String,
-    start: Instant,
-    limit: Duration,
-    /// The obstacle that was printed last, and when.
-    printed: Option<(String, Instant)>,
-}
-
-impl Wait {
-    fn new(action: String, limit: Duration) -> Wait {
-        Wait { action, start: Instant::now(), limit, printed: None }
-    }
-
-    /// Reports `obstacle` and sleeps until the next look, or fails after the deadline.
-    async fn pause(&mut self, Obstacle { cause, advice }: Obstacle) -> Result<(), Error> {
-        let elapsed = self.start.elapsed();
-        let obstacle = match advice.filter(|_| elapsed >= ADVICE_DELAY.min(self.limit)) {
-            Some(advice) => format!("{cause}; {advice}"),
-            None => cause,
-        };
-        if elapsed >= self.limit {
-            let (seconds, action) = (self.limit.as_secs(), &self.action);
-            return Err(Error::rejected(format!(
-                "waited {seconds} s for {action}, but {obstacle}"
-            )));
-        }
-        let is_due =
-            |(last, at): &(String, Instant)| *last != obstacle || at.elapsed() >= PROGRESS_INTERVAL;
-        if self.printed.as_ref().is_none_or(is_due) {
-            eprint_line(&format!("  {} s: {}", elapsed.as_secs(), tools::escape_field(&obstacle)));
-            self.printed = Some((obstacle, Instant::now()));
-        }
-        sleep((elapsed / 10).clamp(POLL_INTERVAL, 10 * POLL_INTERVAL)).await;
         Ok(())
     }
 }

@@ -1,7 +1,8 @@
-//! `rookeeper cluster`: lists and changes the members of a running ensemble.
+//! `rookeeper cluster`: lists and changes the members of a running ensemble, and moves its
+//! leadership.
 //!
 //! # Invariants
-//! - Each request is conditional on the configuration version that was checked.
+//! - Each change of the members is conditional on the configuration version that was checked.
 //! - The voters change only if members that are known to be up form a quorum of the new voters.
 //! - A command whose result is already in place succeeds and changes nothing.
 
@@ -10,6 +11,8 @@ mod change;
 mod list;
 mod rules;
 mod survey;
+mod transfer;
+mod wait;
 
 use std::net::IpAddr;
 
@@ -49,6 +52,15 @@ pub enum Cluster {
     /// again once it follows the leader.
     #[command(after_help = "Example:\n  rookeeper cluster promote 5")]
     Promote(ById),
+
+    /// Make another voter the leader, for example before maintenance of the leader's machine.
+    ///
+    /// Clients stay connected. It needs fast failover on every voter, and the permission to write
+    /// /zookeeper/config, but not reconfigEnabled.
+    #[command(
+        after_help = "Examples:\n  rookeeper cluster transfer-leader\n  rookeeper cluster transfer-leader 2"
+    )]
+    TransferLeader(TransferLeader),
 }
 
 #[derive(clap::Args)]
@@ -83,6 +95,19 @@ pub struct ById {
 }
 
 #[derive(clap::Args)]
+pub struct TransferLeader {
+    /// The server id of the next leader. By default, a follower that is in sync.
+    id: Option<i64>,
+
+    /// Seconds to wait at each step, such as for the next leader to serve.
+    #[arg(long, default_value_t = 30, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
+    wait: u32,
+
+    #[command(flatten)]
+    options: Options,
+}
+
+#[derive(clap::Args)]
 struct ChangeOptions {
     /// Run the checks and print the steps, but change nothing.
     #[arg(long)]
@@ -103,7 +128,8 @@ struct ChangeOptions {
 impl Cluster {
     pub(super) async fn run(self, settings: ClientSettings) -> Result<u8, Error> {
         let options = match &self {
-            Cluster::List(List { options }) => options,
+            Cluster::List(List { options })
+            | Cluster::TransferLeader(TransferLeader { options, .. }) => options,
             Cluster::Add(Add { change, .. })
             | Cluster::Remove(ById { change, .. })
             | Cluster::Promote(ById { change, .. }) => &change.options,
@@ -122,6 +148,7 @@ impl Cluster {
             }
             Cluster::Remove(it) => Change::begin(admin, &it.change).await?.remove(it.id).await,
             Cluster::Promote(it) => Change::begin(admin, &it.change).await?.promote(it.id).await,
+            Cluster::TransferLeader(it) => transfer::run(admin, it).await,
         }
     }
 }
