@@ -20,7 +20,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("storage", &["tree", "wire", "base"]),
     ("tls", &[]),
     ("engine", &["node", "storage", "tree", "wire", "base"]),
-    ("server", &["engine", "node", "sasl", "storage", "tls", "tree", "wire", "base"]),
+    ("httpd", &[]),
+    ("server", &["engine", "httpd", "node", "sasl", "storage", "tls", "tree", "wire", "base"]),
     ("session", &["wire", "base"]),
     ("client", &["session", "tls", "sasl", "wire", "base"]),
     ("recipes", &["client"]),
@@ -38,7 +39,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 ///
 /// The recipes use tokio's channels and the simulator its I/O traits. Neither uses its runtime.
 const CONFINED: &[(&str, &[&str])] =
-    &[("tokio", &["server", "client", "recipes", "cli", "sim", "measure"])];
+    &[("tokio", &["server", "httpd", "client", "recipes", "cli", "sim", "measure"])];
 
 /// A crate and its direct dependencies, without dev-dependencies. Workspace crates are named by
 /// folder, and others by package.

@@ -6,13 +6,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use httpd::Service;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
 use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
 
 use super::Handler;
-use super::connection::Service;
+use super::connection::HttpConnection;
 use crate::metrics::{Counter, Metrics};
 use crate::net::listen_address::ListenAddress;
 use crate::net::listener::{ACCEPT_RETRY, ConnectionTasks};
@@ -24,9 +24,6 @@ const BACKLOG: u32 = 128;
 
 /// Backoff after a failed bind.
 const BIND_RETRY: Duration = Duration::from_secs(1);
-
-/// The limit on the large responses that wait for their clients, together.
-const UNSENT_BYTES_MAX: usize = 64 << 20;
 
 pub(crate) struct Port {
     /// What the port serves, for the log.
@@ -73,8 +70,7 @@ impl Port {
             sleep(BIND_RETRY).await;
             listener = self.bind().await.ok();
         };
-        let budget = Arc::new(Semaphore::new(UNSENT_BYTES_MAX));
-        let service = Service { handler, idle_timeout: self.idle_timeout, budget };
+        let service = Service::new(handler, self.idle_timeout);
         let name = self.name;
         let shared = Rc::new((self, service, HandshakeFailures::default()));
         let (mut tasks, mut flood) = (ConnectionTasks::default(), LogLimiter::default());
@@ -89,7 +85,7 @@ impl Port {
                 let (port, service, failures) = &*shared;
                 let established = port.establish(socket, peer, failures);
                 if let Ok(Some(transport)) = timeout(port.idle_timeout, established).await {
-                    service.serve(transport, peer).await;
+                    service.serve(&HttpConnection(transport), peer).await;
                 }
             });
             if let Some(from) = tasks.add(peer.ip(), task.abort_handle())

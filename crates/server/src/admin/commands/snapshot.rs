@@ -4,7 +4,7 @@ use std::fs::File;
 use std::time::{Duration, Instant};
 
 use base::Zxid;
-use hyper::header::HeaderValue;
+use httpd::header::HeaderValue;
 use storage::SnapshotFile;
 use tokio::time::timeout;
 

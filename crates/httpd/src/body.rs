@@ -15,7 +15,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 const CHUNK_BYTES: usize = 256 << 10;
 
 /// The body of a response. Its length is known in advance.
-pub(crate) struct Body {
+pub struct Body {
     source: Source,
     sent: u64,
     len: u64,
@@ -37,14 +37,14 @@ impl From<Vec<u8>> for Body {
 
 impl Body {
     /// The first `len` bytes of a file.
-    pub(crate) fn from_file(file: File, len: u64) -> Body {
+    pub fn from_file(file: File, len: u64) -> Body {
         let source = Source::File { file: Arc::new(file), reading: None };
         Body { source, sent: 0, len, reservation: None }
     }
 
     /// Takes a permit for each byte in memory. Returns false if there are too few. A body of one
     /// chunk is free, so that stalled downloads fail no health check.
-    pub(super) fn reserve(&mut self, budget: &Arc<Semaphore>) -> bool {
+    pub(crate) fn reserve(&mut self, budget: &Arc<Semaphore>) -> bool {
         match &self.source {
             Source::Memory(bytes) if bytes.len() > CHUNK_BYTES => {
                 let permits = u32::try_from(bytes.len()).unwrap_or(u32::MAX);

@@ -12,29 +12,36 @@ use tokio::time::timeout;
 
 use super::StatusCode;
 
-pub(crate) struct Request {
-    pub(crate) head: Parts,
-    pub(crate) peer: SocketAddr,
+/// A request whose body has not been read yet.
+pub struct Request {
+    /// The method, URI and headers.
+    pub head: Parts,
+    /// The client's address.
+    pub peer: SocketAddr,
     /// The subject of the client's verified certificate.
-    pub(crate) subject: Option<String>,
-    pub(super) body: Incoming,
-    pub(super) received_bytes: u64,
-    pub(super) idle_timeout: Duration,
+    pub subject: Option<String>,
+    pub(crate) body: Incoming,
+    pub(crate) received_bytes: u64,
+    pub(crate) idle_timeout: Duration,
 }
 
 /// Why a request's body was not read.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum BodyError {
+pub enum BodyError {
+    /// The body is longer than this limit.
     #[error("the request body exceeds the limit of {0} bytes")]
     TooLarge(u64),
+    /// The client sent nothing for the idle timeout.
     #[error("timed out reading the request body")]
     TimedOut,
+    /// The connection ended early, or the encoding is invalid.
     #[error("the request body is incomplete or malformed")]
     Broken,
 }
 
 impl BodyError {
-    pub(crate) fn status(&self) -> StatusCode {
+    /// The status of the response that reports this error.
+    pub fn status(&self) -> StatusCode {
         match self {
             BodyError::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
             BodyError::TimedOut => StatusCode::REQUEST_TIMEOUT,
@@ -45,7 +52,7 @@ impl BodyError {
 
 impl Request {
     /// The decoded values of a query parameter.
-    pub(crate) fn query(&self, name: &str) -> impl Iterator<Item = String> {
+    pub fn query(&self, name: &str) -> impl Iterator<Item = String> {
         let pairs = self.head.uri.query().unwrap_or_default().split('&');
         let pairs = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
         pairs.filter(move |(key, _)| decode(key) == name).map(|(_, value)| decode(value))
@@ -53,7 +60,7 @@ impl Request {
 
     /// Returns the next part of a body of at most `bytes_max` bytes. The first call answers
     /// `Expect: 100-continue`, unless the declared length is too large.
-    pub(crate) async fn next_chunk(&mut self, bytes_max: u64) -> Result<Option<Bytes>, BodyError> {
+    pub async fn next_chunk(&mut self, bytes_max: u64) -> Result<Option<Bytes>, BodyError> {
         if self.received_bytes.saturating_add(self.body.size_hint().lower()) > bytes_max {
             return Err(BodyError::TooLarge(bytes_max));
         }
@@ -70,7 +77,7 @@ impl Request {
     }
 
     /// Reads a small body into memory. The idle timeout applies to the whole of it.
-    pub(crate) async fn read_body(&mut self, bytes_max: u64) -> Result<Vec<u8>, BodyError> {
+    pub async fn read_body(&mut self, bytes_max: u64) -> Result<Vec<u8>, BodyError> {
         let idle_timeout = self.idle_timeout;
         let read = async {
             let mut body = Vec::new();
