@@ -17,8 +17,8 @@ pub(crate) fn parse(text: &str) -> Vec<Acl<'static>> {
     text.split(',').filter_map(parse_entry).collect()
 }
 
-/// Parses one entry, and rejects what [`parse`] would skip.
-pub(crate) fn parse_entry_strictly(text: &str) -> Result<Acl<'static>, String> {
+/// Parses one entry, and rejects a malformed one.
+pub fn parse_entry_strictly(text: &str) -> Result<Acl<'static>, String> {
     let letters = text.rsplit(':').next().unwrap_or_default();
     let is_known = |letter| PERMISSION_LETTERS.iter().any(|(known, _)| *known == letter);
     let is_valid = text.matches(':').count() >= 2 && letters.chars().all(is_known);
@@ -54,7 +54,8 @@ pub(crate) fn parse_entry(text: &str) -> Option<Acl<'static>> {
 }
 
 /// Formats an entry as `scheme:id:cdrwa`.
-pub(crate) fn text(entry: &Acl<'_>) -> String {
+#[must_use]
+pub fn text(entry: &Acl<'_>) -> String {
     format!("{}:{}:{}", entry.id.scheme(), entry.id.name(), letters(entry.perms))
 }
 

@@ -6,11 +6,12 @@ use rookeeper_client::{ErrorCode, PathError, validate_path};
 
 /// A failed command. The text matches Apache's shell.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ShellError {
-    pub(crate) text: String,
+pub struct ShellError {
+    /// The message.
+    pub text: String,
     pub(crate) exit_code: i32,
     /// The error code of the request that failed, if one did.
-    pub(crate) code: Option<ErrorCode>,
+    pub code: Option<ErrorCode>,
 }
 
 impl ShellError {
@@ -88,7 +89,8 @@ pub(crate) fn check_path(path: &str) -> Result<&str, ShellError> {
 }
 
 /// Converts an error of the client library into a `ShellError` that names the path.
-pub(crate) trait PathContext<T> {
+pub trait PathContext<T> {
+    /// Names `path` in the error.
     fn for_path(self, path: &str) -> Result<T, ShellError>;
 }
 

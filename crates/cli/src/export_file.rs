@@ -11,7 +11,7 @@ use crate::node_copy::NodeCopy;
 use crate::output::NodeContent;
 
 /// Formats znodes, given by their paths relative to the exported root.
-pub(crate) fn format(znodes: &BTreeMap<String, NodeCopy>) -> Result<String, ShellError> {
+pub fn format(znodes: &BTreeMap<String, NodeCopy>) -> Result<String, ShellError> {
     let content = |(path, node): (&String, &NodeCopy)| {
         node.check_acl_not_masked(path)?;
         let mut content = NodeContent::new(path, node.data.as_deref());
@@ -27,7 +27,7 @@ pub(crate) fn format(znodes: &BTreeMap<String, NodeCopy>) -> Result<String, Shel
 
 /// Parses and validates a whole file. Each returned path is empty or a valid absolute path, so
 /// appending it to a target cannot lead outside of the target.
-pub(crate) fn parse(bytes: &[u8]) -> Result<BTreeMap<String, NodeCopy>, String> {
+pub fn parse(bytes: &[u8]) -> Result<BTreeMap<String, NodeCopy>, String> {
     let text = decode_text(bytes)?;
     if text.trim().is_empty() {
         return Err("the file is empty".to_owned());

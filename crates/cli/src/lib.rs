@@ -22,6 +22,7 @@ mod quota;
 pub mod recipes;
 mod script;
 mod security;
+pub mod shared;
 mod shell;
 mod walk;
 mod words;

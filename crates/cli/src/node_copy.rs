@@ -3,14 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rookeeper_client::{Acl, Client, CreateError, ErrorCode, Id, Node, Perms, ReadError, SetError};
+use rookeeper_client::{
+    Acl, Client, CreateError, Delete, ErrorCode, Id, Node, Perms, ReadError, SetError,
+};
 
 use crate::error::{PathContext, ShellError, check_path};
 use crate::walk::{Subtree, for_each, progress};
 
 /// The data, ACL and version of a znode.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct NodeCopy {
+pub struct NodeCopy {
     pub(crate) data: Option<Vec<u8>>,
     /// `None` if unspecified: a new znode gets the open ACL, and an existing one keeps its ACL.
     pub(crate) acl: Option<Vec<Acl<'static>>>,
@@ -108,15 +110,16 @@ impl NodeCopy {
 
 /// The znodes that [`read_subtree`] skipped.
 #[derive(Clone, Copy)]
-pub(crate) struct Skipped {
-    pub(crate) count: usize,
+pub struct Skipped {
+    /// Their number.
+    pub count: usize,
     /// How many of them this session may not read. The others are ephemeral or were deleted.
-    pub(crate) unreadable: usize,
+    pub unreadable: usize,
 }
 
 /// Reads a subtree. Returns its znodes by relative path, and the number that were skipped as
 /// ephemeral, unreadable or deleted.
-pub(crate) async fn read_subtree(
+pub async fn read_subtree(
     client: &Client,
     root: &str,
 ) -> Result<(BTreeMap<String, NodeCopy>, Skipped), ShellError> {
@@ -146,14 +149,15 @@ pub(crate) async fn read_subtree(
 }
 
 /// The result of [`write_subtree`].
-pub(crate) struct WriteSummary {
-    pub(crate) count: usize,
+pub struct WriteSummary {
+    /// The number of znodes written.
+    pub count: usize,
     /// True if the target is `/`, and it kept data or an ACL that differs from the source's.
-    pub(crate) root_differs: bool,
+    pub root_differs: bool,
 }
 
 /// Creates the znodes at `target`, level by level, with concurrent requests within a level.
-pub(crate) async fn write_subtree(
+pub async fn write_subtree(
     client: &Client,
     target: &str,
     mut all: BTreeMap<String, NodeCopy>,
@@ -218,6 +222,63 @@ async fn write_levels(
         first_error = first_error.or(restored.err());
     }
     first_error.map_or(Ok(written.len()), Err)
+}
+
+/// Fails if copying `source` to `target` would write into the source.
+pub fn check_target_outside(source: &str, target: &str) -> Result<(), ShellError> {
+    let inside = target.strip_prefix(source.trim_end_matches('/'));
+    if inside.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) {
+        return Err(ShellError::new(format!(
+            "the target {target} is inside the source subtree {source}"
+        )));
+    }
+    Ok(())
+}
+
+/// Returns the paths and versions of the znodes that were read from `source`, parents first.
+#[must_use]
+pub fn source_versions(source: &str, nodes: &BTreeMap<String, NodeCopy>) -> Vec<(String, i32)> {
+    let root = source.trim_end_matches('/');
+    nodes.iter().map(|(below, node)| (format!("{root}{below}"), node.version)).collect()
+}
+
+/// Deletes the source of a move, given its [`source_versions`]. The deletes are conditional: a
+/// znode created or changed since the copy is not at the target, so it must stay.
+pub async fn delete_copied(
+    client: &Client,
+    source: &str,
+    copied: &[(String, i32)],
+) -> Result<(), ShellError> {
+    for copied in copied.rchunks(1000) {
+        let deletes = copied.iter().rev().fold(client.multi(), |multi, (path, version)| {
+            multi.delete(Delete::new(path).version(*version))
+        });
+        deletes.await.map_err(|error| {
+            ShellError::new(format!(
+                "failed to delete {source} after copying; some or all of it remains: {error}"
+            ))
+        })?;
+    }
+    Ok(())
+}
+
+/// Returns the relative paths at which two subtrees differ, each with `left` or `right` if only
+/// that side has it, and otherwise with `other`. An unspecified ACL equals any.
+#[must_use]
+pub fn differences<'a>(
+    left: &'a BTreeMap<String, NodeCopy>,
+    right: &'a BTreeMap<String, NodeCopy>,
+) -> Vec<(&'a str, &'static str)> {
+    let is_equal = |one: &NodeCopy, other: &NodeCopy| {
+        one.data == other.data && (one.acl == other.acl || one.acl.is_none() || other.acl.is_none())
+    };
+    let all: BTreeSet<&String> = left.keys().chain(right.keys()).collect();
+    let compare = |path: &'a String| match (left.get(path), right.get(path)) {
+        (Some(one), Some(other)) => (!is_equal(one, other)).then_some((path.as_str(), "other")),
+        (Some(_), None) => Some((path.as_str(), "left")),
+        (None, _) => Some((path.as_str(), "right")),
+    };
+    all.into_iter().filter_map(compare).collect()
 }
 
 /// Returns an ACL that grants everything to this client's identity only. Returns `None` for servers

@@ -53,22 +53,28 @@ impl CommandOutput {
         if print_stat {
             self.lines.push(dump::stat(stat));
         }
-        // Zxids and session ids are strings, because many JSON readers lose precision above 2^53.
-        self.value["stat"] = json!({
-            "cZxid": format!("0x{:x}", stat.czxid.0),
-            "ctime": stat.ctime,
-            "mZxid": format!("0x{:x}", stat.mzxid.0),
-            "mtime": stat.mtime,
-            "pZxid": format!("0x{:x}", stat.pzxid.0),
-            "cversion": stat.cversion,
-            "dataVersion": stat.version,
-            "aclVersion": stat.aversion,
-            "ephemeralOwner": format!("0x{:x}", stat.ephemeral_owner),
-            "dataLength": stat.data_length,
-            "numChildren": stat.num_children,
-        });
+        self.value["stat"] = stat_json(stat);
         self
     }
+}
+
+/// Converts a stat to JSON. Zxids and session ids are strings, because many JSON readers lose
+/// precision above 2^53.
+#[must_use]
+pub fn stat_json(stat: &Stat) -> Value {
+    json!({
+        "cZxid": format!("0x{:x}", stat.czxid.0),
+        "ctime": stat.ctime,
+        "mZxid": format!("0x{:x}", stat.mzxid.0),
+        "mtime": stat.mtime,
+        "pZxid": format!("0x{:x}", stat.pzxid.0),
+        "cversion": stat.cversion,
+        "dataVersion": stat.version,
+        "aclVersion": stat.aversion,
+        "ephemeralOwner": format!("0x{:x}", stat.ephemeral_owner),
+        "dataLength": stat.data_length,
+        "numChildren": stat.num_children,
+    })
 }
 
 /// Formats each row as a line, with every column as wide as its widest cell.

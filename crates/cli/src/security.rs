@@ -89,7 +89,8 @@ pub struct ClientSettings {
 }
 
 impl ClientSettings {
-    pub(crate) fn connect_to(&self, servers: &str) -> ClientBuilder {
+    /// Prepares a session with `servers`.
+    pub fn connect_to(&self, servers: &str) -> ClientBuilder {
         let connect = Client::connect(servers).security(self.security.clone());
         match self.reply_bytes_max {
             Some(bytes) => connect.response_bytes_max(bytes),

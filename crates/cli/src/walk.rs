@@ -13,7 +13,7 @@ use crate::error::{PathContext, ShellError};
 const IN_FLIGHT_MAX: usize = 64;
 
 /// The number of deletes in one multi, unless the user chooses another.
-pub(crate) const DELETE_BATCH: usize = 1000;
+pub const DELETE_BATCH: usize = 1000;
 
 /// A multi stays below this size, well within the 1 MiB that servers accept by default.
 const MULTI_BYTES_MAX: usize = 512 << 10;
@@ -27,7 +27,7 @@ pub(crate) fn progress(label: &'static str, total: usize) -> Progress {
 }
 
 /// Deletes `paths`, which lists parents before their children, in multis of up to `batch` deletes.
-pub(crate) async fn delete_all(
+pub async fn delete_all(
     client: &Client,
     mut paths: &[String],
     batch: usize,

@@ -5,14 +5,16 @@ use std::fs::OpenOptions;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 
-use rookeeper_client::Delete;
 use serde_json::json;
 
 use super::Command;
 use crate::connection::explain_oversized_reply;
 use crate::error::{ShellError, check_path};
 use crate::export_file;
-use crate::node_copy::{NodeCopy, Skipped, read_subtree, write_subtree};
+use crate::node_copy::{
+    NodeCopy, Skipped, check_target_outside, delete_copied, differences, read_subtree,
+    source_versions, write_subtree,
+};
 use crate::output::CommandOutput;
 use crate::shell::Shell;
 use tools::options::{ParsedArgs, flag, value};
@@ -43,16 +45,9 @@ fn copy(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
 fn copied(shell: &Shell, args: &ParsedArgs) -> Result<(Vec<(String, i32)>, usize), ShellError> {
     let client = shell.client()?;
     let (source, target) = (check_path(args.word(1))?, check_path(args.word(2))?);
-    let root = source.trim_end_matches('/');
-    let inside = target.strip_prefix(root);
-    if inside.is_some_and(|rest| rest.is_empty() || rest.starts_with('/')) {
-        return Err(ShellError::new(format!(
-            "the target {target} is inside the source subtree {source}"
-        )));
-    }
+    check_target_outside(source, target)?;
     let (nodes, skipped) = shell.wait(read_subtree(&client, source))??;
-    let versions =
-        nodes.iter().map(|(below, node)| (format!("{root}{below}"), node.version)).collect();
+    let versions = source_versions(source, &nodes);
     let (count, root_differs) = write(shell, target, nodes, args.has("f"))?;
     eprint_line(&format!("copied {count} znodes to {target}"));
     report_skipped(shell, skipped)?;
@@ -101,19 +96,7 @@ fn rename(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
         )));
     }
     eprint_if_terminal(&format!("deleted {} znodes in subtree {source}", copied.len()));
-    // The deletes are conditional: a znode created or changed since the copy is not at the target,
-    // so it must stay.
-    for copied in copied.rchunks(1000) {
-        let deletes = copied.iter().rev().fold(client.multi(), |multi, (path, version)| {
-            multi.delete(Delete::new(path).version(*version))
-        });
-        shell.wait(deletes.into_future())?.map_err(|error| {
-            ShellError::new(format!(
-                "failed to delete {source} after copying; some or all of it remains: {error}"
-            ))
-        })?;
-    }
-    Ok(())
+    shell.wait(delete_copied(&client, source, &copied))?
 }
 
 fn diff(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
@@ -139,19 +122,14 @@ fn diff(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
             "not compared: {skipped} ephemeral or unreadable znodes under {one} and {right_skipped} under {other}"
         ));
     }
-    let all: BTreeMap<&String, ()> =
-        left.keys().chain(right.keys()).map(|path| (path, ())).collect();
-    let differing = all.into_keys().filter_map(|path| {
-        let (mark, how) = match (left.get(path), right.get(path)) {
-            (Some(one), Some(other)) if (&one.data, &one.acl) == (&other.data, &other.acl) => {
-                return None;
-            }
-            (Some(_), Some(_)) => ('!', "other"),
-            (Some(_), None) => ('<', "left"),
-            (None, _) => ('>', "right"),
+    let differing = differences(&left, &right).into_iter().map(|(path, how)| {
+        let mark = match how {
+            "left" => '<',
+            "right" => '>',
+            _ => '!',
         };
         let shown = if path.is_empty() { "." } else { path };
-        Some((format!("{mark} {shown}"), json!({ "path": path, "is": how })))
+        (format!("{mark} {shown}"), json!({ "path": path, "is": how }))
     });
     let output = CommandOutput::rows(differing);
     let differs = !output.lines.is_empty();

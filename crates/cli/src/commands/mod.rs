@@ -6,7 +6,7 @@ mod help;
 mod quotas;
 mod reading;
 mod session;
-mod subtree;
+pub(crate) mod subtree;
 mod watching;
 mod writing;
 

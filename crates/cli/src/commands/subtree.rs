@@ -129,7 +129,8 @@ fn find(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
 }
 
 /// Matches a name against a glob pattern. A pattern without `*` or `?` matches any substring.
-fn matches_pattern(name: &str, pattern: &str) -> bool {
+#[must_use]
+pub fn matches_pattern(name: &str, pattern: &str) -> bool {
     if !pattern.contains(['*', '?']) {
         return name.contains(pattern);
     }

@@ -20,7 +20,7 @@ const WORDS: [&str; 18] = [
 ];
 
 /// The size limit of a response. `dump` and `wchp` grow with the ephemeral znodes and watches.
-const RESPONSE_BYTES_MAX: u64 = 1 << 30;
+pub(super) const RESPONSE_BYTES_MAX: u64 = 1 << 30;
 
 const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests";
 const NOT_ALLOWED: &str = "is not executed because it is not in the whitelist.";
@@ -106,9 +106,12 @@ impl FourLetterWord {
 
 /// Why a server gave no result for a four-letter word.
 #[derive(Debug)]
-pub(super) enum WordError {
+pub enum WordError {
+    /// The exchange failed, for this reason.
     Unreachable(String),
+    /// The server is starting or has no quorum.
     NotServing,
+    /// The word is not in the whitelist.
     NotAllowed,
 }
 
@@ -134,6 +137,17 @@ pub(super) async fn send(
     timeout: Duration,
     security: &Security,
 ) -> Result<String, WordError> {
+    send_limited(server, request, timeout, security, RESPONSE_BYTES_MAX).await
+}
+
+/// Sends a four-letter word, and fails if the response reaches `bytes_max`.
+pub(super) async fn send_limited(
+    server: &Server,
+    request: &[u8],
+    timeout: Duration,
+    security: &Security,
+    bytes_max: u64,
+) -> Result<String, WordError> {
     let exchange = async {
         let mut stream: Box<dyn Transport> = match security.tls() {
             Some(tls) => tls.connect(server).await?,
@@ -142,15 +156,18 @@ pub(super) async fn send(
         stream.write_all(request).await?;
         stream.flush().await?;
         let mut response = Vec::new();
-        stream.take(RESPONSE_BYTES_MAX).read_to_end(&mut response).await?;
+        stream.take(bytes_max).read_to_end(&mut response).await?;
         std::io::Result::Ok(response)
     };
     let response = tokio::time::timeout(timeout, exchange).await;
     let response = response
         .map_err(|_| WordError::Unreachable(format!("no response within {} s", timeout.as_secs())))?
         .map_err(|error| WordError::Unreachable(error.to_string()))?;
-    if response.len() as u64 == RESPONSE_BYTES_MAX {
-        return Err(WordError::Unreachable("the response exceeds 1 GiB".to_owned()));
+    if response.len() as u64 == bytes_max {
+        return Err(WordError::Unreachable(format!(
+            "the response exceeds {} MiB",
+            bytes_max >> 20
+        )));
     }
     let text = String::from_utf8_lossy(&response).into_owned();
     match text.trim_end() {

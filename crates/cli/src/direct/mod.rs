@@ -4,7 +4,8 @@
 
 mod cluster;
 mod error;
-mod four_letter;
+pub(crate) mod four_letter;
+pub(crate) mod inspect;
 mod membership;
 mod read;
 mod status;
