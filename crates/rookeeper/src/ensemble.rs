@@ -82,6 +82,8 @@ fn serve(arguments: &Arguments) -> io::Result<()> {
     let addresses: Vec<String> =
         ids.map(|id| format!("127.0.0.1:{}", arguments.port + id - 1)).collect();
     outln!("clients connect to {}; Ctrl-C stops all servers", addresses.join(","));
+    let console_port = if arguments.port == CLIENT_PORT { console::DEFAULT_PORT } else { 0 };
+    crate::web_console::start_for_ensemble(console_port, addresses.join(","));
     outln!("{}", control::USAGE);
     supervisor::supervise(&mut members, &control)
 }

@@ -13,6 +13,7 @@ mod recover;
 mod reference;
 mod restore;
 mod serve;
+mod web_console;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -47,6 +48,12 @@ enum Command {
     ///
     /// By default, starts three servers with client ports 2181 to 2183. Kill one to see a failover.
     Ensemble(ensemble::Arguments),
+
+    /// Serve the web console for any ZooKeeper ensemble.
+    ///
+    /// It shows the members, the tree, sessions and recipes, and edits znodes with the credentials
+    /// that its user enters.
+    Console(Box<web_console::Arguments>),
 
     /// Check whether Rookeeper would start on an installation, and report the data it finds.
     ///
@@ -222,6 +229,9 @@ fn main() -> ExitCode {
     match Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command {
         Command::Server(arguments) => serve::run(&arguments),
         Command::Ensemble(arguments) => ensemble::run(&arguments),
+        Command::Console(arguments) => {
+            run_client(&matches, |settings| web_console::run(*arguments, settings))
+        }
         Command::Doctor(arguments) => doctor::run(&arguments),
         Command::Certs(arguments) => certs::run(&arguments),
         Command::Backup(arguments) => {

@@ -8,7 +8,7 @@ use server::config::{CommandLine, ConfigError, ServerConfig, Severity, SystemEnv
 use server::{ExitReason, Server, ServerError, Signals};
 
 use crate::allocator::with_decay_thread;
-use crate::logging;
+use crate::{logging, web_console};
 
 /// The data directory of a server that is started without a configuration.
 const DEFAULT_DATA_DIR: &str = "rookeeper-data";
@@ -160,6 +160,9 @@ fn start(words: &[String]) -> Result<Server, Failure> {
             "Rookeeper {version} is {}, for clients on {address}, data in {data_dir}",
             ensemble.describe_ids(),
         ),
+    }
+    if let Some(console) = &config.http.console {
+        web_console::start_in_server(console, address);
     }
     Ok(server)
 }

@@ -48,7 +48,11 @@ pub(super) const FETCH: &[Prerequisite] = &[
         "python3 -c 'import sys, ensurepip, pip, venv; sys.exit(sys.version_info < (3, 11))'",
         "apt-get install python3-pip python3-venv",
     ),
-    needs("Node.js and npm", "node --version && command -v npm", "apt-get install nodejs npm"),
+    needs(
+        "Node.js 20 or newer, and npm",
+        "node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' && command -v npm",
+        "apt-get install nodejs npm; Debian 12's is too old, see nodejs.org",
+    ),
     needs(
         "apt-get, dpkg and tar",
         "command -v apt-get && command -v dpkg && command -v tar",

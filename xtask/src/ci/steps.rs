@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::job::Job;
 use super::prerequisites::{self as tools, Prerequisite};
 use super::{nextest, scenarios};
-use crate::workspace::{BIN, binary, release_build, root};
+use crate::workspace::{BIN, binary, cache, release_build, root};
 use crate::{cargo, fetch, package, tidy};
 
 /// The step that runs the suites.
@@ -96,6 +96,25 @@ pub(super) const STEPS: &[Step] = &[
         description: "download Apache ZooKeeper and the other clients",
         requires: tools::FETCH,
         run: |_| fetch::run(),
+        ..CHECK
+    },
+    Step {
+        name: "web-types",
+        description: "tsc on the console's page",
+        needs: &["fetch"],
+        run: |job| job.check(web_tool("tsc").args(["--project", "crates/console"])),
+        ..CHECK
+    },
+    Step {
+        name: "web-lints",
+        description: "ESLint on the console's page and its tests",
+        needs: &["fetch"],
+        run: |job| {
+            let config = ["--max-warnings=0", "--config", "crates/console/eslint.config.cjs"];
+            job.check(
+                web_tool("eslint").args(config).args(["crates/console/web", "compat/console"]),
+            )
+        },
         ..CHECK
     },
     Step {
@@ -201,6 +220,14 @@ pub(super) fn suites() -> Result<Vec<String>> {
 fn package(job: &mut Job) -> Result<()> {
     job.check(&mut package::command_without_build())?;
     package::check_contents()
+}
+
+/// A program from the npm packages for the console.
+fn web_tool(name: &str) -> Command {
+    let modules = cache().join("web/node_modules");
+    let mut command = Command::new(modules.join(".bin").join(name));
+    command.current_dir(root()).env("NODE_PATH", modules);
+    command
 }
 
 fn build_allocator(job: &mut Job) -> Result<()> {

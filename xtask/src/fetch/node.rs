@@ -1,23 +1,27 @@
-//! Fetches the JavaScript client with npm.
+//! Fetches the JavaScript client and the console's tools with npm.
 
 use std::path::Path;
 
 use anyhow::Result;
 
-use super::pins::NODE;
+use super::pins::{NODE, WEB};
 use super::{Item, client};
 use crate::workspace::cache;
 
 pub(super) fn items() -> Vec<Item> {
-    vec![Item {
-        name: "JavaScript client (npm)".into(),
-        folder: cache().join("node"),
-        recipe: NODE.join(" "),
-        make: Box::new(make),
-    }]
+    vec![item("JavaScript client (npm)", "node", NODE), item("web tools (npm)", "web", WEB)]
 }
 
-fn make(folder: &Path) -> Result<()> {
+fn item(name: &str, folder: &str, packages: &'static [&str]) -> Item {
+    Item {
+        name: name.into(),
+        folder: cache().join(folder),
+        recipe: packages.join(" "),
+        make: Box::new(move |folder| make(folder, packages)),
+    }
+}
+
+fn make(folder: &Path, packages: &[&str]) -> Result<()> {
     let install = [
         "install",
         "--prefix",
@@ -27,5 +31,5 @@ fn make(folder: &Path) -> Result<()> {
         "--ignore-scripts",
         "--loglevel=error",
     ];
-    client("npm", folder, &[&install, NODE].concat())
+    client("npm", folder, &[&install, packages].concat())
 }

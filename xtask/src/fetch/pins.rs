@@ -156,8 +156,22 @@ pub const DEBIAN_PYTHON_KERBEROS: &[&str] = &["python3-kerberos"];
 /// Debian package: Prometheus, which runs the queries of the dashboard and the alert rules.
 pub const DEBIAN_PROMETHEUS: &[&str] = &["prometheus"];
 
+/// Debian packages: the browser for the console's tests. The libraries that it needs are added if
+/// the machine lacks them.
+pub const DEBIAN_CHROMIUM: &[&str] = &["chromium", "chromium-common"];
+
 /// npm packages.
 pub const NODE: &[&str] = &["node-zookeeper-client@1.1.3"];
+
+/// npm packages: the type checker and linter of the console's page, and the browser driver of its
+/// tests.
+pub const WEB: &[&str] = &[
+    "@eslint/js@9.39.1",
+    "eslint@9.39.1",
+    "globals@16.5.0",
+    "playwright-core@1.66.1",
+    "typescript@5.9.3",
+];
 
 /// The test runner. `.config/nextest.toml` names the oldest version that works.
 pub const NEXTEST: &str = "0.9.132";

@@ -27,8 +27,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("recipes", &["client"]),
     ("tools", &["storage", "tree", "wire", "base"]),
     ("bench", &["tls", "sasl", "wire", "base"]),
-    ("console", &["client"]),
     ("cli", &["recipes", "tools", "client"]),
+    ("console", &["cli", "httpd", "client", "tls"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
     ("fuzz", &[]),
     ("measure", &["recipes", "client", "wire"]),
@@ -39,7 +39,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 ///
 /// The recipes use tokio's channels and the simulator its I/O traits. Neither uses its runtime.
 const CONFINED: &[(&str, &[&str])] =
-    &[("tokio", &["server", "httpd", "client", "recipes", "cli", "sim", "measure"])];
+    &[("tokio", &["server", "httpd", "client", "recipes", "cli", "console", "sim", "measure"])];
 
 /// A crate and its direct dependencies, without dev-dependencies. Workspace crates are named by
 /// folder, and others by package.

@@ -1,5 +1,5 @@
-//! The two HTTP ports: the admin server (`admin.*`) and the Prometheus endpoint
-//! (`metricsProvider.*`).
+//! The HTTP ports: the admin server (`admin.*`), the Prometheus endpoint (`metricsProvider.*`) and
+//! the web console (`rookeeper.console*`).
 
 use super::disclosed::Disclosed;
 use super::error::ConfigError;
@@ -11,14 +11,26 @@ use super::settings::{Setting, Settings};
 const PROMETHEUS: &str = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
 const ADMIN_PORT: u16 = 8080;
 const METRICS_PORT: u16 = 7000;
+const CONSOLE_PORT: u16 = 8180;
 
-/// The HTTP ports. Both are closed by default.
+/// The HTTP ports. All are closed by default.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Http {
     /// The admin server, if it is on.
     pub admin: Option<Admin>,
     /// The Prometheus endpoint, if it is on.
     pub prometheus: Option<Prometheus>,
+    /// The web console, if it is on. The binary runs it.
+    pub console: Option<WebConsole>,
+}
+
+/// The web console, which listens on loopback.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WebConsole {
+    /// `rookeeper.consolePort`; 0 lets the system choose.
+    pub port: u16,
+    /// `rookeeper.consoleReadOnly`.
+    pub is_read_only: bool,
 }
 
 /// The admin server.
@@ -76,7 +88,7 @@ impl Http {
         listen: &Listen,
     ) -> Result<Http, ConfigError> {
         let admin = is_admin_on(settings).then(|| admin(settings, listen)).transpose()?;
-        Ok(Http { admin, prometheus: prometheus(settings)? })
+        Ok(Http { admin, prometheus: prometheus(settings)?, console: console(settings, listen)? })
     }
 }
 
@@ -152,6 +164,30 @@ fn prometheus(settings: &mut Settings) -> Result<Option<Prometheus>, ConfigError
     Ok(None)
 }
 
+/// With a `zoo.cfg`, the console is on only if its port is set (C-124).
+fn console(settings: &mut Settings, listen: &Listen) -> Result<Option<WebConsole>, ConfigError> {
+    let read_only = settings.property("zookeeper.rookeeper.consoleReadOnly");
+    let is_read_only = strict_flag(read_only.clone())?;
+    let port = match settings.property("zookeeper.rookeeper.consolePort") {
+        Some(setting) if setting.value == "off" => None,
+        Some(setting) if !listen.has_plain_port => {
+            return Err(setting.invalid("it needs clientPort; run rookeeper console --tls instead"));
+        }
+        Some(setting) => {
+            let invalid = |_| setting.invalid("write a port from 0 to 65535, or off");
+            Some(setting.value.parse().map_err(invalid)?)
+        }
+        None if settings.path().is_some() => None,
+        None if listen.port == Listen::default().port => Some(CONSOLE_PORT),
+        None => Some(0),
+    };
+    if let (None, Some(setting)) = (port, read_only.filter(|_| is_read_only)) {
+        let text = format!("ignored: {} (the console is off)", setting.key);
+        settings.add_notice(Notice::note(text));
+    }
+    Ok(port.map(|port| WebConsole { port, is_read_only }))
+}
+
 /// A misspelled value must not turn a protection off.
 fn strict_flag(setting: Option<Setting>) -> Result<bool, ConfigError> {
     match setting {
@@ -211,10 +247,24 @@ mod tests {
         }
     }
 
+    /// C-124
+    #[test]
+    fn a_file_opens_the_console_only_with_its_key() {
+        let port = |http: Http| http.console.map(|console| console.port);
+        assert_eq!(port(read("rookeeper.consoleReadOnly=true").unwrap()), None);
+        assert_eq!(port(read("rookeeper.consolePort=off").unwrap()), None);
+        assert_eq!(port(read("rookeeper.consolePort=9").unwrap()), Some(9));
+        let mut settings = Settings::without_file(SystemProperties::default());
+        let http = Http::from_settings(&mut settings, &Listen::default());
+        assert_eq!(port(http.unwrap()), Some(8180));
+    }
+
     #[test]
     fn invalid_values_are_refused() {
         for (text, remedy) in [
             ("admin.serverPort=80000", "write a port"),
+            ("rookeeper.consolePort=on", "or off"),
+            ("rookeeper.consoleReadOnly=yes", "write true or false"),
             ("admin.commandURL=commands", "write a path"),
             ("admin.commandURL=/a\"b", "write a path"),
             ("admin.forceHttps=yes", "write true or false"),

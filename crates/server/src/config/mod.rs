@@ -45,7 +45,7 @@ pub use dynamic::ConfigFiles;
 pub use ensemble::{Ensemble, MultiAddress};
 pub use error::{ConfigError, USAGE};
 pub use host_env::{HostEnv, SystemEnv};
-pub use http::{Admin, Http, Prometheus, Scheme};
+pub use http::{Admin, Http, Prometheus, Scheme, WebConsole};
 pub use notice::{Notice, Severity};
 pub use origin::Origin;
 pub use properties::{Entry, MalformedEscape, Properties};

@@ -267,6 +267,10 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("admin.rateLimiterIntervalInMS", any("ms", "`300000`", "Minimum time between two `restore` commands. For `snapshot` it is a thousandth of that, as in Java.")),
         property("rookeeper.restoreMaxBytes", any("bytes", "16 GiB (`17179869184`)", "Limit on the body of `restore`. Half of the free space in `dataDir` is a limit too.")),
     ]),
+    ("Web console", &[
+        property("rookeeper.consolePort", any("port, or `off`", "`off`; `8180` without a file", "Serve the [web console](../console.md) on this port of 127.0.0.1. 0 lets the system choose, which is the default with `rookeeper server PORT DATADIR` unless PORT is 2181.")),
+        property("rookeeper.consoleReadOnly", any("boolean", "`false`", "The console refuses every write.")),
+    ]),
     ("Prometheus endpoint", &[
         file("metricsProvider.className", Text, any("class name", "none", "`org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider` opens the [endpoint](../operations/monitoring.md#prometheus).")),
         file("metricsProvider.httpHost", Text, any("host", "`0.0.0.0`", "Address to bind.")),

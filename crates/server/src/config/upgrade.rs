@@ -75,6 +75,9 @@ fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Optio
         "letAnySaslUserDoX" => "every SASL user matches this ACL id",
         _ if SASL_KEYS.contains(&key) => "it applies to clients that use SASL",
         "rookeeper.memoryLimit" => "the server keeps within this much memory",
+        "rookeeper.consolePort" if config.http.console.is_some() => {
+            "the web console opens an HTTP port on loopback"
+        }
         "rookeeper.strictMembership" if is_member => "if true, unlisted servers are refused",
         "reconfigEnabled" if is_member && config.features.reconfig => {
             "members can be changed while serving, and the server rewrites zoo.cfg"
@@ -143,6 +146,7 @@ mod tests {
             "reconfigEnabled=true",
             "multiAddress.enabled=true",
             "rookeeper.memoryLimit=1g",
+            "rookeeper.consolePort=8180",
             "rookeeper.strictMembership=true",
             "globalOutstandingLimit=900",
         ] {

@@ -1,0 +1,78 @@
+//! The web console in headless Chromium. The scenarios are in `compat/console`.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use compat::ensemble::Ensemble;
+use compat::script::{self, Target};
+use compat::{Kind, Release, Server, Settings, workspace};
+
+#[test]
+fn console_works_with_three_members() -> Result<()> {
+    check_pages(Kind::under_test())
+}
+
+#[test]
+fn console_works_with_apache_zookeeper() -> Result<()> {
+    check_pages(Kind::Java(Release::V3_9))
+}
+
+/// C-124: a console that `zoo.cfg` turns on has no rights of its own, and one that others can reach
+/// needs a token.
+#[test]
+fn console_is_guarded() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let jaas = folder.path().join("jaas.conf");
+    let module = "org.apache.zookeeper.server.auth.DigestLoginModule";
+    std::fs::write(&jaas, format!("Server {{ {module} required user_ann=\"secret\"; }};"))?;
+    let port = compat::ports::free(1);
+    let settings = Settings::new(folder.path())
+        .line("4lw.commands.whitelist=srvr")
+        .line(format!("rookeeper.consolePort={port}"))
+        .line("authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider")
+        .line("sessionRequireClientSASLAuth=true")
+        .property(format!("java.security.auth.login.config={}", jaas.display()));
+    let mut server = Server::start(Kind::rookeeper(), &settings)?;
+    server.wait_for_log("console is at")?;
+    let arguments = [server.addr().to_string(), format!("http://127.0.0.1:{port}/")];
+    run("guards.js", &arguments, &mut server, 7)
+}
+
+fn check_pages(kind: Kind) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = Ensemble::start(&vec![kind; 3], folder.path())?;
+    run("pages.js", &[ensemble.addrs()], &mut LeaderKiller(ensemble), 17)
+}
+
+fn run(
+    program: &str,
+    arguments: &[String],
+    target: &mut (impl Target + Send),
+    scenarios: usize,
+) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut node = Command::new("node");
+    node.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("console").join(program)).args(arguments);
+    node.current_dir(folder.path()).env("TMPDIR", folder.path());
+    node.env("NODE_PATH", workspace::cache().join("web/node_modules"));
+    node.env("ROOKEEPER_BIN", std::path::absolute(workspace::binary())?);
+    node.env("CHROMIUM_ROOT", workspace::cache().join("chromium"));
+    let passed = script::run(&mut node, target)?;
+    ensure!(passed.len() == scenarios, "an unexpected number of scenarios passed: {passed:#?}");
+    Ok(())
+}
+
+/// Kills the leader when the script asks for a fault.
+struct LeaderKiller(Ensemble);
+
+impl Target for LeaderKiller {
+    fn restart(&mut self) -> Result<()> {
+        let leader = self.0.leader()?;
+        self.0.servers[leader].kill9()
+    }
+
+    fn log_excerpt(&self) -> String {
+        self.0.logs()
+    }
+}

@@ -1,0 +1,149 @@
+//! The state of the members, from four-letter words.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use cli::shared::{Inspector, MemberStatus, Members, WordError};
+use futures_util::future::join_all;
+use rookeeper_client::{Client, Server};
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+use super::session::check_accepted;
+use super::{Arguments, Reply};
+use crate::Options;
+use crate::error::ApiError;
+
+/// The words that the page may send. None of them changes a server.
+const WORDS: [&str; 4] = ["cons", "dump", "mntr", "wchc"];
+
+const WORD_TIMEOUT: Duration = Duration::from_secs(3);
+const WORD_BYTES_MAX: u64 = 8 << 20;
+
+/// All tabs share a sample of this age, so more tabs do not add load.
+const SAMPLE_AGE_MAX: Duration = Duration::from_millis(800);
+
+/// How often the members are looked up, and how often while that has not succeeded.
+const DISCOVERY_INTERVAL: Duration = Duration::from_secs(30);
+const DISCOVERY_RETRY: Duration = Duration::from_secs(3);
+
+pub(super) struct Cluster {
+    inspector: Inspector,
+    seeds: Vec<Server>,
+    /// The members, and when to look them up again.
+    members: RefCell<Option<(Rc<Members>, Instant)>>,
+    sample: Mutex<Option<Sample>>,
+    started: Instant,
+}
+
+struct Sample {
+    taken: Instant,
+    has_metrics: bool,
+    value: Value,
+}
+
+impl Cluster {
+    pub(super) fn new(options: &Options) -> Cluster {
+        let settings = options.settings.clone();
+        let seeds = settings.connect_to(&options.servers).servers();
+        Cluster {
+            seeds: seeds.expect("the connect string is checked before the port opens"),
+            inspector: Inspector {
+                settings,
+                auth: None,
+                timeout: WORD_TIMEOUT,
+                response_bytes_max: WORD_BYTES_MAX,
+            },
+            members: RefCell::default(),
+            sample: Mutex::default(),
+            started: Instant::now(),
+        }
+    }
+
+    /// Returns the members. The last complete list stays in use while the ensemble has no quorum.
+    async fn members(&self) -> Rc<Members> {
+        let known = self.members.borrow().clone();
+        if let Some((members, due)) = &known
+            && Instant::now() < *due
+        {
+            return members.clone();
+        }
+        let found = self.inspector.discover(self.seeds.clone()).await;
+        let members = match known {
+            Some((members, _)) if members.is_complete && !found.is_complete => members,
+            _ => Rc::new(found),
+        };
+        let interval = if members.is_complete { DISCOVERY_INTERVAL } else { DISCOVERY_RETRY };
+        self.members.replace(Some((members.clone(), Instant::now() + interval)));
+        members
+    }
+
+    /// Returns the health and the members. It needs no session, so it works during an election.
+    pub(super) async fn status(&self, with_metrics: bool) -> Value {
+        let mut sample = self.sample.lock().await;
+        if let Some(last) = &*sample
+            && last.taken.elapsed() < SAMPLE_AGE_MAX
+            && (last.has_metrics || !with_metrics)
+        {
+            return last.value.clone();
+        }
+        let members = self.members().await;
+        let time_ms = self.started.elapsed().as_secs_f64() * 1000.0;
+        let metrics = members.addresses().filter(|_| with_metrics).map(|it| self.metrics(it.1));
+        let (rows, metrics) = tokio::join!(self.inspector.survey(&members), join_all(metrics));
+        let describe = |row: &MemberStatus| {
+            let mut value = json!(row);
+            let own = metrics.iter().find(|(address, _)| value["address"] == *address);
+            value["metrics"] = json!(own.map(|(_, metrics)| metrics));
+            (value["received"], value["version"]) = (json!(row.received), json!(row.version));
+            value
+        };
+        let described: Vec<Value> = rows.iter().map(describe).collect();
+        let health = members.health(&rows);
+        let value = json!({ "timeMs": time_ms, "health": health, "members": described });
+        let taken = Instant::now();
+        *sample = Some(Sample { taken, has_metrics: with_metrics, value: value.clone() });
+        value
+    }
+
+    /// Returns a server's address, and its figures from `mntr` unless that word is disabled.
+    async fn metrics(&self, server: &Server) -> (String, Option<Value>) {
+        let describe = |mntr: String| {
+            let sum = |names: &[&str]| {
+                let pairs = mntr.lines().filter_map(|line| line.split_once('\t'));
+                let values = pairs.filter(|(name, _)| names.contains(name));
+                values.filter_map(|(_, value)| value.parse::<f64>().ok()).sum::<f64>()
+            };
+            json!({
+                "dataBytes": sum(&["zk_approximate_data_size"]),
+                "latencySumMs": sum(&["zk_sum_readlatency", "zk_sum_updatelatency"]),
+                "latencyCount": sum(&["zk_cnt_readlatency", "zk_cnt_updatelatency"]),
+            })
+        };
+        (server.to_string(), self.inspector.send(server, b"mntr").await.ok().map(describe))
+    }
+
+    /// Sends a word to each member. The responses name paths and clients, so the server must have
+    /// accepted the tab's session.
+    pub(super) async fn word(&self, client: &Client, arguments: &Arguments) -> Reply {
+        let word = arguments.text("word")?;
+        if !WORDS.contains(&word) {
+            return Err(ApiError::invalid(format!("word must be one of {}", WORDS.join(", "))));
+        }
+        check_accepted(client).await?;
+        let members = self.members().await;
+        let query = async |(id, server): (Option<i64>, &Server)| {
+            let response = self.inspector.send(server, word.as_bytes()).await;
+            json!({
+                "id": id,
+                "address": server.to_string(),
+                "text": response.as_deref().unwrap_or_default(),
+                "problem": response.as_ref().err().map(WordError::to_string),
+                "isDisabled": matches!(response, Err(WordError::NotAllowed)),
+            })
+        };
+        Ok(join_all(members.addresses().map(query)).await.into())
+    }
+}

@@ -1,0 +1,84 @@
+//! Opens a tab's session, and reports its state.
+
+use std::time::Duration;
+
+use rookeeper_client::{Client, ClientBuilder, Sasl, State};
+use serde_json::{Value, json};
+
+use super::{Arguments, Reply};
+use crate::Options;
+use crate::error::ApiError;
+use crate::tabs::Tabs;
+
+/// How long a request waits for a server. It covers an election.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The default size limit of a reply. It fits the names of about a million children.
+const REPLY_BYTES_MAX: u32 = 32 << 20;
+
+/// Starts a session. One without credentials needs no server yet, so the page also works while
+/// the ensemble is down.
+pub(super) async fn open(options: &Options, tabs: &Tabs, arguments: &Arguments) -> Reply {
+    let builder = options.settings.connect_to(&options.servers).allow_read_only();
+    let builder = builder
+        .connect_timeout(CONNECT_TIMEOUT)
+        .response_bytes_max(options.settings.reply_bytes_max.unwrap_or(REPLY_BYTES_MAX));
+    if !arguments.has("scheme") {
+        return Ok(json!({ "tab": tabs.open(builder)? }));
+    }
+    let tab = tabs.open(with_credentials(builder, arguments)?)?;
+    let client = tabs.client(&tab)?.ok_or_else(ApiError::refused)?;
+    if let Err(error) = check_accepted(&client).await {
+        tabs.close(&tab);
+        return Err(error);
+    }
+    Ok(json!({ "tab": tab }))
+}
+
+fn with_credentials(
+    builder: ClientBuilder,
+    arguments: &Arguments,
+) -> Result<ClientBuilder, ApiError> {
+    let (user, password) = (arguments.text("user")?, arguments.text("password")?);
+    match arguments.text("scheme")? {
+        "digest" => Ok(builder.credentials("digest", format!("{user}:{password}").as_bytes())),
+        "sasl" => match Sasl::password(user, password).load() {
+            Ok(sasl) => Ok(builder.sasl(sasl)),
+            Err(error) => Err(ApiError::invalid(error.to_string())),
+        },
+        _ => Err(ApiError::invalid("scheme must be digest or sasl")),
+    }
+}
+
+/// Fails unless the server answers this session's requests, as it does not under enforced
+/// authentication.
+pub(super) async fn check_accepted(client: &Client) -> Result<(), ApiError> {
+    match client.exists("/").await.map_err(ApiError::from) {
+        Err(error) if error.kind != "NoAuth" => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// `client` is `None` after the server refused the session.
+pub(super) fn status(options: &Options, client: Option<&Client>) -> Value {
+    let status = client.map(Client::status);
+    let state = match status.map_or(State::AuthFailed, |status| status.state) {
+        State::Connected => "connected",
+        State::ReadOnly => "read-only",
+        State::Connecting => "connecting",
+        State::AuthFailed => "refused",
+        _ => "disconnected",
+    };
+    json!({
+        "servers": options.servers,
+        "isReadOnly": options.is_read_only,
+        "state": state,
+        "session": status.and_then(|status| status.session).map(|id| format!("{:#x}", id.0)),
+        "cause": client.and_then(Client::last_connect_error),
+    })
+}
+
+pub(super) async fn identities(client: &Client) -> Reply {
+    let ids = client.who_am_i().await?;
+    Ok(ids.iter().map(|id| format!("{}:{}", id.scheme(), id.name())).collect())
+}

@@ -1,0 +1,134 @@
+//! Reads of many znodes, for the tree, the search and the recipes.
+//!
+//! The page drives a walk, one batch of paths at a time. The console keeps no state for it, so a
+//! canceled search leaves nothing running.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cli::shared::{matches_pattern, stat_json};
+use futures_util::stream::{self, StreamExt};
+use rookeeper_client::{Client, EventKind, Node, ReadError};
+use serde_json::{Value, json};
+
+use super::{Arguments, Reply};
+use crate::error::ApiError;
+
+/// Requests in flight. Each reply can have a megabyte of data.
+const IN_FLIGHT_MAX: usize = 32;
+
+/// A reply ends early once it has this many names. The page then asks for the remaining paths.
+const SCAN_NAMES_MAX: usize = 100_000;
+
+const PREVIEW_BYTES_MAX: usize = 8 << 10;
+
+/// The characters on each side of a match that a search result shows.
+const EXCERPT_MARGIN: usize = 40;
+
+const SAMPLE_DURATION: Duration = Duration::from_secs(3);
+const SAMPLE_EVENTS_MAX: usize = 10_000;
+
+type Read<'a> = futures_util::future::LocalBoxFuture<'a, Reply>;
+
+/// Reads each of the request's `paths`. A znode that is missing or not readable has the result
+/// `{"error": "NoNode"}` or `{"error": "NoAuth"}`.
+async fn read_each<'a>(arguments: &'a Arguments, read: &dyn Fn(&'a str) -> Read<'a>) -> Reply {
+    let mut reads = stream::iter(arguments.list("paths")?).map(read).buffered(IN_FLIGHT_MAX);
+    let (mut results, mut names) = (Vec::new(), 0);
+    while let Some(result) = reads.next().await.filter(|_| names < SCAN_NAMES_MAX) {
+        let result = match result {
+            Err(ApiError { kind: kind @ ("NoNode" | "NoAuth"), .. }) => json!({ "error": kind }),
+            result => result?,
+        };
+        names += result["names"].as_array().map_or(0, Vec::len);
+        results.push(result);
+    }
+    Ok(results.into())
+}
+
+pub(super) async fn stats(client: &Client, arguments: &Arguments) -> Reply {
+    let read = async |path| {
+        let stat = client.exists(path).await?.ok_or(ReadError::NoNode)?;
+        Ok(json!({ "stat": stat_json(&stat) }))
+    };
+    read_each(arguments, &|path| Box::pin(read(path))).await
+}
+
+pub(super) async fn children(client: &Client, arguments: &Arguments) -> Reply {
+    list(client, arguments.path("path")?).await
+}
+
+async fn list(client: &Client, path: &str) -> Reply {
+    let mut children = client.children(path).await?;
+    children.names.sort_unstable();
+    let mut value = json!({ "stat": stat_json(&children.stat) });
+    value["names"] = children.names.into();
+    Ok(value)
+}
+
+/// Lists each path. If the request has `name` or `value`, also tells whether the znode matches.
+pub(super) async fn scan(client: &Client, arguments: &Arguments) -> Reply {
+    let wanted = |name| arguments.text(name).ok().map(str::to_lowercase);
+    let (pattern, text) = (&wanted("name"), &wanted("value"));
+    let read = async |path: &str| {
+        let mut value = list(client, path).await?;
+        let name = path.rsplit('/').next().unwrap_or_default().to_lowercase();
+        value["hasName"] = pattern.as_ref().is_some_and(|it| matches_pattern(&name, it)).into();
+        if let Some(text) = text
+            && value["stat"]["dataLength"] != 0
+        {
+            value["excerpt"] = excerpt(&client.get(path).await?.data, text).into();
+        }
+        Ok(value)
+    };
+    read_each(arguments, &|path| Box::pin(read(path))).await
+}
+
+/// Returns the text around the first occurrence of `lowercase`, ignoring case.
+fn excerpt(data: &[u8], lowercase: &str) -> Option<String> {
+    let text = String::from_utf8_lossy(data);
+    let folded = text.to_lowercase();
+    let start = folded[..folded.find(lowercase)?].chars().count().saturating_sub(EXCERPT_MARGIN);
+    let mut rest = text.chars().skip(start);
+    let shown: String = rest.by_ref().take(lowercase.len() + 2 * EXCERPT_MARGIN).collect();
+    let ellipsis = |is_cut: bool| if is_cut { "…" } else { "" };
+    Some(format!("{}{shown}{}", ellipsis(start > 0), ellipsis(rest.next().is_some())))
+}
+
+/// Returns the stat of each path, and the start of its data as text.
+pub(super) async fn previews(client: &Client, arguments: &Arguments) -> Reply {
+    let read = async |path| {
+        let Node { mut data, stat, .. } = client.get(path).await?;
+        data.truncate(PREVIEW_BYTES_MAX);
+        Ok(json!({ "stat": stat_json(&stat), "text": String::from_utf8_lossy(&data) }))
+    };
+    read_each(arguments, &|path| Box::pin(read(path))).await
+}
+
+/// Counts the writes to each readable znode for a few seconds, with a recursive watch.
+pub(super) async fn sample_writes(client: &Client) -> Reply {
+    let mut watch = client.watch_subtree("/").await?;
+    let (started, mut counts) = (tokio::time::Instant::now(), BTreeMap::<String, usize>::new());
+    for _ in 0..SAMPLE_EVENTS_MAX {
+        match tokio::time::timeout_at(started + SAMPLE_DURATION, watch.next()).await {
+            Ok(Some(event)) if event.kind == EventKind::Missed => {}
+            Ok(Some(event)) => *counts.entry(event.path).or_default() += 1,
+            Ok(None) | Err(_) => break,
+        }
+    }
+    let counts: Value = counts.into_iter().collect();
+    Ok(json!({ "seconds": started.elapsed().as_secs_f64(), "counts": counts }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_excerpt_surrounds_the_match() {
+        let data = format!("{}Needle{}", "é".repeat(100), "x".repeat(100));
+        let expected = format!("…{}Needle{}…", "é".repeat(40), "x".repeat(40));
+        assert_eq!(excerpt(data.as_bytes(), "needle"), Some(expected));
+        assert_eq!(excerpt(b"\xffhay", "needle"), None);
+    }
+}

@@ -1,0 +1,94 @@
+//! Routes a request to an asset or to the API, and adds the security headers.
+
+use httpd::header::{HeaderName, HeaderValue};
+use httpd::{Handler, Method, Request, Response, StatusCode, respond, respond_text};
+use serde_json::{Value, json};
+use tokio::sync::Semaphore;
+
+use crate::api::{self, Api};
+use crate::error::ApiError;
+use crate::guard::{self, Guard};
+use crate::{Options, assets};
+
+/// The size limit of a request. An import is the largest.
+const BODY_BYTES_MAX: u64 = 48 << 20;
+
+/// Larger requests run one at a time, which bounds their memory.
+const SMALL_BODY_BYTES: u64 = 256 << 10;
+
+/// The header with the key of a tab's session.
+const TAB: HeaderName = HeaderName::from_static("x-rookeeper-tab");
+
+const SECURITY_HEADERS: [(&str, &str); 6] = [
+    (
+        "content-security-policy",
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
+         connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
+         require-trusted-types-for 'script'; trusted-types 'none'",
+    ),
+    ("x-content-type-options", "nosniff"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("x-frame-options", "DENY"),
+    ("referrer-policy", "same-origin"),
+    ("cache-control", "no-store"),
+];
+
+pub(crate) struct App {
+    guard: Guard,
+    api: Api,
+    large_request: Semaphore,
+}
+
+impl App {
+    pub(crate) fn new(options: Options, guard: Guard) -> App {
+        App { guard, api: Api::new(options), large_request: Semaphore::new(1) }
+    }
+
+    async fn route(&self, request: Request) -> Response {
+        if !self.guard.allows_host(&request.head.headers) {
+            let text = "this host name is not allowed; start the console with --allow-host NAME";
+            return respond_text(StatusCode::FORBIDDEN, text);
+        }
+        let path = request.head.uri.path().to_owned();
+        match (request.head.method == Method::POST, path.strip_prefix("/api/")) {
+            (true, Some(operation)) => {
+                let (status, reply) = match self.call(operation, request).await {
+                    Ok(reply) => (StatusCode::OK, reply),
+                    Err(error) => {
+                        (error.status(), json!({ "failure": error.kind, "message": error.message }))
+                    }
+                };
+                respond(status, "application/json", reply.to_string().into_bytes().into())
+            }
+            (false, None) => assets::respond_with(&path),
+            _ => respond_text(StatusCode::METHOD_NOT_ALLOWED, "use POST for /api/, and else GET"),
+        }
+    }
+
+    async fn call(&self, operation: &str, mut request: Request) -> Result<Value, ApiError> {
+        let headers = &request.head.headers;
+        self.guard.check_api(headers)?;
+        let tab = guard::text(headers, &TAB).to_owned();
+        let length = guard::text(headers, &httpd::header::CONTENT_LENGTH).parse::<u64>();
+        let (bytes_max, _permit) = if length.is_ok_and(|length| length > SMALL_BODY_BYTES) {
+            (BODY_BYTES_MAX, Some(api::take_turn(&self.large_request).await?))
+        } else {
+            (SMALL_BODY_BYTES, None)
+        };
+        let body = request.read_body(bytes_max).await;
+        let body = body.map_err(|error| ApiError::invalid(error.to_string()))?;
+        let arguments = api::Arguments::parse(&body)?;
+        drop(body);
+        self.api.run(operation, &tab, &arguments).await
+    }
+}
+
+impl Handler for App {
+    async fn handle(&self, request: Request) -> Response {
+        let mut response = self.route(request).await;
+        for (name, value) in SECURITY_HEADERS {
+            response.headers_mut().insert(name, HeaderValue::from_static(value));
+        }
+        response
+    }
+}

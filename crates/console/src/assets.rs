@@ -1,0 +1,55 @@
+//! The files of `web/`, embedded in the binary.
+
+use httpd::{Response, StatusCode, respond, respond_text};
+
+macro_rules! embed {
+    ($($name:literal)*) => { &[$(($name, include_str!(concat!("../web/", $name)))),*] };
+}
+
+const FILES: &[(&str, &str)] = embed! {
+    "icon.svg" "index.html" "main.js" "style.css"
+    "cluster/chart.js" "cluster/monitor.js" "cluster/page.js"
+    "lib/api.js" "lib/dialog.js" "lib/dom.js" "lib/format.js" "lib/paths.js" "lib/poll.js"
+    "lib/routes.js" "lib/session.js" "lib/walk.js" "lib/widgets.js"
+    "recipes/page.js" "recipes/recognize.js" "recipes/view.js"
+    "sessions/model.js" "sessions/page.js" "sessions/words.js"
+    "shell/account.js" "shell/header.js" "shell/theme.js"
+    "tree/model.js" "tree/page.js" "tree/search.js" "tree/view.js"
+    "znode/acl.js" "znode/change.js" "znode/codec.js" "znode/create.js" "znode/data.js"
+    "znode/diff.js" "znode/subtree.js" "znode/syntax.js" "znode/view.js"
+};
+
+pub(crate) fn respond_with(path: &str) -> Response {
+    let wanted = if path == "/" { "index.html" } else { path.trim_start_matches('/') };
+    let Some((name, text)) = FILES.iter().find(|(name, _)| *name == wanted) else {
+        return respond_text(StatusCode::NOT_FOUND, "not found");
+    };
+    let content_type = match name.rsplit('.').next() {
+        Some("html") => "text/html; charset=utf-8",
+        Some("css") => "text/css; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        _ => "text/javascript; charset=utf-8",
+    };
+    respond(StatusCode::OK, content_type, text.as_bytes().to_vec().into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    #[test]
+    fn every_file_of_the_page_is_embedded() {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("web");
+        let mut paths = vec![root.clone()];
+        while let Some(path) = paths.pop() {
+            if path.is_dir() {
+                paths.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
+            } else {
+                let is_embedded = FILES.iter().any(|(name, _)| root.join(name) == path);
+                assert!(is_embedded, "{} is not in FILES", path.display());
+            }
+        }
+    }
+}

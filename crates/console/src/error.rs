@@ -1,0 +1,69 @@
+//! The errors of API requests.
+
+use cli::shared::ShellError;
+use httpd::StatusCode;
+use rookeeper_client::ErrorCode;
+
+/// A failed request, as the page receives it.
+#[derive(Debug)]
+pub(crate) struct ApiError {
+    /// What the page acts on: one of ZooKeeper's error names, or one of the console's own.
+    pub(crate) kind: &'static str,
+    pub(crate) message: String,
+}
+
+impl ApiError {
+    pub(crate) fn new(kind: &'static str, message: impl Into<String>) -> ApiError {
+        ApiError { kind, message: message.into() }
+    }
+
+    pub(crate) fn invalid(message: impl Into<String>) -> ApiError {
+        ApiError::new("Invalid", message)
+    }
+
+    pub(crate) fn refused() -> ApiError {
+        ApiError::new("AuthFailed", "the server requires valid credentials")
+    }
+
+    /// A refusal by ZooKeeper is the regular result of a valid request, so its status is 200.
+    pub(crate) fn status(&self) -> StatusCode {
+        match self.kind {
+            "Forbidden" | "ReadOnly" | "Token" => StatusCode::FORBIDDEN,
+            "Invalid" => StatusCode::BAD_REQUEST,
+            "Busy" => StatusCode::SERVICE_UNAVAILABLE,
+            _ => StatusCode::OK,
+        }
+    }
+
+    fn from_code(code: Option<ErrorCode>, message: String) -> ApiError {
+        let kind = match code {
+            Some(ErrorCode::NoNode) => "NoNode",
+            Some(ErrorCode::NoAuth) => "NoAuth",
+            Some(ErrorCode::BadVersion) => "BadVersion",
+            Some(ErrorCode::ConnectionLoss | ErrorCode::SessionExpired) => "Disconnected",
+            Some(ErrorCode::AuthFailed | ErrorCode::SessionClosedRequireSaslAuth) => {
+                return ApiError::refused();
+            }
+            _ => "Failed",
+        };
+        ApiError { kind, message }
+    }
+}
+
+impl From<ShellError> for ApiError {
+    fn from(error: ShellError) -> ApiError {
+        ApiError::from_code(error.code, error.text.replacen(" : ", ": ", 1))
+    }
+}
+
+macro_rules! from_client_errors {
+    ($($error:ident)*) => {$(
+        impl From<rookeeper_client::$error> for ApiError {
+            fn from(error: rookeeper_client::$error) -> ApiError {
+                ApiError::from_code(error.code(), error.to_string())
+            }
+        }
+    )*};
+}
+
+from_client_errors! { AccessError CreateError ReadError SetAclError SetError }

@@ -1,0 +1,159 @@
+//! The web console: serves the page in `web/`, and runs its requests as a ZooKeeper client.
+//!
+//! # Invariants
+//! - Each browser tab has its own ZooKeeper session, with the credentials entered there.
+//! - The console's address and identity are available only to users of its own machine, or to
+//!   holders of its access token.
+//! - It sets no lasting watch, and sends only pings to a server while no page asks for more.
+//! - Connections, sessions, request bodies and subtree operations are bounded.
+
+mod api;
+mod app;
+mod assets;
+mod error;
+mod guard;
+mod listener;
+mod socket;
+mod tabs;
+
+use std::io;
+use std::net::{SocketAddr, TcpListener};
+use std::thread;
+
+use cli::ClientSettings;
+use rookeeper_client::AddressError;
+
+use crate::app::App;
+use crate::guard::Guard;
+
+/// The port of the console, unless another is chosen.
+pub const DEFAULT_PORT: u16 = 8180;
+
+/// The settings of a console.
+pub struct Options {
+    /// The address to bind.
+    pub listen: SocketAddr,
+    /// The connect string of the servers.
+    pub servers: String,
+    /// TLS and SASL for the connections to the servers.
+    pub settings: ClientSettings,
+    /// Refuse every write.
+    pub is_read_only: bool,
+    /// The host names, besides `localhost`, under which browsers may reach the console.
+    pub allowed_hosts: Vec<String>,
+    /// The access token. Without one, a random token is made if the settings need it.
+    pub token: Option<String>,
+    /// The key and certificate for HTTPS.
+    pub https: Option<tls::Context>,
+}
+
+impl Options {
+    /// The settings of a plain console on loopback.
+    #[must_use]
+    pub fn on_loopback(port: u16, servers: String) -> Options {
+        Options {
+            listen: SocketAddr::from(([127, 0, 0, 1], port)),
+            servers,
+            settings: ClientSettings::default(),
+            is_read_only: false,
+            allowed_hosts: Vec::new(),
+            token: None,
+            https: None,
+        }
+    }
+
+    /// True if a user of the console would gain something: the address of another machine, which
+    /// `ip` ACLs and firewalls may trust, or the identity that the console was started with.
+    fn needs_token(&self) -> bool {
+        let security = &self.settings.security;
+        let has_key = security.tls().is_some_and(|it| it.context().settings().key_store.is_some());
+        let is_remote = !self.listen.ip().is_loopback() || !self.allowed_hosts.is_empty();
+        is_remote || has_key || security.sasl().is_some()
+    }
+}
+
+/// Why a console did not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// The connect string is invalid.
+    #[error(transparent)]
+    Servers(#[from] AddressError),
+    /// The port is not available.
+    #[error("cannot listen on {0}: {1}")]
+    Listen(SocketAddr, io::Error),
+    /// The system refused a resource.
+    #[error(transparent)]
+    System(#[from] io::Error),
+}
+
+/// A console whose port is open.
+pub struct Console {
+    listener: TcpListener,
+    options: Options,
+    url: String,
+}
+
+impl Console {
+    /// Opens the port.
+    pub fn bind(mut options: Options) -> Result<Console, StartError> {
+        options.settings.connect_to(&options.servers).servers()?;
+        let listener = TcpListener::bind(options.listen)
+            .map_err(|error| StartError::Listen(options.listen, error))?;
+        listener.set_nonblocking(true)?;
+        let mut fragment = String::new();
+        if options.token.is_none() && options.needs_token() {
+            let token = options.token.insert(guard::random_token()?);
+            fragment = format!("#token={token}");
+        }
+        let address = listener.local_addr()?;
+        let host = match options.allowed_hosts.first() {
+            Some(name) if !address.ip().is_loopback() => format!("{name}:{}", address.port()),
+            _ if address.ip().is_unspecified() => format!("localhost:{}", address.port()),
+            _ => address.to_string(),
+        };
+        let scheme = if options.https.is_some() { "https" } else { "http" };
+        Ok(Console { listener, options, url: format!("{scheme}://{host}/{fragment}") })
+    }
+
+    /// The address to open in a browser. It includes the access token if that is random.
+    #[must_use]
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+
+    /// Serves on this thread. Returns only if the system refuses a resource at the start.
+    pub fn serve(self) -> io::Result<()> {
+        let Console { listener, mut options, .. } = self;
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let (https, guard) = (options.https.take(), Guard::new(&options));
+        let serve = listener::serve(listener, https, App::new(options, guard));
+        tokio::task::LocalSet::new().block_on(&runtime, serve)
+    }
+
+    /// Serves on a new thread until the process ends, and passes a failure to `report`.
+    pub fn spawn(self, report: fn(&io::Error)) {
+        let serve = move || self.serve().unwrap_or_else(|error| report(&error));
+        if let Err(error) = thread::Builder::new().name("console".into()).spawn(serve) {
+            report(&error);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rookeeper_client::{Sasl, Security};
+
+    use super::*;
+
+    /// C-124
+    #[test]
+    fn a_token_is_needed_where_the_console_has_something_to_lend() {
+        let local = || Options::on_loopback(0, "localhost".into());
+        assert!(!local().needs_token());
+        assert!(Options { listen: ([0, 0, 0, 0], 0).into(), ..local() }.needs_token());
+        assert!(Options { allowed_hosts: vec!["proxy".into()], ..local() }.needs_token());
+        let security = Security::from_properties_with([("", ""); 0], Sasl::password("a", "b"));
+        let settings = ClientSettings { security: security.unwrap(), reply_bytes_max: None };
+        assert!(Options { settings, ..local() }.needs_token());
+    }
+}

@@ -1,0 +1,46 @@
+//! Accepts the connections of browsers.
+
+use std::io;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use httpd::Service;
+use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
+use tokio::task::spawn_local;
+
+use crate::app::App;
+use crate::socket::Socket;
+
+/// Further connections wait in the listen queue. A browser opens up to six.
+const CONNECTIONS_MAX: usize = 256;
+
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Backoff after a failed accept, which usually means that no file descriptor is free.
+const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+
+pub(crate) async fn serve(
+    listener: std::net::TcpListener,
+    https: Option<tls::Context>,
+    app: App,
+) -> io::Result<()> {
+    let listener = TcpListener::from_std(listener)?;
+    let service = Rc::new(Service::new(app, IDLE_TIMEOUT));
+    let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    while let Ok(slot) = slots.clone().acquire_owned().await {
+        let Ok((stream, peer)) = listener.accept().await else {
+            tokio::time::sleep(ACCEPT_RETRY).await;
+            continue;
+        };
+        let tls = https.as_ref().map(|context| context.accept(peer.ip())).transpose();
+        let (Ok(tls), Ok(())) = (tls, stream.set_nodelay(true)) else { continue };
+        let service = service.clone();
+        spawn_local(async move {
+            service.serve(&Socket::new(stream, tls), peer).await;
+            drop(slot);
+        });
+    }
+    Ok(())
+}

@@ -1,0 +1,140 @@
+// The cluster page: members, plots and events.
+
+import { fill, h, patch } from "../lib/dom.js";
+import { bytes, compact, dateTime, number } from "../lib/format.js";
+import { badge, card, emptyState, facts, loading, table } from "../lib/widgets.js";
+import { Chart } from "./chart.js";
+import { epochOf, findIn, isServing, memberName, monitor, primaryOf } from "./monitor.js";
+
+/** @import { Member, Sample } from "../lib/api.js" */
+/** @typedef {(now: Member, before: Member | undefined, seconds: number) => number | null | undefined} Measure */
+
+/** @type {Record<string, string>} */
+const TONES = {
+  healthy: "good",
+  degraded: "warn",
+  unavailable: "bad",
+  unreachable: "bad",
+  leader: "accent",
+  standalone: "accent",
+  follower: "good",
+  observer: "good",
+  down: "bad",
+};
+
+/** @param {Sample} sample */
+export const healthBadge = (sample) => badge(sample.health, TONES[sample.health]);
+
+/** @type {import("../lib/routes.js").Page} */
+export function clusterPage(root, _route, signal) {
+  const [summary, members, events] = [h("section", { class: "card summary" }, loading()), h("div"), h("div")];
+  const charts = [new Chart(), new Chart(), new Chart(), new Chart()];
+  const [hint, lastEvent] = [h("p", { class: "hint" }), h("div", { role: "status" })];
+  fill(root, summary);
+  function draw() {
+    const sample = monitor.latest;
+    if (!sample) return;
+    if (!members.isConnected) {
+      const grid = h(
+        "div",
+        { class: "columns" },
+        charts.map((chart) => chart.element),
+      );
+      root.append(card("Members", [lastEvent], members), grid, hint, card("Events", [], events));
+    }
+    const hasMetrics = monitor.samples.some((it) => it.members.some((member) => member.metrics));
+    patch(summary, describeEnsemble(sample));
+    patch(members, describeMembers(sample));
+    patch(lastEvent, listEvents(monitor.events.slice(0, 1)));
+    patch(
+      events,
+      monitor.events.length > 0
+        ? listEvents(monitor.events)
+        : emptyState("No events", "Elections and outages appear here as they happen."),
+    );
+    patch(hint, !hasMetrics && "Add mntr to 4lw.commands.whitelist to plot memory and current latency.");
+    for (const [index, plot] of plots(sample, hasMetrics).entries()) charts[index]?.draw(plot);
+  }
+  monitor.follow(draw, signal);
+  draw();
+}
+
+/** @param {Sample} sample */
+function describeEnsemble(sample) {
+  const [primary, before] = [primaryOf(sample), monitor.samples.at(-2)];
+  const earlier = before && primaryOf(before)?.zxid;
+  const isComparable = before && earlier && primary?.zxid && epochOf(earlier) === epochOf(primary.zxid);
+  const writes = isComparable ? Number(BigInt(primary.zxid ?? 0) - BigInt(earlier)) : -1;
+  return facts([
+    ["Health", healthBadge(sample)],
+    ["Serving", `${sample.members.filter(isServing).length} of ${sample.members.length}`],
+    ["Leader", primary?.role === "standalone" ? "standalone" : primary ? memberName(primary) : "none"],
+    ["Epoch", number(primary?.zxid ? epochOf(primary.zxid) : null)],
+    ["Writes/s", number(before && writes >= 0 ? Math.round((1000 * writes) / (sample.timeMs - before.timeMs)) : null)],
+    ["Znodes", number(primary?.znodes)],
+  ]);
+}
+
+/** @param {Sample} sample */
+function describeMembers({ members }) {
+  const headings = ["ID", "Role", "Address", "Zxid", "#Lag", "#Latency avg/max", "#Connections", "Version"];
+  const rows = members.map((it) => [
+    number(it.id),
+    badge(it.role.replace("not-", "not "), TONES[it.role] ?? "warn"),
+    h("span", { class: "mono nowrap" }, it.address ?? "unknown"),
+    h("span", { class: "mono nowrap" }, it.zxid ?? "–"),
+    number(it.lag),
+    it.latencyAvgMs === null ? "–" : `${number(it.latencyAvgMs)} / ${number(it.latencyMaxMs)} ms`,
+    number(it.connections),
+    h("span", { class: "nowrap", title: it.version ?? "" }, it.version?.replace(/-+[0-9a-f]{7,}.*|,.*/, "") ?? "–"),
+  ]);
+  const problems = members.map((it) => it.error && h("p", { class: "hint" }, `${memberName(it)}: ${it.error}`));
+  return [table(headings, rows), ...problems];
+}
+
+/** @param {typeof monitor.events} events */
+const listEvents = (events) =>
+  h(
+    "ul",
+    { class: "events" },
+    events.map(({ date, text, tone }) => h("li", { class: tone }, h("time", {}, dateTime(date)), text)),
+  );
+
+/** The increase of a counter, unless it was reset. @param {number | null} [now] @param {number | null} [before] */
+const increase = (now, before) =>
+  typeof now === "number" && typeof before === "number" && now >= before ? now - before : NaN;
+
+/** @type {Measure} */
+function currentLatency({ metrics }, before) {
+  const requests = increase(metrics?.latencyCount, before?.metrics?.latencyCount);
+  return requests === 0 ? 0 : increase(metrics?.latencySumMs, before?.metrics?.latencySumMs) / requests;
+}
+
+/** @param {Sample} latest @param {boolean} hasMetrics */
+function plots(latest, hasMetrics) {
+  const { samples, events } = monitor;
+  const [times, marks] = [samples.map((it) => it.timeMs), events.map((it) => it.timeMs)];
+  /** @param {string} title @param {(value: number) => string} format @param {Measure} measure */
+  function plot(title, format, measure) {
+    const series = latest.members.map((member) => ({
+      name: memberName(member),
+      values: samples.map((sample, index) => {
+        const [now, before] = [findIn(member, sample), samples[index - 1]];
+        const value = now && measure(now, findIn(member, before), (sample.timeMs - (before?.timeMs ?? 0)) / 1000);
+        return typeof value === "number" && Number.isFinite(value) ? value : null;
+      }),
+    }));
+    return { title, times, series, marks, format };
+  }
+  const ms = (/** @type {number} */ value) => `${compact(value)} ms`;
+  return [
+    plot("Requests per second", compact, (now, before, seconds) => increase(now.received, before?.received) / seconds),
+    hasMetrics
+      ? plot("Latency", ms, currentLatency)
+      : plot("Average latency since start", ms, (now) => now.latencyAvgMs),
+    plot("Connections", compact, (now) => now.connections),
+    hasMetrics
+      ? plot("Memory for znode data", bytes, (now) => now.metrics?.dataBytes)
+      : plot("Znodes", compact, (now) => now.znodes),
+  ];
+}

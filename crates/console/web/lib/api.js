@@ -1,0 +1,150 @@
+// Calls the console's API in this tab's ZooKeeper session.
+
+/**
+ * @typedef {object} Stat
+ * @property {string} cZxid
+ * @property {string} mZxid
+ * @property {string} pZxid
+ * @property {number} ctime
+ * @property {number} mtime
+ * @property {number} cversion
+ * @property {number} dataVersion
+ * @property {number} aclVersion
+ * @property {string} ephemeralOwner
+ * @property {number} dataLength
+ * @property {number} numChildren
+ *
+ * @typedef {object} Member
+ * @property {number | null} id
+ * @property {string | null} address
+ * @property {string} role
+ * @property {string | null} zxid
+ * @property {string | null} version
+ * @property {string | null} error
+ * @property {number | null} lag
+ * @property {number | null} latencyAvgMs
+ * @property {number | null} latencyMaxMs
+ * @property {number | null} connections
+ * @property {number | null} znodes
+ * @property {number | null} received
+ * @property {{ dataBytes: number, latencySumMs: number, latencyCount: number } | null} metrics
+ *
+ * @typedef {{ timeMs: number, health: string, members: Member[] }} Sample
+ * @typedef {string | null} MaybeText
+ * @typedef {{ servers: string, isReadOnly: boolean, state: string, session: MaybeText, cause: MaybeText }} Status
+ * @typedef {{ stat: Stat, acl: string[], isReadable: boolean, data: MaybeText }} Znode
+ * @typedef {{ id: number | null, address: string, text: string, problem: MaybeText, isDisabled: boolean }} WordResponse
+ * @typedef {{ znodes: number, bytes: number, ephemerals: number, unreadable: number }} Extent
+ * @typedef {{ znodes: number, skipped: number }} Outcome
+ * @typedef {Outcome & { differences: { path: string, is: "left" | "right" | "other" }[] }} Comparison
+ *
+ * @typedef {object} Entry One result of a read of many paths.
+ * @property {"NoNode" | "NoAuth"} [error]
+ * @property {Stat} [stat]
+ * @property {string[]} [names]
+ * @property {string} [text]
+ * @property {boolean} [hasName]
+ * @property {string | null} [excerpt]
+ *
+ * @typedef {{
+ *   open: { tab: string }, close: {}, status: Status, identities: string[], cluster: Sample,
+ *   word: WordResponse[], stats: Entry[], scan: Entry[], previews: Entry[],
+ *   children: { stat: Stat, names: string[] }, sample: { seconds: number, counts: Record<string, number> },
+ *   get: Znode, set: { stat: Stat }, "set-acl": { stat: Stat }, create: { path: string },
+ *   count: Extent, delete: { znodes: number }, copy: Outcome, import: Outcome,
+ *   export: Outcome & { text: string }, compare: Comparison, "preview-import": Comparison,
+ *   digest: { id: string }, "check-yaml": { problem: string | null },
+ * }} Replies
+ */
+
+/** The most paths that one request may have. */
+export const BATCH = 256;
+
+/** The owner of a znode that is not ephemeral. */
+export const NO_OWNER = "0x0";
+
+/** Deadlines of a request. Operations on subtrees take longer. */
+const TIMEOUT_MS = 30_000;
+const SUBTREE_TIMEOUT_MS = 600_000;
+const SUBTREE_OPERATIONS = ["count", "delete", "copy", "import", "export", "compare", "preview-import"];
+
+export class ApiError extends Error {
+  /** @param {string} kind @param {string} message */
+  constructor(kind, message) {
+    super(message);
+    this.kind = kind;
+  }
+}
+
+/** @param {unknown} error @param {string} kind */
+export const isKind = (error, kind) => error instanceof ApiError && error.kind === kind;
+
+/** @type {Promise<void> | undefined} */
+let opening;
+
+/**
+ * Calls an operation. If the tab has no session, opens one without credentials.
+ * @template {keyof Replies} Operation
+ * @param {Operation} operation
+ * @param {object} [body]
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Replies[Operation]>}
+ */
+export async function call(operation, body = {}, signal) {
+  const tab = sessionStorage.getItem("tab");
+  try {
+    if (tab) return await post(operation, body, signal);
+  } catch (error) {
+    if (!isKind(error, "NoSession")) throw error;
+  }
+  if (sessionStorage.getItem("tab") === tab) await (opening ??= openSession().finally(() => (opening = undefined)));
+  return post(operation, body, signal);
+}
+
+/**
+ * Replaces the tab's session. The browser does not store the password.
+ * @param {{ scheme: string, user: string, password: string }} [credentials]
+ */
+export async function openSession(credentials) {
+  const { tab } = await post("open", credentials ?? {});
+  const closed = post("close", {});
+  sessionStorage.setItem("tab", tab);
+  sessionStorage.setItem("user", credentials?.user ?? "");
+  await closed;
+}
+
+/** The name that was entered for this tab's session, if any. */
+export const currentUser = () => sessionStorage.getItem("user") ?? "";
+
+/** @param {string} token */
+export const setToken = (token) => sessionStorage.setItem("token", token);
+
+/**
+ * @template {keyof Replies} Operation
+ * @param {Operation} operation
+ * @param {object} body
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Replies[Operation]>}
+ */
+async function post(operation, body, signal) {
+  const deadline = AbortSignal.timeout(SUBTREE_OPERATIONS.includes(operation) ? SUBTREE_TIMEOUT_MS : TIMEOUT_MS);
+  /** @type {Record<string, string>} */
+  const headers = { "Content-Type": "application/json", "X-Rookeeper-Tab": sessionStorage.getItem("tab") ?? "" };
+  const token = sessionStorage.getItem("token");
+  if (token) headers["Authorization"] = `Bearer ${token}`;
+  const request = { method: "POST", headers, body: JSON.stringify(body) };
+  let response, text;
+  try {
+    response = await fetch(`api/${operation}`, { ...request, signal: AbortSignal.any([deadline, signal ?? deadline]) });
+    text = await response.text();
+  } catch {
+    signal?.throwIfAborted();
+    throw new ApiError("Offline", "the console does not respond");
+  }
+  if (response.headers.get("Content-Type") !== "application/json") {
+    throw new ApiError("Failed", `HTTP ${response.status}: ${text.slice(0, 200)}`);
+  }
+  const reply = JSON.parse(text);
+  if (reply.failure) throw new ApiError(reply.failure, reply.message);
+  return reply;
+}

@@ -1,0 +1,33 @@
+// The address of each view. It is in the URL's fragment, so paths never reach a proxy's log.
+
+import { normalize } from "./paths.js";
+
+/** @typedef {{ page: string, path: string, query: URLSearchParams }} Route */
+
+/**
+ * Shows a page in `root` until `signal` aborts. A returned function takes later routes of the same
+ * page; without one, the page is shown anew.
+ * @typedef {(root: HTMLElement, route: Route, signal: AbortSignal) => ((route: Route) => void) | void} Page
+ */
+
+/** @param {string} path */
+export const znodeUrl = (path) => `#/tree${path.split("/").map(encodeURIComponent).join("/")}`;
+
+/** @param {string} id */
+export const sessionUrl = (id) => `#/sessions/${encodeURIComponent(id)}`;
+
+/** @returns {Route} */
+export function currentRoute() {
+  const [, page = "", path = "", query] = /^#\/([^/?]*)([^?]*)\??(.*)/.exec(location.hash) ?? [];
+  return { page, path: normalize(decode(path)), query: new URLSearchParams(query) };
+}
+
+/** @param {string} text */
+function decode(text) {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    // A typed path can have a plain percent sign.
+    return text;
+  }
+}

@@ -1,0 +1,148 @@
+// The recipes page: finds the locks, elections, queues, groups and services in the tree.
+
+import { fill, h, patch } from "../lib/dom.js";
+import { count, number } from "../lib/format.js";
+import { normalize, parentOf } from "../lib/paths.js";
+import { poll } from "../lib/poll.js";
+import { Walk } from "../lib/walk.js";
+import {
+  button,
+  emptyState,
+  errorNotice,
+  showError,
+  field,
+  loading,
+  select,
+  textInput,
+  truncation,
+} from "../lib/widgets.js";
+import { kindByNames, mayBeMember, readRecipe } from "./recognize.js";
+import { recipeCard } from "./view.js";
+
+/** The scan pauses after this many znodes. */
+const SCAN_PAGE = 5000;
+
+const SHOWN_MAX = 30;
+const REFRESH_MS = 2000;
+
+/** Refreshing waits a millisecond longer for this many children that it has listed. */
+const NAMES_PER_MS = 10;
+
+const KINDS = {
+  "": "All",
+  Lock: "Locks",
+  Election: "Elections",
+  Semaphore: "Semaphores",
+  Queue: "Queues",
+  Member: "Groups and services",
+};
+
+/** @type {import("../lib/routes.js").Page} */
+export function recipesPage(root, { query }, signal) {
+  const [start, kind] = [
+    textInput(query.get("under") ?? "/", { class: "mono" }),
+    select(KINDS, query.get("kind") ?? ""),
+  ];
+  const output = h("div", { class: "stack" });
+  let running = new AbortController();
+  function scan() {
+    const under = normalize(start.value);
+    history.replaceState(null, "", `#/recipes?${new URLSearchParams({ under, kind: kind.value })}`);
+    running.abort();
+    running = new AbortController();
+    showRecipes(output, new Walk(under), kind.value, AbortSignal.any([signal, running.signal]));
+  }
+  const form = h(
+    "form",
+    { class: "card toolbar" },
+    field("Under", start),
+    field("Kind", kind),
+    h("button", { class: "primary" }, "Scan"),
+  );
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    scan();
+  });
+  kind.onchange = scan;
+  fill(root, form, output);
+  scan();
+}
+
+/** @param {HTMLElement} output @param {Walk} walk @param {string} wanted @param {AbortSignal} signal */
+function showRecipes(output, walk, wanted, signal) {
+  /** The znodes whose children look like a recipe. @type {Set<string>} */
+  const candidates = new Set();
+  const [status, problem, list] = [
+    h("p", { class: "hint", role: "status" }),
+    h("div"),
+    h("div", { class: "stack" }, loading()),
+  ];
+  fill(output, status, problem, list);
+  let [isScanning, listed] = [true, 0];
+
+  async function scan() {
+    isScanning = true;
+    try {
+      for (const limit = walk.visited + SCAN_PAGE; !walk.isDone && walk.visited < limit;) {
+        fill(status, `Scanning: ${number(walk.visited)} of ${count(walk.found, "znode")}`);
+        await walk.step((path, entry) => collect(candidates, wanted, path, entry), signal);
+      }
+    } catch (error) {
+      output.insertBefore(errorNotice(error), problem);
+    }
+    isScanning = false;
+    const skipped = walk.unreadable > 0 && `, ${number(walk.unreadable)} not readable`;
+    fill(
+      status,
+      `Scanned ${number(walk.visited)} of ${count(walk.found, "znode")}`,
+      skipped,
+      ". ",
+      !walk.isDone && button("Continue", scan),
+    );
+    refresh();
+  }
+
+  async function update() {
+    if (isScanning) return;
+    const paths = [...candidates].sort();
+    const recipes = [];
+    let next = 0;
+    for (; next < paths.length && recipes.length < SHOWN_MAX; next++) {
+      const recipe = await readRecipe(paths[next] ?? "", signal);
+      if (recipe) recipes.push(recipe);
+    }
+    listed = recipes.reduce((sum, recipe) => sum + recipe.total, 0);
+    fill(problem);
+    const none = emptyState(
+      "No recipes found",
+      "Locks, elections, queues, groups and services appear here while they have participants.",
+    );
+    patch(
+      list,
+      recipes.length > 0 ? recipes.map(recipeCard) : none,
+      next < paths.length && truncation(recipes.length, paths.length),
+    );
+  }
+
+  const refresh = poll(
+    signal,
+    () => REFRESH_MS + listed / NAMES_PER_MS,
+    update,
+    (error) => showError(problem, error),
+  );
+  scan();
+}
+
+/**
+ * Adds the znode or its parent to the candidates. Returns whether its children need a visit.
+ * @param {Set<string>} candidates
+ * @param {string} wanted
+ * @param {string} path
+ * @param {import("../lib/api.js").Entry} entry
+ */
+function collect(candidates, wanted, path, entry) {
+  const { kind } = kindByNames(path, entry.names ?? []);
+  if (kind && (!wanted || wanted === kind)) candidates.add(path);
+  if (mayBeMember(path, entry) && (!wanted || wanted === "Member")) candidates.add(parentOf(path));
+  return !kind;
+}

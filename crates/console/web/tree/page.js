@@ -1,0 +1,44 @@
+// The tree page: the tree beside the selected znode.
+
+import { fill, h } from "../lib/dom.js";
+import { normalize } from "../lib/paths.js";
+import { znodeUrl } from "../lib/routes.js";
+import { textInput } from "../lib/widgets.js";
+import { showZnode } from "../znode/view.js";
+import { TreeView } from "./view.js";
+
+/** @type {import("../lib/routes.js").Page} */
+export function treePage(root, route, signal) {
+  const detail = h("div", { class: "detail" });
+  const address = textInput("", { class: "mono", "aria-label": "Go to path", placeholder: "Go to path" });
+  let shown = new AbortController();
+  signal.addEventListener("abort", () => shown.abort());
+
+  /** @param {string} path */
+  function show(path) {
+    shown.abort();
+    shown = new AbortController();
+    address.value = path;
+    tree.select(path);
+    showZnode(detail, path, shown.signal, tree.refresh);
+  }
+
+  /** @param {string} path @param {boolean} isBrowsing True for a key, which adds no entry to the history. */
+  function navigate(path, isBrowsing) {
+    history[isBrowsing ? "replaceState" : "pushState"](null, "", znodeUrl(path));
+    show(path);
+  }
+
+  /** @param {SubmitEvent} event */
+  function onsubmit(event) {
+    event.preventDefault();
+    navigate(normalize(address.value), false);
+    tree.element.focus();
+  }
+
+  const tree = new TreeView(navigate, signal);
+  fill(root, h("aside", {}, h("form", { onsubmit }, address), tree.problem, tree.element), detail);
+  show(route.path);
+  tree.element.focus();
+  return ({ path }) => show(path);
+}

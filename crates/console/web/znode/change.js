@@ -1,0 +1,102 @@
+// Reviews and writes a change of a znode's data or ACL, resolves a conflict, and undoes the last one.
+
+import { call, isKind } from "../lib/api.js";
+import { Dialog } from "../lib/dialog.js";
+import { h } from "../lib/dom.js";
+import { visible } from "../lib/format.js";
+import { notice, toast } from "../lib/widgets.js";
+import { decode, fromBase64, hexDump } from "./codec.js";
+import { diffView } from "./diff.js";
+import { indentJson, isMinifiedJson } from "./syntax.js";
+
+/** @import { Znode } from "../lib/api.js" */
+
+/**
+ * @typedef {object} Change
+ * @property {string} path
+ * @property {"data" | "acl"} part
+ * @property {string} format The format in which data is compared.
+ * @property {Znode} before The znode as the user saw it.
+ * @property {Znode} after The same znode, with the part changed.
+ * @property {() => void} onDone
+ * @property {boolean} [isUndo]
+ */
+
+/** The change that reverts the last edit in this tab. @type {Change | undefined} */
+let undo;
+
+/** @param {string} path */
+export const canUndo = (path) => undo?.path === path;
+
+/** @param {() => void} onDone */
+export function undoLastEdit(onDone) {
+  if (!undo) return;
+  const [change, dialog] = [{ ...undo, onDone }, new Dialog(`Undo the last edit of ${visible(undo.path)}`, "wide")];
+  dialog.load(() => review(dialog, change));
+}
+
+/**
+ * The step that shows the difference, and writes it if the znode still has the version of `before`.
+ * @param {Dialog} dialog
+ * @param {Change} change
+ * @param {{ warning?: string | undefined, back?: () => void }} [extras]
+ * @returns {Promise<import("../lib/dialog.js").Step>}
+ */
+export async function review(dialog, change, { warning, back } = {}) {
+  return {
+    content: [warning && notice(warning), await difference(change, change.before, change.after)],
+    action: change.isUndo ? "Undo" : "Save",
+    run: () => write(dialog, change, back),
+    ...(back && { back }),
+  };
+}
+
+/** @param {Dialog} dialog @param {Change} change @param {(() => void) | undefined} back */
+async function write(dialog, change, back) {
+  const { path, part, before, after } = change;
+  const { cZxid, dataVersion, aclVersion } = before.stat;
+  try {
+    const { stat } =
+      part === "data"
+        ? await call("set", { path, data: after.data, version: dataVersion, cZxid })
+        : await call("set-acl", { path, acl: after.acl, version: aclVersion, cZxid });
+    undo = change.isUndo ? undefined : { ...change, before: { ...after, stat }, after: before, isUndo: true };
+  } catch (error) {
+    if (!isKind(error, "BadVersion")) throw error;
+    return showConflict(dialog, change, back);
+  }
+  dialog.close();
+  toast(change.isUndo ? "The edit was undone." : "Saved.");
+  change.onDone();
+}
+
+/** @param {Dialog} dialog @param {Change} change @param {(() => void) | undefined} back */
+async function showConflict(dialog, change, back) {
+  const current = await call("get", { path: change.path });
+  const version = change.part === "data" ? current.stat.dataVersion : current.stat.aclVersion;
+  const how = current.stat.cZxid === change.before.stat.cZxid ? "changed" : "deleted and created again";
+  dialog.show({
+    content: [
+      notice(`Nothing was saved: the znode was ${how} meanwhile, and is at version ${version}.`, "bad"),
+      h("h3", {}, "The other change"),
+      await difference(change, change.before, current),
+      h("h3", {}, "What overwriting it would change"),
+      await difference(change, current, change.after),
+    ],
+    action: `Overwrite version ${version}`,
+    isDangerous: true,
+    run: () => write(dialog, { ...change, before: current }, back),
+    ...(back && { back }),
+  });
+}
+
+/** @param {Change} change @param {Znode} one @param {Znode} other */
+async function difference({ part, format }, one, other) {
+  if (part === "acl") return diffView(one.acl.join("\n"), other.acl.join("\n"));
+  const [left, right] = [fromBase64(one.data), fromBase64(other.data)];
+  // Data that is not text in this format is compared in hex.
+  const texts =
+    format === "hex" ? undefined : await Promise.all([decode(left, format), decode(right, format)]).catch(() => {});
+  if (format === "json" && texts?.every(isMinifiedJson)) return diffView(indentJson(texts[0]), indentJson(texts[1]));
+  return diffView(...(texts ?? [hexDump(left), hexDump(right)]));
+}

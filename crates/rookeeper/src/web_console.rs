@@ -1,0 +1,138 @@
+//! `rookeeper console`, and the console of `rookeeper server` and `rookeeper ensemble`.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+
+use cli::{ClientSettings, SecurityOptions};
+use console::{Console, DEFAULT_PORT, Options, StartError};
+use server::config::WebConsole;
+use tools::{eprint_line, outln};
+
+const TOKEN: &str = "ROOKEEPER_CONSOLE_TOKEN";
+const TOKEN_LENGTH_MIN: usize = 16;
+const KEY_STORE_PASSWORD: &str = "ROOKEEPER_HTTPS_KEY_STORE_PASSWORD";
+
+#[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper console --server zk1:2181,zk2:2181,zk3:2181
+  rookeeper console --read-only --listen 0.0.0.0:8443 --allow-host zk.example --https zk.pem
+
+If other machines can reach the console, or it has a key store or SASL credentials, it requires an
+access token. That is random and part of the printed address, unless ROOKEEPER_CONSOLE_TOKEN is set.")]
+pub(crate) struct Arguments {
+    /// Servers, and an optional chroot: a:2181,b:2181/app.
+    #[arg(
+        long,
+        env = "ROOKEEPER_SERVER",
+        default_value = "localhost:2181",
+        value_name = "SERVERS"
+    )]
+    server: String,
+
+    /// The address to serve on. Port 0 lets the system choose.
+    #[arg(long, value_name = "IP:PORT", default_value_t = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT)))]
+    listen: SocketAddr,
+
+    /// Refuse every write.
+    #[arg(long)]
+    read_only: bool,
+
+    /// A host name under which browsers reach the console, besides localhost. Can be repeated.
+    #[arg(long, value_name = "NAME", value_parser = parse_host)]
+    allow_host: Vec<String>,
+
+    /// Serve HTTPS with this key and certificate, as PEM, JKS or PKCS12. A password is read from
+    /// ROOKEEPER_HTTPS_KEY_STORE_PASSWORD.
+    #[arg(long, value_name = "FILE")]
+    https: Option<PathBuf>,
+
+    // Declares the options. `run_client` loads them into `ClientSettings`.
+    #[command(flatten)]
+    _security: SecurityOptions,
+}
+
+fn parse_host(name: &str) -> Result<String, &'static str> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+    let is_name = !name.is_empty() && name.bytes().all(is_plain);
+    is_name.then(|| name.to_owned()).ok_or("expected a host name, without a scheme or port")
+}
+
+pub(crate) fn run(arguments: Arguments, settings: ClientSettings) -> u8 {
+    let Err((exit_code, message)) = serve(arguments, settings) else { return 0 };
+    eprint_line(&format!("rookeeper console: {message}"));
+    exit_code
+}
+
+fn serve(arguments: Arguments, settings: ClientSettings) -> Result<(), (u8, String)> {
+    let usage = |message| (crate::USAGE, message);
+    let options = Options {
+        listen: arguments.listen,
+        servers: arguments.server,
+        settings,
+        is_read_only: arguments.read_only,
+        allowed_hosts: arguments.allow_host,
+        token: read_token().map_err(usage)?,
+        https: arguments.https.map(load_https).transpose().map_err(usage)?,
+    };
+    let is_exposed = !options.listen.ip().is_loopback() && options.https.is_none();
+    let console = Console::bind(options).map_err(|error| match error {
+        StartError::Servers(_) => usage(error.to_string()),
+        StartError::Listen(..) => (1, format!("{error}; choose another address with --listen")),
+        StartError::System(_) => (1, error.to_string()),
+    })?;
+    if is_exposed {
+        eprint_line("warning: passwords and data cross the network unencrypted; use --https");
+    }
+    outln!("console is at {}", console.url());
+    console.serve().map_err(|error| (1, error.to_string()))
+}
+
+fn read_token() -> Result<Option<String>, String> {
+    let Some(token) = std::env::var_os(TOKEN) else { return Ok(None) };
+    let token = token.to_string_lossy().into_owned();
+    if token.len() < TOKEN_LENGTH_MIN || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err(format!("{TOKEN} needs {TOKEN_LENGTH_MIN} or more visible ASCII characters"));
+    }
+    Ok(Some(token))
+}
+
+fn load_https(key_store: PathBuf) -> Result<tls::Context, String> {
+    let settings = tls::Settings::parse(tls::Purpose::ClientPort, &|key| match key {
+        "ssl.keyStore.location" => Some(key_store.to_string_lossy().into_owned()),
+        "ssl.keyStore.password" => std::env::var(KEY_STORE_PASSWORD).ok(),
+        "ssl.clientAuth" => Some("none".to_owned()),
+        _ => None,
+    });
+    settings.and_then(tls::Context::load).map_err(|error| format!("--https: {error}"))
+}
+
+/// Starts the console of the server whose plain client port is `address`. It is on loopback only,
+/// where its users already have the server's address (C-124). A failure does not stop the server.
+pub(crate) fn start_in_server(config: &WebConsole, mut address: SocketAddr) {
+    if address.ip().is_unspecified() {
+        address.set_ip(Ipv4Addr::LOCALHOST.into());
+    }
+    let options = Options::on_loopback(config.port, address.to_string());
+    match Console::bind(Options { is_read_only: config.is_read_only, ..options }) {
+        Ok(console) => {
+            tracing::info!("console is at {}", console.url());
+            console.spawn(|error| tracing::warn!(%error, "failed to start the console"));
+        }
+        Err(error) => {
+            tracing::warn!(%error, "failed to start the console; set rookeeper.consolePort");
+        }
+    }
+}
+
+/// Starts the console of `rookeeper ensemble`. It runs in the supervisor, so it outlives any member.
+pub(crate) fn start_for_ensemble(port: u16, servers: String) {
+    let report: fn(&io::Error) = |error| eprint_line(&format!("no console: {error}"));
+    match Console::bind(Options::on_loopback(port, servers)) {
+        Ok(console) => {
+            outln!("console is at {}", console.url());
+            console.spawn(report);
+        }
+        Err(error) => report(&io::Error::other(error)),
+    }
+}
