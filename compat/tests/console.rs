@@ -1,12 +1,10 @@
 //! The web console in headless Chromium. The scenarios are in `compat/console`.
 
-use std::path::Path;
-use std::process::Command;
-
 use anyhow::{Result, ensure};
 use compat::ensemble::Ensemble;
+use compat::harness::browser;
 use compat::script::{self, Target};
-use compat::{Kind, Release, Server, Settings, workspace};
+use compat::{Kind, Release, Server, Settings};
 
 #[test]
 fn console_works_with_three_members() -> Result<()> {
@@ -52,13 +50,8 @@ fn run(
     scenarios: usize,
 ) -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut node = Command::new("node");
-    node.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("console").join(program)).args(arguments);
-    node.current_dir(folder.path()).env("TMPDIR", folder.path());
-    node.env("NODE_PATH", workspace::cache().join("web/node_modules"));
-    node.env("ROOKEEPER_BIN", std::path::absolute(workspace::binary())?);
-    node.env("CHROMIUM_ROOT", workspace::cache().join("chromium"));
-    let passed = script::run(&mut node, target)?;
+    let mut node = browser::command(program, folder.path())?;
+    let passed = script::run(node.args(arguments), target)?;
     ensure!(passed.len() == scenarios, "an unexpected number of scenarios passed: {passed:#?}");
     Ok(())
 }

@@ -20,6 +20,7 @@ pub mod availability_probe;
 pub mod client;
 
 // Clients in other processes.
+pub mod browser;
 pub mod child_process;
 pub mod curator_load;
 pub mod foreign_client;

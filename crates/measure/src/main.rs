@@ -129,7 +129,8 @@ fn run() -> Result<()> {
     let plan = Plan { rows, rounds: arguments.rounds, smoke: arguments.smoke };
     // An unknown row is reported before anything is built.
     let subjects: Vec<_> = plan.setups()?.iter().flat_map(|(setup, _)| setup.subjects).collect();
-    if subjects.contains(&&Subject::Java) {
+    let needs_browser = plan.rows.iter().any(|id| id.starts_with("UI"));
+    if needs_browser || subjects.contains(&&Subject::Java) {
         fetch()?;
     }
     if subjects.contains(&&Subject::Etcd) {

@@ -135,6 +135,8 @@ pub enum Work {
     Instances(u32),
     /// Measures memory, throughput, startup and snapshot time at the setup's tree size.
     Growth,
+    /// Opens and scrolls the setup's tree in the web console.
+    ConsoleDirectory,
     /// Compares a load with and without a task.
     Overhead(Traffic, Task),
     /// A workload that starts its own ensemble.
@@ -185,6 +187,8 @@ pub enum Task {
     BackupOfFiles,
     /// `rookeeper backup` from the admin server.
     BackupByHttp,
+    /// The requests of the web console's pages every second, to the server's own console.
+    Console,
 }
 
 /// The event that triggers a failover.

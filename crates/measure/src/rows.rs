@@ -96,6 +96,14 @@ static OPERATED: Setup = Setup {
     ..EMPTY
 };
 
+static CONSOLE: Setup = Setup {
+    name: "100k children of one znode, with the web console",
+    tree: flat(100_000, 100),
+    subjects: &[Rookeeper],
+    lines: &["rookeeper.consolePort=0"],
+    ..EMPTY
+};
+
 static THREE: Setup = Setup {
     name: "three servers, 100k znodes of 100 B",
     tree: flat(100_000, 100),
@@ -458,6 +466,23 @@ pub static ROWS: &[Row] = &[
     overhead("W3-scrape", "set 32×16, a scrape every second", SET, Task::Scrape),
     overhead("W3-backup", "set 32×16, `backup --data-dir`", SET, Task::BackupOfFiles),
     overhead("W3-backup-url", "set 32×16, `backup --url`", SET, Task::BackupByHttp),
+    row(
+        "UI-open",
+        "console on 100k children",
+        &CONSOLE,
+        Work::ConsoleDirectory,
+        &[
+            metric("open_s", "time to open", Seconds),
+            metric("frame_p99_s", "p99 frame time while scrolling", Seconds),
+        ],
+    ),
+    row(
+        "UI-cost",
+        "get 32×16, an open console",
+        &CONSOLE,
+        Work::Overhead(traffic(GET, 32, 16), Task::Console),
+        &[THROUGHPUT, metric("kept", "throughput relative to a closed console", Attained)],
+    ),
     load("Q1-leader", "set 32×16, ensemble", &THREE, traffic(SET, 32, 16)),
     row(
         "Q1-follower",

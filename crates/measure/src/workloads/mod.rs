@@ -5,6 +5,7 @@ mod running;
 mod secure_port;
 mod tool;
 
+mod console;
 mod failover;
 mod overhead;
 mod prepared;
@@ -30,7 +31,9 @@ use self::tool::{RunLength, Tool};
 use self::trials::TrialSite;
 use crate::machine;
 use crate::record::Measurements;
-use crate::row::{FailoverCause, Section, Setup, StartData, Traffic, TreeSpec, WatchLayout, Work};
+use crate::row::{
+    FailoverCause, Section, Setup, StartData, Task, Traffic, TreeSpec, WatchLayout, Work,
+};
 use crate::subject::Subject;
 
 /// The duration and size of the workloads.
@@ -212,14 +215,20 @@ impl<'a> Fixture<'a> {
             }
             Work::Growth => self.growth(),
             Work::Trial(_) => anyhow::bail!("a trial belongs to the failover section"),
-            Work::Overhead(traffic, task) => {
-                let RunningServer::Standalone(server) = &self.running else {
-                    anyhow::bail!("an overhead is measured on a standalone server");
-                };
-                let load = self.tool().start_load(traffic, self.path())?;
-                overhead::compare(server, load, *task, self.scale)
+            Work::ConsoleDirectory => {
+                let path = self.path().context("the setup has no tree")?;
+                console::open_directory(self.address(), path, &self.folder)
             }
+            Work::Overhead(traffic, task) => self.overhead(traffic, *task),
         }
+    }
+
+    fn overhead(&self, traffic: &Traffic, task: Task) -> Result<Measurements> {
+        let RunningServer::Standalone(server) = &self.running else {
+            anyhow::bail!("an overhead is measured on a standalone server");
+        };
+        let load = self.tool().start_load(traffic, self.path())?;
+        overhead::compare(server, load, task, self.scale)
     }
 
     fn address(&self) -> SocketAddr {

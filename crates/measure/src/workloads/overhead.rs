@@ -1,4 +1,4 @@
-//! Measures what a monitoring or backup task costs a saturated server.
+//! Measures what monitoring, a backup or the console costs a saturated server.
 //!
 //! One load runs throughout. Windows with and without the task form pairs, in alternating order, so
 //! that a drift of the machine affects both sides alike. Requests are counted by the server.
@@ -14,6 +14,7 @@ use anyhow::{Context, Result, ensure};
 use compat::{Server, ports, process, workspace};
 
 use super::Scale;
+use super::console::OpenPages;
 use super::tool::BackgroundLoad;
 use crate::record::{BASELINE, Measurements};
 use crate::row::Task;
@@ -94,7 +95,9 @@ pub fn compare(
 
     // One second at full scale.
     let interval = scale.measured / 5;
-    let end = Instant::now() + interval * if task == Task::Scrape { 13 } else { 8 };
+    let is_backup = matches!(task, Task::BackupOfFiles | Task::BackupByHttp);
+    let pages = (task == Task::Console).then(|| open_console(server)).transpose()?;
+    let end = Instant::now() + interval * if is_backup { 8 } else { 13 };
     let archive = server.settings().folder.join("backup.tar");
     let (mut without, mut with) = (Totals::default(), Totals::default());
     let mut length = interval;
@@ -103,16 +106,19 @@ pub fn compare(
         if !is_task_first {
             without.add_baseline(server, length)?;
         }
-        length = with.add(server, || match task {
-            Task::Scrape => scrape_once_in(server, interval),
-            Task::BackupOfFiles | Task::BackupByHttp => {
-                process::run_quiet(backup(server, task)?.arg(&archive), DEADLINE)
+        length = with.add(server, || {
+            if is_backup {
+                return process::run_quiet(backup(server, task)?.arg(&archive), DEADLINE);
             }
+            let end = Instant::now() + interval;
+            pages.as_ref().map_or_else(|| scrape(server), OpenPages::refresh)?;
+            thread::sleep(end.saturating_duration_since(Instant::now()));
+            Ok(())
         })?;
         if is_task_first {
             without.add_baseline(server, length)?;
         }
-        if task != Task::Scrape {
+        if is_backup {
             fs::remove_file(&archive)?;
         }
     }
@@ -121,6 +127,7 @@ pub fn compare(
     let mut found: Measurements =
         with.figures(server.usage()?.peak_bytes).map(|(key, it)| (key.to_owned(), it)).into();
     found.extend(without.figures(baseline_peak).map(|(key, it)| (format!("{BASELINE}{key}"), it)));
+    found.insert("kept".into(), found["ops_per_s"] / found[&format!("{BASELINE}ops_per_s")]);
     found.insert("task_s".into(), (with.elapsed / with.windows).as_secs_f64());
     Ok(found)
 }
@@ -138,16 +145,22 @@ fn reset_peak_memory(server: &Server) -> Result<()> {
     fs::write(&path, "5").context(path)
 }
 
-/// Reads the metrics page, and waits for the rest of `interval`.
-fn scrape_once_in(server: &Server, interval: Duration) -> Result<()> {
-    let end = Instant::now() + interval;
+fn open_console(server: &Server) -> Result<OpenPages> {
+    const PREFIX: &str = "console is at http://";
+    server.wait_for_log(PREFIX)?;
+    let log = server.log();
+    let address = log.split_once(PREFIX).and_then(|(_, rest)| rest.split('/').next());
+    OpenPages::open(address.context("the log has no address of the console")?.parse()?)
+}
+
+/// Reads the metrics page.
+fn scrape(server: &Server) -> Result<()> {
     let mut stream = TcpStream::connect_timeout(&address(server, METRICS_PORT)?, DEADLINE)?;
     stream.set_read_timeout(Some(DEADLINE))?;
     stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
     let mut page = String::new();
     stream.read_to_string(&mut page)?;
     ensure!(page.contains("\nznode_count "), "the scrape returned no metrics: {page}");
-    thread::sleep(end.saturating_duration_since(Instant::now()));
     Ok(())
 }
 
