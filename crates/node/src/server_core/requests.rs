@@ -123,7 +123,7 @@ impl ServerCore {
                 Err(error) if op != OpCode::Multi || error == DecodeError::NullAcl => {
                     PendingRequest::Rejected(meta, ErrorCode::MarshallingError)
                 }
-                write => return self.start_write(cx, &request, write.as_ref().ok()),
+                write => return self.start_write(cx, &request, write.as_ref().ok(), None),
             }
         };
         if op.is_write() && matches!(pending, PendingRequest::Rejected(..)) {
@@ -142,24 +142,10 @@ impl ServerCore {
         cx.sink.on_write_rejected(&ClientWrite { session, identities, xid, op, request });
     }
 
-    /// Starts a client's write. With fast failover it is kept, for the next leader.
-    fn start_write(
-        &mut self,
-        cx: &mut Context<'_>,
-        request: &ClientRequest,
-        write: Option<&WriteRequest<'_>>,
-    ) {
-        let Some(connection) = self.connections.get(request.conn) else { return };
-        let (session, identities) = (connection.session, &connection.identities);
-        let RequestMeta { xid, op, .. } = request.meta;
-        cx.sink.on_write_started(&ClientWrite { session, identities, xid, op, request: write });
-        let keep = || KeptWrite { body: request.body.clone(), identities: identities.clone() };
-        let kept = self.leases.is_active.then(keep);
-        self.submit_write(cx, request, write, kept);
-    }
-
-    /// Prepares a write, forwards it to the leader, or holds it until there is one.
-    pub(super) fn submit_write(
+    /// Prepares a write, forwards it to the leader, or holds it until there is one. `kept` is set if
+    /// the write has been started before. With fast failover a new write is kept, for the next
+    /// leader.
+    pub(super) fn start_write(
         &mut self,
         cx: &mut Context<'_>,
         request: &ClientRequest,
@@ -168,6 +154,12 @@ impl ServerCore {
     ) {
         let Some((connection, totals)) = self.connections.get_mut(request.conn) else { return };
         let (session, meta) = (connection.session, request.meta);
+        if kept.is_none() {
+            let (identities, xid, op) = (&connection.identities, meta.xid, meta.op);
+            cx.sink.on_write_started(&ClientWrite { session, identities, xid, op, request: write });
+            let keep = || KeptWrite { body: request.body.clone(), identities: identities.clone() };
+            kept = self.leases.is_active.then(keep);
+        }
         if meta.op == OpCode::CloseSession {
             self.sessions.set_closing(session);
         }

@@ -169,7 +169,7 @@ impl ServerCore {
                 let request = ClientRequest { conn, meta, body: kept.body.clone() };
                 self.upgrade_if_needed(cx, session, &request);
                 let write = WriteRequest::decode(meta.op, &request.body, self.settings.limits);
-                self.submit_write(cx, &request, write.as_ref().ok(), Some(kept));
+                self.start_write(cx, &request, write.as_ref().ok(), Some(kept));
             } else if let PendingRequest::Sync(meta, body) = pending {
                 self.start_sync(ClientRequest { conn, meta, body });
             } else {
