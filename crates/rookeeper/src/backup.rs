@@ -42,6 +42,10 @@ pub(crate) struct Arguments {
     #[arg(long)]
     no_sync: bool,
 
+    /// Do not pause to leave the CPU and the disk to a running server.
+    #[arg(long)]
+    full_speed: bool,
+
     /// Replace the archive if it exists.
     #[arg(long)]
     overwrite: bool,
@@ -137,6 +141,7 @@ fn back_up(arguments: &Arguments, has_server: bool) -> Result<()> {
         output,
         synced: synced.transpose()?,
         is_standalone: config.is_some_and(|config| config.ensemble.is_none()),
+        is_paced: !arguments.full_speed,
         version: server::version::full_version(),
     })
 }

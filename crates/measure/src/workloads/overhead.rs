@@ -20,7 +20,7 @@ use crate::record::{BASELINE, Measurements};
 use crate::row::Task;
 
 /// Time limit for one scrape or backup.
-const DEADLINE: Duration = Duration::from_secs(60);
+const DEADLINE: Duration = Duration::from_secs(300);
 
 const METRICS_PORT: &str = "metricsProvider.httpPort=";
 const ADMIN_PORT: &str = "admin.serverPort=";

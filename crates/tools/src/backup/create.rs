@@ -14,6 +14,7 @@ use super::Result;
 use super::archive::{ArchiveReader, ArchiveWriter, DATA_PREFIX};
 use super::download::Download;
 use super::manifest::{FORMAT, HexZxid, Manifest};
+use super::pacer::{Paced, Pacer};
 use crate::progress::Progress;
 use crate::terminal::eprint_line;
 
@@ -57,6 +58,8 @@ pub struct Backup<'a> {
     pub synced: Option<Zxid>,
     /// True if the server is known to be standalone, so that its log is the whole history.
     pub is_standalone: bool,
+    /// True to leave most of the CPU and the disk to a running server.
+    pub is_paced: bool,
     /// The version of this program.
     pub version: &'a str,
 }
@@ -68,12 +71,14 @@ pub struct Backup<'a> {
 pub fn backup(backup: &Backup<'_>) -> Result<()> {
     let created_ms = jiff::Timestamp::now().as_millisecond();
     let spool_dir = backup.output.check()?;
+    let pacer = &Pacer::new(backup.is_paced);
     let (source, selected) = match &backup.source {
-        Source::Directory(dirs, start) => {
-            (dirs.data_dir.display().to_string(), read_directory(dirs, *start, backup.synced)?)
-        }
+        Source::Directory(dirs, start) => (
+            dirs.data_dir.display().to_string(),
+            read_directory(dirs, *start, backup.synced, pacer)?,
+        ),
         Source::Server(download) => {
-            (download.url.to_string(), read_server(download, &spool_dir, backup.synced)?)
+            (download.url.to_string(), read_server(download, &spool_dir, backup.synced, pacer)?)
         }
     };
     let range = selected.range;
@@ -92,7 +97,7 @@ pub fn backup(backup: &Backup<'_>) -> Result<()> {
         first_time_ms: range.times_ms.map(|(first, _)| first),
         last_time_ms: range.times_ms.map(|(_, last)| last),
     };
-    let name = backup.output.write(&manifest, selected)?;
+    let name = backup.output.write(&manifest, selected, pacer)?;
     manifest.caveats(range.last).iter().for_each(|caveat| eprint_line(caveat));
     eprint_line(&format!("wrote {name}: {}", manifest.coverage()));
     Ok(())
@@ -103,9 +108,10 @@ fn reaches(selected: &BackupFiles, synced: Zxid) -> bool {
     selected.range.last >= synced || synced.counter() == 0 && selected.epoch >= synced.epoch()
 }
 
-fn select(layout: &Layout, start: BackupStart) -> Result<BackupFiles> {
+fn select(layout: &Layout, start: BackupStart, pacer: &Pacer) -> Result<BackupFiles> {
     let (mut progress, mut read, mut shown) = (Progress::message(), 0, None);
     let selected = BackupFiles::select(&RealDisk, layout, start, &mut |bytes| {
+        pacer.pause();
         read += bytes;
         if shown.replace(read >> 20) != Some(read >> 20) {
             progress.set_label(format!("verifying the files: {} MiB", read >> 20));
@@ -118,6 +124,7 @@ fn read_directory(
     dirs: &DirectoryOptions,
     start: BackupStart,
     synced: Option<Zxid>,
+    pacer: &Pacer,
 ) -> Result<BackupFiles> {
     let layout = Layout::new(&dirs.data_dir, &dirs.data_log_dir);
     eprint_line(&format!("reading {}", dirs.data_dir.display()));
@@ -126,7 +133,7 @@ fn read_directory(
     }
     let deadline = Instant::now() + CATCH_UP_TIMEOUT;
     loop {
-        let selected = select(&layout, start)?;
+        let selected = select(&layout, start, pacer)?;
         match synced.filter(|synced| !reaches(&selected, *synced)) {
             None => {
                 if !selected.has_log {
@@ -150,7 +157,12 @@ fn read_directory(
     }
 }
 
-fn read_server(download: &Download<'_>, dir: &Path, synced: Option<Zxid>) -> Result<BackupFiles> {
+fn read_server(
+    download: &Download<'_>,
+    dir: &Path,
+    synced: Option<Zxid>,
+    pacer: &Pacer,
+) -> Result<BackupFiles> {
     let cannot_spool = |error| format!("cannot create a folder in {}: {error}", dir.display());
     // The selected files stay open, and so outlive this folder.
     let spool =
@@ -161,7 +173,7 @@ fn read_server(download: &Download<'_>, dir: &Path, synced: Option<Zxid>) -> Res
     private.create(&layout.snap_dir).map_err(cannot_spool)?;
     eprint_line(&format!("downloading a snapshot from {}", download.url));
     download.save_in(&layout.snap_dir).map_err(|error| format!("{}: {error}", download.url))?;
-    let selected = select(&layout, BackupStart::Newest)
+    let selected = select(&layout, BackupStart::Newest, pacer)
         .map_err(|error| format!("{} sent a damaged snapshot: {error}", download.url))?;
     match synced.filter(|synced| !reaches(&selected, *synced)) {
         None => Ok(selected),
@@ -194,21 +206,22 @@ impl Output {
     }
 
     /// Writes the archive, and returns its name for messages.
-    fn write(&self, manifest: &Manifest, selected: BackupFiles) -> Result<String> {
+    fn write(&self, manifest: &Manifest, selected: BackupFiles, pacer: &Pacer) -> Result<String> {
         let Output::File { path, overwrite } = self else {
             // `Stdout` itself would flush at every newline byte.
             let out = io::stdout().as_fd().try_clone_to_owned().map(File::from);
-            out.and_then(|out| write_archive(out, manifest, selected))
+            out.and_then(|out| write_archive(out, manifest, selected, pacer))
                 .map_err(|error| format!("cannot write to standard output: {error}"))?;
             return Ok("the archive".into());
         };
         let failed = |error: io::Error| format!("cannot write {}: {error}", path.display());
         // Only the owner can read the file, which holds all data and the ACLs' password hashes.
         let file = NamedTempFile::with_prefix_in(UNFINISHED, parent(path)).map_err(failed)?;
-        write_archive(file.as_file(), manifest, selected).map_err(failed)?;
+        write_archive(Paced(file.as_file(), pacer), manifest, selected, pacer).map_err(failed)?;
         file.as_file().sync_all().map_err(failed)?;
         let bytes = file.as_file().metadata().map_err(failed)?.len();
-        let written = BufReader::with_capacity(BUFFER_BYTES, file.reopen().map_err(failed)?);
+        let written =
+            BufReader::with_capacity(BUFFER_BYTES, Paced(file.reopen().map_err(failed)?, pacer));
         let (reader, _) = ArchiveReader::open(written, Progress::bytes("verifying", bytes))?;
         reader.read_files(|_, _| Ok(()))?;
         let named = if *overwrite { file.persist(path) } else { file.persist_noclobber(path) };
@@ -222,13 +235,18 @@ fn parent(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-fn write_archive(out: impl Write, manifest: &Manifest, selected: BackupFiles) -> io::Result<()> {
+fn write_archive(
+    out: impl Write,
+    manifest: &Manifest,
+    selected: BackupFiles,
+    pacer: &Pacer,
+) -> io::Result<()> {
     let progress = Progress::bytes("writing", selected.files.iter().map(|it| it.bytes()).sum());
     let out = BufWriter::with_capacity(BUFFER_BYTES, out);
     let mut writer = ArchiveWriter::new(out, manifest, progress)?;
     for file in selected.files {
         let (name, bytes) = (format!("{DATA_PREFIX}{}", file.name), file.bytes());
-        writer.append(&name, bytes, BufReader::with_capacity(BUFFER_BYTES, file))?;
+        writer.append(&name, bytes, BufReader::with_capacity(BUFFER_BYTES, Paced(file, pacer)))?;
     }
     writer.finish()
 }

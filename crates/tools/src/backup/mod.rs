@@ -9,6 +9,7 @@ mod archive;
 mod create;
 mod download;
 mod manifest;
+mod pacer;
 mod restore;
 mod target;
 #[cfg(test)]

@@ -70,7 +70,14 @@ impl Fixture {
 
     fn back_up_from(&self, source: Source<'_>) -> Result<()> {
         let output = Output::File { path: self.path("archive"), overwrite: true };
-        backup(&Backup { source, output, synced: None, is_standalone: false, version: "test" })
+        backup(&Backup {
+            source,
+            output,
+            synced: None,
+            is_standalone: false,
+            is_paced: false,
+            version: "test",
+        })
     }
 
     fn back_up(&self, start: BackupStart) -> Result<()> {
