@@ -134,7 +134,7 @@ groups:
           description: "Their ephemeral znodes are gone. Check the network, and the clients for pauses."
 
       - alert: RookeeperFileDescriptorsLow
-        expr: open_file_descriptor_count{job=~"rookeeper.*"} / max_file_descriptor_count{job=~"rookeeper.*"} > 0.8
+        expr: process_open_fds{job=~"rookeeper.*"} / process_max_fds{job=~"rookeeper.*"} > 0.8
         for: 5m
         labels:
           severity: warning

@@ -310,7 +310,7 @@ impl Recorder {
         let keys = &mut self.keys.borrow_mut()[set.index()];
         if let Some(keyed) = keys.get(key) {
             record(keyed);
-        } else if keys.len() < SET_KEYS_MAX {
+        } else if keys.len() < SET_KEYS_MAX && key.len() <= super::LABEL_BYTES_MAX {
             let keyed = Arc::new(Keyed::new(set, key));
             record(&keyed);
             shard.keyed().push(Arc::clone(&keyed));

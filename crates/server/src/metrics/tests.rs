@@ -208,6 +208,8 @@ fn two_registries_in_one_thread_do_not_mix() {
 fn keys_per_set_are_bounded() {
     let metrics = Metrics::new();
     let recorder = metrics.recorder();
+    recorder.sample_set(SummarySet::ReadPerNamespace, &"x".repeat(LABEL_BYTES_MAX + 1), 1);
+    assert!(metrics.snapshot().summary_set(SummarySet::ReadPerNamespace).is_empty());
     for n in 0..SET_KEYS_MAX + 5 {
         recorder.sample_set(SummarySet::WritePerNamespace, &n.to_string(), 1);
     }
