@@ -54,6 +54,9 @@ pub trait Sink {
     /// Called when the handshake is complete. The connection's task must be woken.
     fn on_established(&mut self, _conn: ConnId) {}
 
+    /// Called before fast failover closes a connection that it cannot keep.
+    fn on_abandoned(&mut self, _conn: ConnId, _reason: &'static str) {}
+
     /// Called when the server has closed all connections. It may never see the outcome of their
     /// writes.
     fn on_all_closed(&mut self) {}

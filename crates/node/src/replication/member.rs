@@ -83,8 +83,9 @@ pub(crate) struct QuorumMember {
     /// transaction.
     pub(crate) epoch_start: Zxid,
     pub(crate) leader_serves: bool,
-    /// True from the loss of a silent leader until the next epoch is established.
-    pub(crate) follows_silence: bool,
+    /// Until when an observer without fast failover may still serve under a silent leader. A
+    /// server that has just started cannot know of one, and assumes it.
+    pub(crate) stale_observers_until_ms: i64,
     /// `syncLimit`, in milliseconds.
     pub(crate) sync_limit_ms: i64,
     pub(crate) local_sessions: LocalSessions,
@@ -121,7 +122,7 @@ impl QuorumMember {
             next_heartbeat_ms: 0,
             epoch_start: Zxid::ZERO,
             leader_serves: settings.leader_serves,
-            follows_silence: false,
+            stale_observers_until_ms: now.mono_ms + timing.sync_ms,
             sync_limit_ms: timing.sync_ms,
             local_sessions: settings.local_sessions,
             reconfig,

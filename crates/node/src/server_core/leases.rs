@@ -163,7 +163,9 @@ impl ServerCore {
                 hopeless.push(connection.state.id);
             }
         }
-        hopeless.into_iter().for_each(|conn| self.close_connection(cx, conn));
+        hopeless
+            .into_iter()
+            .for_each(|conn| self.abandon_connection(cx, conn, "the leader does not answer"));
     }
 
     /// Sends the next batch, unless one is in flight.
@@ -204,7 +206,7 @@ impl ServerCore {
             if refused.binary_search(&connection.session).is_ok() {
                 // A client that has asked to close its session gets that reply first.
                 if connection.is_held || !connection.requests.closes_session() {
-                    self.close_connection(cx, conn);
+                    self.abandon_connection(cx, conn, "its session has moved or ended");
                 }
             } else if self.leases.is_active {
                 let terms = Terms(connection.state.timeout_ms().into());

@@ -223,8 +223,9 @@ impl ServerCore {
                     let own = member.peer.history().last();
                     member.push_disk_op(DiskOp::Quarantine { own, leader });
                 }
-                member.follows_silence |=
-                    cause == Some(ElectionCause::LeaderLost(LeaderLostReason::Silent));
+                if cause == Some(ElectionCause::LeaderLost(LeaderLostReason::Silent)) {
+                    member.stale_observers_until_ms = cx.now.mono_ms + member.sync_limit_ms;
+                }
                 member.push_effect(Effect::StartElection(cause));
                 if member.unloaded.is_some() && cause != Some(ElectionCause::Shutdown) {
                     member.reload = Some(ReloadState::InProgress);
@@ -258,9 +259,9 @@ impl ServerCore {
             (member.peer.next_zxid(), member.peer.failover_timeout_ms().is_some());
         // An observer without fast failover serves its clients for `syncLimit` after the leader has
         // fallen silent, and reports none of their sessions meanwhile.
-        let has_stale_observers = core::mem::take(&mut member.follows_silence)
-            && !member.peer.config().observers.is_empty();
-        let session_grace_ms = if has_stale_observers { member.sync_limit_ms } else { 0 };
+        let may_be_stale = has_failover && !member.peer.config().observers.is_empty();
+        let stale_ms = (member.stale_observers_until_ms - now.mono_ms).max(0);
+        let session_grace_ms = if may_be_stale { stale_ms } else { 0 };
         let (cx, serves) = (&mut cx.shared(), next_zxid.is_none() || member.leader_serves);
         if self.suspension.is_some() && !(has_failover && serves) {
             self.disconnect_clients(cx);

@@ -12,6 +12,7 @@
 //! - Each move of a session is a transaction, so that every later leader and member knows of it.
 
 use base::{Epoch, Now, ServerId, SessionId, Zxid, mutant};
+use bytes::Bytes;
 use tree::{ConnId, SessionTracker, Tree};
 use wire::{ErrorCode, OpCode, TxnHeader, WriteRequest};
 use zab::{ElectionCause, LeaderLostReason, StepDownReason};
@@ -98,6 +99,17 @@ impl ServerCore {
         self.sessions = sessions;
     }
 
+    /// Closes a connection that fast failover cannot keep.
+    pub(super) fn abandon_connection(
+        &mut self,
+        cx: &mut Context<'_>,
+        conn: ConnId,
+        reason: &'static str,
+    ) {
+        cx.sink.on_abandoned(conn, reason);
+        self.close_connection(cx, conn);
+    }
+
     pub(super) fn new_tracker(&self, tree: &Tree) -> SessionTracker {
         SessionTracker::new(self.settings.tick_ms, tree.options().hash_seed)
     }
@@ -121,7 +133,9 @@ impl ServerCore {
         let mut due_ms = until_ms;
         for conn in self.connections.ids() {
             match self.connections.get(conn).and_then(Connection::give_up_ms) {
-                Some(at_ms) if at_ms <= now_ms => self.close_connection(cx, conn),
+                Some(at_ms) if at_ms <= now_ms => {
+                    self.abandon_connection(cx, conn, "the election lasts too long")
+                }
                 Some(at_ms) => due_ms = due_ms.min(at_ms),
                 None => {}
             }
@@ -142,7 +156,11 @@ impl ServerCore {
             let (session, timeout_ms) = (connection.session, connection.state.timeout_ms());
             let is_local = self.locals.session(session).is_some();
             if has_gap || !connection.requests.hold_writes(is_new_epoch, totals) {
-                self.close_connection(cx, conn);
+                self.abandon_connection(
+                    cx,
+                    conn,
+                    "its writes or its session may have changed unseen",
+                );
             } else if is_local {
                 self.release_connection(cx, conn);
             } else if !is_leader {
@@ -170,6 +188,12 @@ impl ServerCore {
                 self.upgrade_if_needed(cx, session, &request);
                 let write = WriteRequest::decode(meta.op, &request.body, self.settings.limits);
                 self.start_write(cx, &request, write.as_ref().ok(), Some(kept));
+            } else if let PendingRequest::CloseLocalSession(meta) = pending
+                && self.locals.session(session).is_none()
+            {
+                // A held write before it has made the session global.
+                let request = ClientRequest { conn, meta, body: Bytes::new() };
+                self.start_write(cx, &request, Some(&WriteRequest::CloseSession), None);
             } else if let PendingRequest::Sync(meta, body) = pending {
                 self.start_sync(ClientRequest { conn, meta, body });
             } else {

@@ -151,6 +151,13 @@ impl Sink for DriverShell<'_> {
         }
     }
 
+    fn on_abandoned(&mut self, conn: ConnId, reason: &'static str) {
+        self.recorder.refused(Refusal::Failover);
+        if let Some(client) = self.clients.get(&conn) {
+            tracing::info!(peer = %client.peer, session = %client.state.session(), reason, "closing the connection");
+        }
+    }
+
     fn on_all_closed(&mut self) {
         self.audit(Tracker::abandon_all);
     }

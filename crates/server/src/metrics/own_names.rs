@@ -191,6 +191,8 @@ metrics! {
         Quota = "quota",
         /// A connection that did not read its replies and events.
         SlowClient = "slow_client",
+        /// A connection that fast failover could not keep, or whose session has moved or ended.
+        Failover = "failover",
         /// A connection with too many watches on missing paths.
         WatchLimit = "watch_limit",
     }

@@ -314,10 +314,15 @@ async fn read(
 /// Waits until the log queue has room. Meanwhile it reports to the core that the leader's pings are
 /// unread.
 async fn wait_for_disk(driver: &Driver, link: &Arc<Link>) {
+    if driver.log.has_room() {
+        return;
+    }
     while !driver.log.has_room() && driver.submit_from_link(link, [PeerInput::Backpressure]) {
         // A timeout only repeats the report.
         let _ = timeout(REPORT_INTERVAL, driver.log.wait_for_room()).await;
     }
+    // The link is read again, so silence counts from here.
+    driver.submit_from_link(link, [PeerInput::Zab(Input::Receiving(link.peer))]);
 }
 
 /// Starts each background job that the core requests.

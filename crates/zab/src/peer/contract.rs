@@ -74,7 +74,7 @@ pub enum Input<P> {
     TransferLeadership(ServerId),
     /// The link to the leader is not being read, because the disk is behind.
     Backpressure,
-    /// Part of a packet has arrived from the leader or from a learner.
+    /// Part of a packet has arrived from the leader or from a learner, or backpressure has ended.
     Receiving(ServerId),
     /// The deadline from [`Peer::poll_timeout`](crate::Peer::poll_timeout) has passed.
     Tick,
