@@ -29,6 +29,11 @@ impl ShellError {
         ShellError { exit_code, ..self }
     }
 
+    /// True if a request failed because the connection was lost or the session ended.
+    pub(crate) fn is_disconnected(&self) -> bool {
+        is_connection_error(self.code)
+    }
+
     /// The error for a command that was interrupted with Ctrl-C.
     pub(crate) fn interrupted() -> ShellError {
         ShellError::new("Interrupted").with_exit_code(130)
@@ -67,6 +72,11 @@ impl ShellError {
         };
         ShellError::new(format!("{words}: {path}"))
     }
+}
+
+/// True if `code` means that the connection was lost or the session ended.
+pub(crate) fn is_connection_error(code: Option<ErrorCode>) -> bool {
+    matches!(code, Some(ErrorCode::ConnectionLoss | ErrorCode::SessionExpired))
 }
 
 /// Formats an error as the Java client's `KeeperException` does.

@@ -8,7 +8,7 @@ use rookeeper_client::{
 };
 
 use crate::error::{PathContext, ShellError, check_path};
-use crate::walk::{Subtree, for_each, progress};
+use crate::walk::{Subtree, error_of, for_each, progress};
 
 /// The data, ACL and version of a znode.
 #[derive(Clone, Debug, PartialEq)]
@@ -55,27 +55,44 @@ impl NodeCopy {
         &self,
         client: &Client,
         path: &str,
-        acl: Option<&[Acl<'static>]>,
+        own: Option<&[Acl<'static>]>,
         overwrite: bool,
     ) -> Result<(), ShellError> {
         let data = self.data.as_deref().unwrap_or_default();
         let mut create = client.create(path, data);
-        if let Some(acl) = acl {
+        if let Some(acl) = self.acl.as_deref() {
             create = create.acl(acl);
         }
         if self.data.is_none() {
             create = create.without_data();
         }
         match create.await {
-            Err(CreateError::NodeExists) if overwrite => {
-                // Set the ACL first, so that the new data is never readable under the old ACL.
-                if let Some(acl) = acl {
-                    client.set_acl(path, acl).await.for_path(path)?;
-                }
-                self.set_data(client, path).await.for_path(path)
-            }
+            Err(CreateError::NodeExists) if overwrite => self.overwrite(client, path, own).await,
             created => created.for_path(path).map(drop),
         }
+    }
+
+    /// Sets the ACL first, so that the new data is never readable under the old ACL. A restricted
+    /// ACL may forbid the write, so the identity in `own` may write until the data is set.
+    async fn overwrite(
+        &self,
+        client: &Client,
+        path: &str,
+        own: Option<&[Acl<'static>]>,
+    ) -> Result<(), ShellError> {
+        let Some(acl) = self.acl.as_deref() else {
+            return self.set_data(client, path).await.for_path(path);
+        };
+        let mut interim = acl.to_vec();
+        if let Some([own]) = own.filter(|own| self.has_restricted_acl() && *own != acl) {
+            interim.push(Acl { perms: Perms::WRITE | Perms::ADMIN, id: own.id.clone() });
+        }
+        client.set_acl(path, interim.as_slice()).await.for_path(path)?;
+        let written = self.set_data(client, path).await.for_path(path);
+        if interim.len() == acl.len() {
+            return written;
+        }
+        written.and(client.set_acl(path, acl).await.for_path(path).map(drop))
     }
 
     async fn set_data(&self, client: &Client, path: &str) -> Result<(), SetError> {
@@ -132,7 +149,7 @@ pub async fn read_subtree(
     let below =
         |path: &str| path[root.trim_end_matches('/').len()..].trim_end_matches('/').to_owned();
     let mut progress = progress("reading", count);
-    let copy = for_each(&mut progress, paths, |path: String| {
+    let copy = for_each(&mut progress, paths, error_of, |path: String| {
         let (client, below) = (client.clone(), below(&path));
         async move { Ok((below, NodeCopy::read(&client, &path).await?)) }
     });
@@ -198,13 +215,11 @@ async fn write_levels(
     }
     let (mut written, mut first_error) = (BTreeSet::new(), None);
     for level in levels.into_values() {
-        let outcomes = for_each(&mut progress, level, |(path, copy)| {
-            let client = client.clone();
-            async move {
-                let acl = copy.acl.as_deref();
-                (copy.write(&client, &path, acl, overwrite).await, path)
-            }
-        });
+        let write = |(path, copy): (String, NodeCopy)| {
+            let (client, own) = (client.clone(), own.clone());
+            async move { (copy.write(&client, &path, own.as_deref(), overwrite).await, path) }
+        };
+        let outcomes = for_each(&mut progress, level, |(outcome, _)| error_of(outcome), write);
         for (outcome, path) in outcomes.await {
             // An existing znode may have had its ACL replaced before the data write failed.
             if outcome.is_ok() || overwrite {

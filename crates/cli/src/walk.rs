@@ -7,7 +7,7 @@ use rookeeper_client::{Client, Delete, MultiError, ReadError};
 use tokio::task::JoinSet;
 use tools::Progress;
 
-use crate::error::{PathContext, ShellError};
+use crate::error::{PathContext, ShellError, is_connection_error};
 
 /// The maximum number of requests in flight.
 const IN_FLIGHT_MAX: usize = 64;
@@ -52,10 +52,11 @@ pub async fn delete_all(
 }
 
 /// Runs `request` on each item, up to `IN_FLIGHT_MAX` at a time. Returns the results in input
-/// order.
+/// order. After a result in which `error_of` finds a connection error, it starts no more requests.
 pub(crate) async fn for_each<I, T, F>(
     progress: &mut Progress,
     all: Vec<I>,
+    error_of: fn(&T) -> Option<&ShellError>,
     mut request: impl FnMut(I) -> F,
 ) -> Vec<T>
 where
@@ -65,18 +66,26 @@ where
     let mut results: Vec<Option<T>> = all.iter().map(|_| None).collect();
     let mut in_flight = JoinSet::new();
     let mut rest = all.into_iter().enumerate();
+    let mut is_disconnected = false;
     loop {
-        for (index, one) in rest.by_ref().take(IN_FLIGHT_MAX - in_flight.len()) {
+        let room = if is_disconnected { 0 } else { IN_FLIGHT_MAX - in_flight.len() };
+        for (index, one) in rest.by_ref().take(room) {
             let result = request(one);
             in_flight.spawn(async move { (index, result.await) });
         }
         let Some(result) = in_flight.join_next().await else { break };
         if let Ok((index, result)) = result {
+            is_disconnected |= error_of(&result).is_some_and(ShellError::is_disconnected);
             results[index] = Some(result);
         }
         progress.advance(1);
     }
     results.into_iter().flatten().collect()
+}
+
+/// The `error_of` of [`for_each`] for a request that returns a plain result.
+pub(crate) fn error_of<T>(result: &Result<T, ShellError>) -> Option<&ShellError> {
+    result.as_ref().err()
 }
 
 /// The child lists of the znodes in a subtree.
@@ -111,7 +120,13 @@ impl Subtree {
         let mut children = HashMap::new();
         let mut in_flight = JoinSet::new();
         let mut waiting = if depth > 0 { vec![(root.to_owned(), 1)] } else { Vec::new() };
+        let mut connection_error: Option<ReadError> = None;
         loop {
+            if let Some(error) = &connection_error {
+                for (path, _) in waiting.drain(..) {
+                    children.insert(path, Err(error.clone()));
+                }
+            }
             let next = waiting.len().saturating_sub(IN_FLIGHT_MAX - in_flight.len());
             for (path, level) in waiting.split_off(next) {
                 let client = client.clone();
@@ -125,6 +140,9 @@ impl Subtree {
             if let (Ok(found), true) = (&found, level < depth) {
                 waiting.extend(found.iter().map(|child| (child.clone(), level + 1)));
                 progress.extend(found.len() as u64);
+            }
+            if found.as_ref().is_err_and(|error| is_connection_error(error.code())) {
+                connection_error = found.clone().err();
             }
             children.insert(path, found);
             progress.advance(1);
@@ -196,4 +214,21 @@ async fn children_of(client: &Client, path: &str) -> Result<Vec<String>, ReadErr
     names.sort();
     let parent = path.trim_end_matches('/');
     Ok(names.into_iter().map(|name| format!("{parent}/{name}")).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use rookeeper_client::ErrorCode;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn only_a_connection_error_stops_the_requests() {
+        for (code, sent) in [(ErrorCode::ConnectionLoss, IN_FLIGHT_MAX), (ErrorCode::NoAuth, 200)] {
+            let fail = |_| async move { ShellError { code: Some(code), ..ShellError::new("") } };
+            let mut progress = progress("testing", 200);
+            let results = for_each(&mut progress, vec![0; 200], |it| Some(it), fail).await;
+            assert_eq!(results.len(), sent);
+        }
+    }
 }

@@ -9,7 +9,7 @@ use super::{Command, parse_number};
 use crate::error::{PathContext, ShellError, check_path};
 use crate::output::CommandOutput;
 use crate::shell::Shell;
-use crate::walk::{self, DELETE_BATCH, Subtree, for_each, progress};
+use crate::walk::{self, DELETE_BATCH, Subtree, error_of, for_each, progress};
 use tools::options::{ParsedArgs, flag, value};
 use tools::{eprint_if_terminal, escape_field, escape_lines};
 
@@ -60,7 +60,7 @@ fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
 fn data(shell: &Shell, paths: &[String]) -> Result<Vec<Option<Node>>, ShellError> {
     let client = shell.client()?;
     let mut progress = progress("reading", paths.len());
-    let nodes = shell.wait(for_each(&mut progress, paths.to_vec(), |path: String| {
+    let nodes = shell.wait(for_each(&mut progress, paths.to_vec(), error_of, |path: String| {
         let client = client.clone();
         async move {
             match client.get(&path).await {
