@@ -67,6 +67,21 @@ module.exports = {
     await tab.see('.row[data-path="/modes/ephemeral"] .tag', "ephemeral");
   },
 
+  async "a move overwrites a znode with a read-only ACL, but no ephemeral znode"({ tab, page, cli }) {
+    cli.run(["shell", "--stop-on-error"], "create /modes/source new world:anyone:r\ncreate /modes/target old\n");
+    await tab.show("/modes/source");
+    await tab.press("Move");
+    await page.getByLabel("Overwrite znodes that exist").check();
+    await tab.type("New path", "/modes/ephemeral");
+    await tab.press("Move");
+    await tab.see("dialog", "/modes/ephemeral is ephemeral");
+    await tab.type("New path", "/modes/target");
+    await tab.confirm("Move");
+    assert.equal(cli.get("/modes/target"), "new");
+    const acl = cli.run(["shell"], "sync /\ngetAcl /modes/target\n").toString();
+    assert.match(acl, /anyone\n: r\n$/);
+  },
+
   async "subtrees are copied, moved and compared"({ tab, cli }) {
     for (const [verb, source, target] of [
       ["Copy", "/app", "/copy"],
@@ -101,6 +116,12 @@ module.exports = {
     await tab.type("Path of its root", "/moved");
     await tab.press("Preview");
     await tab.see("dialog tr", /\/db\/user.*overwritten/);
+    cli.run(["shell", "set", "/moved/db/user", "late"]);
+    await tab.press("Import 4 znodes");
+    await tab.see("dialog", "changed after the preview");
+    assert.equal(cli.get("/moved/db/user"), "late");
+    await tab.press("Back");
+    await tab.press("Preview");
     await tab.confirm("Import 4 znodes");
     assert.equal(cli.get("/moved/db/user"), "ann");
   },

@@ -39,7 +39,7 @@ module.exports = {
     await tab.show("/r/lock");
     await page.locator(".recipe tr", { hasText: "waiting" }).locator("a").first().click();
     const owner = page.locator(".facts a");
-    const [znode, id] = [page.url(), await owner.innerText()];
+    const [id, znode] = [await owner.innerText(), page.url()];
     await owner.click();
     await tab.see(".facts", /Client127\.0\.0\.1:\d+/);
     await tab.see(".card", /Data watches\/r\/lock\/.*lock-0000000000/);

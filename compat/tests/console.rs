@@ -40,7 +40,7 @@ fn console_is_guarded() -> Result<()> {
 fn check_pages(kind: Kind) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ensemble = Ensemble::start(&vec![kind; 3], folder.path())?;
-    run("pages.js", &[ensemble.addrs()], &mut LeaderKiller(ensemble), 17)
+    run("pages.js", &[ensemble.addrs()], &mut LeaderKiller(ensemble), 18)
 }
 
 fn run(

@@ -10,8 +10,12 @@ use crate::error::ApiError;
 use crate::guard::{self, Guard};
 use crate::{Options, assets};
 
-/// The size limit of a request. An import is the largest.
-const BODY_BYTES_MAX: u64 = 48 << 20;
+/// The size limit of a request with a file or with the data of a znode.
+const UPLOAD_BYTES_MAX: u64 = 48 << 20;
+const UPLOADS: [&str; 5] = ["import", "preview-import", "set", "create", "check-yaml"];
+
+/// The size limit of other requests. A list of long paths is the largest.
+const BODY_BYTES_MAX: u64 = 2 << 20;
 
 /// Larger requests run one at a time, which bounds their memory.
 const SMALL_BODY_BYTES: u64 = 256 << 10;
@@ -71,7 +75,9 @@ impl App {
         let tab = guard::text(headers, &TAB).to_owned();
         let length = guard::text(headers, &httpd::header::CONTENT_LENGTH).parse::<u64>();
         let (bytes_max, _permit) = if length.is_ok_and(|length| length > SMALL_BODY_BYTES) {
-            (BODY_BYTES_MAX, Some(api::take_turn(&self.large_request).await?))
+            let is_upload = UPLOADS.contains(&operation);
+            let bytes_max = if is_upload { UPLOAD_BYTES_MAX } else { BODY_BYTES_MAX };
+            (bytes_max, Some(api::take_turn(&self.large_request).await?))
         } else {
             (SMALL_BODY_BYTES, None)
         };

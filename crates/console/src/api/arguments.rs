@@ -11,10 +11,17 @@ use crate::error::ApiError;
 /// The limit on a list, and so on the ZooKeeper requests that one API request has in flight.
 const LIST_LENGTH_MAX: usize = 256;
 
+/// The limit on the fields and list items of a request together.
+const VALUES_MAX: usize = 2 * LIST_LENGTH_MAX;
+
 pub(crate) struct Arguments(Value);
 
 impl Arguments {
     pub(crate) fn parse(body: &[u8]) -> Result<Arguments, ApiError> {
+        if !is_flat_object(body) {
+            let shape = format!("a JSON object of up to {VALUES_MAX} scalars, alone or in lists");
+            return Err(wrong_type("the request", &shape));
+        }
         let parsed = serde_json::from_slice(body).map(Arguments);
         parsed.map_err(|error| ApiError::invalid(format!("the request is not JSON: {error}")))
     }
@@ -62,6 +69,26 @@ impl Arguments {
     }
 }
 
+/// Checks the shape before parsing, because a parsed value takes up to 100 times the memory of its
+/// text. The parser checks the syntax.
+fn is_flat_object(body: &[u8]) -> bool {
+    let Some(fields) = body.trim_ascii_start().strip_prefix(b"{") else { return false };
+    let (mut in_string, mut is_escaped, mut in_list, mut values) = (false, false, false, 1);
+    for byte in fields {
+        match byte {
+            _ if is_escaped => is_escaped = false,
+            b'"' => in_string = !in_string,
+            _ if in_string => is_escaped = *byte == b'\\',
+            b'[' if !in_list => in_list = true,
+            b'[' | b'{' => return false,
+            b']' => in_list = false,
+            b',' => values += 1,
+            _ => {}
+        }
+    }
+    values <= VALUES_MAX
+}
+
 fn wrong_type(name: &str, expected: &str) -> ApiError {
     ApiError::invalid(format!("{name} must be {expected}"))
 }
@@ -78,6 +105,14 @@ mod tests {
         assert!(arguments.number::<i32>("version").is_err());
         assert!(arguments.bytes("data").is_err() && arguments.bytes("missing").is_err());
         assert_eq!(arguments.bytes("none").unwrap(), None);
-        assert!(Arguments::parse(b"[]").unwrap().text("path").is_err());
+    }
+
+    #[test]
+    fn only_small_flat_objects_are_parsed() {
+        let long = format!(r#"{{"a":[{}0]}}"#, "0,".repeat(VALUES_MAX));
+        for body in [r#"[{"a":0}]"#, r#"{"a":{}}"#, r#"{"a":[[]]}"#, r#"{"\\":[{}]}"#, &long] {
+            assert!(Arguments::parse(body.as_bytes()).is_err(), "{body}");
+        }
+        assert!(Arguments::parse(br#" {"a":"\"{[[","b":["]"],"c":[]}"#).is_ok());
     }
 }

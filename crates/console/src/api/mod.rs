@@ -23,8 +23,11 @@ use crate::tabs::Tabs;
 
 type Reply = Result<Value, ApiError>;
 
-/// How long a request waits for an operation of which only one may run.
+/// How long a request waits for an operation of which only a few may run.
 const TURN_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A child list can take megabytes, so few requests for them run at a time.
+const LISTINGS_MAX: usize = 4;
 
 pub(crate) struct Api {
     options: Options,
@@ -32,12 +35,14 @@ pub(crate) struct Api {
     cluster: Cluster,
     /// Subtree operations hold the subtree in memory, so one runs at a time.
     subtree_turn: Semaphore,
+    listing_turn: Semaphore,
 }
 
 impl Api {
     pub(crate) fn new(options: Options) -> Api {
         let cluster = Cluster::new(&options);
-        Api { options, tabs: Tabs::default(), cluster, subtree_turn: Semaphore::new(1) }
+        let (subtree_turn, listing_turn) = (Semaphore::new(1), Semaphore::new(LISTINGS_MAX));
+        Api { options, tabs: Tabs::default(), cluster, subtree_turn, listing_turn }
     }
 
     /// Runs an operation for the tab with the key `tab`.
@@ -71,6 +76,10 @@ impl Api {
         client: &Client,
         arguments: &Arguments,
     ) -> Reply {
+        let _turn = match operation {
+            "children" | "scan" => Some(take_turn(&self.listing_turn).await?),
+            _ => None,
+        };
         match operation {
             "identities" => session::identities(client).await,
             "word" => self.cluster.word(client, arguments).await,

@@ -36,7 +36,8 @@
  * @typedef {{ id: number | null, address: string, text: string, problem: MaybeText, isDisabled: boolean }} WordResponse
  * @typedef {{ znodes: number, bytes: number, ephemerals: number, unreadable: number }} Extent
  * @typedef {{ znodes: number, skipped: number }} Outcome
- * @typedef {Outcome & { differences: { path: string, is: "left" | "right" | "other" }[] }} Comparison
+ * @typedef {Outcome & { total: number, differences: { path: string, is: "left" | "right" | "other" }[] }} Comparison
+ * @typedef {Comparison & { existing: number, fingerprint: string }} ImportPreview
  *
  * @typedef {object} Entry One result of a read of many paths.
  * @property {"NoNode" | "NoAuth"} [error]
@@ -52,7 +53,7 @@
  *   children: { stat: Stat, names: string[] }, sample: { seconds: number, counts: Record<string, number> },
  *   get: Znode, set: { stat: Stat }, "set-acl": { stat: Stat }, create: { path: string },
  *   count: Extent, delete: { znodes: number }, copy: Outcome, import: Outcome,
- *   export: Outcome & { text: string }, compare: Comparison, "preview-import": Comparison,
+ *   export: Outcome & { text: string }, compare: Comparison, "preview-import": ImportPreview,
  *   digest: { id: string }, "check-yaml": { problem: string | null },
  * }} Replies
  */

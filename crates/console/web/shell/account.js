@@ -26,6 +26,7 @@ export function openAccount(onChange) {
       field("User", user),
       field("Password", password),
       h("p", { class: "hint" }, hint),
+      h("p", { class: "hint" }, "Signing in deletes the ephemeral znodes of this session."),
     ],
     action: "Sign in",
     run: () => replaceSession({ scheme: scheme.value, user: user.value, password: password.value }),

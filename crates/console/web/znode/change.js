@@ -51,6 +51,9 @@ export async function review(dialog, change, { warning, back } = {}) {
   };
 }
 
+/** True if this session could read that part. @param {Znode} znode @param {Change["part"]} part */
+const isKnown = (znode, part) => part === "acl" || znode.isReadable;
+
 /** @param {Dialog} dialog @param {Change} change @param {(() => void) | undefined} back */
 async function write(dialog, change, back) {
   const { path, part, before, after } = change;
@@ -60,7 +63,9 @@ async function write(dialog, change, back) {
       part === "data"
         ? await call("set", { path, data: after.data, version: dataVersion, cZxid })
         : await call("set-acl", { path, acl: after.acl, version: aclVersion, cZxid });
-    undo = change.isUndo ? undefined : { ...change, before: { ...after, stat }, after: before, isUndo: true };
+    // What could not be read cannot be restored.
+    const canUndo = !change.isUndo && isKnown(before, part);
+    undo = canUndo ? { ...change, before: { ...after, stat }, after: before, isUndo: true } : undefined;
   } catch (error) {
     if (!isKind(error, "BadVersion")) throw error;
     return showConflict(dialog, change, back);
@@ -75,13 +80,18 @@ async function showConflict(dialog, change, back) {
   const current = await call("get", { path: change.path });
   const version = change.part === "data" ? current.stat.dataVersion : current.stat.aclVersion;
   const how = current.stat.cZxid === change.before.stat.cZxid ? "changed" : "deleted and created again";
+  const comparison = isKnown(current, change.part)
+    ? [
+        h("h3", {}, "The other change"),
+        await difference(change, change.before, current),
+        h("h3", {}, "What overwriting it would change"),
+        await difference(change, current, change.after),
+      ]
+    : [notice("This session may not read the znode now, so the other change cannot be shown or restored.")];
   dialog.show({
     content: [
       notice(`Nothing was saved: the znode was ${how} meanwhile, and is at version ${version}.`, "bad"),
-      h("h3", {}, "The other change"),
-      await difference(change, change.before, current),
-      h("h3", {}, "What overwriting it would change"),
-      await difference(change, current, change.after),
+      ...comparison,
     ],
     action: `Overwrite version ${version}`,
     isDangerous: true,

@@ -23,7 +23,6 @@ import { toBase64 } from "./codec.js";
 /** @import { Comparison, Extent, Outcome } from "../lib/api.js" */
 
 const FILE_BYTES_MAX = 32 << 20;
-const DIFFERENCES_MAX = 500;
 
 /** @param {Extent} extent */
 const size = (extent) => h("strong", {}, `${count(extent.znodes, "znode")} with ${bytes(extent.bytes)} of data`);
@@ -82,14 +81,15 @@ export function copySubtree(path, isMove, onDone) {
   });
 }
 
-/** @param {Comparison["differences"]} differences @param {Record<string, string>} labels */
-function differenceTable(differences, labels) {
+/** @param {Comparison} comparison @param {Record<string, string>} labels */
+function differenceTable({ differences, total }, labels) {
   if (differences.length === 0) return emptyState("No differences");
   const tones = { left: "bad", right: "good", other: "warn" };
-  const rows = differences
-    .slice(0, DIFFERENCES_MAX)
-    .map(({ path, is }) => [h("span", { class: "mono" }, visible(path || ".")), badge(labels[is] ?? is, tones[is])]);
-  return h("div", {}, table(["Relative path", "Difference"], rows), truncation(rows.length, differences.length));
+  const rows = differences.map(({ path, is }) => [
+    h("span", { class: "mono" }, visible(path || ".")),
+    badge(labels[is] ?? is, tones[is]),
+  ]);
+  return h("div", {}, table(["Relative path", "Difference"], rows), truncation(rows.length, total));
 }
 
 /** @param {string} path */
@@ -98,10 +98,10 @@ export function compareSubtree(path) {
   const other = textInput(path, { class: "mono", required: true, autofocus: true });
   async function run() {
     const target = normalize(other.value);
-    const { differences, skipped } = await call("compare", { path, target });
+    const comparison = await call("compare", { path, target });
     const labels = { left: `only in ${path}`, right: `only in ${target}`, other: "data or ACL differs" };
     dialog.show({
-      content: [differenceTable(differences, labels), skippedText(skipped)],
+      content: [differenceTable(comparison, labels), skippedText(comparison.skipped)],
       back: () => dialog.show(step),
     });
   }
@@ -151,10 +151,11 @@ export function importSubtree(start, onDone) {
     if (!chosen || chosen.size > FILE_BYTES_MAX) throw new Error(`choose a file of at most ${bytes(FILE_BYTES_MAX)}`);
     const request = { path: normalize(target.value), file: toBase64(new Uint8Array(await chosen.arrayBuffer())) };
     const comparison = await call("preview-import", request);
-    const differences = comparison.differences.filter(({ is }) => is !== "left");
-    const existing = comparison.znodes - differences.filter(({ is }) => is === "right").length;
+    const { existing, fingerprint, skipped } = comparison;
+    if (existing > 0 && skipped > 0)
+      throw new Error(`${request.path} has ephemeral or unreadable znodes; use rookeeper shell to overwrite it`);
     async function run() {
-      report("Imported", await call("import", { ...request, overwrite: existing > 0 }));
+      report("Imported", await call("import", { ...request, overwrite: existing > 0, fingerprint }));
       dialog.close();
       location.hash = znodeUrl(request.path);
       onDone();
@@ -162,7 +163,7 @@ export function importSubtree(start, onDone) {
     dialog.show({
       content: [
         existing > 0 && notice(`The import overwrites ${count(existing, "existing znode")}. It deletes none.`),
-        differenceTable(differences, { right: "new", other: "overwritten" }),
+        differenceTable(comparison, { right: "new", other: "overwritten" }),
       ],
       action: `Import ${count(comparison.znodes, "znode")}`,
       isDangerous: existing > 0,

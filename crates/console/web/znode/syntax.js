@@ -35,7 +35,8 @@ export function indentJson(text) {
 }
 
 /** Removes the white space between the tokens of valid JSON. @param {string} text */
-export const minifyJson = (text) => (text.match(JSON_TOKEN) ?? []).join("");
+export const minifyJson = (text) =>
+  (text.match(JSON_TOKEN) ?? []).map((token) => (token.startsWith('"') ? token : token.replace(/\s/g, ""))).join("");
 
 /** True for JSON without white space, which is edited and compared in indented form. @param {string} text */
 export const isMinifiedJson = (text) =>
