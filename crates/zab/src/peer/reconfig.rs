@@ -104,7 +104,7 @@ impl<P: Clone> Peer<P> {
 
     /// Adopts a newer committed configuration. Adopts a pending one in two cases:
     /// - The sender votes for a server that only the change lets lead, and that has history that
-    ///   this server lacks.
+    ///   this server lacks. A joiner also accepts an equal history: it may be that candidate.
     /// - This server has logged the change, but has restarted with files that lack it.
     fn adopt_membership(&mut self, notification: Notification, report: &Membership) -> bool {
         let is_activated = self.config.activate(report.committed.clone());
@@ -113,8 +113,9 @@ impl<P: Clone> Peer<P> {
         let may_adopt = notification.state == State::Looking
             && report.committed.version == self.config().version
             && self.config.pending().is_none();
-        let is_unknown_ahead = (epoch, zxid) > (self.epochs.current, last)
-            && !self.config().quorum.may_lead(candidate);
+        let order = (epoch, zxid).cmp(&(self.epochs.current, last));
+        let is_ahead = order.is_gt() || order.is_eq() && !self.config().is_voter(self.me);
+        let is_unknown_ahead = is_ahead && !self.config().quorum.may_lead(candidate);
         let has_logged = |version: Zxid| version.epoch() == last.epoch() && version <= last;
         let pending = report.pending.clone().filter(|it| {
             may_adopt

@@ -171,6 +171,28 @@ fn a_change_that_only_one_follower_has_logged_does_not_stall_the_election() {
     }
 }
 
+/// A joiner that restarts with its initial list votes for itself, until it learns the configuration.
+/// A voter with the pending change may have adopted that vote by then.
+#[test]
+fn a_joiner_that_has_missed_the_change_accepts_the_votes_for_itself() {
+    for seed in 0..60 {
+        let mut run = Run::with_joiners(seed, 6);
+        let leader = run.leaders()[0];
+        run.change_to(&members([leader])).unwrap();
+        run.settle();
+        // This joiner lags, so it supports the vote and keeps it alive in later rounds.
+        run.crash(ServerId(5));
+        run.commit(1);
+        run.change_to(&members(4..=6)).unwrap();
+        run.cluster.act(Action::Write(ServerId(leader)));
+        (1..=6).for_each(|id| run.cluster.act(Action::Crash(ServerId(id))));
+        (4..=6).for_each(|id| run.restart(id, ConfigState::dynamic(list([leader, id]).into())));
+        run.start(&[leader]);
+        run.converge();
+        run.assert_one_history(seed);
+    }
+}
+
 #[test]
 fn the_old_quorum_alone_does_not_serve_while_a_change_is_pending() {
     let mut run = Run::with_joiners(1, 6);
