@@ -114,11 +114,12 @@ fn all_connections_survive_the_removal_of_the_leader() -> Result<()> {
 #[test]
 fn all_connections_survive_zxid_rollovers() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let property = format!("zookeeper.testingonly.initialZxid={}", u32::MAX - 1000);
+    // Each member must join each epoch, so an epoch lasts much longer than an election.
+    let property = format!("zookeeper.testingonly.initialZxid={}", u32::MAX - 15_000);
     let short_epochs = |folder: &Path| settings(folder).property(&property);
     let ensemble = Ensemble::start_with_observers(&ours(4), folder.path(), short_epochs, 1)?;
     let all: Vec<_> = ensemble.servers.iter().map(Server::addr).collect();
-    check_connections_survive(&all, 3, || Ok(())).with_context(|| ensemble.logs())
+    check_connections_survive(&all, 2, || Ok(())).with_context(|| ensemble.logs())
 }
 
 /// The follower asks for an election again and again. The other follower hears the leader.

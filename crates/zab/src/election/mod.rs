@@ -245,12 +245,12 @@ impl Election {
         }
     }
 
-    /// Records the epoch that the elected leader has established. Later replies carry it.
-    pub fn handle_established(&mut self, epoch: Epoch) {
-        if let Stage::Found(found) = &mut self.stage {
-            found.notification.vote.epoch = epoch;
-            found.defectors = None;
-        }
+    /// Records the epoch that the elected leader has established. Later replies carry it. Returns
+    /// that reply the first time.
+    pub fn handle_established(&mut self, epoch: Epoch) -> Option<Notification> {
+        let Stage::Found(found) = &mut self.stage else { return None };
+        found.notification.vote.epoch = epoch;
+        found.defectors.take().map(|_| found.notification)
     }
 
     /// Returns the next effect.

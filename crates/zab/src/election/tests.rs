@@ -183,7 +183,7 @@ fn vote_is_resent_to_a_server_that_starts_looking_later() {
         let mut net = Net::new(seed);
         (1..=3).for_each(|me| net.start(vote(1, 5, me), me));
         net.run();
-        net.servers.values_mut().for_each(|election| election.handle_established(Epoch(2)));
+        net.servers.values_mut().for_each(|election| _ = election.handle_established(Epoch(2)));
         let start_ms = net.now_ms;
         net.kill(3);
         for me in [first, second] {

@@ -140,6 +140,17 @@ fn the_named_successor_leads_at_once_and_has_every_proposal() {
 }
 
 #[test]
+fn an_observer_learns_of_the_next_leader_without_a_timeout() {
+    for seed in 0..30 {
+        let (mut run, leader) = Run::with_failover(seed, 3, 1);
+        run.crash(leader);
+        let (next, _) = run.await_next_epoch(|_| false);
+        run.settle();
+        assert_eq!(run.running_peer(ServerId(4)).followed_leader(), Some(next), "seed {seed}");
+    }
+}
+
+#[test]
 fn only_a_synchronized_voter_can_be_named() {
     let (mut run, leader) = Run::with_failover(1, 3, 1);
     run.crash(other_than(leader));
