@@ -323,10 +323,9 @@ fn server_loss_is_not_reported_as_a_wait_timeout() -> Result<()> {
     let (_folder, mut server) = start()?;
     expect_output(&server, &["barrier", "set", "/closed"], "")?;
     let mut waiting = spawn(&server, &["barrier", "wait", "--wait", "4", "/closed"])?;
-    let connections = || server.four_letter("cons").map(|cons| cons.matches("sid=0x").count());
-    while connections()? == 0 {
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    // The server lists a session before the client knows of it, so wait for the client's watch.
+    let is_watching = || Ok(server.four_letter("wchs")?.contains("Total watches:1"));
+    compat::wait_until("the command waits", Duration::from_secs(30), is_watching)?;
     server.kill9()?;
     waiting.wait_for_line("no server is reachable")?;
     let (status, output) = waiting.finish()?;
