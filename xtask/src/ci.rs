@@ -1,6 +1,7 @@
 //! `xtask ci`: selects the steps, checks their prerequisites, runs them and reports the result.
 
 mod job;
+mod linters;
 mod nextest;
 mod prerequisites;
 mod report;

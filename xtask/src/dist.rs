@@ -1,4 +1,14 @@
-//! `xtask dist`: builds the release archive with `bin/`, `conf/`, `deploy/`, `docs/` and the binary.
+//! `xtask dist`: builds the release files in `target/dist`, with their checksums.
+//!
+//! For each architecture, the binary is built and staged as a complete installation. Every format
+//! packs that folder, so all formats hold the same binary.
+
+mod archive;
+mod binary;
+mod chart;
+mod licenses;
+mod stage;
+mod toolchain;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,68 +16,184 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use clap::ValueEnum;
 
+use self::stage::Staged;
+pub use self::stage::lay_out;
 use crate::process;
-use crate::workspace::{git, release_build, root, target};
+use crate::workspace::target;
 
-const BUILD_DEADLINE: Duration = Duration::from_secs(3600);
+const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Folders and files that are copied unchanged.
-const PARTS: &[&str] =
-    &["bin", "conf", "deploy", "docs", "README.md", "README.zh-CN.md", "CHANGELOG.md", "LICENSE"];
+/// Limit for one command other than the build.
+const DEADLINE: Duration = Duration::from_secs(600);
 
-/// Creates an installation in `folder` with this binary.
+/// The options of `cargo xtask dist`.
+#[derive(clap::Args)]
+pub struct Options {
+    /// The architectures to build for. The default is this machine's.
+    #[arg(long, value_name = "ARCH", value_delimiter = ',')]
+    target: Vec<Arch>,
+    /// The formats to build. The default is each format whose tools are available.
+    #[arg(long, value_name = "FORMAT", value_delimiter = ',')]
+    format: Vec<Format>,
+    /// Pack this binary instead of building one. May be repeated, once for each architecture.
+    #[arg(long, value_name = "PATH", conflicts_with = "target")]
+    binary: Vec<PathBuf>,
+    /// Accept a binary that is too large, or that needs a newer glibc than a release may.
+    #[arg(long)]
+    no_limits: bool,
+}
+
+/// A processor architecture. The system is always Linux with glibc.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+enum Arch {
+    #[value(name = "x86_64")]
+    X86_64,
+    Aarch64,
+}
+
+impl Arch {
+    fn of_host() -> Result<Self> {
+        let name = std::env::consts::ARCH;
+        Self::from_str(name, false).ok().with_context(|| format!("{name} has no release build"))
+    }
+
+    /// The name that `uname -m`, Rust and RPM use.
+    fn name(self) -> &'static str {
+        match self {
+            Self::X86_64 => "x86_64",
+            Self::Aarch64 => "aarch64",
+        }
+    }
+
+    /// Rust's name of the target.
+    fn triple(self) -> String {
+        format!("{}-unknown-linux-gnu", self.name())
+    }
+}
+
+/// A kind of release file.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+enum Format {
+    Archive,
+    Chart,
+}
+
+impl Format {
+    /// Fails, with the remedy, if the format needs a tool that is missing and cannot be fetched.
+    fn check_tools(self) -> Result<()> {
+        match self {
+            Self::Archive => Ok(()),
+            Self::Chart => chart::check_tools(),
+        }
+    }
+
+    /// Builds the format's files, and returns their paths.
+    fn build(self, staged: &[Staged]) -> Result<Vec<PathBuf>> {
+        match self {
+            Self::Archive => staged.iter().map(archive::build).collect(),
+            Self::Chart => chart::build(),
+        }
+    }
+}
+
+/// The folder of the release files.
+fn output_folder() -> PathBuf {
+    target().join("dist")
+}
+
+/// Builds the release files.
 ///
 /// # Errors
-/// Returns an error if a file cannot be copied.
-pub fn lay_out(folder: &Path, binary: &Path) -> Result<()> {
-    for part in PARTS {
-        copy(&root().join(part), &folder.join(part))?;
+/// Returns an error if a tool is missing, a step fails, or the binary exceeds a limit.
+pub fn run(options: &Options) -> Result<()> {
+    let formats = select_formats(&options.format)?;
+    fs::create_dir_all(output_folder())?;
+    let mut staged: Vec<Staged> = Vec::new();
+    if formats != [Format::Chart] {
+        for binary in binaries(options)? {
+            let next = stage::stage(&binary, !options.no_limits)?;
+            let is_new = staged.iter().all(|other| other.arch != next.arch);
+            ensure!(is_new, "there are two binaries for {}", next.arch.name());
+            staged.push(next);
+        }
+    } else {
+        let has_binary_options =
+            options.no_limits || !options.binary.is_empty() || !options.target.is_empty();
+        ensure!(!has_binary_options, "the chart has no binary; give only --format chart");
     }
-    let installed = folder.join("bin/rookeeper");
-    fs::copy(binary, installed).with_context(|| binary.display().to_string())?;
+    let mut files = Vec::new();
+    for format in formats {
+        files.extend(format.build(&staged)?);
+    }
+    files.push(write_checksums(&output_folder(), &files)?);
+    for file in files {
+        println!("dist: {} ({} bytes)", file.display(), file.metadata()?.len());
+    }
     Ok(())
 }
 
-fn copy(from: &Path, to: &Path) -> Result<()> {
-    if !from.is_dir() {
-        return fs::copy(from, to).map(drop).with_context(|| from.display().to_string());
+/// A format that was asked for must have its tools. Without `--format`, such a format is skipped.
+fn select_formats(requested: &[Format]) -> Result<Vec<Format>> {
+    let mut selected = Vec::new();
+    for &format in Format::value_variants() {
+        if requested.contains(&format) {
+            format.check_tools()?;
+            selected.push(format);
+        } else if requested.is_empty() {
+            match format.check_tools() {
+                Ok(()) => selected.push(format),
+                Err(error) => println!("dist: skipping a format: {error:#}"),
+            }
+        }
     }
-    fs::create_dir_all(to)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        copy(&entry.path(), &to.join(entry.file_name()))?;
-    }
-    Ok(())
+    Ok(selected)
 }
 
-/// Builds the release archive, `target/dist/rookeeper-VERSION.tar.gz`.
-///
-/// # Errors
-/// Returns an error if the build or the packing fails.
-pub fn run() -> Result<()> {
-    let mut build = release_build();
-    // An ordinary build may name an earlier commit with the same sources.
-    if git(&["status", "--porcelain", "--untracked-files=no"]).is_ok_and(|it| it.is_empty()) {
-        build.env("ROOKEEPER_BUILD_COMMIT", git(&["rev-parse", "--short=12", "HEAD"])?);
+fn binaries(options: &Options) -> Result<Vec<PathBuf>> {
+    if !options.binary.is_empty() {
+        return Ok(options.binary.clone());
     }
-    ensure!(process::run(&mut build, BUILD_DEADLINE)?.success(), "the release build failed");
-    let binary = target().join("release/rookeeper");
-    let name = format!("rookeeper-{}", env!("CARGO_PKG_VERSION"));
-    let dist = target().join("dist");
-    let folder = dist.join(&name);
-    if folder.exists() {
-        fs::remove_dir_all(&folder)?;
+    let targets =
+        if options.target.is_empty() { vec![Arch::of_host()?] } else { options.target.clone() };
+    // Report a missing tool before the first build takes its minutes.
+    let toolchains: Result<Vec<_>> = targets.into_iter().map(toolchain::for_build).collect();
+    toolchains?.iter().map(toolchain::Toolchain::build).collect()
+}
+
+/// Writes `SHA256SUMS` for these files of `folder`, and returns its path.
+fn write_checksums(folder: &Path, files: &[PathBuf]) -> Result<PathBuf> {
+    let mut sha256sum = Command::new("sha256sum");
+    for file in files {
+        sha256sum.arg(file.strip_prefix(folder).with_context(|| file.display().to_string())?);
     }
-    fs::create_dir_all(&folder)?;
-    lay_out(&folder, &binary)?;
-    // Remove the debug symbols.
-    let stripped = Command::new("strip").arg(folder.join("bin/rookeeper")).status();
-    ensure!(stripped.is_ok_and(|status| status.success()), "strip is needed (binutils)");
-    let archive: PathBuf = dist.join(format!("{name}.tar.gz"));
-    let mut tar = Command::new("tar");
-    tar.current_dir(&dist).args(["-czf".as_ref(), archive.as_os_str()]).arg(&name);
-    ensure!(tar.status()?.success(), "tar failed");
-    println!("{} ({} KB)", archive.display(), archive.metadata()?.len() / 1024);
-    Ok(())
+    let path = folder.join("SHA256SUMS");
+    fs::write(&path, output_of(sha256sum.current_dir(folder))?)?;
+    Ok(path)
+}
+
+/// Runs a command that must succeed, and returns its standard output.
+fn output_of(command: &mut Command) -> Result<String> {
+    let mut output = String::new();
+    let status = process::run_lines(command, DEADLINE, |line| output.extend([line, "\n"]))?;
+    ensure!(status.success(), "`{}` failed with {status}", process::name(command));
+    Ok(output)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn checksums_name_files_relative_to_their_folder() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("a.tar.gz");
+        fs::write(&file, "abc").unwrap();
+        let sums = write_checksums(folder.path(), &[file]).unwrap();
+        assert_eq!(
+            fs::read_to_string(sums).unwrap(),
+            "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad  a.tar.gz\n"
+        );
+    }
 }

@@ -3,6 +3,7 @@
 //! Each item is a folder under `.cache`. It is complete if its stamp file matches its recipe.
 //! Otherwise it is outdated or left from an interrupted run, and is fetched again.
 
+mod conda;
 mod debian;
 mod java;
 mod nextest;
@@ -18,6 +19,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
+pub use self::conda::{conda_environment, is_on_path, program};
 pub use self::nextest::nextest;
 use crate::process::run_quiet;
 use crate::workspace::cache;
@@ -76,10 +78,13 @@ fn lock() -> Result<fs::File> {
     Ok(file)
 }
 
+fn is_fetched(item: &Item) -> bool {
+    fs::read_to_string(item.folder.join(STAMP)).is_ok_and(|recipe| recipe == item.recipe)
+}
+
 /// Fetches an item unless it is up to date.
 fn ensure_fetched(item: &Item) -> Result<()> {
-    let stamp = item.folder.join(STAMP);
-    if fs::read_to_string(&stamp).is_ok_and(|recipe| recipe == item.recipe) {
+    if is_fetched(item) {
         println!("fetch: {:<28} present", item.name);
         return Ok(());
     }
@@ -90,7 +95,7 @@ fn ensure_fetched(item: &Item) -> Result<()> {
     fs::create_dir_all(&item.folder)?;
     println!("fetch: {:<28} fetching", item.name);
     (item.make)(&item.folder).with_context(|| format!("fetching {} failed", item.name))?;
-    fs::write(&stamp, &item.recipe)?;
+    fs::write(item.folder.join(STAMP), &item.recipe)?;
     println!("fetch: {:<28} done in {} s", item.name, started.elapsed().as_secs());
     Ok(())
 }

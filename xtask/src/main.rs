@@ -19,8 +19,8 @@ enum Command {
     Tidy,
     /// Enable each known bug and check that its test fails. Short for `ci --only scenarios`.
     Scenarios,
-    /// Build the release archive.
-    Dist,
+    /// Build the release files: archives, packages and the Helm chart.
+    Dist(dist::Options),
     /// Run a soak test: one suite at full size.
     Campaign {
         /// The soak test to run.
@@ -84,7 +84,7 @@ fn run(command: Command) -> Result<()> {
         Command::Fetch => fetch::run(),
         Command::Tidy => tidy::run(),
         Command::Scenarios => ci::run(&ci::Options::only("scenarios")),
-        Command::Dist => dist::run(),
+        Command::Dist(options) => dist::run(&options),
         Command::Campaign { name } => campaign::run_campaign(&name),
         Command::Bench(forwarded) => bench::run_bench(&forwarded.arguments),
         Command::Sim(forwarded) => bench::run_sim(&forwarded.arguments),

@@ -30,6 +30,25 @@ pub fn cache() -> PathBuf {
     root().join(".cache")
 }
 
+/// The folders of the Helm charts.
+///
+/// # Errors
+/// Returns an error if git cannot list the files.
+pub fn helm_charts() -> Result<Vec<PathBuf>> {
+    let manifests = files(&[":(glob)deploy/helm/*/Chart.yaml"])?;
+    Ok(manifests.iter().filter_map(|path| Some(root().join(path.parent()?))).collect())
+}
+
+/// The files that match these git pathspecs and are not ignored, relative to the root.
+///
+/// # Errors
+/// Returns an error if git fails.
+pub fn files(pathspecs: &[&str]) -> Result<Vec<PathBuf>> {
+    let list = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "--"];
+    let names = git(&[&list, pathspecs].concat())?;
+    Ok(names.split('\0').map(PathBuf::from).filter(|path| root().join(path).is_file()).collect())
+}
+
 /// The binary under test: `$ROOKEEPER_BIN`, else the one that Cargo built for the running test,
 /// else the release build.
 pub fn binary() -> PathBuf {

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::job::Job;
 use super::prerequisites::{self as tools, Prerequisite};
-use super::{nextest, scenarios};
+use super::{linters, nextest, scenarios};
 use crate::workspace::{BIN, binary, cache, release_build, root};
 use crate::{cargo, fetch, package, tidy};
 
@@ -115,6 +115,25 @@ pub(super) const STEPS: &[Step] = &[
                 web_tool("eslint").args(config).args(["crates/console/web", "compat/console"]),
             )
         },
+        ..CHECK
+    },
+    Step {
+        name: "shell-lints",
+        description: "shellcheck on the scripts of the packages and the image",
+        run: linters::shell_scripts,
+        ..CHECK
+    },
+    Step {
+        name: "workflow-lints",
+        description: "actionlint on the GitHub workflows",
+        run: linters::workflows,
+        ..CHECK
+    },
+    Step { name: "chart-lints", description: "helm lint", run: linters::charts, ..CHECK },
+    Step {
+        name: "dependencies",
+        description: "cargo-deny, and the dependencies of the client libraries on other systems",
+        run: linters::dependencies,
         ..CHECK
     },
     Step {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Result;
 
 use super::pins::NEXTEST;
-use super::{DEADLINE, Item, client, text};
+use super::{DEADLINE, Item, conda};
 use crate::process::run_quiet;
 use crate::workspace::{cache, root};
 
@@ -40,18 +40,12 @@ pub(super) fn item() -> Item {
 }
 
 fn make(folder: &Path) -> Result<()> {
-    let Err(error) = install_from_conda_forge(folder) else { return Ok(()) };
+    let Err(error) = conda::install(folder, &[&format!("{PROGRAM}={NEXTEST}")]) else {
+        return Ok(());
+    };
     println!("fetch: no prebuilt {PROGRAM}: {error:#}");
     println!("fetch: compiling it takes minutes; to avoid that, put it or micromamba on PATH");
     let mut install = Command::new("cargo");
     install.args(["install", "--locked", "--debug", PROGRAM, "--version", NEXTEST]);
     run_quiet(install.arg("--root").arg(folder), COMPILE_DEADLINE)
-}
-
-fn install_from_conda_forge(folder: &Path) -> Result<()> {
-    // micromamba refuses a prefix that exists and is not an environment.
-    std::fs::remove_dir(folder)?;
-    let package = format!("{PROGRAM}={NEXTEST}");
-    let create = ["create", "--yes", "--quiet", "--override-channels", "--channel=conda-forge"];
-    client("micromamba", &cache(), &[&create[..], &["--prefix", text(folder)?, &package]].concat())
 }

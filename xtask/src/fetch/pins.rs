@@ -175,3 +175,29 @@ pub const WEB: &[&str] = &[
 
 /// The test runner. `.config/nextest.toml` names the oldest version that works.
 pub const NEXTEST: &str = "0.9.132";
+
+/// A program from conda-forge.
+pub struct Program {
+    /// The name of the executable.
+    pub name: &'static str,
+    /// The package and its version.
+    pub package: &'static str,
+}
+
+/// The linter of the GitHub workflows.
+pub const ACTIONLINT: Program = Program { name: "actionlint", package: "actionlint=1.7.12" };
+
+/// The dependency audit.
+pub const CARGO_DENY: Program = Program { name: "cargo-deny", package: "cargo-deny=0.19.0" };
+
+/// Helm, which checks and packages the chart.
+pub const HELM: Program = Program { name: "helm", package: "kubernetes-helm=4.2.0" };
+
+/// The linter of shell scripts.
+pub const SHELLCHECK: Program = Program { name: "shellcheck", package: "shellcheck=0.11.0" };
+
+/// conda-forge's GCC, which compiles the C code of a release and links it.
+pub const GCC: &str = "14.3.0";
+
+/// The glibc that a release is linked against, as in RHEL 7. It is the oldest that Rust supports.
+pub const GLIBC: [u32; 2] = [2, 17];

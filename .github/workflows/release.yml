@@ -1,0 +1,96 @@
+# A tag vVERSION publishes the image and the chart, and drafts a release with the files of
+# `cargo xtask dist`. A manual run builds the same and publishes nothing.
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+
+  audit:
+    uses: ./.github/workflows/audit.yml
+
+  dist:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    outputs:
+      version: ${{ steps.version.outputs.version }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+      - name: Check that the tag names the version in Cargo.toml
+        id: version
+        run: |
+          version=$(cargo pkgid --package rookeeper | sed 's/.*[#@]//')
+          if [ "$GITHUB_EVENT_NAME" = push ] && [ "$GITHUB_REF_NAME" != "v$version" ]; then
+            echo "the tag is $GITHUB_REF_NAME, but the version is $version" >&2
+            exit 1
+          fi
+          echo "version=$version" >> "$GITHUB_OUTPUT"
+      - name: Install the tools for aarch64 and for the packages
+        run: |
+          sudo apt-get update --quiet
+          sudo apt-get install --yes --no-install-recommends qemu-user rpm xz-utils
+          rustup target add aarch64-unknown-linux-gnu
+          cargo install --locked cargo-deb --version '~3.8'
+      - run: cargo xtask dist --target x86_64,aarch64 --format archive,deb,rpm,chart
+      - name: Collect the files that SHA256SUMS lists
+        working-directory: target/dist
+        run: |
+          mkdir ../files
+          cut -d ' ' -f 3 SHA256SUMS | xargs cp -t ../files SHA256SUMS
+      - uses: actions/upload-artifact@v4
+        with:
+          name: dist
+          path: target/files
+          if-no-files-found: error
+
+  publish:
+    needs: [ci, audit, dist]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    permissions:
+      contents: write
+      packages: write
+    env:
+      VERSION: ${{ needs.dist.outputs.version }}
+      GH_TOKEN: ${{ github.token }}
+      PUBLISH: ${{ github.event_name == 'push' }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v5
+        with:
+          name: dist
+          path: target/dist
+      - run: sha256sum --check SHA256SUMS
+        working-directory: target/dist
+      - uses: docker/setup-qemu-action@v3
+      - uses: docker/setup-buildx-action@v3
+      - name: Log in to the registry
+        if: env.PUBLISH == 'true'
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+      - name: Build the image
+        run: >-
+          docker buildx build --platform linux/amd64,linux/arm64 --file deploy/docker/Dockerfile
+          --tag "ghcr.io/${GITHUB_REPOSITORY,,}:$VERSION" --push="$PUBLISH" .
+      - name: Push the chart
+        if: env.PUBLISH == 'true'
+        run: helm push target/dist/rookeeper-*.tgz "oci://ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/charts"
+      - name: Draft the release
+        if: env.PUBLISH == 'true'
+        run: >-
+          gh release create "v$VERSION" --draft --verify-tag --title "Rookeeper $VERSION"
+          --notes "See CHANGELOG.md for the changes and the upgrade notes." target/dist/*

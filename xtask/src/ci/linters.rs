@@ -1,0 +1,87 @@
+//! The steps that check what is not Rust code: scripts, workflows, charts and dependencies.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Result, ensure};
+
+use super::job::Job;
+use crate::fetch::{pins, program};
+use crate::workspace::{files, helm_charts, root};
+use crate::{cargo, process};
+
+/// The systems, other than Linux, for which the client libraries must build.
+const CLIENT_TARGETS: &[&str] = &["aarch64-apple-darwin", "x86_64-pc-windows-msvc"];
+
+/// Crates that work only on Linux or only on Unix, and that a change might add by accident.
+const NOT_PORTABLE: &[&str] = &["nix", "procfs", "rookeeper-server", "rookeeper-storage"];
+
+/// Runs shellcheck on the shell scripts below `deploy` and `.github`.
+pub(super) fn shell_scripts(job: &mut Job) -> Result<()> {
+    let mut scripts: Vec<PathBuf> = files(&["deploy", ".github"])?;
+    scripts.retain(|path| is_shell_script(path, &fs::read(root().join(path)).unwrap_or_default()));
+    if scripts.is_empty() {
+        job.print("there are no scripts");
+        return Ok(());
+    }
+    job.check(program(&pins::SHELLCHECK)?.arg("--external-sources").args(scripts))
+}
+
+/// Maintainer scripts have no extension, and sourced files have no `#!` line.
+fn is_shell_script(path: &Path, content: &[u8]) -> bool {
+    let first_line = content.split(|&byte| byte == b'\n').next().unwrap_or_default();
+    let mut words = first_line.split(|byte| b"/ ".contains(byte));
+    path.extension().is_some_and(|it| it == "sh" || it == "bash")
+        || first_line.starts_with(b"#!") && words.any(|word| word == b"sh" || word == b"bash")
+}
+
+/// Runs actionlint, which passes each `run:` script to shellcheck.
+pub(super) fn workflows(job: &mut Job) -> Result<()> {
+    let shellcheck = program(&pins::SHELLCHECK)?;
+    job.check(program(&pins::ACTIONLINT)?.arg("-shellcheck").arg(shellcheck.get_program()))
+}
+
+pub(super) fn charts(job: &mut Job) -> Result<()> {
+    for chart in helm_charts()? {
+        job.check(program(&pins::HELM)?.args(["lint", "--strict"]).arg(chart))?;
+    }
+    Ok(())
+}
+
+/// Runs the checks of cargo-deny that depend only on the commit. Advisories change daily, so a
+/// workflow checks them.
+pub(super) fn dependencies(job: &mut Job) -> Result<()> {
+    let arguments = ["--locked", "check", "--hide-inclusion-graph", "bans", "licenses", "sources"];
+    job.check(program(&pins::CARGO_DENY)?.args(arguments))?;
+    for target in CLIENT_TARGETS {
+        let tree = "tree --locked -p rookeeper-client -p rookeeper-recipes --all-features \
+                    --edges normal --prefix none --target";
+        let mut tree = cargo::command(tree);
+        let mut found: Vec<&str> = Vec::new();
+        let status = job.execute(tree.arg(target), |line| {
+            found.extend(NOT_PORTABLE.iter().find(|name| line.split(' ').next() == Some(name)));
+            !line.contains(" v")
+        })?;
+        ensure!(status.success(), "`{}` failed with {status}", process::name(&tree));
+        ensure!(found.is_empty(), "on {target}, the client libraries depend on {found:?}");
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scripts_are_found_by_extension_or_interpreter() {
+        for (name, content, expected) in [
+            ("lib.sh", "x=1", true),
+            ("postinst", "#!/bin/sh -e\n", true),
+            ("run", "#!/usr/bin/env bash\n", true),
+            ("run", "#!/usr/bin/python3\n# sh", false),
+            ("Dockerfile", "RUN /bin/sh", false),
+        ] {
+            assert_eq!(is_shell_script(Path::new(name), content.as_bytes()), expected, "{content}");
+        }
+    }
+}
