@@ -15,6 +15,7 @@ mod ordering;
 mod sessions;
 mod shutdown;
 mod start_failures;
+mod systemd;
 
 use std::time::Duration;
 

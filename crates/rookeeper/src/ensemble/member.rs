@@ -44,6 +44,8 @@ impl Member {
         guarded.args(["guarded", &std::process::id().to_string(), "--"]).args(command);
         // In its own process group, the server gets Ctrl-C only through this program.
         guarded.stdin(Stdio::null()).process_group(0);
+        // A member that stops must not tell systemd that the whole service is stopping.
+        guarded.env_remove("NOTIFY_SOCKET");
         Member { id, starts: 0, is_restarting: false, command: guarded, process: None }
     }
 

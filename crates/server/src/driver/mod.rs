@@ -30,9 +30,9 @@ use std::time::Instant;
 
 use base::Prng;
 use engine::{Engine, Inbox, Shared};
-use node::{Input, LocalSessions, LogPosition, PeerInput, PeerMessage};
+use node::{Input, LocalSessions, LogPosition, PeerInput, PeerMessage, ServerMode};
 use parking_lot::{Mutex, MutexGuard};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot, watch};
 
 use self::flush_queue::FlushQueue;
 use self::links::PeerLinks;
@@ -62,6 +62,8 @@ pub(crate) enum Event {
     Opened(Arc<ConnectionHandle>),
     /// A learner has connected on this link, and this is its first packet.
     LearnerConnected(Arc<Link>, PeerMessage),
+    /// A liveness probe, which the core's turn answers.
+    Probe(oneshot::Sender<()>),
 }
 
 pub(crate) type Message = engine::Message<Event>;
@@ -148,6 +150,8 @@ pub(crate) struct Driver {
     pub(crate) timer_changed: Notify,
     /// True while this member has no leader and accepts no session.
     pub(crate) is_looking: AtomicBool,
+    /// The mode, for tasks that wait for it to change.
+    pub(crate) mode: watch::Sender<ServerMode>,
     /// The connections to other members; `None` if standalone.
     pub(crate) links: Option<PeerLinks>,
 }
@@ -161,6 +165,7 @@ impl Driver {
         links: Option<PeerLinks>,
     ) -> Driver {
         let shared = engine.shared().clone();
+        let mode = watch::Sender::new(engine.core.mode());
         let state = DriverState {
             engine,
             clients: Connections::default(),
@@ -194,6 +199,7 @@ impl Driver {
             next_timeout_ms: AtomicI64::new(0),
             timer_changed: Notify::new(),
             is_looking: AtomicBool::new(links.is_some()),
+            mode,
             links,
         }
     }

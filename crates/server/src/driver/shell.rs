@@ -73,6 +73,11 @@ impl Shell for DriverShell<'_> {
                 let is_admitted = self.driver.links.as_ref()?.admit(&link);
                 is_admitted.then(|| Input::Peer(PeerInput::Message(link.peer, message)))
             }
+            Event::Probe(reply) => {
+                // The receiver is gone if the server is stopping.
+                let _ = reply.send(());
+                None
+            }
         }
     }
 
@@ -81,6 +86,7 @@ impl Shell for DriverShell<'_> {
         if let Some(links) = &driver.links {
             if matches!(effect, Effect::StartElection(_) | Effect::StartServing(..)) {
                 driver.is_looking.store(core.mode() == ServerMode::Looking, Ordering::Relaxed);
+                driver.mode.send_replace(core.mode());
                 let follows = matches!(effect, Effect::StartServing(ServerMode::Following, _));
                 links.followed.send_replace(core.leader().filter(|_| follows));
             }

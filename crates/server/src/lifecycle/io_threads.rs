@@ -8,6 +8,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::LocalSet;
 
 use super::acceptors::ClientAcceptors;
+use super::liveness::LivenessProbe;
 use crate::client::acceptor::{Accepted, ClientPort, ConnIds, ConnectionLimiter, serve_clients};
 use crate::client::connection::ConnectionContext;
 use crate::config::ServerConfig;
@@ -38,7 +39,8 @@ pub(super) fn io_threads(
     connection_context: &Arc<ConnectionContext>,
     listeners: Listeners,
     stage: &watch::Receiver<Stage>,
-) -> std::io::Result<Vec<JoinHandle<()>>> {
+) -> std::io::Result<(Vec<JoinHandle<()>>, LivenessProbe)> {
+    let mut probe = LivenessProbe::default();
     let ids = Arc::new(ConnIds::default());
     let mut workers = Vec::new();
     let mut threads = Vec::new();
@@ -59,11 +61,13 @@ pub(super) fn io_threads(
         let (connection_context, limiter, mut stage) =
             (connection_context.clone(), limiter.clone(), stage.clone());
         let listeners = first.take();
+        let probes = probe.add_thread(connection_context.driver.clone());
         let name = format!("io-{number}");
         threads.push(thread::Builder::new().name(name).spawn(move || {
             let local = LocalSet::new();
             let driver = connection_context.driver.clone();
             local.spawn_local(async move { driver.run().await });
+            local.spawn_local(probes);
             let serving = serve_clients(connection_context.clone(), ids, listen.clone(), receiver);
             if let Some((ports, members, workers)) = listeners {
                 let driver = connection_context.driver.clone();
@@ -84,5 +88,5 @@ pub(super) fn io_threads(
             runtime.shutdown_background();
         })?);
     }
-    Ok(threads)
+    Ok((threads, probe))
 }

@@ -8,10 +8,12 @@ pub(crate) mod doctor;
 mod http_thread;
 mod io_threads;
 mod listeners;
+mod liveness;
 mod ports;
 mod recovery;
 mod settings;
 pub(crate) mod signals;
+mod systemd;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,10 +28,12 @@ use tokio::sync::{mpsc, watch};
 
 use self::http_thread::HttpThread;
 use self::io_threads::{Listeners, io_threads};
+use self::liveness::LivenessProbe;
 use self::ports::{bind_client_ports_during, bind_peer_ports};
 use self::recovery::recover;
 use self::settings::{connection_context, engine_settings};
 use self::signals::Signals;
+use self::systemd::ServiceManager;
 use crate::admin::commands::remove_spool;
 use crate::admin::status::{StatusSlot, log_status};
 use crate::audit::AuditLog;
@@ -110,6 +114,8 @@ pub struct Server {
     failed: mpsc::Receiver<storage::Error>,
     disk: JoinHandle<()>,
     threads: Vec<JoinHandle<()>>,
+    probe: LivenessProbe,
+    systemd: Option<Arc<ServiceManager>>,
     audit: Option<AuditLog>,
     _http: HttpThread,
 }
@@ -163,7 +169,9 @@ impl Server {
         // Bind first, so that a port in use is reported before any data file is touched.
         let runtime = single_threaded()?;
         let settings = engine_settings(config);
-        let loading = bind_client_ports_during(config, &tls, load(config, &settings, &metrics));
+        let systemd = ServiceManager::from_env().map(Arc::new);
+        let loading = load(config, &settings, &metrics, systemd.clone());
+        let loading = bind_client_ports_during(config, &tls, loading);
         let ((directory, recovered, ports), client_ports) = runtime.block_on(loading)?;
         remove_spool(directory.layout());
         let no_port = || std::io::Error::other("no client port is configured");
@@ -192,9 +200,20 @@ impl Server {
         let connection_context =
             Arc::new(connection_context(config, &driver, settings.core, address));
         let listeners = Listeners { runtime, ports: client_ports, members: tasks };
-        let threads = io_threads(config, &connection_context, listeners, &stage)?;
+        let (threads, probe) = io_threads(config, &connection_context, listeners, &stage)?;
         status.get_or_init(|| connection_context.status.clone());
-        Ok(Server { address, driver, stages, failed, disk, threads, audit: None, _http: http })
+        Ok(Server {
+            address,
+            driver,
+            stages,
+            failed,
+            disk,
+            threads,
+            probe,
+            systemd,
+            audit: None,
+            _http: http,
+        })
     }
 
     /// Returns the address of the plain client port, or of the secure one if there is no other.
@@ -204,7 +223,7 @@ impl Server {
     }
 
     /// Serves until SIGTERM, SIGINT or SIGHUP and then stops cleanly, or until the disk thread
-    /// fails.
+    /// fails. If systemd started the process, it is told that the server is ready.
     pub fn serve(mut self, signals: &mut Signals) -> ExitReason {
         let failure = async {
             // The channel closes without an error only when the server is stopped.
@@ -213,7 +232,15 @@ impl Server {
                 None => std::future::pending().await,
             }
         };
+        let failure = async {
+            let Some(systemd) = &self.systemd else { return failure.await };
+            tokio::select! {
+                end = failure => end,
+                never = systemd.report_serving(self.driver.mode.subscribe(), &self.probe) => match never {},
+            }
+        };
         signals.wait_for(failure, || log_status(&self.driver)).unwrap_or_else(|end| {
+            self.systemd.iter().for_each(|systemd| systemd.report_stopping());
             let signal = match end {
                 ExitReason::Interrupted => "SIGINT",
                 ExitReason::HungUp => "SIGHUP",
@@ -262,6 +289,7 @@ async fn load(
     config: &ServerConfig,
     settings: &EngineSettings,
     metrics: &Metrics,
+    systemd: Option<Arc<ServiceManager>>,
 ) -> Result<(Arc<DataDirectory>, Recovered, Option<Ports>), ServerError> {
     // The ports stay closed during recovery; otherwise elections would wait for this member.
     drop(bind_peer_ports(config).await?);
@@ -273,7 +301,8 @@ async fn load(
                 "cannot lock rookeeper.lock; a second server on this directory may not be refused"
             );
         }
-        recover(&owned, &settings, &directory, &metrics).map(|recovered| (directory, recovered))
+        let recovered = recover(&owned, &settings, &directory, &metrics, systemd.as_deref());
+        recovered.map(|recovered| (directory, recovered))
     });
     let (directory, recovered) = recovering.await.map_err(std::io::Error::from)??;
     Ok((directory, recovered, bind_peer_ports(config).await?))

@@ -8,9 +8,10 @@ use storage::{Case, DataDirectory, Origin, Progress, Recovered};
 use crate::config::ServerConfig;
 use crate::lifecycle::ServerError;
 use crate::lifecycle::auth_gaps;
+use crate::lifecycle::systemd::ServiceManager;
 use crate::metrics::{Counter, Metrics, Summary};
 
-/// Interval between progress lines in the log.
+/// Interval between progress reports, in the log and to systemd.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Times the phases of recovery.
@@ -19,20 +20,26 @@ struct Stopwatch {
     /// When the snapshot was loaded and log replay started.
     replay_started: Option<Instant>,
     reported: Instant,
+    has_progressed: bool,
 }
 
 impl Stopwatch {
     fn start() -> Stopwatch {
         let now = Instant::now();
-        Stopwatch { started: now, replay_started: None, reported: now }
+        Stopwatch { started: now, replay_started: None, reported: now, has_progressed: false }
     }
 
-    fn on_progress(&mut self, progress: Progress) {
+    fn on_progress(&mut self, progress: Progress, systemd: Option<&ServiceManager>) {
         let now = Instant::now();
+        let is_due = now.duration_since(self.reported) > REPORT_INTERVAL;
+        let is_first = !std::mem::replace(&mut self.has_progressed, true);
+        if let Some(systemd) = systemd.filter(|_| is_first || is_due) {
+            systemd.report_progress(progress);
+        }
         if matches!(progress, Progress::Log { .. }) {
             self.replay_started.get_or_insert(now);
         }
-        if now.duration_since(self.reported) > REPORT_INTERVAL {
+        if is_due {
             self.reported = now;
             match progress {
                 Progress::Snapshot { read, of } => {
@@ -55,9 +62,11 @@ pub(crate) fn recover(
     settings: &EngineSettings,
     directory: &DataDirectory,
     metrics: &Metrics,
+    systemd: Option<&ServiceManager>,
 ) -> Result<Recovered, ServerError> {
     let mut stopwatch = Stopwatch::start();
-    let recovered = engine::recover(directory, settings, &mut |it| stopwatch.on_progress(it))?;
+    let recovered =
+        engine::recover(directory, settings, &mut |it| stopwatch.on_progress(it, systemd))?;
     auth_gaps::find(config, &recovered.tree).iter().for_each(|gap| tracing::warn!("{gap}"));
     if recovered.origin != Origin::Unformatted {
         record_recovery(metrics, &stopwatch, &recovered);
