@@ -14,6 +14,7 @@ pub mod ensemble;
 
 pub mod acknowledgement;
 pub mod configuration;
+pub mod container;
 pub mod differential;
 pub mod release;
 pub mod script;

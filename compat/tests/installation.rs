@@ -1,5 +1,7 @@
 //! Runs the first steps of a typical ZooKeeper guide, unchanged, on an unpacked release archive.
 
+#[path = "installation/image_variables.rs"]
+mod image_variables;
 #[path = "installation/local_ensemble.rs"]
 mod local_ensemble;
 #[path = "installation/server_script.rs"]

@@ -37,10 +37,32 @@ impl Network {
         hosts: usize,
         test: impl FnOnce(&Network) -> Result<()>,
     ) -> Result<()> {
+        Network::run_in(Network::router_command()?, name, hosts, test)
+    }
+
+    /// Runs `test` as [`Network::run_isolated`] does, but without a user namespace, so that it can
+    /// use every uid.
+    ///
+    /// # Errors
+    /// Returns an error if this process is not root or the test fails.
+    pub fn run_isolated_as_root(
+        name: &str,
+        hosts: usize,
+        test: impl FnOnce(&Network) -> Result<()>,
+    ) -> Result<()> {
+        Network::run_in(unshare_self(&["--net"])?, name, hosts, test)
+    }
+
+    fn run_in(
+        mut router: Command,
+        name: &str,
+        hosts: usize,
+        test: impl FnOnce(&Network) -> Result<()>,
+    ) -> Result<()> {
         if env::var_os(IS_ROUTER).is_some() {
             return test(&Network::new(hosts)?);
         }
-        let output = Network::router_command()?.args(["--exact", name, "--nocapture"]).output()?;
+        let output = router.args(["--exact", name, "--nocapture"]).output()?;
         let [stdout, errors] =
             [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
         ensure!(stdout.contains("test result: ok. 1 passed"), "{stdout}{errors}");
@@ -55,10 +77,7 @@ impl Network {
     /// # Errors
     /// Returns an error if the program's path or `PATH` is unknown.
     pub fn router_command() -> Result<Command> {
-        let mut again = Command::new("unshare");
-        again.args(["--net", "--map-root-user"]).arg(env::current_exe()?);
-        again.env(IS_ROUTER, "").env("PATH", env::var("PATH")? + ":/usr/sbin:/sbin");
-        Ok(again)
+        unshare_self(&["--net", "--map-root-user"])
     }
 
     /// Creates a network of `hosts` hosts.
@@ -124,6 +143,14 @@ impl Drop for Network {
         // `wait` closes the child's standard input.
         self.holders.iter_mut().for_each(|holder| drop(holder.wait()));
     }
+}
+
+/// Returns a command that runs this program again as the router, with these options of `unshare`.
+fn unshare_self(options: &[&str]) -> Result<Command> {
+    let mut again = Command::new("unshare");
+    again.args(options).arg(env::current_exe()?);
+    again.env(IS_ROUTER, "").env("PATH", env::var("PATH")? + ":/usr/sbin:/sbin");
+    Ok(again)
 }
 
 fn ip(wrapper: &[String], lines: impl IntoIterator<Item = String>) -> Result<()> {

@@ -1,0 +1,72 @@
+# The Rookeeper image. Build it in the root of the repository:
+#
+#     cargo xtask dist
+#     docker build -f deploy/docker/Dockerfile -t rookeeper .
+#
+# docs/operations/containers.md describes it. The tests follow this file without an engine, and
+# refuse syntax that compat/src/container/dockerfile.rs does not know.
+
+FROM debian:12-slim AS archive
+COPY target/dist/rookeeper-*-linux-*.tar.gz /dist/
+RUN set -- /dist/rookeeper-*-linux-"$(uname -m)".tar.gz \
+    && if [ $# -ne 1 ] || [ ! -f "$1" ]; then \
+        echo "target/dist must have exactly one archive for $(uname -m); found: $*" >&2; exit 1; \
+    fi \
+    && mkdir /opt/rookeeper \
+    && tar -xzf "$1" -C /opt/rookeeper --strip-components=1 --no-same-owner \
+    && rm -rf /opt/rookeeper/docs /opt/rookeeper/deploy
+
+FROM debian:12-slim
+LABEL org.opencontainers.image.title="Rookeeper" \
+    org.opencontainers.image.description="A ZooKeeper-compatible server" \
+    org.opencontainers.image.source="https://github.com/rookeeper/rookeeper" \
+    org.opencontainers.image.licenses="Apache-2.0"
+
+# The probes and init containers that were written for ZooKeeper's images use these programs.
+# Debian removes superseded versions, so they are not pinned.
+# hadolint ignore=DL3008
+RUN apt-get update \
+    && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \
+        ca-certificates curl netcat-openbsd openssl wget \
+    && apt-get clean \
+    && rm -rf /var/lib/apt/lists/*
+
+# Every uid can write to these directories, and so to the volumes that an engine creates from them.
+RUN groupadd --gid 1000 zookeeper \
+    && useradd --uid 1000 --gid 1000 --home-dir / --no-create-home zookeeper \
+    && useradd --uid 1001 --gid 0 --home-dir / --no-create-home bitnami \
+    && install -d -o 1000 -g 1000 -m 1777 /conf /data /datalog /logs \
+    && install -d -o 1001 -g 0 -m 1777 /bitnami/zookeeper /bitnami/zookeeper/data \
+        /opt/bitnami/zookeeper/conf /opt/bitnami/zookeeper/logs
+
+COPY --from=archive /opt/rookeeper /opt/rookeeper/
+COPY deploy/docker/scripts /usr/local/lib/rookeeper/
+
+# The paths of the official image, then those of Bitnami's.
+RUN lib=/usr/local/lib/rookeeper bitnami=/opt/bitnami/scripts/zookeeper \
+    && ln -s /opt/rookeeper/bin/rookeeper /usr/local/bin/ \
+    && for script in /opt/rookeeper/bin/zk*.sh; do \
+        ln -s "$lib/zk-script.sh" "/usr/local/bin/${script##*/}"; \
+    done \
+    && ln -sf /opt/rookeeper/bin/zkEnv.sh /usr/local/bin/ \
+    && ln -s "$lib/entrypoint.sh" /docker-entrypoint.sh \
+    && ln -s "$lib/healthcheck.sh" /healthcheck.sh \
+    && ln -s /opt/rookeeper /apache-zookeeper-3.9.4-bin \
+    && mkdir -p "$bitnami" \
+    && for link in /entrypoint.sh /run.sh "$bitnami/entrypoint.sh" "$bitnami/run.sh"; do \
+        ln -s "$lib/bitnami.sh" "$link"; \
+    done \
+    && ln -s "$lib/healthcheck.sh" "$bitnami/" \
+    && ln -s "$lib/keytool.sh" /usr/local/bin/keytool \
+    && ln -s /usr/local/bin /opt/bitnami/zookeeper/bin \
+    && ln -s /opt/rookeeper/conf /opt/bitnami/zookeeper/conf.default
+
+# There is no USER, as in the official image. The volumes of the two images belong to different
+# users, so the entry point selects one and drops root before it starts the server.
+ENV ZOOCFGDIR=/conf
+WORKDIR /opt/rookeeper
+VOLUME ["/data", "/datalog", "/logs"]
+EXPOSE 2181 2888 3888 8080
+HEALTHCHECK --interval=10s --timeout=10s --start-period=30s --retries=6 CMD ["/healthcheck.sh"]
+ENTRYPOINT ["/docker-entrypoint.sh"]
+CMD ["zkServer.sh", "start-foreground"]
