@@ -10,20 +10,17 @@ use crate::fetch::{pins, program};
 use crate::workspace::{files, helm_charts, root};
 use crate::{cargo, process};
 
-/// The systems, other than Linux, for which the client libraries must build.
-const CLIENT_TARGETS: &[&str] = &["aarch64-apple-darwin", "x86_64-pc-windows-msvc"];
+/// The other systems for which the client libraries must build, each with the crates that a change
+/// might add by accident although they do not work there.
+const CLIENT_TARGETS: &[(&str, &[&str])] = &[
+    ("aarch64-apple-darwin", &["procfs", "rookeeper-server", "rookeeper-storage"]),
+    ("x86_64-pc-windows-msvc", &["nix", "procfs", "rustix"]),
+];
 
-/// Crates that work only on Linux or only on Unix, and that a change might add by accident.
-const NOT_PORTABLE: &[&str] = &["nix", "procfs", "rookeeper-server", "rookeeper-storage"];
-
-/// Runs shellcheck on the shell scripts below `deploy` and `.github`.
+/// Runs shellcheck on the shell scripts of the packages, the image, the chart and the release build.
 pub(super) fn shell_scripts(job: &mut Job) -> Result<()> {
-    let mut scripts: Vec<PathBuf> = files(&["deploy", ".github"])?;
+    let mut scripts: Vec<PathBuf> = files(&["deploy", "compat/packages", "xtask"])?;
     scripts.retain(|path| is_shell_script(path, &fs::read(root().join(path)).unwrap_or_default()));
-    if scripts.is_empty() {
-        job.print("there are no scripts");
-        return Ok(());
-    }
     job.check(program(&pins::SHELLCHECK)?.arg("--external-sources").args(scripts))
 }
 
@@ -32,6 +29,7 @@ fn is_shell_script(path: &Path, content: &[u8]) -> bool {
     let first_line = content.split(|&byte| byte == b'\n').next().unwrap_or_default();
     let mut words = first_line.split(|byte| b"/ ".contains(byte));
     path.extension().is_some_and(|it| it == "sh" || it == "bash")
+        || first_line.starts_with(b"# shellcheck shell=")
         || first_line.starts_with(b"#!") && words.any(|word| word == b"sh" || word == b"bash")
 }
 
@@ -53,13 +51,13 @@ pub(super) fn charts(job: &mut Job) -> Result<()> {
 pub(super) fn dependencies(job: &mut Job) -> Result<()> {
     let arguments = ["--locked", "check", "--hide-inclusion-graph", "bans", "licenses", "sources"];
     job.check(program(&pins::CARGO_DENY)?.args(arguments))?;
-    for target in CLIENT_TARGETS {
+    for (target, unsupported) in CLIENT_TARGETS {
         let tree = "tree --locked -p rookeeper-client -p rookeeper-recipes --all-features \
                     --edges normal --prefix none --target";
         let mut tree = cargo::command(tree);
         let mut found: Vec<&str> = Vec::new();
         let status = job.execute(tree.arg(target), |line| {
-            found.extend(NOT_PORTABLE.iter().find(|name| line.split(' ').next() == Some(name)));
+            found.extend(unsupported.iter().find(|name| line.split(' ').next() == Some(name)));
             !line.contains(" v")
         })?;
         ensure!(status.success(), "`{}` failed with {status}", process::name(&tree));
@@ -76,6 +74,7 @@ mod tests {
     fn scripts_are_found_by_extension_or_interpreter() {
         for (name, content, expected) in [
             ("lib.sh", "x=1", true),
+            ("java.env", "# shellcheck shell=bash\n", true),
             ("postinst", "#!/bin/sh -e\n", true),
             ("run", "#!/usr/bin/env bash\n", true),
             ("run", "#!/usr/bin/python3\n# sh", false),
