@@ -19,7 +19,10 @@ const DEADLINE: Duration = Duration::from_secs(3600);
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The compiler flags that the release profile must produce for each of our crates.
-const FLAGS: &[&str] = &["-C overflow-checks=on", "-C panic=abort", "-C opt-level=3"];
+const FLAGS: &[&str] = &["-C overflow-checks=on", "-C panic=abort"];
+
+/// Our crates that the release profile optimizes for size. The others are optimized for speed.
+const SMALL_CRATES: &[&str] = &["cli", "console", "rookeeper_recipes", "sasl", "tools"];
 
 /// Cargo also packages unpublished crates, and fails on one that depends on another.
 const PACKAGE: &str = "package --workspace --exclude rookeeper-measure --allow-dirty";
@@ -122,7 +125,8 @@ fn check_installed(install: &mut Command, prefix: &Path) -> Result<()> {
         let name = package["targets"][0]["name"].as_str().context("a package has no target")?;
         let rustc = compiled.iter().find(|line| line.contains(&format!("--crate-name {name} ")));
         let rustc = rustc.with_context(|| format!("{name} was not compiled"))?;
-        for flag in FLAGS {
+        let level = if SMALL_CRATES.contains(&name) { "-C opt-level=s" } else { "-C opt-level=3" };
+        for flag in FLAGS.iter().chain([&level]) {
             ensure!(rustc.contains(flag), "{name} was compiled without `{flag}`:\n{rustc}");
         }
     }

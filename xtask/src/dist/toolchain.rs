@@ -4,6 +4,7 @@
 //! would exclude every older distribution.
 
 use std::fs;
+use std::hash::{DefaultHasher, Hasher};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -61,6 +62,23 @@ pub(super) fn run_command(arch: Arch, binary: &Path) -> Result<Command> {
     Ok(qemu)
 }
 
+/// The linker script that keeps an idle server small. The copy is named after its content, because
+/// Cargo links again only if an argument changes.
+fn function_order() -> Result<PathBuf> {
+    let script = fs::read(root().join("xtask/link/order.ld"))?;
+    let mut hasher = DefaultHasher::new();
+    hasher.write(&script);
+    let copy = linker_folder()?.join(format!("order-{:016x}.ld", hasher.finish()));
+    fs::write(&copy, script)?;
+    Ok(copy)
+}
+
+fn linker_folder() -> Result<PathBuf> {
+    let folder = output_folder().join("link");
+    fs::create_dir_all(&folder)?;
+    Ok(folder)
+}
+
 fn emulator(arch: Arch) -> Result<String> {
     let name = format!("qemu-{}", arch.name());
     ensure!(
@@ -83,7 +101,8 @@ impl Toolchain {
             "cannot get the compiler for an old glibc; to pack a build for this machine's glibc, \
              run `cargo build --release` and add `--binary target/release/rookeeper --no-limits`",
         )?;
-        Ok(Self { arch, folder })
+        // Checkouts that share the cache through a link then run the same commands.
+        Ok(Self { arch, folder: folder.canonicalize()? })
     }
 
     fn prefix(&self) -> String {
@@ -99,12 +118,13 @@ impl Toolchain {
         let triple = self.arch.triple();
         // conda-forge's specs file adds the toolchain's folder to the library search path of each
         // binary. GCC's built-in specs do not.
-        let specs = output_folder().join(format!("{}.specs", self.arch.name()));
+        let specs = linker_folder()?.join(format!("{}.specs", self.arch.name()));
         fs::write(&specs, output_of(Command::new(self.tool("gcc")).arg("-dumpspecs"))?)?;
 
         let mut build = cargo::command("rustc --locked --release --bin rookeeper --target");
         build.args([&triple, "--"]).arg(format!("-Clinker={}", self.tool("gcc").display()));
         build.arg(format!("-Clink-arg=-specs={}", specs.display()));
+        build.arg(format!("-Clink-arg=-T{}", function_order()?.display()));
         let suffix = triple.replace('-', "_");
         build.env(format!("CC_{suffix}"), self.tool("gcc"));
         build.env(format!("AR_{suffix}"), self.tool("ar"));
