@@ -6,18 +6,19 @@
 //!
 //! ```text
 //! taken.N.snapshot.X, taken.N.log.Y   staged snapshot number N, and the log that follows it
-//! taken.epoch                         the journal: "EPOCH N X Y WORD L S"; - for no file
+//! taken.epoch                         the journal: "EPOCH N X Y WORD L S Z"; - for no file
 //! ```
 //! Writing the journal is the commit point. WORD says whether the old files are removed, or kept as
 //! `replaced.*`. L and S are the newest old log and snapshot. If recovery finds newer ones, a Java
 //! server has run on the old files since and has reported their content to its peers. The old files
-//! then win, and the staged ones are dropped.
+//! then win, and the staged ones are dropped. Z is the last staged zxid, for the watermark.
 //!
 //! While `taken.epoch` exists, installation is idempotent, and recovery completes it before it
 //! reads anything else. Java ignores all of these names.
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -29,7 +30,7 @@ use crate::epochs::{EpochFile, write_atomically};
 use crate::error::Error;
 use crate::exclusive::Exclusive;
 use crate::file_name::FileName;
-use crate::log::{assert_appendable, header};
+use crate::log::{Watermark, assert_appendable, header};
 use crate::snapshot::{
     SnapshotFile, SnapshotOptions, SnapshotSource, Unthrottled, write_snapshot_with_prefix,
 };
@@ -120,8 +121,8 @@ pub struct StagedSnapshot {
     number: u64,
     snapshot: FileName,
     log: Option<StagedLog>,
-    /// The snapshot's zxid, or the first zxid of the last appended batch.
-    previous: Zxid,
+    /// The last transaction in the snapshot or in its log.
+    last: Zxid,
     /// The logs and the snapshots that an installation replaces.
     replaced: [Exclusive; 2],
 }
@@ -196,19 +197,20 @@ impl StagedSnapshot {
             &mut Unthrottled,
         )?;
         let snapshot = FileName::Snapshot(zxid, compression);
-        Ok(StagedSnapshot { disk, layout, number, snapshot, log: None, previous: zxid, replaced })
+        Ok(StagedSnapshot { disk, layout, number, snapshot, log: None, last: zxid, replaced })
     }
 
-    /// Appends framed entries to the staged log. `first` is the zxid of the first of them.
+    /// Appends framed entries to the staged log. `zxids` are those of the first and the last.
     ///
     /// # Errors
     /// Returns an error if the disk fails.
     ///
     /// # Panics
     /// Panics if the zxids do not rise, or if the last entry is incomplete.
-    pub fn append(&mut self, first: Zxid, frames: &[u8]) -> Result<(), Error> {
-        assert_appendable(self.previous, first, frames);
-        self.previous = first;
+    pub fn append(&mut self, zxids: RangeInclusive<Zxid>, frames: &[u8]) -> Result<(), Error> {
+        let first = *zxids.start();
+        assert_appendable(self.last, first, frames);
+        self.last = *zxids.end();
         let log = match &mut self.log {
             Some(log) => log,
             none => none.insert(StagedLog::create(&*self.disk, &self.layout, self.number, first)?),
@@ -261,12 +263,13 @@ impl StagedSnapshot {
         let dir = &self.layout.snap_dir;
         let [last_log, last_snapshot] = newest_files(&*self.disk, &self.layout)?;
         let text = format!(
-            "{epoch} {} {} {log} {} {} {}",
+            "{epoch} {} {} {log} {} {} {} {}",
             self.number,
             self.snapshot,
             old.as_str(),
             last_log.map_or_else(|| "-".to_owned(), |name| name.to_string()),
             last_snapshot.map_or_else(|| "-".to_owned(), |name| name.to_string()),
+            self.last.0,
         );
         assert!(text.len() <= JOURNAL_BYTES_MAX, "journal too long to be read back: {text}");
         write_atomically(&*self.disk, &dir.join(JOURNAL_TMP), &dir.join(JOURNAL), &text)?;
@@ -306,6 +309,8 @@ struct Journal {
     old: OldFiles,
     /// The newest log and the newest snapshot among the files to replace.
     newest_replaced: Option<[Option<FileName>; 2]>,
+    /// The last staged transaction. Optional in the file.
+    last: Option<Zxid>,
 }
 
 /// Returns the newest log and the newest snapshot in the directories.
@@ -351,7 +356,8 @@ impl Journal {
             // Older versions did not write these two fields.
             None => None,
         };
-        Some(Journal { epoch, number, snapshot, log, old, newest_replaced: before })
+        let last = words.next().map(str::parse).transpose().ok()?.map(Zxid);
+        Some(Journal { epoch, number, snapshot, log, old, newest_replaced: before, last })
     }
 
     /// True if a server that ignores the journal (Java) has written a newer log or snapshot since.
@@ -437,6 +443,9 @@ pub(crate) fn finish_install(disk: &dyn Disk, layout: &Layout) -> Result<(), Err
     let is_log = |name: FileName| matches!(name, FileName::Log(_));
     journal.replace(disk, &layout.log_dir, is_log, journal.log)?;
     journal.replace(disk, &layout.snap_dir, |name| !is_log(name), Some(journal.snapshot))?;
+    if let Some((log, last)) = journal.log.zip(journal.last) {
+        Watermark::at_zxid(log.zxid(), last).save(disk, &layout.log_dir)?;
+    }
     EpochFile::Current.write(disk, layout, journal.epoch)?;
     layout.record_newest_log(disk);
     disk.remove(&path).map_err(Error::io("remove", &path))?;

@@ -177,7 +177,7 @@ impl DiskWorker {
         payloads.for_each(|payload| frame_entry(payload, &mut self.frames));
         let (first, last) = (batches[0].append.entries[0].0, last_position(&batches).zxid);
         match &mut self.staged {
-            Some((staged, _)) => staged.append(first, &self.frames)?,
+            Some((staged, _)) => staged.append(first..=last, &self.frames)?,
             None => self.log.append(first..=last, &self.frames)?,
         }
         let txns = batches.iter().map(|batch| batch.append.entries.len() as u64).sum();

@@ -86,6 +86,12 @@ impl Layout {
         self.dirs().try_for_each(|dir| remove_watermark(disk, dir))
     }
 
+    /// With a separate `dataLogDir`, removes the name of the newest log from the snapshot
+    /// directory. Call this before that log is removed.
+    pub(crate) fn forget_newest_log(&self, disk: &dyn Disk) -> Result<(), Error> {
+        if self.log_dir == self.snap_dir { Ok(()) } else { remove_watermark(disk, &self.snap_dir) }
+    }
+
     /// With a separate `dataLogDir`, records the name of the newest log in the snapshot directory:
     /// see [`record_log_name`]. This only serves to detect an unmounted log disk, so errors are
     /// ignored.

@@ -207,7 +207,7 @@ impl DataDirectory {
             remove_if_exists(&*self.disk, path)?;
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         }
-        self.layout.remove_watermarks(&*self.disk)?;
+        self.layout.forget_newest_log(&*self.disk)?;
         removed.extend(truncate_log(&*self.disk, &self.layout.log_dir, upto)?);
         self.layout.record_newest_log(&*self.disk);
         Ok(removed)

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use base::{Zxid, mutant};
 
-use super::watermark::remove_watermark;
+use super::watermark::lower_watermark;
 use super::{HEADER_LEN, LogReader, LogStep};
 use crate::disk::{Access, Disk};
 use crate::error::Error;
@@ -20,7 +20,7 @@ use crate::file_name::FileName;
 /// Returns an error if a file cannot be read, removed or truncated. The server must then stop:
 /// reporting a partial truncation as complete makes servers diverge (ZOOKEEPER-3701).
 pub fn truncate_log(disk: &dyn Disk, dir: &Path, upto: Zxid) -> Result<Vec<PathBuf>, Error> {
-    remove_watermark(disk, dir)?;
+    lower_watermark(disk, dir, upto)?;
     let mut names = list_logs(disk, dir)?;
     let later = names.split_off(names.partition_point(|zxid| *zxid <= upto));
     let mut removed = Vec::new();

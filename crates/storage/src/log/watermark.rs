@@ -21,13 +21,14 @@
 //! - The slot that was fsynced last is never overwritten, so it survives a torn write of the other.
 //!   The slot with the higher sequence number wins.
 //! - No log holds an entry before a durable watermark names that log.
+//! - An operation that keeps acknowledged transactions leaves a watermark that covers them.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use base::Zxid;
 
-use super::HEADER_LEN;
+use super::{HEADER_LEN, list_logs};
 use crate::disk::{Access, Disk, DiskFile};
 use crate::error::Error;
 
@@ -74,6 +75,12 @@ pub(crate) struct Watermark {
 }
 
 impl Watermark {
+    /// A watermark that records only the last durable transaction. It has no fingerprint, so it
+    /// makes no claim about the bytes of `log`.
+    pub(crate) const fn at_zxid(log: Zxid, last: Zxid) -> Watermark {
+        Watermark { log, bytes: 0, last, fingerprint: 0 }
+    }
+
     /// Reads the watermark in `dir`. Returns `None` if it is missing or unreadable.
     ///
     /// # Errors
@@ -173,7 +180,7 @@ impl WatermarkFile {
             opened => opened,
         };
         let file = file.map_err(Error::io("open", &path))?;
-        let nothing = Watermark { log: Zxid::ZERO, bytes: 0, last: Zxid::ZERO, fingerprint: 0 };
+        let nothing = Watermark::at_zxid(Zxid::ZERO, Zxid::ZERO);
         let (durable, synced) = newest(&*file, &path)?.unwrap_or((0, nothing));
         // A killed process may not have fsynced the newer slot, and the next write overwrites the
         // other one.
@@ -237,8 +244,21 @@ pub(crate) fn record_log_name(
     newest: Option<Zxid>,
 ) -> Result<(), Error> {
     let Some(log) = newest else { return remove_watermark(disk, dir) };
-    let named = Watermark { log, bytes: 0, last: Zxid::ZERO, fingerprint: 0 };
+    let named = Watermark::at_zxid(log, Zxid::ZERO);
     if Watermark::read(disk, dir)? == Some(named) { Ok(()) } else { named.save(disk, dir) }
+}
+
+/// Lowers the watermark to `upto`, durably. Call this before the log after `upto` is removed.
+pub(crate) fn lower_watermark(disk: &dyn Disk, dir: &Path, upto: Zxid) -> Result<(), Error> {
+    // The start of an epoch is not a transaction, so the files need not reach it.
+    match Watermark::read(disk, dir)?.filter(|_| upto.counter() > 0) {
+        Some(old) => {
+            let last = old.last.min(upto);
+            let log = list_logs(disk, dir)?.into_iter().rfind(|first| *first <= last);
+            Watermark::at_zxid(log.unwrap_or(old.log), last).save(disk, dir)
+        }
+        None => remove_watermark(disk, dir),
+    }
 }
 
 /// Removes the watermark file, durably. Call this before any change that would make it false.

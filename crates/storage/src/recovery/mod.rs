@@ -25,7 +25,7 @@ use crate::directory::Layout;
 use crate::disk::{Access, Disk, DiskFile};
 use crate::epochs::EpochFile;
 use crate::error::Error;
-use crate::log::{UNSYNCED_BYTES_MAX, Watermark, read_fingerprint};
+use crate::log::{UNSYNCED_BYTES_MAX, Watermark, lower_watermark, read_fingerprint};
 use crate::snapshot::{FrozenTree, SnapshotOptions, Unthrottled, load_snapshot, write_snapshot};
 use crate::staging::{finish_install, is_staged};
 pub use case::{Case, Finding, Verdict};
@@ -519,7 +519,8 @@ impl Recovery<'_> {
     /// start.
     fn remove_leftovers(&self, survey: &DirectoryScan, replay: &Replay) -> Result<(), Error> {
         if !replay.empty_files.is_empty() {
-            self.layout.remove_watermarks(self.disk)?;
+            self.layout.forget_newest_log(self.disk)?;
+            lower_watermark(self.disk, &self.layout.log_dir, replay.last())?;
         }
         for path in survey.unfinished.iter().chain(&replay.empty_files) {
             let removed = self.disk.remove(path);

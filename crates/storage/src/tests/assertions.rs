@@ -28,7 +28,7 @@ fn zxids_must_rise_across_a_roll() {
 #[test]
 #[should_panic(expected = "zxid 0x2 appended after 0x2")]
 fn staged_log_must_start_after_its_snapshot() {
-    let _ = setup().2.append(Zxid(2), &create(2));
+    let _ = setup().2.append(only(2), &create(2));
 }
 
 #[test]

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use base::{Prng, Zxid};
 
 use super::crash::{open, start};
-use super::{create, only, tree_at};
+use super::{at, create, only, tree_at};
 use crate::disk::fake::FakeDisk;
-use crate::{Error, FrozenTree, LogOptions, RecoveryOptions, SnapshotOptions, Unthrottled};
+use crate::{Case, Error, FrozenTree, LogOptions, RecoveryOptions, SnapshotOptions, Unthrottled};
 
 /// Reads a number from the environment, with a default.
 fn env_number(variable: &str, default_value: u64) -> u64 {
@@ -107,4 +107,46 @@ fn corruption_is_reported_or_loses_nothing() {
     // About a tenth is refused. Most corruption hits padding, or data that the newest snapshot
     // covers.
     assert!(refused > cases / 50, "{refused} of {cases} refused");
+}
+
+/// Zeroes the entries of a log file, as a write that the disk lost leaves them.
+pub(super) fn lose_entries(disk: &FakeDisk, name: &str) {
+    let mut content = disk.content(&at(name)).unwrap();
+    content[16..].fill(0);
+    disk.put(&at(name), &content);
+}
+
+pub(super) fn assert_loss_is_reported(disk: &FakeDisk) {
+    match start(disk) {
+        Err(Error::Refused(finding)) => assert_eq!(finding.case, Case::SyncedLost),
+        other => panic!("started at {:?}", other.map(|recovered| recovered.tree.last_zxid())),
+    }
+}
+
+fn intact_disk() -> FakeDisk {
+    let disk = FakeDisk::new();
+    files().iter().for_each(|(path, content)| disk.put(path, content));
+    disk
+}
+
+#[test]
+fn lost_entries_are_reported_after_a_truncation() {
+    for is_lost_first in [true, false] {
+        let disk = intact_disk();
+        if is_lost_first {
+            lose_entries(&disk, "log.79");
+        }
+        open(&disk).unwrap().truncate(Zxid(130)).unwrap();
+        lose_entries(&disk, "log.79");
+        assert_loss_is_reported(&disk);
+    }
+}
+
+#[test]
+fn lost_entries_are_reported_after_recovery_removed_an_empty_log() {
+    let disk = intact_disk();
+    disk.put(&at("log.f1"), b"");
+    assert_eq!(start(&disk).unwrap().tree.last_zxid(), Zxid(TXNS));
+    lose_entries(&disk, "log.b5");
+    assert_loss_is_reported(&disk);
 }

@@ -109,8 +109,9 @@ fn truncation_keeps_entries_up_to_the_zxid() {
             .flat_map(|name| zxids(&disk, name))
             .collect();
         assert_eq!(left, (1..=upto.min(7)).collect::<Vec<_>>());
+        let is_log = |path: &&std::path::PathBuf| !path.ends_with("rookeeper.synced");
         // No stale bytes remain after the truncation point (ZOOKEEPER-1489).
-        if let Some(newest) = disk.paths().last().filter(|_| upto < 7) {
+        if let Some(newest) = disk.paths().iter().rfind(is_log).filter(|_| upto < 7) {
             let name = newest.file_name().unwrap().to_str().unwrap();
             assert_eq!(read(&disk, name).1, LogEnd::Boundary);
         }

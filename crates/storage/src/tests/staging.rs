@@ -4,6 +4,7 @@ use base::{Prng, Zxid};
 use wire::Txn;
 
 use super::crash::{open, start};
+use super::damage::{assert_loss_is_reported, lose_entries};
 use super::{at, create, created, log, snapshot, tree_at, txn};
 use crate::disk::fake::{FakeDisk, Fault};
 use crate::{
@@ -34,7 +35,7 @@ fn install(disk: &FakeDisk, old: OldFiles) -> Result<(), Error> {
     let mut tree = tree_at(2);
     let mut staged =
         directory.stage_snapshot(7, &mut FrozenTree::new(&mut tree), SnapshotOptions::default())?;
-    staged.append(Zxid(NEXT), &next())?;
+    staged.append(Zxid(NEXT)..=Zxid(NEXT), &next())?;
     staged.sync()?;
     staged.install(1, old)
 }
@@ -224,4 +225,26 @@ fn selecting_a_staged_snapshot_keeps_newer_ones() {
     assert!(staging.select(&1).unwrap().is_none(), "older snapshots are discarded");
     staging.select(&3).unwrap().unwrap().install(1, OldFiles::Removed).unwrap();
     assert_eq!(start(&disk).unwrap().tree.last_zxid(), Zxid(2));
+}
+
+#[test]
+fn lost_entries_are_reported_after_an_installation() {
+    let mut tried = 0;
+    for call in 0.. {
+        let disk = diverged_disk();
+        disk.fail(call, Fault::Stop);
+        let is_done = install(&disk, OldFiles::Removed).is_ok();
+        disk.kill();
+        let is_there = |name: &&str| disk.content(&at(name)).is_some();
+        let staged = Some("taken.7.log.100000001").filter(|_| is_there(&"taken.epoch"));
+        if let Some(log) = staged.into_iter().chain(["log.100000001"]).find(is_there) {
+            lose_entries(&disk, log);
+            assert_loss_is_reported(&disk);
+            tried += 1;
+        }
+        if is_done {
+            break;
+        }
+    }
+    assert!(tried > 10, "{tried}");
 }
