@@ -28,6 +28,9 @@ pub(crate) struct FailoverState {
     pub(crate) is_successor: bool,
     /// The timeout of the role that has just ended, if it had fast failover.
     pub(crate) previous_timeout_ms: Option<i64>,
+    /// The timeout of the last role that had a leader, if it had fast failover. Unlike
+    /// `previous_timeout_ms`, it outlasts failed attempts to connect.
+    pub(crate) served_timeout_ms: Option<i64>,
     /// Before this time, a short disk stall starts no hand-over.
     pub(crate) stall_backoff_until_ms: i64,
 }

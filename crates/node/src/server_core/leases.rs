@@ -144,7 +144,7 @@ impl ServerCore {
         // A waiting batch is not repeated.
         let has_room = leases.due.is_empty();
         let unanswered_ms = leases.in_flight.as_ref().map_or(0, |(_, sent_ms)| now_ms - sent_ms);
-        let mut hopeless = Vec::new();
+        let mut overdue = Vec::new();
         for connection in self.connections.iter() {
             if self.locals.session(connection.session).is_some() {
                 continue;
@@ -160,10 +160,10 @@ impl ServerCore {
                 && connection.state.is_established()
                 && connection.give_up_ms().is_some_and(|at_ms| at_ms <= now_ms)
             {
-                hopeless.push(connection.state.id);
+                overdue.push(connection.state.id);
             }
         }
-        hopeless
+        overdue
             .into_iter()
             .for_each(|conn| self.abandon_connection(cx, conn, "the leader does not answer"));
     }

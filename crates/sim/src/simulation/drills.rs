@@ -1,7 +1,7 @@
 //! Drills: one fault in a healthy ensemble with fast failover, and a check of what that promises.
 //!
 //! - A failed leader is replaced within the drill's deadline, and a named successor leads.
-//! - A follower that cannot hear the leader deposes nobody, and keeps following.
+//! - A follower that cannot hear the leader causes no election, and keeps following.
 //! - No connection closes at a server that the fault has not struck.
 
 use base::Epoch;

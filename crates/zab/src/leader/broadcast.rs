@@ -12,6 +12,7 @@ use alloc::sync::Arc;
 use base::{ServerId, Zxid, mutant};
 
 use super::discovery::is_standalone_zxid;
+use super::heartbeat::Heartbeat;
 use super::learners::{AckKind, LearnerProgress};
 use super::reconfig::keeps_leader;
 use super::{Leader, Phase, StepDownReason, with_leader};
@@ -19,8 +20,8 @@ use crate::config::QuorumConfig;
 use crate::history::History;
 use crate::peer::{Context, Effect, ElectionCause, PeerFault, Timing};
 
-/// The longest that a hand-over blocks new writes, in milliseconds, unless a tick is shorter. A
-/// healthy quorum needs less.
+/// The longest that a hand-over blocks new writes, in milliseconds, unless a tick is shorter or the
+/// links are slow. A healthy quorum needs less.
 const HAND_OVER_MS: i64 = 50;
 
 impl Leader {
@@ -151,7 +152,8 @@ impl Leader {
         assert!(self.is_leading(), "a leader cannot hand over in {:?}", self.phase);
         if self.handing_over.is_none() {
             self.handing_over = Some(cause);
-            self.phase_deadline_ms = now_ms + HAND_OVER_MS.min(timing.tick_ms);
+            let links_ms = self.heartbeat.map_or(0, Heartbeat::hand_over_ms);
+            self.phase_deadline_ms = now_ms + HAND_OVER_MS.max(links_ms).min(timing.tick_ms);
         }
     }
 

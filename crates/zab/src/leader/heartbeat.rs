@@ -45,6 +45,11 @@ impl Heartbeat {
         }
     }
 
+    /// How long a hand-over may need on these links: two round trips, within half the timeout.
+    pub(super) fn hand_over_ms(self) -> i64 {
+        (2 * self.peak_us / 1000).min(self.timeout_ms / 2)
+    }
+
     /// Sets the timeout to a whole number of heartbeats, so that it seldom changes.
     fn adapt(&mut self, sync_ms: i64) {
         let interval_ms = heartbeat_interval_ms(self.base_ms);

@@ -3,7 +3,7 @@
 //!
 //! # Invariant
 //! A learner leaves its leader early only if a quorum of voters does not hear that leader. So one
-//! slow or half-connected member deposes nobody, and keeps its own link until `syncLimit`.
+//! slow or half-connected member causes no election, and keeps its own link until `syncLimit`.
 
 use base::{ServerId, mutant};
 

@@ -65,6 +65,10 @@ impl<P: Clone> Peer<P> {
             suspecters: BTreeMap::new(),
             is_suspecting: false,
             previous_timeout_ms: self.role.failover_timeout_ms(),
+            served_timeout_ms: match had_leader {
+                true => self.role.failover_timeout_ms(),
+                false => self.failover.served_timeout_ms,
+            },
             ..core::mem::take(&mut self.failover)
         };
         self.role.change_to(Role::Looking);
@@ -150,9 +154,14 @@ impl<P: Clone> Peer<P> {
 
     /// Connects to `leader`, which is the `elected` leader or an observer master.
     fn connect(&mut self, now_ms: i64, leader: ServerId, elected: ServerId) {
+        if leader != elected {
+            // Any master may hang, the old leader above all.
+            self.failover.previous_timeout_ms = self.failover.served_timeout_ms;
+        }
         // The old leader can win the election although it only sends, and receives nothing.
         let (init_ms, previous_ms) = (self.timing.init_ms, self.failover.previous_timeout_ms);
-        let wait_ms = previous_ms.map_or(init_ms, |ms| init_ms.min(FIRST_ATTEMPT_TIMEOUTS * ms));
+        let timeouts = FIRST_ATTEMPT_TIMEOUTS + i64::from(self.failures);
+        let wait_ms = previous_ms.map_or(init_ms, |ms| init_ms.min(timeouts * ms));
         self.role.change_to(Role::Connecting(LeaderLink {
             leader,
             elected,

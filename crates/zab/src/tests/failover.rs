@@ -63,7 +63,7 @@ fn a_silent_leader_is_replaced_in_under_a_second() {
 }
 
 #[test]
-fn a_follower_that_hears_no_leader_follows_until_sync_limit_and_deposes_nobody() {
+fn a_follower_that_hears_no_leader_follows_until_sync_limit_without_an_election() {
     let (mut run, leader) = Run::with_failover(1, 3, 0);
     let follower = other_than(leader);
     let is_cut = |action: &Action| ends(action) == Some((leader, follower));
@@ -136,6 +136,33 @@ fn the_named_successor_leads_at_once_and_has_every_proposal() {
         run.cluster.handle(leader, Input::TransferLeadership(successor));
         assert_eq!(run.await_next_epoch(|_| false), (successor, 0));
         assert_eq!(run.cluster.committed.len(), 4);
+    }
+}
+
+#[test]
+fn a_hand_over_waits_longer_on_slow_links() {
+    let (mut run, leader) = Run::with_failover(1, 3, 0);
+    let is_packet = |action: &Action| ends(action).is_some();
+    run.run_for(400, is_packet);
+    run.run_for(300, |_| false);
+    run.cluster.handle(leader, Input::TransferLeadership(other_than(leader)));
+    run.run_for(100, is_packet);
+    assert!(run.running_peer(leader).leading_epoch().is_some());
+    assert_eq!(run.await_next_epoch(|_| false).0, other_than(leader));
+}
+
+#[test]
+fn an_observer_gives_up_each_hung_master_before_init_limit() {
+    let (mut run, observer) = (Run::of_three(1, FAST), ServerId(4));
+    run.cluster = Cluster::new(3, 1, FAST);
+    run.cluster.observer_masters = Some(1);
+    run.start(&[1, 2, 3, 4]);
+    run.run_for(3000, |_| false);
+    assert!(run.running_peer(observer).followed_leader().is_some());
+    for _ in 0..8 {
+        run.run_for(1000, |action| matches!(action, Action::Deliver(_, to) if *to == observer));
+        let left_ms = run.running_peer(observer).poll_timeout().unwrap() - run.cluster.now_ms;
+        assert!(left_ms < FAST.init_ms / 2, "it waits another {left_ms} ms");
     }
 }
 
