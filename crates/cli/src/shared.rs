@@ -1,6 +1,8 @@
 //! What the web console shares with the commands, so that both treat subtrees, exports and
 //! ensembles alike.
 
+pub use tools::Progress;
+
 pub use crate::acl::{parse_entry_strictly as parse_acl_entry, text as format_acl_entry};
 pub use crate::commands::subtree::matches_pattern;
 pub use crate::direct::four_letter::WordError;

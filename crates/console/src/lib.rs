@@ -124,6 +124,7 @@ impl Console {
     /// Serves on this thread. Returns only if the system refuses a resource at the start.
     pub fn serve(self) -> io::Result<()> {
         let Console { listener, mut options, .. } = self;
+        cli::shared::Progress::hide_on_this_thread();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (https, guard) = (options.https.take(), Guard::new(&options));
         let serve = listener::serve(listener, https, App::new(options, guard));
