@@ -102,7 +102,7 @@ impl StateLog {
             Some(cause) => tracing::warn!(
                 myid, %from, after_ms, leader, epoch, %zxid, why = describe_election_cause(cause),
                 holds_clients = core.is_holding_clients(),
-                "state changed to LOOKING; looking for a leader, and not serving until one is elected"
+                "state changed to LOOKING; looking for a leader, and accepting no connections or writes until one is elected"
             ),
         }
         if cause == Some(ElectionCause::LeaderLost(LeaderLostReason::Resync)) {
