@@ -124,7 +124,7 @@ fn all_connections_survive_zxid_rollovers() -> Result<()> {
 
 /// The follower asks for an election again and again. The other follower hears the leader.
 #[test]
-fn a_half_connected_follower_deposes_nobody() -> Result<()> {
+fn a_half_connected_follower_causes_no_election() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ensemble = Ensemble::start_proxied(&ours(3), folder.path(), settings, true)?;
     let proxy = ensemble.proxy.as_ref().context("no proxy")?;

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
+use compat::quorum_proxy::QuorumProxy;
 use compat::slow_disk::{STALL_FILE, with_fsync_delay};
 use compat::{ports, wait_until};
 use wire::{CreateMode, ErrorCode};
@@ -24,6 +25,20 @@ fn a_follower_that_is_cut_off_stops_answering_before_its_locks_move() -> Result<
     let ensemble = Ensemble::start_proxied(&ours(3), folder.path(), settings, false)?;
     let members = ensemble.leader_first()?;
     check_locks(&ensemble, &members[1..2], &members[..1])
+}
+
+/// A lease counts from when its renewal was sent, so a late acknowledgment grants nothing.
+#[test]
+fn a_follower_that_lags_stops_answering_before_its_locks_move() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = Ensemble::start_proxied(&ours(3), folder.path(), settings, false)?;
+    let members = ensemble.leader_first()?;
+    let (leader, follower) = (members[0], members[1]);
+    check_locks_under(&ensemble, &[follower], leader, |proxy| {
+        proxy.hold(&[(leader, follower)]);
+        thread::sleep(Duration::from_millis(SESSION_TIMEOUT_MS.into()) / 2);
+        proxy.hold(&[(follower, leader)]);
+    })
 }
 
 /// The observer still hears its master, which is cut off from the other voters.
@@ -79,12 +94,20 @@ fn a_follower_whose_disk_stalls_lets_its_clients_move_in_time() -> Result<()> {
 /// A client at each member of `cut_off` holds a lock, and keeps reading it. Those members lose
 /// their links to `others`, where another client takes the locks.
 fn check_locks(ensemble: &Ensemble, cut_off: &[usize], others: &[usize]) -> Result<()> {
-    let proxy = ensemble.proxy.as_ref().context("no proxy")?;
     let pairs = cut_off.iter().flat_map(|a| others.iter().flat_map(|b| [(*a, *b), (*b, *a)]));
     let links: Vec<_> = pairs.collect();
-    let locks = cut_off.iter().map(|member| Lock::acquire(ensemble, *member, others[0]));
+    check_locks_under(ensemble, cut_off, others[0], |proxy| proxy.hold(&links))
+}
+
+fn check_locks_under(
+    ensemble: &Ensemble,
+    holders_at: &[usize],
+    contender_at: usize,
+    fault: impl FnOnce(&QuorumProxy),
+) -> Result<()> {
+    let proxy = ensemble.proxy.as_ref().context("no proxy")?;
+    let locks = holders_at.iter().map(|member| Lock::acquire(ensemble, *member, contender_at));
     let mut locks = locks.collect::<Result<Vec<_>>>()?;
-    proxy.hold(&links);
     thread::scope(|scope| {
         let (mut readers, mut takers) = (Vec::new(), Vec::new());
         for Lock { path, holder, contender } in &mut locks {
@@ -92,6 +115,7 @@ fn check_locks(ensemble: &Ensemble, cut_off: &[usize], others: &[usize]) -> Resu
             readers.push(scope.spawn(move || read_until_disconnected(holder, path)));
             takers.push(scope.spawn(move || take(contender, path)));
         }
+        fault(proxy);
         let taken: Vec<_> =
             takers.into_iter().map(|it| it.join().expect("the client does not panic")).collect();
         // A holder that is still connected is disconnected when its member learns of the expiry.
