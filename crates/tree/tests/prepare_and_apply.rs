@@ -434,3 +434,21 @@ fn quotas_count_and_limit() {
     server.run(1, &delete("/a/b"));
     assert_eq!(stats(&server), "count=1,bytes=1");
 }
+
+/// Only a large tree is prefetched, so the other tests do not reach that code.
+#[test]
+fn multi_in_a_large_tree_accepts_deep_missing_and_invalid_paths() {
+    let mut server = Server::new();
+    let mut paths = vec![String::new()];
+    for number in 0..5000 {
+        paths.push(format!("{}/{number}", paths[number / 3]));
+        server.run(1, &create(&paths[number + 1], 0));
+    }
+    let check = |path| WriteRequest::Check(CheckVersionRequest { path, version: 0 });
+    for (extra, is_valid) in [("/", true), ("/missing", false), ("", false), ("x//", false)] {
+        let some = paths.iter().skip(1).step_by(100).map(String::as_str).chain([extra]);
+        let multi = WriteRequest::Multi(some.map(|path| check(path.into())).collect());
+        let Outcome::Multi(parts) = server.run(1, &multi) else { panic!("not a multi") };
+        assert_eq!(parts.iter().all(|part| *part == Outcome::Checked), is_valid, "{extra:?}");
+    }
+}

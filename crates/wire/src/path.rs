@@ -50,11 +50,26 @@ pub fn validate(path: &str) -> Result<(), PathError> {
 
 /// The fast path: true for printable ASCII in which no component is empty or starts with a dot.
 fn is_plain(bytes: &[u8]) -> bool {
-    // No short-circuiting, so that the loops vectorize.
-    let is_odd = |odd: bool, byte: &u8| odd | !(0x20..0x7f).contains(byte);
-    let is_bare = |(slash, next): (&u8, &u8)| (*slash == b'/') & matches!(next, b'/' | b'.');
-    let bare = |bare: bool, pair| bare | is_bare(pair);
-    !bytes.iter().fold(false, is_odd) && !bytes.iter().zip(&bytes[1..]).fold(false, bare)
+    // A window holds one vector, and the byte that follows it.
+    const LANES: usize = 16;
+    let Some(last) = bytes.last_chunk::<{ LANES + 1 }>() else { return is_plain_part(bytes) };
+    let mut rest = bytes;
+    while let Some(window) = rest.first_chunk::<{ LANES + 1 }>() {
+        if !is_plain_part(window) {
+            return false;
+        }
+        rest = &rest[LANES..];
+    }
+    is_plain_part(last)
+}
+
+/// Checks all but the first byte. It does not short-circuit, so that the loop vectorizes.
+#[inline(always)]
+fn is_plain_part(bytes: &[u8]) -> bool {
+    let is_bad = |(before, byte): (&u8, &u8)| {
+        (byte.wrapping_sub(0x20) >= 0x5f) | ((*before == b'/') & (byte | 1 == b'/'))
+    };
+    !bytes.iter().zip(&bytes[1..]).fold(false, |found, pair| found | is_bad(pair))
 }
 
 fn validate_slowly(path: &str) -> Result<(), PathError> {
@@ -131,6 +146,19 @@ mod tests {
         assert_eq!(validate("/a\0b"), at("null character not allowed", 2));
         for odd in ["/\u{1}", "/\u{7f}", "/\u{9f}", "/\u{e000}", "/\u{fff0}", "/\u{1f600}"] {
             assert_eq!(validate(odd), at("invalid character", 1), "{odd:?}");
+        }
+    }
+
+    #[test]
+    fn fast_path_finds_a_problem_at_any_position() {
+        for (before, after) in (0..40).flat_map(|before| (0..40).map(move |after| (before, after)))
+        {
+            let path =
+                |part| alloc::format!("/a{}{part}{}a", "b".repeat(before), "c".repeat(after));
+            assert!(is_plain(path("/ ~.").as_bytes()));
+            for part in ["//", "/.", "\u{1f}", "\u{7f}", "é"] {
+                assert!(!is_plain(path(part).as_bytes()), "{}", path(part));
+            }
         }
     }
 

@@ -33,6 +33,9 @@ const DIGEST_LOG_INTERVAL: i64 = 128;
 /// The maximum length of the digest log.
 const DIGEST_LOG_LEN: usize = 1024;
 
+/// A tree of this many nodes stays in the CPU's cache, so prefetching would only cost time.
+const CACHED_NODES_MAX: usize = 4096;
+
 /// A node to insert.
 #[derive(Clone, Copy)]
 pub(crate) struct NewNode<'a> {
@@ -195,6 +198,9 @@ impl Tree {
     /// Prefetches the nodes at the first [`Tree::PREFETCH_MAX`] of these paths, for lookups that
     /// follow immediately. The paths need not exist or be valid.
     pub fn prefetch<'p>(&self, paths: impl Iterator<Item = &'p [u8]>) {
+        if self.store.len() <= CACHED_NODES_MAX {
+            return;
+        }
         let mut batch = [&[][..]; PREFETCH_MAX];
         let batch = fill_from(&mut batch, paths);
         // A single lookup gains nothing.
@@ -253,7 +259,7 @@ impl Tree {
     }
 
     pub(crate) fn node_ref(&self, id: NodeId) -> NodeRef<'_> {
-        NodeRef { tree: self, id }
+        NodeRef { tree: self, id, node: self.store.node(id) }
     }
 
     fn insert_empty(
@@ -438,29 +444,26 @@ pub(crate) fn signed(length: usize) -> i64 {
 pub struct NodeRef<'t> {
     tree: &'t Tree,
     id: NodeId,
+    node: Node<'t>,
 }
 
 impl<'t> NodeRef<'t> {
-    fn node(&self) -> Node<'t> {
-        self.tree.store.node(self.id)
-    }
-
     /// The node's data, or `None` if it is null.
     #[must_use]
     pub fn data(&self) -> Option<&'t [u8]> {
-        self.node().data()
+        self.node.data()
     }
 
     /// The node's ACL. Open to all if none was stored.
     #[must_use]
     pub fn acl(&self) -> &'t AclList {
-        self.tree.acls.list(self.node().acl())
+        self.tree.acls.list(self.node.acl())
     }
 
     /// The node's stat as clients see it.
     #[must_use]
     pub fn stat(&self) -> Stat {
-        let node = self.node();
+        let node = self.node;
         let stat = node.stat();
         let owner = Owner::read(stat.ephemeral_owner, self.tree.options.types);
         let length = i32::try_from(node.data_len()).unwrap_or(i32::MAX);
@@ -471,13 +474,13 @@ impl<'t> NodeRef<'t> {
     /// The node's stat as it is stored.
     #[must_use]
     pub fn stat_persisted(&self) -> StatPersisted {
-        self.node().stat()
+        self.node.stat()
     }
 
     /// The number of children.
     #[must_use]
     pub fn child_count(&self) -> i32 {
-        i32::try_from(self.node().links().children).unwrap_or(i32::MAX)
+        i32::try_from(self.node.links().children).unwrap_or(i32::MAX)
     }
 
     /// The names of the children, in no order.
@@ -498,7 +501,7 @@ impl<'t> NodeRef<'t> {
             store.children(self.id).for_each(|child| Some(child.name_bytes()).write(out));
             store.child_lists.insert(self.id, &out[begin..]);
         }
-        out.len() - begin - LENGTH_BYTES * (1 + self.node().links().children as usize)
+        out.len() - begin - LENGTH_BYTES * (1 + self.node.links().children as usize)
     }
 
     /// The number of descendants.
@@ -511,8 +514,12 @@ impl<'t> NodeRef<'t> {
         usize::try_from(count - 1).unwrap_or(usize::MAX)
     }
 
+    pub(crate) fn parent(&self) -> NodeId {
+        self.node.links().parent
+    }
+
     /// The cached CRC-32 of path and data.
     pub(crate) fn digest_prefix(&self) -> u32 {
-        self.node().digest_prefix()
+        self.node.digest_prefix()
     }
 }

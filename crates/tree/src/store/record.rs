@@ -168,10 +168,11 @@ pub(crate) fn overwrite_digest_prefix(record: &mut [u8], digest_prefix: u32) {
 pub(crate) fn overwrite_stat(record: &mut [u8], stat: &StatPersisted) -> bool {
     let same = record[FLAGS_AT] & STAT == stat_flags(stat);
     if same {
-        let mut at = Record(record).stat_at();
+        let at = Record(record).stat_at();
+        let mut rest = &mut record[at..];
         pack(stat, |field| {
-            record[at..at + field.len()].copy_from_slice(field);
-            at += field.len();
+            let place = rest.split_off_mut(..field.len());
+            place.expect("a record is as long as its flags say").copy_from_slice(field);
         });
     }
     same
@@ -295,16 +296,15 @@ fn has_data(has: bool) -> u8 {
 
 /// The flags of the stat fields that differ from their defaults and must be stored.
 fn stat_flags(stat: &StatPersisted) -> u8 {
-    let parts = [
-        (CHANGED, stat.mzxid != stat.czxid || stat.mtime != stat.ctime),
-        (PARENT, stat.pzxid != stat.czxid),
-        (VERSIONED, (stat.version, stat.cversion, stat.aversion) != (0, 0, 0)),
-        (OWNED, stat.ephemeral_owner != 0),
-    ];
-    parts.iter().fold(0, |flags, (flag, present)| if *present { flags | flag } else { flags })
+    let flag = |flag: u8, is_present: bool| u8::from(is_present) * flag;
+    flag(CHANGED, (stat.mzxid != stat.czxid) | (stat.mtime != stat.ctime))
+        | flag(PARENT, stat.pzxid != stat.czxid)
+        | flag(VERSIONED, stat.version | stat.cversion | stat.aversion != 0)
+        | flag(OWNED, stat.ephemeral_owner != 0)
 }
 
 /// Passes the stored fields of the stat to `put`, in order.
+#[inline(always)]
 fn pack(stat: &StatPersisted, mut put: impl FnMut(&[u8])) {
     let flags = stat_flags(stat);
     put(&stat.czxid.0.to_le_bytes());
@@ -331,9 +331,8 @@ fn put_stat(stat: &StatPersisted, out: &mut Vec<u8>) {
 }
 
 fn stat_len(flags: u8) -> usize {
-    let parts = [(CHANGED, 16), (PARENT, 8), (OWNED, 8), (VERSIONED, 12)];
-    let present = parts.iter().filter(|(flag, _)| flags & flag != 0);
-    16 + present.map(|(_, length)| length).sum::<usize>()
+    let optional = |flag: u8, length: usize| usize::from(flags & flag != 0) * length;
+    16 + optional(CHANGED, 16) + optional(PARENT, 8) + optional(OWNED, 8) + optional(VERSIONED, 12)
 }
 
 fn take<const N: usize>(rest: &mut &[u8]) -> [u8; N] {

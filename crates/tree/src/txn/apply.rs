@@ -38,7 +38,7 @@ pub struct Change<'a> {
     pub path: &'a str,
     /// The node's ACL; for a deleted node, its last one.
     pub acl: &'a [Acl<'static>],
-    /// Its parent's ACL.
+    /// Its parent's ACL. Empty for a change of data, which the parent's child watchers do not see.
     pub parent_acl: &'a [Acl<'static>],
     /// The length of the written data in bytes; 0 for a deleted node.
     pub data_bytes: usize,
@@ -361,19 +361,19 @@ impl Tree {
             stat.mtime = header.time_ms;
         });
         self.count_usage(&set.path, set.data.map_or(0, length) - signed(before), 0);
-        let parent = self.store.node(id).links().parent;
-        let parent = if parent == NodeId::NONE { id } else { parent };
+        let node = self.node_ref(id);
+        let parent = Some(node.parent()).filter(|parent| *parent != NodeId::NONE).unwrap_or(id);
         on_change(Change {
             kind: ChangeKind::DataChanged,
             path: &set.path,
-            acl: self.acl_of(id),
-            parent_acl: self.acl_of(parent),
+            acl: node.acl(),
+            parent_acl: &[],
             data_bytes: set.data.map_or(0, <[u8]>::len),
             node: id,
             parent,
             store: &self.store,
         });
-        Outcome::Set(self.node_ref(id).stat())
+        Outcome::Set(node.stat())
     }
 
     /// Publishes the ensemble's members in `/zookeeper/config`. Each server does this locally,
