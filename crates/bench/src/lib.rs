@@ -8,6 +8,7 @@
 //!
 //! - [`run()`] sends a [`Mix`] of operations to a tree of a [`TreeShape`], in a closed or open loop
 //!   ([`Pace`]).
+//! - [`run_application`] imitates Kafka's or ClickHouse's use of ZooKeeper.
 //! - [`fill`] and [`clear()`] create and remove trees. `fill` is also the benchmark of `create`.
 //! - [`fan_out()`], [`open_sessions`] and [`register_watches`] use many mostly idle sessions
 //!   ([`SessionPool`]).
@@ -37,6 +38,7 @@ pub use protocol::security::ServerSecurity;
 pub use protocol::target::{Target, parse_servers};
 pub use report::recorder::{ProgressFn, ProgressUpdate};
 pub use report::{Latency, Report, SecondStats};
+pub use workloads::application::{Application, ApplicationLoad, run_application};
 pub use workloads::clear::{ClearReport, clear};
 pub use workloads::fan_out::{DeliveryTimes, FanOut, FanOutReport, fan_out};
 pub use workloads::load::{Limit, Load};

@@ -1,5 +1,6 @@
 //! `rookeeper bench`.
 
+mod application;
 mod crowd;
 mod load;
 mod output;
@@ -9,7 +10,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use bench::{BenchError, NullServer, NullSettings, ServerSecurity, Target, parse_servers};
+use bench::{
+    Application, BenchError, NullServer, NullSettings, ServerSecurity, Target, parse_servers,
+};
 use cli::{Credentials, SecurityOptions};
 use rookeeper_client::Client;
 use tools::{eprint_line, outln};
@@ -27,6 +30,24 @@ pub(crate) enum Command {
     /// Delete a subtree.
     #[command(after_help = "Example:\n  rookeeper bench clear /bench")]
     Clear(load::Clear),
+    /// Imitate Kafka: versioned sets, reads and watches of partition states.
+    #[command(after_help = "Example:\n  rookeeper bench kafka --partitions 10000")]
+    Kafka {
+        /// Number of partitions, in topics of ten.
+        #[arg(long, default_value_t = 100_000)]
+        partitions: u32,
+        #[command(flatten)]
+        options: application::Options,
+    },
+    /// Imitate ClickHouse: the multis and child lists of inserts into replicated tables.
+    #[command(after_help = "Example:\n  rookeeper bench clickhouse --parts 1000")]
+    Clickhouse {
+        /// Number of parts, blocks and log entries in each connection's table.
+        #[arg(long, default_value_t = 2000)]
+        parts: u32,
+        #[command(flatten)]
+        options: application::Options,
+    },
     /// Change a znode that many sessions watch, and report the notification latency.
     #[command(after_help = "Example:\n  rookeeper bench fan-out --watchers 1000")]
     FanOut(crowd::FanOut),
@@ -123,6 +144,12 @@ pub(crate) fn run(command: Command) -> ExitCode {
         Command::Load(arguments) => load::load(arguments, &mut progress),
         Command::Fill(arguments) => load::fill(&arguments, &mut progress),
         Command::Clear(arguments) => load::clear(&arguments, &mut progress),
+        Command::Kafka { partitions, options } => {
+            application::run(Application::Kafka { partitions }, &options, &mut progress)
+        }
+        Command::Clickhouse { parts, options } => {
+            application::run(Application::ClickHouse { parts }, &options, &mut progress)
+        }
         Command::FanOut(arguments) => crowd::fan_out(&arguments, &mut progress),
         Command::Sessions(arguments) => crowd::sessions(&arguments, &mut progress),
         Command::Watches(arguments) => crowd::watches(&arguments, &mut progress),

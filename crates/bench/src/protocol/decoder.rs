@@ -5,6 +5,8 @@ use crate::protocol::frame::opcode;
 
 /// Encoded size of a `Stat`.
 pub(crate) const STAT_BYTES: usize = 68;
+/// Offset of `version` in a `Stat`, after four longs.
+const VERSION_AT: usize = 32;
 /// Offsets of `dataLength` and `numChildren` in a `Stat`. They follow four longs, three ints and
 /// one more long.
 const DATA_LENGTH_AT: usize = 52;
@@ -20,6 +22,7 @@ pub(crate) struct ReplyHeader {
 /// The `Stat` fields that a run can predict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stat {
+    pub(crate) version: i32,
     pub(crate) data_bytes: i32,
     pub(crate) children: i32,
 }
@@ -56,7 +59,11 @@ impl<'a> Decoder<'a> {
             let bytes = bytes[at..at + 4].try_into().expect("four bytes");
             i32::from_be_bytes(bytes)
         };
-        Ok(Stat { data_bytes: int_at(DATA_LENGTH_AT), children: int_at(CHILDREN_AT) })
+        Ok(Stat {
+            version: int_at(VERSION_AT),
+            data_bytes: int_at(DATA_LENGTH_AT),
+            children: int_at(CHILDREN_AT),
+        })
     }
 
     /// Reads the value and stat of a `getData` reply, and checks that their lengths agree.

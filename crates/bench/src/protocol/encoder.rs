@@ -10,6 +10,7 @@ pub(crate) enum CreateMode {
     Persistent = 0,
     Ephemeral = 1,
     PersistentSequential = 2,
+    EphemeralSequential = 3,
 }
 
 /// Appends whole frames to a buffer. Paths and values come from closures that append them in place.
@@ -79,6 +80,11 @@ impl<'a> Encoder<'a> {
     ) {
         self.buffer_with(path);
         self.buffer_with(value);
+        self.open_acl_and_mode(mode);
+    }
+
+    /// The end of a `create`, after its value.
+    pub(crate) fn open_acl_and_mode(&mut self, mode: CreateMode) {
         self.int(1);
         self.int(31);
         self.buffer(b"world");

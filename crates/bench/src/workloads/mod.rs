@@ -17,6 +17,9 @@ pub(crate) mod run;
 pub(crate) mod subtree;
 mod traffic;
 
+// Imitated applications: `bench kafka` and `clickhouse`.
+pub(crate) mod application;
+
 // Many mostly idle sessions: `bench fan-out`, `sessions` and `watches`.
 pub(crate) mod fan_out;
 pub(crate) mod sessions;

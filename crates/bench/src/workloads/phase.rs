@@ -13,6 +13,7 @@ use rustix::time::{
 
 use crate::error::BenchError;
 use crate::protocol::connection::{Connection, Message, Reply};
+use crate::protocol::decoder::Decoder;
 use crate::protocol::frame::EVENT_XID;
 use crate::protocol::target::Target;
 use crate::report::recorder::{PhaseStats, ProgressFn, Recorder};
@@ -41,6 +42,11 @@ pub(crate) trait Workload {
     /// Checks a reply.
     fn handle_reply(&mut self, index: usize, reply: Reply<'_, Self::Tag>)
     -> Result<(), BenchError>;
+
+    /// Checks a watch event. By default, a workload sets no watches.
+    fn handle_event(&mut self, _index: usize, _event: Decoder<'_>) -> Result<(), BenchError> {
+        Err(BenchError::UnexpectedReply { found: EVENT_XID })
+    }
 
     /// The index of the histogram that records this request's latency.
     fn kind(&self, _tag: &Self::Tag) -> usize {
@@ -193,7 +199,10 @@ impl<'a, P: Workload> Phase<'a, P> {
             let reply = match message {
                 Message::Reply(reply) => reply,
                 Message::Pong => continue,
-                Message::Event(_) => return Err(BenchError::UnexpectedReply { found: EVENT_XID }),
+                Message::Event(event) => {
+                    self.workload.handle_event(index, event)?;
+                    continue;
+                }
             };
             self.unanswered -= 1;
             self.last_received = now;
