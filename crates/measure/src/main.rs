@@ -13,6 +13,7 @@ mod subject;
 mod machine;
 mod record;
 mod summary;
+mod targets;
 
 // Measuring and publishing.
 mod clients;
@@ -41,7 +42,7 @@ const FETCH_DEADLINE: Duration = Duration::from_secs(3600);
 #[command(group = ArgGroup::new("section").conflicts_with_all(["rows", "list", "clients"]))]
 #[command(after_help = "ROOKEEPER_BIN names a binary to measure in place of a new release build.")]
 struct Arguments {
-    /// Ids of the rows to measure. Without any, measure all rows and publish them.
+    /// Ids of the rows to measure. Without any, measure all but those on demand, and publish them.
     rows: Vec<String>,
     /// Number of rounds per row.
     #[arg(long)]
@@ -58,6 +59,15 @@ struct Arguments {
     /// Publish the recorded results in docs/benchmarks.md without measuring.
     #[arg(long)]
     page: bool,
+    /// Measure the rows that have a performance target, compare them with it, and publish nothing.
+    #[arg(long, conflicts_with_all = ["rows", "list", "clients", "page", "section"])]
+    targets: bool,
+    /// Measure only the Kafka-style and ClickHouse-style loads, and publish only their section.
+    #[arg(long, group = "section")]
+    applications: bool,
+    /// Measure only gets and sets beside etcd, and publish only that section.
+    #[arg(long, group = "section")]
+    etcd: bool,
     /// Measure only the TLS rows, and publish only their section.
     #[arg(long, group = "section")]
     tls: bool,
@@ -76,6 +86,8 @@ struct Arguments {
 impl Arguments {
     fn section(&self) -> Option<Section> {
         let flags = [
+            (self.applications, Section::Applications),
+            (self.etcd, Section::Etcd),
             (self.tls, Section::Tls),
             (self.operations, Section::Operations),
             (self.failover, Section::Failover),
@@ -102,8 +114,9 @@ fn run() -> Result<()> {
     }
     if arguments.list {
         for row in ROWS {
+            let note = if row.setup.is_on_demand { "; on demand" } else { "" };
             println!(
-                "{:<16} {} ({}; {} rounds)",
+                "{:<16} {} ({}; {} rounds{note})",
                 row.id, row.title, row.setup.name, row.setup.rounds
             );
         }
@@ -118,12 +131,13 @@ fn run() -> Result<()> {
         build()?;
         return clients::compare();
     }
-    let is_published = arguments.rows.is_empty();
+    let is_published = arguments.rows.is_empty() && !arguments.targets;
     let rows = match section {
         Some(section) => {
             let rows = ROWS.iter().filter(|row| row.setup.section == section && !row.setup.is_long);
             rows.map(|row| row.id.to_owned()).collect()
         }
+        None if arguments.targets => targets::rows().map(str::to_owned).collect(),
         None => arguments.rows,
     };
     let plan = Plan { rows, rounds: arguments.rounds, smoke: arguments.smoke };

@@ -13,12 +13,13 @@ use crate::row::{Row, Section, Setup, Work};
 use crate::rows::ROWS;
 use crate::subject::Subject;
 use crate::summary::{self, Summary};
+use crate::targets;
 use crate::workloads::{Scale, Workbench, etcd};
 
 /// What to measure.
 #[derive(Debug, Clone, Default)]
 pub struct Plan {
-    /// Row ids. An empty list selects all rows.
+    /// Row ids. An empty list selects all rows but those on demand.
     pub rows: Vec<String>,
     /// Rounds per row. `None` uses each setup's default.
     pub rounds: Option<u32>,
@@ -35,7 +36,10 @@ impl Plan {
         if let Some(unknown) = self.rows.iter().find(|id| !ROWS.iter().any(|row| row.id == **id)) {
             bail!("unknown row {unknown}; --list shows all rows");
         }
-        let wanted = |row: &&Row| self.rows.is_empty() || self.rows.iter().any(|id| id == row.id);
+        let wanted = |row: &&Row| match self.rows.as_slice() {
+            [] => !row.setup.is_on_demand,
+            ids => ids.iter().any(|id| id == row.id),
+        };
         let mut groups: Vec<(&Setup, Vec<&Row>)> = Vec::new();
         for row in ROWS.iter().filter(wanted) {
             match groups.last_mut() {
@@ -74,6 +78,9 @@ impl Plan {
         }
         for group in summaries.chunk_by(|a, b| a.row.setup.section == b.row.setup.section) {
             print!("\n{}", summary::table(group[0].row.setup.section, group));
+        }
+        if let Some(table) = targets::table(&summaries) {
+            print!("\n{table}");
         }
         Ok(())
     }
@@ -274,6 +281,8 @@ mod tests {
         assert_eq!(ids, [vec!["R4", "W3"], vec!["T1"]]);
         assert!(plan(&["R9"]).setups().unwrap_err().to_string().contains("R9"));
         let all: usize = plan(&[]).setups().unwrap().iter().map(|(_, rows)| rows.len()).sum();
-        assert_eq!(all, ROWS.len());
+        let on_demand = ROWS.iter().filter(|row| row.setup.is_on_demand).count();
+        assert_eq!(all, ROWS.len() - on_demand);
+        assert_eq!(plan(&["T3"]).setups().unwrap().len(), 1);
     }
 }

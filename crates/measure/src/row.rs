@@ -42,6 +42,8 @@ pub struct Setup {
     pub section: Section,
     /// True if the section's flag skips the rows. The page shows them once they are measured.
     pub is_long: bool,
+    /// True if the rows are not published, and a run of all rows skips them.
+    pub is_on_demand: bool,
 }
 
 /// A part of the benchmark page.
@@ -49,6 +51,10 @@ pub struct Setup {
 pub enum Section {
     /// The first table and the plots.
     Main,
+    /// Loads that imitate Kafka and ClickHouse.
+    Applications,
+    /// Gets and sets beside etcd. Each of its rows is a [`Work::LoadWithCpu`].
+    Etcd,
     /// Loads over TLS.
     Tls,
     /// The cost of monitoring and backups. Its servers open their HTTP ports.
@@ -95,6 +101,15 @@ pub enum Work {
     Fill,
     /// A load on the setup's tree.
     Load(Traffic),
+    /// A load on the setup's tree, with the server's CPU time per request. It also runs on etcd.
+    LoadWithCpu(Traffic),
+    /// An application's load, with the tool's default connections and outstanding requests.
+    Application {
+        /// The subcommand of `rookeeper bench`.
+        name: &'static str,
+        /// The option that sets the size of the metadata, and its value.
+        size: (&'static str, u32),
+    },
     /// A load sent through a follower.
     LoadOnFollower(Traffic),
     /// The leader stops and later rejoins.
@@ -125,6 +140,13 @@ pub enum Work {
     Snapshots(Traffic),
     /// Measures the time from process start until the server serves.
     Start(StartData),
+    /// Compares the startup time per znode from snapshots of two production-like trees.
+    StartPerZnode {
+        /// The number of znodes in the smaller tree.
+        small: u32,
+        /// The number of znodes in the larger tree.
+        large: u32,
+    },
     /// Measures the installed size: the stripped binary, or the jars without a JVM.
     Size,
     /// This many clients wait for one lock: Curator's on Apache ZooKeeper, Rookeeper's recipe on
@@ -249,6 +271,8 @@ pub enum Unit {
     PerSecond,
     /// Microseconds, shown as milliseconds; less is better.
     Microseconds,
+    /// Microseconds, shown as such; less is better.
+    FewMicroseconds,
     /// Seconds; less is better.
     Seconds,
     /// Bytes, shown in a suitable unit; less is better.

@@ -1,6 +1,8 @@
 //! The benchmark rows and their setups.
 
-use crate::row::Unit::{Attained, Bytes, Count, Microseconds, PerSecond, Seconds, Share};
+use crate::row::Unit::{
+    Attained, Bytes, Count, FewMicroseconds, Microseconds, PerSecond, Seconds, Share,
+};
 use crate::row::{
     FailoverCause, LeaderFault, Metric, Row, Section, Setup, StartData, Task, Traffic, TreeSpec,
     Trial, Unit, WatchLayout, Work,
@@ -24,6 +26,7 @@ const EMPTY: Setup = Setup {
     rounds: 5,
     section: Section::Main,
     is_long: false,
+    is_on_demand: false,
 };
 
 const fn flat(keys: u32, value_bytes: u32) -> Option<TreeSpec> {
@@ -36,6 +39,8 @@ const fn production(keys: u32) -> Option<TreeSpec> {
 
 static MILLION: Setup =
     Setup { name: "1M znodes of 100 B", tree: flat(1_000_000, 100), subjects: ALL, ..EMPTY };
+static THOUSAND: Setup =
+    Setup { name: "1k znodes of 100 B", tree: flat(1000, 100), is_on_demand: true, ..MILLION };
 static PRODUCTION: Setup =
     Setup { name: "1M znodes of the production shape", tree: production(1_000_000), ..EMPTY };
 static DIRECTORY: Setup =
@@ -48,6 +53,7 @@ static SLOW_DISK: Setup = Setup {
     name: "100k znodes, 2 ms added to each fsync",
     tree: flat(100_000, 100),
     sync_delay_us: 2000,
+    subjects: ALL,
     ..EMPTY
 };
 /// A long listen backlog for rows that do not measure connecting. With Java's default of 50,
@@ -72,10 +78,30 @@ static SNAPSHOTS: Setup = Setup {
 static START_EMPTY: Setup = Setup { name: "start of an empty server", ..EMPTY };
 static START_SNAPSHOT: Setup = Setup { name: "start from a snapshot", ..EMPTY };
 static START_LOG: Setup = Setup { name: "start from a log", ..EMPTY };
+static START_LARGE: Setup = Setup {
+    name: "starts from a small and a large snapshot",
+    subjects: &[Rookeeper],
+    rounds: 1,
+    is_on_demand: true,
+    ..EMPTY
+};
 static SIZE: Setup = Setup { name: "installed files", rounds: 1, ..EMPTY };
 static THREADS: Setup = Setup { name: "I/O threads", subjects: &[Rookeeper], rounds: 9, ..EMPTY };
 static STEADY: Setup =
     Setup { name: "100k znodes of 100 B", tree: flat(100_000, 100), rounds: 1, ..EMPTY };
+
+static KAFKA: Setup =
+    Setup { name: "Kafka's metadata", section: Section::Applications, rounds: 3, ..EMPTY };
+static CLICKHOUSE: Setup = Setup { name: "ClickHouse's metadata", ..KAFKA };
+
+static BESIDE_ETCD: Setup = Setup {
+    name: "1M keys of 100 B, beside etcd",
+    tree: flat(1_000_000, 100),
+    subjects: &[Java, Etcd, Rookeeper],
+    section: Section::Etcd,
+    rounds: 3,
+    ..EMPTY
+};
 
 static TLS: Setup = Setup {
     name: "TLS, 100k znodes of 100 B",
@@ -205,6 +231,8 @@ const PAUSE: Metric = metric("pause_s", "pause in writes", Seconds);
 const REJOIN: Metric = metric("back_s", "time to rejoin", Seconds);
 
 const LOAD: &[Metric] = &[THROUGHPUT, P50, P99, P99_9];
+const LOAD_AND_CPU: &[Metric] =
+    &[THROUGHPUT, P99, metric("cpu_us_each", "server CPU per request", FewMicroseconds)];
 const CPU: &[Metric] = &[CPU_TIME];
 const SCRAPE: &[Metric] = &[THROUGHPUT, CPU_TIME];
 const BACKUP: &[Metric] = &[
@@ -243,6 +271,9 @@ const GROWTH: &[Metric] = GROWTH_AND_SNAPSHOT.split_at(GROWTH_AND_SNAPSHOT.len()
 const GET: &str = "get=100";
 const SET: &str = "set=100";
 const MIXED: &str = "get=90,set=10";
+/// A load of creates runs on a warm JVM, unlike a fill.
+const CREATES: Traffic = traffic("create=100", 32, 16);
+const MULTIS: Traffic = Traffic { multi_size: 10, ..traffic("multi-set=100", 32, 4) };
 
 const fn row(
     id: &'static str,
@@ -261,6 +292,10 @@ const fn load(
     traffic: Traffic,
 ) -> Row {
     row(id, title, setup, Work::Load(traffic), LOAD)
+}
+
+const fn beside_etcd(id: &'static str, title: &'static str, traffic: Traffic) -> Row {
+    row(id, title, &BESIDE_ETCD, Work::LoadWithCpu(traffic), LOAD_AND_CPU)
 }
 
 const fn overhead(id: &'static str, title: &'static str, mix: &'static str, task: Task) -> Row {
@@ -300,6 +335,14 @@ pub static ROWS: &[Row] = &[
     load("X2", "90% get 32×1", &MILLION, traffic(MIXED, 32, 1)),
     row("E1-get", "2M gets 32×16", &MILLION, Work::Cpu(traffic(GET, 32, 16), CPU_OPERATIONS), CPU),
     row("E1-set", "2M sets 32×16", &MILLION, Work::Cpu(traffic(SET, 32, 16), CPU_OPERATIONS), CPU),
+    load("W5", "multi of 10 sets 32×4", &MILLION, MULTIS),
+    load("W6", "create 32×16, warm", &MILLION, CREATES),
+    load("R4-1k-keys", "get 32×16, 1k znodes", &THOUSAND, traffic(GET, 32, 16)),
+    load("W2-1k-keys", "set 32×1, 1k znodes", &THOUSAND, traffic(SET, 32, 1)),
+    load("W3-1k-keys", "set 32×16, 1k znodes", &THOUSAND, traffic(SET, 32, 16)),
+    load("X1-1k-keys", "90% get 32×16, 1k znodes", &THOUSAND, traffic(MIXED, 32, 16)),
+    load("W5-1k-keys", "multi of 10 sets 32×4, 1k znodes", &THOUSAND, MULTIS),
+    load("W6-1k-keys", "create 32×16, warm, 1k znodes", &THOUSAND, CREATES),
     row("M2", "fill 1M production-like znodes", &PRODUCTION, Work::Fill, &[MEMORY, THROUGHPUT]),
     load("R4-production", "get 32×16, production-like znodes", &PRODUCTION, traffic(GET, 32, 16)),
     row(
@@ -421,6 +464,17 @@ pub static ROWS: &[Row] = &[
         &[STARTUP, MEMORY],
     ),
     row(
+        "T3",
+        "start from a snapshot of 20M znodes, and of 1M",
+        &START_LARGE,
+        Work::StartPerZnode { small: 1_000_000, large: 20_000_000 },
+        &[
+            metric("large_to_small", "time per znode, 20M relative to 1M", Share),
+            metric("small_s", "startup time, 1M", Seconds),
+            metric("large_s", "startup time, 20M", Seconds),
+        ],
+    ),
+    row(
         "B1",
         "stripped binary, or jars without a JVM",
         &SIZE,
@@ -432,6 +486,7 @@ pub static ROWS: &[Row] = &[
     load("R4-10KB", "get 32×16, 10 KiB values", &TEN_KILOBYTES, traffic(GET, 32, 16)),
     load("W3-10KB", "set 32×16, 10 KiB values", &TEN_KILOBYTES, traffic(SET, 32, 16)),
     load("W1-2ms", "set 1×1, slow disk", &SLOW_DISK, traffic(SET, 1, 1)),
+    load("W2-2ms", "set 32×1, slow disk", &SLOW_DISK, traffic(SET, 32, 1)),
     load("W3-2ms", "set 32×16, slow disk", &SLOW_DISK, traffic(SET, 32, 16)),
     load("X1-2ms", "90% get 32×16, slow disk", &SLOW_DISK, traffic(MIXED, 32, 16)),
     load("R4-2ms", "get 32×16, slow disk", &SLOW_DISK, traffic(GET, 32, 16)),
@@ -459,6 +514,24 @@ pub static ROWS: &[Row] = &[
             metric("memory_growth", "memory, end relative to first minute", Share),
         ],
     ),
+    row(
+        "A-kafka",
+        "Kafka-style metadata 32×4",
+        &KAFKA,
+        Work::Application { name: "kafka", size: ("--partitions", 100_000) },
+        &[THROUGHPUT, P99],
+    ),
+    row(
+        "A-clickhouse",
+        "ClickHouse-style inserts 32×4",
+        &CLICKHOUSE,
+        Work::Application { name: "clickhouse", size: ("--parts", 2000) },
+        &[THROUGHPUT, P99],
+    ),
+    beside_etcd("R3-etcd", "get 32×1", traffic(GET, 32, 1)),
+    beside_etcd("R4-etcd", "get 32×16", traffic(GET, 32, 16)),
+    beside_etcd("W2-etcd", "set 32×1", traffic(SET, 32, 1)),
+    beside_etcd("W3-etcd", "set 32×16", traffic(SET, 32, 16)),
     load("R4-TLS", "get 32×16, TLS", &TLS, traffic(GET, 32, 16)),
     load("W3-TLS", "set 32×16, TLS", &TLS, traffic(SET, 32, 16)),
     row("M3-TLS", "1k idle TLS sessions", &TLS_IDLE, Work::IdleSessions(1000), PER_SESSION),

@@ -13,7 +13,7 @@ pub enum Subject {
     Rookeeper,
     /// The null server.
     Null,
-    /// etcd, which only the failover section measures.
+    /// etcd, which only the etcd and failover sections measure.
     Etcd,
 }
 

@@ -95,7 +95,7 @@ impl Summary {
     }
 
     /// A count is summed, because a median would hide a write that one round has lost.
-    fn failover_cells(&self) -> Vec<String> {
+    fn cells_with_etcd(&self) -> Vec<String> {
         let is_count = self.metric.unit == Unit::Count;
         let cell = |subject| {
             let values = self.values(subject);
@@ -146,12 +146,12 @@ impl Summary {
 pub fn table(section: Section, summaries: &[Summary]) -> String {
     type Cells = fn(&Summary) -> Vec<String>;
     let (columns, cells): (&[&str], Cells) = match section {
-        Section::Main | Section::Tls => {
+        Section::Main | Section::Applications | Section::Tls => {
             (&["Apache ZooKeeper", "Rookeeper", "ratio", "null server"], Summary::comparison_cells)
         }
         Section::Operations => (&["without", "with", "change"], Summary::overhead_cells),
-        Section::Failover => {
-            (&["Apache ZooKeeper", "etcd", "Rookeeper", "ratio"], Summary::failover_cells)
+        Section::Etcd | Section::Failover => {
+            (&["Apache ZooKeeper", "etcd", "Rookeeper", "ratio"], Summary::cells_with_etcd)
         }
     };
     let (names, rules) = (columns.join(" | "), "--:|".repeat(columns.len()));
@@ -164,6 +164,7 @@ pub fn format_value(value: f64, unit: Unit) -> String {
     match unit {
         Unit::PerSecond => grouped(value) + "/s",
         Unit::Microseconds => format!("{} ms", digits(value / 1000.0)),
+        Unit::FewMicroseconds => format!("{} µs", digits(value)),
         Unit::Seconds if value < 1.0 => format!("{} ms", digits(value * 1000.0)),
         Unit::Seconds => format!("{} s", digits(value)),
         Unit::Bytes if value < 10_000.0 => format!("{} B", digits(value)),

@@ -218,6 +218,18 @@ mod tests {
     }
 
     #[test]
+    fn the_etcd_section_is_inserted_before_later_sections() {
+        let docs = tempfile::tempdir().unwrap();
+        fs::write(docs.path().join("benchmarks.md"), "kept\n\n## TLS\n\nkept too\n").unwrap();
+        write_section(docs.path(), Section::Etcd, &store(docs.path(), "")).unwrap();
+        let page = read_page(docs.path());
+        assert!(page.starts_with("kept\n\n## Beside etcd\n") && page.ends_with("\nkept too\n"));
+        for text in ["| get 32×16 | server CPU per request | 100001 µs (", "etcd 3.4.0 "] {
+            assert!(page.contains(text), "{page}");
+        }
+    }
+
+    #[test]
     fn an_overhead_is_shown_as_the_change_from_its_baseline() {
         let docs = tempfile::tempdir().unwrap();
         write(docs.path(), &store(docs.path(), "")).unwrap();

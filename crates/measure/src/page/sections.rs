@@ -10,6 +10,8 @@ use crate::summary::Summary;
 
 /// The sections in the order of the page, with their templates. A template starts with its heading.
 const TEMPLATES: &[(Section, &str)] = &[
+    (Section::Applications, include_str!("applications.md")),
+    (Section::Etcd, include_str!("etcd.md")),
     (Section::Tls, include_str!("tls.md")),
     (Section::Operations, include_str!("operations.md")),
     (Section::Failover, include_str!("failover.md")),

@@ -25,6 +25,7 @@ use compat::workspace;
 use compat::{ForeignClient, Kind, Server, bad_clients};
 use serde_json::Value;
 
+use self::etcd::EtcdFixture;
 use self::running::RunningServer;
 use self::secure_port::SecurePort;
 use self::tool::{RunLength, Tool};
@@ -75,6 +76,8 @@ impl Scale {
 pub enum Workbench<'a> {
     /// The rows share a running server.
     Shared(Box<Fixture<'a>>),
+    /// The rows share a running etcd member.
+    SharedEtcd(EtcdFixture, &'a Scale),
     /// Each row starts its own ensemble.
     PerTrial(TrialSite<'a>),
 }
@@ -93,6 +96,10 @@ impl<'a> Workbench<'a> {
         if setup.section == Section::Failover {
             return Ok(Self::PerTrial(TrialSite { setup, subject, scale, folder }));
         }
+        if subject == Subject::Etcd {
+            let tree = scale.tree(setup.tree.context("the setup has no tree")?);
+            return Ok(Self::SharedEtcd(EtcdFixture::set_up(tree, folder)?, scale));
+        }
         Ok(Self::Shared(Box::new(Fixture::set_up(setup, subject, scale, folder)?)))
     }
 
@@ -103,6 +110,10 @@ impl<'a> Workbench<'a> {
     pub fn work(&mut self, work: &Work) -> Result<Measurements> {
         match (self, work) {
             (Self::Shared(fixture), _) => fixture.work(work),
+            (Self::SharedEtcd(etcd, scale), Work::LoadWithCpu(traffic)) => {
+                load_with_cpu(scale, |duration| etcd.load(traffic, duration), || etcd.usage())
+            }
+            (Self::SharedEtcd(..), _) => anyhow::bail!("etcd does not support this workload"),
             (Self::PerTrial(site), Work::Trial(trial)) => {
                 let folder = tempfile::tempdir_in(site.folder)?;
                 TrialSite { folder: folder.path(), ..*site }.run(*trial)
@@ -181,6 +192,14 @@ impl<'a> Fixture<'a> {
             Work::Load(traffic) => {
                 load_figures(&self.tool().load(traffic, self.length(), self.path())?)
             }
+            Work::LoadWithCpu(traffic) => {
+                let load = |measured| {
+                    let length = RunLength::Time { measured, warm_up: Duration::ZERO };
+                    load_figures(&self.tool().load(traffic, length, self.path())?)
+                };
+                load_with_cpu(self.scale, load, || self.running.usage())
+            }
+            Work::Application { name, size } => self.application(name, *size),
             Work::LoadOnFollower(traffic) => {
                 let address = self.running.follower().context("there is no follower")?;
                 let tool = Tool { address, ..self.tool() };
@@ -202,6 +221,7 @@ impl<'a> Fixture<'a> {
             Work::Burst(count) => self.burst(self.scale.count(*count)),
             Work::Snapshots(traffic) => self.snapshots(traffic),
             Work::Start(data) => self.start(*data),
+            Work::StartPerZnode { small, large } => self.start_per_znode(*small, *large),
             Work::Size => {
                 let kind =
                     self.subject.kind().context("the null server is not installed separately")?;
@@ -221,6 +241,16 @@ impl<'a> Fixture<'a> {
             }
             Work::Overhead(traffic, task) => self.overhead(traffic, *task),
         }
+    }
+
+    fn application(&self, name: &str, (option, size): (&str, u32)) -> Result<Measurements> {
+        let arguments = [
+            format!("{option}={}", self.scale.count(size)),
+            format!("--seconds={}", self.scale.measured.as_secs_f64()),
+            // The server is new, and an application has more paths for a JIT compiler than a get.
+            format!("--warm-up={}", 3.0 * self.scale.warm_up.as_secs_f64()),
+        ];
+        load_figures(&self.tool().run(name, &arguments.each_ref().map(String::as_str))?)
     }
 
     fn overhead(&self, traffic: &Traffic, task: Task) -> Result<Measurements> {
@@ -501,6 +531,31 @@ impl<'a> Fixture<'a> {
         ]))
     }
 
+    fn start_per_znode(&self, small: u32, large: u32) -> Result<Measurements> {
+        let (small_s, large_s) = (self.snapshot_start_s(small)?, self.snapshot_start_s(large)?);
+        let ratio = (large_s / f64::from(large)) / (small_s / f64::from(small));
+        Ok(figures([("small_s", small_s), ("large_s", large_s), ("large_to_small", ratio)]))
+    }
+
+    /// Fills a new server with a production-like tree and lets it take a snapshot. Returns the
+    /// median of three startup times, in seconds.
+    fn snapshot_start_s(&self, keys: u32) -> Result<f64> {
+        let folder = tempfile::tempdir_in(&self.folder)?;
+        let mut fixture = Fixture::set_up(self.setup, self.subject, self.scale, folder.path())?;
+        let tree = TreeSpec { keys, shape: "production", value_bytes: None };
+        fixture.filled = Some(fixture.fill(tree)?);
+        fixture.wait_until_idle()?;
+        fixture.restart(&["snapCount=1000"])?;
+        fixture.one_snapshot()?;
+        let mut times = Vec::new();
+        for _ in 0..3 {
+            fixture.wait_until_idle()?;
+            times.push(fixture.restart(&[])?);
+        }
+        times.sort_unstable();
+        Ok(times[1].as_secs_f64())
+    }
+
     fn growth(&mut self) -> Result<Measurements> {
         let (_, filled) = self.filled.as_ref().context("the null server holds no tree")?;
         let mut found =
@@ -554,6 +609,23 @@ impl<'a> Fixture<'a> {
         }
         anyhow::bail!("no snapshot was written within {} s", DEADLINE.as_secs())
     }
+}
+
+/// Runs `load` for the warm-up and again for the measurement, and adds the server's CPU time per
+/// request during the second run.
+fn load_with_cpu(
+    scale: &Scale,
+    load: impl Fn(Duration) -> Result<Measurements>,
+    usage: impl Fn() -> Result<Usage>,
+) -> Result<Measurements> {
+    // A load fails if it has no reply, which a smoke run's warm-up is too short to guarantee.
+    load(scale.warm_up.max(Scale::SMOKE.measured))?;
+    let before = usage()?.cpu;
+    let mut found = load(scale.measured)?;
+    let spent = usage()?.cpu.saturating_sub(before);
+    let cpu_us_per_s = 1e6 * spent.div_duration_f64(scale.measured);
+    found.insert("cpu_us_each".into(), cpu_us_per_s / found["ops_per_s"]);
+    Ok(found)
 }
 
 /// Returns the server's installed size in bytes.

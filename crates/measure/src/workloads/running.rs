@@ -117,6 +117,8 @@ impl NullServer {
         let value_bytes = setup.value_bytes();
         let mut command = Command::new(workspace::binary());
         command.args(["bench", "null", "--port", "0", "--value-bytes", &value_bytes.to_string()]);
+        // The library that delays fsyncs is preloaded as for the other servers.
+        command.envs(settings(setup, folder).env);
         command.arg("--dir").arg(folder).stdin(Stdio::null()).stdout(Stdio::piped());
         let mut child = command.spawn().context("failed to start the null server")?;
         let mut line = String::new();

@@ -1,4 +1,4 @@
-//! Runs a three-member etcd cluster with its default timeouts, as a reference for failover times.
+//! Installs etcd, and runs a cluster with its default settings.
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
@@ -62,16 +62,24 @@ pub struct EtcdCluster {
 }
 
 impl EtcdCluster {
-    /// Starts the members on the hosts of `network` or on loopback, and waits until each has
+    /// Starts three members on the hosts of `network` or on loopback, and waits until each has
     /// acknowledged a write.
     ///
     /// # Errors
     /// Returns an error if the cluster does not start serving.
     pub fn start(folder: &Path, network: Option<&Network>) -> Result<Self> {
-        let addresses = [0, 1, 2].map(|member| {
+        Self::start_members(folder, network, 3)
+    }
+
+    pub(super) fn start_members(
+        folder: &Path,
+        network: Option<&Network>,
+        count: usize,
+    ) -> Result<Self> {
+        let addresses = Vec::from_iter((0..count).map(|member| {
             let host = network.map_or(Ipv4Addr::LOCALHOST, |_| Network::address(member));
             [(); 2].map(|()| SocketAddr::from((host, ports::free(1))))
-        });
+        }));
         let peers =
             addresses.iter().enumerate().map(|(n, [_, peer])| format!("m{n}=http://{peer}"));
         let peers = peers.collect::<Vec<_>>().join(",");
@@ -98,8 +106,13 @@ impl EtcdCluster {
             etcd.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
             cluster.members.push((etcd.spawn().context("failed to start etcd")?, client));
         }
-        (0..addresses.len()).try_for_each(|member| cluster.write(member))?;
+        (0..count).try_for_each(|member| cluster.write(member))?;
         Ok(cluster)
+    }
+
+    /// Returns a member's client address.
+    pub(super) fn address(&self, member: usize) -> SocketAddr {
+        self.members[member].1
     }
 
     /// Returns the process ids of the members.
