@@ -36,6 +36,8 @@ impl Image {
         let cache = cache.canonicalize()?;
         let lock = File::create(cache.join("lock"))?;
         lock.lock()?;
+        // Cargo follows links when it lists the root package's files, but skips other packages.
+        fs::write(cache.join("Cargo.toml"), "")?;
         let context = tempfile::tempdir()?;
         context::lay_out(context.path())?;
         let text = fs::read_to_string(context.path().join("deploy/docker/Dockerfile"))?;

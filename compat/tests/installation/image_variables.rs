@@ -326,6 +326,7 @@ fn an_empty_directory_never_replaces_data() {
         (&[BITNAMI], "ZOO_DATA_DIR=@/data", "@/data is empty, but"),
         (&[BITNAMI], "ZOO_CFG_dataDir=@/new", "@/new is empty, but"),
         (&[BITNAMI, own], ANONYMOUS, "@/new is empty, but"),
+        (&[OFFICIAL[0], BITNAMI], "ZOO_DATA_LOG_DIR=@/data", "select one with ZOO_DATA_DIR"),
         (&OFFICIAL, "ZOO_DATA_LOG_DIR=@/new", "@/datalog has transaction logs"),
     ] {
         Root::new(files).start(&[variable]).expect_log(2, message);

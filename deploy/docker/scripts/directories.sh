@@ -62,7 +62,8 @@ select_data_dirs() {
     configured_dir dataLogDir ZOO_DATA_LOG_DIR
     log_dir=$value
     for dir in "${DATA_DIRS[@]}"; do
-        if [[ ! $dir -ef $log_dir && ! $dir -ef ${found[0]-} ]] && has_data "$dir"; then
+        [[ $dir -ef $log_dir ]] && ! has_files "$dir" 'snapshot.*' && continue
+        if [[ ! $dir -ef ${found[0]-} ]] && has_data "$dir"; then
             found+=("$dir")
         fi
     done

@@ -48,6 +48,9 @@ configure() {
     check_anonymous_login
     require_writable "$data_dir"
     require_writable "$log_dir"
+    if [[ $data_dir != "$BITNAMI_VOLUME"* && $log_dir != "$BITNAMI_VOLUME"* ]] && has_bitnami_volume; then
+        warn "the volume at $BITNAMI_VOLUME is not used: the data is in $data_dir"
+    fi
     mkdir -p "$conf_dir" 2> /dev/null || true
     # Members that a reconfiguration has stored with the data must not be forgotten.
     if [[ ! -w $conf_dir ]] || grep -qs ^dynamicConfigFile= "$data_dir/$FALLBACK_CONF/zoo.cfg"; then
