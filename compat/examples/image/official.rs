@@ -1,0 +1,177 @@
+//! The image in place of the official one.
+
+use std::fs;
+
+use anyhow::{Context, Result, ensure};
+use compat::container::{Container, Mount, Spec};
+use compat::workspace;
+use rustix::process::Signal;
+use yaml_rust2::{Yaml, YamlLoader};
+
+use crate::Scenario;
+use crate::engine::{
+    Engine, expect, expect_ensemble, expect_server, stop, variables, wait_for, wait_until_ready,
+    words,
+};
+
+pub const SCENARIOS: &[Scenario] = &[
+    ("official::no_variables_as_root", |engine| no_variables(engine, None)),
+    ("official::no_variables_as_uid_1000", |engine| no_variables(engine, Some((1000, 1000)))),
+    ("official::no_variables_as_any_uid", |engine| no_variables(engine, Some((54321, 54321)))),
+    ("official::compose_file", |engine| compose_file(engine, None)),
+    ("official::compose_file_as_any_uid", |engine| compose_file(engine, Some((54321, 54321)))),
+    ("official::mounted_configuration", mounted_configuration),
+    ("official::reconfiguration_survives_a_new_container", reconfiguration),
+    ("official::health_check_without_a_plaintext_port", health_check_without_a_plaintext_port),
+];
+
+fn no_variables(engine: &Engine, user: Option<(u32, u32)>) -> Result<()> {
+    let mounts = ["data", "datalog"].map(|it| Mount::volume(engine.path(it), &format!("/{it}")));
+    let spec = Spec { user, mounts: mounts.into(), ..Spec::default() };
+    let mut server = engine.serve(&spec)?;
+    expect_server(&server, user.map_or(1000, |(uid, _)| uid))?;
+    ensure!(server.is_healthy()?);
+    expect(&server, "! touch /conf/file", "Read-only file system")?;
+    expect(&server, "zkServer.sh status", "Mode: standalone")?;
+    expect(&server, "wget -qO- localhost:8080/commands/ruok", "ruok")?;
+    expect(&server, "zkCli.sh create /kept value; ls /datalog/version-2", "log.1")?;
+    // Orphans of probes must not pile up as zombies.
+    expect(&server, "(sleep 0.1 &)", "")?;
+    wait_for(&mut server, "! grep -qsx sleep /proc/[0-9]*/comm")?;
+    server.signal(Signal::STOP)?;
+    expect(&server, "! ZOO_HC_TIMEOUT=1 /healthcheck.sh", "unhealthy: no reply")?;
+    server.signal(Signal::CONT)?;
+    stop(&mut server)?;
+    let logs = server.logs()?;
+    ensure!(!logs.to_lowercase().contains("error"), "{logs}");
+    let server = engine.serve(&Spec { read_only: false, ..spec })?;
+    expect(&server, "bin/zkCli.sh get /kept", "value")?;
+    expect(&server, "cat /conf/zoo.cfg", "dataLogDir=/datalog")
+}
+
+/// Returns a key of a mapping, or of the mapping that it merges.
+fn field<'a>(mapping: &'a Yaml, key: &str) -> &'a Yaml {
+    if mapping[key].is_badvalue() { &mapping["<<"][key] } else { &mapping[key] }
+}
+
+fn strings(list: &Yaml) -> Result<Vec<&str>> {
+    let strings = list.as_vec().and_then(|list| list.iter().map(Yaml::as_str).collect());
+    strings.with_context(|| format!("not a list of strings: {list:?}"))
+}
+
+/// Returns the container of a Compose service, and its health check.
+fn compose_service(engine: &Engine, service: &Yaml) -> Result<(Spec, String)> {
+    let environment = field(service, "environment");
+    let mappings = [&environment["<<"], environment].into_iter().filter_map(Yaml::as_hash);
+    let text = |value: &Yaml| value.as_str().map(String::from);
+    let env = mappings.flatten().filter_map(|(name, value)| text(name).zip(text(value))).collect();
+    let mut mounts: Vec<_> =
+        strings(field(service, "tmpfs"))?.into_iter().map(Mount::tmpfs).collect();
+    for volume in strings(field(service, "volumes"))? {
+        let (name, target) = volume.split_once(':').context("no target")?;
+        mounts.push(Mount::volume(engine.path(name), target));
+    }
+    let user = field(service, "user").as_str().and_then(|it| it.split_once(':'));
+    let (uid, gid) = user.context("no user")?;
+    let spec = Spec {
+        user: Some((uid.parse()?, gid.parse()?)),
+        hostname: text(field(service, "hostname")).context("no hostname")?,
+        read_only: field(service, "read_only").as_bool().context("no read_only")?,
+        env,
+        mounts,
+        ..Spec::default()
+    };
+    Ok((spec, strings(&field(service, "healthcheck")["test"])?[1..].join(" ")))
+}
+
+fn compose_file(engine: &Engine, user: Option<(u32, u32)>) -> Result<()> {
+    let text = fs::read_to_string(workspace::root().join("deploy/docker/compose.yaml"))?;
+    let file = YamlLoader::load_from_str(&text)?.remove(0);
+    let (mut specs, mut names, mut check) = (Vec::new(), Vec::new(), String::new());
+    for (name, service) in file["services"].as_hash().context("no services")? {
+        let spec;
+        (spec, check) = compose_service(engine, service)?;
+        names.push((name.as_str().context("no name")?, specs.len()));
+        specs.push(Spec { user: user.or(spec.user), ..spec });
+    }
+    ensure!(specs.len() == 3);
+    engine.set_names(&names)?;
+    let mut members = vec![engine.run(0, &specs[0])?];
+    wait_for(&mut members[0], "/healthcheck.sh")?;
+    expect(&members[0], &format!("! {check}"), "no quorum")?;
+    members.extend([engine.run(1, &specs[1])?, engine.run(2, &specs[2])?]);
+    expect_ensemble(&mut members, "/first")?;
+    expect(&members[0], &check, "Mode: ")?;
+    expect_server(&members[0], user.map_or(1000, |(uid, _)| uid))?;
+    members.iter_mut().try_for_each(stop)?;
+    let mut members = start_all(engine, &specs)?;
+    expect_ensemble(&mut members, "/first/second")
+}
+
+fn start_all(engine: &Engine, specs: &[Spec]) -> Result<Vec<Container>> {
+    specs.iter().enumerate().map(|(host, spec)| engine.run(host, spec)).collect()
+}
+
+fn mounted_configuration(engine: &Engine) -> Result<()> {
+    fs::write(engine.path("zoo.cfg"), "dataDir = /data\r\nclientPort: 2999\r\n")?;
+    let server = engine.serve(&Spec {
+        env: variables(&[("ZOO_TICK_TIME", "500")]),
+        mounts: vec![Mount::bind(engine.path("zoo.cfg"), "/conf/zoo.cfg")],
+        read_only: false,
+        ..Spec::default()
+    })?;
+    ensure!(server.logs()?.contains("ZOO_TICK_TIME has no effect"));
+    expect(&server, "stat -c 'owner %u' /conf/zoo.cfg", "owner 0")?;
+    expect(&server, "zkServer.sh status", "Client port found: 2999")
+}
+
+/// On a read-only root without a mount on `/conf`, the members are stored with the data.
+fn reconfiguration(engine: &Engine) -> Result<()> {
+    engine.set_names(&[("a", 0), ("b", 1), ("c", 2)])?;
+    let servers = "server.1=a:2888:3888;2181 server.2=b:2888:3888;2181 server.3=c:2888:3888;2181";
+    let specs = ["1", "2", "3"].map(|id| Spec {
+        env: variables(&[
+            ("ZOO_MY_ID", id),
+            ("ZOO_SERVERS", servers),
+            ("ZOO_CFG_EXTRA", "reconfigEnabled=true skipACL=yes"),
+            ("ZOO_DATA_LOG_DIR", "/data"),
+        ]),
+        mounts: vec![Mount::volume(engine.path(id), "/data")],
+        ..Spec::default()
+    });
+    let mut members = start_all(engine, &specs)?;
+    expect_ensemble(&mut members, "/first")?;
+    expect(&members[0], "zkCli.sh reconfig -remove 3", "Committed")?;
+    for member in &mut members[..2] {
+        let file = "$(sed -n s/dynamicConfigFile=//p /data/container-conf/zoo.cfg)";
+        wait_for(member, &format!("[ $(grep -c ^server {file}) = 2 ]"))?;
+    }
+    drop(members);
+    // A root that has become writable must not bring the old members back.
+    let specs = [specs[0].clone(), Spec { read_only: false, ..specs[1].clone() }];
+    let mut members = start_all(engine, &specs)?;
+    expect_ensemble(&mut members, "/first/second")?;
+    expect(&members[1], "test ! -e /conf/zoo.cfg", "")?;
+    expect(&members[0], "zkCli.sh config | grep -c ^server", "2")
+}
+
+fn health_check_without_a_plaintext_port(engine: &Engine) -> Result<()> {
+    let certs = Mount::bind(engine.directory("certs", 1000)?, "/certs");
+    let spec = Spec { user: Some((1000, 1000)), mounts: vec![certs], ..Spec::default() };
+    let command =
+        words(&["rookeeper", "certs", "--dir=/certs", "--member=localhost", "--client=a"]);
+    ensure!(engine.run(0, &Spec { command, ..spec.clone() })?.wait()? == 0);
+    let settings = "secureClientPort=2281 ssl.keyStore.location=/certs/member-localhost.pem \
+                    ssl.trustStore.location=/certs/client-ca.pem";
+    let env = variables(&[
+        ("ZOO_SERVERS", "server.1=localhost:2888:3888"),
+        ("ZOO_CFG_EXTRA", settings),
+        ("ROOKEEPER_KEY_STORE", "/certs/client-a.pem"),
+        ("ROOKEEPER_TRUST_STORE", "/certs/ca.pem"),
+    ]);
+    let mut server = engine.run(0, &Spec { env, ..spec })?;
+    wait_until_ready(&mut server)?;
+    ensure!(server.is_healthy()?);
+    server.signal(Signal::STOP)?;
+    expect(&server, "! ZOO_HC_TIMEOUT=1 /healthcheck.sh", "no TLS handshake")
+}
