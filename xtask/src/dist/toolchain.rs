@@ -54,11 +54,11 @@ pub(super) fn run_command(arch: Arch, binary: &Path) -> Result<Command> {
     }
     let mut qemu = Command::new(emulator(arch)?);
     let toolchain = Toolchain::fetch(arch)?;
-    let files = toolchain.folder.join(toolchain.prefix());
-    let mut libraries = std::ffi::OsString::from("LD_LIBRARY_PATH=");
-    // libgcc_s is beside the sysroot.
-    libraries.push(files.join("lib"));
-    qemu.arg("-L").arg(files.join("sysroot")).arg("-E").arg(libraries).arg(binary);
+    let (folder, prefix) = (toolchain.folder.display(), toolchain.prefix());
+    qemu.args(["-L", &format!("{folder}/{prefix}/sysroot")]);
+    // libgcc_s belongs to GCC, and is not in the sysroot.
+    qemu.args(["-E", &format!("LD_LIBRARY_PATH={folder}/lib/gcc/{prefix}/{}", pins::GCC)]);
+    qemu.arg(binary);
     Ok(qemu)
 }
 
