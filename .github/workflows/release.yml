@@ -43,6 +43,10 @@ jobs:
           rustup target add aarch64-unknown-linux-gnu
           cargo install --locked cargo-deb --version '~3.8'
       - run: cargo xtask dist --target x86_64,aarch64 --format archive,deb,rpm,chart
+      - name: Check the memory of an idle server
+        run: |
+          sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+          xtask/link/idle-memory.sh target/x86_64-unknown-linux-gnu/release/rookeeper
       - name: Collect the files that SHA256SUMS lists
         working-directory: target/dist
         run: |
