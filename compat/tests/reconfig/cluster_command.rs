@@ -236,6 +236,29 @@ fn change_by_someone_else_during_the_wait_ends_the_command() -> Result<()> {
 }
 
 #[test]
+fn a_line_without_a_client_port_is_added_and_promoted() -> Result<()> {
+    let mut ensemble = new_ensemble("")?;
+    let peer = |line: String| line.split(';').next().unwrap_or_default().to_owned();
+    let lines = [ensemble.voter(1), ensemble.observer(2)].map(peer);
+    let own = [1, 2].map(|id| [format!("clientPort={}", ensemble.ports[&id].client)]);
+    launch_all(&mut ensemble, &[1], &[&lines[..1], &own[0]].concat())?;
+    let (operator, add) = (Operator::new(ensemble.addrs(&[1, 2])), format!("add {}", lines[1]));
+    launch_all(&mut ensemble, &[2], &[&lines[..], &own[1]].concat())?;
+    operator.expect(&add, 0, "server 2 is now an observer")?;
+    operator.expect("promote 2", 0, "server 2 is now a voter")?;
+    assert_eq!(ensemble.config(2)?.lines(), [1, 2].map(|id| peer(ensemble.voter(id))));
+
+    // The address is in --server, so it is no guess.
+    let operator = Operator::new(ensemble.addrs(&[1, 3]));
+    operator.expect(
+        &format!("add --dry-run {}", peer(ensemble.voter(3))),
+        0,
+        "server 3 is down",
+    )?;
+    Ok(())
+}
+
+#[test]
 fn members_without_client_addresses_are_found_and_disabled_reconfig_is_explained() -> Result<()> {
     let mut ensemble = new_ensemble("reconfigEnabled=false")?;
     let peer = |line: &String| line.split(';').next().unwrap_or_default().to_owned();

@@ -27,7 +27,7 @@ const NO_PERMISSION: &str = "no permission to write /zookeeper/config; authentic
 const NO_TRANSFER: &str = "the leader cannot hand over on request, because it runs Apache \
     ZooKeeper or an older Rookeeper; restart it instead, and the others elect a leader";
 
-/// One incremental reconfiguration.
+/// A change of one member.
 #[derive(Clone, Copy)]
 pub(super) enum Edit<'a> {
     /// Adds a member, or replaces the one with its id.
@@ -153,7 +153,7 @@ impl Admin {
         timeout(self.timeout(), checks).await.unwrap_or_else(silent)
     }
 
-    /// Applies `edit` if the configuration still has `version`, and returns the new configuration.
+    /// Applies `edit` if the configuration is still `current`, and returns the new configuration.
     ///
     /// A change of the leader or of the server's role loses the reply. The configuration then shows
     /// the outcome. If it is unchanged, the request is sent again: the version lets at most one of
@@ -161,16 +161,16 @@ impl Admin {
     pub(super) async fn commit(
         &mut self,
         edit: Edit<'_>,
-        version: i64,
+        current: &EnsembleConfig,
         limit: Duration,
     ) -> Result<EnsembleConfig, Error> {
-        let deadline = Instant::now() + limit;
+        let (version, deadline) = (current.version, Instant::now() + limit);
         let unknown = |error: Error| {
             error.advise("the change may still be committed, so check rookeeper cluster list")
         };
         let mut may_be_pending = false;
         loop {
-            let cause = match timeout(self.timeout(), self.send(edit, version)).await {
+            let cause = match timeout(self.timeout(), self.send(edit, current)).await {
                 Ok(Ok(Some(config))) => return Ok(config),
                 Ok(Err(ReconfigError::BadVersion)) => "the version does not match",
                 Ok(Err(ReconfigError::ReconfigInProgress)) => "another change is pending",
@@ -223,10 +223,16 @@ impl Admin {
     async fn send(
         &self,
         edit: Edit<'_>,
-        version: i64,
+        current: &EnsembleConfig,
     ) -> Result<Option<EnsembleConfig>, ReconfigError> {
-        let request = self.client.reconfigure().version(version);
+        let request = self.client.reconfigure().version(current.version);
         let node = match edit {
+            // Servers accept a line without a client port only as part of a whole list.
+            Edit::Join(member) if member.client_bind_address.is_none() => {
+                let others = current.members.iter().filter(|other| other.id != member.id);
+                let lines: Vec<String> = others.chain([member]).map(Member::to_string).collect();
+                request.members(&lines.join(",")).await?
+            }
             Edit::Join(member) => request.joining(&member.to_string()).await?,
             Edit::Leave(id) => request.leaving(&id.to_string()).await?,
         };
@@ -256,9 +262,8 @@ fn explain(error: &ReconfigError) -> Error {
         }
         Some(ErrorCode::Unimplemented) => "the leader does not support reconfiguration",
         Some(ErrorCode::BadArguments) => {
-            "the leader rejected the new configuration, and its log has the reason; members need \
-             distinct addresses, a single voter needs standaloneEnabled=false, and several \
-             addresses need multiAddress.enabled"
+            "the leader rejected the new configuration; members need distinct addresses, a single \
+             voter needs standaloneEnabled=false, and several addresses need multiAddress.enabled"
         }
         code => return Error::request(CONFIG, code, error),
     })

@@ -257,7 +257,7 @@ impl<'a> Change<'a> {
             return Ok(());
         }
         self.step(format!("asking the leader to {action}"));
-        self.config = self.admin.commit(edit, self.config.version, self.limit()).await?;
+        self.config = self.admin.commit(edit, &self.config, self.limit()).await?;
         self.step(format!("committed version {:x}", self.config.version));
         Ok(())
     }

@@ -192,7 +192,7 @@ impl Surveyor {
     fn report(&self, member: &Member, config: &EnsembleConfig, responses: &[Response]) -> Report {
         let guess = self.guess(member, config);
         let found = self.found.get(&member.id).cloned();
-        let is_guess = found.is_none() && guess.is_some();
+        let is_guess = found.is_none() && guess.as_ref().is_some_and(|it| !self.seeds.contains(it));
         let address = found.or(guess).or_else(|| member.client_address());
         let response = responses.iter().find(|it| Some(&it.address) == address.as_ref());
         let advice = "add the member's client address to --server";
