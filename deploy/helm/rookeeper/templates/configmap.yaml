@@ -1,0 +1,10 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "rookeeper.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "rookeeper.labels" . | nindent 4 }}
+data:
+  replicaCount: {{ .Values.replicaCount | quote }}
+  {{- (.Files.Glob "scripts/*.sh").AsConfig | nindent 2 }}

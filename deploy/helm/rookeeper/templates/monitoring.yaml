@@ -1,0 +1,61 @@
+{{- range $part := list "serviceMonitor" "prometheusRule" "dashboard" }}
+{{- if and (get $.Values.metrics $part).enabled (not $.Values.metrics.enabled) }}
+{{- fail (printf "metrics.%s.enabled needs metrics.enabled" $part) }}
+{{- end }}
+{{- end }}
+{{- if .Values.metrics.serviceMonitor.enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ include "rookeeper.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "rookeeper.labels" . | nindent 4 }}
+    {{- with .Values.metrics.serviceMonitor.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "rookeeper.releaseLabels" . | nindent 6 }}
+      app.kubernetes.io/component: members
+  endpoints:
+    - port: metrics
+      interval: {{ .Values.metrics.serviceMonitor.interval }}
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: {{ include "rookeeper.job" . | quote }}}
+        # A pod's name outlasts its address.
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
+{{- if .Values.metrics.prometheusRule.enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "rookeeper.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "rookeeper.labels" . | nindent 4 }}
+    {{- with .Values.metrics.prometheusRule.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+{{- /* Each release alerts only on its own members. */}}
+{{- $rules := .Files.Get "monitoring/alerts.yml" | replace `job=~"rookeeper.*"` (printf "job=%q" (include "rookeeper.job" .)) }}
+spec: {{- fromYaml $rules | toYaml | nindent 2 }}
+{{- end }}
+{{- if .Values.metrics.dashboard.enabled }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "rookeeper.name" . }}-dashboard
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "rookeeper.labels" . | nindent 4 }}
+    {{- with .Values.metrics.dashboard.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+data:
+  rookeeper.json: {{ .Files.Get "monitoring/dashboard.json" | quote }}
+{{- end }}

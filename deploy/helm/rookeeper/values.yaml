@@ -1,0 +1,144 @@
+# See docs/operations/kubernetes.md.
+
+# The number of voters. Change it with `helm upgrade`, never with `kubectl scale`.
+replicaCount: 3
+
+image:
+  repository: ghcr.io/rookeeper/rookeeper
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Both are part of the members' host names, and cannot change after the installation.
+fullnameOverride: ""
+clusterDomain: cluster.local
+
+# Keys of zoo.cfg. The chart refuses those that it sets itself.
+config:
+  tickTime: 2000
+  initLimit: 10
+  syncLimit: 5
+  autopurge.purgeInterval: 1
+  autopurge.snapRetainCount: 3
+  4lw.commands.whitelist: srvr,mntr
+
+auth:
+  # A Secret whose key `password` is the super user's password. By default the chart creates one.
+  # Set this if the chart is rendered without access to the cluster, as by Argo CD.
+  existingSecret: ""
+
+# Each Secret has the keys tls.crt, tls.key and ca.crt. Naming one turns TLS on.
+tls:
+  client:
+    secretName: ""
+    # Whether clients must have a certificate: need, want or none.
+    clientAuth: need
+    # Keep port 2181 open beside port 2281.
+    allowPlaintext: false
+  quorum:
+    # Its CA must not issue client certificates.
+    secretName: ""
+    # In a running ensemble, upgrade to accept, then to prefer, and then to require.
+    mode: require
+
+persistence:
+  size: 8Gi
+  # The default is the cluster's default class.
+  storageClass: ""
+
+# The server refuses writes that grow the tree at 80% of the memory limit.
+resources:
+  requests:
+    cpu: 100m
+    memory: 512Mi
+  limits:
+    memory: 512Mi
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# One member per node: preferred, required or none.
+antiAffinity: preferred
+nodeAffinity: {}
+topologySpreadConstraints: []
+podAnnotations: {}
+
+podDisruptionBudget:
+  enabled: true
+
+networkPolicy:
+  # Admits only the release's own pods to the quorum, election and admin ports.
+  enabled: true
+  # The peers that may reach the client ports and the metrics port. An empty list admits all.
+  clients: []
+  scrapers: []
+
+metrics:
+  # Serve Prometheus metrics on port 7000.
+  enabled: false
+  serviceMonitor:
+    enabled: false
+    interval: 15s
+    labels: {}
+  prometheusRule:
+    enabled: false
+    labels: {}
+  # A ConfigMap for Grafana's dashboard sidecar.
+  dashboard:
+    enabled: false
+    labels:
+      grafana_dashboard: "1"
+
+scaling:
+  # The time for adding or removing members. Keep it below Helm's --timeout.
+  timeoutSeconds: 240
+
+backup:
+  enabled: false
+  # An existing PersistentVolumeClaim for the archives.
+  claimName: ""
+  schedule: "0 3 * * *"
+  # The number of archives to keep.
+  keep: 7
+  timeoutSeconds: 3600
+
+# Fills the empty volume of a release with replicaCount=1.
+restore:
+  claimName: ""
+  # An archive or a dataDir on that claim.
+  path: ""
+  # Options of `rookeeper restore`, such as --epoch=30000.
+  args: []
+
+# The resources of the scaling and backup jobs.
+jobResources:
+  requests:
+    cpu: 50m
+    memory: 64Mi
+  limits:
+    memory: 256Mi
+
+# The rest applies to the servers and the jobs.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+serviceAccountName: ""
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+podLabels: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
