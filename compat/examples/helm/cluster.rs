@@ -1,0 +1,324 @@
+//! Does the work of Helm, the controllers, the kubelet and DNS for one release.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::Write;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::thread;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use compat::container::{Container, Exit, Image, Spec};
+use compat::network::Network;
+use compat::wait_until;
+use rustix::process::Signal;
+use yaml_rust2::Yaml;
+
+use crate::chart::{Manifest, entries, items, strings, text};
+use crate::storage::Storage;
+use crate::writer::Endpoints;
+
+pub(crate) const DEADLINE: Duration = Duration::from_secs(90);
+
+const PROBE_PERIOD: Duration = Duration::from_millis(200);
+
+/// The name of the release's objects.
+const NAME: &str = "zk-rookeeper";
+
+/// The number of addresses. Jobs use the first, and no pod gets that of an earlier one.
+const HOSTS: usize = 24;
+
+pub(crate) fn host_name(ordinal: usize) -> String {
+    format!("{NAME}-{ordinal}.{NAME}-headless.prod.svc.cluster.local")
+}
+
+struct Pod {
+    container: Container,
+    template: Yaml,
+    /// The index of its address, which is also its uid.
+    host: usize,
+    is_published: bool,
+}
+
+pub(crate) struct Cluster<'a> {
+    image: &'a Image,
+    network: &'a Network,
+    pub(crate) storage: Storage,
+    pub(crate) endpoints: Endpoints,
+    manifest: Manifest,
+    pods: BTreeMap<usize, Pod>,
+    /// The number of pods of the stateful set so far.
+    pub(crate) pods_created: usize,
+    jobs_created: usize,
+}
+
+/// Runs `test` on an empty cluster, and prints the pods' logs if it fails.
+pub(crate) fn run(
+    image: &Image,
+    name: &str,
+    test: impl FnOnce(&mut Cluster<'_>) -> Result<()>,
+) -> Result<()> {
+    Network::run_isolated_as_root(name, HOSTS, |network| {
+        let mut cluster = Cluster {
+            image,
+            network,
+            storage: Storage::new()?,
+            endpoints: Endpoints::default(),
+            manifest: Manifest::render(&[])?,
+            pods: BTreeMap::new(),
+            pods_created: 0,
+            jobs_created: 0,
+        };
+        cluster.update_network()?;
+        let result = test(&mut cluster);
+        for (ordinal, pod) in cluster.pods.iter().filter(|_| result.is_err()) {
+            println!("--- pod {ordinal}\n{}", pod.container.logs()?);
+        }
+        result
+    })
+}
+
+// Helm and the controllers.
+impl Cluster<'_> {
+    pub(crate) fn install(&mut self, values: &[&str]) -> Result<()> {
+        self.apply(Manifest::render(values)?)?;
+        self.roll_out()
+    }
+
+    pub(crate) fn upgrade(&mut self, values: &[&str]) -> Result<()> {
+        let manifest = Manifest::render(values)?;
+        let after = manifest.hook("post-upgrade")?.clone();
+        self.run_job(manifest.hook("pre-upgrade")?)?;
+        self.apply(manifest)?;
+        // Without --wait, Helm starts the hook before the pods exist.
+        let job = self.start_job(&after)?;
+        self.roll_out()?;
+        finish(job).map(drop)
+    }
+
+    /// Stores a revision's objects, and leaves the pods as they are.
+    pub(crate) fn apply(&mut self, manifest: Manifest) -> Result<()> {
+        for map in manifest.all("ConfigMap") {
+            let files: Vec<_> = entries(&map["data"]).map(|(key, it)| (key, it.into())).collect();
+            self.storage.project("configMap", text(&map["metadata"]["name"]), &files)?;
+        }
+        for secret in manifest.all("Secret") {
+            let name = text(&secret["metadata"]["name"]);
+            // With a cluster, the template looks the old password up. Any text is a password, so
+            // it is not decoded.
+            if !self.storage.path("secret", name).exists() {
+                let password = text(&secret["data"]["password"]).into();
+                self.storage.project("secret", name, &[("password", password)])?;
+            }
+        }
+        self.manifest = manifest;
+        Ok(())
+    }
+
+    /// Creates and deletes pods all at once, and then replaces the outdated ones one at a time.
+    pub(crate) fn roll_out(&mut self) -> Result<()> {
+        let replicas = self.manifest.replicas()?;
+        let surplus: Vec<usize> = self.pods.range(replicas..).map(|(it, _)| *it).collect();
+        surplus.into_iter().try_for_each(|ordinal| self.delete(ordinal))?;
+        for ordinal in 0..replicas {
+            if !self.pods.contains_key(&ordinal) {
+                self.create(ordinal)?;
+            }
+        }
+        self.publish()?;
+        for ordinal in (0..replicas).rev() {
+            if self.pod(ordinal)?.template != self.manifest.servers()?["template"] {
+                self.delete(ordinal)?;
+                self.create(ordinal)?;
+                self.publish()?;
+            }
+            self.wait_until_ready(ordinal)?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn run_backup(&mut self) -> Result<String> {
+        let job = &self.manifest.first("CronJob")?["spec"]["jobTemplate"];
+        self.run_job(&job["spec"]["template"]["spec"].clone())
+    }
+
+    /// Returns the job's log, also in the error if it fails.
+    pub(crate) fn run_job(&mut self, spec: &Yaml) -> Result<String> {
+        finish(self.start_job(spec)?)
+    }
+
+    fn start_job(&mut self, spec: &Yaml) -> Result<Container> {
+        self.jobs_created += 1;
+        self.start(spec, "job", 0, HOSTS + self.jobs_created)
+    }
+}
+
+// The kubelet and DNS.
+impl Cluster<'_> {
+    /// Starts a pod at a new address. Its name does not resolve yet.
+    pub(crate) fn create(&mut self, ordinal: usize) -> Result<()> {
+        self.pods_created += 1;
+        let (host, template) = (self.pods_created, self.manifest.servers()?["template"].clone());
+        ensure!(host < HOSTS, "no address is left");
+        let container = self.start(&template["spec"], &format!("{NAME}-{ordinal}"), host, host)?;
+        self.pods.insert(ordinal, Pod { container, template, host, is_published: false });
+        self.update_network()
+    }
+
+    /// Makes the names of all pods resolve.
+    pub(crate) fn publish(&mut self) -> Result<()> {
+        self.pods.values_mut().for_each(|pod| pod.is_published = true);
+        self.update_network()
+    }
+
+    /// Ends a pod with SIGTERM, as an eviction does. Its claim stays.
+    pub(crate) fn delete(&mut self, ordinal: usize) -> Result<()> {
+        let mut pod = self.pods.remove(&ordinal).context("no such pod")?;
+        let code = pod.container.stop()?;
+        ensure!(code == 143, "pod {ordinal} exited with {code}:\n{}", pod.container.logs()?);
+        self.update_network()
+    }
+
+    /// Kills a pod's container unless it has exited, and starts it again in the same pod.
+    pub(crate) fn crash(&mut self, ordinal: usize) -> Result<()> {
+        let mut pod = self.pods.remove(&ordinal).context("no such pod")?;
+        if pod.container.is_running()? {
+            pod.container.signal(Signal::KILL)?;
+        }
+        pod.container.wait()?;
+        let name = format!("{NAME}-{ordinal}");
+        pod.container = self.start(&pod.template["spec"], &name, pod.host, pod.host)?;
+        self.pods.insert(ordinal, pod);
+        Ok(())
+    }
+
+    /// The directory of a pod's claim.
+    pub(crate) fn volume(&self, ordinal: usize) -> PathBuf {
+        self.storage.path("claim", &format!("data-{NAME}-{ordinal}"))
+    }
+
+    /// Deletes a pod and its claim.
+    pub(crate) fn destroy(&mut self, ordinal: usize) -> Result<()> {
+        self.delete(ordinal)?;
+        Ok(fs::remove_dir_all(self.volume(ordinal))?)
+    }
+
+    pub(crate) fn passes(&self, ordinal: usize, probe: &str) -> Result<bool> {
+        let container = &self.pod(ordinal)?.template["spec"]["containers"][0];
+        let command = strings(&container[probe]["exec"]["command"])?;
+        Ok(self.pod(ordinal)?.container.exec(&command)?.code == 0)
+    }
+
+    pub(crate) fn wait_until_ready(&mut self, ordinal: usize) -> Result<()> {
+        for probe in ["startupProbe", "readinessProbe", "livenessProbe"] {
+            let what = format!("pod {ordinal} passes its {probe}");
+            wait_until(&what, DEADLINE, || {
+                let pod = self.pods.get_mut(&ordinal).context("no such pod")?;
+                ensure!(pod.container.is_running()?, "pod {ordinal} has exited");
+                let has_passed = self.passes(ordinal, probe)?;
+                // Each probe starts several processes.
+                thread::sleep(if has_passed { Duration::ZERO } else { PROBE_PERIOD });
+                Ok(has_passed)
+            })?;
+        }
+        Ok(())
+    }
+
+    fn start(&self, pod: &Yaml, name: &str, host: usize, uid: usize) -> Result<Container> {
+        let container = &pod["containers"][0];
+        let id = |key: &str| -> Result<u32> {
+            Ok(pod["securityContext"][key].as_i64().context("no id")?.try_into()?)
+        };
+        let variable = |it: &Yaml| {
+            let value = match (it["value"].as_str(), &it["valueFrom"]["fieldRef"]["fieldPath"]) {
+                (Some(value), _) => value,
+                (None, field) if text(field) == "metadata.name" => name,
+                _ => bail!("unsupported variable {it:?}"),
+            };
+            Ok((text(&it["name"]).to_owned(), value.to_owned()))
+        };
+        let spec = Spec {
+            user: Some((id("runAsUser")?, id("runAsGroup")?)),
+            groups: vec![id("fsGroup")?],
+            env: items(&container["env"]).iter().map(variable).collect::<Result<_>>()?,
+            entrypoint: Some(strings(&container["command"])?),
+            command: Some(strings(&container["args"])?),
+            mounts: self.storage.mounts(pod, name, uid)?,
+            hostname: name.to_owned(),
+            hosts_file: Some(self.storage.path("dns", "hosts")),
+            anonymous_volumes: false,
+            read_only: container["securityContext"]["readOnlyRootFilesystem"].as_bool()
+                == Some(true),
+        };
+        self.image.run(self.network, host, &spec)
+    }
+
+    /// Updates the names and the client service, and drops packets to the addresses of old pods.
+    fn update_network(&self) -> Result<()> {
+        let published = self.pods.iter().filter(|(_, pod)| pod.is_published);
+        let line = |(ordinal, pod): (&usize, &Pod)| {
+            format!("{} {}\n", Network::address(pod.host), host_name(*ordinal))
+        };
+        // The file is mounted, so it is written in place. Its size is constant, so it is never
+        // truncated while a pod reads it.
+        let names = published.map(line).collect::<String>();
+        let names = format!("127.0.0.1 localhost\n{names:1023}\n");
+        let mut options = fs::File::options();
+        let path = self.storage.path("dns", "hosts");
+        options.create(true).truncate(false).write(true).open(path)?.write_all(names.as_bytes())?;
+
+        let used: Vec<usize> = self.pods.values().map(|pod| pod.host).collect();
+        let address = |host: &usize| SocketAddr::from((Network::address(*host), 2181));
+        self.endpoints.set(used.iter().map(address).collect());
+        let retired = (1..=self.pods_created).filter(|host| !used.contains(host));
+        let links = retired.flat_map(|to| used.iter().chain([&0]).map(move |from| (*from, to)));
+        self.network.drop_packets(&links.collect::<Vec<_>>())
+    }
+}
+
+// `kubectl logs` and `kubectl exec`.
+impl Cluster<'_> {
+    pub(crate) fn exec(&self, ordinal: usize, command: &[&str]) -> Result<Exit> {
+        self.pod(ordinal)?.container.exec(command)
+    }
+
+    pub(crate) fn logs(&self, ordinal: usize) -> Result<String> {
+        self.pod(ordinal)?.container.logs()
+    }
+
+    /// Waits until a pod has logged `pattern` `count` more times.
+    pub(crate) fn wait_for_log(&self, ordinal: usize, pattern: &str, count: usize) -> Result<()> {
+        let seen = || Ok::<_, anyhow::Error>(self.logs(ordinal)?.matches(pattern).count());
+        let goal = seen()? + count;
+        wait_until(&format!("pod {ordinal} logs {pattern:?}"), DEADLINE, || Ok(seen()? >= goal))
+    }
+
+    /// Runs a client command as the super user in the first pod, and returns its output.
+    pub(crate) fn admin(&self, arguments: &[&str]) -> Result<String> {
+        let first = *self.pods.keys().next().context("no pod")?;
+        let exit = self.exec(first, &[&["/chart/admin.sh"], arguments].concat())?;
+        ensure!(exit.code == 0, "{arguments:?}: {}{}", exit.stdout, exit.stderr);
+        Ok(exit.stdout)
+    }
+
+    /// Checks that the ensemble has `count` voters, which are all up, and returns its version.
+    pub(crate) fn check_voters(&self, count: usize) -> Result<String> {
+        let list = self.admin(&["cluster", "list"])?;
+        let summary = list.lines().last().and_then(|line| line.split_once(": "));
+        let (version, voters) = summary.context("no summary")?;
+        ensure!(voters.starts_with(&format!("{count} of {count} voters up")), "{list}");
+        Ok(version.to_owned())
+    }
+
+    fn pod(&self, ordinal: usize) -> Result<&Pod> {
+        self.pods.get(&ordinal).context("no such pod")
+    }
+}
+
+fn finish(mut job: Container) -> Result<String> {
+    let code = job.wait();
+    let logs = job.logs()?;
+    ensure!(matches!(code, Ok(0)), "the job ended with {code:?}:\n{logs}");
+    Ok(logs)
+}
