@@ -6,7 +6,10 @@
 mod archive;
 mod binary;
 mod chart;
+mod deb;
 mod licenses;
+mod package_tree;
+mod rpm;
 mod stage;
 mod toolchain;
 
@@ -77,6 +80,8 @@ impl Arch {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 enum Format {
     Archive,
+    Deb,
+    Rpm,
     Chart,
 }
 
@@ -85,6 +90,8 @@ impl Format {
     fn check_tools(self) -> Result<()> {
         match self {
             Self::Archive => Ok(()),
+            Self::Deb => deb::check_tools(),
+            Self::Rpm => rpm::check_tools(),
             Self::Chart => chart::check_tools(),
         }
     }
@@ -93,6 +100,8 @@ impl Format {
     fn build(self, staged: &[Staged]) -> Result<Vec<PathBuf>> {
         match self {
             Self::Archive => staged.iter().map(archive::build).collect(),
+            Self::Deb => staged.iter().map(deb::build).collect(),
+            Self::Rpm => staged.iter().map(rpm::build).collect(),
             Self::Chart => chart::build(),
         }
     }
