@@ -7,9 +7,7 @@ name: rookeeper
 
 x-member: &member
   image: rookeeper:local
-  build:
-    context: ../..
-    dockerfile: deploy/docker/Dockerfile
+  pull_policy: never
   restart: unless-stopped
   user: "1000:1000"
   read_only: true
@@ -29,6 +27,10 @@ x-environment: &environment
 services:
   zoo1:
     <<: *member
+    # Only one service builds the image, because parallel builds of one tag can fail.
+    build:
+      context: ../..
+      dockerfile: deploy/docker/Dockerfile
     hostname: zoo1
     environment:
       <<: *environment

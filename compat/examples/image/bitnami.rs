@@ -18,6 +18,8 @@ pub const SCENARIOS: &[Scenario] = &[
     ("bitnami::pods_with_authentication_and_tls", pods_with_authentication_and_tls),
     ("bitnami::required_login_without_scripts", required_login_without_scripts),
     ("bitnami::standalone_with_authentication", standalone_with_authentication),
+    ("bitnami::wrapper_script", wrapper_script),
+    ("bitnami::mounted_jaas_file", mounted_jaas_file),
 ];
 
 const HEALTH_CHECK: &str = "/opt/bitnami/scripts/zookeeper/healthcheck.sh";
@@ -73,6 +75,44 @@ fn standalone_with_authentication(engine: &Engine) -> Result<()> {
     stop(&mut server)?;
     let server = engine.serve(&Spec { command: words(&["/run.sh"]), ..spec })?;
     expect(&server, "rookeeper shell getAcl /", "anyone")
+}
+
+/// Only the first member has a volume that shows the entry point whose wrapper this is.
+fn wrapper_script(engine: &Engine) -> Result<()> {
+    engine.set_names(&[("zk1", 0), ("zk2", 1), ("zk3", 2)])?;
+    let script = "export ALLOW_ANONYMOUS_LOGIN=yes ZOO_SERVER_ID=${HOSTNAME#zk}
+        export ZOO_SERVERS=zk1:2888:3888,zk2:2888:3888,zk3:2888:3888
+        exec /entrypoint.sh /run.sh";
+    fs::write(engine.path("start.sh"), script)?;
+    let start = |host: usize| {
+        let hostname = format!("zk{}", host + 1);
+        let target = if host == 0 { "/bitnami/zookeeper" } else { "/data" };
+        let mounts = vec![
+            Mount::volume(engine.path(&hostname), target),
+            Mount::bind_read_only(engine.path("start.sh"), "/start.sh"),
+        ];
+        let (command, read_only) = (words(&["bash", "/start.sh"]), host == 2);
+        engine.run(host, &Spec { hostname, command, mounts, read_only, ..Spec::default() })
+    };
+    let mut members = [start(0)?, start(1)?, start(2)?];
+    expect_ensemble(&mut members, "/first")?;
+    members.iter_mut().try_for_each(stop)?;
+    expect_ensemble(&mut [start(0)?, start(1)?, start(2)?], "/first/second")
+}
+
+fn mounted_jaas_file(engine: &Engine) -> Result<()> {
+    let module = "org.apache.zookeeper.server.auth.DigestLoginModule required";
+    let sections = format!(
+        "Server {{ {module} user_app={SECRET:?}; }};
+         Client {{ {module} username=app password={SECRET:?}; }};"
+    );
+    fs::write(engine.path("jaas"), sections)?;
+    let target = "/opt/bitnami/zookeeper/conf/zoo_jaas.conf";
+    let mounts = vec![Mount::bind_read_only(engine.path("jaas"), target)];
+    let spec = Spec { env: variables(&[("ZOO_ENABLE_AUTH", "yes")]), mounts, ..Spec::default() };
+    let env = [spec.env.clone(), variables(&[("ZOO_CLIENT_USER", "other")])].concat();
+    engine.expect_refusal(&Spec { env, ..spec.clone() }, "has no account other")?;
+    expect_initial_acls(&engine.serve(&spec)?)
 }
 
 fn required_login_without_scripts(engine: &Engine) -> Result<()> {

@@ -21,6 +21,8 @@ pub const SCENARIOS: &[Scenario] = &[
     ("official::compose_file", |engine| compose_file(engine, None)),
     ("official::compose_file_as_any_uid", |engine| compose_file(engine, Some((54321, 54321)))),
     ("official::mounted_configuration", mounted_configuration),
+    ("official::wrapper_as_root_with_a_mounted_file", wrapper_as_root_with_a_mounted_file),
+    ("official::server_line_without_a_client_port", server_line_without_a_client_port),
     ("official::reconfiguration_survives_a_new_container", reconfiguration),
     ("official::health_check_without_a_plaintext_port", health_check_without_a_plaintext_port),
 ];
@@ -123,6 +125,35 @@ fn mounted_configuration(engine: &Engine) -> Result<()> {
     ensure!(server.logs()?.contains("ZOO_TICK_TIME has no effect"));
     expect(&server, "stat -c 'owner %u' /conf/zoo.cfg", "owner 0")?;
     expect(&server, "zkServer.sh status", "Client port found: 2999")
+}
+
+fn wrapper_as_root_with_a_mounted_file(engine: &Engine) -> Result<()> {
+    fs::write(engine.path("logback.xml"), "")?;
+    for (edit, tick_time) in [("true", 2000), ("echo tickTime=500 >> /conf/zoo.cfg", 500)] {
+        let line = format!("{edit}; exec /docker-entrypoint.sh zkServer.sh start-foreground");
+        let server = engine.serve(&Spec {
+            command: words(&["bash", "-c", &line]),
+            env: variables(&[("ZOO_4LW_COMMANDS_WHITELIST", "conf")]),
+            mounts: vec![Mount::bind(engine.path("logback.xml"), "/conf/logback.xml")],
+            read_only: false,
+            ..Spec::default()
+        })?;
+        expect_server(&server, 1000)?;
+        expect(&server, "rookeeper 4lw conf", &format!("tickTime={tick_time}\n"))?;
+        expect(&server, "stat -c 'owner %u' /conf/logback.xml", "owner 0")?;
+    }
+    Ok(())
+}
+
+fn server_line_without_a_client_port(engine: &Engine) -> Result<()> {
+    let env = variables(&[
+        ("ALLOW_ANONYMOUS_LOGIN", "yes"),
+        ("ZOO_MY_ID", "1"),
+        ("ZOO_SERVERS", "server.1=localhost:2888:3888"),
+    ]);
+    let server = engine.serve(&Spec { env, ..Spec::default() })?;
+    expect(&server, "curl -s 127.0.0.1:8080/commands/ruok", "ruok")?;
+    expect(&server, "! nc -z 127.0.0.2 8080 && nc -z 127.0.0.2 2181", "")
 }
 
 /// On a read-only root without a mount on `/conf`, the members are stored with the data.

@@ -11,6 +11,7 @@ use std::process::Command;
 
 use compat::workspace;
 use server::config::Properties;
+use yaml_rust2::YamlLoader;
 
 const SCRIPTS: &str = "usr/local/lib/rookeeper";
 const ANONYMOUS: &str = "ALLOW_ANONYMOUS_LOGIN=yes";
@@ -53,11 +54,24 @@ impl Root {
         fs::read_to_string(self.path(name)).unwrap()
     }
 
+    /// With Bitnami's defaults, only a command that mentions `/run.sh` gets a configuration.
     fn start(&self, variables: &[&str]) -> Start {
+        self.run(variables, &["env", "NEXT=/run.sh"])
+    }
+
+    /// Runs a script of the user as the command. It ends by running `entry_point` again.
+    fn start_wrapper(&self, variables: &[&str], lines: &str, entry_point: &str) -> Start {
+        let script = format!("{lines}\nexec @/{SCRIPTS}/{entry_point} env NEXT=/run.sh\n");
+        fs::write(self.path("start.sh"), script.replace('@', &self.prefix())).unwrap();
+        self.run(variables, &["bash", "-e", "start.sh"])
+    }
+
+    fn run(&self, variables: &[&str], command: &[&str]) -> Start {
         let mut env = Command::new("env");
         env.args(["-i", "PATH=/usr/bin:/bin"]).current_dir(self.0.path());
         env.args(variables.iter().map(|variable| variable.replace('@', &self.prefix())));
-        let output = env.arg(self.path(SCRIPTS).join("entrypoint.sh")).arg("env").output().unwrap();
+        env.arg(self.path(SCRIPTS).join("entrypoint.sh"));
+        let output = env.args(command).output().unwrap();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).replace(&self.prefix(), "@");
         let (log, environment) = (text(&output.stderr), text(&output.stdout));
         assert!(!log.contains("s3cr3t"), "{log}");
@@ -331,4 +345,130 @@ fn an_empty_directory_never_replaces_data() {
     ] {
         Root::new(files).start(&[variable]).expect_log(2, message);
     }
+}
+
+const SECOND_MEMBER: &str =
+    "export ALLOW_ANONYMOUS_LOGIN=yes ZOO_SERVER_ID=2 ZOO_SERVERS=a:1:2,b:1:2";
+
+#[test]
+fn a_bitnami_wrapper_runs_before_anything_is_written() {
+    let lines = format!("test -z \"$(find @ -name myid -o -name zoo.cfg)\"\n{SECOND_MEMBER}");
+    for (files, variables, data) in
+        [(&[][..], &[ANONYMOUS][..], "data"), (&[BITNAMI], &[], "bitnami/zookeeper/data")]
+    {
+        let root = Root::new(files);
+        root.start_wrapper(variables, &lines, "bitnami.sh").expect(&["server.2=b:1:2;2181"]);
+        assert_eq!(root.read(&format!("{data}/myid")), "2\n");
+    }
+}
+
+#[test]
+fn generated_files_that_no_server_has_used_are_written_again() {
+    // A file in the place of the directory is a read-only directory, even for root.
+    for variables in [&[][..], &["ZOOCFGDIR=@/file/conf"]] {
+        let root = Root::new(&[("file", "")]);
+        // The first container ends before its wrapper starts a server.
+        root.start_wrapper(variables, "exit 1", "bitnami.sh").expect_log(1, "official defaults");
+        let started = root.start_wrapper(variables, SECOND_MEMBER, "bitnami.sh");
+        started.expect(&["server.1=a:1:2;2181", "server.2=b:1:2;2181", "initLimit=10"]);
+        assert!(!started.log.contains("warning"), "{}", started.log);
+        assert_eq!(root.read("data/myid"), "2\n");
+    }
+}
+
+#[test]
+fn a_second_pass_replaces_the_credentials_and_the_acl_record_of_the_first() {
+    let root = Root::new(&[]);
+    let variables = split(
+        "ZOO_STANDALONE_ENABLED=true ZOO_LOG_LEVEL=warn ZOO_ENABLE_AUTH=yes ZOO_SERVER_USERS=a
+         ZOO_SERVER_PASSWORDS=s3cr3t ZOO_CLIENT_USER=a ZOO_CLIENT_PASSWORD=s3cr3t",
+    );
+    let started = root.start_wrapper(&variables, SECOND_MEMBER, "bitnami.sh");
+    assert!(!started.expect(&[]).log.contains("warning"), "{}", started.log);
+    assert!(!root.path("data/initial-acls.pending").exists());
+    assert_eq!(started.environment.matches("zoo_jaas.conf").count(), 1);
+}
+
+#[test]
+fn generated_files_win_once_they_are_edited_or_used() {
+    for (lines, id) in [
+        ("echo a=b >> @/conf/zoo.cfg; echo 3 > @/data/myid", "3\n"),
+        ("mkdir @/data/version-2; touch -d '1 second' @/data/version-2/snapshot.0", "1\n"),
+    ] {
+        let root = Root::new(&[]);
+        let lines = format!("{lines}; export ZOO_MY_ID=2 ZOO_TICK_TIME=5");
+        let started = root.start_wrapper(&[], &lines, "entrypoint.sh");
+        started.expect(&["tickTime=2000"]).expect_log(0, "ZOO_TICK_TIME has no effect");
+        assert_eq!(root.read("data/myid"), id);
+    }
+}
+
+#[test]
+fn initial_acls_name_an_account_of_a_mounted_jaas_file() {
+    let file = "opt/bitnami/zookeeper/conf/zoo_jaas.conf";
+    let server = r#"// Server { user_u="s3cr3t"; };
+        QuorumServer { Digest required user_u="s3cr3t"; };
+        Server { Digest required /* user_u=x */ user_a = "s3cr3t \" }; user_u=" "user_b"=s3cr3t; };"#;
+    let client = |user| format!("{server}\nClient {{ Digest required username=\"{user}\"; }};");
+    let stale = "ZOO_SERVER_USERS=u ZOO_SERVER_PASSWORDS=x ZOO_CLIENT_USER=u ZOO_CLIENT_PASSWORD=x";
+    for (jaas, variables, code, message, user) in [
+        (client("a"), stale, 2, "zoo_jaas.conf has no account u", None),
+        (client("u"), "", 2, "zoo_jaas.conf has no account u", None),
+        (client("a"), "ZOO_ENABLE_QUORUM_AUTH=yes", 0, "", Some("a\n")),
+        (client("a"), "ZOO_CLIENT_USER=b ZOO_SERVER_USERS=u", 0, "used as it is", Some("b\n")),
+        (server.into(), "", 0, "the initial ACLs stay open", None),
+    ] {
+        let root = Root::new(&[(file, &jaas)]);
+        let started = root.start(&split(&format!("ZOO_ENABLE_AUTH=yes {variables}")));
+        started.expect_log(code, message);
+        let record = fs::read_to_string(root.path("data/initial-acls.pending")).ok();
+        assert_eq!(record.as_deref(), user, "{variables}");
+        assert_eq!(started.environment.contains(&format!("login.config=@/{file}")), code == 0);
+        assert_eq!(root.read(file), jaas);
+    }
+}
+
+#[test]
+fn a_security_variable_keeps_the_admin_server_on_loopback() {
+    let auth = "ZOO_MY_ID=2 ZOO_ENABLE_AUTH=yes ZOO_SERVER_USERS=a ZOO_SERVER_PASSWORDS=s3cr3t";
+    start(&split(auth)).expect(&["initLimit=5", "admin.serverAddress=127.0.0.1"]);
+    start(&split(&format!("{auth} ZOO_ADMIN_SERVER_ADDRESS=::")))
+        .expect(&["admin.serverAddress=::"]);
+}
+
+#[test]
+fn server_lines_without_a_client_port_get_the_default() {
+    for (variables, line) in [
+        (ANONYMOUS, "clientPort=2181"),
+        ("ZOO_SERVERS=server.1=localhost:2888:3888;9", "clientPort="),
+        ("ZOO_CFG_EXTRA=clientPort=9", "clientPort=9"),
+        ("ZOO_CFG_EXTRA=secureClientPort=9", "clientPort="),
+    ] {
+        start(&["ZOO_MY_ID=1", "ZOO_SERVERS=server.1=localhost:2888:3888", variables])
+            .expect(&[line]);
+    }
+}
+
+#[test]
+fn tuning_variables_do_not_select_the_defaults() {
+    for variable in split("ZOO_LOG_LEVEL=INFO ZOO_HEAP_SIZE=512 ZOO_CFG_a=b ZOO_SNAPCOUNT=9") {
+        start(&[variable]).expect(&["initLimit=5", "dataLogDir=@/datalog", "admin.serverAddress="]);
+    }
+}
+
+/// Parallel builds of one tag can fail, and a service without a build must not pull that tag.
+#[test]
+fn the_compose_file_builds_its_image_once() {
+    let text = fs::read_to_string(workspace::root().join("deploy/docker/compose.yaml")).unwrap();
+    let file = YamlLoader::load_from_str(&text).unwrap().remove(0);
+    let mut builds = 0;
+    for service in file["services"].as_hash().unwrap().values() {
+        let own_and_merged = [service, &service["<<"]];
+        if own_and_merged.iter().any(|it| !it["build"].is_badvalue()) {
+            builds += 1;
+        } else {
+            assert!(own_and_merged.iter().any(|it| it["pull_policy"].as_str() == Some("never")));
+        }
+    }
+    assert_eq!(builds, 1);
 }

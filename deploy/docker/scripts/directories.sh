@@ -5,6 +5,9 @@
 readonly OFFICIAL_DATA=$root/data OFFICIAL_LOG=$root/datalog BITNAMI_VOLUME=$root/bitnami/zookeeper
 readonly BITNAMI_CONF=$root/opt/bitnami/zookeeper/conf
 
+# The comment at the top of a generated zoo.cfg or JAAS file.
+readonly GENERATED='Generated from the variables of the container.'
+
 # The data directory of each image, then the same with the volume at the other image's path.
 readonly DATA_DIRS=("$OFFICIAL_DATA" "$BITNAMI_VOLUME/data" "$OFFICIAL_DATA/data" "$BITNAMI_VOLUME")
 
@@ -110,6 +113,23 @@ hand_over() {
         # Read-only mounts fail here, and need no new owner unless a later check says so.
         mkdir -p "$dir" 2> /dev/null || continue
         find "$dir/" ! -uid "$1" -exec chown --no-dereference "$1:$2" {} + 2> /dev/null || true
+    done
+}
+
+# hand_over_config UID GID: as root, gives `conf_dir` to the user. Mounted files keep their owner.
+hand_over_config() {
+    local file
+    if ! grep -qF " $conf_dir" /proc/self/mounts; then
+        hand_over "$1" "$2" "$conf_dir"
+        return
+    fi
+    # An earlier pass through the entry point may have generated these as root.
+    for file in "$conf_dir"/{zoo.cfg,zoo.cfg.provisional,zoo_jaas.conf,ssl.*Store.password}; do
+        [[ -f $file ]] || continue
+        mountpoint -q "$file" && continue
+        if [[ $file == *.@(provisional|password) ]] || grep -qsF "$GENERATED" "$file"; then
+            chown --no-dereference "$1:$2" "$file" 2> /dev/null || true
+        fi
     done
 }
 

@@ -13,6 +13,8 @@ lib=$(dirname "$(readlink -f "$0")")
 . "$lib/directories.sh"
 . "$lib/settings.sh"
 . "$lib/security.sh"
+. "$lib/mounted-jaas.sh"
+. "$lib/provisional.sh"
 
 # Gives the volumes to the user that the replaced image has, and starts again as that user.
 drop_root() {
@@ -25,18 +27,18 @@ drop_root() {
     "${become[@]}" true 2> /dev/null ||
         fail "cannot change from root to uid $uid; start the container with --user $uid:$gid"
     hand_over "$uid" "$gid" "$data_dir" "$log_dir" "${given[ZOO_LOG_DIR]-$root/logs}"
-    # Mounted configuration files keep their owner.
-    if ! grep -qF " $conf_dir" /proc/self/mounts; then
-        hand_over "$uid" "$gid" "$conf_dir"
-    fi
+    hand_over_config "$uid" "$gid"
     HOME=/ exec "${become[@]}" "$0" "$@"
 }
 
-# Sets `id`. An existing myid wins.
+# Sets `id`. An existing myid wins, unless it is provisional.
 select_id() {
     local file=$data_dir/myid
     take ZOO_MY_ID,ZOO_SERVER_ID || true
     id=${value:-1}
+    if [[ -n $value ]] && is_provisional "$file" "$data_dir"; then
+        discard "$file"
+    fi
     if [[ -s $file ]]; then
         id=$(tr -cd 0-9 < "$file")
         [[ ${value:-$id} == "$id" ]] || warn "$origin=$value has no effect: $file has $id"
@@ -65,6 +67,7 @@ configure() {
     translate_tls "$generated"
     translate_servers "$id"
     translate_overrides
+    default_client_port
     if [[ -e $conf_dir/zoo.cfg ]]; then
         check_protection "$conf_dir/zoo.cfg"
         # The file's directories were selected, whatever the variables say.
@@ -73,26 +76,37 @@ configure() {
         report_overridden "$conf_dir/zoo.cfg"
     fi
     # zoo.cfg and myid are written last, so a corrected variable takes effect at the next start.
-    write_credentials "$conf_dir" "$generated"
+    write_credentials "$generated"
     plan_initial_acls "$data_dir" "$id"
     if [[ ! -e $conf_dir/zoo.cfg ]]; then
         conf_dir=$generated
         write_config "$conf_dir/zoo.cfg"
+        $starts_server || mark_provisional "$conf_dir/zoo.cfg"
     fi
-    [[ -s $data_dir/myid ]] || echo "$id" > "$data_dir/myid"
+    if [[ ! -s $data_dir/myid ]]; then
+        echo "$id" > "$data_dir/myid"
+        $starts_server || mark_provisional "$data_dir/myid"
+    fi
+    if $starts_server; then
+        rm -f "$conf_dir/zoo.cfg.provisional" "$data_dir/myid.provisional" 2> /dev/null || true
+    fi
 }
 
 export_environment() {
-    local properties=''
+    local properties='' earlier="'-Djava.security.auth.login.config=*([!'])/zoo_jaas.conf'"
+    # The JAAS file of an earlier pass through the entry point may be elsewhere.
+    [[ -z $jaas_file || -z ${JAVA_TOOL_OPTIONS-} ]] || JAVA_TOOL_OPTIONS=${JAVA_TOOL_OPTIONS//$earlier/}
     # The name of a pod may resolve long after its start.
     [[ $defaults == official ]] || properties+=' -Dzookeeper.electionPortBindRetry=0'
     [[ -z $jaas_file ]] || properties+=" '-Djava.security.auth.login.config=$jaas_file'"
     # A java.env may replace JVMFLAGS, and leaves this variable alone.
     [[ -z $properties ]] || export JAVA_TOOL_OPTIONS="${properties# }${JAVA_TOOL_OPTIONS:+ $JAVA_TOOL_OPTIONS}"
     take JVMFLAGS && export JVMFLAGS=$value
-    if [[ -z ${RUST_LOG-} ]] && take ZOO_LOG_LEVEL; then
+    if take ZOO_LOG_LEVEL; then
         value=${value/all/trace}
-        export RUST_LOG=${value/fatal/error}
+        value=${value/fatal/error}
+        export RUST_LOG=${RUST_LOG:-$value}
+        [[ $RUST_LOG == "$value" ]] || warn "ZOO_LOG_LEVEL has no effect: RUST_LOG is set"
     fi
     export ZOOCFGDIR=$conf_dir ZOO_LOG_DIR=${given[ZOO_LOG_DIR]-$root/logs}
 }
@@ -104,9 +118,16 @@ case "${1##*/} ${2-}" in
     'rookeeper '* | 'zkCli.sh '*) exec "$@" ;;
     *) [[ ! $1 -ef $lib/bitnami.sh ]] || exec "$@" ;;
 esac
+starts_server=false
+[[ "${1##*/} ${2-}" != @(zkServer.sh ?(re)start*|rookeeper server) ]] || starts_server=true
 
 read_variables
 select_defaults "$(has_bitnami_volume && echo yes)"
+# As in Bitnami's image, a wrapper script runs first, because it may set the variables.
+if [[ $defaults == bitnami && ${1##*/} != @(zkServer.sh|rookeeper) && $* != */run.sh* ]]; then
+    exec "$@"
+fi
+discard_provisional_config
 select_conf_dir
 if [[ -e $conf_dir/zoo.cfg ]]; then
     [[ -f $conf_dir/zoo.cfg && -r $conf_dir/zoo.cfg ]] ||
@@ -121,7 +142,7 @@ configure
 export_environment
 report_unused
 note "using $conf_dir/zoo.cfg with the $defaults defaults; data in $data_dir, log in $log_dir"
-if [[ -e $data_dir/$ACLS_PENDING && "${1##*/} ${2-}" == @(zkServer.sh start*|rookeeper server) ]]; then
+if $starts_server && [[ -e $data_dir/$ACLS_PENDING ]]; then
     "$lib/initial-acls.sh" "$conf_dir/zoo.cfg" &
 fi
 exec "$@"

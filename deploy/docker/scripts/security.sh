@@ -1,14 +1,14 @@
 # shellcheck shell=bash disable=SC2154 # The other scripts set value, origin, defaults and config.
 # Translates the variables for authentication and TLS. No message has a password.
 
-readonly JAAS_HEADER='// Generated from the variables of the container.'
+readonly JAAS_HEADER="// $GENERATED"
 readonly SASL_PROVIDER=org.apache.zookeeper.server.auth.SASLAuthenticationProvider
 
 # The sections of the JAAS file, and the content of each password file by name.
 jaas=''
 declare -A password_files=()
-# Why ZOO_CLIENT_USER cannot log in, if it cannot.
-client_problem=''
+# The JAAS file in use, the user of the initial ACLs, and why that user cannot log in, if it cannot.
+jaas_file='' acl_user='' client_problem=''
 
 # Bitnami's image does not start without authentication unless a variable allows that.
 check_anonymous_login() {
@@ -75,12 +75,12 @@ add_login() {
     [[ $accounts == *$'\n'"$user $value"$'\n'* ]]
 }
 
-translate_authentication() {
-    local accounts key
+generate_jaas() {
+    local accounts
     if is_on ZOO_ENABLE_AUTH; then
-        put authProvider.1 "$SASL_PROVIDER" ZOO_ENABLE_AUTH
         add_accounts Server ZOO_SERVER ZOO_ENABLE_AUTH
-        if [[ -z ${given[ZOO_CLIENT_USER]-} ]]; then
+        acl_user=${given[ZOO_CLIENT_USER]-}
+        if [[ -z $acl_user ]]; then
             client_problem="ZOO_CLIENT_USER is not set"
         elif ! add_login Client ZOO_CLIENT ZOO_ENABLE_AUTH; then
             client_problem="ZOO_CLIENT_USER and ZOO_CLIENT_PASSWORD are not among ZOO_SERVER_USERS"
@@ -88,23 +88,35 @@ translate_authentication() {
         fi
     fi
     if is_on ZOO_ENABLE_QUORUM_AUTH; then
-        for key in enableSasl learnerRequireSasl serverRequireSasl; do
-            put "quorum.auth.$key" true ZOO_ENABLE_QUORUM_AUTH
-        done
         add_accounts QuorumServer ZOO_QUORUM_SERVER ZOO_ENABLE_QUORUM_AUTH
         # Members may have different accounts, so this is not an error.
         add_login QuorumLearner ZOO_QUORUM_LEARNER ZOO_ENABLE_QUORUM_AUTH ||
             warn "ZOO_QUORUM_LEARNER_USER and its password are not among ZOO_QUORUM_SERVER_USERS;" \
                 "members with these variables refuse each other"
     fi
-    if [[ -n $jaas ]] && is_on ZOO_FIPS_MODE; then
+}
+
+translate_authentication() {
+    local key flags="${given[JVMFLAGS]-} ${SERVER_JVMFLAGS-} " flag=-Djava.security.auth.login.config=
+    if is_on ZOO_ENABLE_AUTH; then
+        put authProvider.1 "$SASL_PROVIDER" ZOO_ENABLE_AUTH
+    fi
+    if is_on ZOO_ENABLE_QUORUM_AUTH; then
+        for key in enableSasl learnerRequireSasl serverRequireSasl; do
+            put "quorum.auth.$key" true ZOO_ENABLE_QUORUM_AUTH
+        done
+    fi
+    if is_on ZOO_ENABLE_AUTH || is_on ZOO_ENABLE_QUORUM_AUTH; then
+        if has_mounted_jaas; then use_mounted_jaas; else generate_jaas; fi
+    fi
+    if [[ -n $jaas$jaas_file ]] && is_on ZOO_FIPS_MODE; then
         warn "ZOO_FIPS_MODE has no effect: it would forbid DIGEST-MD5, which the accounts use"
     else
         map fips-mode ZOO_FIPS_MODE
     fi
-    if [[ -n $jaas && "${given[JVMFLAGS]-} ${SERVER_JVMFLAGS-}" == *-Djava.security.auth.login.config=* ]]; then
-        fail "the JVM flags name a JAAS file, and ZOO_ENABLE_AUTH or ZOO_ENABLE_QUORUM_AUTH" \
-            "generates one; use only one of them"
+    if [[ -n $jaas$jaas_file && ${flags//"$flag$jaas_file "/} == *"$flag"* ]]; then
+        fail "the JVM flags name a JAAS file, but ZOO_ENABLE_AUTH and ZOO_ENABLE_QUORUM_AUTH use" \
+            "${jaas_file:-a generated one}; use only one of them"
     fi
 }
 
@@ -156,22 +168,20 @@ check_protection() {
     fi
 }
 
-# write_credentials CONF_DIR GENERATED_DIR: sets `jaas_file`, or leaves it empty.
+# write_credentials DIRECTORY: sets `jaas_file` if it generates one.
 write_credentials() {
     local name
     for name in "${!password_files[@]}"; do
-        printf '%s\n' "${password_files[$name]}" | write_file "$2/$name"
+        printf '%s\n' "${password_files[$name]}" | write_file "$1/$name"
     done
-    jaas_file=$1/zoo_jaas.conf
-    if [[ -z $jaas ]]; then
-        jaas_file=''
-        if grep -qsxF "$JAAS_HEADER" "$2/zoo_jaas.conf"; then rm -f "$2/zoo_jaas.conf"; fi
-    elif [[ -e $jaas_file ]] && ! grep -qsxF "$JAAS_HEADER" "$jaas_file"; then
-        warn "the user and password variables have no effect: $jaas_file exists, and is used as it is"
-        client_problem=''
-    else
-        jaas_file=$2/zoo_jaas.conf
+    if [[ -n $jaas ]]; then
+        jaas_file=$1/zoo_jaas.conf
         printf '%s\n%s' "$JAAS_HEADER" "$jaas" | write_file "$jaas_file"
+    elif [[ -n $jaas_file && $1 != "$conf_dir" ]]; then
+        # zkCli.sh looks for its login beside the server's zoo.cfg.
+        (umask 077 && mkdir -p "$1" && ln -sf "$jaas_file" "$1/") || fail "uid $EUID cannot write to $1"
+    elif [[ -L $1/zoo_jaas.conf && $1 != "$conf_dir" ]] || grep -qsxF "$JAAS_HEADER" "$1/zoo_jaas.conf"; then
+        rm -f "$1/zoo_jaas.conf"
     fi
 }
 
@@ -182,11 +192,15 @@ plan_initial_acls() {
     if ! is_on ZOO_ENABLE_AUTH; then
         rm -f "$record"
     elif [[ $2 != 1 ]] || { has_data "$1" && [[ ! -e $record ]]; }; then
-        [[ -z $client_problem ]] || warn "$client_problem; zkCli.sh cannot log in"
-    elif [[ -n $client_problem || ${given[ZOO_CLIENT_USER]-} != +([!:,]) ]]; then
-        fail "cannot set the initial ACLs:" \
-            "${client_problem:-ZOO_CLIENT_USER must be set, without a colon or a comma}"
+        rm -f "$record"
+        [[ -z $client_problem ]] || warn "$client_problem; zkCli.sh may be unable to log in"
+    elif [[ -z $client_problem$acl_user ]]; then
+        rm -f "$record"
+        warn "the initial ACLs stay open: ZOO_CLIENT_USER is not set, and $jaas_file has no" \
+            "username in section Client"
+    elif [[ -n $client_problem || $acl_user != +([!:,]) ]]; then
+        fail "cannot set the initial ACLs: ${client_problem:-the user $acl_user has a colon or a comma}"
     else
-        printf '%s\n' "${given[ZOO_CLIENT_USER]}" | write_file "$record"
+        printf '%s\n' "$acl_user" | write_file "$record"
     fi
 }

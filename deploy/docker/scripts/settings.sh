@@ -63,11 +63,13 @@ translate_basics() {
 
 translate_http() {
     # Bitnami's older images have the admin server on, and their charts set only its port.
-    local is_wanted=false
+    local is_wanted=false address=''
+    # The admin server has no login, and Bitnami's security variables come from an image that hides it.
+    ! has_security_variable || address=127.0.0.1
     [[ -z ${given[ZOO_ADMIN_SERVER_PORT_NUMBER]-}${given[ZOO_ADMIN_SERVER_ADDRESS]-} ]] || is_wanted=true
     map admin.enableServer ZOO_ADMINSERVER_ENABLED,ZOO_ENABLE_ADMIN_SERVER true "$is_wanted"
     if [[ ${settings[admin.enableServer]} == true ]]; then
-        map admin.serverAddress ZOO_ADMIN_SERVER_ADDRESS '' 127.0.0.1
+        map admin.serverAddress ZOO_ADMIN_SERVER_ADDRESS "$address" 127.0.0.1
         map admin.serverPort ZOO_ADMIN_SERVER_PORT_NUMBER '' 8080
     fi
     if is_on ZOO_ENABLE_PROMETHEUS_METRICS; then
@@ -135,6 +137,17 @@ translate_overrides() {
     done
 }
 
+# Adds the default port if clients have none. An override that sets only a secure port gets no other.
+default_client_port() {
+    local key
+    for key in "${keys[@]}"; do
+        [[ $key == @(clientPort|dynamicConfigFile) ]] && return
+        [[ $key == server.* && ${settings[$key]} == *';'* ]] && return
+        [[ $key == secureClientPort && ${origins[$key]} == ZOO_CFG_* ]] && return
+    done
+    put clientPort 2181
+}
+
 # write_config FILE
 write_config() {
     local key
@@ -143,7 +156,7 @@ write_config() {
     local members=${config[dynamicConfigFile]-}
     [[ -z $members ]] || note "ZOO_SERVERS has no effect: the members are in $members"
     {
-        echo "# Generated from the variables of the container."
+        echo "# $GENERATED"
         for key in "${keys[@]}"; do
             [[ -n $members && $key == @(server.*|group*|weight*|peerType|dynamicConfigFile) ]] && continue
             printf '%s=%s\n' "$key" "${settings[$key]}"

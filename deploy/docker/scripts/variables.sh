@@ -132,16 +132,27 @@ is_on() { take "$1" && [[ $value == true ]]; }
 # require NAME SWITCH: sets `value` from a variable that SWITCH needs.
 require() { take "$1" || fail "$2 is on, so set $1"; }
 
-# select_defaults HAS_BITNAMI_VOLUME: sets `defaults` to official or bitnami.
+# Every deployment of Bitnami's image has one of these, because it does not start otherwise.
+has_security_variable() {
+    local name
+    for name in ALLOW_{ANONYMOUS_LOGIN,EMPTY_PASSWORD} ZOO_ENABLE_{,QUORUM_}AUTH ZOO_TLS_{CLIENT,QUORUM}_ENABLE; do
+        [[ -z ${given[$name]-} ]] || return 0
+    done
+    return 1
+}
+
+# select_defaults HAS_BITNAMI_VOLUME: sets `defaults` to official or bitnami. Bitnami's tuning
+# variables do not count: the official image ignores them, so its deployments may have them.
 select_defaults() {
     local name official='' bitnami=''
     for name in "${!given[@]}"; do
         if [[ -n ${OFFICIAL_TYPES[$name]-} || $name == ZOO_SERVERS && ${given[$name]} == *=* ]]; then
             official=yes
-        elif [[ -z ${COMMON_TYPES[$name]-} || $name == ZOO_SERVERS ]]; then
+        elif [[ $name == @(ZOO_SERVER_ID|ZOO_SERVERS) ]]; then
             bitnami=yes
         fi
     done
+    ! has_security_variable || bitnami=yes
     # shellcheck disable=SC2034
     if take ROOKEEPER_IMAGE_DEFAULTS; then
         defaults=$value
@@ -163,7 +174,6 @@ report_unused() {
         case $name in
             ZOO_HEAP_SIZE) note "$name has no effect: the container's memory limit applies" ;;
             ZOO_HC_TIMEOUT | ZOO_LOG_DIR) ;;
-            ZOO_LOG_LEVEL) warn "$name has no effect: RUST_LOG is set" ;;
             *) warn "$name has no effect: the feature that it configures is off" ;;
         esac
     done
