@@ -151,11 +151,13 @@ impl ConfigState {
         self.committed().quorum.voters().chain(joiners)
     }
 
-    /// True if the server may be elected. It must also be eligible in each foreign list, because
-    /// servers ignore votes for a candidate that they do not know.
-    pub(crate) fn may_lead(&self, server: ServerId) -> bool {
+    /// True if the server, whose log ends at `last`, may be elected. Servers ignore votes for a
+    /// candidate that they do not know. So it must be eligible in each foreign list, and a pending
+    /// change counts only if the candidate has logged it.
+    pub(crate) fn may_lead(&self, server: ServerId, last: Zxid) -> bool {
         let may_lead = |config: &Arc<QuorumConfig>| config.quorum.may_lead(server);
-        (may_lead(self.committed()) || self.pending().is_some_and(may_lead))
+        let logged = self.pending().filter(|pending| pending.version <= last);
+        (may_lead(self.committed()) || logged.is_some_and(may_lead))
             && self.foreign_lists().all(|(_, list)| may_lead(list))
     }
 

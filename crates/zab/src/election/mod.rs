@@ -547,6 +547,6 @@ fn has_no_database(vote: Vote) -> bool {
 fn is_better(new: Vote, old: Vote, ctx: ElectionContext<'_>) -> bool {
     let is_newer = new > old;
     mutant!(GreatestIdWins, let is_newer = new.leader > old.leader);
-    let may_lead = |vote: Vote| ctx.config.may_lead(vote.leader);
+    let may_lead = |vote: Vote| ctx.config.may_lead(vote.leader, vote.zxid);
     may_lead(new) && (is_newer || !may_lead(old))
 }

@@ -193,7 +193,8 @@ impl Leader {
     ) -> Result<(), StepDownReason> {
         let mine = (ctx.epochs.current, self.initial);
         // A joiner whose log ends before the change has nothing that only its quorum has committed.
-        let is_joiner_before_change = !ctx.config.committed().is_voter(voter)
+        // A voter without weight is like a joiner.
+        let is_joiner_before_change = !ctx.config.committed().quorum.may_lead(voter)
             && ctx.config.pending().is_some_and(|pending| last < pending.version);
         match current {
             // A voter without a database may have lost committed transactions, so it does not
@@ -201,7 +202,8 @@ impl Leader {
             _ if last == Zxid::NONE => {}
             // A voter with a newer history does not count, and should lead if it can.
             Some(epoch) if (epoch, last) > mine && !is_joiner_before_change => {
-                let may_lead = ctx.config.committed().is_voter(voter) && ctx.config.may_lead(voter);
+                let may_lead =
+                    ctx.config.committed().is_voter(voter) && ctx.config.may_lead(voter, last);
                 return if may_lead { Err(StepDownReason::LogBehind(voter)) } else { Ok(()) };
             }
             Some(_) => drop(self.epoch_acks.insert(voter)),

@@ -104,7 +104,7 @@ impl<P: Clone> Peer<P> {
 
     /// Adopts a newer committed configuration. Adopts a pending one in two cases:
     /// - The sender votes for a server that only the change lets lead, and that has history that
-    ///   this server lacks. A joiner also accepts an equal history: it may be that candidate.
+    ///   this server lacks. An equal history suffices if it reaches the change.
     /// - This server has logged the change, but has restarted with files that lack it.
     fn adopt_membership(&mut self, notification: Notification, report: &Membership) -> bool {
         let is_activated = self.config.activate(report.committed.clone());
@@ -114,13 +114,16 @@ impl<P: Clone> Peer<P> {
             && report.committed.version == self.config().version
             && self.config.pending().is_none();
         let order = (epoch, zxid).cmp(&(self.epochs.current, last));
-        let is_ahead = order.is_gt() || order.is_eq() && !self.config().is_voter(self.me);
-        let is_unknown_ahead = is_ahead && !self.config().quorum.may_lead(candidate);
+        let is_needed = |pending: &QuorumConfig| {
+            (order.is_gt() || order.is_eq() && pending.version <= zxid)
+                && pending.quorum.may_lead(candidate)
+                && !self.config().quorum.may_lead(candidate)
+        };
         let has_logged = |version: Zxid| version.epoch() == last.epoch() && version <= last;
-        let pending = report.pending.clone().filter(|it| {
-            may_adopt
-                && (is_unknown_ahead && it.quorum.may_lead(candidate) || has_logged(it.version))
-        });
+        let pending = report
+            .pending
+            .clone()
+            .filter(|it| may_adopt && (is_needed(it) || has_logged(it.version)));
         pending.is_some() && self.config.set_pending(pending) || is_activated
     }
 

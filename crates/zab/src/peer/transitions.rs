@@ -43,7 +43,7 @@ impl<P: Clone> Peer<P> {
             ElectionCause::SteppedDown(StepDownReason::Reconfigured(leader))
             | ElectionCause::LeaderLost(LeaderLostReason::Reconfigured(leader)),
         ) = cause
-            && self.config.may_lead(leader)
+            && self.config.may_lead(leader, self.history.last())
             && !self.abstains()
         {
             let vote = Vote { epoch: self.epochs.current, zxid: self.config().version, leader };

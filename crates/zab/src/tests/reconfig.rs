@@ -172,9 +172,9 @@ fn a_change_that_only_one_follower_has_logged_does_not_stall_the_election() {
 }
 
 /// A joiner that restarts with its initial list votes for itself, until it learns the configuration.
-/// A voter with the pending change may have adopted that vote by then.
+/// A voter with the pending change must not keep that vote alive.
 #[test]
-fn a_joiner_that_has_missed_the_change_accepts_the_votes_for_itself() {
+fn the_first_vote_of_a_joiner_that_has_missed_the_change_does_not_stall_the_election() {
     for seed in 0..60 {
         let mut run = Run::with_joiners(seed, 6);
         let leader = run.leaders()[0];
@@ -188,6 +188,35 @@ fn a_joiner_that_has_missed_the_change_accepts_the_votes_for_itself() {
         (1..=6).for_each(|id| run.cluster.act(Action::Crash(ServerId(id))));
         (4..=6).for_each(|id| run.restart(id, ConfigState::dynamic(list([leader, id]).into())));
         run.start(&[leader]);
+        run.converge();
+        run.assert_one_history(seed);
+    }
+}
+
+/// Only the leader has saved the change, and no server has logged it. The old quorum needs a voter
+/// that knows nothing of it, and so ignores the candidates that only the change lets lead.
+#[test]
+fn a_change_that_no_server_has_logged_does_not_stall_the_election() {
+    for (seed, has_no_weight) in (0..40).zip([false, true].into_iter().cycle()) {
+        let mut run = Run::with_joiners(seed, 4);
+        let old = match has_no_weight {
+            true => format!("{},group.1=1:2:3,weight.3=0", members(1..=3)),
+            false => members(1..=2),
+        };
+        run.change_to(&old).unwrap();
+        run.converge();
+        let leader = run.await_leader();
+        run.change_to(&members(1..=4)).unwrap();
+        run.cluster.act(Action::Write(leader));
+        if has_no_weight {
+            run.cluster.act(Action::Deliver(leader, ServerId(3)));
+            run.cluster.act(Action::Write(ServerId(3)));
+        }
+        (1..=4).for_each(|id| run.cluster.act(Action::Crash(ServerId(id))));
+        run.start(&[leader.0, 3]);
+        run.restart(4, ConfigState::dynamic(list([1, 2, 4]).into()));
+        run.settle();
+        run.start(&[3 - leader.0]);
         run.converge();
         run.assert_one_history(seed);
     }
