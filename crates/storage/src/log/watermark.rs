@@ -21,7 +21,7 @@
 //! - The slot that was fsynced last is never overwritten, so it survives a torn write of the other.
 //!   The slot with the higher sequence number wins.
 //! - No log holds an entry before a durable watermark names that log.
-//! - An operation that keeps acknowledged transactions leaves a watermark that covers them.
+//! - Truncation and installation leave a watermark, unless a snapshot holds all transactions.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -250,13 +250,10 @@ pub(crate) fn record_log_name(
 
 /// Lowers the watermark to `upto`, durably. Call this before the log after `upto` is removed.
 pub(crate) fn lower_watermark(disk: &dyn Disk, dir: &Path, upto: Zxid) -> Result<(), Error> {
-    // The start of an epoch is not a transaction, so the files need not reach it.
-    match Watermark::read(disk, dir)?.filter(|_| upto.counter() > 0) {
-        Some(old) => {
-            let last = old.last.min(upto);
-            let log = list_logs(disk, dir)?.into_iter().rfind(|first| *first <= last);
-            Watermark::at_zxid(log.unwrap_or(old.log), last).save(disk, dir)
-        }
+    // A snapshot holds everything if no log remains, or if `upto` is the start of an epoch.
+    let newest = list_logs(disk, dir)?.into_iter().rfind(|first| *first <= upto);
+    match Watermark::read(disk, dir)?.zip(newest).filter(|_| upto.counter() > 0) {
+        Some((old, log)) => Watermark::at_zxid(log, old.last.min(upto)).save(disk, dir),
         None => remove_watermark(disk, dir),
     }
 }

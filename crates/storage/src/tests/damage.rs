@@ -7,6 +7,7 @@ use base::{Prng, Zxid};
 
 use super::crash::{open, start};
 use super::{at, create, only, tree_at};
+use crate::disk::Disk;
 use crate::disk::fake::FakeDisk;
 use crate::{Case, Error, FrozenTree, LogOptions, RecoveryOptions, SnapshotOptions, Unthrottled};
 
@@ -140,6 +141,15 @@ fn lost_entries_are_reported_after_a_truncation() {
         lose_entries(&disk, "log.79");
         assert_loss_is_reported(&disk);
     }
+}
+
+#[test]
+fn watermark_names_no_log_that_a_truncation_has_removed() {
+    let disk = intact_disk();
+    disk.remove(&at("log.1")).unwrap();
+    open(&disk).unwrap().truncate(Zxid(60)).unwrap();
+    assert_eq!(disk.content(&at("rookeeper.synced")), None);
+    assert_eq!(start(&disk).unwrap().tree.last_zxid(), Zxid(60));
 }
 
 #[test]
