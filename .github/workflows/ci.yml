@@ -17,18 +17,27 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    env:
-      # Ubuntu has no Chromium package.
-      ROOKEEPER_CHROMIUM: /usr/bin/google-chrome
+    # The suites unpack Debian's packages, and are tested only on Debian 12. This image adds Node.js,
+    # git and a C compiler. The tests create namespaces, use IPv6, and need orphans to be reaped.
+    container:
+      image: node:20-bookworm
+      options: >-
+        --privileged --init --shm-size=1g --ulimit nofile=65536:65536
+        --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
+      - name: Install the prerequisites
+        run: |
+          apt-get update --quiet
+          apt-get install --yes --no-install-recommends \
+            default-jdk-headless iproute2 maven python3-pip python3-venv
+          curl --proto =https --fail --silent --show-error --output /tmp/rustup.sh https://sh.rustup.rs
+          sh /tmp/rustup.sh -y --default-toolchain none --profile minimal
+          echo "$HOME/.cargo/bin" >> "$GITHUB_PATH"
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - name: Allow the user namespaces that the network tests use
-        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - name: Update the package lists
-        run: sudo apt-get update --quiet
       - run: cargo xtask ci --keep-going
       - if: failure()
         uses: actions/upload-artifact@v4

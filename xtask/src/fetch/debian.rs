@@ -57,7 +57,29 @@ fn make(folder: &Path, packages: &[&str], download: Download) -> Result<()> {
 }
 
 fn download(folder: &Path, packages: &[&str]) -> Result<()> {
-    client("apt-get", folder, &[&["download", "--quiet"], packages].concat())
+    let mut query = Command::new("apt-cache");
+    query.env("LC_ALL", "C").arg("policy").args(packages.iter().map(|name| format!("{name}t64")));
+    let mut policy = String::new();
+    let status = run_lines(&mut query, DEADLINE, |line| policy.extend([line, "\n"]))?;
+    ensure!(status.success(), "apt-cache policy failed with {status}");
+    let names: Vec<&str> = packages.iter().map(|name| current_name(name, &policy)).collect();
+    client("apt-get", folder, &[&["download", "--quiet"], &names[..]].concat())
+}
+
+/// Debian 13 and Ubuntu 24.04 renamed the libraries that use a 64-bit `time_t` to `NAMEt64`.
+/// Returns that name if `policy`, the output of `apt-cache policy`, has a candidate for it.
+fn current_name<'a>(name: &'a str, policy: &'a str) -> &'a str {
+    let mut package = "";
+    for line in policy.lines() {
+        if !line.starts_with(' ') {
+            package = line.trim_end_matches(':');
+        } else if package.strip_suffix("t64") == Some(name)
+            && line.trim_start().strip_prefix("Candidate: ").is_some_and(|it| it != "(none)")
+        {
+            return package;
+        }
+    }
+    name
 }
 
 /// Also downloads the dependencies that are not installed.
@@ -72,4 +94,17 @@ fn download_with_missing(folder: &Path, packages: &[&str]) -> Result<()> {
     ensure!(status.success(), "apt-get cannot install {packages:?}; set {CHROMIUM} to a browser");
     let missing: Vec<&str> = missing.iter().map(String::as_str).collect();
     download(folder, &[packages, &missing].concat())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_t64_name_is_used_only_if_it_has_a_candidate() {
+        let policy = "libss2t64:\n  Installed: (none)\n  Candidate: (none)\n  Version table:\n\
+                      libev4t64:\n  Installed: (none)\n  Candidate: 1:4.33-2.1\n  Version table:\n";
+        let names = ["libev4", "libss2", "ev4", "strace"].map(|name| current_name(name, policy));
+        assert_eq!(names, ["libev4t64", "libss2", "ev4", "strace"]);
+    }
 }

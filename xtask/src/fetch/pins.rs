@@ -129,6 +129,7 @@ pub const DEBIAN: &[&str] = &[
 ];
 
 /// Debian packages: MIT's KDC, `kadmin.local` and `kinit`, with the libraries that they need.
+/// The names are those of Debian 12.
 pub const DEBIAN_KERBEROS: &[&str] = &[
     "krb5-admin-server",
     "krb5-kdc",
