@@ -34,6 +34,28 @@ pub(super) const CLIPPY: Prerequisite =
 const CC: Prerequisite = needs("a C compiler", "cc --version", "apt-get install gcc");
 const MAKE: Prerequisite = needs("make", "make --version", "apt-get install make");
 
+/// A program that [`crate::fetch::program`] has fetched, can fetch, or finds on `PATH`.
+macro_rules! conda_program {
+    ($name:literal) => {
+        needs(
+            concat!("micromamba, or ", $name, " on PATH"),
+            concat!(
+                "command -v micromamba || command -v ",
+                $name,
+                " || test -f .cache/conda/",
+                $name,
+                "/.fetched"
+            ),
+            "see mamba.readthedocs.io",
+        )
+    };
+}
+
+pub(super) const ACTIONLINT: Prerequisite = conda_program!("actionlint");
+pub(super) const CARGO_DENY: Prerequisite = conda_program!("cargo-deny");
+pub(super) const HELM: Prerequisite = conda_program!("helm");
+pub(super) const SHELLCHECK: Prerequisite = conda_program!("shellcheck");
+
 pub(super) const BUILD: &[Prerequisite] = &[CC, MAKE];
 
 pub(super) const FETCH: &[Prerequisite] = &[
@@ -56,7 +78,7 @@ pub(super) const FETCH: &[Prerequisite] = &[
     needs(
         "apt-get, dpkg and tar",
         "command -v apt-get && command -v dpkg && command -v tar",
-        "use Debian or Ubuntu; the C client comes from their packages",
+        "use Debian; the C client comes from its packages",
     ),
 ];
 
@@ -103,7 +125,39 @@ fn is_present(prerequisite: &Prerequisite) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+    use std::os::unix::fs::symlink;
+
     use super::*;
+    use crate::ci::steps::STEPS;
+
+    /// True if a step may run in a checkout that has only these files, with `bin` as `PATH`.
+    fn is_ready(step: &str, files: &[&str]) -> bool {
+        let folder = tempfile::tempdir().unwrap();
+        for file in files.iter().map(|file| folder.path().join(file)) {
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            symlink("/bin/sh", file).unwrap();
+        }
+        STEPS.iter().find(|it| it.name == step).unwrap().requires.iter().all(|it| {
+            let mut shell = Command::new("/bin/sh");
+            shell.current_dir(&folder).env("PATH", folder.path().join("bin"));
+            run_quiet(shell.args(["-c", it.probe]), DEADLINE).is_ok()
+        })
+    }
+
+    #[test]
+    fn a_linter_step_needs_micromamba_or_its_programs() {
+        for (step, programs) in [
+            ("shell-lints", &["bin/shellcheck"][..]),
+            ("workflow-lints", &["bin/actionlint", "bin/shellcheck"]),
+            ("chart-lints", &["bin/helm"]),
+            ("chart-lints", &[".cache/conda/helm/.fetched"]),
+            ("dependencies", &["bin/cargo-deny"]),
+        ] {
+            assert!(is_ready(step, programs) && is_ready(step, &["bin/micromamba"]), "{step}");
+            assert!(!is_ready(step, &programs[1..]), "{step}");
+        }
+    }
 
     #[test]
     fn everything_missing_is_named_once() {

@@ -120,19 +120,28 @@ pub(super) const STEPS: &[Step] = &[
     Step {
         name: "shell-lints",
         description: "shellcheck on the scripts of the packages and the image",
+        requires: &[tools::SHELLCHECK],
         run: linters::shell_scripts,
         ..CHECK
     },
     Step {
         name: "workflow-lints",
         description: "actionlint on the GitHub workflows",
+        requires: &[tools::ACTIONLINT, tools::SHELLCHECK],
         run: linters::workflows,
         ..CHECK
     },
-    Step { name: "chart-lints", description: "helm lint", run: linters::charts, ..CHECK },
+    Step {
+        name: "chart-lints",
+        description: "helm lint",
+        requires: &[tools::HELM],
+        run: linters::charts,
+        ..CHECK
+    },
     Step {
         name: "dependencies",
         description: "cargo-deny, and the dependencies of the client libraries on other systems",
+        requires: &[tools::CARGO_DENY],
         run: linters::dependencies,
         ..CHECK
     },
