@@ -12,8 +12,8 @@ use super::{Arch, VERSION, output_of};
 use crate::cargo;
 use crate::workspace::root;
 
-/// The beginnings of the names of license files, in upper case.
-const FILE_NAMES: &[&str] = &["COPYING", "COPYRIGHT", "LICENCE", "LICENSE", "NOTICE", "UNLICENSE"];
+/// Words in the names of license files, in upper case.
+const FILE_NAMES: &[&str] = &["COPYING", "COPYRIGHT", "LICENCE", "LICENSE", "NOTICE"];
 
 /// One crate. The license files of bundled C code, such as jemalloc and AWS-LC, are among its
 /// files.
@@ -89,7 +89,7 @@ fn license_files(folder: &Path) -> Result<BTreeSet<PathBuf>> {
         let name = entry.file_name().to_string_lossy().to_uppercase();
         if entry.file_type()?.is_dir() {
             found.extend(license_files(&entry.path())?);
-        } else if FILE_NAMES.iter().any(|it| name.starts_with(it)) && !name.ends_with(".RS") {
+        } else if FILE_NAMES.iter().any(|it| name.contains(it)) && !name.ends_with(".RS") {
             found.insert(entry.path());
         }
     }
@@ -138,6 +138,17 @@ mod tests {
         let text = format_components(&[component("x 1", &package).unwrap()]).unwrap();
         let list = "x 1: MIT\n    LICENSE: text 1\n    NOTICE: text 1\n    c/COPYING: text 2\n";
         assert!(text.contains(list) && text.ends_with("text 2 ========\n\nother\n"), "{text}");
+    }
+
+    #[test]
+    fn a_license_file_may_have_a_prefix() {
+        let folder = tempfile::tempdir().unwrap();
+        let expected = ["Apache-LICENSE", "MIT-LICENSE", "UNLICENSE"];
+        for name in expected.iter().chain(&["README.md", "check_license.rs"]) {
+            fs::write(folder.path().join(name), "").unwrap();
+        }
+        let expected = expected.map(|name| folder.path().join(name));
+        assert_eq!(license_files(folder.path()).unwrap(), BTreeSet::from(expected));
     }
 
     #[test]
