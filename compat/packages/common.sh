@@ -34,12 +34,22 @@ listening_sockets() {
     awk '$4 == "0A"' /proc/net/tcp*
 }
 
+# Prints the relative links of the installed manual whose target is missing.
+dead_links() {
+    local page link
+    grep -roE --include='*.md' '\]\([^):#]+[)#]' /usr/share/doc/rookeeper > /tmp/links || echo "no links"
+    while IFS=: read -r page link; do
+        [ -e "${page%/*}/${link:2:-1}" ] || echo "$page: ${link:2:-1}"
+    done < /tmp/links
+}
+
 # Checks a first installation, and that it has left ZooKeeper's port alone.
 check_installed() {
     expect_equal "$(systemctl is-enabled rookeeper || true)" disabled
     expect_equal "$(listening_sockets)" ""
     expect_equal "$(stat -c '%U:%G %a' /etc/rookeeper /var/{lib,log}/rookeeper | uniq)" "rookeeper:rookeeper 750"
     [ "$(id -u rookeeper)" -lt 1000 ]
+    expect_equal "$(dead_links)" ""
     man --where rookeeper rookeeper-server > /dev/null
     bash -c '. /usr/share/bash-completion/completions/rookeeper && complete -p rookeeper' > /dev/null
     expect_equal "$(systemd-analyze verify rookeeper.service 2>&1)" ""
@@ -66,6 +76,22 @@ use_and_configure() {
     stop_service
     grep -q ^dynamicConfigFile= /etc/rookeeper/zoo.cfg
     sha256sum /etc/rookeeper/* > /tmp/configuration.sums
+}
+
+# Starts the service, and expects it to exit with this code and a message that has this text.
+expect_refusal() {
+    spawn_service
+    wait_until grep "cannot start.*$2" /tmp/service.log
+    reap_service
+    expect_equal "$service_code" "$1"
+}
+
+# Runs an installation command over a member's data without its zoo.cfg.
+install_over_member() {
+    "$@" > /tmp/installation
+    [ ! -e /etc/rookeeper/zoo.cfg ]
+    grep /var/lib/rookeeper/myid /tmp/installation
+    expect_refusal 2 zoo.cfg
 }
 
 # Checks the configuration and the data of use_and_configure.

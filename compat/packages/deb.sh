@@ -26,14 +26,14 @@ dpkg --force-confnew --install /test/rookeeper.deb
 check_state
 
 find /var/lib/rookeeper -type f -exec sha256sum {} + > /tmp/data.sums
+cp -a /etc/rookeeper /tmp/configuration
 dpkg --purge rookeeper
 expect_equal "$(find /etc /usr -name '*rookeeper*')" ""
 sha256sum --check --quiet /tmp/data.sums
 expect_equal "$(stat -c %U /var/lib/rookeeper)" rookeeper
 expect_equal "$(dpkg --verify zookeeper zookeeperd)" ""
 
-dpkg --install /test/rookeeper.deb
+install_over_member dpkg --install /test/rookeeper.deb
 check_installed
-start_service
-expect_equal "$(rookeeper get /member)" data
-stop_service
+cp -aT /tmp/configuration /etc/rookeeper
+check_state

@@ -16,6 +16,7 @@ echo '# next' | tee -a /tmp/next/etc/default/rookeeper >> /tmp/next/usr/share/ro
 sed -i 's/w6.xzdio/w.ufdio/' /test/rookeeper.spec
 rpmbuild -bb --quiet --define '_topdir /tmp/build' --define 'package_root /tmp/next' \
     --define "package_version $(rpm --query --queryformat '%{VERSION}' rookeeper)" \
+    --define "package_maintainer $(rpm --query --queryformat '%{PACKAGER}' rookeeper)" \
     --define 'package_release 2' --define "package_date $(date '+%a %b %d %Y')" /test/rookeeper.spec
 rpm --upgrade --nodeps /tmp/build/RPMS/*/*.rpm
 expect_equal "$(rpm --query --queryformat '%{RELEASE}' rookeeper)" 2
@@ -28,3 +29,7 @@ expect_equal "$(find /etc/systemd /usr -name '*rookeeper*')" ""
 grep -q skipACL /etc/default/rookeeper.rpmsave
 rpm --install --nodeps /test/rookeeper.rpm
 check_state
+
+rpm --erase rookeeper
+rm /etc/rookeeper/zoo.cfg
+install_over_member rpm --install --nodeps /test/rookeeper.rpm

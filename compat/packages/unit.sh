@@ -34,6 +34,17 @@ write_and_count_snapshots() {
 
 dpkg --install /test/rookeeper.deb
 systemd-analyze security --offline=true --threshold=20 rookeeper.service | tail -n 1
+
+# The unit must not give up on a name that resolves later.
+echo clientPortAddress=late.test >> /etc/rookeeper/zoo.cfg
+expect_refusal 2 'cannot resolve'
+expect_equal "$(unit_values Restart) $(unit_values StartLimitIntervalSec)" "on-failure 0"
+expect_failure grep -w 2 <<< "$(unit_values RestartPreventExitStatus; unit_values SuccessExitStatus)"
+echo 127.0.0.1 late.test >> /etc/hosts
+start_service
+stop_service
+sed -i /late.test/d /etc/rookeeper/zoo.cfg
+
 use_and_configure
 
 # The traced server finds snapshots to purge.

@@ -18,7 +18,7 @@ Summary:        Coordination server compatible with Apache ZooKeeper
 License:        Apache-2.0
 Group:          System Environment/Daemons
 URL:            https://github.com/rookeeper/rookeeper
-Packager:       Rookeeper maintainers <rookeeper@users.noreply.github.com>
+Packager:       %{package_maintainer}
 Requires:       coreutils, grep, sed
 Requires(pre):  /usr/bin/getent, /usr/sbin/groupadd, /usr/sbin/useradd
 Requires(post): coreutils
@@ -44,11 +44,17 @@ getent passwd rookeeper > /dev/null || useradd --system --gid rookeeper \
     --home-dir /var/lib/rookeeper --no-create-home --shell /sbin/nologin rookeeper
 
 %post
-# The package does not own zoo.cfg, because reconfiguration rewrites it. A member that is
-# installed again must not become a standalone server.
+# The package does not own zoo.cfg, because reconfiguration rewrites it.
 if [ "$1" -eq 1 ] && [ ! -e /etc/rookeeper/zoo.cfg ]; then
-    install -T -m 0640 -o rookeeper -g rookeeper \
-        /usr/share/rookeeper/conf/zoo_sample.cfg /etc/rookeeper/zoo.cfg
+    # A member's data outlives its configuration, and a standalone server would accept writes to it.
+    if [ -e /var/lib/rookeeper/myid ] || [ -L /var/lib/rookeeper/myid ]; then
+        echo "Not writing /etc/rookeeper/zoo.cfg: /var/lib/rookeeper/myid marks the data of an ensemble"
+        echo "member, which the default would serve standalone. Restore the member's zoo.cfg, or start"
+        echo "from /usr/share/rookeeper/conf/zoo_sample.cfg."
+    else
+        install -T -m 0640 -o rookeeper -g rookeeper \
+            /usr/share/rookeeper/conf/zoo_sample.cfg /etc/rookeeper/zoo.cfg
+    fi
 fi
 # The service is neither enabled, started nor restarted: ZooKeeper may own its port, and an
 # ensemble is restarted one member at a time.
@@ -88,5 +94,5 @@ fi
 %license /usr/share/licenses/rookeeper
 
 %changelog
-* %{package_date} Rookeeper maintainers <rookeeper@users.noreply.github.com> - %{version}-%{release}
+* %{package_date} %{package_maintainer} - %{version}-%{release}
 - The changes are listed in CHANGELOG.md.

@@ -8,6 +8,7 @@ mod binary;
 mod chart;
 mod deb;
 mod licenses;
+mod maintainer;
 mod package_tree;
 mod rpm;
 mod stage;
@@ -97,11 +98,11 @@ impl Format {
     }
 
     /// Builds the format's files, and returns their paths.
-    fn build(self, staged: &[Staged]) -> Result<Vec<PathBuf>> {
+    fn build(self, staged: &[Staged], maintainer: &str) -> Result<Vec<PathBuf>> {
         match self {
             Self::Archive => staged.iter().map(archive::build).collect(),
-            Self::Deb => staged.iter().map(deb::build).collect(),
-            Self::Rpm => staged.iter().map(rpm::build).collect(),
+            Self::Deb => staged.iter().map(|it| deb::build(it, maintainer)).collect(),
+            Self::Rpm => staged.iter().map(|it| rpm::build(it, maintainer)).collect(),
             Self::Chart => chart::build(),
         }
     }
@@ -118,6 +119,7 @@ fn output_folder() -> PathBuf {
 /// Returns an error if a tool is missing, a step fails, or the binary exceeds a limit.
 pub fn run(options: &Options) -> Result<()> {
     let formats = select_formats(&options.format)?;
+    let maintainer = maintainer::from_environment()?;
     fs::create_dir_all(output_folder())?;
     let mut staged: Vec<Staged> = Vec::new();
     if formats != [Format::Chart] {
@@ -134,7 +136,7 @@ pub fn run(options: &Options) -> Result<()> {
     }
     let mut files = Vec::new();
     for format in formats {
-        files.extend(format.build(&staged)?);
+        files.extend(format.build(&staged, &maintainer)?);
     }
     files.push(write_checksums(&output_folder(), &files)?);
     for file in files {

@@ -1,7 +1,7 @@
 //! The Debian package, built by `cargo-deb`.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -20,10 +20,10 @@ pub(super) fn check_tools() -> Result<()> {
 }
 
 /// Packs `rookeeper_VERSION-1_ARCH.deb`.
-pub(super) fn build(staged: &Staged) -> Result<PathBuf> {
-    let tree = lay_out(staged)?;
+pub(super) fn build(staged: &Staged, maintainer: &str) -> Result<PathBuf> {
+    let tree = lay_out(staged, maintainer)?;
     let [major, minor] = staged.glibc;
-    let manifest = fill_in(staged, "cargo-deb.toml")?
+    let manifest = fill_in(staged, maintainer, "cargo-deb.toml")?
         .replace("@GLIBC@", &format!("{major}.{minor}"))
         .replace("@SCRIPTS@", &json!(root().join("deploy/debian")).to_string())
         .replace("@ASSETS@", &list_assets(&tree.root, Path::new(""))?.join(",\n"));
@@ -43,7 +43,7 @@ pub(super) fn build(staged: &Staged) -> Result<PathBuf> {
     Ok(package)
 }
 
-fn lay_out(staged: &Staged) -> Result<PackageTree> {
+fn lay_out(staged: &Staged, maintainer: &str) -> Result<PackageTree> {
     let tree = PackageTree::create(staged, "deb")?;
     let (deploy, folder) = (root().join("deploy"), &staged.folder);
     tree.add(&deploy.join("systemd/rookeeper.service"), "lib/systemd/system/rookeeper.service")?;
@@ -51,20 +51,24 @@ fn lay_out(staged: &Staged) -> Result<PackageTree> {
     tree.add(&deploy.join("debian/lintian-overrides"), "usr/share/lintian/overrides/rookeeper")?;
     tree.add(&folder.join("share/zsh/site-functions"), "usr/share/zsh/vendor-completions")?;
     tree.add(&deploy.join("debian/copyright"), &format!("{DOC}/copyright"))?;
+    symlink("../../common-licenses/Apache-2.0", tree.prepare(&format!("{DOC}/LICENSE"))?)?;
     let licenses = "THIRD-PARTY-LICENSES.txt";
     tree.add(&folder.join(licenses), &format!("{DOC}/{licenses}"))?;
     compress(&tree.add(&folder.join("CHANGELOG.md"), &format!("{DOC}/changelog"))?)?;
     let changelog = tree.prepare(&format!("{DOC}/changelog.Debian"))?;
-    fs::write(&changelog, fill_in(staged, "changelog")?)?;
+    fs::write(&changelog, fill_in(staged, maintainer, "changelog")?)?;
     compress(&changelog)?;
     tree.normalize_modes()?;
     Ok(tree)
 }
 
-/// Reads a template in `deploy/debian`, and inserts the version and the date.
-fn fill_in(staged: &Staged, name: &str) -> Result<String> {
+/// Reads a template in `deploy/debian`, and inserts the version, the date and the maintainer.
+fn fill_in(staged: &Staged, maintainer: &str, name: &str) -> Result<String> {
     let template = fs::read_to_string(root().join("deploy/debian").join(name))?;
-    Ok(template.replace("@VERSION@", VERSION).replace("@DATE@", &format_date(staged, "-R")?))
+    Ok(template
+        .replace("@VERSION@", VERSION)
+        .replace("@DATE@", &format_date(staged, "-R")?)
+        .replace("@MAINTAINER@", maintainer))
 }
 
 /// Lists the files below `folder` of the tree as TOML values. A JSON string is also a TOML string.

@@ -11,10 +11,17 @@ use super::{Staged, output_folder, output_of};
 use crate::fetch::is_on_path;
 use crate::workspace::root;
 
-/// Files and folders of the staged installation, and their installed paths.
+/// Files and folders of the staged installation, and their installed paths. They include the files
+/// that the manual links to, except `LICENSE`, which each format has in its own place.
 const STAGED: &[(&str, &str)] = &[
     ("bin", "usr/share/rookeeper/bin"),
     ("README.md", "usr/share/doc/rookeeper/README.md"),
+    ("README.zh-CN.md", "usr/share/doc/rookeeper/README.zh-CN.md"),
+    ("CHANGELOG.md", "usr/share/doc/rookeeper/CHANGELOG.md"),
+    (
+        "deploy/helm/rookeeper/values.yaml",
+        "usr/share/doc/rookeeper/deploy/helm/rookeeper/values.yaml",
+    ),
     ("docs", "usr/share/doc/rookeeper/docs"),
     ("deploy/monitoring", "usr/share/doc/rookeeper/deploy/monitoring"),
     ("share/bash-completion", "usr/share/bash-completion"),

@@ -1,6 +1,7 @@
 //! The RPM, built by `rpmbuild`.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -15,7 +16,7 @@ pub(super) fn check_tools() -> Result<()> {
 }
 
 /// Packs `rookeeper-VERSION-1.ARCH.rpm`.
-pub(super) fn build(staged: &Staged) -> Result<PathBuf> {
+pub(super) fn build(staged: &Staged, maintainer: &str) -> Result<PathBuf> {
     let (tree, arch) = (lay_out(staged)?, staged.arch.name());
     let mut rpmbuild = Command::new("rpmbuild");
     rpmbuild.env("SOURCE_DATE_EPOCH", staged.timestamp.to_string());
@@ -24,6 +25,7 @@ pub(super) fn build(staged: &Staged) -> Result<PathBuf> {
         format!("_topdir {}", tree.work.display()),
         format!("package_root {}", tree.root.display()),
         format!("package_version {VERSION}"),
+        format!("package_maintainer {maintainer}"),
         format!("package_date {}", format_date(staged, "+%a %b %d %Y")?),
     ] {
         rpmbuild.arg("--define").arg(definition);
@@ -41,12 +43,12 @@ fn lay_out(staged: &Staged) -> Result<PackageTree> {
     tree.add(&unit, "usr/lib/systemd/system/rookeeper.service")?;
     for (from, to) in [
         ("share/zsh", "usr/share/zsh"),
-        ("CHANGELOG.md", "usr/share/doc/rookeeper/CHANGELOG.md"),
         ("LICENSE", "usr/share/licenses/rookeeper/LICENSE"),
         ("THIRD-PARTY-LICENSES.txt", "usr/share/licenses/rookeeper/THIRD-PARTY-LICENSES.txt"),
     ] {
         tree.add(&staged.folder.join(from), to)?;
     }
+    symlink("../../licenses/rookeeper/LICENSE", tree.prepare("usr/share/doc/rookeeper/LICENSE")?)?;
     tree.normalize_modes()?;
     Ok(tree)
 }
