@@ -22,7 +22,14 @@ jobs:
     timeout-minutes: 90
     outputs:
       version: ${{ steps.version.outputs.version }}
+    env:
+      ROOKEEPER_MAINTAINER: ${{ vars.ROOKEEPER_MAINTAINER }}
     steps:
+      - name: Check that the packages have a maintainer
+        if: github.event_name == 'push' && env.ROOKEEPER_MAINTAINER == ''
+        run: |
+          echo "set the repository variable ROOKEEPER_MAINTAINER to 'Name <user@domain>'" >&2
+          exit 1
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
@@ -79,6 +86,16 @@ jobs:
           path: target/dist
       - run: sha256sum --check SHA256SUMS
         working-directory: target/dist
+      - name: Check that the chart runs the image of this release
+        if: env.PUBLISH == 'true'
+        shell: bash
+        run: |
+          expected="ghcr.io/${GITHUB_REPOSITORY,,}:$VERSION"
+          found=$(helm template "target/dist/rookeeper-$VERSION.tgz" | sed -n 's/^ *image: //p' | tr -d '"' | sort -u)
+          if [ "$found" != "$expected" ]; then
+            echo "the chart runs $found, but the image is $expected; set image.repository in values.yaml" >&2
+            exit 1
+          fi
       - uses: docker/setup-qemu-action@v3
       - uses: docker/setup-buildx-action@v3
       - name: Log in to the registry

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{output_folder, output_of};
+use super::{VERSION, output_folder, output_of};
 use crate::fetch::{self, pins};
 use crate::workspace::helm_charts;
 
@@ -13,11 +13,12 @@ pub(super) fn check_tools() -> Result<()> {
     fetch::program(&pins::HELM).map(drop)
 }
 
-/// Packages each chart, with the version in its `Chart.yaml`.
+/// Packages each chart, with the version of the other release files. That is also its image tag.
 pub(super) fn build() -> Result<Vec<PathBuf>> {
     let package = |chart: PathBuf| {
         let mut helm = fetch::program(&pins::HELM)?;
-        let output = output_of(helm.arg("package").arg(chart).arg("-d").arg(output_folder()))?;
+        helm.args(["package", "--version", VERSION, "--app-version", VERSION]);
+        let output = output_of(helm.arg(chart).arg("-d").arg(output_folder()))?;
         let (_, path) = output.split_once("saved it to: ").context("helm named no package")?;
         Ok(PathBuf::from(path.trim_end()))
     };
