@@ -5,11 +5,13 @@ use std::fs;
 use anyhow::{Context, Result, ensure};
 
 use crate::Scenario;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, DEADLINE, finish};
 
-pub(crate) const SCENARIOS: &[Scenario] = scenarios![the_newest_archives_are_kept_and_restore,];
+pub(crate) const SCENARIOS: &[Scenario] =
+    scenarios![the_newest_archives_are_kept_and_restore, a_job_waits_until_it_reaches_a_member];
 
-const VALUES: [&str; 3] = ["backup.enabled=true", "backup.claimName=archives", "backup.keep=2"];
+const VALUES: [&str; 4] =
+    ["backup.enabled=true", "backup.claimName=archives", "backup.keep=2", "backup.retrySeconds=1"];
 
 fn the_newest_archives_are_kept_and_restore(cluster: &mut Cluster<'_>) -> Result<()> {
     let claim = cluster.storage.writable("claim", "archives")?;
@@ -51,5 +53,17 @@ fn the_newest_archives_are_kept_and_restore(cluster: &mut Cluster<'_>) -> Result
     cluster.upgrade(&VALUES)?;
     cluster.check_voters(3)?;
     ensure!(cluster.admin(&["get", "/app"])? == "restored once");
+    Ok(())
+}
+
+fn a_job_waits_until_it_reaches_a_member(cluster: &mut Cluster<'_>) -> Result<()> {
+    let claim = cluster.storage.writable("claim", "archives")?;
+    cluster.install(&["replicaCount=1", VALUES[0], VALUES[1]])?;
+    cluster.unpublish()?;
+    let job = cluster.start_backup()?;
+    compat::wait_until("the job retries", DEADLINE, || Ok(job.logs()?.contains("; retrying")))?;
+    cluster.publish()?;
+    finish(job)?;
+    ensure!(fs::read_dir(claim)?.count() == 1);
     Ok(())
 }

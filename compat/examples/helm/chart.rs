@@ -14,6 +14,8 @@ impl Manifest {
         let mut helm = program(&pins::HELM)?;
         helm.args(["template", "zk", "--namespace=prod"]);
         helm.arg(workspace::root().join("deploy/helm/rookeeper"));
+        // The suite's names have no cache, unless a test says so.
+        helm.arg("--set=dnsCacheSeconds=0");
         helm.args(values.iter().map(|value| format!("--set={value}")));
         let output = helm.output()?;
         ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

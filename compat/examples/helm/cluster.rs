@@ -1,6 +1,7 @@
 //! Does the work of Helm, the controllers, the kubelet and DNS for one release.
 
 use std::collections::BTreeMap;
+use std::fmt::Write as _;
 use std::fs;
 use std::io::Write;
 use std::net::SocketAddr;
@@ -26,11 +27,13 @@ const PROBE_PERIOD: Duration = Duration::from_millis(200);
 /// The name of the release's objects.
 const NAME: &str = "zk-rookeeper";
 
+const DOMAIN: &str = "zk-rookeeper-headless.prod.svc.cluster.local";
+
 /// The number of addresses. Jobs use the first, and no pod gets that of an earlier one.
 const HOSTS: usize = 24;
 
 pub(crate) fn host_name(ordinal: usize) -> String {
-    format!("{NAME}-{ordinal}.{NAME}-headless.prod.svc.cluster.local")
+    format!("{NAME}-{ordinal}.{DOMAIN}")
 }
 
 struct Pod {
@@ -38,7 +41,6 @@ struct Pod {
     template: Yaml,
     /// The index of its address, which is also its uid.
     host: usize,
-    is_published: bool,
 }
 
 pub(crate) struct Cluster<'a> {
@@ -48,6 +50,8 @@ pub(crate) struct Cluster<'a> {
     pub(crate) endpoints: Endpoints,
     manifest: Manifest,
     pods: BTreeMap<usize, Pod>,
+    /// The index of the address that DNS shows for each ordinal.
+    records: BTreeMap<usize, usize>,
     /// The number of pods of the stateful set so far.
     pub(crate) pods_created: usize,
     jobs_created: usize,
@@ -67,6 +71,7 @@ pub(crate) fn run(
             endpoints: Endpoints::default(),
             manifest: Manifest::render(&[])?,
             pods: BTreeMap::new(),
+            records: BTreeMap::new(),
             pods_created: 0,
             jobs_created: 0,
         };
@@ -82,14 +87,23 @@ pub(crate) fn run(
 // Helm and the controllers.
 impl Cluster<'_> {
     pub(crate) fn install(&mut self, values: &[&str]) -> Result<()> {
-        self.apply(Manifest::render(values)?)?;
-        self.roll_out()
+        self.deploy(Manifest::render(values)?, "post-install")
     }
 
     pub(crate) fn upgrade(&mut self, values: &[&str]) -> Result<()> {
         let manifest = Manifest::render(values)?;
-        let after = manifest.hook("post-upgrade")?.clone();
         self.run_job(manifest.hook("pre-upgrade")?)?;
+        self.deploy(manifest, "post-upgrade")
+    }
+
+    /// Deletes all pods. Their claims and the chart's Secret stay.
+    pub(crate) fn uninstall(&mut self) -> Result<()> {
+        let ordinals: Vec<usize> = self.pods.keys().copied().collect();
+        ordinals.into_iter().try_for_each(|ordinal| self.delete(ordinal))
+    }
+
+    fn deploy(&mut self, manifest: Manifest, hook: &str) -> Result<()> {
+        let after = manifest.hook(hook)?.clone();
         self.apply(manifest)?;
         // Without --wait, Helm starts the hook before the pods exist.
         let job = self.start_job(&after)?;
@@ -139,8 +153,12 @@ impl Cluster<'_> {
     }
 
     pub(crate) fn run_backup(&mut self) -> Result<String> {
+        finish(self.start_backup()?)
+    }
+
+    pub(crate) fn start_backup(&mut self) -> Result<Container> {
         let job = &self.manifest.first("CronJob")?["spec"]["jobTemplate"];
-        self.run_job(&job["spec"]["template"]["spec"].clone())
+        self.start_job(&job["spec"]["template"]["spec"].clone())
     }
 
     /// Returns the job's log, also in the error if it fails.
@@ -156,25 +174,40 @@ impl Cluster<'_> {
 
 // The kubelet and DNS.
 impl Cluster<'_> {
-    /// Starts a pod at a new address. Its name does not resolve yet.
+    /// Starts a pod at a new address. DNS does not show that address yet.
     pub(crate) fn create(&mut self, ordinal: usize) -> Result<()> {
         self.pods_created += 1;
         let (host, template) = (self.pods_created, self.manifest.servers()?["template"].clone());
         ensure!(host < HOSTS, "no address is left");
         let container = self.start(&template["spec"], &format!("{NAME}-{ordinal}"), host, host)?;
-        self.pods.insert(ordinal, Pod { container, template, host, is_published: false });
+        self.pods.insert(ordinal, Pod { container, template, host });
         self.update_network()
     }
 
     /// Makes the names of all pods resolve.
     pub(crate) fn publish(&mut self) -> Result<()> {
-        self.pods.values_mut().for_each(|pod| pod.is_published = true);
+        self.records = self.pods.iter().map(|(ordinal, pod)| (*ordinal, pod.host)).collect();
         self.update_network()
+    }
+
+    /// Makes no name resolve.
+    pub(crate) fn unpublish(&mut self) -> Result<()> {
+        self.records.clear();
+        self.update_network()
+    }
+
+    /// Replaces a pod. DNS shows its old address until the next [`Cluster::publish`].
+    pub(crate) fn replace_with_stale_record(&mut self, ordinal: usize) -> Result<()> {
+        let old = self.pod(ordinal)?.host;
+        self.delete(ordinal)?;
+        self.records.insert(ordinal, old);
+        self.create(ordinal)
     }
 
     /// Ends a pod with SIGTERM, as an eviction does. Its claim stays.
     pub(crate) fn delete(&mut self, ordinal: usize) -> Result<()> {
         let mut pod = self.pods.remove(&ordinal).context("no such pod")?;
+        self.records.remove(&ordinal);
         let code = pod.container.stop()?;
         ensure!(code == 143, "pod {ordinal} exited with {code}:\n{}", pod.container.logs()?);
         self.update_network()
@@ -230,23 +263,27 @@ impl Cluster<'_> {
         let id = |key: &str| -> Result<u32> {
             Ok(pod["securityContext"][key].as_i64().context("no id")?.try_into()?)
         };
-        let variable = |it: &Yaml| {
-            let value = match (it["value"].as_str(), &it["valueFrom"]["fieldRef"]["fieldPath"]) {
-                (Some(value), _) => value,
-                (None, field) if text(field) == "metadata.name" => name,
+        let mut env = Vec::new();
+        for it in items(&container["env"]) {
+            let field = text(&it["valueFrom"]["fieldRef"]["fieldPath"]);
+            let value = match (it["value"].as_str(), field) {
+                (Some(value), _) => expand(value, &env),
+                (None, "metadata.name") => name.to_owned(),
+                (None, "status.podIPs") => Network::address(host).to_string(),
                 _ => bail!("unsupported variable {it:?}"),
             };
-            Ok((text(&it["name"]).to_owned(), value.to_owned()))
-        };
+            env.push((text(&it["name"]).to_owned(), value));
+        }
+        let arguments = strings(&container["args"])?.iter().map(|it| expand(it, &env)).collect();
         let spec = Spec {
             user: Some((id("runAsUser")?, id("runAsGroup")?)),
             groups: vec![id("fsGroup")?],
-            env: items(&container["env"]).iter().map(variable).collect::<Result<_>>()?,
+            env,
             entrypoint: Some(strings(&container["command"])?),
-            command: Some(strings(&container["args"])?),
+            command: Some(arguments),
             mounts: self.storage.mounts(pod, name, uid)?,
             hostname: name.to_owned(),
-            hosts_file: Some(self.storage.path("dns", "hosts")),
+            hosts_file: Some(self.write_hosts(host, name)?),
             anonymous_volumes: false,
             read_only: container["securityContext"]["readOnlyRootFilesystem"].as_bool()
                 == Some(true),
@@ -254,19 +291,36 @@ impl Cluster<'_> {
         self.image.run(self.network, host, &spec)
     }
 
-    /// Updates the names and the client service, and drops packets to the addresses of old pods.
-    fn update_network(&self) -> Result<()> {
-        let published = self.pods.iter().filter(|(_, pod)| pod.is_published);
-        let line = |(ordinal, pod): (&usize, &Pod)| {
-            format!("{} {}\n", Network::address(pod.host), host_name(*ordinal))
-        };
+    /// Writes the `/etc/hosts` of the pod `name`, which stands in for DNS. As with the kubelet's
+    /// file, the pod's own name always has its address, unless it is written with a final dot.
+    fn write_hosts(&self, host: usize, name: &str) -> Result<PathBuf> {
+        let own = format!("{name}.{DOMAIN}");
+        let mut names = format!("127.0.0.1 localhost\n{} {own}\n", Network::address(host));
+        for (ordinal, record) in &self.records {
+            let name = host_name(*ordinal);
+            let alias = if name == own { "" } else { &name };
+            writeln!(names, "{} {name}. {alias}", Network::address(*record))?;
+        }
         // The file is mounted, so it is written in place. Its size is constant, so it is never
         // truncated while a pod reads it.
-        let names = published.map(line).collect::<String>();
-        let names = format!("127.0.0.1 localhost\n{names:1023}\n");
+        let names = format!("{names:2047}\n");
         let mut options = fs::File::options();
-        let path = self.storage.path("dns", "hosts");
-        options.create(true).truncate(false).write(true).open(path)?.write_all(names.as_bytes())?;
+        let path = self.storage.path("dns", &host.to_string());
+        options
+            .create(true)
+            .truncate(false)
+            .write(true)
+            .open(&path)?
+            .write_all(names.as_bytes())?;
+        Ok(path)
+    }
+
+    /// Updates the names and the client service, and drops packets to the addresses of old pods.
+    fn update_network(&self) -> Result<()> {
+        self.write_hosts(0, "job")?;
+        for (ordinal, pod) in &self.pods {
+            self.write_hosts(pod.host, &format!("{NAME}-{ordinal}"))?;
+        }
 
         let used: Vec<usize> = self.pods.values().map(|pod| pod.host).collect();
         let address = |host: &usize| SocketAddr::from((Network::address(*host), 2181));
@@ -316,7 +370,16 @@ impl Cluster<'_> {
     }
 }
 
-fn finish(mut job: Container) -> Result<String> {
+/// Replaces `$(NAME)` and `$$` as the kubelet does.
+fn expand(value: &str, env: &[(String, String)]) -> String {
+    let substitute = |part: &str| {
+        env.iter().fold(part.to_owned(), |part, (name, it)| part.replace(&format!("$({name})"), it))
+    };
+    value.split("$$").map(substitute).collect::<Vec<_>>().join("$")
+}
+
+/// Waits for a job, and returns its log.
+pub(crate) fn finish(mut job: Container) -> Result<String> {
     let code = job.wait();
     let logs = job.logs()?;
     ensure!(matches!(code, Ok(0)), "the job ended with {code:?}:\n{logs}");

@@ -1,5 +1,8 @@
 //! The first start, restarts and lost volumes.
 
+use std::thread;
+use std::time::{Duration, Instant};
+
 use anyhow::{Result, ensure};
 
 use crate::Scenario;
@@ -10,6 +13,7 @@ use crate::writer::Writer;
 pub(crate) const SCENARIOS: &[Scenario] = scenarios![
     pods_start_before_their_names_resolve,
     restarts_keep_the_members_and_the_data,
+    a_pod_is_not_ready_while_its_old_address_may_be_cached,
     a_pod_that_lost_its_volume_does_not_vote,
     an_empty_majority_founds_no_second_ensemble,
     any_uid_runs_with_sasl_metrics_and_its_own_password,
@@ -67,6 +71,29 @@ fn restarts_keep_the_members_and_the_data(cluster: &mut Cluster<'_>) -> Result<(
     Ok(())
 }
 
+fn a_pod_is_not_ready_while_its_old_address_may_be_cached(cluster: &mut Cluster<'_>) -> Result<()> {
+    let cache_time = Duration::from_secs(2);
+    cluster.install(&[&format!("dnsCacheSeconds={}", cache_time.as_secs())])?;
+    // The server with the highest id connects to the others, so it serves without a record.
+    cluster.replace_with_stale_record(2)?;
+    compat::wait_until("the new pod serves", DEADLINE, || {
+        Ok(cluster.exec(2, &["rookeeper", "4lw", "--server=127.0.0.1:2181", "srvr"])?.code == 0)
+    })?;
+    ensure!(!cluster.passes(2, "readinessProbe")?);
+    thread::sleep(cache_time);
+    ensure!(!cluster.passes(2, "readinessProbe")?);
+
+    let published = Instant::now();
+    cluster.publish()?;
+    cluster.wait_until_ready(2)?;
+    ensure!(published.elapsed() >= cache_time);
+
+    // An outage of DNS takes no pod out of the service.
+    cluster.unpublish()?;
+    ensure!(cluster.passes(2, "readinessProbe")?);
+    Ok(())
+}
+
 fn a_pod_that_lost_its_volume_does_not_vote(cluster: &mut Cluster<'_>) -> Result<()> {
     cluster.install(&[])?;
     // Pod 2 misses the writes, so with an empty pod 0 it would be a quorum that lacks them.
@@ -114,16 +141,21 @@ fn any_uid_runs_with_sasl_metrics_and_its_own_password(cluster: &mut Cluster<'_>
         r#"Server {{ {module} user_app="pw"; }}; Client {{ {module} username="app" password="pw"; }};"#
     );
     let files = [("password", "a $b:\\c'\n".into()), ("jaas.conf", jaas.into_bytes())];
-    cluster.storage.project("secret", "own", &files)?;
     let values = "auth.existingSecret=own,metrics.enabled=true,\
         podSecurityContext.runAsUser=12345,podSecurityContext.runAsGroup=0,\
+        config.ssl\\.keyStore\\.password=a$$b$(POD_NAME)$,\
         config.sessionRequireClientSASLAuth=true,\
         config.authProvider\\.sasl=org.apache.zookeeper.server.auth.SASLAuthenticationProvider,\
         extraVolumes[0].name=jaas,extraVolumes[0].secret.secretName=own,\
         extraVolumeMounts[0].name=jaas,extraVolumeMounts[0].mountPath=/jaas,\
         extraEnv[0].name=JVMFLAGS,\
         extraEnv[0].value=-Djava.security.auth.login.config=/jaas/jaas.conf";
+    // Argo CD runs this hook before it creates the application's Secrets.
+    cluster.run_job(Manifest::render(&[values])?.hook("pre-upgrade")?)?;
+    cluster.storage.project("secret", "own", &files)?;
     cluster.install(&[values, "replicaCount=1"])?;
+    let config = cluster.exec(0, &["printenv", "CHART_CONFIG"])?.stdout;
+    ensure!(config.contains("password=a$$b$(POD_NAME)$\n"), "{config}");
     cluster.upgrade(&[values])?;
     cluster.check_voters(3)?;
     let anonymous = cluster.exec(0, &["env", "JVMFLAGS=", "rookeeper", "ls", "/"])?;

@@ -37,13 +37,8 @@ fn trial(name: &str, test: impl FnOnce() -> Result<()> + Send + 'static) -> Tria
 
 fn main() -> Result<ExitCode> {
     let image = Image::build()?;
-    let mut trials = vec![
-        trial("helm::templates::invalid_values", templates::invalid_values_are_refused),
-        trial(
-            "helm::templates::monitoring",
-            templates::the_rules_select_the_job_of_the_service_monitor,
-        ),
-    ];
+    let mut trials: Vec<_> =
+        templates::CHECKS.iter().map(|(name, test)| trial(name, *test)).collect();
     for (name, test) in
         [backup::SCENARIOS, lifecycle::SCENARIOS, scaling::SCENARIOS, tls::SCENARIOS].concat()
     {

@@ -11,6 +11,7 @@ pub(crate) const SCENARIOS: &[Scenario] = scenarios![
     scaling_loses_no_write_and_restarts_no_pod,
     a_removed_pod_that_restarts_stays_removed,
     scaling_down_is_refused_if_it_would_lose_the_quorum,
+    an_installation_on_old_volumes_gets_its_own_voters,
 ];
 
 fn scaling_loses_no_write_and_restarts_no_pod(cluster: &mut Cluster<'_>) -> Result<()> {
@@ -70,4 +71,16 @@ fn scaling_down_is_refused_if_it_would_lose_the_quorum(cluster: &mut Cluster<'_>
     cluster.check_voters(1)?;
     cluster.upgrade(&[])?;
     cluster.check_voters(3).map(drop)
+}
+
+fn an_installation_on_old_volumes_gets_its_own_voters(cluster: &mut Cluster<'_>) -> Result<()> {
+    cluster.install(&["replicaCount=1"])?;
+    cluster.admin(&["create", "/kept", "value"])?;
+    for count in [5, 3] {
+        cluster.uninstall()?;
+        cluster.install(&[&format!("replicaCount={count}")])?;
+        cluster.check_voters(count)?;
+        ensure!(cluster.admin(&["get", "/kept"])? == "value");
+    }
+    Ok(())
 }

@@ -4,10 +4,23 @@ use std::fs;
 
 use anyhow::{Result, ensure};
 use compat::workspace;
+use yaml_rust2::Yaml;
 
-use crate::chart::{Manifest, items, text};
+use crate::chart::{Manifest, entries, items, text};
 
-pub(crate) fn invalid_values_are_refused() -> Result<()> {
+/// A test that needs no pod, and its name.
+type Check = (&'static str, fn() -> Result<()>);
+
+pub(crate) const CHECKS: &[Check] = scenarios![
+    invalid_values_are_refused,
+    the_rules_select_the_job_of_the_service_monitor,
+    two_ensembles_of_one_release_select_only_their_own_pods,
+    the_secret_is_kept,
+    the_first_hook_needs_no_object_of_the_upgrade,
+    global_values_take_effect,
+];
+
+fn invalid_values_are_refused() -> Result<()> {
     for (value, cause) in [
         ("replicaCount=0", "replicaCount"),
         ("replicas=3", "replicas"),
@@ -18,6 +31,8 @@ pub(crate) fn invalid_values_are_refused() -> Result<()> {
         ("backup.enabled=true", "needs backup.claimName"),
         ("restore.claimName=a,restore.path=b", "replicaCount=1"),
         ("metrics.dashboard.enabled=true", "needs metrics.enabled"),
+        ("scaling.before.emptyVolumes={a}", "not in extraVolumes"),
+        ("global.imagePullSecrets=a", "imagePullSecrets"),
     ] {
         let error = Manifest::render(&[value]).err().map(|it| it.to_string()).unwrap_or_default();
         ensure!(error.contains(cause), "{value}: {error}");
@@ -25,7 +40,7 @@ pub(crate) fn invalid_values_are_refused() -> Result<()> {
     Ok(())
 }
 
-pub(crate) fn the_rules_select_the_job_of_the_service_monitor() -> Result<()> {
+fn the_rules_select_the_job_of_the_service_monitor() -> Result<()> {
     let manifest = Manifest::render(&[
         "metrics.enabled=true",
         "metrics.serviceMonitor.enabled=true",
@@ -40,7 +55,101 @@ pub(crate) fn the_rules_select_the_job_of_the_service_monitor() -> Result<()> {
     for expression in rules.iter().map(|rule| text(&rule["expr"])) {
         ensure!(expression.contains(&selector) && !expression.contains("job=~"), "{expression}");
     }
+    let absent = &manifest.first("PrometheusRule")?["spec"]["groups"][1]["rules"][0];
+    ensure!(text(&absent["expr"]) == format!("absent(up{{{selector}}})"), "{absent:?}");
     let dashboard = read("dashboard.json")?;
     ensure!(manifest.all("ConfigMap").any(|it| text(&it["data"]["rookeeper.json"]) == dashboard));
+    Ok(())
+}
+
+/// Returns all label selectors below `value`.
+fn selectors(value: &Yaml) -> Vec<&Yaml> {
+    let mut found: Vec<_> = items(value).iter().flat_map(selectors).collect();
+    for (key, child) in value.as_hash().into_iter().flatten() {
+        if matches!(text(key), "selector" | "matchLabels") && child["matchLabels"].is_badvalue() {
+            found.push(child);
+        } else {
+            found.extend(selectors(child));
+        }
+    }
+    found
+}
+
+fn two_ensembles_of_one_release_select_only_their_own_pods() -> Result<()> {
+    let render = |name| {
+        Manifest::render(&[name, "metrics.enabled=true,metrics.serviceMonitor.enabled=true"])
+    };
+    let (own, other) = (render("fullnameOverride=za")?, render("fullnameOverride=zb")?);
+    let selects = |selector: &Yaml, manifest: &Manifest| -> Result<bool> {
+        let pod = &manifest.servers()?["template"];
+        Ok(manifest.all("Service").chain([pod]).any(|object| {
+            entries(selector).all(|(key, it)| text(&object["metadata"]["labels"][key]) == it)
+        }))
+    };
+    for kind in ["StatefulSet", "Service", "PodDisruptionBudget", "NetworkPolicy", "ServiceMonitor"]
+    {
+        let found: Vec<_> = own.all(kind).flat_map(selectors).collect();
+        ensure!(!found.is_empty(), "{kind} has no selector");
+        for selector in found {
+            ensure!(
+                selects(selector, &own)? && !selects(selector, &other)?,
+                "{kind}: {selector:?}"
+            );
+        }
+    }
+    Ok(())
+}
+
+fn the_secret_is_kept() -> Result<()> {
+    let manifest = Manifest::render(&[])?;
+    let annotations = &manifest.first("Secret")?["metadata"]["annotations"];
+    ensure!(text(&annotations["helm.sh/resource-policy"]) == "keep");
+    Ok(())
+}
+
+fn the_first_hook_needs_no_object_of_the_upgrade() -> Result<()> {
+    let values = "serviceAccountName=new,priorityClassName=new,\
+        extraEnv[0].name=A,extraEnv[0].valueFrom.secretKeyRef.name=new,\
+        extraEnv[1].name=B,extraEnv[1].valueFrom.configMapKeyRef.name=new,\
+        extraVolumes[0].name=a,extraVolumes[0].secret.secretName=new,\
+        extraVolumes[1].name=b,extraVolumes[1].configMap.name=new,\
+        extraVolumes[2].name=c,extraVolumes[2].projected.sources[0].secret.name=new,\
+        extraVolumes[3].name=d,extraVolumes[3].persistentVolumeClaim.claimName=new,\
+        scaling.before.emptyVolumes={d}";
+    let manifest = Manifest::render(&[values])?;
+    ensure!(count_required(manifest.hook("pre-upgrade")?) == 0);
+    ensure!(count_required(manifest.hook("post-upgrade")?) == 8);
+    ensure!(count_required(&manifest.servers()?["template"]) == 8);
+
+    let manifest = Manifest::render(&[values, "scaling.before.serviceAccountName=old"])?;
+    ensure!(text(&manifest.hook("pre-upgrade")?["serviceAccountName"]) == "old");
+    Ok(())
+}
+
+/// Counts the references to objects with the name `new` that are not optional.
+fn count_required(value: &Yaml) -> usize {
+    if value["optional"].as_bool() == Some(true) {
+        return 0;
+    }
+    let children = value.as_hash().into_iter().flatten().map(|(_, child)| child);
+    usize::from(text(value) == "new")
+        + children.chain(items(value)).map(count_required).sum::<usize>()
+}
+
+fn global_values_take_effect() -> Result<()> {
+    let values = "global.imageRegistry=mirror.example.com,global.storageClass=fast,\
+        global.imagePullSecrets[0]=b,global.imagePullSecrets[1].name=c,\
+        image.pullSecrets[0].name=a,image.tag=v1";
+    for repository in ["ghcr.io/team/zk", "localhost/team/zk", "registry:5000/team/zk", "team/zk"] {
+        let manifest = Manifest::render(&[values, &format!("image.repository={repository}")])?;
+        for pod in [&manifest.servers()?["template"]["spec"], manifest.hook("pre-upgrade")?] {
+            let image = text(&pod["containers"][0]["image"]);
+            ensure!(image == "mirror.example.com/team/zk:v1", "{image}");
+            let secrets = items(&pod["imagePullSecrets"]).iter().map(|it| text(&it["name"]));
+            ensure!(secrets.eq(["a", "b", "c"]));
+        }
+        let claim = &manifest.servers()?["volumeClaimTemplates"][0]["spec"];
+        ensure!(text(&claim["storageClassName"]) == "fast");
+    }
     Ok(())
 }

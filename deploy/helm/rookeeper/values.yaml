@@ -14,6 +14,9 @@ image:
 fullnameOverride: ""
 clusterDomain: cluster.local
 
+# How long the cluster's DNS may cache a pod's old address. A new pod is not ready before then.
+dnsCacheSeconds: 30
+
 # Keys of zoo.cfg. The chart refuses those that it sets itself.
 config:
   tickTime: 2000
@@ -69,7 +72,7 @@ podDisruptionBudget:
   enabled: true
 
 networkPolicy:
-  # Admits only the release's own pods to the quorum, election and admin ports.
+  # Admits only the ensemble's own pods to the quorum, election and admin ports.
   enabled: true
   # The peers that may reach the client ports and the metrics port. An empty list admits all.
   clients: []
@@ -94,6 +97,12 @@ metrics:
 scaling:
   # The time for adding or removing members. Keep it below Helm's --timeout.
   timeoutSeconds: 240
+  # The job that runs before an upgrade, when the objects that the upgrade creates do not exist yet.
+  before:
+    # An existing ServiceAccount. The default is the namespace's, not serviceAccountName.
+    serviceAccountName: ""
+    # The names of extraVolumes that this job replaces with empty directories.
+    emptyVolumes: []
 
 backup:
   enabled: false
@@ -102,6 +111,8 @@ backup:
   schedule: "0 3 * * *"
   # The number of archives to keep.
   keep: 7
+  # For how long the job tries again if no member gives a snapshot.
+  retrySeconds: 120
   timeoutSeconds: 3600
 
 # Fills the empty volume of a release with replicaCount=1.
@@ -142,3 +153,7 @@ podLabels: {}
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
+
+# Shared with a parent chart. The chart reads imageRegistry, imagePullSecrets, storageClass and
+# defaultStorageClass.
+global: {}

@@ -1,13 +1,13 @@
 #!/bin/bash
 # Writes a verified archive to /backup, and then deletes all but the newest KEEP:
 #
-#   backup.sh KEEP
+#   backup.sh KEEP RETRY_SECONDS
 set -euo pipefail
 shopt -s nullglob
 # shellcheck source-path=SCRIPTDIR
 source "${0%/*}/common.sh"
 
-readonly KEEP=$1
+readonly KEEP=$1 RETRY_SECONDS=$2
 COUNT=$(replica_count)
 ARCHIVE=$CHART_NAME-$(date -u +%Y%m%dT%H%M%SZ).tar
 readonly UNFINISHED=/backup/.$CHART_NAME-unfinished
@@ -24,14 +24,24 @@ back_up_from() {
     as_super_user 1 backup --no-sync "${source[@]}" "$UNFINISHED/$ARCHIVE"
 }
 
+back_up_from_any() {
+  local id
+  for id in $(seq "$COUNT"); do
+    back_up_from "$(host_of "$id")" && return
+  done
+  return 1
+}
+
 trap 'exit 143' TERM INT
 trap 'rm -rf "$UNFINISHED"' EXIT
 # A job that was killed may have left a partial download.
 rm -rf "$UNFINISHED"
 mkdir "$UNFINISHED"
-for id in $(seq "$COUNT"); do
-  back_up_from "$(host_of "$id")" && break
-  ((id < COUNT)) || fail "no member gave a snapshot; the old archives remain"
+# A network policy can take a while to admit a new pod.
+until back_up_from_any; do
+  ((SECONDS < RETRY_SECONDS)) || fail "no member gave a snapshot; the old archives remain"
+  log "no member gave a snapshot; retrying"
+  sleep 2
 done
 mv "$UNFINISHED/$ARCHIVE" /backup/
 sync /backup

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Makes servers 1 to COUNT the voters. Helm runs it before and after each upgrade and rollback:
+# Makes servers 1 to COUNT the voters. Helm runs it before and after each upgrade and rollback, and
+# after an installation, whose volumes may be from a release with other voters:
 #
 #   scale.sh before COUNT SECONDS    removes the other members, while their pods still run
 #   scale.sh after COUNT SECONDS     adds the new ones too, once their pods have caught up

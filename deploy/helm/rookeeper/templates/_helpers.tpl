@@ -27,18 +27,20 @@ rookeeper/{{ .Release.Namespace }}/{{ include "rookeeper.name" . }}
 {{ if .Values.tls.quorum.secretName }}quorum{{ else if .Values.tls.client.secretName }}client{{ end }}
 {{- end }}
 
-{{- define "rookeeper.releaseLabels" -}}
+{{/* A parent chart can have several ensembles in one release. */}}
+{{- define "rookeeper.ensembleLabels" -}}
 app.kubernetes.io/name: rookeeper
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
+rookeeper/ensemble: {{ include "rookeeper.name" . | quote }}
 {{- end }}
 
 {{- define "rookeeper.serverLabels" -}}
-{{ include "rookeeper.releaseLabels" . }}
+{{ include "rookeeper.ensembleLabels" . }}
 app.kubernetes.io/component: server
 {{- end }}
 
 {{- define "rookeeper.labels" -}}
-{{ include "rookeeper.releaseLabels" . }}
+{{ include "rookeeper.ensembleLabels" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | replace "+" "_" | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}

@@ -12,13 +12,26 @@ securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 {{ $key }}: {{ toJson . }}
 {{- end }}
 {{- end }}
-{{- with .Values.image.pullSecrets }}
+{{- $secrets := .Values.image.pullSecrets | default list }}
+{{- range (.Values.global).imagePullSecrets }}
+{{- $secrets = append $secrets (ternary (dict "name" .) . (kindIs "string" .)) }}
+{{- end }}
+{{- with uniq $secrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
+{{- define "rookeeper.repository" -}}
+{{- with (.Values.global).imageRegistry -}}
+{{- /* The first component is a registry if it has a dot or a port, or is localhost. */ -}}
+{{ trimSuffix "/" . }}/{{ regexReplaceAll "^([^/]*[.:][^/]*|localhost)/" $.Values.image.repository "" }}
+{{- else -}}
+{{ .Values.image.repository }}
+{{- end -}}
+{{- end }}
+
 {{- define "rookeeper.container" -}}
-image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+image: {{ printf "%s:%s" (include "rookeeper.repository" .) (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
 terminationMessagePolicy: FallbackToLogsOnError
@@ -80,5 +93,37 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
 {{- with .Values.extraVolumes }}
 {{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/*
+Changes a copy of the values, so that a pod can start before the objects that they name exist. A
+parent chart or an Argo CD application creates those only after the hook.
+*/}}
+{{- define "rookeeper.makeEarly" -}}
+{{- $_ := set . "serviceAccountName" .scaling.before.serviceAccountName }}
+{{- $_ := set . "priorityClassName" "" }}
+{{- $references := list }}
+{{- range .extraEnv }}
+  {{- $references = concat $references (list (.valueFrom).secretKeyRef (.valueFrom).configMapKeyRef) }}
+{{- end }}
+{{- $volumes := list }}
+{{- $names := list }}
+{{- range .extraVolumes }}
+  {{- $names = append $names .name }}
+  {{- $isEmpty := has .name $.scaling.before.emptyVolumes }}
+  {{- $volumes = append $volumes (ternary (dict "name" .name "emptyDir" dict) . $isEmpty) }}
+  {{- range append ((.projected).sources | default list) . }}
+    {{- $references = concat $references (list .secret .configMap) }}
+  {{- end }}
+{{- end }}
+{{- $_ := set . "extraVolumes" $volumes }}
+{{- range compact $references }}
+  {{- $_ := set . "optional" true }}
+{{- end }}
+{{- range .scaling.before.emptyVolumes }}
+  {{- if not (has . $names) }}
+    {{- fail (printf "scaling.before.emptyVolumes names %s, which is not in extraVolumes" .) }}
+  {{- end }}
 {{- end }}
 {{- end }}

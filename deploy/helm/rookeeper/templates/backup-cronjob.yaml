@@ -16,7 +16,7 @@ spec:
       template:
         metadata:
           labels:
-            {{- include "rookeeper.releaseLabels" . | nindent 12 }}
+            {{- include "rookeeper.ensembleLabels" . | nindent 12 }}
             app.kubernetes.io/component: backup
             {{- with .Values.podLabels }}
             {{- toYaml . | nindent 12 }}
@@ -27,7 +27,8 @@ spec:
           containers:
             - name: backup
               {{- include "rookeeper.container" . | nindent 14 }}
-              command: [/chart/backup.sh, {{ .Values.backup.keep | int | quote }}]
+              command: [/chart/backup.sh]
+              args: [{{ .Values.backup.keep | int | quote }}, {{ .Values.backup.retrySeconds | int | quote }}]
               env:
                 - name: CHART_ADMIN_TLS
                   value: {{ include "rookeeper.adminTls" . | quote }}

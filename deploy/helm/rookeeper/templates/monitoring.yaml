@@ -18,7 +18,7 @@ metadata:
 spec:
   selector:
     matchLabels:
-      {{- include "rookeeper.releaseLabels" . | nindent 6 }}
+      {{- include "rookeeper.ensembleLabels" . | nindent 6 }}
       app.kubernetes.io/component: members
   endpoints:
     - port: metrics
@@ -42,7 +42,20 @@ metadata:
     {{- end }}
 {{- /* Each release alerts only on its own members. */}}
 {{- $rules := .Files.Get "monitoring/alerts.yml" | replace `job=~"rookeeper.*"` (printf "job=%q" (include "rookeeper.job" .)) }}
-spec: {{- fromYaml $rules | toYaml | nindent 2 }}
+spec:
+  groups:
+    {{- (fromYaml $rules).groups | toYaml | nindent 4 }}
+    # A pod without an address is no target, so the other rules have no series for it.
+    - name: rookeeper-kubernetes
+      rules:
+        - alert: RookeeperNoTargets
+          expr: absent(up{job={{ include "rookeeper.job" . | quote }}})
+          for: 1m
+          labels:
+            severity: critical
+          annotations:
+            summary: {{ printf "Prometheus finds no member of %s." (include "rookeeper.job" .) | quote }}
+            description: Check that the pods are scheduled, and that Prometheus selects the ServiceMonitor.
 {{- end }}
 {{- if .Values.metrics.dashboard.enabled }}
 ---

@@ -14,7 +14,7 @@ spec:
     # The members and the jobs.
     - from:
         - podSelector:
-            matchLabels: {{- include "rookeeper.releaseLabels" . | nindent 14 }}
+            matchLabels: {{- include "rookeeper.ensembleLabels" . | nindent 14 }}
     - ports: [{port: 2181}, {port: 2281}]
       {{- with .Values.networkPolicy.clients }}
       from: {{- toYaml . | nindent 8 }}

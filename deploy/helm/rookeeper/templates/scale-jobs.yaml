@@ -1,5 +1,10 @@
-{{- range $phase, $events := dict "before" "pre-upgrade,pre-rollback" "after" "post-upgrade,post-rollback" }}
-{{- with $ }}
+{{- range $phase, $events := dict "before" "pre-upgrade,pre-rollback" "after" "post-install,post-upgrade,post-rollback" }}
+{{- $isEarly := eq $phase "before" }}
+{{- $values := deepCopy $.Values }}
+{{- if $isEarly }}
+{{- $_ := include "rookeeper.makeEarly" $values }}
+{{- end }}
+{{- with dict "Values" $values "Release" $.Release "Chart" $.Chart "isEarly" $isEarly }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -18,7 +23,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "rookeeper.releaseLabels" . | nindent 8 }}
+        {{- include "rookeeper.ensembleLabels" . | nindent 8 }}
         app.kubernetes.io/component: scale
         {{- with .Values.podLabels }}
         {{- toYaml . | nindent 8 }}
@@ -29,7 +34,7 @@ spec:
       containers:
         - name: scale
           {{- include "rookeeper.container" . | nindent 10 }}
-          {{- if eq $phase "before" }}
+          {{- if $isEarly }}
           # Argo CD runs this hook before the installation too.
           command: [bash, -c, 'test ! -e "$0" || exec "$0" "$@"', /chart/scale.sh]
           {{- else }}
@@ -39,7 +44,6 @@ spec:
           env: {{- include "rookeeper.env" . | nindent 12 }}
           resources: {{- toYaml .Values.jobResources | nindent 12 }}
           volumeMounts: {{- include "rookeeper.volumeMounts" . | nindent 12 }}
-      {{- $context := dict "Values" .Values "Release" .Release "isEarly" (eq $phase "before") }}
-      volumes: {{- include "rookeeper.volumes" $context | nindent 8 }}
+      volumes: {{- include "rookeeper.volumes" . | nindent 8 }}
 {{- end }}
 {{- end }}

@@ -18,7 +18,6 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
-  minReadySeconds: 5
   selector:
     matchLabels: {{- include "rookeeper.serverLabels" . | nindent 6 }}
   template:
@@ -58,21 +57,25 @@ spec:
         - name: rookeeper
           {{- include "rookeeper.container" . | nindent 10 }}
           command: [/chart/start.sh]
+          {{- /* The kubelet expands $(NAME) and $$ in arguments and variables. */}}
           {{- with $restore.args }}
-          args: {{ toJson . }}
+          args: {{ toJson . | replace "$" "$$" }}
           {{- end }}
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: POD_IPS
+              valueFrom:
+                fieldRef: {fieldPath: status.podIPs}
             # Not in the ConfigMap: a container that restarts during an upgrade must get the
             # configuration that fits its pod's volumes.
             - name: CHART_CONFIG
               value: |-
-                {{- include "rookeeper.config" . | trim | nindent 16 }}
+                {{- include "rookeeper.config" . | trim | replace "$" "$$" | nindent 16 }}
             {{- with $restore.path }}
             - name: CHART_RESTORE_PATH
-              value: {{ quote . }}
+              value: {{ replace "$" "$$" . | quote }}
             {{- end }}
             {{- include "rookeeper.env" . | nindent 12 }}
           ports:
@@ -105,7 +108,7 @@ spec:
             failureThreshold: 6
           readinessProbe:
             exec:
-              command: [rookeeper, 4lw, --server, "127.0.0.1:2181", srvr]
+              command: [/chart/ready.sh, {{ .Values.dnsCacheSeconds | int | quote }}]
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 2
@@ -129,8 +132,8 @@ spec:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
-        storageClassName: {{ quote . }}
+        {{- with coalesce (.Values.global).storageClass .Values.persistence.storageClass (.Values.global).defaultStorageClass }}
+        storageClassName: {{ ternary "" . (eq . "-") | quote }}
         {{- end }}
         resources:
           requests:
