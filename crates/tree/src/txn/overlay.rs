@@ -2,17 +2,18 @@
 //!
 //! # Invariants
 //! - The tree plus the overlay equals the tree after all pending transactions.
-//! - An entry stays until the last transaction that changes it is applied.
-//! - A failed request leaves the overlay unchanged: an undo log rolls its changes back.
+//! - A change stays until its transaction is applied. The index has the last change of each path.
+//! - A failed request leaves the overlay unchanged: its changes are rolled back.
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
-use alloc::vec::Vec;
+use core::hash::BuildHasher;
 
 use base::{SessionId, Zxid, mutant};
 use foldhash::quality::FixedState;
-use hashbrown::HashMap;
-use hashbrown::hash_map::{Entry, EntryRef};
+use hashbrown::hash_table::Entry;
+use hashbrown::{HashMap, HashTable};
 use wire::{Acl, ErrorCode, Perms, StatPersisted};
 
 use crate::acl::table::AclList;
@@ -55,31 +56,81 @@ impl PendingNode {
 
 type Path = Arc<str>;
 
+/// The state in which a pending transaction leaves one node.
+struct Change {
+    path: Box<str>,
+    /// The hash of `path`.
+    hash: u64,
+    node: PendingNode,
+    /// The number of the change to the same path that this one has replaced in the index.
+    replaced: Option<usize>,
+}
+
+/// The pending changes in zxid order. They are numbered consecutively, and numbers wrap around.
+#[derive(Default)]
+struct Changes {
+    queue: VecDeque<Change>,
+    first_number: usize,
+}
+
+impl Changes {
+    fn get(&self, number: usize) -> &Change {
+        &self.queue[number.wrapping_sub(self.first_number)]
+    }
+
+    fn next_number(&self) -> usize {
+        self.first_number.wrapping_add(self.queue.len())
+    }
+}
+
+/// The ephemerals that pending transactions change and that will exist, by session.
+struct PendingEphemerals(HashMap<SessionId, BTreeSet<Path>, FixedState>);
+
+impl PendingEphemerals {
+    fn add(&mut self, tree: &Tree, change: &Change) {
+        let owner = Owner::read(change.node.stat.ephemeral_owner, tree.options.types);
+        if let (Owner::Session(session), true) = (owner, change.node.exists) {
+            self.0.entry(session).or_default().insert(Path::from(&*change.path));
+        }
+    }
+
+    fn remove(&mut self, change: &Change) {
+        let session = SessionId(change.node.stat.ephemeral_owner);
+        if session != SessionId::NONE
+            && let Some(paths) = self.0.get_mut(&session)
+        {
+            paths.remove(&*change.path);
+            if paths.is_empty() {
+                self.0.remove(&session);
+            }
+        }
+    }
+}
+
 /// The changes of pending transactions. Requests are prepared against the overlay, but nothing is
 /// applied from it.
 ///
 /// It can be dropped and recreated from the tree, as happens when the leader changes.
 pub struct Overlay {
-    nodes: HashMap<Path, PendingNode, FixedState>,
-    /// Every change in zxid order, so that entries can be pruned once they are applied.
-    changes: VecDeque<(Zxid, Path)>,
-    /// The ephemerals in `nodes` that will exist, by session.
-    created: HashMap<SessionId, BTreeSet<Path>, FixedState>,
+    changes: Changes,
+    /// The number of the last change of each path.
+    index: HashTable<usize>,
+    hasher: FixedState,
+    /// The ephemerals among the changes in `index`.
+    created: PendingEphemerals,
     /// The tree's digest after the last pending transaction.
     digest: u64,
-    /// The undo log of the request that is being prepared.
-    undo: Undo,
+    /// The state before the request that is being prepared.
+    savepoint: Savepoint,
     open_acl: AclList,
     /// The last path rejected by a hard quota.
     pub(crate) exceeded_quota: Option<Path>,
 }
 
-/// The undo log of one request.
+/// What a rollback returns to.
 #[derive(Default)]
-struct Undo {
-    /// Newest last.
-    replaced: Vec<(Path, Option<PendingNode>)>,
-    changes_before: usize,
+struct Savepoint {
+    changes: usize,
     digest: u64,
 }
 
@@ -89,11 +140,12 @@ impl Overlay {
     pub fn new(tree: &Tree) -> Overlay {
         let hasher = || FixedState::with_seed(tree.options.hash_seed);
         Overlay {
-            nodes: HashMap::with_hasher(hasher()),
-            changes: VecDeque::new(),
-            created: HashMap::with_hasher(hasher()),
+            changes: Changes::default(),
+            index: HashTable::new(),
+            hasher: hasher(),
+            created: PendingEphemerals(HashMap::with_hasher(hasher())),
             digest: tree.digest(),
-            undo: Undo::default(),
+            savepoint: Savepoint::default(),
             open_acl: Arc::from([Acl::world(Perms::ALL)]),
             exceeded_quota: None,
         }
@@ -113,54 +165,37 @@ impl Overlay {
     /// The number of node changes that are not yet applied.
     #[must_use]
     pub fn pending_changes(&self) -> usize {
-        self.changes.len()
+        self.changes.queue.len()
     }
 
     /// Whether a pending transaction changes the node at `path`, or its children.
     #[must_use]
     pub fn is_changing(&self, path: &str) -> bool {
-        self.nodes.contains_key(path)
+        self.last_change(path).is_some()
     }
 
     /// Drops the changes up to `applied`, which the tree now holds.
     pub fn prune_applied(&mut self, applied: Zxid) {
-        while self.changes.front().is_some_and(|(zxid, _)| *zxid <= applied) {
-            let Some((zxid, path)) = self.changes.pop_front() else {
-                return;
-            };
-            let Entry::Occupied(entry) = self.nodes.entry(path) else { continue };
-            if entry.get().zxid == zxid {
-                let (path, node) = entry.remove_entry();
-                self.untrack_ephemeral(&path, &node);
+        while let Some(change) = self.changes.queue.pop_front_if(|it| it.node.zxid <= applied) {
+            let number = self.changes.first_number;
+            self.changes.first_number = number.wrapping_add(1);
+            if let Ok(entry) = self.index.find_entry(change.hash, |last| *last == number) {
+                entry.remove();
+                self.created.remove(&change);
             }
         }
     }
 
-    /// Removes a pruned or replaced node from `created`.
-    fn untrack_ephemeral(&mut self, path: &Path, node: &PendingNode) {
-        if node.stat.ephemeral_owner == 0 {
-            return;
-        }
-        let session = SessionId(node.stat.ephemeral_owner);
-        if let Some(paths) = self.created.get_mut(&session) {
-            paths.remove(path);
-            if paths.is_empty() {
-                self.created.remove(&session);
-            }
-        }
-    }
-
-    fn track_ephemeral(&mut self, tree: &Tree, path: &Path, node: &PendingNode) {
-        let owner = Owner::read(node.stat.ephemeral_owner, tree.options.types);
-        if let (Owner::Session(session), true) = (owner, node.exists) {
-            self.created.entry(session).or_default().insert(path.clone());
-        }
+    fn last_change(&self, path: &str) -> Option<&Change> {
+        let is_match = |number: &usize| *self.changes.get(*number).path == *path;
+        let number = self.index.find(self.hasher.hash_one(path), is_match)?;
+        Some(self.changes.get(*number))
     }
 
     /// The node at `path` after all pending transactions.
     pub(crate) fn node(&self, tree: &Tree, path: &str) -> Result<PendingNode, ErrorCode> {
         let path = if path == "/" { "" } else { path };
-        match self.nodes.get(path) {
+        match self.last_change(path).map(|change| &change.node) {
             Some(node) if node.exists => Ok(node.clone()),
             Some(_) => Err(ErrorCode::NoNode),
             None => {
@@ -179,58 +214,56 @@ impl Overlay {
             if in_digest { digest::contribution(node.digest_prefix, &node.stat) } else { 0 };
         self.digest = self.digest.wrapping_sub(node.digest_contribution).wrapping_add(added);
         let node = PendingNode { zxid, digest_contribution: added, ..node };
-        let is_owned = node.stat.ephemeral_owner != 0;
-        let (path, replaced) = match self.nodes.entry_ref(path) {
-            EntryRef::Occupied(mut entry) => {
-                (entry.key().clone(), Some(core::mem::replace(entry.get_mut(), node)))
+        let (changes, hash) = (&self.changes, self.hasher.hash_one(path));
+        let is_match = |number: &usize| *changes.get(*number).path == *path;
+        let replaced = match self.index.entry(hash, is_match, |number| changes.get(*number).hash) {
+            Entry::Occupied(mut entry) => {
+                self.created.remove(changes.get(*entry.get()));
+                Some(core::mem::replace(entry.get_mut(), changes.next_number()))
             }
-            EntryRef::Vacant(entry) => (entry.insert_entry(node).key().clone(), None),
+            Entry::Vacant(entry) => {
+                entry.insert(changes.next_number());
+                None
+            }
         };
-        self.changes.push_back((zxid, path.clone()));
-        if let Some(before) = &replaced {
-            self.untrack_ephemeral(&path, before);
-        }
-        if is_owned && let Some(node) = self.nodes.get(&path).cloned() {
-            self.track_ephemeral(tree, &path, &node);
-        }
-        self.undo.replaced.push((path, replaced));
+        let change = Change { path: path.into(), hash, node, replaced };
+        self.created.add(tree, &change);
+        self.changes.queue.push_back(change);
     }
 
-    /// Starts a request, whose changes can then be rolled back.
+    /// Starts a request, whose changes can be rolled back until the next one starts or any change
+    /// is pruned.
     pub(crate) fn begin(&mut self) {
-        self.undo.replaced.clear();
-        self.undo.changes_before = self.changes.len();
-        self.undo.digest = self.digest;
-    }
-
-    /// Ends the request and keeps its changes.
-    pub(crate) fn clear_undo(&mut self) {
-        self.undo.replaced.clear();
+        self.savepoint = Savepoint { changes: self.changes.queue.len(), digest: self.digest };
     }
 
     /// Rolls back the changes since [`Overlay::begin`].
     pub(crate) fn rollback(&mut self, tree: &Tree) {
-        while let Some((path, replaced)) = self.undo.replaced.pop() {
-            if let Some(node) = self.nodes.remove(&path) {
-                self.untrack_ephemeral(&path, &node);
-            }
-            if let Some(node) = replaced {
-                self.track_ephemeral(tree, &path, &node);
-                self.nodes.insert(path, node);
+        while self.changes.queue.len() > self.savepoint.changes
+            && let Some(change) = self.changes.queue.pop_back()
+        {
+            let number = self.changes.next_number();
+            let entry = self.index.find_entry(change.hash, |last| *last == number);
+            let mut entry = entry.expect("the newest change is the last one of its path");
+            self.created.remove(&change);
+            if let Some(replaced) = change.replaced {
+                *entry.get_mut() = replaced;
+                self.created.add(tree, self.changes.get(replaced));
+            } else {
+                entry.remove();
             }
         }
-        self.changes.truncate(self.undo.changes_before);
-        self.digest = self.undo.digest;
+        self.digest = self.savepoint.digest;
     }
 
     /// The ephemerals that `session` will own, in the order of their deletion.
     pub(crate) fn ephemerals(&self, tree: &Tree, session: SessionId) -> BTreeSet<Path> {
-        let created = self.created.get(&session);
+        let created = self.created.0.get(&session);
         mutant!(PendingEphemeralsStay, let created = None);
         // For paths with pending changes only `created` counts, because the path may get another
         // owner.
         let applied_state = tree.ephemerals(session).map(Path::from);
-        let unchanged = applied_state.filter(|path| !self.nodes.contains_key(path));
+        let unchanged = applied_state.filter(|path| !self.is_changing(path));
         unchanged.chain(created.into_iter().flatten().cloned()).collect()
     }
 

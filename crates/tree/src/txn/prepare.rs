@@ -122,7 +122,6 @@ impl Overlay {
                 Self::prepare_error(context, code, out);
             }
         }
-        self.clear_undo();
     }
 
     /// Appends the error transaction for a request that has already failed.
@@ -152,7 +151,6 @@ impl Overlay {
             }
             Err(code) => Self::prepare_error(context, *code, out),
         }
-        self.clear_undo();
         prepared.is_ok()
     }
 
