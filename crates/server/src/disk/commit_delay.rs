@@ -5,7 +5,7 @@
 //! and each write takes two fsyncs. On a slow disk it is faster to wait for them.
 //!
 //! # Invariants
-//! - A delay never exceeds half an fsync or [`DELAY_MAX`]. A fast disk never delays.
+//! - A delay is shorter than an fsync and never exceeds [`DELAY_MAX`]. A fast disk never delays.
 //! - Each useless delay doubles the backoff before the next, up to [`BACKOFF_FSYNCS_MAX`] fsyncs.
 
 use std::time::Duration;
@@ -20,8 +20,10 @@ const DELAY_MAX: Duration = Duration::from_millis(5);
 const BACKOFF_FSYNCS_MAX: u32 = 32;
 
 /// Tracks the fsync time and whether delays have been worthwhile.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct CommitDelay {
+    /// The longest delay, in quarters of an fsync.
+    quarters: u32,
     last_took: Duration,
     /// The current backoff in fsyncs, and how much of it remains.
     backoff: u32,
@@ -29,6 +31,13 @@ pub(crate) struct CommitDelay {
 }
 
 impl CommitDelay {
+    /// An ensemble member waits less than a standalone server, because the delays of the leader and
+    /// a follower can add up.
+    pub(crate) fn new(is_standalone: bool) -> CommitDelay {
+        let quarters = if is_standalone { 3 } else { 2 };
+        CommitDelay { quarters, last_took: Duration::ZERO, backoff: 0, backoff_left: 0 }
+    }
+
     /// Records an fsync, and returns how long the next one may be delayed, if at all.
     pub(crate) fn next_delay(&mut self, bytes: usize, took: Duration) -> Option<Duration> {
         // Use the faster of the last two fsyncs, so that one outlier causes no delay.
@@ -36,11 +45,11 @@ impl CommitDelay {
         self.backoff_left = self.backoff_left.saturating_sub(1);
         let is_worthwhile =
             usual >= SLOW_FSYNC && bytes <= DELAYED_BYTES_MAX && self.backoff_left == 0;
-        is_worthwhile.then(|| DELAY_MAX.min(usual / 2))
+        is_worthwhile.then(|| DELAY_MAX.min(usual * self.quarters / 4))
     }
 
     /// Records that `arrived` transactions came during a delay that waited for `answered`. Clients
-    /// that do not wait for replies contribute at most half as many.
+    /// that do not wait for replies contribute about three quarters as many at most.
     pub(crate) fn record_outcome(&mut self, arrived: u64, answered: u64) {
         let was_worthwhile = 5 * arrived >= 4 * answered;
         self.backoff = if was_worthwhile {
@@ -75,7 +84,7 @@ mod tests {
 
     #[test]
     fn fast_disk_never_delays_even_after_one_slow_fsync() {
-        let mut commit_delay = CommitDelay::default();
+        let mut commit_delay = CommitDelay::new(false);
         for (syncs, took) in [(9, MS / 2), (1, 50 * MS), (9, MS / 2)] {
             assert!(waits(&mut commit_delay, syncs, took, 10).is_empty());
         }
@@ -83,15 +92,36 @@ mod tests {
 
     #[test]
     fn slow_disk_delays_half_an_fsync_unless_batch_is_large() {
-        let mut commit_delay = CommitDelay::default();
+        let mut commit_delay = CommitDelay::new(false);
         assert_eq!(waits(&mut commit_delay, 4, 2 * MS, 10), [MS; 3]);
         assert_eq!(waits(&mut commit_delay, 2, 900 * MS, 10), [MS, DELAY_MAX]);
         assert_eq!(commit_delay.next_delay(DELAYED_BYTES_MAX + 1, 2 * MS), None);
     }
 
     #[test]
+    fn standalone_server_delays_three_quarters_of_an_fsync() {
+        assert_eq!(waits(&mut CommitDelay::new(true), 3, 4 * MS, 10), [3 * MS; 2]);
+    }
+
+    #[test]
+    fn steady_arrivals_are_rarely_delayed() {
+        // Transactions arrive at 1 per 20 µs, whatever the server does. An fsync takes 2 ms.
+        let (mut commit_delay, mut batch, mut delays) = (CommitDelay::new(true), 100, 0);
+        for _ in 0..100 * BACKOFF_FSYNCS_MAX {
+            let delay = commit_delay.next_delay(2000, 2 * MS);
+            let arrived = delay.map_or(0, |it| u64::try_from(it.as_micros()).unwrap() / 20);
+            if delay.is_some() {
+                commit_delay.record_outcome(arrived, batch);
+                delays += 1;
+            }
+            batch = 100 + arrived;
+        }
+        assert!((100..110).contains(&delays), "{delays}");
+    }
+
+    #[test]
     fn useless_delays_back_off_and_recover() {
-        let mut commit_delay = CommitDelay::default();
+        let mut commit_delay = CommitDelay::new(false);
         waits(&mut commit_delay, 2 * BACKOFF_FSYNCS_MAX, 2 * MS, 5);
         assert_eq!(waits(&mut commit_delay, 10 * BACKOFF_FSYNCS_MAX, 2 * MS, 5).len(), 10);
         waits(&mut commit_delay, BACKOFF_FSYNCS_MAX, 2 * MS, 10);
