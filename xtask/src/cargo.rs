@@ -28,16 +28,27 @@ pub fn command(arguments: &str) -> Command {
 pub fn test_build(subcommand: &str) -> Command {
     let mut cargo = command(subcommand);
     cargo.args(["--workspace", "--profile=ci", "--features=rookeeper-sim/xtask"]);
-    // Cargo ignores RUSTFLAGS if the encoded form is set.
-    let (variable, separator) = match env::var_os("CARGO_ENCODED_RUSTFLAGS") {
-        Some(_) => ("CARGO_ENCODED_RUSTFLAGS", "\x1f"),
-        None => ("RUSTFLAGS", " "),
-    };
-    let given = env::var(variable).ok().filter(|flags| !flags.is_empty());
-    let flags = given.map(|flags| flags + separator).unwrap_or_default() + MUTANTS_FLAG;
-    cargo.env(variable, flags);
+    add_rustflag(&mut cargo, MUTANTS_FLAG);
     cargo.env("JEMALLOC_OVERRIDE", allocator_library());
     cargo
+}
+
+/// Adds one compiler flag, which may contain spaces, to those in the environment.
+pub(crate) fn add_rustflag(cargo: &mut Command, flag: &str) {
+    // Cargo ignores RUSTFLAGS if the encoded form is set.
+    const ENCODED: &str = "CARGO_ENCODED_RUSTFLAGS";
+    let plain = env::var("RUSTFLAGS").unwrap_or_default();
+    let encoded = env::var(ENCODED).ok();
+    let mut flags: Vec<&str> = match &encoded {
+        Some(encoded) => encoded.split_terminator('\x1f').collect(),
+        None => plain.split_whitespace().collect(),
+    };
+    flags.push(flag);
+    if encoded.is_some() || flag.contains(char::is_whitespace) {
+        cargo.env(ENCODED, flags.join("\x1f"));
+    } else {
+        cargo.env("RUSTFLAGS", flags.join(" "));
+    }
 }
 
 /// The copy of the release build's jemalloc that the test build links. Compiling it a second time

@@ -10,6 +10,7 @@ mod deb;
 mod licenses;
 mod maintainer;
 mod package_tree;
+mod pgo;
 mod rpm;
 mod stage;
 mod toolchain;
@@ -22,8 +23,10 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 
+use self::pgo::Profiler;
 use self::stage::Staged;
 pub use self::stage::lay_out;
+use self::toolchain::Toolchain;
 use crate::process;
 use crate::workspace::target;
 
@@ -47,6 +50,9 @@ pub struct Options {
     /// Accept a binary that is too large, or that needs a newer glibc than a release may.
     #[arg(long)]
     no_limits: bool,
+    /// Build without profile-guided optimization, which needs a second build and a training run.
+    #[arg(long, conflicts_with = "binary")]
+    no_pgo: bool,
 }
 
 /// A processor architecture. The system is always Linux with glibc.
@@ -130,8 +136,10 @@ pub fn run(options: &Options) -> Result<()> {
             staged.push(next);
         }
     } else {
-        let has_binary_options =
-            options.no_limits || !options.binary.is_empty() || !options.target.is_empty();
+        let has_binary_options = options.no_limits
+            || options.no_pgo
+            || !options.binary.is_empty()
+            || !options.target.is_empty();
         ensure!(!has_binary_options, "the chart has no binary; give only --format chart");
     }
     let mut files = Vec::new();
@@ -169,8 +177,18 @@ fn binaries(options: &Options) -> Result<Vec<PathBuf>> {
     let targets =
         if options.target.is_empty() { vec![Arch::of_host()?] } else { options.target.clone() };
     // Report a missing tool before the first build takes its minutes.
-    let toolchains: Result<Vec<_>> = targets.into_iter().map(toolchain::for_build).collect();
-    toolchains?.iter().map(toolchain::Toolchain::build).collect()
+    let tools = |arch| {
+        // The training measures this machine, so only its architecture gets a profile.
+        let has_profile = !options.no_pgo && arch == Arch::of_host()?;
+        Ok((toolchain::for_build(arch)?, has_profile.then(Profiler::fetch).transpose()?))
+    };
+    let tools: Vec<_> = targets.into_iter().map(tools).collect::<Result<_>>()?;
+    let build = |(toolchain, profiler): (Toolchain, Option<Profiler>)| {
+        let Some(profiler) = profiler else { return toolchain.build(None) };
+        let profile = profiler.record(&toolchain.build(Some("-Cprofile-generate"))?)?;
+        toolchain.build(Some(&format!("-Cprofile-use={}", profile.display())))
+    };
+    tools.into_iter().map(build).collect()
 }
 
 /// Writes `SHA256SUMS` for these files of `folder`, and returns its path.

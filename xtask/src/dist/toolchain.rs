@@ -113,8 +113,8 @@ impl Toolchain {
         self.folder.join(format!("bin/{}-{name}", self.prefix()))
     }
 
-    /// Builds the binary, and returns its path.
-    pub(super) fn build(&self) -> Result<PathBuf> {
+    /// Builds the binary, with one more compiler flag for all crates. Returns its path.
+    pub(super) fn build(&self, rustflag: Option<&str>) -> Result<PathBuf> {
         let triple = self.arch.triple();
         // conda-forge's specs file adds the toolchain's folder to the library search path of each
         // binary. GCC's built-in specs do not.
@@ -125,6 +125,9 @@ impl Toolchain {
         build.args([&triple, "--"]).arg(format!("-Clinker={}", self.tool("gcc").display()));
         build.arg(format!("-Clink-arg=-specs={}", specs.display()));
         build.arg(format!("-Clink-arg=-T{}", function_order()?.display()));
+        if let Some(flag) = rustflag {
+            cargo::add_rustflag(&mut build, flag);
+        }
         let suffix = triple.replace('-', "_");
         build.env(format!("CC_{suffix}"), self.tool("gcc"));
         build.env(format!("AR_{suffix}"), self.tool("ar"));

@@ -200,5 +200,9 @@ pub const SHELLCHECK: Program = Program { name: "shellcheck", package: "shellche
 /// conda-forge's GCC, which compiles the C code of a release and links it.
 pub const GCC: &str = "14.3.0";
 
+/// conda-forge's `llvm-profdata`, for profile-guided optimization. It has the LLVM version of the
+/// Rust toolchain.
+pub const LLVM_TOOLS: &str = "llvm-tools=22.1.2";
+
 /// The glibc that a release is linked against, as in RHEL 7. It is the oldest that Rust supports.
 pub const GLIBC: [u32; 2] = [2, 17];
