@@ -53,8 +53,15 @@ impl Server {
 
     /// Applies the pending transactions, and returns the outcome of the last one.
     fn apply(&mut self) -> Outcome<'static> {
+        let last = self.apply_oldest(self.log.len());
+        assert_eq!(self.overlay.pending_changes(), 0);
+        assert_eq!(self.overlay.digest(), self.tree.digest());
+        last
+    }
+
+    fn apply_oldest(&mut self, count: usize) -> Outcome<'static> {
         let mut last = Outcome::Session;
-        for bytes in std::mem::take(&mut self.log) {
+        for bytes in self.log.drain(..count) {
             let entry = LogEntry::decode(&bytes, Limits::default()).unwrap();
             let outcome = self.tree.apply(&entry.header, &entry.txn, &mut |_| {});
             if let Some(digest) = entry.digest {
@@ -66,8 +73,6 @@ impl Server {
             self.overlay.prune_applied(entry.header.zxid);
             last = owned(outcome);
         }
-        assert_eq!(self.overlay.pending_changes(), 0);
-        assert_eq!(self.overlay.digest(), self.tree.digest());
         last
     }
 
@@ -287,6 +292,39 @@ fn pipelined_prepare_matches_apply() {
             server.apply();
         }
     }
+}
+
+/// Covers rollbacks of pending ephemerals, and paths whose earlier changes are already pruned.
+#[test]
+fn log_does_not_depend_on_how_far_apply_lags() {
+    let paths = ["/a", "/a/c", "/b", "/c"].map(String::from);
+    for seed in 0..40 {
+        let (mut random, mut prompt, mut lagging) = (Prng::new(seed), Server::new(), Server::new());
+        for _ in 0..500 {
+            let session = 1 + i64::try_from(random.below(2)).unwrap();
+            let request = random_request(&mut random, &paths, 0);
+            prompt.prepare(session, &request);
+            lagging.prepare(session, &request);
+            assert_eq!(lagging.log.last(), prompt.log.last(), "seed {seed}: {request:?}");
+            prompt.apply();
+            if random.one_in(8) {
+                let count = random.below(lagging.log.len() as u64);
+                lagging.apply_oldest(usize::try_from(count).unwrap());
+            }
+        }
+        lagging.apply();
+    }
+}
+
+#[test]
+fn failed_multi_restores_pending_ephemerals() {
+    let mut server = Server::new();
+    server.prepare(1, &create("/e", 1));
+    server.prepare(1, &WriteRequest::Multi(vec![delete("/e"), create("/f", 1), delete("/none")]));
+    server.prepare(1, &WriteRequest::CloseSession);
+    let entry = LogEntry::decode(server.log.last().unwrap(), Limits::default()).unwrap();
+    let Txn::CloseSession(Some(closing)) = entry.txn else { panic!("{entry:?}") };
+    assert_eq!(closing.paths, ["/e"]);
 }
 
 type VisitedNode = (Option<Vec<u8>>, i64, StatPersisted);

@@ -56,6 +56,9 @@ impl PendingNode {
 
 type Path = Arc<str>;
 
+/// The capacity in changes that an empty overlay keeps: about 1 MB.
+const RETAINED_CHANGES: usize = 8192;
+
 /// The state in which a pending transaction leaves one node.
 struct Change {
     path: Box<str>,
@@ -64,6 +67,8 @@ struct Change {
     node: PendingNode,
     /// The number of the change to the same path that this one has replaced in the index.
     replaced: Option<usize>,
+    /// How often the transaction changes the node.
+    updates: usize,
 }
 
 /// The pending changes in zxid order. They are numbered consecutively, and numbers wrap around.
@@ -71,11 +76,17 @@ struct Change {
 struct Changes {
     queue: VecDeque<Change>,
     first_number: usize,
+    /// The sum of `updates`.
+    updates: usize,
 }
 
 impl Changes {
     fn get(&self, number: usize) -> &Change {
         &self.queue[number.wrapping_sub(self.first_number)]
+    }
+
+    fn get_mut(&mut self, number: usize) -> &mut Change {
+        &mut self.queue[number.wrapping_sub(self.first_number)]
     }
 
     fn next_number(&self) -> usize {
@@ -165,7 +176,7 @@ impl Overlay {
     /// The number of node changes that are not yet applied.
     #[must_use]
     pub fn pending_changes(&self) -> usize {
-        self.changes.queue.len()
+        self.changes.updates
     }
 
     /// Whether a pending transaction changes the node at `path`, or its children.
@@ -179,10 +190,14 @@ impl Overlay {
         while let Some(change) = self.changes.queue.pop_front_if(|it| it.node.zxid <= applied) {
             let number = self.changes.first_number;
             self.changes.first_number = number.wrapping_add(1);
+            self.changes.updates -= change.updates;
             if let Ok(entry) = self.index.find_entry(change.hash, |last| *last == number) {
                 entry.remove();
                 self.created.remove(&change);
             }
+        }
+        if self.changes.queue.is_empty() && self.changes.queue.capacity() > RETAINED_CHANGES {
+            (self.changes.queue, self.index) = Default::default();
         }
     }
 
@@ -214,11 +229,18 @@ impl Overlay {
             if in_digest { digest::contribution(node.digest_prefix, &node.stat) } else { 0 };
         self.digest = self.digest.wrapping_sub(node.digest_contribution).wrapping_add(added);
         let node = PendingNode { zxid, digest_contribution: added, ..node };
-        let (changes, hash) = (&self.changes, self.hasher.hash_one(path));
+        self.changes.updates += 1;
+        let (changes, hash) = (&mut self.changes, self.hasher.hash_one(path));
         let is_match = |number: &usize| *changes.get(*number).path == *path;
         let replaced = match self.index.entry(hash, is_match, |number| changes.get(*number).hash) {
             Entry::Occupied(mut entry) => {
-                self.created.remove(changes.get(*entry.get()));
+                let last = changes.get_mut(*entry.get());
+                self.created.remove(last);
+                if last.node.zxid == zxid {
+                    // A large multi often changes one parent for each of its operations.
+                    (last.node, last.updates) = (node, last.updates + 1);
+                    return self.created.add(tree, last);
+                }
                 Some(core::mem::replace(entry.get_mut(), changes.next_number()))
             }
             Entry::Vacant(entry) => {
@@ -226,9 +248,9 @@ impl Overlay {
                 None
             }
         };
-        let change = Change { path: path.into(), hash, node, replaced };
+        let change = Change { path: path.into(), hash, node, replaced, updates: 1 };
         self.created.add(tree, &change);
-        self.changes.queue.push_back(change);
+        changes.queue.push_back(change);
     }
 
     /// Starts a request, whose changes can be rolled back until the next one starts or any change
@@ -242,6 +264,7 @@ impl Overlay {
         while self.changes.queue.len() > self.savepoint.changes
             && let Some(change) = self.changes.queue.pop_back()
         {
+            self.changes.updates -= change.updates;
             let number = self.changes.next_number();
             let entry = self.index.find_entry(change.hash, |last| *last == number);
             let mut entry = entry.expect("the newest change is the last one of its path");
@@ -273,5 +296,35 @@ impl Overlay {
             return self.open_acl.clone();
         }
         acl.iter().map(|entry| entry.clone().into_owned()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::format;
+
+    use super::*;
+    use crate::state::options::Options;
+
+    /// Records a change to each path, all in one transaction.
+    fn overlay_with(paths: impl Iterator<Item = impl AsRef<str>>) -> Overlay {
+        let tree = Tree::new(Options::default());
+        let mut overlay = Overlay::new(&tree);
+        let node = overlay.node(&tree, "/").unwrap();
+        paths.for_each(|path| overlay.change(&tree, path.as_ref(), Zxid(1), node.clone()));
+        overlay
+    }
+
+    #[test]
+    fn transaction_keeps_one_change_per_path() {
+        let overlay = overlay_with(["/a", "/b"].into_iter().cycle().take(100));
+        assert_eq!((overlay.changes.queue.len(), overlay.pending_changes()), (2, 100));
+    }
+
+    #[test]
+    fn memory_of_a_burst_is_freed() {
+        let mut overlay = overlay_with((0..=RETAINED_CHANGES).map(|number| format!("/{number}")));
+        overlay.prune_applied(Zxid(1));
+        assert_eq!((overlay.changes.queue.capacity(), overlay.index.capacity()), (0, 0));
     }
 }
