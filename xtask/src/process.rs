@@ -89,6 +89,38 @@ pub fn run_quiet(command: &mut Command, deadline: Duration) -> Result<()> {
     Ok(())
 }
 
+/// A command that runs in the background. Dropping it kills the process.
+pub struct Background {
+    /// `None` once the process has been reaped.
+    child: Option<Child>,
+    command: Command,
+}
+
+impl Background {
+    /// Starts a command, with the output that it configures.
+    pub fn start(mut command: Command) -> Result<Self> {
+        Ok(Self { child: Some(spawn(&mut command)?), command })
+    }
+
+    /// Sends SIGTERM and waits for the exit. After `deadline`, kills the process and returns an
+    /// error.
+    pub fn terminate(mut self, deadline: Duration) -> Result<ExitStatus> {
+        let mut child = self.child.take().context("the process has already ended")?;
+        // The process may have exited already, which its status shows.
+        let _ = kill_process(Pid::from_child(&child), Signal::TERM);
+        finish(&mut child, deadline, &self.command)
+    }
+}
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        if let Some(child) = &mut self.child {
+            // The only likely error is the timeout that was asked for.
+            let _ = finish(child, Duration::ZERO, &self.command);
+        }
+    }
+}
+
 /// Installs a handler for Ctrl-C and SIGTERM that kills the running commands and then exits.
 pub fn end_children_on_interrupt() -> Result<()> {
     ctrlc::set_handler(|| {

@@ -8,16 +8,13 @@ use std::fmt::Write;
 use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result, bail, ensure};
-use rustix::process::{Pid, Signal, kill_process};
+use anyhow::{Context, Result, ensure};
 
 use super::{DEADLINE, output_folder};
 use crate::fetch::{self, pins};
-use crate::process::run_quiet;
+use crate::process::{Background, run_quiet};
 
 /// The arguments of `rookeeper bench` for each load of the training.
 const LOADS: &[&str] = &[
@@ -35,7 +32,8 @@ const LOADS: &[&str] = &[
 /// The number of znodes that the servers write to a snapshot and recover.
 const RECOVERED_ZNODES: &str = "200000";
 
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The exit code of a clean shutdown (C-007).
+const EXIT_AFTER_SIGTERM: i32 = 143;
 
 /// The tool that merges counters. It is fetched before the first build takes its minutes.
 pub(super) struct Profiler {
@@ -106,13 +104,14 @@ impl Training<'_> {
             let log = member.folder.join("server.log");
             let (mut server, output) = (self.command(), File::create(&log)?);
             server.arg("server").arg(member.folder.join("zoo.cfg")).stdin(Stdio::null());
-            Ok(Server { child: server.stdout(output.try_clone()?).stderr(output).spawn()?, log })
+            server.stdout(output.try_clone()?).stderr(output);
+            Ok(Server { process: Background::start(server)?, log })
         };
         let servers: Vec<Server> = members.iter().map(spawn).collect::<Result<_>>()?;
         for (member, server) in members.iter().zip(&servers) {
             let mut shell = self.command();
             shell.args(["shell", "-waitforconnection", "-server", &member.address, "ls", "/"]);
-            run_quiet(&mut shell, DEADLINE).with_context(|| server.describe())?;
+            run_quiet(&mut shell, DEADLINE).with_context(|| describe(&server.log))?;
         }
         Ok(servers)
     }
@@ -147,38 +146,23 @@ fn configure(folder: &Path, count: usize) -> Result<Vec<Member>> {
     (1..).zip(ports.chunks(3)).map(member).collect()
 }
 
-/// A running server. Dropping it kills the process.
 struct Server {
-    child: Child,
+    process: Background,
     log: PathBuf,
 }
 
 impl Server {
     /// Shuts the server down. A killed process would not write its counters.
-    fn stop(mut self) -> Result<()> {
-        kill_process(Pid::from_child(&self.child), Signal::TERM)?;
-        let deadline = Instant::now() + DEADLINE;
-        while Instant::now() < deadline {
-            if let Some(status) = self.child.try_wait()? {
-                ensure!(status.success(), "a server ended with {status}; {}", self.describe());
-                return Ok(());
-            }
-            sleep(POLL_INTERVAL);
-        }
-        bail!("a server did not shut down; {}", self.describe())
-    }
-
-    fn describe(&self) -> String {
-        format!("the server's log is:\n{}", fs::read_to_string(&self.log).unwrap_or_default())
+    fn stop(self) -> Result<()> {
+        let status = self.process.terminate(DEADLINE).with_context(|| describe(&self.log))?;
+        let is_clean = status.code() == Some(EXIT_AFTER_SIGTERM);
+        ensure!(is_clean, "a server ended with {status}; {}", describe(&self.log));
+        Ok(())
     }
 }
 
-impl Drop for Server {
-    fn drop(&mut self) {
-        // Both calls fail harmlessly if the process has ended.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+fn describe(log: &Path) -> String {
+    format!("the server's log is:\n{}", fs::read_to_string(log).unwrap_or_default())
 }
 
 #[cfg(test)]
