@@ -1,17 +1,18 @@
 #!/bin/bash
 # Rewrites order.ld with the functions that a server runs to start and to answer basic requests.
-# Takes a release binary that has its symbols. Needs Valgrind and user namespaces.
+# Takes release binaries that have their symbols: one built with a profile and one without, because
+# they inline different functions. Needs Valgrind and user namespaces.
 set -euo pipefail
 
-if [ $# -ne 1 ]; then
-    echo "usage: $0 BINARY" >&2
+if [ $# -eq 0 ]; then
+    echo "usage: $0 BINARY..." >&2
     exit 2
 fi
 if [ -z "${ROOKEEPER_ISOLATED-}" ]; then
     # The servers get their own ports, and end with this script.
     ROOKEEPER_ISOLATED=1 exec unshare --map-root-user --net --pid --kill-child --mount-proc "$0" "$@"
 fi
-binary=$(realpath "$1")
+mapfile -t binaries < <(realpath "$@")
 order=$(realpath "$(dirname "$0")")/order.ld
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
@@ -19,7 +20,6 @@ cd "$scratch"
 PATH=$PATH:/usr/sbin:/sbin
 ip link set lo up
 
-servers=()
 start() {
     valgrind --quiet --tool=callgrind --demangle=no --compress-strings=no --separate-recs=1 \
         --callgrind-out-file=profile.%p "$binary" server "$@" >> log 2>&1 &
@@ -36,20 +36,28 @@ delete /a
 END
 }
 
-start
-for id in 1 2 3; do
-    mkdir "data$id"
-    echo "$id" > "data$id/myid"
-    printf '%s\n' tickTime=2000 initLimit=30 syncLimit=30 "dataDir=data$id" "clientPort=219$id" \
-        "admin.serverPort=809$id" server.{1=127.0.0.1:2881:3881,2=127.0.0.1:2882:3882,3=127.0.0.1:2883:3883} \
-        > "$id.cfg"
-    start "$id.cfg"
+for binary in "${binaries[@]}"; do
+    cd "$(mktemp -d -p "$scratch")"
+    servers=()
+    start
+    for id in 1 2 3; do
+        mkdir "data$id"
+        echo "$id" > "data$id/myid"
+        printf '%s\n' tickTime=2000 initLimit=30 syncLimit=30 "dataDir=data$id" "clientPort=219$id" \
+            "admin.serverPort=809$id" server.{1=127.0.0.1:2881:3881,2=127.0.0.1:2882:3882,3=127.0.0.1:2883:3883} \
+            > "$id.cfg"
+        start "$id.cfg"
+    done
+    for port in 2181 2191 2192 2193; do
+        send_requests "$port"
+    done
+    kill "${servers[@]}"
+    wait
+    # Drop the libraries' functions.
+    sed -n 's/^fn=//p' profile.* | LC_ALL=C sort -u |
+        LC_ALL=C comm -12 - <(nm --defined-only "$binary" | cut -d ' ' -f 3 | LC_ALL=C sort -u) \
+            >> "$scratch/functions"
 done
-for port in 2181 2191 2192 2193; do
-    send_requests "$port"
-done
-kill "${servers[@]}"
-wait
 
 {
     cat <<'END'
@@ -59,10 +67,8 @@ wait
 SECTIONS {
   .text.server : {
 END
-    # Drop the libraries' functions, and the hashes and numbers that differ from build to build.
-    sed -n 's/^fn=//p' profile.* | LC_ALL=C sort -u |
-        LC_ALL=C comm -12 - <(nm --defined-only "$binary" | cut -d ' ' -f 3 | LC_ALL=C sort -u) |
-        sed -E 's/17h[0-9a-f]{16}E.*/17h*/; s/\.[0-9]+$/*/; /^_R/s/Cs[0-9A-Za-z]+_/Cs*_/g' |
+    # Drop the hashes and numbers that differ from build to build.
+    sed -E 's/17h[0-9a-f]{16}E.*/17h*/; s/\.[0-9]+$/*/; /^_R/s/Cs[0-9A-Za-z]+_/Cs*_/g' "$scratch/functions" |
         LC_ALL=C sort -u | sed 's/.*/    *(.text*.&)/'
     printf '  }\n} INSERT BEFORE .text;\n'
 } > "$order"
