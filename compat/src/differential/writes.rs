@@ -51,11 +51,7 @@ impl Generator {
         match op {
             OpCode::Multi => self.multi(),
             OpCode::DeleteContainer => {
-                // Java checks no ACL here and Rookeeper does (C-049), so the parent's ACL must be
-                // open.
-                let path = self.delete_target();
-                let is_open = self.model.has_open_parent(&path);
-                encoded(&PathRequest { path: if is_open { path } else { "/none/a".into() }.into() })
+                encoded(&PathRequest { path: self.delete_container_target().into() })
             }
             OpCode::SetAcl => {
                 let path = self.target();
@@ -198,6 +194,21 @@ impl Generator {
             _ => return self.absent(),
         };
         found.unwrap_or("/none").into()
+    }
+
+    /// Picks a path for deleteContainer. Java checks no ACL there and Rookeeper does (C-049), so the
+    /// parent's ACL must be open. About half of all paths are unsuitable, so several are drawn.
+    fn delete_container_target(&mut self) -> String {
+        for _ in 0..4 {
+            let path = match self.draw.below(100) {
+                0..20 => self.model.parent(&mut self.draw).unwrap_or("/none").into(),
+                _ => self.delete_target(),
+            };
+            if self.model.has_open_parent(&path) {
+                return path;
+            }
+        }
+        "/none/a".into()
     }
 
     /// Picks a path to create, usually a valid one.
