@@ -20,10 +20,8 @@ const DELAY_MAX: Duration = Duration::from_millis(5);
 const BACKOFF_FSYNCS_MAX: u32 = 32;
 
 /// Tracks the fsync time and whether delays have been worthwhile.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CommitDelay {
-    /// The longest delay, in quarters of an fsync.
-    quarters: u32,
     last_took: Duration,
     /// The current backoff in fsyncs, and how much of it remains.
     backoff: u32,
@@ -31,13 +29,6 @@ pub(crate) struct CommitDelay {
 }
 
 impl CommitDelay {
-    /// An ensemble member waits less than a standalone server, because the delays of the leader and
-    /// a follower can add up.
-    pub(crate) fn new(is_standalone: bool) -> CommitDelay {
-        let quarters = if is_standalone { 3 } else { 2 };
-        CommitDelay { quarters, last_took: Duration::ZERO, backoff: 0, backoff_left: 0 }
-    }
-
     /// Records an fsync, and returns how long the next one may be delayed, if at all.
     pub(crate) fn next_delay(&mut self, bytes: usize, took: Duration) -> Option<Duration> {
         // Use the faster of the last two fsyncs, so that one outlier causes no delay.
@@ -45,7 +36,7 @@ impl CommitDelay {
         self.backoff_left = self.backoff_left.saturating_sub(1);
         let is_worthwhile =
             usual >= SLOW_FSYNC && bytes <= DELAYED_BYTES_MAX && self.backoff_left == 0;
-        is_worthwhile.then(|| DELAY_MAX.min(usual * self.quarters / 4))
+        is_worthwhile.then(|| DELAY_MAX.min(usual * 3 / 4))
     }
 
     /// Records that `arrived` transactions came during a delay that waited for `answered`. Clients
@@ -84,29 +75,24 @@ mod tests {
 
     #[test]
     fn fast_disk_never_delays_even_after_one_slow_fsync() {
-        let mut commit_delay = CommitDelay::new(false);
+        let mut commit_delay = CommitDelay::default();
         for (syncs, took) in [(9, MS / 2), (1, 50 * MS), (9, MS / 2)] {
             assert!(waits(&mut commit_delay, syncs, took, 10).is_empty());
         }
     }
 
     #[test]
-    fn slow_disk_delays_half_an_fsync_unless_batch_is_large() {
-        let mut commit_delay = CommitDelay::new(false);
-        assert_eq!(waits(&mut commit_delay, 4, 2 * MS, 10), [MS; 3]);
-        assert_eq!(waits(&mut commit_delay, 2, 900 * MS, 10), [MS, DELAY_MAX]);
+    fn slow_disk_delays_three_quarters_of_an_fsync_unless_batch_is_large() {
+        let mut commit_delay = CommitDelay::default();
+        assert_eq!(waits(&mut commit_delay, 4, 4 * MS, 10), [3 * MS; 3]);
+        assert_eq!(waits(&mut commit_delay, 2, 900 * MS, 10), [3 * MS, DELAY_MAX]);
         assert_eq!(commit_delay.next_delay(DELAYED_BYTES_MAX + 1, 2 * MS), None);
-    }
-
-    #[test]
-    fn standalone_server_delays_three_quarters_of_an_fsync() {
-        assert_eq!(waits(&mut CommitDelay::new(true), 3, 4 * MS, 10), [3 * MS; 2]);
     }
 
     #[test]
     fn steady_arrivals_are_rarely_delayed() {
         // Transactions arrive at 1 per 20 µs, whatever the server does. An fsync takes 2 ms.
-        let (mut commit_delay, mut batch, mut delays) = (CommitDelay::new(true), 100, 0);
+        let (mut commit_delay, mut batch, mut delays) = (CommitDelay::default(), 100, 0);
         for _ in 0..100 * BACKOFF_FSYNCS_MAX {
             let delay = commit_delay.next_delay(2000, 2 * MS);
             let arrived = delay.map_or(0, |it| u64::try_from(it.as_micros()).unwrap() / 20);
@@ -121,7 +107,7 @@ mod tests {
 
     #[test]
     fn useless_delays_back_off_and_recover() {
-        let mut commit_delay = CommitDelay::new(false);
+        let mut commit_delay = CommitDelay::default();
         waits(&mut commit_delay, 2 * BACKOFF_FSYNCS_MAX, 2 * MS, 5);
         assert_eq!(waits(&mut commit_delay, 10 * BACKOFF_FSYNCS_MAX, 2 * MS, 5).len(), 10);
         waits(&mut commit_delay, BACKOFF_FSYNCS_MAX, 2 * MS, 10);

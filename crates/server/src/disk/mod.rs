@@ -76,7 +76,7 @@ impl DiskThread {
     /// and none may be acknowledged afterward.
     pub(crate) fn run(mut self, mut worker: DiskWorker) -> Result<(), Error> {
         let _deferred = DeferEncryption::on_this_thread();
-        let mut commit_delay = CommitDelay::new(self.driver.links.is_none());
+        let mut commit_delay = CommitDelay::default();
         while let Some(work) = self.next_work(&mut worker)? {
             let started = Instant::now();
             let reloads =
