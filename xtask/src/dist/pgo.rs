@@ -2,7 +2,7 @@
 //! into a profile for the compiler.
 //!
 //! The compiler optimizes code that the training does not reach for size. So the training covers
-//! each role of a server, snapshots and recovery, not only the most common requests.
+//! each role of a server, TLS, snapshots and recovery, not only the most common requests.
 
 use std::fmt::Write;
 use std::fs::{self, File};
@@ -29,6 +29,12 @@ const LOADS: &[&str] = &[
     "clickhouse --parts 100",
 ];
 
+/// The loads that run over TLS.
+const TLS_LOADS: &[&str] =
+    &["load -c 32 -p 16 --mix get=100", "load -c 32 -p 4 --mix get=50,set=50"];
+
+const LOAD_LENGTH: &str = "--seconds 1.5 --warm-up 0";
+
 /// The number of znodes that the servers write to a snapshot and recover.
 const RECOVERED_ZNODES: &str = "200000";
 
@@ -51,6 +57,7 @@ impl Profiler {
     pub(super) fn record(&self, binary: &Path) -> Result<PathBuf> {
         let scratch = tempfile::tempdir_in(output_folder())?;
         let training = Training { binary, folder: scratch.path() };
+        training.create_certificates()?;
         for members in [1, 3] {
             println!("dist: recording a profile, ensemble size {members}");
             training.run(members).context("the training failed; --no-pgo builds without it")?;
@@ -73,26 +80,37 @@ impl Training<'_> {
         self.folder.join("counters")
     }
 
-    /// The binary, without the variables that would configure it.
+    /// The binary, without the variables that would configure it. It runs in the training's folder,
+    /// where it finds the certificates.
     fn command(&self) -> Command {
         let mut command = Command::new(self.binary);
         command.env_clear().env("LLVM_PROFILE_FILE", self.counters().join("%m.profraw"));
+        command.current_dir(self.folder);
         command
+    }
+
+    fn create_certificates(&self) -> Result<()> {
+        let arguments = "certs --member 127.0.0.1 --client bench --dir certs";
+        run_quiet(self.command().args(arguments.split(' ')), DEADLINE)
     }
 
     /// Runs all loads against new servers, and restarts them.
     fn run(&self, count: usize) -> Result<()> {
         let members = configure(&self.folder.join(count.to_string()), count)?;
         let addresses = Vec::from_iter(members.iter().map(|it| it.address.as_str())).join(",");
-        let bench = |arguments: &str| {
+        let bench = |servers: &str, arguments: &str| {
             let mut bench = self.command();
-            bench.arg("bench").args(arguments.split(' ')).args(["--server", &addresses]);
+            bench.arg("bench").args(arguments.split(' ')).args(["--server", servers]);
             run_quiet(bench.args(["--timeout", "60"]), DEADLINE)
         };
         let servers = self.start(&members)?;
-        bench(&format!("fill --tree production --keys {RECOVERED_ZNODES}"))?;
+        bench(&addresses, &format!("fill --tree production --keys {RECOVERED_ZNODES}"))?;
         for load in LOADS {
-            bench(&format!("{load} --seconds 1.5 --warm-up 0"))?;
+            bench(&addresses, &format!("{load} {LOAD_LENGTH}"))?;
+        }
+        for load in TLS_LOADS {
+            let stores = "--trust-store certs/ca.pem --key-store certs/client-bench.pem";
+            bench(&members[0].secure_address, &format!("{load} {LOAD_LENGTH} {stores}"))?;
         }
         servers.into_iter().try_for_each(Server::stop)?;
         self.start(&members)?.into_iter().try_for_each(Server::stop)
@@ -117,33 +135,40 @@ impl Training<'_> {
     }
 }
 
-/// The files and the client address of one server.
+/// The files and the client addresses of one server.
 struct Member {
     folder: PathBuf,
     address: String,
+    secure_address: String,
 }
 
 /// Writes the configuration of a standalone server or an ensemble, on free loopback ports.
 fn configure(folder: &Path, count: usize) -> Result<Vec<Member>> {
+    /// The client, quorum, election and TLS ports.
+    const PORTS: usize = 4;
     // All ports stay bound until the last is chosen, so that they differ.
-    let listeners = (0..3 * count).map(|_| TcpListener::bind("127.0.0.1:0"));
+    let listeners = (0..PORTS * count).map(|_| TcpListener::bind("127.0.0.1:0"));
     let listeners: Vec<TcpListener> = listeners.collect::<Result<_, _>>()?;
     let ports = listeners.iter().map(|it| Ok(it.local_addr()?.port()));
     let ports: Vec<u16> = ports.collect::<Result<_>>()?;
     let mut common = String::from("initLimit=30\nsyncLimit=30\nmaxClientCnxns=0\n");
     common += "admin.enableServer=false\nclientPortAddress=127.0.0.1\n";
-    for (id, ports) in (1..).zip(ports.chunks(3)).filter(|_| count > 1) {
+    common += "secureClientPortAddress=127.0.0.1\nssl.trustStore.location=certs/client-ca.pem\n";
+    common += "ssl.keyStore.location=certs/member-127.0.0.1.pem\n";
+    for (id, ports) in (1..).zip(ports.chunks(PORTS)).filter(|_| count > 1) {
         writeln!(common, "server.{id}=127.0.0.1:{}:{}", ports[1], ports[2])?;
     }
     let member = |(id, ports): (usize, &[u16])| {
-        let (folder, port) = (folder.join(id.to_string()), ports[0]);
+        let (folder, port, secure_port) = (folder.join(id.to_string()), ports[0], ports[3]);
         fs::create_dir_all(&folder)?;
         fs::write(folder.join("myid"), id.to_string())?;
-        let text = format!("{common}clientPort={port}\ndataDir={}\n", folder.display());
+        let mut text = format!("{common}clientPort={port}\nsecureClientPort={secure_port}\n");
+        writeln!(text, "dataDir={}", folder.display())?;
         fs::write(folder.join("zoo.cfg"), text)?;
-        Ok(Member { folder, address: format!("127.0.0.1:{port}") })
+        let [address, secure_address] = [port, secure_port].map(|it| format!("127.0.0.1:{it}"));
+        Ok(Member { folder, address, secure_address })
     };
-    (1..).zip(ports.chunks(3)).map(member).collect()
+    (1..).zip(ports.chunks(PORTS)).map(member).collect()
 }
 
 struct Server {
