@@ -42,7 +42,7 @@ const FETCH_DEADLINE: Duration = Duration::from_secs(3600);
 #[command(group = ArgGroup::new("section").conflicts_with_all(["rows", "list", "clients"]))]
 #[command(after_help = "ROOKEEPER_BIN names a binary to measure in place of a new release build.")]
 struct Arguments {
-    /// Ids of the rows to measure. Without any, measure all but those on demand, and publish them.
+    /// Ids of the rows to measure. Without any, measure all, and publish them.
     rows: Vec<String>,
     /// Number of rounds per row.
     #[arg(long)]
@@ -59,6 +59,9 @@ struct Arguments {
     /// Publish the recorded results in docs/benchmarks.md without measuring.
     #[arg(long)]
     page: bool,
+    /// Measure only the rows that docs/benchmarks.md shows, and publish them.
+    #[arg(long, conflicts_with_all = ["rows", "list", "clients", "page", "section", "targets"])]
+    published: bool,
     /// Measure the rows that have a performance target, compare them with it, and publish nothing.
     #[arg(long, conflicts_with_all = ["rows", "list", "clients", "page", "section"])]
     targets: bool,
@@ -114,9 +117,8 @@ fn run() -> Result<()> {
     }
     if arguments.list {
         for row in ROWS {
-            let note = if row.setup.is_on_demand { "; on demand" } else { "" };
             println!(
-                "{:<16} {} ({}; {} rounds{note})",
+                "{:<16} {} ({}; {} rounds)",
                 row.id, row.title, row.setup.name, row.setup.rounds
             );
         }
@@ -138,6 +140,9 @@ fn run() -> Result<()> {
             rows.map(|row| row.id.to_owned()).collect()
         }
         None if arguments.targets => targets::rows().map(str::to_owned).collect(),
+        None if arguments.published => {
+            page::rows(&workspace::root().join("docs"), &RecordStore::open(record::path())?)?
+        }
         None => arguments.rows,
     };
     let plan = Plan { rows, rounds: arguments.rounds, smoke: arguments.smoke };

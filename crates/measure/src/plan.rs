@@ -19,7 +19,7 @@ use crate::workloads::{Scale, Workbench, etcd};
 /// What to measure.
 #[derive(Debug, Clone, Default)]
 pub struct Plan {
-    /// Row ids. An empty list selects all rows but those on demand.
+    /// Row ids. An empty list selects all rows.
     pub rows: Vec<String>,
     /// Rounds per row. `None` uses each setup's default.
     pub rounds: Option<u32>,
@@ -36,10 +36,7 @@ impl Plan {
         if let Some(unknown) = self.rows.iter().find(|id| !ROWS.iter().any(|row| row.id == **id)) {
             bail!("unknown row {unknown}; --list shows all rows");
         }
-        let wanted = |row: &&Row| match self.rows.as_slice() {
-            [] => !row.setup.is_on_demand,
-            ids => ids.iter().any(|id| id == row.id),
-        };
+        let wanted = |row: &&Row| self.rows.is_empty() || self.rows.iter().any(|id| id == row.id);
         let mut groups: Vec<(&Setup, Vec<&Row>)> = Vec::new();
         for row in ROWS.iter().filter(wanted) {
             match groups.last_mut() {
@@ -281,8 +278,6 @@ mod tests {
         assert_eq!(ids, [vec!["R4", "W3"], vec!["T1"]]);
         assert!(plan(&["R9"]).setups().unwrap_err().to_string().contains("R9"));
         let all: usize = plan(&[]).setups().unwrap().iter().map(|(_, rows)| rows.len()).sum();
-        let on_demand = ROWS.iter().filter(|row| row.setup.is_on_demand).count();
-        assert_eq!(all, ROWS.len() - on_demand);
-        assert_eq!(plan(&["T3"]).setups().unwrap().len(), 1);
+        assert_eq!(all, ROWS.len());
     }
 }

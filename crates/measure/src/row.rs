@@ -42,8 +42,6 @@ pub struct Setup {
     pub section: Section,
     /// True if the section's flag skips the rows. The page shows them once they are measured.
     pub is_long: bool,
-    /// True if the rows are not published, and a run of all rows skips them.
-    pub is_on_demand: bool,
 }
 
 /// A part of the benchmark page.

@@ -26,7 +26,6 @@ const EMPTY: Setup = Setup {
     rounds: 5,
     section: Section::Main,
     is_long: false,
-    is_on_demand: false,
 };
 
 const fn flat(keys: u32, value_bytes: u32) -> Option<TreeSpec> {
@@ -39,8 +38,7 @@ const fn production(keys: u32) -> Option<TreeSpec> {
 
 static MILLION: Setup =
     Setup { name: "1M znodes of 100 B", tree: flat(1_000_000, 100), subjects: ALL, ..EMPTY };
-static THOUSAND: Setup =
-    Setup { name: "1k znodes of 100 B", tree: flat(1000, 100), is_on_demand: true, ..MILLION };
+static THOUSAND: Setup = Setup { name: "1k znodes of 100 B", tree: flat(1000, 100), ..MILLION };
 static PRODUCTION: Setup =
     Setup { name: "1M znodes of the production shape", tree: production(1_000_000), ..EMPTY };
 static DIRECTORY: Setup =
@@ -82,7 +80,6 @@ static START_LARGE: Setup = Setup {
     name: "starts from a small and a large snapshot",
     subjects: &[Rookeeper],
     rounds: 1,
-    is_on_demand: true,
     ..EMPTY
 };
 static SIZE: Setup = Setup { name: "installed files", rounds: 1, ..EMPTY };

@@ -15,8 +15,34 @@ use crate::rows::ROWS;
 use crate::subject::Subject::{Etcd, Java, Rookeeper};
 use crate::summary::{self, Spread, Summary};
 
-/// The loads on the page. The table has their throughput, and a plot their p99 latency.
-const LOADS: &[&str] =
+/// The loads whose throughput is in the table.
+const LOADS: &[&str] = &[
+    "R4",
+    "X1",
+    "W4",
+    "W6",
+    "W5",
+    "W3",
+    "W2",
+    "W1",
+    "W3-10KB",
+    "X1-1k-keys",
+    "W6-1k-keys",
+    "W5-1k-keys",
+    "W3-1k-keys",
+    "W2-1k-keys",
+    "X1-2ms",
+    "W3-2ms",
+    "W2-2ms",
+    "W1-2ms",
+    "Q1-leader",
+    "Q2-1x1",
+    "Q2-2ms",
+    "STEADY",
+];
+
+/// The loads whose throughput and p99 latency are also plotted.
+const PLOTTED_LOADS: &[&str] =
     &["R4", "X1", "W4", "W3", "W1", "W3-10KB", "W3-2ms", "W1-2ms", "Q1-leader", "Q2-1x1", "STEADY"];
 
 /// The other figures on the page, as row id and metric key.
@@ -32,7 +58,23 @@ const MEMORY_AND_TIME: &[(&str, &str)] = &[
     ("F3", "back_s"),
     ("N1-20M", "rss_bytes"),
     ("N1-20M", "start_s"),
+    ("T3", "small_s"),
+    ("T3", "large_s"),
 ];
+
+/// Returns the ids of the rows that [`write()`] needs for the page below `docs`.
+///
+/// # Errors
+/// Returns an error if the page exists and cannot be read.
+pub fn rows(docs: &Path, store: &RecordStore) -> Result<Vec<String>> {
+    let main = LOADS.iter().chain(MEMORY_AND_TIME.iter().map(|(id, _)| id)).copied();
+    let sections = sections::rows(&read_if_present(&docs.join("benchmarks.md"))?, store)?;
+    Ok(main.chain(sections).map(str::to_owned).collect())
+}
+
+fn read_if_present(path: &Path) -> Result<String> {
+    Ok(if path.exists() { fs::read_to_string(path)? } else { String::new() })
+}
 
 /// Writes the page and its plots below `docs`.
 ///
@@ -40,13 +82,14 @@ const MEMORY_AND_TIME: &[(&str, &str)] = &[
 /// Returns an error, and writes nothing, if the records lack a figure of the page. A partial run
 /// therefore cannot remove published figures.
 pub fn write(docs: &Path, store: &RecordStore) -> Result<()> {
-    let throughput = summarize(LOADS.iter().map(|&id| (id, "ops_per_s")), store)?;
-    let latency = summarize(LOADS.iter().map(|&id| (id, "p99_us")), store)?;
+    let loads = |ids: &[&str], key| summarize(ids.iter().map(|&id| (id, key)), store);
+    let throughput = loads(PLOTTED_LOADS, "ops_per_s")?;
+    let latency = loads(PLOTTED_LOADS, "p99_us")?;
     let others = summarize(MEMORY_AND_TIME.iter().copied(), store)?;
-    let all = [&throughput[..], &others[..]].concat();
+    let all = [&loads(LOADS, "ops_per_s")?[..], &others[..]].concat();
     ensure_measured(&all)?;
     let path = docs.join("benchmarks.md");
-    let old_page = if path.exists() { fs::read_to_string(&path)? } else { String::new() };
+    let old_page = read_if_present(&path)?;
     let sections = sections::render(&old_page, &sections::present(&old_page, store), store)?;
     let steady = throughput.iter().find(|it| it.row.id == "STEADY").context("no steady load")?;
     // The p99.9 latency is neither memory nor the duration of an event.
@@ -158,8 +201,12 @@ mod tests {
     /// Records three rounds of all rows whose id does not end in `skipped`, with Rookeeper's values
     /// 8 times Java's.
     fn store(folder: &Path, skipped: &str) -> RecordStore {
+        store_of(folder, |id| skipped.is_empty() || !id.ends_with(skipped))
+    }
+
+    fn store_of(folder: &Path, is_recorded: impl Fn(&str) -> bool) -> RecordStore {
         let mut store = RecordStore::open(folder.join("records.jsonl")).unwrap();
-        for row in ROWS.iter().filter(|row| skipped.is_empty() || !row.id.ends_with(skipped)) {
+        for row in ROWS.iter().filter(|row| is_recorded(row.id)) {
             for (round, (subject, value)) in
                 (0..3).flat_map(|n| [(n, (Java, 1e5)), (n, (Etcd, 2e5)), (n, (Rookeeper, 8e5))])
             {
@@ -196,6 +243,19 @@ mod tests {
 
     fn read_page(docs: &Path) -> String {
         fs::read_to_string(docs.join("benchmarks.md")).unwrap()
+    }
+
+    #[test]
+    fn the_published_rows_reproduce_the_page() {
+        let [docs, second] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let docs = docs.path();
+        write(docs, &store(docs, "-TLS")).unwrap();
+        let (page, ids) = (read_page(docs), rows(docs, &RecordStore::default()).unwrap());
+        let is_published = |id: &str| ids.iter().any(|it| it == id);
+        assert!(!is_published("R1") && !is_published("R4-TLS"), "{ids:?}");
+        assert!(PLOTTED_LOADS.iter().copied().chain(crate::targets::rows()).all(is_published));
+        write(docs, &store_of(second.path(), is_published)).unwrap();
+        assert_eq!(read_page(docs), page);
     }
 
     #[test]

@@ -67,6 +67,15 @@ pub(super) fn present(old_page: &str, store: &RecordStore) -> Vec<Section> {
     published.chain(recorded.map(|row| row.setup.section)).collect()
 }
 
+/// Returns the ids of the rows in the sections that are [`present`].
+pub(super) fn rows(old_page: &str, store: &RecordStore) -> Result<Vec<&'static str>> {
+    let mut ids = Vec::new();
+    for section in present(old_page, store) {
+        ids.extend(summaries(section, old_page, store)?.iter().map(|it| it.row.id));
+    }
+    Ok(ids)
+}
+
 /// A long row is included if it has records or is in `old_text`.
 fn summaries(section: Section, old_text: &str, store: &RecordStore) -> Result<Vec<Summary>> {
     if section == Section::Tls {
