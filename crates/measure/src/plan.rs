@@ -160,6 +160,7 @@ impl Bench {
             let (figures, failure) = match found {
                 Ok(figures) => (figures, None),
                 Err(error) if matches!(subject, Subject::Java | Subject::Etcd) => {
+                    eprintln!("{} failed on {}: {error:#}", row.id, subject.title());
                     (Measurements::new(), Some(first_line(&format!("{error:#}"))))
                 }
                 Err(error) => {

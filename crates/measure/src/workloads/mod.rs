@@ -134,6 +134,8 @@ pub struct Fixture<'a> {
     secure: Option<SecurePort>,
     /// The tree's path and the measurements of its fill.
     filled: Option<(String, Measurements)>,
+    /// True for a Java server until its first load.
+    is_jvm_cold: bool,
 }
 
 impl<'a> Fixture<'a> {
@@ -150,7 +152,9 @@ impl<'a> Fixture<'a> {
         let folder = folder.to_path_buf();
         let secure = setup.uses_tls.then(|| SecurePort::new(&folder)).transpose()?;
         let running = RunningServer::start(subject, setup, &folder, secure.as_ref())?;
-        let mut fixture = Self { setup, subject, scale, folder, running, secure, filled: None };
+        let is_jvm_cold = subject == Subject::Java;
+        let mut fixture =
+            Self { setup, subject, scale, folder, running, secure, filled: None, is_jvm_cold };
         if let (Some(tree), true) = (setup.tree, subject != Subject::Null) {
             fixture.filled = Some(fixture.fill(tree)?);
         }
@@ -184,6 +188,7 @@ impl<'a> Fixture<'a> {
     /// # Errors
     /// Returns an error if a server or the tool fails.
     pub fn work(&mut self, work: &Work) -> Result<Measurements> {
+        self.warm_up_jvm(work)?;
         match work {
             Work::Fill => {
                 let (_, figures) = self.filled.as_ref().context("the null server holds no tree")?;
@@ -241,6 +246,20 @@ impl<'a> Fixture<'a> {
             }
             Work::Overhead(traffic, task) => self.overhead(traffic, *task),
         }
+    }
+
+    /// Gives the JIT compiler extra time before the first load, which no earlier row has warmed up.
+    fn warm_up_jvm(&mut self, work: &Work) -> Result<()> {
+        if let Work::Load(traffic) | Work::LoadWithCpu(traffic) | Work::LoadOnFollower(traffic) =
+            work
+            && std::mem::take(&mut self.is_jvm_cold)
+        {
+            let traffic = Traffic { connections: 32, outstanding: 16, ..*traffic };
+            let length =
+                RunLength::Time { measured: 4 * self.scale.warm_up, warm_up: Duration::ZERO };
+            self.tool().load(&traffic, length, self.path())?;
+        }
+        Ok(())
     }
 
     fn application(&self, name: &str, (option, size): (&str, u32)) -> Result<Measurements> {
