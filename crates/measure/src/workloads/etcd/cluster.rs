@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use compat::network::Network;
 use compat::{ports, process, wait_until, workspace};
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 /// The conda-forge package that is installed if `PATH` has no etcd.
@@ -108,6 +109,15 @@ impl EtcdCluster {
         }
         (0..count).try_for_each(|member| cluster.write(member))?;
         Ok(cluster)
+    }
+
+    /// Shuts the members down cleanly, so that a restart has no log entries to apply.
+    pub(super) fn terminate(mut self) -> Result<()> {
+        for (child, _) in &mut self.members {
+            kill_process(Pid::from_child(child), Signal::TERM)?;
+            wait_until("etcd exits", DEADLINE, || Ok(child.try_wait()?.is_some()))?;
+        }
+        Ok(())
     }
 
     /// Returns a member's client address.

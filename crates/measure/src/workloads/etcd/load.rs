@@ -58,7 +58,10 @@ impl EtcdFixture {
             let fills = (0..FILL_OUTSTANDING).map(|lane| fill(client.clone(), keys, lane));
             JoinSet::from_iter(fills).join_all().await.into_iter().collect::<Result<()>>()
         })?;
-        Ok(Self { cluster, keys })
+        // After the fill's large batches, etcd 3.4 needs a millisecond of CPU time for each get,
+        // until it restarts.
+        cluster.terminate()?;
+        Ok(Self { cluster: EtcdCluster::start_members(folder, None, 1)?, keys })
     }
 
     /// Returns the member's resource usage.
