@@ -29,10 +29,19 @@ const WORD_DEADLINE: Duration = Duration::from_secs(10);
 /// Time limit for an expected log message.
 const LOG_DEADLINE: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// The poll interval for timed starts.
-const SHORT_POLL_INTERVAL: Duration = Duration::from_micros(500);
+const PROBE: Probe = Probe { interval: POLL_INTERVAL, timeout: WORD_DEADLINE };
+/// The probe of timed starts. The timeout of an unanswered probe would count as startup time.
+const FAST_PROBE: Probe =
+    Probe { interval: Duration::from_micros(500), timeout: Duration::from_millis(100) };
 /// Number of ports to try if other processes bind them first.
 const ATTEMPTS: usize = 5;
+
+/// How a starting server is polled with `srvr`.
+#[derive(Clone, Copy)]
+struct Probe {
+    interval: Duration,
+    timeout: Duration,
+}
 
 /// The configuration and environment of a server process.
 #[derive(Clone, Debug)]
@@ -152,7 +161,7 @@ impl Server {
         let port = settings.port.unwrap_or_else(|| ports::free(1));
         let begun = Instant::now();
         let mut server = Self::launch(&kind, settings, port)?;
-        let answered = server.wait_until_serving(SHORT_POLL_INTERVAL)?;
+        let answered = server.wait_until_serving(FAST_PROBE)?;
         Ok((server, answered - begun))
     }
 
@@ -175,7 +184,7 @@ impl Server {
         self.kill9()?;
         let begun = Instant::now();
         self.respawn()?;
-        Ok(self.wait_until_serving(POLL_INTERVAL)? - begun)
+        Ok(self.wait_until_serving(Probe { interval: POLL_INTERVAL, ..FAST_PROBE })? - begun)
     }
 
     /// Restarts an Apache ZooKeeper server that exited with `KNOWN_JAVA_CRASH`, as a supervisor
@@ -191,7 +200,7 @@ impl Server {
 
     /// Waits until the server serves clients.
     pub fn wait_until_ready(&mut self) -> Result<()> {
-        self.wait_until_serving(POLL_INTERVAL).map(|_| ())
+        self.wait_until_serving(PROBE).map(|_| ())
     }
 
     /// Kills the server if it is running, starts it on the same port and data, and waits until it
@@ -331,7 +340,7 @@ impl Server {
 
     fn start_on(kind: &Kind, settings: &Settings, port: u16) -> Result<Self> {
         let mut server = Self::launch(kind, settings, port)?;
-        server.wait_until_serving(POLL_INTERVAL)?;
+        server.wait_until_serving(PROBE)?;
         Ok(server)
     }
 
@@ -353,21 +362,22 @@ impl Server {
     }
 
     /// Waits until the server serves, and returns the time of the first reply that showed it.
-    fn wait_until_serving(&mut self, poll_interval: Duration) -> Result<Instant> {
+    fn wait_until_serving(&mut self, probe: Probe) -> Result<Instant> {
         let end = Instant::now() + START_DEADLINE;
         while Instant::now() < end {
             self.restart_after_known_crash()?;
             if let Some(status) = self.child.try_wait()? {
                 bail!("{} exited during startup with {status}\n{}", self.kind, self.log_tail());
             }
-            if self.four_letter("srvr").is_ok_and(|answer| answer.contains("Mode: ")) {
+            let answer = send_word(self.addr(), "srvr", probe.timeout);
+            if answer.is_ok_and(|answer| answer.contains("Mode: ")) {
                 let answered = Instant::now();
                 // Finding the port's owner takes many milliseconds, so the time is taken first.
                 if ports::listens(self.pid(), self.port) {
                     return Ok(answered);
                 }
             }
-            thread::sleep(poll_interval);
+            thread::sleep(probe.interval);
         }
         bail!(
             "{} is not serving after {} s\n{}",
@@ -387,8 +397,12 @@ impl Drop for Server {
 
 /// Sends a four-letter word to the server at `addr` and returns the reply.
 pub fn four_letter_word(addr: SocketAddr, word: &str) -> Result<String> {
-    let mut stream = TcpStream::connect_timeout(&addr, WORD_DEADLINE)?;
-    stream.set_read_timeout(Some(WORD_DEADLINE))?;
+    send_word(addr, word, WORD_DEADLINE)
+}
+
+fn send_word(addr: SocketAddr, word: &str, timeout: Duration) -> Result<String> {
+    let mut stream = TcpStream::connect_timeout(&addr, timeout)?;
+    stream.set_read_timeout(Some(timeout))?;
     stream.write_all(word.as_bytes())?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer).with_context(|| format!("no reply to {word}"))?;
