@@ -183,7 +183,7 @@ static SILENT_LEADER: Setup = Setup {
 static CURATOR: Setup =
     Setup { name: "three new members, Curator clients", subjects: BOTH, ..SILENT_LEADER };
 static CURATOR_SILENT: Setup =
-    Setup { name: "three new members, Curator clients, a silent leader", rounds: 2, ..CURATOR };
+    Setup { name: "three new members, Curator clients, a silent leader", ..CURATOR };
 static THREE_IDLE: Setup = Setup { name: "three idle members", rounds: 1, ..SILENT_LEADER };
 static SATURATED: Setup = Setup {
     name: "three members, 1M znodes of 100 B, ten minutes",
