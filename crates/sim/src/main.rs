@@ -16,6 +16,9 @@ struct Arguments {
     /// Replay this seed and print its trace, with the fewest faults that still make it fail
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
+    /// Replay the seed with all of its faults
+    #[arg(long, requires = "seed")]
+    no_shrink: bool,
     /// Number of seeds to run
     #[arg(long, value_name = "COUNT", default_value_t = 100)]
     seeds: u64,
@@ -85,6 +88,7 @@ fn main() -> ExitCode {
         Some(None) => Plan::for_any_recipe(seed),
         Some(Some(recipe)) => Plan::for_recipe(seed, recipe),
     };
+    let replay = |plan: Plan| replay(if arguments.no_shrink { plan } else { shrink(&plan) });
     match (arguments.seed, arguments.mutant) {
         (Some(seed), Some(SelectedMutants(mutants))) => {
             let mutant = mutants[0];
@@ -108,7 +112,7 @@ fn main() -> ExitCode {
 }
 
 fn replay(plan: Plan) -> ExitCode {
-    let (plan, seed) = (shrink(&plan), plan.seed);
+    let seed = plan.seed;
     let report = run(&Plan { is_traced: true, ..plan });
     print!("{}", report.trace);
     match report.violation {

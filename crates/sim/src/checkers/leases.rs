@@ -9,17 +9,13 @@ use std::collections::BTreeMap;
 use base::{SessionId, Zxid};
 
 use super::Violation;
-use crate::plan::TIMEOUT_MS;
-
-/// How long a client keeps a silent connection, in microseconds.
-const READ_TIMEOUT_US: u64 = TIMEOUT_MS.unsigned_abs() as u64 * 2000 / 3;
 
 #[derive(Default)]
 pub(crate) struct LeaseChecker {
     /// When a server last sent something to each session, in microseconds.
     answered_us: BTreeMap<SessionId, u64>,
-    /// The expiries that have been proposed and not yet applied.
-    proposed: BTreeMap<Zxid, SessionId>,
+    /// The expiries that have been proposed and not yet applied, each with the session's timeout.
+    proposed: BTreeMap<Zxid, (SessionId, u64)>,
     /// The transaction that has expired each session.
     expired: BTreeMap<SessionId, Zxid>,
 }
@@ -36,16 +32,16 @@ impl LeaseChecker {
         }
     }
 
-    pub(crate) fn on_expiry_proposed(&mut self, zxid: Zxid, session: SessionId) {
-        self.proposed.insert(zxid, session);
+    pub(crate) fn on_expiry_proposed(&mut self, zxid: Zxid, session: SessionId, timeout_us: u64) {
+        self.proposed.insert(zxid, (session, timeout_us));
     }
 
     /// Checks a server that applies a transaction.
     pub(crate) fn on_applied(&mut self, zxid: Zxid, now_us: u64) -> Result<(), Violation> {
-        let Some(session) = self.proposed.remove(&zxid) else { return Ok(()) };
+        let Some((session, timeout_us)) = self.proposed.remove(&zxid) else { return Ok(()) };
         self.expired.insert(session, zxid);
         match self.answered_us.get(&session).map(|answered_us| now_us - answered_us) {
-            Some(since_us) if since_us < READ_TIMEOUT_US => {
+            Some(since_us) if since_us < timeout_us * 2 / 3 => {
                 let what = format!("expires {session} only {since_us} us after its last answer");
                 Err(Violation::new("lease", what))
             }

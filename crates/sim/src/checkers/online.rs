@@ -7,7 +7,7 @@ use base::{Now, SessionId, Zxid};
 use node::AppendBatch;
 use storage::{FakeDisk, SnapshotContent, SnapshotFile, load_snapshot};
 use tree::{Owner, Tree};
-use wire::{Limits, LogEntry, OpCode, Reader, Txn, TxnHeader};
+use wire::{Limits, LogEntry, OpCode, Txn};
 
 use crate::checkers::Violation;
 use crate::checkers::delivery::DeliveryChecker;
@@ -16,15 +16,11 @@ use crate::checkers::leases::LeaseChecker;
 use crate::checkers::membership::MembershipChecker;
 use crate::checkers::protocol::ProtocolChecker;
 use crate::model::members::MemberList;
-use crate::model::ms;
 use crate::plan::{CLOCK_DRIFT_MAX, TIMEOUT_MS};
-use crate::process::REAP_INTERVAL_MS;
+use crate::process::{REAP_INTERVAL_MS, Ticks};
 
 /// The time within which anything must complete once faults have stopped, in microseconds.
 pub(crate) const LIVENESS_TIMEOUT_US: u64 = 3_000_000;
-
-/// How long a follower that is cut off from its leader may keep serving clients, in microseconds.
-const PARTITION_GRACE_US: u64 = 4_000_000;
 
 /// The times at which servers received data from a session within the last timeout, in
 /// microseconds.
@@ -35,8 +31,8 @@ impl Contacts {
     /// Of the contacts within this many microseconds, only the first and the last are kept.
     const COALESCE_US: u64 = 50_000;
 
-    pub(crate) fn record(&mut self, now_us: u64) {
-        let is_old = |at_us: &mut u64| has_timed_out(*at_us, now_us);
+    fn record(&mut self, now_us: u64, timeout_us: u64) {
+        let is_old = |at_us: &mut u64| has_timed_out(*at_us, now_us, timeout_us);
         while self.0.pop_front_if(is_old).is_some() {}
         let before_last = self.0.len().checked_sub(2).map(|number| self.0[number]);
         if before_last.is_some_and(|at_us| now_us - at_us < Contacts::COALESCE_US) {
@@ -51,16 +47,15 @@ impl Contacts {
 
     /// The time from the first contact within the timeout to the last, in microseconds. 0 if there
     /// was none.
-    fn span_us(&self, now_us: u64) -> u64 {
-        let first = self.0.iter().find(|at_us| !has_timed_out(**at_us, now_us));
+    fn span_us(&self, now_us: u64, timeout_us: u64) -> u64 {
+        let first = self.0.iter().find(|at_us| !has_timed_out(**at_us, now_us, timeout_us));
         first.map_or(0, |first_us| 1 + self.last_us() - first_us)
     }
 }
 
 /// True if a session last seen at `contact_us` has timed out by the fastest clock.
-fn has_timed_out(contact_us: u64, now_us: u64) -> bool {
-    let timeout_ms = i64::from(TIMEOUT_MS);
-    ms(now_us - contact_us) >= timeout_ms - timeout_ms * CLOCK_DRIFT_MAX / 1000
+fn has_timed_out(contact_us: u64, now_us: u64, timeout_us: u64) -> bool {
+    now_us - contact_us >= timeout_us - timeout_us * CLOCK_DRIFT_MAX.unsigned_abs() / 1000
 }
 
 /// Observes the servers during a run, and records the first violation.
@@ -72,6 +67,9 @@ pub(crate) struct OnlineChecker {
     /// suffix in a crash, that suffix is removed.
     log: BTreeMap<Zxid, Vec<u8>>,
     pub(crate) deliveries: DeliveryChecker,
+    pub(crate) ticks: Ticks,
+    /// The timeout with which each session was created.
+    timeouts_ms: BTreeMap<SessionId, i32>,
     /// The recent contacts of each session.
     pub(crate) contacts: BTreeMap<SessionId, Contacts>,
     /// When the current server started or began to lead, which resets all session timeouts.
@@ -95,6 +93,8 @@ impl OnlineChecker {
             is_restored: false,
             log: BTreeMap::new(),
             deliveries: DeliveryChecker::default(),
+            ticks: Ticks::SHORT,
+            timeouts_ms: BTreeMap::new(),
             contacts: BTreeMap::new(),
             started_us: 0,
             delays: Vec::new(),
@@ -117,6 +117,17 @@ impl OnlineChecker {
     pub(crate) fn after_restore(servers: usize) -> OnlineChecker {
         let deliveries = DeliveryChecker::after_restore();
         OnlineChecker { is_restored: true, deliveries, ..OnlineChecker::new(servers) }
+    }
+
+    /// The timeout of a session. That of a local or restored one is taken to be the default.
+    pub(crate) fn timeout_us(&self, session: SessionId) -> u64 {
+        u64::from(self.timeouts_ms.get(&session).unwrap_or(&TIMEOUT_MS).unsigned_abs()) * 1000
+    }
+
+    /// Records that a server has received data from a session.
+    pub(crate) fn on_contact(&mut self, session: SessionId, now_us: u64) {
+        let timeout_us = self.timeout_us(session);
+        self.contacts.entry(session).or_default().record(now_us, timeout_us);
     }
 
     /// Records a violation, unless there already is one.
@@ -194,31 +205,41 @@ impl OnlineChecker {
     /// Checks that no session expires before its timeout. The exception is a session seen only by a
     /// follower that is cut off from the leader.
     fn check_expiry(&mut self, payload: &[u8], now_us: u64) {
-        let Ok(header) = Reader::new(payload, Limits::default()).read::<TxnHeader>() else {
+        let Ok(LogEntry { header, txn, .. }) = LogEntry::decode(payload, Limits::default()) else {
             return;
         };
+        if let Txn::CreateSession(timeout_ms) = txn {
+            self.timeouts_ms.insert(header.session, timeout_ms);
+        }
         // An expiry has cxid 0, because clients number their requests from 1.
         if header.op != OpCode::CloseSession.code() || header.cxid != 0 {
             return;
         }
-        self.leases.on_expiry_proposed(header.zxid, header.session);
+        let timeout_us = self.timeout_us(header.session);
+        self.leases.on_expiry_proposed(header.zxid, header.session, timeout_us);
         let epoch = i64::from(header.zxid.epoch().0);
         if self.deliveries.newest_epoch() > Some(epoch) || self.deliveries.is_restored(header.zxid)
         {
             // A deposed leader's transactions never commit.
             return;
         }
-        let grace_us = if self.is_standalone { 0 } else { PARTITION_GRACE_US };
-        let span_us =
-            self.contacts.get(&header.session).map_or(0, |contact| contact.span_us(now_us));
+        // A follower that is cut off from its leader may keep serving clients for this long.
+        let serves_us = (self.ticks.sync_ms + self.ticks.tick_ms).unsigned_abs() * 1000;
+        let grace_us = if self.is_standalone { 0 } else { serves_us };
+        let span_us = self
+            .contacts
+            .get(&header.session)
+            .map_or(0, |contact| contact.span_us(now_us, timeout_us));
         // A follower reports sessions only when pinged, and keeps serving while pinged. A delay
         // therefore counts at both ends.
         let lately = self
             .delays
             .iter()
-            .filter(|(_, until_us)| !has_timed_out(now_us.min(*until_us), now_us));
+            .filter(|(_, until_us)| !has_timed_out(now_us.min(*until_us), now_us, timeout_us));
         let late_us: u64 = lately.map(|(by_us, _)| 2 * by_us).sum();
-        if !has_timed_out(self.started_us, now_us + grace_us) || span_us > grace_us + late_us {
+        // A restart resets all timeouts. An election need not.
+        let is_reset = self.is_standalone && !has_timed_out(self.started_us, now_us, timeout_us);
+        if is_reset || span_us > grace_us + late_us {
             let what = format!(
                 "{} expired, but was active for {span_us} us within its timeout",
                 header.session
@@ -245,10 +266,9 @@ impl OnlineChecker {
 
     /// Checks that every session without recent contact has expired.
     pub(crate) fn check_sessions_expired(&self, tree: &Tree, now_us: u64) -> Result<(), Violation> {
-        let late_us = u64::try_from(TIMEOUT_MS).unwrap_or(0) * 1000 + LIVENESS_TIMEOUT_US;
         for (session, _) in tree.sessions() {
             let contact_us = self.last_contact_us(session);
-            if contact_us + late_us < now_us {
+            if contact_us + self.timeout_us(session) + LIVENESS_TIMEOUT_US < now_us {
                 let what =
                     format!("{session} was last active at {contact_us} us but has not expired");
                 return Err(Violation::new("expiry", what));

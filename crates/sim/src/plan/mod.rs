@@ -15,7 +15,7 @@ use node::LocalSessions;
 use self::fault::{Action, Fault, TriggeredFault};
 use crate::model::members::MemberList;
 use crate::process::sasl::SaslPolicy;
-use crate::process::{Capacity, Lists, MembershipMode, Profile, Topology};
+use crate::process::{Capacity, Lists, MembershipMode, Profile, Ticks, Topology};
 
 /// The longest time from a restore until the stale members return, in microseconds.
 pub(crate) const RETURN_US_MAX: u64 = 15_000_000;
@@ -196,6 +196,7 @@ impl Plan {
             sasl: self.sasl,
             log_bytes_max: self.log_bytes_max,
             has_autopurge: self.has_autopurge,
+            ticks: Ticks::SHORT,
         }
     }
 

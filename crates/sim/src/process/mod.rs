@@ -30,7 +30,7 @@ use tree::ConnId;
 use wire::Stat;
 
 use connections::Connection;
-pub(crate) use settings::{Capacity, Profile, REAP_INTERVAL_MS};
+pub(crate) use settings::{Capacity, Profile, REAP_INTERVAL_MS, Ticks};
 pub(crate) use shell::{HostEffect, PeerLink};
 use shell::{LearnerConnected, SimShell};
 pub use topology::MembershipMode;
@@ -271,6 +271,11 @@ impl Process {
     /// True if input, a write or an fsync is pending.
     pub(crate) fn is_busy(&self) -> bool {
         self.has_input() || self.worker.has_unsynced() || self.can_write()
+    }
+
+    /// True if the next disk work is no append, and so includes its own fsync.
+    pub(crate) fn is_op_next(&self) -> bool {
+        matches!(self.shell.shared.disk_queue.lock().peek(), Some(Work::Op(_)))
     }
 
     /// True if the next disk operation saves `currentEpoch`.

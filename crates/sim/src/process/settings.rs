@@ -10,9 +10,6 @@ use super::sasl::{SUPER_USER, SaslPolicy};
 use super::topology::Topology;
 use crate::history::reconfig::OPERATOR_CREDENTIALS;
 
-/// Width of an expiry bucket, in milliseconds.
-const TICK_MS: i64 = 1000;
-
 /// Interval between scans for expired containers and TTL nodes, in milliseconds.
 pub(crate) const REAP_INTERVAL_MS: i64 = 2000;
 
@@ -32,6 +29,22 @@ pub(crate) enum Capacity {
     Throttled,
 }
 
+/// `tickTime`, and `syncLimit` and `initLimit` as durations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Ticks {
+    pub(crate) tick_ms: i64,
+    pub(crate) sync_ms: i64,
+    pub(crate) init_ms: i64,
+}
+
+impl Ticks {
+    /// Short limits, so that a run has many timeouts.
+    pub(crate) const SHORT: Ticks = Ticks { tick_ms: 1000, sync_ms: 3000, init_ms: 5000 };
+
+    /// The values of ZooKeeper's `zoo_sample.cfg`.
+    pub(crate) const USUAL: Ticks = Ticks { tick_ms: 2000, sync_ms: 10_000, init_ms: 20_000 };
+}
+
 /// The settings in which runs differ.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Profile {
@@ -42,6 +55,7 @@ pub(crate) struct Profile {
     pub(crate) sasl: Option<SaslPolicy>,
     pub(crate) log_bytes_max: Option<u64>,
     pub(crate) has_autopurge: bool,
+    pub(crate) ticks: Ticks,
 }
 
 impl Profile {
@@ -51,6 +65,7 @@ impl Profile {
         sasl: None,
         log_bytes_max: None,
         has_autopurge: true,
+        ticks: Ticks::SHORT,
     };
 }
 
@@ -61,7 +76,7 @@ pub(super) fn tree_options(hash_seed: u64) -> tree::Options {
 
 pub(super) fn settings(
     topology: Option<&Topology>,
-    Profile { capacity, has_short_history, sasl, log_bytes_max, has_autopurge }: Profile,
+    Profile { capacity, has_short_history, sasl, log_bytes_max, has_autopurge, ticks }: Profile,
     hash_seed: u64,
 ) -> EngineSettings {
     let reconfig_enabled = topology.is_some_and(|topology| topology.mode.is_reconfigured());
@@ -73,6 +88,7 @@ pub(super) fn settings(
         x509: sasl.map(|_| X509Scheme::default()),
         sasl_super_users: vec![SUPER_USER.into()],
     };
+    let tick_ms = i32::try_from(ticks.tick_ms).expect("a tick is a few seconds");
     let max_requests = if capacity == Capacity::Throttled { 4 } else { 0 };
     let small = LoadLimits {
         soft: Load { requests: 8, bytes: 512 },
@@ -82,8 +98,8 @@ pub(super) fn settings(
     EngineSettings {
         core: Settings {
             server_id: topology.map_or(1, |topology| topology.me.0.to_le_bytes()[0]),
-            tick_ms: TICK_MS,
-            sessions: SessionLimits { timeout_ms_min: 2000, timeout_ms_max: 20_000 },
+            tick_ms: ticks.tick_ms,
+            sessions: SessionLimits { timeout_ms_min: 2 * tick_ms, timeout_ms_max: 20 * tick_ms },
             rules: Rules { schemes, reconfig_enabled, ..Rules::default() },
             limits: Limits::default(),
             reap_interval_ms: REAP_INTERVAL_MS,
@@ -93,7 +109,7 @@ pub(super) fn settings(
             ensemble_names: None,
             auth_policy: sasl.map(SaslPolicy::auth_policy).unwrap_or_default(),
         },
-        quorum: topology.map(Topology::quorum_settings),
+        quorum: topology.map(|topology| topology.quorum_settings(ticks)),
         recovery: RecoveryOptions {
             tree: tree_options(hash_seed),
             is_member: topology.is_some(),

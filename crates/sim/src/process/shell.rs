@@ -19,6 +19,8 @@ use super::connections::Connection;
 pub(crate) struct PeerLink {
     pub(crate) number: u64,
     pub(crate) leader: ServerId,
+    /// The member that the learner has dialed. Behind a port forwarder, it is not `leader`.
+    pub(crate) dialed: ServerId,
     /// The hosts of the learner and of the leader. An id does not identify a host: a clone has the
     /// id of its original.
     pub(crate) hosts: (usize, usize),

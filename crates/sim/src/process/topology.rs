@@ -6,6 +6,7 @@ use base::ServerId;
 use node::zab::{ElectionTimeouts, Membership, QuorumConfig, ReconfigRules, Timing};
 use node::{LocalSessions, QuorumSettings};
 
+use super::settings::Ticks;
 use crate::model::members::{Member, MemberList};
 
 /// How the membership of an ensemble changes during a run.
@@ -94,7 +95,7 @@ impl Topology {
         Membership { committed: config(committed), pending: pending.as_ref().map(config) }
     }
 
-    pub(super) fn quorum_settings(&self) -> QuorumSettings {
+    pub(super) fn quorum_settings(&self, ticks: Ticks) -> QuorumSettings {
         QuorumSettings {
             me: self.me,
             ensemble: self.config(&self.lists.committed),
@@ -108,9 +109,9 @@ impl Topology {
             has_oracle: false,
             observer_master_seed: self.observer_master_seed,
             timing: Timing {
-                tick_ms: 1000,
-                init_ms: 5000,
-                sync_ms: 3000,
+                tick_ms: ticks.tick_ms,
+                init_ms: ticks.init_ms,
+                sync_ms: ticks.sync_ms,
                 failover_ms: self.has_failover.then_some(600),
                 backoff_ms_max: 1000,
                 election: ElectionTimeouts::default(),

@@ -103,6 +103,11 @@ impl Host {
         ms(now_us) + ms(now_us) * self.drift / 1000
     }
 
+    /// The extra latency of an fsync that starts now.
+    pub(super) fn fsync_delay_us(&self, now_us: u64) -> u64 {
+        if now_us < self.slow_disk.1 { self.slow_disk.0 } else { 0 }
+    }
+
     pub(super) fn is_quarantined(&self) -> bool {
         self.process.is_some()
             && self.disk.paths().iter().any(|path| path.ends_with(QUARANTINE_FILE))

@@ -116,7 +116,7 @@ impl Simulation {
                     // Count the contact only if no partition can hide it from the leader.
                     let session = session.filter(|_| self.peers.is_fully_connected(self.now_us));
                     if let Some(session) = session {
-                        self.checker.contacts.entry(session).or_default().record(self.now_us);
+                        self.checker.on_contact(session, self.now_us);
                     }
                 }
                 self.flush_server(server);

@@ -62,6 +62,8 @@ impl PeerEvent {
 pub(super) struct Peers {
     pub(super) prng: Jitter,
     pub(super) gates: Gates,
+    /// By learner and dialed host: the host that the link reaches instead.
+    pub(super) forwarders: BTreeMap<Ends, usize>,
     /// By receiver and id: the host whose vote with that id has arrived last. It gets the replies.
     pub(super) last_voters: BTreeMap<(usize, ServerId), usize>,
     /// The number of links so far.
@@ -97,6 +99,7 @@ impl Peers {
             slow_us: BTreeMap::new(),
             prng: Jitter::new(Prng::new(seed ^ 0x7065_6572)),
             gates: Gates::default(),
+            forwarders: BTreeMap::new(),
             last_voters: BTreeMap::new(),
             count: 0,
             unread: BTreeMap::new(),
@@ -369,7 +372,8 @@ impl Simulation {
         }
     }
 
-    fn connect(&mut self, server: usize, leader: usize, attempt: Attempt) {
+    fn connect(&mut self, server: usize, dialed: usize, attempt: Attempt) {
+        let leader = self.peers.forwarders.get(&(server, dialed)).copied().unwrap_or(dialed);
         let attempt = (self.hosts[server].generation, attempt);
         let free_us = self
             .peers
@@ -383,6 +387,7 @@ impl Simulation {
         let link = is_there.then_some(PeerLink {
             number: self.peers.count,
             leader: id(leader),
+            dialed: id(dialed),
             hosts: (server, leader),
         });
         let at_us = match link {
@@ -391,7 +396,7 @@ impl Simulation {
         };
         self.queue.schedule(
             at_us,
-            Event::Peer(server, PeerEvent::ConnectResult { leader, attempt, link }.into()),
+            Event::Peer(server, PeerEvent::ConnectResult { leader: dialed, attempt, link }.into()),
         );
     }
 
@@ -473,7 +478,16 @@ impl Simulation {
     /// Passes an event through the server's link table. Returns the input for its core, if any.
     fn translate(&mut self, server: usize, event: PeerEvent) -> Option<PeerInput> {
         let is_up: Vec<bool> = self.hosts.iter().map(|host| host.process.is_some()).collect();
-        let peer = self.id_of(event.peer());
+        let peer = match &event {
+            PeerEvent::Message(_, link, _)
+            | PeerEvent::Snapshot(_, link, _)
+            | PeerEvent::Closed(_, link)
+                if link.hosts.0 == server =>
+            {
+                link.dialed
+            }
+            _ => self.id_of(event.peer()),
+        };
         let is_linked =
             matches!(event, PeerEvent::Unreachable(it) if self.has_election_link(server, it));
         let host = &mut self.hosts[server];
@@ -492,7 +506,7 @@ impl Simulation {
                 if generation == host.generation && links.is_current_attempt(attempt) =>
             {
                 // The leader's process may have stopped since the connection was accepted.
-                let Some(link) = link.filter(|_| is_up[leader]) else {
+                let Some(link) = link.filter(|link| is_up[link.hosts.1]) else {
                     return zab(ZabInput::Disconnected(id(leader)));
                 };
                 process

@@ -148,8 +148,8 @@ impl Simulation {
         if step == Step::Write && done.is_ok() && std::mem::take(&mut host.power_cut_before_fsync) {
             return self.cut_power(server);
         }
-        if step == Step::Write {
-            let extra_us = if self.now_us < host.slow_disk.1 { host.slow_disk.0 } else { 0 };
+        if step == Step::Write && host.process.as_ref().is_some_and(|it| it.worker.has_unsynced()) {
+            let extra_us = host.fsync_delay_us(self.now_us);
             let stall_us = host.disk_stalled_until_us.saturating_sub(self.now_us);
             let sync_us = 80 + self.prng.below(400) + extra_us + stall_us;
             self.schedule_step(server, Step::Fsync, sync_us);
@@ -196,7 +196,7 @@ impl Simulation {
         }
         ended.iter().for_each(|(conn, _)| process.close(*conn));
         let (needs_step, writes) = (process.has_input(), process.can_write());
-        let snapshots = process.has_snapshot();
+        let (snapshots, is_op_next) = (process.has_snapshot(), writes && process.is_op_next());
         for (link, bytes) in sends {
             if let Some(client) = self.owner(link) {
                 self.send(link, client, End::Client, bytes);
@@ -214,8 +214,10 @@ impl Simulation {
             self.schedule_step(server, Step::Apply, in_us);
         }
         if writes {
-            let stall_us = self.hosts[server].disk_stalled_until_us.saturating_sub(self.now_us);
-            let in_us = self.prng.below(50) + stall_us;
+            let host = &self.hosts[server];
+            let stall_us = host.disk_stalled_until_us.saturating_sub(self.now_us);
+            let extra_us = if is_op_next { host.fsync_delay_us(self.now_us) } else { 0 };
+            let in_us = self.prng.below(50) + stall_us + extra_us;
             self.schedule_step(server, Step::Write, in_us);
         }
         if snapshots {

@@ -16,7 +16,7 @@ use wire::{
 use crate::command::{self, Words};
 use crate::{reply, syntax};
 
-/// The session timeout that the online checkers assume.
+/// The default session timeout.
 const TIMEOUT_MS: i32 = 6000;
 
 const PING_XID: i32 = -2;
@@ -39,6 +39,8 @@ struct State {
     session: SessionId,
     seen: Zxid,
     timeout_us: u64,
+    /// The ping interval, if it is not a third of the timeout.
+    ping_us: Option<u64>,
     sent_us: u64,
     heard_us: u64,
     last_xid: i32,
@@ -62,7 +64,7 @@ impl ScriptClient {
         words: &[&str],
         resumed: Option<&ScriptClient>,
     ) -> ScriptClient {
-        syntax::check_options(&words[1..], &["session", "timeout", "seen", "readOnly"]);
+        syntax::check_options(&words[1..], &["session", "timeout", "ping", "seen", "readOnly"]);
         let args = Words::new(words);
         let (session, seen) = resumed.map_or((SessionId::NONE, Zxid::ZERO), |client| {
             let state = client.0.borrow();
@@ -74,6 +76,7 @@ impl ScriptClient {
             names: names.clone(),
             session,
             seen: args.number("seen").map_or(seen, Zxid),
+            ping_us: args.number("ping").map(|ms: u64| ms * 1000),
             actions: [ClientAction::Connect(syntax::host(words[0]))].into(),
             ..State::default()
         };
@@ -213,8 +216,9 @@ impl State {
     /// When the client pings, and when it gives up.
     fn deadlines_us(&self) -> Option<(u64, u64)> {
         let third_us = self.timeout_us / 3;
+        let ping_us = self.ping_us.unwrap_or(third_us);
         (self.link.is_some() && self.has_session && !self.is_idle)
-            .then_some((self.sent_us + third_us, self.heard_us + 2 * third_us))
+            .then_some((self.sent_us + ping_us, self.heard_us + ping_us.max(third_us) + third_us))
     }
 }
 

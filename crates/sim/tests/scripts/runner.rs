@@ -132,6 +132,12 @@ impl ScriptRunner {
             ("crash", ["power", seed]) => cluster.cut_power(host, Some(seed.parse().unwrap())),
             ("pause", []) => cluster.pause(host),
             ("hang", []) => cluster.hang_disk(host),
+            ("slow", [ms]) => cluster.slow_down_disk(host, ms.parse::<u64>().unwrap() * 1000),
+            ("forward", [dialed, reached]) => {
+                for dialed in hosts(dialed) {
+                    cluster.forward(host, dialed, syntax::host(reached));
+                }
+            }
             ("resume", []) => cluster.resume(host),
             ("write", []) => cluster.write(host),
             ("persist", []) => cluster.persist(host, usize::MAX),

@@ -6,7 +6,8 @@ use sim::{ScriptedCluster, ServerConfig};
 
 use crate::command::Words;
 
-const SETTINGS: [&str; 11] = [
+const SETTINGS: [&str; 12] = [
+    "usualTiming",
     "autopurge",
     "members",
     "observers",
@@ -79,6 +80,7 @@ pub fn config(own: usize, words: &[String]) -> ServerConfig {
         has_observer_masters: switch("observerMasters", false),
         has_short_history: switch("shortHistory", false),
         has_autopurge: switch("autopurge", true),
+        has_usual_timing: switch("usualTiming", false),
         has_read_only_mode: switch("readOnly", false),
         local_sessions: match args.value("localSessions") {
             Some("upgradable") => LocalSessions::Upgradable,

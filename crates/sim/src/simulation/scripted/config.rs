@@ -3,7 +3,7 @@
 use node::LocalSessions;
 
 use crate::model::members::{Member, MemberList, Ports};
-use crate::process::{Lists, MembershipMode, Profile, Topology};
+use crate::process::{Lists, MembershipMode, Profile, Ticks, Topology};
 use crate::simulation::peers::id;
 
 /// The time without a leader after which read-only mode begins, as in the server.
@@ -29,6 +29,8 @@ pub struct ServerConfig {
     pub has_short_history: bool,
     /// True if the server purges its old files itself.
     pub has_autopurge: bool,
+    /// True for `tickTime=2000`, `syncLimit=5` and `initLimit=10`.
+    pub has_usual_timing: bool,
     /// `readonlymode.enabled`.
     pub has_read_only_mode: bool,
     /// Whether new sessions are local.
@@ -62,7 +64,8 @@ impl ServerConfig {
 
     pub(super) fn profile(&self) -> Profile {
         let ServerConfig { has_short_history, has_autopurge, .. } = *self;
-        Profile { has_short_history, has_autopurge, ..Profile::DEFAULT }
+        let ticks = if self.has_usual_timing { Ticks::USUAL } else { Ticks::SHORT };
+        Profile { has_short_history, has_autopurge, ticks, ..Profile::DEFAULT }
     }
 
     /// The topology, with the `stored` lists in place of the configured one.

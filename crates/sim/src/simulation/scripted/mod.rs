@@ -59,6 +59,7 @@ impl ScriptedCluster {
         } else if first.has_reconfig {
             simulation.checker = OnlineChecker::with_reconfig(Self::HOSTS, first.members());
         }
+        simulation.checker.ticks = first.profile().ticks;
         let (hung_disks, roles) = Default::default();
         ScriptedCluster { simulation, hung_disks, roles, is_checked: true }
     }
@@ -140,10 +141,11 @@ impl ScriptedCluster {
         self.simulation.hosts[host].paused_until_us = u64::MAX;
     }
 
-    /// Ends the pause of a process, and the hang of its disk.
+    /// Ends the pause of a process, and the hang or the slowness of its disk.
     pub fn resume(&mut self, host: usize) {
         let _span = span(host);
         self.simulation.hosts[host].paused_until_us = 0;
+        self.simulation.hosts[host].slow_disk = (0, 0);
         self.simulation.resume_server(host);
         for event in self.hung_disks.remove(&host).unwrap_or_default() {
             self.simulation.handle(event);
@@ -186,6 +188,11 @@ impl ScriptedCluster {
         self.hung_disks.entry(host).or_default();
     }
 
+    /// Makes each fsync slower until [`resume`](Self::resume).
+    pub fn slow_down_disk(&mut self, host: usize, by_us: u64) {
+        self.simulation.hosts[host].slow_disk = (by_us, u64::MAX);
+    }
+
     /// Lets a hung disk start its next work: a write without its fsync, or a whole other operation.
     pub fn write(&mut self, host: usize) {
         let _span = span(host);
@@ -225,6 +232,12 @@ impl ScriptedCluster {
     /// Blocks one direction between two hosts.
     pub fn block(&mut self, from: usize, to: usize, block: Block) {
         self.simulation.peers.gates.close((from, to), block);
+    }
+
+    /// Makes the quorum links that `host` dials to `dialed` end at `reached`, as a port forwarder
+    /// does.
+    pub fn forward(&mut self, host: usize, dialed: usize, reached: usize) {
+        self.simulation.peers.forwarders.insert((host, dialed), reached);
     }
 
     /// Ends a block, and delivers what it has held.
