@@ -191,6 +191,18 @@ impl<P: Clone> Peer<P> {
         matches!(self.role, Role::Looking | Role::Backoff(..))
     }
 
+    /// True during discovery and synchronization, as the elected leader or with a link to it.
+    #[must_use]
+    pub fn is_joining(&self) -> bool {
+        matches!(self.role, Role::Learning(_) | Role::Leading(_)) && self.role.epoch().is_none()
+    }
+
+    /// True while its own disk keeps this server out of an ensemble that can go on without it.
+    #[must_use]
+    pub fn is_disk_stalled(&self) -> bool {
+        self.disk == DiskHealth::Stalled
+    }
+
     /// The established epoch in which this server leads, follows or observes.
     #[must_use]
     pub fn serving_epoch(&self) -> Option<Epoch> {
