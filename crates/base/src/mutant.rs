@@ -141,6 +141,8 @@ mutants! {
     // Fast failover.
     PreVoteSkipped "a follower that does not hear its leader leaves it without asking the others"
     LeaseIgnored "a member answers a session whose lease has ended"
+    LeaseOutlastsSession "a leader expires a session before the client of an unreachable member has given up"
+    ElectionRestartsTimeouts "a deposed leader does not hand over the deadlines of its sessions"
     WritesRepeatedInEpoch "writes in flight are forwarded again in the same epoch"
     MovesNotLogged "a session's old connection is resumed after the session has moved"
     ClientsOutliveSnapshot "clients stay connected while a snapshot replaces the tree"

@@ -1,4 +1,4 @@
-//! Prepares an administrator's snapshot file for [`PeerInput::Restore`](node::PeerInput::Restore).
+//! Prepares an administrator's snapshot file for [`Input::Restore`](node::Input::Restore).
 
 use base::{Epoch, Zxid};
 use node::LogPosition;

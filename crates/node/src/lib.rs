@@ -26,9 +26,11 @@ mod replica;
 mod settings;
 
 mod client;
+mod failover;
 mod primary;
 mod replication;
 mod server_core;
+mod sessions;
 
 pub use client::{
     Backpressure, ClientConnection, ClientError, ClientInput, ClientWrite, Completion,
@@ -39,9 +41,9 @@ pub use client::{
 pub use primary::AppendBatch;
 pub use replica::{Replica, SharedWatches, WatchLock};
 pub use replication::{
-    DigestReport, DigestStatus, DiskOp, DurableState, Effect, Entry, ForwardedRequest, LeaderStats,
-    LocalSessions, PeerInput, PeerMessage, QuorumSettings, Reload, RestoreOutcome, ServerMode,
-    TouchBatch, decode_notification, encode_notification,
+    DigestReport, DigestStatus, DiskEvent, DiskOp, DurableState, Effect, Entry, ForwardedRequest,
+    LeaderStats, LocalSessions, PeerInput, PeerMessage, QuorumSettings, Reload, RestoreOutcome,
+    ServerMode, decode_notification, encode_notification,
 };
 pub use server_core::{Context, Input, ServerCore};
 pub use settings::{AuthPolicy, RequestThrottle, SessionLimits, Settings};

@@ -295,10 +295,9 @@ fn fmt_peer_message(peer_message: &PeerMessage, f: &mut fmt::Formatter<'_>) -> f
         PeerMessage::Revalidated(session, is_valid) => {
             write!(f, "REVALIDATE session={session} valid={is_valid}")
         }
-        PeerMessage::Touch(batch) => {
-            write!(f, "TOUCH renewed={} resumed={}", batch.renewed.len(), batch.resumed.len())
+        PeerMessage::LeaseRequest(lease, _) | PeerMessage::LeaseReply(lease, _) => {
+            write!(f, "LEASE server={} number={}", lease.server.0, lease.number)
         }
-        PeerMessage::Touched(refused) => write!(f, "TOUCHED refused={}", refused.len()),
         PeerMessage::Synced => write!(f, "SYNC"),
         PeerMessage::DigestReport(report) => match report.status {
             node::DigestStatus::Unknown => write!(f, "DIGESTREPORT, not compared"),

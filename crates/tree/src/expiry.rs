@@ -45,7 +45,8 @@ pub struct TrackedSession {
     pub timeout_ms: i32,
     /// True if the session's close is pending. Its requests are no longer accepted.
     pub closing: bool,
-    deadline: i64,
+    /// When the session is checked next, on the monotonic clock.
+    pub deadline: i64,
 }
 
 /// Tracks the live sessions and their deadlines.
@@ -108,6 +109,14 @@ impl SessionTracker {
         }
     }
 
+    /// Sets when a session that is not closing is checked next, without rounding to a tick.
+    pub fn set_deadline(&mut self, session: SessionId, deadline: i64) {
+        if let Some(tracked) = self.sessions.get_mut(&session).filter(|tracked| !tracked.closing) {
+            self.queue.remove(session, core::mem::replace(&mut tracked.deadline, deadline));
+            self.queue.buckets.entry(deadline).or_default().insert(session);
+        }
+    }
+
     /// Marks the session as closing, so that it does not also expire.
     pub fn set_closing(&mut self, session: SessionId) {
         if let Some(tracked) = self.sessions.get_mut(&session) {
@@ -121,6 +130,18 @@ impl SessionTracker {
         if let Some(tracked) = self.sessions.remove(&session) {
             self.queue.remove(session, tracked.deadline);
         }
+    }
+
+    /// Stops tracking all sessions, and frees their memory.
+    pub fn clear(&mut self) {
+        self.sessions.clear();
+        self.sessions.shrink_to_fit();
+        self.queue.buckets.clear();
+    }
+
+    /// The sessions, in no particular order.
+    pub fn iter(&self) -> impl Iterator<Item = (SessionId, &TrackedSession)> {
+        self.sessions.iter().map(|(session, tracked)| (*session, tracked))
     }
 
     /// When the next bucket is due, on the monotonic clock.

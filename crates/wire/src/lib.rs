@@ -16,6 +16,7 @@ mod connect;
 mod election;
 mod error_code;
 mod frame;
+mod lease;
 mod multi;
 mod op;
 mod password;
@@ -34,6 +35,7 @@ pub use election::{ElectionGreeting, ElectionNotification, NOTIFICATION_BYTES_MA
 pub use error_code::ErrorCode;
 pub use frame::{FrameError, Frames, begin_frame, end_frame};
 pub use jute::{Buffer, DecodeError, Limits, Reader, Record, Text, text};
+pub use lease::{LeaseId, LeaseReply, LeaseRequest, SessionDeadline};
 pub use multi::{MultiHeader, MultiResult, read_results};
 pub use op::OpCode;
 pub use password::{password_matches, session_password};

@@ -145,12 +145,11 @@ kinds! {
     Failover = 1006;
     /// Fast failover, leader to follower: the follower is the leader's successor.
     TakeOver = 1007;
-    /// Fast failover, learner to leader: sessions whose leases the learner wants to extend.
-    Touch = 1008;
-    /// Fast failover, leader to learner: answers the oldest touch, with the sessions it refuses.
-    Touched = 1009;
     /// Extension, either direction: the sender's ensemble id, as text.
     Identity = 1010;
+    /// Fast failover, either direction: a [`LeaseId`](crate::LeaseId), and a request or a reply.
+    /// The types 1008 and 1009 belong to version 1 of fast failover.
+    Lease = 1011;
 }
 
 /// Appended to the data of FOLLOWERINFO, OBSERVERINFO and LEADERINFO if the sender supports the
@@ -158,12 +157,14 @@ kinds! {
 /// (C-046).
 pub const EXTENSIONS: &[u8] = b"RKPR\0\0\0\x01";
 
-/// Follows [`EXTENSIONS`] in FOLLOWERINFO and OBSERVERINFO if the learner takes part in fast
-/// failover.
-pub const FAST_FAILOVER: &[u8] = b"FAIL\0\0\0\x01";
+/// Ends FOLLOWERINFO and OBSERVERINFO if the learner takes part in fast failover. It follows any
+/// [`LearnerData`], so that servers with version 1 still find that.
+pub const FAST_FAILOVER: &[u8] = b"FAIL\0\0\0\x02";
 
-/// Follows [`EXTENSIONS`] and any [`FAST_FAILOVER`] in FOLLOWERINFO and OBSERVERINFO, and precedes a
-/// [`LearnerData`].
+/// Follows [`EXTENSIONS`] on servers that have a lease per session. It is skipped.
+const FAST_FAILOVER_V1: &[u8] = b"FAIL\0\0\0\x01";
+
+/// Follows [`EXTENSIONS`] in FOLLOWERINFO and OBSERVERINFO, and precedes a [`LearnerData`].
 pub const LEARNER_DATA: &[u8] = b"DATA\0\0\0\x01";
 
 impl QuorumPacket<'_> {
@@ -176,7 +177,7 @@ impl QuorumPacket<'_> {
     /// True if this is the first packet of a learner that takes part in fast failover.
     #[must_use]
     pub fn announces_fast_failover(&self) -> bool {
-        self.announced().is_some_and(|rest| rest.starts_with(FAST_FAILOVER))
+        self.split_learner_data().is_ok_and(|(_, rest)| rest.starts_with(FAST_FAILOVER))
     }
 
     /// What the first packet of a learner says about its data, if it says anything.
@@ -184,9 +185,16 @@ impl QuorumPacket<'_> {
     /// # Errors
     /// Returns an error if the record is incomplete.
     pub fn learner_data(&self) -> Result<Option<LearnerData<'_>>, DecodeError> {
+        Ok(self.split_learner_data()?.0)
+    }
+
+    /// The [`LearnerData`], and the bytes after it.
+    fn split_learner_data(&self) -> Result<(Option<LearnerData<'_>>, &[u8]), DecodeError> {
         let rest = self.announced().unwrap_or_default();
-        let record = rest.strip_prefix(FAST_FAILOVER).unwrap_or(rest).strip_prefix(LEARNER_DATA);
-        record.map(|record| Reader::new(record, Limits::default()).read()).transpose()
+        let rest = rest.strip_prefix(FAST_FAILOVER_V1).unwrap_or(rest);
+        let Some(record) = rest.strip_prefix(LEARNER_DATA) else { return Ok((None, rest)) };
+        let mut input = Reader::new(record, Limits::default());
+        Ok((Some(input.read()?), input.rest()))
     }
 
     /// The bytes after [`EXTENSIONS`], if the packet has those.

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use base::{Prng, Zxid, mutant};
 use node::zab::Membership;
-use node::{DiskOp, LogPosition, PeerInput};
+use node::{DiskEvent, DiskOp, LogPosition};
 use storage::{
     Error, LogOptions, LogWriter, OldFiles, Origin, RecoveryOptions, SnapshotFile, SnapshotPolicy,
     SnapshotSource, StagedSnapshot, frame_entry,
@@ -55,7 +55,7 @@ pub trait DiskHost {
     fn report_persisted(&mut self, position: LogPosition);
 
     /// Tells the core the result of a disk operation.
-    fn report(&mut self, input: PeerInput);
+    fn report(&mut self, event: DiskEvent);
 
     /// Stores the membership, durably on return.
     fn save_membership(&mut self, membership: &Membership);

@@ -2,8 +2,7 @@
 //! tree, installing a staged snapshot, and quarantine.
 
 use base::{Epoch, Zxid};
-use node::zab::Input;
-use node::{DiskOp, LogPosition, PeerInput, Reload};
+use node::{DiskEvent, DiskOp, LogPosition, Reload};
 use storage::{EpochFile, Error, OldFiles, has_unique_txns};
 
 use super::{DiskHost, DiskWorker};
@@ -21,7 +20,7 @@ impl DiskWorker {
             }
             DiskOp::SaveAcceptedEpoch(epoch) => {
                 directory.save_epoch(EpochFile::Accepted, epoch.into())?;
-                host.report(PeerInput::Zab(Input::AcceptedEpochSaved(epoch)));
+                host.report(DiskEvent::AcceptedEpochSaved(epoch));
             }
             DiskOp::SaveCurrentEpoch(epoch) => {
                 assert!(
@@ -29,7 +28,7 @@ impl DiskWorker {
                     "epoch {epoch} is joined without the staged snapshot"
                 );
                 directory.save_epoch(EpochFile::Current, epoch.into())?;
-                host.report(PeerInput::Zab(Input::CurrentEpochSaved(epoch)));
+                host.report(DiskEvent::CurrentEpochSaved(epoch));
             }
             DiskOp::TreeCommitted(zxid) => self.handle_tree_committed(zxid),
             DiskOp::UseStaged { snapshot, own, keeps_old_files } => {
@@ -53,7 +52,7 @@ impl DiskWorker {
             DiskOp::SaveIdentity(stored) => {
                 directory
                     .save_ensemble_file(stored.as_ref().map(ToString::to_string).as_deref())?;
-                host.report(PeerInput::Zab(Input::IdentitySaved(stored.map(|it| it.identity.id))));
+                host.report(DiskEvent::IdentitySaved(stored.map(|it| it.identity.id)));
             }
             DiskOp::Quarantine { own, leader } => {
                 let reason = format!(
@@ -64,7 +63,7 @@ impl DiskWorker {
             }
             DiskOp::SaveMembership(membership) => {
                 host.save_membership(&membership);
-                host.report(PeerInput::MembershipSaved);
+                host.report(DiskEvent::MembershipSaved);
             }
         }
         Ok(())
@@ -82,7 +81,7 @@ impl DiskWorker {
         (self.is_tree_committed, self.old_files) = (false, OldFiles::Removed);
         self.reopen_log(Zxid::ZERO);
         self.record_newest_snapshot();
-        host.report(PeerInput::Zab(Input::CurrentEpochSaved(epoch)));
+        host.report(DiskEvent::CurrentEpochSaved(epoch));
         Ok(())
     }
 
@@ -118,7 +117,7 @@ impl DiskWorker {
         self.recovery.tree.hash_seed = self.prng.bits();
         self.is_tree_committed = false;
         let recovered = self.shared.directory.recover(&self.recovery, &mut |_| {})?;
-        host.report(PeerInput::Reloaded(Box::new(recovered.tree)));
+        host.report(DiskEvent::Reloaded(Box::new(recovered.tree)));
         Ok(())
     }
 

@@ -169,9 +169,6 @@ impl ClientConnection {
             return false;
         }
         self.state.touch(now_ms);
-        if self.state.take_renewal_request(now_ms) {
-            host.submit(ClientInput::LeaseLapsed { conn: self.state.id });
-        }
         self.spend(cost(bytes.len()));
         let has_progress = if self.input.is_empty() {
             let consumed = self.process(bytes, host);

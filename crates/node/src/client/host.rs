@@ -149,8 +149,8 @@ pub enum ClientError<'a> {
     WrongEnsemble,
 }
 
-/// An event on a client connection, for the core. For all but `LeaseLapsed` and `Disconnected`, the
-/// sender has entered the connection's gate.
+/// An event on a client connection, for the core. For all but `Disconnected`, the sender has
+/// entered the connection's gate.
 #[derive(Debug)]
 pub enum ClientInput {
     /// The connect request has arrived.
@@ -182,11 +182,6 @@ pub enum ClientInput {
         body: Bytes,
         /// Arrival time on the monotonic clock, in milliseconds.
         received_ms: i64,
-    },
-    /// The client is active, but its lease has ended.
-    LeaseLapsed {
-        /// The connection.
-        conn: ConnId,
     },
     /// The connection has closed.
     Disconnected {

@@ -31,8 +31,6 @@ pub struct ConnectionState {
     lease_until_ms: AtomicI64,
     /// True if output has been withheld since the lease was last set.
     has_withheld: AtomicBool,
-    /// True if the core has been told that the current lease has ended.
-    is_renewal_requested: AtomicBool,
     /// Bytes of this connection's large requests in flight.
     large_bytes: AtomicUsize,
 }
@@ -52,7 +50,6 @@ impl ConnectionState {
             is_closed: AtomicBool::new(false),
             lease_until_ms: AtomicI64::new(NO_LEASE),
             has_withheld: AtomicBool::new(false),
-            is_renewal_requested: AtomicBool::new(false),
             large_bytes: AtomicUsize::new(0),
         }
     }
@@ -124,14 +121,7 @@ impl ConnectionState {
     /// Sets the end of the lease. Returns true if the outbox must be flushed.
     pub(crate) fn set_lease(&self, until_ms: Option<i64>) -> bool {
         self.lease_until_ms.store(until_ms.unwrap_or(NO_LEASE), Ordering::SeqCst);
-        self.is_renewal_requested.store(false, Ordering::Relaxed);
         self.has_withheld.swap(false, Ordering::SeqCst)
-    }
-
-    /// True once per lease, after it has ended.
-    pub(crate) fn take_renewal_request(&self, now_ms: i64) -> bool {
-        now_ms > self.lease_until_ms.load(Ordering::Relaxed)
-            && !self.is_renewal_requested.swap(true, Ordering::Relaxed)
     }
 
     /// Records that the socket has closed. Requests that still wait for the core are stale.

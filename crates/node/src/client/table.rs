@@ -7,12 +7,28 @@ use base::{SessionId, Zxid};
 use foldhash::quality::FixedState;
 use hashbrown::HashMap;
 use tree::ConnId;
-use wire::{Id, ReplyHeader, TxnHeader, write_reply};
+use wire::{Id, ReplyHeader, SessionTouch, TxnHeader, write_reply};
 
 use super::backpressure::Load;
 use super::queue::{PendingRequest, RequestMeta, RequestQueue};
 use super::sink::{Completion, Sink};
 use super::state::ConnectionState;
+
+/// How a connection relates to its member's lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LeaseState {
+    /// The session is local, or has connected while fast failover was off.
+    Unleased,
+    /// The client reconnects, and the leader has yet to reply.
+    Attaching {
+        /// The highest zxid that the client has seen.
+        last_zxid_seen: Zxid,
+    },
+    Leased,
+    /// The leader is lost, and the next one has yet to accept the claim. Writes and `sync` requests
+    /// wait.
+    Held,
+}
 
 /// What the core knows of one connection.
 pub(crate) struct Connection {
@@ -23,13 +39,11 @@ pub(crate) struct Connection {
     /// The read-only flag of the connect response; `None` for old clients.
     pub(crate) read_only: Option<bool>,
     pub(crate) requests: RequestQueue,
-    /// When the session was last touched at the leader for a lease, on the monotonic clock.
-    pub(crate) touched_ms: Option<i64>,
-    /// True from the loss of the leader until the next one has revalidated the session. Writes and
-    /// `sync` requests wait meanwhile.
-    pub(crate) is_held: bool,
-    /// True if the session has moved on before this connection's handshake was complete.
-    pub(crate) is_superseded: bool,
+    /// The negotiated session timeout, known from the start of the handshake.
+    pub(crate) timeout_ms: i32,
+    /// A move of the session up to this zxid precedes this connection.
+    pub(crate) attached_at: Zxid,
+    lease_state: LeaseState,
 }
 
 impl Connection {
@@ -43,14 +57,42 @@ impl Connection {
         });
     }
 
-    /// When the connection is closed if its lease cannot be renewed. The client then has a third of
-    /// its timeout to reach another server.
-    pub(crate) fn give_up_ms(&self) -> Option<i64> {
-        Some(self.state.lease_until_ms()? + i64::from(self.state.timeout_ms()) / 3)
+    /// The session and its timeout.
+    pub(crate) fn session_touch(&self) -> SessionTouch {
+        SessionTouch { session: self.session, timeout_ms: self.timeout_ms }
+    }
+
+    pub(crate) fn lease_state(&self) -> LeaseState {
+        self.lease_state
+    }
+
+    pub(crate) fn is_held(&self) -> bool {
+        self.lease_state == LeaseState::Held
+    }
+
+    pub(crate) fn enter(&mut self, next: LeaseState) {
+        use LeaseState::{Attaching, Held, Leased, Unleased};
+        let is_legal = matches!(
+            (self.lease_state, next),
+            (_, Unleased) | (Unleased, _) | (Attaching { .. } | Held, Leased) | (Leased, Held)
+        );
+        assert!(is_legal, "a connection cannot go from {:?} to {next:?}", self.lease_state);
+        self.lease_state = next;
+    }
+
+    /// Allows output until at least this time.
+    pub(crate) fn extend_lease(&self, sink: &mut dyn Sink, until_ms: i64) {
+        self.set_lease(sink, self.state.lease_until_ms().max(Some(until_ms)));
+    }
+
+    /// Allows output without a lease.
+    pub(crate) fn end_lease(&mut self, sink: &mut dyn Sink) {
+        self.enter(LeaseState::Unleased);
+        self.set_lease(sink, None);
     }
 
     /// Sets the end of the lease, and has any withheld output sent.
-    pub(crate) fn set_lease(&self, sink: &mut dyn Sink, until_ms: Option<i64>) {
+    fn set_lease(&self, sink: &mut dyn Sink, until_ms: Option<i64>) {
         if self.state.set_lease(until_ms) {
             sink.flush(self.state.id);
         }
@@ -107,9 +149,9 @@ impl Connections {
             identities,
             read_only,
             requests,
-            touched_ms: None,
-            is_held: false,
-            is_superseded: false,
+            timeout_ms: 0,
+            attached_at: Zxid::ZERO,
+            lease_state: LeaseState::Unleased,
         };
         assert!(self.by_id.insert(conn, connection).is_none(), "a connection id is used twice");
     }
@@ -148,9 +190,9 @@ impl Connections {
     }
 
     /// Binds the connection to the session.
-    pub(crate) fn attach(&mut self, conn: ConnId, session: SessionId) {
+    pub(crate) fn attach(&mut self, conn: ConnId, session: SessionId, timeout_ms: i32) {
         if let Some(connection) = self.by_id.get_mut(&conn) {
-            connection.session = session;
+            (connection.session, connection.timeout_ms) = (session, timeout_ms);
             self.by_session.insert(session, conn);
         }
     }

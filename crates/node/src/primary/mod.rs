@@ -9,6 +9,8 @@ mod closing;
 mod pending;
 mod reaper;
 
+use alloc::collections::VecDeque;
+
 use base::{Now, SessionId, Zxid};
 use tree::{Overlay, Rules, Tree, TxnContext};
 use wire::{ErrorCode, Id, PathRequest, WriteRequest};
@@ -41,6 +43,8 @@ pub(crate) struct Preparer {
     pub(crate) overlay: Overlay,
     /// The zxid of the last prepared transaction.
     last_zxid: Zxid,
+    /// The session of each transaction that is not applied yet, oldest first.
+    pending_sessions: VecDeque<SessionId>,
     /// The transactions that are not proposed yet.
     pub(crate) batch: OpenBatch,
     closing: ClosingSessions,
@@ -55,6 +59,7 @@ impl Preparer {
             rules: settings.rules.clone(),
             overlay: Overlay::new(tree),
             last_zxid,
+            pending_sessions: VecDeque::new(),
             batch: OpenBatch::default(),
             closing: ClosingSessions::resume(tree),
             reaper: Reaper::new(settings, now),
@@ -63,6 +68,12 @@ impl Preparer {
 
     pub(crate) fn last_zxid(&self) -> Zxid {
         self.last_zxid
+    }
+
+    /// The session's last transaction that is not applied yet, apart from its moves.
+    pub(crate) fn last_pending_of(&self, session: SessionId) -> Option<Zxid> {
+        let mut newest_first = self.pending_sessions.iter().rev().zip(0..);
+        newest_first.find(|(it, _)| **it == session).map(|(_, age)| Zxid(self.last_zxid.0 - age))
     }
 
     /// When sessions must next be closed or znodes reaped, on the monotonic clock.
@@ -88,6 +99,15 @@ impl Preparer {
     pub(crate) fn prepare_error(&mut self, now: Now, caller: Caller<'_>, code: ErrorCode) {
         let origin = self.assign_zxid(now, caller);
         self.batch.add(origin.zxid, |out| Overlay::prepare_error(&origin, code, out));
+    }
+
+    /// Prepares the error transaction that records a session's move.
+    pub(crate) fn prepare_move(&mut self, now: Now, session: SessionId, cxid: i32) {
+        // The zxid is the server's own, so that no handshake waits for it as for a write.
+        let origin = self.assign_zxid(now, Caller::server(SessionId::NONE));
+        let origin = TxnContext { session, cxid, ..origin };
+        self.batch
+            .add(origin.zxid, |out| Overlay::prepare_error(&origin, ErrorCode::SessionMoved, out));
     }
 
     /// Prepares the createSession transaction for the caller's session.
@@ -130,6 +150,8 @@ impl Preparer {
 
     /// Releases the state that was waiting for transactions up to `applied`.
     pub(crate) fn handle_applied(&mut self, applied: Zxid) {
+        let pending = usize::try_from(self.last_zxid.0 - applied.0).unwrap_or(0);
+        self.pending_sessions.drain(..self.pending_sessions.len().saturating_sub(pending));
         self.overlay.prune_applied(applied);
         self.closing.handle_applied(applied);
     }
@@ -144,6 +166,7 @@ impl Preparer {
     fn assign_zxid<'r>(&mut self, now: Now, caller: Caller<'r>) -> TxnContext<'r> {
         self.last_zxid = self.last_zxid.next();
         let Caller { session, cxid, identities } = caller;
+        self.pending_sessions.push_back(session);
         TxnContext { session, cxid, zxid: self.last_zxid, wall_ms: now.wall_ms, identities }
     }
 }

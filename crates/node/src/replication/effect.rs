@@ -7,14 +7,14 @@ use base::{Epoch, ServerId, Zxid};
 use tree::{Tree, View};
 use wire::ElectionNotification;
 use zab::{
-    ElectionCause, ForeignServer, LogPosition, Membership, Notification, PeerFault, QuorumConfig,
-    StoredIdentity,
+    ElectionCause, EnsembleId, ForeignServer, LogPosition, Membership, Notification, PeerFault,
+    QuorumConfig, StoredIdentity,
 };
 
 use super::message::{Entry, PeerMessage};
 use crate::primary::AppendBatch;
 
-/// An input from another server or from the disk.
+/// An input from another server.
 pub enum PeerInput {
     /// An input that concerns only ZAB.
     Zab(zab::Input<Entry>),
@@ -25,16 +25,22 @@ pub enum PeerInput {
     /// The snapshot that [`Effect::ReceiveSnapshot`] asked for has arrived, and is staged
     /// durably.
     SnapshotReceived(LogPosition, Box<Tree>),
-    /// The tree has been reloaded from disk ([`Reload::Required`]).
-    Reloaded(Box<Tree>),
-    /// Replaces all state with this tree, whose snapshot is staged under this key, at the zxid from
-    /// [`ServerCore::restore_zxid`](crate::ServerCore::restore_zxid). [`Effect::RestoreEnded`]
-    /// follows. A standalone server takes this input too.
-    Restore(LogPosition, Box<Tree>),
-    /// The oldest [`DiskOp::SaveMembership`] has ended.
-    MembershipSaved,
     /// The link to the leader is not being read, because the disk is behind.
     Backpressure,
+}
+
+/// The completion of a [`DiskOp`].
+pub enum DiskEvent {
+    /// `acceptedEpoch` is durable.
+    AcceptedEpochSaved(Epoch),
+    /// `currentEpoch` is durable, and a staged snapshot is installed with it.
+    CurrentEpochSaved(Epoch),
+    /// The ensemble's identity is durable, with this id.
+    IdentitySaved(Option<EnsembleId>),
+    /// The oldest [`DiskOp::SaveMembership`] has ended.
+    MembershipSaved,
+    /// The tree has been reloaded from the files.
+    Reloaded(Box<Tree>),
 }
 
 /// The mode of a server, as `srvr` reports it.
@@ -119,7 +125,7 @@ pub enum Effect {
     },
     /// For the log: a server belongs to another ensemble.
     ForeignServer(ForeignServer),
-    /// Reports the outcome of [`PeerInput::Restore`].
+    /// Reports the outcome of [`Input::Restore`](crate::Input::Restore).
     RestoreEnded(RestoreOutcome),
     /// Frees a tree that is no longer needed, off the request path.
     DropTree(Box<Tree>),
@@ -142,7 +148,7 @@ pub enum DiskOp {
     /// Removes the log entries after a position, and reports it like an append. If a reload is
     /// required, also rebuilds the tree from the remaining files and reports that.
     Truncate(LogPosition, Reload),
-    /// Rebuilds the tree from disk, and reports it with [`PeerInput::Reloaded`]. The tree was freed
+    /// Rebuilds the tree from disk, and reports it with [`DiskEvent::Reloaded`]. The tree was freed
     /// for a snapshot that did not arrive.
     Reload,
     /// Makes `acceptedEpoch` durable, and reports it.
@@ -170,7 +176,7 @@ pub enum DiskOp {
     /// Replaces the current files with the staged ones, atomically with saving `currentEpoch`, and
     /// reports it.
     InstallSnapshot(Epoch),
-    /// Makes the membership durable, and reports it with [`PeerInput::MembershipSaved`].
+    /// Makes the membership durable, and reports it with [`DiskEvent::MembershipSaved`].
     SaveMembership(Membership),
     /// Makes the ensemble's identity durable or removes it, and reports that.
     SaveIdentity(Option<StoredIdentity>),

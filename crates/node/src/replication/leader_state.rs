@@ -1,5 +1,5 @@
 //! The leader's state on behalf of its learners and clients: session owners, pending `sync`
-//! requests and touches, and pause detection.
+//! requests and lease replies, and pause detection.
 //!
 //! `sync` is linearizable, like Raft's ReadIndex: it completes only after a quorum has confirmed
 //! the leader and all earlier transactions are committed.
@@ -8,11 +8,13 @@ use alloc::collections::{BTreeMap, VecDeque};
 
 use base::{Now, ServerId, SessionId, Zxid, mutant};
 use tree::ConnId;
+use wire::LeaseReply;
 use zab::PingSeq;
 
 use super::digests::ResyncArbiter;
-use super::message::TouchBatch;
 use super::settings::LocalSessions;
+use crate::failover::LeaseTerms;
+use crate::sessions::{Holder, Move, Moves, Owners};
 
 /// A longer gap between two ticks counts as a pause of the process, in milliseconds.
 const PAUSE_MS: i64 = 1000;
@@ -47,11 +49,13 @@ struct PendingSync {
     ping_seq: Option<PingSeq>,
 }
 
-/// Session touches that wait until a quorum has confirmed the leader.
-struct PendingTouches {
-    /// `None` for the leader's own.
-    from: Option<ServerId>,
-    batch: TouchBatch,
+/// The most lease replies that may wait. A learner that adds another is disconnected.
+const REPLIES_MAX: usize = 1 << 18;
+
+/// A reply to a lease request, which waits until a quorum has confirmed the leader.
+struct PendingReply {
+    to: Holder,
+    reply: LeaseReply,
     ping_seq: Option<PingSeq>,
 }
 
@@ -61,17 +65,10 @@ pub(crate) struct LeaderState {
     is_standalone: bool,
     /// The start zxid of the leader's epoch.
     epoch_start: Zxid,
-    /// The learner that serves each session. Sessions served by the leader have no entry.
-    pub(crate) owners: BTreeMap<SessionId, ServerId>,
-    /// The time that sessions get in addition to their timeout, when the epoch begins.
-    pub(crate) session_grace_ms: i64,
-    /// True once fast failover has been on in this epoch.
-    pub(crate) logs_moves: bool,
-    /// The transaction that records each session's last move in this epoch; the greatest zxid if
-    /// the move was not logged.
-    moves: BTreeMap<SessionId, Zxid>,
+    pub(crate) owners: Owners,
+    pub(crate) moves: Moves,
     syncs: VecDeque<PendingSync>,
-    touches: VecDeque<PendingTouches>,
+    replies: VecDeque<PendingReply>,
     pub(crate) arbiter: ResyncArbiter,
     confirmed: PingSeq,
     /// The time of the last tick. After a pause, no session expires before `grace_until_ms`.
@@ -90,9 +87,10 @@ pub(crate) struct LeaderState {
 }
 
 impl LeaderState {
-    pub(crate) fn new(epoch_start: Zxid, now: Now) -> LeaderState {
+    pub(crate) fn new(epoch_start: Zxid, terms: Option<LeaseTerms>, now: Now) -> LeaderState {
         LeaderState {
             epoch_start,
+            owners: Owners::new(terms, now.mono_ms),
             ticked_ms: now.mono_ms,
             since_ms: now.mono_ms,
             ..LeaderState::default()
@@ -110,46 +108,34 @@ impl LeaderState {
 
     /// Records that a session has closed.
     pub(crate) fn forget_session(&mut self, session: SessionId, local_sessions: LocalSessions) {
-        self.owners.remove(&session);
-        self.moves.remove(&session);
+        self.owners.remove(session);
         if local_sessions != LocalSessions::Disabled {
             self.closed.insert(session, self.ticked_ms);
         }
     }
 
-    pub(crate) fn record_move(&mut self, session: SessionId, zxid: Zxid) {
-        self.moves.insert(session, zxid);
+    pub(crate) fn queue_reply(&mut self, to: Holder, reply: LeaseReply) {
+        self.replies.push_back(PendingReply { to, reply, ping_seq: None });
     }
 
-    /// Gives a session to the learner that has held its connection, unless the session has moved
-    /// after the last transaction that the learner has `applied`. Returns true if it did.
-    pub(crate) fn resume_session(
-        &mut self,
-        session: SessionId,
-        learner: ServerId,
-        applied: Zxid,
-    ) -> bool {
-        let has_stayed = self.moves.get(&session).is_none_or(|moved| *moved <= applied);
-        if has_stayed {
-            self.owners.insert(session, learner);
+    /// Queues the replies to the moves that are complete, given the last `applied` transaction.
+    pub(crate) fn complete_moves(&mut self, applied: Zxid) {
+        if !self.moves.is_empty() {
+            for Move { to, conn, since, .. } in self.moves.take_completed(applied) {
+                self.queue_reply(to, LeaseReply::Attached { conn, since });
+            }
         }
-        has_stayed
     }
 
-    pub(crate) fn queue_touches(&mut self, from: Option<ServerId>, batch: TouchBatch) {
-        self.touches.push_back(PendingTouches { from, batch, ping_seq: None });
+    pub(crate) fn has_too_many_replies(&self) -> bool {
+        self.replies.len() >= REPLIES_MAX
     }
 
-    /// The number of a learner's batches that wait.
-    pub(crate) fn pending_touches(&self, learner: ServerId) -> usize {
-        self.touches.iter().filter(|touches| touches.from == Some(learner)).count()
-    }
-
-    /// Removes the oldest batch if a quorum has answered its ping.
-    pub(crate) fn pop_confirmed_touches(&mut self) -> Option<(Option<ServerId>, TouchBatch)> {
+    /// Removes the oldest lease reply if a quorum has answered its ping.
+    pub(crate) fn pop_confirmed_reply(&mut self) -> Option<(Holder, LeaseReply)> {
         let is_confirmed =
-            |it: &mut PendingTouches| it.ping_seq.is_some_and(|it| it <= self.confirmed);
-        self.touches.pop_front_if(is_confirmed).map(|touches| (touches.from, touches.batch))
+            |it: &mut PendingReply| it.ping_seq.is_some_and(|it| it <= self.confirmed);
+        self.replies.pop_front_if(is_confirmed).map(|pending| (pending.to, pending.reply))
     }
 
     /// True if the session closed so recently that a learner may not know yet.
@@ -184,19 +170,19 @@ impl LeaderState {
         self.syncs.len()
     }
 
-    /// True if a `sync` or a touch waits for a ping that has not been sent yet.
+    /// True if a `sync` or a lease reply waits for a ping that has not been sent yet.
     pub(crate) fn needs_ping(&self) -> bool {
         self.syncs.back().is_some_and(|sync| sync.ping_seq.is_none())
-            || self.touches.back().is_some_and(|touches| touches.ping_seq.is_none())
+            || self.replies.back().is_some_and(|reply| reply.ping_seq.is_none())
     }
 
-    /// Assigns the ping just sent to every `sync` and touch that has none.
+    /// Assigns the ping just sent to every `sync` and lease reply that has none.
     pub(crate) fn record_ping(&mut self, ping_seq: PingSeq) {
         for sync in self.syncs.iter_mut().rev().take_while(|sync| sync.ping_seq.is_none()) {
             sync.ping_seq = Some(ping_seq);
         }
-        for touches in self.touches.iter_mut().rev().take_while(|it| it.ping_seq.is_none()) {
-            touches.ping_seq = Some(ping_seq);
+        for reply in self.replies.iter_mut().rev().take_while(|it| it.ping_seq.is_none()) {
+            reply.ping_seq = Some(ping_seq);
         }
     }
 
@@ -228,11 +214,13 @@ impl LeaderState {
         self.syncs.remove(index).map(|sync| (sync.waiter, sync.after))
     }
 
-    /// Drops the pending `sync` requests and the digest report of a learner that has disconnected
+    /// Drops the pending replies and the digest report of a learner that has disconnected
     /// or reconnected.
     pub(crate) fn forget_learner(&mut self, server: ServerId) {
         self.syncs.retain(|sync| sync.waiter != SyncWaiter::Learner(server));
-        self.touches.retain(|touches| touches.from != Some(server));
+        self.replies.retain(|reply| reply.to.link != Some(server));
+        self.owners.forget_link(server);
+        self.moves.forget_link(server);
         self.arbiter.forget(server);
     }
 }
@@ -249,7 +237,7 @@ mod tests {
     fn sync_skips_the_commit_wait_only_at_the_start_of_the_current_epoch() {
         let (epoch_start, learner) = (Zxid(5 << 32), ServerId(1));
         for (after, is_answered) in [(epoch_start, true), (Zxid(6 << 32), false)] {
-            let mut state = LeaderState::new(epoch_start, Now { mono_ms: 0, wall_ms: 0 });
+            let mut state = LeaderState::new(epoch_start, None, Now { mono_ms: 0, wall_ms: 0 });
             state.queue_sync(SyncWaiter::Learner(learner), after);
             state.record_ping(1);
             state.record_confirmed(1);
@@ -258,31 +246,22 @@ mod tests {
     }
 
     #[test]
-    fn touches_wait_for_a_ping_that_was_sent_after_them() {
-        let mut state = LeaderState::new(Zxid::ZERO, Now { mono_ms: 0, wall_ms: 0 });
+    fn lease_replies_wait_for_a_ping_that_was_sent_after_them() {
+        let mut state = LeaderState::new(Zxid::ZERO, None, Now { mono_ms: 0, wall_ms: 0 });
         state.record_confirmed(1);
-        state.queue_touches(None, TouchBatch::default());
-        assert!(state.needs_ping() && state.pop_confirmed_touches().is_none());
+        let to = Holder { lease: wire::LeaseId::NONE, link: None };
+        state.queue_reply(to, LeaseReply::Granted { accepted: Vec::new() });
+        assert!(state.needs_ping() && state.pop_confirmed_reply().is_none());
         state.record_ping(2);
-        assert!(state.pop_confirmed_touches().is_none());
+        assert!(state.pop_confirmed_reply().is_none());
         state.record_confirmed(2);
-        assert!(state.pop_confirmed_touches().is_some());
-    }
-
-    #[test]
-    fn a_session_is_resumed_only_by_a_learner_that_knows_of_its_last_move() {
-        let mut state = LeaderState::new(Zxid::ZERO, Now { mono_ms: 0, wall_ms: 0 });
-        let (session, learner) = (SessionId(7), ServerId(2));
-        state.record_move(session, Zxid(5));
-        assert!(!state.resume_session(session, learner, Zxid(4)) && state.owners.is_empty());
-        assert!(state.resume_session(session, learner, Zxid(5)));
-        assert_eq!(state.owners.get(&session), Some(&learner));
+        assert!(state.pop_confirmed_reply().is_some());
     }
 
     /// A leader that is late on every tick is overloaded, and must still expire sessions.
     #[test]
     fn only_a_few_consecutive_pauses_suspend_expiry() {
-        let mut state = LeaderState::new(Zxid::ZERO, Now { mono_ms: 0, wall_ms: 0 });
+        let mut state = LeaderState::new(Zxid::ZERO, None, Now { mono_ms: 0, wall_ms: 0 });
         let late = (1..=6).map(|number| state.check_pause(number * 2000));
         assert_eq!(late.collect::<Vec<_>>(), [true, true, true, false, false, false]);
         assert!(!state.check_pause(12_500) && state.check_pause(15_000));

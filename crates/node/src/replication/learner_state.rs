@@ -15,7 +15,6 @@ use super::relay::Relay;
 pub(crate) struct Revalidation {
     pub(crate) conn: ConnId,
     pub(crate) session: SessionId,
-    pub(crate) timeout_ms: i32,
     /// The highest zxid that the client has seen.
     pub(crate) last_zxid_seen: Zxid,
     /// Whether the session is alive; `None` until the leader has replied.
@@ -30,18 +29,8 @@ pub(crate) enum LearnerSyncWaiter {
     Observer(Option<ServerId>),
 }
 
-/// The party that waits for the leader's reply to a [`TouchBatch`](super::TouchBatch).
-pub(crate) enum TouchWaiter {
-    Own,
-    /// An observer of this server, unless its link has ended, and the sessions that this server
-    /// knows to have left it.
-    Observer(Option<ServerId>, Vec<SessionId>),
-}
-
 #[derive(Default)]
 pub(crate) struct LearnerState {
-    /// Oldest first, because the leader replies in order.
-    pub(crate) touch_waiters: VecDeque<TouchWaiter>,
     /// Oldest first, because the leader replies in order.
     pub(crate) syncs: VecDeque<LearnerSyncWaiter>,
     /// Active sessions to report in the next ping reply.
@@ -69,11 +58,6 @@ impl LearnerState {
     /// Keeps the replies that are still to come off an observer's next link.
     pub(crate) fn forget_observer(&mut self, server: ServerId) {
         self.relay.forget_observer(server);
-        for waiter in &mut self.touch_waiters {
-            if let TouchWaiter::Observer(observer, _) = waiter {
-                observer.take_if(|observer| *observer == server);
-            }
-        }
         for waiter in &mut self.syncs {
             if let LearnerSyncWaiter::Observer(observer) = waiter {
                 observer.take_if(|observer| *observer == server);

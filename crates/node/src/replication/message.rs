@@ -11,7 +11,8 @@ use base::{Epoch, ServerId, SessionId, Zxid};
 use bytes::Bytes;
 use wire::{
     DecodeError, EXTENSIONS, ElectionNotification, FAST_FAILOVER, Id, LEARNER_DATA, LearnerData,
-    LearnerInfo, Limits, OpCode, PacketKind, QuorumPacket, Reader, Record, SessionTouch,
+    LearnerInfo, LeaseId, LeaseReply, LeaseRequest, Limits, OpCode, PacketKind, QuorumPacket,
+    Reader, Record, SessionTouch,
 };
 use zab::{
     IdentityReport, Membership, Notification, Packet, QuorumConfig, State, TreeCheck, TreeDigest,
@@ -36,18 +37,6 @@ pub struct ForwardedRequest {
     pub body: Bytes,
     /// The client's authenticated identities.
     pub identities: Vec<Id<'static>>,
-}
-
-/// The sessions whose leases a member wants to extend.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TouchBatch {
-    /// The member's last applied zxid. It knows of each session's moves up to there.
-    pub applied: Zxid,
-    /// The sessions that the leader has on record for this member.
-    pub renewed: Vec<SessionId>,
-    /// The sessions whose connections the member has held through an election, each with the
-    /// timeout that its connection has negotiated.
-    pub resumed: Vec<SessionTouch>,
 }
 
 /// A decoded message of the quorum port.
@@ -82,11 +71,9 @@ pub enum PeerMessage {
     /// It has the packet type of the request.
     HandOverRefused,
     /// Learner to leader, once the leader has turned fast failover on.
-    Touch(TouchBatch),
-    /// Leader to learner. A quorum has confirmed the leader after the oldest unanswered
-    /// [`PeerMessage::Touch`] arrived. Lists the sessions that have ended or moved; the timeouts of
-    /// the others have restarted.
-    Touched(Vec<SessionId>),
+    LeaseRequest(LeaseId, LeaseRequest),
+    /// Leader to learner, for a lease of the learner or of one of its observers.
+    LeaseReply(LeaseId, LeaseReply),
     /// Learner to leader: the sync is still in progress. It is sent as an empty PING, which a Java
     /// leader would mistake for the acknowledgement of NEWLEADER (C-052).
     SyncHeartbeat,
@@ -149,17 +136,8 @@ impl PeerMessage {
             PeerMessage::HandOver | PeerMessage::HandOverRefused => {
                 write(out, PacketKind::HandOver, Zxid::NONE, None);
             }
-            PeerMessage::Touch(TouchBatch { applied, renewed, resumed }) => {
-                let mut data = Vec::new();
-                renewed.write(&mut data);
-                resumed.write(&mut data);
-                write(out, PacketKind::Touch, *applied, Some(&data));
-            }
-            PeerMessage::Touched(refused) => {
-                let mut data = Vec::new();
-                refused.write(&mut data);
-                write(out, PacketKind::Touched, Zxid::NONE, Some(&data));
-            }
+            PeerMessage::LeaseRequest(lease, request) => write_lease(*lease, request, out),
+            PeerMessage::LeaseReply(lease, reply) => write_lease(*lease, reply, out),
             PeerMessage::Resync => write(out, PacketKind::Resync, Zxid::NONE, None),
         }
     }
@@ -206,15 +184,10 @@ impl PeerMessage {
                 PeerMessage::DigestReport(DigestReport { status, requests_resync: data.read()? })
             }
             PacketKind::HandOver => PeerMessage::HandOver,
-            PacketKind::Touch => PeerMessage::Touch(TouchBatch {
-                applied: zxid,
-                renewed: data.read()?,
-                resumed: data.read()?,
-            }),
+            PacketKind::Lease => PeerMessage::LeaseRequest(data.read()?, data.read()?),
             PacketKind::Proposal
             | PacketKind::Failover
             | PacketKind::TakeOver
-            | PacketKind::Touched
             | PacketKind::Commit
             | PacketKind::DigestQuery
             | PacketKind::Resync
@@ -280,11 +253,11 @@ impl PeerMessage {
                 PeerMessage::Zab(Packet::Failover(timeout_ms))
             }
             PacketKind::TakeOver => PeerMessage::Zab(Packet::TakeOver { after_stall: zxid.0 == 1 }),
-            PacketKind::Touched => {
-                PeerMessage::Touched(Reader::new(data, Limits::default()).read()?)
+            PacketKind::Lease => {
+                let mut data = Reader::new(data, Limits::default());
+                PeerMessage::LeaseReply(data.read()?, data.read()?)
             }
             PacketKind::Request
-            | PacketKind::Touch
             | PacketKind::Ack
             | PacketKind::FollowerInfo
             | PacketKind::ObserverInfo
@@ -451,9 +424,6 @@ fn write_learner_info(info: &zab::LearnerInfo, me: ServerId, out: &mut Vec<u8>) 
     let mut data = Vec::new();
     LearnerInfo { server: me, protocol, config_version }.write(&mut data);
     data.extend_from_slice(EXTENSIONS);
-    if info.supports_failover {
-        data.extend_from_slice(FAST_FAILOVER);
-    }
     if info.identity.is_some() || info.tree.is_some() {
         let text = info.identity.as_deref().map(ToString::to_string);
         let TreeDigest { zxid, digest } =
@@ -462,8 +432,18 @@ fn write_learner_info(info: &zab::LearnerInfo, me: ServerId, out: &mut Vec<u8>) 
         data.extend_from_slice(LEARNER_DATA);
         LearnerData { identity, zxid, digest: digest.cast_signed() }.write(&mut data);
     }
+    if info.supports_failover {
+        data.extend_from_slice(FAST_FAILOVER);
+    }
     let kind = if info.is_observer { PacketKind::ObserverInfo } else { PacketKind::FollowerInfo };
     write(out, kind, info.accepted.start_zxid(), Some(&data));
+}
+
+fn write_lease<'a>(lease: LeaseId, message: &impl Record<'a>, out: &mut Vec<u8>) {
+    let mut data = Vec::new();
+    lease.write(&mut data);
+    message.write(&mut data);
+    write(out, PacketKind::Lease, Zxid::NONE, Some(&data));
 }
 
 fn write_digest_report(report: DigestReport, out: &mut Vec<u8>) {
@@ -523,6 +503,7 @@ mod tests {
     use wire::Packets;
 
     const ME: ServerId = ServerId(3);
+    const LEASE: LeaseId = LeaseId { server: ME, process: 4, number: 5 };
     const IDENTITY: &[u8] = b"id=00000000000000a1\ncommitted=true\njoined=1,3\ndata=true";
     const CONFIG: &[u8] = b"server.1=a:1:2\nversion=5";
 
@@ -566,11 +547,10 @@ mod tests {
             PeerMessage::Pong(9, vec![]),
             PeerMessage::Request(request),
             PeerMessage::HandOver,
-            PeerMessage::Touch(TouchBatch {
-                applied: Zxid(4),
-                renewed: vec![SessionId(1)],
-                resumed: vec![SessionTouch { session: SessionId(2), timeout_ms: 4000 }],
-            }),
+            PeerMessage::LeaseRequest(
+                LEASE,
+                LeaseRequest::Release { session: SessionId(2), idle_ms: 40 },
+            ),
             PeerMessage::DigestReport(DigestReport {
                 status: DigestStatus::Unknown,
                 requests_resync: false,
@@ -607,7 +587,7 @@ mod tests {
             PeerMessage::Zab(Packet::Failover(600)),
             PeerMessage::Zab(Packet::Identity(Arc::default())),
             PeerMessage::Zab(Packet::TakeOver { after_stall: true }),
-            PeerMessage::Touched(vec![SessionId(2)]),
+            PeerMessage::LeaseReply(LEASE, LeaseReply::Granted { accepted: vec![SessionId(2)] }),
             PeerMessage::Synced,
             PeerMessage::DigestQuery,
             PeerMessage::Resync,
@@ -615,6 +595,16 @@ mod tests {
         ] {
             assert_eq!(round_trip(&message, PeerMessage::decode_from_leader), message);
         }
+    }
+
+    #[test]
+    fn a_learner_with_version_1_of_fast_failover_counts_as_one_without() {
+        let mut data = [&[0; 20], EXTENSIONS, b"FAIL\0\0\0\x01", LEARNER_DATA].concat();
+        LearnerData { identity: Some(IDENTITY), zxid: Zxid::NONE, digest: 0 }.write(&mut data);
+        let kind = PacketKind::FollowerInfo as i32;
+        let packet = QuorumPacket { kind, zxid: Zxid::ZERO, data: Some(&data), identities: None };
+        let info = read_learner_info(&packet).unwrap();
+        assert_eq!((info.supports_failover, info.identity), (false, parse_identity(IDENTITY)));
     }
 
     #[test]

@@ -14,6 +14,7 @@ mod leader_state;
 mod learner_state;
 mod relay;
 mod role;
+mod step;
 
 mod member;
 mod standalone;
@@ -25,20 +26,19 @@ use base::{Now, Zxid};
 use zab::LogPosition;
 
 pub use self::digests::{DigestReport, DigestStatus};
-pub(crate) use self::divergence::{check_tree, reported_digest};
 pub use self::effect::{
-    DiskOp, Effect, LeaderStats, PeerInput, Reload, RestoreOutcome, ServerMode,
+    DiskEvent, DiskOp, Effect, LeaderStats, PeerInput, Reload, RestoreOutcome, ServerMode,
 };
 pub(crate) use self::leader_state::{LeaderState, SyncWaiter};
-pub(crate) use self::learner_state::{LearnerState, LearnerSyncWaiter, Revalidation, TouchWaiter};
-pub(crate) use self::member::{ApplyStep, QuorumMember, ReloadState, RestoreStep};
+pub(crate) use self::learner_state::{LearnerState, LearnerSyncWaiter, Revalidation};
+pub(crate) use self::member::{QuorumMember, SessionMessage};
 pub use self::message::{
-    Entry, ForwardedRequest, PeerMessage, TouchBatch, decode_notification, encode_notification,
+    Entry, ForwardedRequest, PeerMessage, decode_notification, encode_notification,
 };
-pub(crate) use self::message::{identity_input, notification_input, parse_config};
 pub(crate) use self::role::Role;
 pub use self::settings::{DurableState, LocalSessions, QuorumSettings};
 pub(crate) use self::standalone::Standalone;
+pub(crate) use self::step::{ApplyStep, RestoreStep, TreeStep};
 use crate::primary::AppendBatch;
 
 /// The replicated log of one server.
@@ -69,6 +69,16 @@ impl Replication {
             Replication::Quorum(member) => {
                 member.handle_zab_input(role, now, zab::Input::Persisted(position));
             }
+        }
+    }
+
+    pub(crate) fn handle_disk_event(&mut self, role: &mut Role, now: Now, event: DiskEvent) {
+        match (self, event) {
+            (Replication::Standalone(log), DiskEvent::CurrentEpochSaved(_)) => {
+                log.handle_installed()
+            }
+            (Replication::Standalone(_), _) => {}
+            (Replication::Quorum(member), event) => member.handle_disk_event(role, now, event),
         }
     }
 

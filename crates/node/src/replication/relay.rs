@@ -6,6 +6,7 @@
 use alloc::collections::{BTreeMap, VecDeque};
 
 use base::{ServerId, SessionId};
+use wire::{LeaseId, LeaseRequest, SessionTouch};
 
 #[derive(Default)]
 pub(crate) struct Relay {
@@ -14,6 +15,8 @@ pub(crate) struct Relay {
     owners: BTreeMap<SessionId, ServerId>,
     /// The unanswered revalidations, oldest first, each with its observer unless that has left.
     revalidations: VecDeque<(SessionId, Option<ServerId>)>,
+    /// The lease of each observer's current link.
+    leases: BTreeMap<ServerId, LeaseId>,
 }
 
 impl Relay {
@@ -28,10 +31,34 @@ impl Relay {
         self.revalidations.push_back((session, Some(observer)));
     }
 
-    /// Records that an observer resumes a session after an election, unless the session has
-    /// connected since.
-    pub(crate) fn record_resumed(&mut self, session: SessionId, observer: ServerId) {
-        self.owners.entry(session).or_insert(observer);
+    /// Records an observer's lease request, and removes its claims on sessions that have closed or
+    /// have connected elsewhere behind this master.
+    pub(crate) fn record_lease_request(
+        &mut self,
+        observer: ServerId,
+        lease: LeaseId,
+        request: &mut LeaseRequest,
+        is_open: impl Fn(SessionId) -> bool,
+    ) {
+        self.leases.insert(observer, lease);
+        match request {
+            LeaseRequest::Renew { resumed, adopted, .. } => {
+                let mut has_stayed = |&SessionTouch { session, .. }: &SessionTouch| {
+                    is_open(session) && *self.owners.entry(session).or_insert(observer) == observer
+                };
+                resumed.retain(&mut has_stayed);
+                adopted.retain(&mut has_stayed);
+            }
+            LeaseRequest::Create { touch } | LeaseRequest::Attach { touch, .. } => {
+                self.owners.insert(touch.session, observer);
+            }
+            LeaseRequest::Release { .. } | LeaseRequest::Deadlines { .. } => {}
+        }
+    }
+
+    /// True if the lease belongs to the current link of one of the observers.
+    pub(crate) fn has_lease(&self, lease: LeaseId) -> bool {
+        self.leases.get(&lease.server) == Some(&lease)
     }
 
     /// Records that a session moves to the master itself.
@@ -68,6 +95,7 @@ impl Relay {
 
     /// Keeps verdicts that are still to come off the observer's next link.
     pub(crate) fn forget_observer(&mut self, observer: ServerId) {
+        self.leases.remove(&observer);
         for (_, waiter) in &mut self.revalidations {
             waiter.take_if(|waiter| *waiter == observer);
         }

@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 use base::{Zxid, mutant};
 
 use super::effect::{DiskOp, Effect};
-use super::member::{ApplyStep, RestoreStep};
 use super::message::Entry;
+use super::step::{ApplyStep, RestoreStep};
 use crate::primary::AppendBatch;
 
 #[derive(Default)]
@@ -38,7 +38,7 @@ impl Standalone {
     }
 
     /// Records that the log has been replaced.
-    pub(crate) fn handle_installed(&mut self) {
+    pub(super) fn handle_installed(&mut self) {
         (self.is_replaced, self.restore_step) = (false, Some(RestoreStep::Resume));
     }
 

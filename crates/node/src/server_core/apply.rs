@@ -7,7 +7,8 @@ use wire::{ErrorCode, EventType, Id, LogEntry, OpCode, Perms, TxnHeader, Watcher
 use super::{ApplyContext, Context, ServerCore};
 use crate::client::{PendingRequest, ReadContext, Sink, error_of, read, write_outcome};
 use crate::replica::Replica;
-use crate::replication::{ApplyStep, Role, SyncWaiter};
+use crate::replication::{ApplyStep, RestoreOutcome, Role, SyncWaiter};
+use crate::sessions::is_move;
 
 impl ServerCore {
     /// Applies the committed transactions, triggers watches and replies to clients. The caller must
@@ -17,20 +18,33 @@ impl ServerCore {
         // Apply consecutive commits as one batch.
         let mut committed = None;
         while let Some(step) = self.replication.next_step(&mut self.role) {
-            if let ApplyStep::Commit(zxid) = step {
-                committed = Some(zxid);
-                continue;
+            if !matches!(step, ApplyStep::Commit(_)) {
+                self.apply_upto(cx, committed.take());
             }
-            self.apply_upto(cx, committed.take());
-            if let ApplyStep::Restore(step) = step {
-                self.run_restore_step(cx, step);
-            } else {
-                self.run_member_step(cx, step);
+            match step {
+                ApplyStep::Commit(zxid) => committed = Some(zxid),
+                ApplyStep::Tree(step) => self.run_tree_step(cx, step),
+                ApplyStep::Restore(step) => self.run_restore_step(cx, step),
+                ApplyStep::Confirmed(ping_seq) => {
+                    if let Some(leader) = self.role.leader_mut() {
+                        leader.record_confirmed(ping_seq);
+                    }
+                }
+                ApplyStep::Synced => self.handle_sync_reply(&mut cx.shared()),
+                ApplyStep::LeaseReply(reply) => {
+                    self.handle_lease_reply(&mut cx.shared(), reply.0, reply.1)
+                }
+                ApplyStep::Established(epoch) => {
+                    self.start_serving(cx, epoch);
+                    self.end_installed_restore(RestoreOutcome::Restored);
+                }
+                ApplyStep::Looking(cause) => self.start_looking(&mut cx.shared(), cause),
             }
         }
         self.apply_upto(cx, committed);
         self.complete_syncs(&mut cx.shared());
-        self.complete_touches(&mut cx.shared());
+        self.send_lease_replies(&mut cx.shared());
+        self.maintain_lease(&mut cx.shared());
     }
 
     /// Applies committed transactions. A local `sync` is answered before any transaction that was
@@ -65,7 +79,7 @@ impl ServerCore {
     fn apply_entry(&mut self, cx: &mut ApplyContext<'_, '_>, entry: &[u8]) {
         let entry = LogEntry::decode(entry, cx.replica.tree.options().limits);
         let entry = entry.expect("a transaction is decoded before it is logged");
-        if self.suspension.is_some() {
+        if self.is_holding_clients() {
             self.complete_syncs_before(&mut cx.shared(), &entry.header);
         }
         let (Replica { tree, watches }, sink) = (&mut *cx.replica, &mut *cx.sink);
@@ -87,7 +101,7 @@ impl ServerCore {
                 && let Some(is_first) = member.digests.record(zxid, is_expected)
             {
                 sink.on_digest_mismatch(zxid, is_first);
-                self.leave_if_diverged(cx.now);
+                member.leave_if_diverged(&mut self.role, cx.now);
             }
         }
         if header.op == OpCode::Reconfig.code()
@@ -101,7 +115,7 @@ impl ServerCore {
         }
         if let Some(conn) = waiter {
             self.reply_to_write(cx, conn, &header, &outcome);
-        } else if header.cxid < 0 {
+        } else if is_move(&header) {
             self.handle_move(cx, &header);
         }
     }
@@ -166,7 +180,7 @@ impl ServerCore {
         }
         if meta.op == OpCode::CloseSession {
             // The client no longer relies on its session, so this reply needs no lease.
-            connection.set_lease(cx.sink, None);
+            connection.end_lease(cx.sink);
             self.close_connection(cx, conn);
         } else if connection.requests.has_ready() {
             self.drain_requests(cx, conn);

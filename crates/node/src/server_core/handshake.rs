@@ -3,11 +3,11 @@
 use alloc::vec::Vec;
 
 use base::{SessionId, Zxid, mutant};
-use tree::{ConnId, Tree};
-use wire::{ConnectResponse, OpCode, session_password};
+use tree::ConnId;
+use wire::{ConnectResponse, LeaseRequest, OpCode, SessionTouch, session_password};
 
 use super::{Context, ServerCore};
-use crate::client::{Handshake, PendingRequest, RequestMeta};
+use crate::client::{Handshake, LeaseState, PendingRequest, RequestMeta};
 use crate::primary::Caller;
 use crate::replication::{ForwardedRequest, LocalSessions, PeerMessage, Role, SyncWaiter};
 
@@ -25,8 +25,13 @@ impl ServerCore {
             Role::Learning(_) | Role::ReadOnly => true,
         };
         let timeout_ms = self.settings.sessions.negotiate(handshake.timeout_ms);
+        // A member that is cut off sends clients on at once, instead of letting them wait.
+        let is_cut_off = self.failover.is_unanswered(cx.now.mono_ms)
+            && self.failover.has_ended(timeout_ms, cx.now.mono_ms);
+        let is_served = is_served && !is_cut_off;
         if is_served && !is_new && matches!(self.role, Role::Learning(_)) {
-            self.reconnect_via_leader(cx, conn, handshake, timeout_ms);
+            // Only the leader knows whether the session is alive.
+            self.reconnect(cx, conn, handshake, timeout_ms);
         } else if !is_served || handshake.last_zxid_seen > self.visible_zxid(&cx.replica.tree) {
             // A client that has seen a newer zxid than this server has must try another server.
             self.close_connection(cx, conn);
@@ -35,11 +40,11 @@ impl ServerCore {
         {
             self.connect_locally(cx, conn, handshake, timeout_ms);
         } else if is_new {
-            let session = self.new_session_id(&cx.replica.tree);
-            self.connections.attach(conn, session);
+            let session = self.sessions.new_id(&cx.replica.tree);
+            self.connections.attach(conn, session, timeout_ms);
             self.create_global_session(cx, conn, session, timeout_ms);
-        } else if handshake.password_matches && self.is_alive(handshake.session) {
-            self.reconnect(cx, conn, handshake.session, timeout_ms);
+        } else if self.sessions.is_alive(handshake.session) {
+            self.reconnect(cx, conn, handshake, timeout_ms);
         } else {
             self.reject_session(cx, conn);
         }
@@ -60,8 +65,12 @@ impl ServerCore {
             received_ms: cx.now.mono_ms,
         };
         self.sessions.track(session, timeout_ms, cx.now.mono_ms);
-        self.start_lease(cx, conn, timeout_ms);
-        if let Some(preparer) = self.role.preparer_mut() {
+        if self.failover.lease_id().is_some() {
+            self.connections.enqueue(conn, PendingRequest::Forwarded(meta, None));
+            let request = LeaseRequest::Create { touch: SessionTouch { session, timeout_ms } };
+            self.lease_connection(cx, conn, LeaseState::Leased, request);
+        } else if let Role::Leading(preparer, leader) = &mut self.role {
+            leader.owners.assign(session, None, (None, None), cx.now.mono_ms);
             self.connections.enqueue(conn, PendingRequest::Write(meta, None));
             preparer.prepare_session(&cx.replica.tree, cx.now, Caller::server(session), timeout_ms);
         } else {
@@ -71,25 +80,47 @@ impl ServerCore {
         }
     }
 
-    /// Moves a session to a new connection of the primary. The handshake completes like a `sync`.
-    /// So a write whose outcome the client does not know is either visible or never happens, and no
-    /// newer leader has committed transactions that this server lacks.
+    /// Moves a session to a new connection. When the handshake completes, a write whose outcome the
+    /// client does not know is either visible or never happens, and no newer leader has committed
+    /// transactions that this server lacks. Without a lease, that takes a `sync`.
     fn reconnect(
         &mut self,
         cx: &mut Context<'_>,
         conn: ConnId,
-        session: SessionId,
+        handshake: &Handshake,
         timeout_ms: i32,
     ) {
+        let Handshake { session, last_zxid_seen, .. } = *handshake;
+        if !handshake.password_matches {
+            return self.reject_session(cx, conn);
+        }
         self.close_connection_of(cx, session);
-        self.refresh_session(session, timeout_ms, cx.now);
-        self.connections.attach(conn, session);
-        if self.locals.session(session).is_none() {
-            self.start_lease(cx, conn, timeout_ms);
-            self.log_move(cx.now, session, None);
+        self.connections.attach(conn, session, timeout_ms);
+        if let Some((learner, member)) = self.role.learner_mut().zip(self.replication.member()) {
+            learner.relay.record_reconnect(session, member.peer.id());
+        }
+        let (touch, is_local) =
+            (SessionTouch { session, timeout_ms }, self.sessions.is_local(session));
+        if self.failover.lease_id().is_some() && !is_local {
+            let request = LeaseRequest::Attach { touch, conn: conn.0.cast_signed() };
+            return self.lease_connection(
+                cx,
+                conn,
+                LeaseState::Attaching { last_zxid_seen },
+                request,
+            );
+        }
+        if self.role.preparer().is_none() {
+            self.start_revalidation(conn, touch, last_zxid_seen);
+            mutant!(MovedSessionUnsynced, self.finish_reconnect(cx, conn, Zxid::ZERO));
+            return;
+        }
+        if is_local {
+            self.sessions.track(session, timeout_ms, cx.now.mono_ms);
+        } else {
+            self.move_session(cx, touch, None, None);
         }
         if let Role::Leading(preparer, leader) = &mut self.role {
-            leader.owners.remove(&session);
             let after = preparer.last_zxid();
             mutant!(ReconnectDoesNotWait, let after = Zxid::ZERO);
             leader.queue_sync(SyncWaiter::Reconnect(conn), after);
@@ -97,22 +128,33 @@ impl ServerCore {
         self.complete_syncs(cx);
     }
 
-    pub(super) fn new_session_id(&mut self, tree: &Tree) -> SessionId {
-        loop {
-            let session = self.ids.next();
-            let is_taken = self.tracked(session).is_some() || tree.has_session(session);
-            if session != SessionId::NONE && !is_taken {
-                return session;
-            }
+    /// Completes a reconnect that the leader has accepted.
+    pub(super) fn finish_reconnect(
+        &mut self,
+        cx: &mut Context<'_>,
+        conn: ConnId,
+        last_zxid_seen: Zxid,
+    ) {
+        let Some(connection) = self.connections.get(conn) else { return };
+        if self.role.preparer().is_none() {
+            self.sessions.track(connection.session, connection.timeout_ms, cx.now.mono_ms);
         }
+        if last_zxid_seen > self.visible_zxid(&cx.replica.tree) {
+            // This server is up to date by now, so the client's zxid is not from this history.
+            return self.close_connection(cx, conn);
+        }
+        self.establish(cx, conn);
     }
 
     /// Completes the handshake of an attached connection: sends the connect response and lets the
     /// connection read requests.
     pub(super) fn establish(&self, cx: &mut Context<'_>, conn: ConnId) {
         let Some(connection) = self.connections.get(conn) else { return };
-        let session = connection.session;
-        let timeout_ms = self.tracked(session).map_or(0, |tracked| tracked.timeout_ms);
+        let SessionTouch { session, timeout_ms } = connection.session_touch();
+        if connection.lease_state() == LeaseState::Leased {
+            // The client could not ping while it waited, and a release counts from its last activity.
+            connection.state.touch(cx.now.mono_ms);
+        }
         let response = ConnectResponse {
             protocol_version: 0,
             timeout_ms,
@@ -129,9 +171,9 @@ impl ServerCore {
     /// Tells the client that its session is invalid (expired, unknown, or wrong password), and
     /// closes the connection.
     pub(super) fn reject_session(&mut self, cx: &mut Context<'_>, conn: ConnId) {
-        let Some(connection) = self.connections.get(conn) else { return };
+        let Some((connection, _)) = self.connections.get_mut(conn) else { return };
         let response = ConnectResponse::invalid(connection.read_only);
-        connection.set_lease(cx.sink, None);
+        connection.end_lease(cx.sink);
         cx.sink.append(conn, &mut |out| write_connect_response(out, &response));
         self.close_connection(cx, conn);
     }
@@ -153,20 +195,30 @@ impl ServerCore {
 
     /// Removes a connection and its watches. Its session stays alive, with the timeout counted from
     /// the client's last activity.
-    pub(super) fn remove_connection(&mut self, cx: &Context<'_>, conn: ConnId) {
+    pub(super) fn remove_connection(&mut self, cx: &mut Context<'_>, conn: ConnId) {
         cx.replica.watches.with(|watches| watches.remove_conn(conn));
         let Some((connection, was_serving)) = self.connections.remove(conn) else { return };
         let session = connection.session;
-        if self.locals.session(session).is_some_and(|known| known.closing) {
+        if self.sessions.is_local(session) && !self.sessions.is_alive(session) {
             // A local session ends with its connection once the client has asked to close it.
-            self.locals.remove(session);
+            self.sessions.remove(session);
         }
         mutant!(LastActivityForgotten, return);
         if was_serving {
             let last_seen_ms = connection.state.last_seen_ms(cx.now.mono_ms);
             self.sessions.touch(session, last_seen_ms);
-            self.locals.touch(session, last_seen_ms);
-            self.record_disconnect(session, last_seen_ms);
+            let is_tracked = self.sessions.global().session(session).is_some();
+            let is_leased = connection.state.lease_until_ms().is_some();
+            // A connection without a lease may have a claim in flight.
+            if is_tracked || is_leased {
+                self.release_session(cx, session, last_seen_ms);
+            }
+            if is_tracked && self.role.preparer().is_none() {
+                if !is_leased {
+                    self.report_last_activity(connection.session_touch(), last_seen_ms);
+                }
+                self.sessions.remove(session);
+            }
         }
     }
 }

@@ -6,11 +6,7 @@ use zab::{Input, PeerFault};
 
 use super::{Context, ServerCore};
 use crate::primary::Caller;
-use crate::replication::{Effect, ForwardedRequest, PeerMessage, Role, SyncWaiter, TouchBatch};
-
-/// The most batches of session touches that may wait for one learner. It has one of its own, and
-/// one for each of its observers.
-pub(super) const TOUCH_BATCHES_MAX: usize = 1024;
+use crate::replication::{Effect, ForwardedRequest, PeerMessage, Role, SyncWaiter};
 
 impl ServerCore {
     /// Handles a request that a learner has forwarded. A write always becomes a transaction, even
@@ -31,7 +27,7 @@ impl ServerCore {
                 leader.queue_sync(SyncWaiter::Learner(from), preparer.last_zxid())
             }
             Some(OpCode::CreateSession) => {
-                leader.owners.insert(session, from);
+                leader.owners.assign(session, None, (Some(from), None), now.mono_ms);
                 // The learner has already negotiated the timeout, within its own limits.
                 let timeout_ms = request.body.first_chunk().map_or(0, |ms| i32::from_be_bytes(*ms));
                 self.sessions.track(session, timeout_ms, now.mono_ms);
@@ -45,9 +41,9 @@ impl ServerCore {
             Some(op) if op.is_write() => {
                 let write = WriteRequest::decode(op, &request.body, self.settings.limits);
                 let write = write.as_ref().ok();
-                let is_owner = leader.owners.get(&session) == Some(&from) && !request.is_moved();
+                let is_owner = leader.owners.is_served_by(session, from) && !request.is_moved();
                 mutant!(MovedSessionWrites, let is_owner = true);
-                let rejection = match self.sessions.session(session) {
+                let rejection = match self.sessions.global().session(session) {
                     Some(tracked) if tracked.closing => Some(ErrorCode::SessionExpired),
                     Some(_) => (!is_owner).then_some(ErrorCode::SessionMoved),
                     None => {
@@ -72,29 +68,8 @@ impl ServerCore {
     /// Answers a learner whose client reconnects with an existing session. If the session is alive,
     /// that learner becomes its owner.
     pub(super) fn revalidate(&mut self, cx: &mut Context<'_>, from: ServerId, touch: SessionTouch) {
-        let SessionTouch { session, timeout_ms } = touch;
-        let Some(leader) = self.role.leader_mut() else { return };
-        let is_alive = self.sessions.session(session).is_some_and(|tracked| !tracked.closing);
-        mutant!(ClosingSessionMoves, let is_alive = true);
-        if is_alive {
-            leader.owners.insert(session, from);
-            mutant!(MovedSessionUnowned, leader.owners.remove(&session));
-            self.sessions.track(session, timeout_ms, cx.now.mono_ms);
-            self.close_connection_of(cx, session);
-            self.log_move(cx.now, session, Some(from));
-        }
-        self.send(from, PeerMessage::Revalidated(session, is_alive));
-    }
-
-    /// Queues a learner's session touches until a quorum has confirmed this leader.
-    pub(super) fn queue_touches(&mut self, now: Now, from: ServerId, batch: TouchBatch) {
-        match self.role.leader_mut() {
-            Some(leader) if leader.pending_touches(from) < TOUCH_BATCHES_MAX => {
-                leader.queue_touches(Some(from), batch)
-            }
-            Some(_) => self.drop_overloading_learner(now, from),
-            None => {}
-        }
+        let is_alive = self.move_session(cx, touch, Some(from), None);
+        self.send(from, PeerMessage::Revalidated(touch.session, is_alive));
     }
 
     /// Disconnects a learner that has too many requests waiting for a reply.

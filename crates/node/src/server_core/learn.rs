@@ -3,12 +3,12 @@
 
 use alloc::vec::Vec;
 
-use base::{Now, SessionId, mutant};
+use base::{Now, SessionId, Zxid, mutant};
 use tree::ConnId;
 use wire::{Id, SessionTouch};
 
 use super::{Context, ServerCore};
-use crate::client::{ClientRequest, Handshake, PendingRequest};
+use crate::client::{ClientRequest, PendingRequest};
 use crate::replication::{
     ForwardedRequest, LearnerSyncWaiter, PeerMessage, Revalidation, Role, SyncWaiter,
 };
@@ -17,36 +17,23 @@ use crate::replication::{
 const TOUCH_INTERVAL_MS: i64 = 100;
 
 impl ServerCore {
-    /// Moves a session to a new connection, once the leader has validated the session and this
-    /// server has caught up.
-    pub(super) fn reconnect_via_leader(
+    /// Starts a reconnect without a lease. It completes once the leader has validated the session
+    /// and this server has caught up.
+    pub(super) fn start_revalidation(
         &mut self,
-        cx: &mut Context<'_>,
         conn: ConnId,
-        handshake: &Handshake,
-        timeout_ms: i32,
+        touch: SessionTouch,
+        last_zxid_seen: Zxid,
     ) {
-        let Handshake { session, last_zxid_seen, .. } = *handshake;
-        if !handshake.password_matches {
-            return self.reject_session(cx, conn);
-        }
-        self.close_connection_of(cx, session);
-        self.connections.attach(conn, session);
-        let is_local = self.locals.session(session).is_some_and(|known| !known.closing);
+        let session = touch.session;
+        let is_local = self.sessions.is_local(session);
         if !is_local {
-            self.start_lease(cx, conn, timeout_ms);
-            self.send_to_leader(PeerMessage::Revalidate(SessionTouch { session, timeout_ms }));
+            self.send_to_leader(PeerMessage::Revalidate(touch));
         }
-        mutant!(MovedSessionUnsynced, {
-            self.refresh_session(session, timeout_ms, cx.now);
-            return self.establish(cx, conn);
-        });
+        mutant!(MovedSessionUnsynced, return);
         if let Some(learner) = self.role.learner_mut() {
-            if let Some(member) = self.replication.member() {
-                learner.relay.record_reconnect(session, member.peer.id());
-            }
             let is_valid = is_local.then_some(true);
-            let revalidation = Revalidation { conn, session, timeout_ms, last_zxid_seen, is_valid };
+            let revalidation = Revalidation { conn, session, last_zxid_seen, is_valid };
             learner.syncs.push_back(LearnerSyncWaiter::Revalidation(revalidation));
         }
         self.send_to_leader(PeerMessage::Request(ForwardedRequest::sync(session)));
@@ -57,7 +44,7 @@ impl ServerCore {
         let conn = request.conn;
         let Some(connection) = self.connections.get(conn) else { return };
         match &mut self.role {
-            _ if connection.is_held => {}
+            _ if connection.is_held() => {}
             Role::Leading(preparer, leader) => {
                 leader.queue_sync(SyncWaiter::Client(conn), preparer.last_zxid());
             }
@@ -89,8 +76,8 @@ impl ServerCore {
     }
 
     pub(super) fn send_to_leader(&mut self, message: PeerMessage) {
-        if let Some(leader) = self.leader() {
-            self.send(leader, message);
+        if let Some(member) = self.replication.member_mut() {
+            member.send_to_leader(message);
         }
     }
 
@@ -114,7 +101,7 @@ impl ServerCore {
     }
 
     fn finish_revalidation(&mut self, cx: &mut Context<'_>, revalidation: &Revalidation) {
-        let Revalidation { conn, session, timeout_ms, last_zxid_seen, is_valid } = *revalidation;
+        let Revalidation { conn, session, last_zxid_seen, is_valid } = *revalidation;
         if self.connections.serving(session) != Some(conn) {
             // The connection has closed in the meantime, or the client has reconnected again.
             return;
@@ -122,24 +109,15 @@ impl ServerCore {
         if is_valid != Some(true) {
             return self.reject_session(cx, conn);
         }
-        self.refresh_session(session, timeout_ms, cx.now);
-        if last_zxid_seen > self.visible_zxid(&cx.replica.tree) {
-            // After the `sync` this server is up to date, so the client's zxid is not from this
-            // history.
-            return self.close_connection(cx, conn);
-        }
-        if self.connections.get(conn).is_some_and(|connection| connection.is_superseded) {
-            return self.close_connection(cx, conn);
-        }
-        self.establish(cx, conn);
+        self.finish_reconnect(cx, conn, last_zxid_seen);
     }
 
     /// Collects the sessions that were active since the last scan, to report them to the leader.
     pub(super) fn collect_touches(&mut self, now: Now) {
         let Some(learner) = self.role.learner_mut() else { return };
         mutant!(TouchesNotReported, return);
-        // With leases, these reports matter only while the leader's replies are delayed.
-        let interval_ms = if self.leases.is_active { self.settings.tick_ms / 2 } else { 0 };
+        // With leases, these reports matter only once the leader gets no more renewals.
+        let interval_ms = if self.failover.is_off() { 0 } else { self.settings.tick_ms / 2 };
         if now.mono_ms - learner.touched_ms < interval_ms.max(TOUCH_INTERVAL_MS)
             || learner.is_full()
         {
@@ -149,7 +127,7 @@ impl ServerCore {
         for connection in self.connections.iter() {
             let session = connection.session;
             if connection.state.last_seen_ms(now.mono_ms) >= since_ms
-                && let Some(tracked) = self.sessions.session(session)
+                && let Some(tracked) = self.sessions.global().session(session)
             {
                 learner.touched.push(SessionTouch { session, timeout_ms: tracked.timeout_ms });
             }
@@ -168,18 +146,10 @@ impl ServerCore {
         }
     }
 
-    /// Stops tracking a session whose connection has closed, and queues its last activity for the
-    /// next report to the leader.
-    pub(super) fn record_disconnect(&mut self, session: SessionId, last_seen_ms: i64) {
-        if self.role.preparer().is_none()
-            && let Some(tracked) = self.sessions.session(session)
-        {
-            if let Some(learner) =
-                self.role.learner_mut().filter(|it| last_seen_ms >= it.touched_ms)
-            {
-                learner.touched.push(SessionTouch { session, timeout_ms: tracked.timeout_ms });
-            }
-            self.sessions.remove(session);
+    /// Queues the last activity on a closed connection for the next report to the leader.
+    pub(super) fn report_last_activity(&mut self, touch: SessionTouch, last_seen_ms: i64) {
+        if let Some(learner) = self.role.learner_mut().filter(|it| last_seen_ms >= it.touched_ms) {
+            learner.touched.push(touch);
         }
     }
 }

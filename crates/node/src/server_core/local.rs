@@ -36,16 +36,16 @@ impl ServerCore {
             return self.close_connection(cx, conn);
         }
         let session = match handshake.session {
-            SessionId::NONE => self.new_session_id(tree),
-            session if handshake.password_matches && self.is_alive(session) => session,
+            SessionId::NONE => self.sessions.new_id(tree),
+            session if handshake.password_matches && self.sessions.is_alive(session) => session,
             // A client with a global session must try another server.
             session if tree.has_session(session) => return self.close_connection(cx, conn),
             // The session was local, here or elsewhere, and no longer exists.
             _ => return self.reject_session(cx, conn),
         };
         self.close_connection_of(cx, session);
-        self.locals.track(session, timeout_ms, cx.now.mono_ms);
-        self.connections.attach(conn, session);
+        self.sessions.track_local(session, timeout_ms, cx.now.mono_ms);
+        self.connections.attach(conn, session, timeout_ms);
         self.establish(cx, conn);
     }
 
@@ -57,12 +57,9 @@ impl ServerCore {
         session: SessionId,
         request: &ClientRequest,
     ) -> Option<PendingRequest> {
-        if self.locals.is_empty() {
-            return None;
-        }
-        let meta = self.locals.session(session).map(|_| request.meta)?;
+        let meta = self.sessions.is_local(session).then_some(request.meta)?;
         if meta.op == OpCode::CloseSession {
-            self.locals.set_closing(session);
+            self.sessions.set_closing(session);
             Some(PendingRequest::CloseLocalSession(meta))
         } else if self.role.is_read_only() && (meta.op.is_write() || meta.op == OpCode::Sync) {
             Some(PendingRequest::Rejected(meta, ErrorCode::NotReadOnly))
@@ -83,11 +80,11 @@ impl ServerCore {
         session: SessionId,
         request: &ClientRequest,
     ) {
-        if let Some(&TrackedSession { timeout_ms, .. }) = self.locals.session(session)
-            && self.connections.get(request.conn).is_some_and(|connection| !connection.is_held)
+        if let Some(&TrackedSession { timeout_ms, .. }) = self.sessions.local().session(session)
+            && self.connections.get(request.conn).is_some_and(|connection| !connection.is_held())
             && self.creates_ephemeral(request)
         {
-            self.locals.remove(session);
+            self.sessions.remove(session);
             self.create_global_session(cx, request.conn, session, timeout_ms);
         }
     }
@@ -101,11 +98,11 @@ impl ServerCore {
     pub(super) fn expire_locals(&mut self, cx: &mut Context<'_>) {
         let now_ms = cx.now.mono_ms;
         let last_seen_ms = |session| self.connections.last_seen_ms(session, now_ms);
-        for session in self.locals.expire(now_ms, last_seen_ms) {
-            let timeout_ms = self.locals.session(session).map_or(0, |it| it.timeout_ms);
+        for session in self.sessions.take_idle_local(now_ms, last_seen_ms) {
+            let timeout_ms = self.sessions.timeout_ms(session);
             cx.sink.on_session_expired(session, timeout_ms);
             self.close_connection_of(cx, session);
-            self.locals.remove(session);
+            self.sessions.remove(session);
         }
     }
 }

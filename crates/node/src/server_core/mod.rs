@@ -16,6 +16,7 @@ mod apply;
 mod handshake;
 mod sessions;
 
+mod grants;
 mod lead;
 mod learn;
 mod leases;
@@ -24,34 +25,40 @@ mod membership;
 mod reconfig;
 mod relay;
 mod restore;
-mod resync;
 mod status;
 mod suspension;
 mod transfer;
 
 use alloc::boxed::Box;
 
-use base::{Now, Zxid, mutant};
-use tree::{SessionTracker, Tree};
+use base::{Now, ServerId, Zxid};
+use tree::Tree;
 use zab::LogPosition;
 
-use crate::client::{Admission, ClientInput, Connections, SessionIds, Sink};
+use crate::client::{Admission, ClientInput, Connections, Sink};
+use crate::failover::{Failover, LeaseTerms};
 use crate::primary::Preparer;
 use crate::replica::Replica;
 use crate::replication::{
-    DurableState, Effect, LeaderState, PeerInput, QuorumMember, QuorumSettings, Replication, Role,
-    Standalone,
+    DiskEvent, DurableState, Effect, LeaderState, PeerInput, QuorumMember, QuorumSettings,
+    Replication, Role, Standalone,
 };
+use crate::sessions::Sessions;
 use crate::settings::Settings;
 
 /// An input for the core.
 pub enum Input {
     /// An event on a client connection.
     Client(ClientInput),
-    /// An input from another server, or the result of a member's disk operation.
+    /// An input from another server, for a member.
     Peer(PeerInput),
     /// The log is durable up to this position.
     Persisted(LogPosition),
+    /// A disk operation other than an append has completed.
+    Disk(DiskEvent),
+    /// Replaces all state with this tree, whose snapshot is staged under this key, at the zxid from
+    /// [`ServerCore::restore_zxid`]. [`Effect::RestoreEnded`] follows.
+    Restore(LogPosition, Box<Tree>),
     /// Time has passed. Runs the timers that are due.
     Tick {
         /// True during and shortly after backpressure. Pings may be unread, so sessions must not
@@ -89,17 +96,11 @@ pub struct ServerCore {
     settings: Settings,
     admission: Admission,
     connections: Connections,
-    ids: SessionIds,
-    /// All global sessions on the primary; those of its own connections on a learner.
-    sessions: SessionTracker,
-    /// Local sessions, which no other server knows.
-    locals: SessionTracker,
+    sessions: Sessions,
     role: Role,
     replication: Replication,
-    restore: Option<restore::Restore>,
-    leases: leases::Leases,
-    /// Set while the connections are held through an election.
-    suspension: Option<suspension::Suspension>,
+    restore: restore::Restore,
+    failover: Failover,
 }
 
 impl ServerCore {
@@ -108,7 +109,8 @@ impl ServerCore {
     #[must_use]
     pub fn standalone(settings: Settings, tree: &Tree, now: Now) -> ServerCore {
         let replication = Replication::Standalone(Standalone::default());
-        let mut core = ServerCore::new(settings, tree, now, replication);
+        let failover = Failover::new(ServerId(0), now.wall_ms, LeaseTerms::default());
+        let mut core = ServerCore::new(settings, tree, now, replication, failover);
         core.start_leading(tree, now, tree.last_zxid(), LeaderState::standalone());
         core
     }
@@ -123,24 +125,30 @@ impl ServerCore {
         quorum: QuorumSettings,
         state: DurableState,
     ) -> ServerCore {
+        let terms =
+            LeaseTerms { tick_ms: quorum.timing.tick_ms, sync_limit_ms: quorum.timing.sync_ms };
+        let failover = Failover::new(quorum.me, now.wall_ms, terms);
         let mut member = Box::new(QuorumMember::new(quorum, state, now));
         member.adopt_tree(tree, now);
-        ServerCore::new(settings, tree, now, Replication::Quorum(member))
+        ServerCore::new(settings, tree, now, Replication::Quorum(member), failover)
     }
 
-    fn new(settings: Settings, tree: &Tree, now: Now, replication: Replication) -> ServerCore {
+    fn new(
+        settings: Settings,
+        tree: &Tree,
+        now: Now,
+        replication: Replication,
+        failover: Failover,
+    ) -> ServerCore {
         let hash_seed = tree.options().hash_seed;
         ServerCore {
             admission: Admission::new(settings.throttle),
             connections: Connections::new(hash_seed),
-            ids: SessionIds::new(settings.server_id, now),
-            sessions: SessionTracker::new(settings.tick_ms, hash_seed),
-            locals: SessionTracker::new(settings.tick_ms, hash_seed),
+            sessions: Sessions::new(&settings, hash_seed, now),
             role: Role::Looking { since_ms: now.mono_ms },
             replication,
-            restore: None,
-            leases: leases::Leases::default(),
-            suspension: None,
+            restore: restore::Restore::Idle,
+            failover,
             settings,
         }
     }
@@ -153,22 +161,26 @@ impl ServerCore {
             Input::Persisted(position) => {
                 self.replication.handle_persisted(&mut self.role, cx.now, position);
             }
+            Input::Disk(event) => self.replication.handle_disk_event(&mut self.role, cx.now, event),
+            Input::Restore(staged, tree) => self.start_restore(cx.now, staged, tree),
             Input::Tick { is_expiry_suspended } => self.tick(cx, is_expiry_suspended),
         }
-        self.check_suspension(cx);
+        self.maintain_lease(cx);
         self.admit_held(cx);
     }
 
     /// Proposes the transactions prepared since the last call as one batch, and starts one ping
-    /// round for all new `sync` requests and session touches.
+    /// round for all new `sync` requests and lease replies.
     pub fn propose(&mut self, now: Now) {
-        self.send_touches(now);
         let Role::Leading(preparer, leader) = &mut self.role else { return };
         if let Some(batch) = preparer.batch.take(0) {
             leader.proposed_bytes += batch.bytes.len();
             self.replication.propose(&mut self.role, now, batch);
         }
         if let Some(member) = self.replication.member_mut() {
+            if let Some(leader) = self.role.leader_mut() {
+                leader.complete_moves(member.peer.history().applied());
+            }
             member.confirm_leadership(&mut self.role, now);
         }
     }
@@ -193,29 +205,16 @@ impl ServerCore {
             member.and_then(|member| member.poll_timeout()),
             member.and_then(|member| member.read_only_at_ms(&self.role)),
             self.role.preparer().map(Preparer::deadline_ms),
-            self.leases.scan_at_ms,
-            self.suspension.as_ref().map(|suspension| suspension.due_ms),
-            self.sessions.next_deadline(),
-            self.locals.next_deadline(),
+            self.failover.poll_timeout(),
+            self.sessions.poll_timeout(),
         ];
         deadlines.into_iter().flatten().min()
     }
 
-    /// Becomes the primary. Every session in the tree gets its full timeout, after the leader's
-    /// grace period.
+    /// Becomes the primary. Every session in the tree gets its full timeout.
     fn start_leading(&mut self, tree: &Tree, now: Now, last_zxid: Zxid, leader: LeaderState) {
-        let from_ms = now.mono_ms + leader.session_grace_ms;
         let preparer = Box::new(Preparer::new(&self.settings, tree, last_zxid, now));
         self.role.enter(Role::Leading(preparer, leader));
-        self.sessions = self.new_tracker(tree);
-        mutant!(SessionsForgotten, return);
-        for (session, timeout_ms) in tree.sessions() {
-            mutant!(HalfTimeAfterStart, let timeout_ms = timeout_ms / 2);
-            self.sessions.track(session, timeout_ms, from_ms);
-            if timeout_ms == 0 {
-                // The session has begun to end in steps (C-051).
-                self.sessions.set_closing(session);
-            }
-        }
+        self.sessions.load(tree, now.mono_ms);
     }
 }

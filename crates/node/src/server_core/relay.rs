@@ -9,13 +9,10 @@
 use alloc::vec::Vec;
 
 use base::{Now, ServerId, SessionId};
-use wire::{OpCode, SessionTouch};
+use wire::{LeaseId, LeaseReply, LeaseRequest, OpCode, SessionTouch};
 
-use super::lead::TOUCH_BATCHES_MAX;
 use super::{Context, ServerCore};
-use crate::replication::{
-    ForwardedRequest, LearnerSyncWaiter, PeerMessage, TouchBatch, TouchWaiter,
-};
+use crate::replication::{ForwardedRequest, LearnerSyncWaiter, PeerMessage};
 
 /// The most `sync` requests and revalidations that may await the leader's reply. An observer that
 /// adds another is disconnected.
@@ -73,45 +70,38 @@ impl ServerCore {
         }
     }
 
-    /// Relays an observer's session touches, except those of sessions that have left it.
-    pub(super) fn relay_touches(
+    pub(super) fn relay_lease_request(
         &mut self,
-        cx: &Context<'_>,
+        cx: &mut Context<'_>,
         from: ServerId,
-        mut batch: TouchBatch,
+        lease: LeaseId,
+        mut request: LeaseRequest,
     ) {
         let Some(learner) = self.role.learner_mut() else { return };
-        if learner.touch_waiters.len() + 1 >= TOUCH_BATCHES_MAX {
-            return self.drop_overloading_learner(cx.now, from);
+        let is_open = |session| cx.replica.tree.has_session(session);
+        learner.relay.record_lease_request(from, lease, &mut request, is_open);
+        if let LeaseRequest::Attach { touch, .. } = request {
+            self.close_connection_of(cx, touch.session);
         }
-        let relay = &mut learner.relay;
-        let resumed = batch.resumed.iter().map(|touch| touch.session);
-        for session in resumed.filter(|session| cx.replica.tree.has_session(*session)) {
-            relay.record_resumed(session, from);
-        }
-        let mut moved: Vec<_> =
-            batch.renewed.extract_if(.., |it| relay.has_moved(*it, from)).collect();
-        let resumed = batch.resumed.extract_if(.., |it| relay.has_moved(it.session, from));
-        moved.extend(resumed.map(|touch| touch.session));
-        learner.touch_waiters.push_back(TouchWaiter::Observer(Some(from), moved));
-        self.send_to_leader(PeerMessage::Touch(batch));
+        self.send_to_leader(PeerMessage::LeaseRequest(lease, request));
     }
 
-    /// Handles the leader's reply to the oldest batch of touches, this server's own or an
-    /// observer's.
-    pub(super) fn handle_touch_reply(&mut self, cx: &mut Context<'_>, mut refused: Vec<SessionId>) {
-        match self.role.learner_mut().and_then(|learner| learner.touch_waiters.pop_front()) {
-            Some(TouchWaiter::Own) => self.handle_touched(cx, refused),
-            Some(TouchWaiter::Observer(Some(observer), moved)) => {
-                refused.extend(moved);
-                self.send(observer, PeerMessage::Touched(refused));
-            }
-            Some(TouchWaiter::Observer(None, _)) | None => {}
+    /// Relays a message for a lease that is not this server's, unless its link has ended.
+    pub(super) fn relay_lease_reply(&mut self, lease: LeaseId, reply: LeaseReply) {
+        let Some(learner) = self.role.learner_mut() else { return };
+        if let LeaseReply::Expired { session, .. } = reply {
+            learner.relay.forget_session(session);
+        }
+        if learner.relay.has_lease(lease) {
+            self.send(lease.server, PeerMessage::LeaseReply(lease, reply));
         }
     }
 
-    /// Reports active sessions at once while the observers' reports fill a ping reply.
-    pub(super) fn report_excess_touches(&mut self) {
+    /// Adds an observer's active sessions to the next ping reply, and sends that at once if it is full.
+    pub(super) fn relay_touches(&mut self, touches: Vec<SessionTouch>) {
+        if let Some(learner) = self.role.learner_mut() {
+            learner.touched.extend(touches);
+        }
         while let Some(learner) = self.role.learner_mut().filter(|learner| learner.is_full()) {
             let touched = learner.take_touched();
             self.send_to_leader(PeerMessage::Pong(0, touched));

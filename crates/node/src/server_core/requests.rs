@@ -50,9 +50,7 @@ impl ServerCore {
             ClientInput::Connected { state, .. } => {
                 (state.id, Candidate::new(state, OpCode::CreateSession, &[], tree))
             }
-            ClientInput::Authenticated { .. }
-            | ClientInput::LeaseLapsed { .. }
-            | ClientInput::Disconnected { .. } => {
+            ClientInput::Authenticated { .. } | ClientInput::Disconnected { .. } => {
                 self.start(cx, input, Decision::Admit);
                 return None;
             }
@@ -90,7 +88,6 @@ impl ServerCore {
                 let request = ClientRequest { conn, meta, body };
                 self.handle_request(cx, request, decision == Decision::Reject);
             }
-            ClientInput::LeaseLapsed { conn } => self.handle_lease_lapsed(conn),
             ClientInput::Disconnected { conn } => {
                 self.remove_connection(cx, conn);
                 cx.sink.on_disconnected(conn);
@@ -103,8 +100,8 @@ impl ServerCore {
         let Some(session) = self.connections.get(conn).map(|it| it.session) else { return };
         // A closing session's requests are dropped, and its gate stays closed. No later request is
         // answered before the connection closes.
-        let is_accepted = self.is_alive(session);
-        mutant!(ClosingSessionCreates, let is_accepted = self.tracked(session).is_some());
+        let is_accepted = self.sessions.is_alive(session);
+        mutant!(ClosingSessionCreates, let is_accepted = self.sessions.get(session).is_some());
         if !is_accepted {
             return;
         }
@@ -158,12 +155,12 @@ impl ServerCore {
             let (identities, xid, op) = (&connection.identities, meta.xid, meta.op);
             cx.sink.on_write_started(&ClientWrite { session, identities, xid, op, request: write });
             let keep = || KeptWrite { body: request.body.clone(), identities: identities.clone() };
-            kept = self.leases.is_active.then(keep);
+            kept = (!self.failover.is_off()).then(keep);
         }
         if meta.op == OpCode::CloseSession {
             self.sessions.set_closing(session);
         }
-        if let Some(kept) = kept.take_if(|_| connection.is_held) {
+        if let Some(kept) = kept.take_if(|_| connection.is_held()) {
             return connection.requests.push(PendingRequest::Held(meta, kept), totals);
         }
         let identities = kept.as_ref().map_or(&connection.identities, |kept| &kept.identities);

@@ -12,17 +12,18 @@ use crate::replication::{
     DiskOp, Effect, LeaderState, PeerMessage, Replication, RestoreOutcome, RestoreStep,
 };
 
-/// A restore in progress.
-pub(super) struct Restore {
-    /// The key of the staged snapshot.
-    staged: LogPosition,
-    /// Its tree, until that is put in place.
-    tree: Option<Box<Tree>>,
+/// The stage of a restore.
+pub(super) enum Restore {
+    Idle,
+    /// The snapshot is staged under this key.
+    Staged(LogPosition, Box<Tree>),
+    /// The member has taken the tree, and is establishing an epoch with it.
+    Installed,
 }
 
 impl ServerCore {
     /// The zxid at which a snapshot must be staged for
-    /// [`PeerInput::Restore`](crate::PeerInput::Restore), if its own transactions end in epoch
+    /// [`Input::Restore`](crate::Input::Restore), if its own transactions end in epoch
     /// `least`. `None` if that is too far ahead of this server's epoch.
     #[must_use]
     pub fn restore_zxid(&self, least: Epoch) -> Option<Zxid> {
@@ -34,11 +35,10 @@ impl ServerCore {
     }
 
     pub(super) fn start_restore(&mut self, now: Now, staged: LogPosition, tree: Box<Tree>) {
-        let restore = Restore { staged, tree: Some(tree) };
-        if self.restore.is_some() {
-            return self.cancel_restore(restore);
+        if !matches!(self.restore, Restore::Idle) {
+            return self.cancel_restore(staged, tree);
         }
-        self.restore = Some(restore);
+        self.restore = Restore::Staged(staged, tree);
         match &mut self.replication {
             Replication::Standalone(log) => log.restore_step = Some(RestoreStep::Install),
             Replication::Quorum(member) => {
@@ -51,52 +51,58 @@ impl ServerCore {
     }
 
     pub(super) fn run_restore_step(&mut self, cx: &mut ApplyContext<'_, '_>, step: RestoreStep) {
-        if self.suspension.is_some() && matches!(step, RestoreStep::Install) {
+        if self.is_holding_clients() && matches!(step, RestoreStep::Install) {
             self.disconnect_clients(&mut cx.shared());
         }
-        let mut restore = self.restore.take().expect("a restore is in progress");
-        let (snapshot, own) = (restore.staged, cx.replica.tree.last_zxid());
+        let Restore::Staged(snapshot, mut tree) =
+            core::mem::replace(&mut self.restore, Restore::Idle)
+        else {
+            panic!("a restore step runs without a staged snapshot");
+        };
+        let own = cx.replica.tree.last_zxid();
         let epoch = snapshot.zxid.epoch();
         // The old files are kept, because nothing else has their content.
         let use_staged = DiskOp::UseStaged { snapshot, own, keeps_old_files: true };
         let is_too_late = self.role.preparer().is_some_and(|it| it.last_zxid() >= snapshot.zxid);
         match (step, &mut self.replication) {
-            (RestoreStep::Cancel, _) => return self.cancel_restore(restore),
+            (RestoreStep::Cancel, _) => self.cancel_restore(snapshot, tree),
             (RestoreStep::Install, Replication::Quorum(member)) => {
-                member.staged_tree = restore.tree.take();
+                self.restore = Restore::Installed;
+                member.stage_tree(tree);
                 member.push_disk_op(use_staged);
             }
-            (RestoreStep::Install, _) if is_too_late => return self.cancel_restore(restore),
+            (RestoreStep::Install, _) if is_too_late => self.cancel_restore(snapshot, tree),
             (RestoreStep::Install, Replication::Standalone(log)) => {
                 let ops =
                     [DiskOp::SaveAcceptedEpoch(epoch), use_staged, DiskOp::InstallSnapshot(epoch)];
                 log.replace(ops);
+                // A standalone server swaps its tree last.
+                self.restore = Restore::Staged(snapshot, tree);
                 self.stop_serving(&mut cx.shared());
             }
             (RestoreStep::Resume, replication) => {
-                let mut tree = restore.tree.expect("a standalone server swaps its tree last");
                 core::mem::swap(&mut cx.replica.tree, &mut *tree);
                 replication.push_effect(Effect::DropTree(tree));
                 replication.push_effect(Effect::Disk(DiskOp::TreeCommitted(snapshot.zxid)));
                 replication.push_effect(Effect::RestoreEnded(RestoreOutcome::Restored));
                 let leader = LeaderState::standalone();
-                return self.start_leading(&cx.replica.tree, cx.now, snapshot.zxid, leader);
+                self.start_leading(&cx.replica.tree, cx.now, snapshot.zxid, leader);
             }
         }
-        self.restore = Some(restore);
     }
 
     /// Reports the outcome of a restore whose snapshot this member has installed, if there is one.
     pub(super) fn end_installed_restore(&mut self, outcome: RestoreOutcome) {
-        if self.restore.take_if(|restore| restore.tree.is_none()).is_some() {
+        if matches!(self.restore, Restore::Installed) {
+            self.restore = Restore::Idle;
             self.replication.push_effect(Effect::RestoreEnded(outcome));
         }
     }
 
-    fn cancel_restore(&mut self, Restore { staged, tree }: Restore) {
+    fn cancel_restore(&mut self, staged: LogPosition, tree: Box<Tree>) {
         let discard = Effect::Disk(DiskOp::DiscardStaged(staged));
         let ended = Effect::RestoreEnded(RestoreOutcome::Canceled);
-        for effect in tree.map(Effect::DropTree).into_iter().chain([discard, ended]) {
+        for effect in [Effect::DropTree(tree), discard, ended] {
             self.replication.push_effect(effect);
         }
     }

@@ -1,30 +1,13 @@
 //! The lifetime of sessions, and the core's timers.
 
-use base::{Now, SessionId};
-use tree::{ConnId, TrackedSession};
+use base::SessionId;
+use tree::ConnId;
 
 use super::{Context, ServerCore};
 use crate::primary::Caller;
 use crate::replication::Role;
 
 impl ServerCore {
-    /// Looks up a session, global or local.
-    pub(super) fn tracked(&self, session: SessionId) -> Option<&TrackedSession> {
-        self.sessions.session(session).or_else(|| self.locals.session(session))
-    }
-
-    pub(super) fn is_alive(&self, session: SessionId) -> bool {
-        self.tracked(session).is_some_and(|tracked| !tracked.closing)
-    }
-
-    /// Restarts the timeout of a session whose client has reconnected, with the newly negotiated
-    /// value.
-    pub(super) fn refresh_session(&mut self, session: SessionId, timeout_ms: i32, now: Now) {
-        let is_local = self.locals.session(session).is_some();
-        let sessions = if is_local { &mut self.locals } else { &mut self.sessions };
-        sessions.track(session, timeout_ms, now.mono_ms);
-    }
-
     /// Removes a closed session and closes its connection, unless that connection still waits for
     /// the reply to closeSession.
     pub(super) fn handle_session_closed(
@@ -49,8 +32,8 @@ impl ServerCore {
     /// TTL nodes.
     pub(super) fn tick(&mut self, cx: &mut Context<'_>, is_expiry_suspended: bool) {
         self.tick_member(cx);
-        self.update_leases(cx);
-        self.scan_leases(cx);
+        self.check_suspension(cx);
+        self.close_ended_leases(cx);
         if let Some(preparer) = self.role.preparer_mut() {
             preparer.continue_closing(&cx.replica.tree, cx.now);
         }
@@ -62,24 +45,38 @@ impl ServerCore {
 
     fn expire_sessions(&mut self, cx: &mut Context<'_>) {
         let (tree, now) = (&cx.replica.tree, cx.now);
-        if self.role.leader_mut().is_some_and(|leader| leader.check_pause(now.mono_ms)) {
+        // A leader that hears no quorum could commit no expiry, and may yet hear of activity.
+        if let Some(leader) = self.role.leader_mut()
+            && (leader.check_pause(now.mono_ms) || self.failover.is_unanswered(now.mono_ms))
+        {
             return;
         }
         let last_seen_ms = |session| self.connections.last_seen_ms(session, now.mono_ms);
-        for session in self.sessions.expire(now.mono_ms, last_seen_ms) {
-            if let Role::Leading(preparer, _) = &mut self.role {
-                let timeout_ms = self.sessions.session(session).map_or(0, |it| it.timeout_ms);
-                cx.sink.on_session_expired(session, timeout_ms);
-                self.sessions.set_closing(session);
-                preparer.close_session(tree, now, Caller::server(session));
-            } else {
-                // Only the leader expires the session, whose client may be on another server.
-                self.close_connection_of(cx, session);
-                self.sessions.remove(session);
-            }
+        for session in self.sessions.take_idle_global(now.mono_ms, last_seen_ms) {
+            self.handle_idle_session(cx, session);
         }
         if let Some(preparer) = self.role.preparer_mut() {
             preparer.reap(tree, now);
         }
+    }
+
+    /// Expires a session whose timeout has passed, unless a lease protects it.
+    fn handle_idle_session(&mut self, cx: &mut Context<'_>, session: SessionId) {
+        if self.role.preparer().is_none() || !self.failover.is_off() {
+            self.close_connection_of(cx, session);
+        }
+        let Role::Leading(preparer, leader) = &mut self.role else {
+            // Only the leader expires the session, whose client may be on another server.
+            return self.sessions.remove(session);
+        };
+        let timeout_ms = self.sessions.timeout_ms(session);
+        let protected_until_ms = leader.owners.protected_until_ms(session, timeout_ms);
+        if protected_until_ms > cx.now.mono_ms {
+            return self.sessions.set_deadline(session, protected_until_ms);
+        }
+        cx.sink.on_session_expired(session, timeout_ms);
+        self.sessions.set_closing(session);
+        preparer.close_session(&cx.replica.tree, cx.now, Caller::server(session));
+        self.revoke(session);
     }
 }

@@ -47,13 +47,13 @@ impl ServerCore {
     /// The global sessions that this server tracks.
     #[must_use]
     pub fn sessions(&self) -> &SessionTracker {
-        &self.sessions
+        self.sessions.global()
     }
 
     /// The local sessions, which no other server knows.
     #[must_use]
     pub fn local_sessions(&self) -> &SessionTracker {
-        &self.locals
+        self.sessions.local()
     }
 
     /// The connection that serves a session.
@@ -142,7 +142,7 @@ impl ServerCore {
     /// True while this server holds its clients through an election.
     #[must_use]
     pub fn is_holding_clients(&self) -> bool {
-        self.suspension.is_some()
+        self.failover.suspension().is_some()
     }
 
     /// The number of voters in the ensemble; `None` on a standalone server.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use std::{fmt, sync};
 
 use base::Zxid;
-use node::{PeerInput, RestoreOutcome, ServerMode};
+use node::{Input, RestoreOutcome, ServerMode};
 use storage::{Compression, RealDisk, SnapshotFile};
 
 use crate::driver::Driver;
@@ -83,7 +83,7 @@ pub(crate) fn restore(driver: &Driver, snapshot: &Path) -> Result<Zxid, RestoreE
     let (sender, outcome) = sync::mpsc::sync_channel(1);
     *driver.restore.waiter.lock() = Some(sender);
     driver.restore.is_refused.store(false, Ordering::Relaxed);
-    driver.submit([PeerInput::Restore(staged, tree).into()]);
+    driver.submit([engine::Message::Core(Input::Restore(staged, tree))]);
     match outcome.recv_timeout(RESTORE_TIMEOUT) {
         Ok(RestoreOutcome::Restored) => {
             driver.metrics.sample_time(Summary::RestoreTime, started.elapsed());

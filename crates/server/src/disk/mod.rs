@@ -13,9 +13,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use engine::{DiskHost, DiskWorker, LiveSnapshot, Synced, Work};
+use engine::{DiskHost, DiskWorker, LiveSnapshot, Message, Synced, Work};
 use node::zab::Membership;
-use node::{DiskOp, LogPosition, PeerInput, Reload};
+use node::{DiskEvent, DiskOp, Input, LogPosition, Reload};
 use storage::{ChunkSynced, Error, SharedDiskThrottle, SnapshotFile, Throttle, ThrottleStep};
 use tokio::sync::oneshot;
 
@@ -190,8 +190,8 @@ impl DiskHost for DiskThread {
         files.save(membership);
     }
 
-    fn report(&mut self, input: PeerInput) {
-        self.driver.submit([input.into()]);
+    fn report(&mut self, event: DiskEvent) {
+        self.driver.submit([Message::Core(Input::Disk(event))]);
     }
 
     fn spawn_snapshot(&mut self, snapshot: LiveSnapshot) {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use base::{Now, ServerId, Zxid};
 use node::zab::{ElectionCause, Packet, StepDownReason};
 use node::{AppendBatch, DiskOp, Effect, Input, PeerInput, PeerMessage, ServerCore, ServerMode};
-use wire::{Limits, Reader, TxnHeader};
+use wire::{LeaseRequest, Limits, Reader, TxnHeader};
 
 use super::follower_lag::FollowerLag;
 use super::links::PeerLinks;
@@ -186,7 +186,11 @@ impl QuorumMetrics {
                 Packet::Ack(zxid) => self.followers.record_ack(*from, *zxid, now.mono_ms, to),
                 _ => {}
             },
-            Input::Peer(PeerInput::Message(_, PeerMessage::Revalidate(_))) => {
+            Input::Peer(PeerInput::Message(
+                _,
+                PeerMessage::Revalidate(_)
+                | PeerMessage::LeaseRequest(_, LeaseRequest::Attach { .. }),
+            )) => {
                 to.add(Counter::RevalidateCount, 1);
             }
             Input::Persisted(position) => {

@@ -221,7 +221,7 @@ impl Process {
         let zxid = self.engine.core.restore_zxid(epoch).expect("the snapshot's epoch is in reach");
         self.restores += 1;
         let staged = self.shell.shared.stage_restore(&mut tree, zxid, self.restores)?;
-        self.push_input(PeerInput::Restore(staged, tree));
+        self.shell.inbox.put([Message::Core(Input::Restore(staged, tree))]);
         Ok(())
     }
 

@@ -6,8 +6,10 @@ use std::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid};
 use engine::{Attempt, DiskHost, Inbox, LinkTable, LiveSnapshot, Message, Shared, Shell};
-use node::zab::{Input as ZabInput, Membership};
-use node::{AppendBatch, Effect, Input, LogPosition, PeerInput, PeerMessage, ServerCore, Sink};
+use node::zab::Membership;
+use node::{
+    AppendBatch, DiskEvent, Effect, Input, LogPosition, PeerInput, PeerMessage, ServerCore, Sink,
+};
 use storage::{EpochFile, SnapshotFile, Unthrottled};
 use tree::ConnId;
 use wire::TxnHeader;
@@ -190,17 +192,17 @@ impl DiskHost for SimShell {
         self.inbox.put([Message::Core(Input::Persisted(position))]);
     }
 
-    fn report(&mut self, input: PeerInput) {
-        self.effects.extend(match input {
-            PeerInput::Zab(ZabInput::AcceptedEpochSaved(epoch)) => {
+    fn report(&mut self, event: DiskEvent) {
+        self.effects.extend(match event {
+            DiskEvent::AcceptedEpochSaved(epoch) => {
                 Some(HostEffect::EpochSaved(EpochFile::Accepted, epoch))
             }
-            PeerInput::Zab(ZabInput::CurrentEpochSaved(epoch)) => {
+            DiskEvent::CurrentEpochSaved(epoch) => {
                 Some(HostEffect::EpochSaved(EpochFile::Current, epoch))
             }
             _ => None,
         });
-        self.inbox.put([input.into()]);
+        self.inbox.put([Message::Core(Input::Disk(event))]);
     }
 
     fn save_membership(&mut self, membership: &Membership) {

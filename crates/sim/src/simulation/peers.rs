@@ -199,7 +199,13 @@ impl Simulation {
             for (before, zxid) in applied {
                 self.checker.on_delivery(server, before, zxid);
                 self.check_joint_commit(server, zxid);
-                let result = self.checker.leases.on_applied(zxid, self.now_us);
+                let processes = self.hosts.iter().filter_map(|host| host.process.as_ref());
+                let is_open = |conn| {
+                    processes.clone().any(|it| {
+                        it.shell.connections.get(&conn).is_some_and(|it| !it.outbox.is_closing)
+                    })
+                };
+                let result = self.checker.leases.on_applied(zxid, self.now_us, is_open);
                 self.checker.record_result(server, result);
             }
             if let Some(zxid) = mismatch {

@@ -185,7 +185,7 @@ impl Simulation {
             let state = &connection.state;
             if !connection.outbox.bytes.is_empty() && state.may_send(|| now.mono_ms) {
                 if state.lease_until_ms().is_some() {
-                    let result = self.checker.leases.on_answer(state.session(), self.now_us);
+                    let result = self.checker.leases.on_answer(state, now.mono_ms, self.now_us);
                     self.checker.record_result(server, result);
                 }
                 sends.push((LinkId(conn.0), std::mem::take(&mut connection.outbox.bytes)));

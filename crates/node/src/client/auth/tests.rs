@@ -57,9 +57,7 @@ impl ConnectionHost for Host {
             | ClientInput::Authenticated { identities, .. } => {
                 identities[1..].iter().map(text).collect::<Vec<_>>().join(" ")
             }
-            ClientInput::Requested { .. }
-            | ClientInput::LeaseLapsed { .. }
-            | ClientInput::Disconnected { .. } => "request".into(),
+            ClientInput::Requested { .. } | ClientInput::Disconnected { .. } => "request".into(),
         });
     }
 

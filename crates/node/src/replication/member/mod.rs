@@ -8,57 +8,36 @@
 //! - Consecutive appends are batched, and flushed before any other disk operation.
 //! - A message queued for a link is never sent on the link that replaces it.
 
-use alloc::boxed::Box;
+mod inputs;
+mod resync;
+mod tree_stage;
+
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::mem;
 
 use base::{Epoch, Now, ServerId, Zxid, mutant};
 use tree::Tree;
 use zab::{
-    ConfigState, ElectionCause, Input, LogPosition, Membership, Packet, Peer, PingSeq,
-    QuorumConfig, ReconfigRules, TreeDigest,
+    ConfigState, Input, LogPosition, Membership, Packet, Peer, QuorumConfig, ReconfigRules,
+    TreeDigest,
 };
 
+pub(crate) use self::inputs::SessionMessage;
+use self::tree_stage::TreeStage;
 use super::activation::ActivationGate;
 use super::digests::DigestMonitor;
-use super::divergence::epoch_start_digest;
 use super::effect::{DiskOp, Effect};
 use super::leader_state::SyncWaiter;
 use super::learner_state::LearnerState;
 use super::message::{Entry, PeerMessage};
 use super::role::Role;
 use super::settings::{DurableState, LocalSessions, QuorumSettings};
+use super::step::{ApplyStep, RestoreStep, TreeStep};
 use crate::primary::{AppendBatch, OpenBatch};
 
 /// The shortest interval between sync heartbeats, in milliseconds.
 const SYNC_HEARTBEAT_MS: i64 = 100;
-
-/// Work that needs the replica's write lock.
-pub(crate) enum ApplyStep {
-    Commit(Zxid),
-    SendSnapshot(ServerId, Option<Zxid>),
-    Truncate(LogPosition),
-    ReceiveSnapshot(LogPosition),
-    SaveCurrentEpoch(Epoch),
-    Confirmed(PingSeq),
-    /// The leader has answered the oldest pending `sync`.
-    Synced,
-    Established(Epoch),
-    Looking(Option<ElectionCause>),
-    Restore(RestoreStep),
-}
-
-/// A step of a restore.
-#[derive(Clone, Copy)]
-pub(crate) enum RestoreStep {
-    /// The staged snapshot replaces the files.
-    Install,
-    /// A standalone server has installed it, and serves again.
-    Resume,
-    Cancel,
-}
 
 /// An effect of ZAB that waits for its turn.
 enum Queued {
@@ -85,6 +64,7 @@ impl Queued {
             Queued::Gate
                 | Queued::Append(..)
                 | Queued::Apply(ApplyStep::Commit(_) | ApplyStep::Confirmed(_) | ApplyStep::Synced)
+                | Queued::Apply(ApplyStep::LeaseReply(_))
                 | Queued::Shell(Effect::MembershipChanged(_) | Effect::Notify(..))
                 | Queued::Shell(Effect::Disk(DiskOp::SaveMembership(_)))
                 | Queued::Send(
@@ -109,37 +89,26 @@ pub(crate) struct QuorumMember {
     appends: (OpenBatch, u64),
     pub(crate) digests: DigestMonitor,
     /// The tree that the next FOLLOWERINFO or OBSERVERINFO reports.
-    pub(crate) reported_tree: Option<TreeDigest>,
+    reported_tree: Option<TreeDigest>,
     /// The tree from the files or from the last snapshot, if that ends at the start of an epoch.
-    pub(crate) first_tree: Option<TreeDigest>,
+    first_tree: Option<TreeDigest>,
     /// True if the server has had data and no id since it last served.
-    pub(crate) was_unattributed: bool,
-    /// The tree of a received snapshot, until it is installed together with its epoch.
-    pub(crate) staged_tree: Option<Box<Tree>>,
-    /// A reload of the tree. No apply step runs until it completes.
-    pub(crate) reload: Option<ReloadState>,
-    /// The last zxid of the tree, while that is freed to make room for its replacement.
-    pub(crate) unloaded: Option<Zxid>,
+    was_unattributed: bool,
+    tree_stage: TreeStage,
     /// When the next [`PeerMessage::SyncHeartbeat`] may be sent, on the monotonic clock.
     next_heartbeat_ms: i64,
     /// The start zxid of the serving epoch. Java servers show it to clients as if it were a
     /// transaction.
     pub(crate) epoch_start: Zxid,
     pub(crate) leader_serves: bool,
-    /// Until when an observer without fast failover may still serve under a silent leader. A
-    /// server that has just started cannot know of one, and assumes it.
-    pub(crate) stale_observers_until_ms: i64,
+    /// False for `rookeeper.failoverTimeout=0`.
+    pub(crate) supports_failover: bool,
     /// `syncLimit`, in milliseconds.
-    pub(crate) sync_limit_ms: i64,
+    sync_limit_ms: i64,
     pub(crate) local_sessions: LocalSessions,
     /// `None` if the membership never changes.
     pub(crate) reconfig: Option<ReconfigRules>,
     read_only_after_ms: Option<i64>,
-}
-
-pub(crate) enum ReloadState {
-    InProgress,
-    Done(Box<Tree>),
 }
 
 impl QuorumMember {
@@ -164,13 +133,11 @@ impl QuorumMember {
             reported_tree: None,
             first_tree: None,
             was_unattributed: false,
-            staged_tree: None,
-            reload: None,
-            unloaded: None,
+            tree_stage: TreeStage::Loaded,
             next_heartbeat_ms: 0,
             epoch_start: Zxid::ZERO,
             leader_serves: settings.leader_serves,
-            stale_observers_until_ms: now.mono_ms + timing.sync_ms,
+            supports_failover: timing.failover_ms.is_some(),
             sync_limit_ms: timing.sync_ms,
             local_sessions: settings.local_sessions,
             reconfig,
@@ -192,10 +159,6 @@ impl QuorumMember {
         self.peer.poll_timeout().into_iter().chain(self.activation.deadline_ms()).min()
     }
 
-    pub(crate) fn handle_membership_saved(&mut self) {
-        self.activation.record_saved();
-    }
-
     /// When read-only mode begins. `None` if the server has no trustworthy tree, or is about to get
     /// another.
     pub(crate) fn read_only_at_ms(&self, role: &Role) -> Option<i64> {
@@ -203,7 +166,7 @@ impl QuorumMember {
         let is_eligible = self.peer.is_looking()
             && !self.peer.is_quarantined()
             && !self.peer.is_excluded()
-            && self.unloaded.is_none()
+            && self.has_tree()
             && !self.peer.history().is_lost();
         self.read_only_after_ms.filter(|_| is_eligible).map(|after_ms| since_ms + after_ms)
     }
@@ -235,7 +198,7 @@ impl QuorumMember {
             learner.forget_observer(server);
         }
         self.queue.retain(|queued| {
-            let (Queued::Apply(ApplyStep::SendSnapshot(to, _))
+            let (Queued::Apply(ApplyStep::Tree(TreeStep::SendSnapshot(to, _)))
             | Queued::Send(to, _)
             | Queued::Shell(Effect::Disconnect(to, _))) = queued
             else {
@@ -277,7 +240,7 @@ impl QuorumMember {
         tree.set_config_node(&config.to_text(), config.version, now.wall_ms);
     }
 
-    /// Starts a ping round that confirms leadership, if a `sync` or a touch waits for one.
+    /// Starts a ping round that confirms leadership, if a `sync` or a lease reply waits for one.
     pub(crate) fn confirm_leadership(&mut self, role: &mut Role, now: Now) {
         if let Some(leader) = role.leader_mut().filter(|leader| leader.needs_ping()) {
             if let Some(ping_seq) = self.peer.confirm_leadership(now.mono_ms) {
@@ -287,21 +250,32 @@ impl QuorumMember {
         }
     }
 
-    /// True if every server with this ensemble's data has its id.
-    pub(crate) fn is_sealed(&self) -> bool {
-        self.peer.identity_report().and_then(|it| it.identity).is_some_and(|it| it.is_sealed())
+    /// Records that this member serves in a new epoch, whose history the tree has.
+    pub(crate) fn handle_established(&mut self, tree: &mut Tree, now: Now, epoch: Epoch) {
+        assert!(self.has_tree(), "epoch {epoch} is established without a tree");
+        self.epoch_start = epoch.start_zxid();
+        self.digests.handle_epoch_established();
+        self.was_unattributed = false;
+        self.push_disk_op(DiskOp::TreeCommitted(tree.last_zxid()));
+        if self.reconfig.is_some() {
+            self.publish_config(tree, now);
+        }
     }
 
-    /// True if a snapshot replaces a tree that may exist nowhere else.
-    pub(crate) fn keeps_old_files(&self) -> bool {
-        mutant!(DivergedFilesRemoved, return false);
-        let may_be_restored = self.reported_tree.is_some_and(|tree| tree.zxid.counter() == 0);
-        self.digests.is_resyncing() || may_be_restored || self.was_unattributed && self.is_sealed()
+    pub(crate) fn send_to_leader(&mut self, message: PeerMessage) {
+        if let Some(leader) = self.peer.followed_leader() {
+            self.push_effect(Effect::Send(leader, message));
+        }
+    }
+
+    /// True if every server with this ensemble's data has its id.
+    fn is_sealed(&self) -> bool {
+        self.peer.identity_report().and_then(|it| it.identity).is_some_and(|it| it.is_sealed())
     }
 
     /// True if `server` is a synchronized learner of this one. No other server may forward requests
     /// or report sessions.
-    pub(crate) fn is_followed_by(&self, server: ServerId) -> bool {
+    fn is_followed_by(&self, server: ServerId) -> bool {
         self.peer.learners().any(|learner| learner.server == server && learner.is_synced)
     }
 
@@ -312,11 +286,15 @@ impl QuorumMember {
             let queued = match effect {
                 Zab::Commit(zxid) => Queued::Apply(ApplyStep::Commit(zxid)),
                 Zab::SendSnapshot { to, since, .. } => {
-                    Queued::Apply(ApplyStep::SendSnapshot(to, since))
+                    Queued::Apply(ApplyStep::Tree(TreeStep::SendSnapshot(to, since)))
                 }
-                Zab::Truncate(to) => Queued::Apply(ApplyStep::Truncate(to)),
-                Zab::ReceiveSnapshot(at) => Queued::Apply(ApplyStep::ReceiveSnapshot(at)),
-                Zab::SaveCurrentEpoch(epoch) => Queued::Apply(ApplyStep::SaveCurrentEpoch(epoch)),
+                Zab::Truncate(to) => Queued::Apply(ApplyStep::Tree(TreeStep::Truncate(to))),
+                Zab::ReceiveSnapshot(at) => {
+                    Queued::Apply(ApplyStep::Tree(TreeStep::ReceiveSnapshot(at)))
+                }
+                Zab::SaveCurrentEpoch(epoch) => {
+                    Queued::Apply(ApplyStep::Tree(TreeStep::SaveCurrentEpoch(epoch)))
+                }
                 Zab::Confirmed(ping_seq) => Queued::Apply(ApplyStep::Confirmed(ping_seq)),
                 Zab::Established(epoch) => Queued::Apply(ApplyStep::Established(epoch)),
                 Zab::Looking(cause) => {
@@ -431,24 +409,21 @@ impl QuorumMember {
         self.push_effect(Effect::Send(to, PeerMessage::Zab(packet)));
     }
 
-    /// Queues the leader's reply to the oldest `sync`, so that earlier commits are applied first.
-    pub(crate) fn queue_sync_reply(&mut self) {
-        self.queue.push_back(Queued::Apply(ApplyStep::Synced));
+    /// Queues the handling of a leader's reply, so that earlier commits are applied first.
+    fn queue_step(&mut self, step: ApplyStep) {
+        self.queue.push_back(Queued::Apply(step));
     }
 
     pub(super) fn has_steps(&self, role: &Role) -> bool {
         let must_leave_read_only = role.is_read_only() && !self.peer.is_looking();
         must_leave_read_only
-            || match self.reload {
-                Some(ReloadState::InProgress) => false,
-                Some(ReloadState::Done(_)) => true,
-                None => !self.queue.is_empty() && !self.is_at_gate(),
-            }
+            || matches!(self.tree_stage, TreeStage::Reloaded { .. })
+            || !self.queue.is_empty() && !self.is_at_gate() && !self.is_reloading()
     }
 
     pub(super) fn next_step(&mut self, role: &mut Role) -> Option<ApplyStep> {
         let step = self.dispatch_until_step(role)?;
-        if self.reload.is_none() {
+        if !self.is_reloading() {
             return Some(step);
         }
         self.queue.push_front(Queued::Apply(step));
@@ -460,31 +435,6 @@ impl QuorumMember {
         let entries = committed.map(|(_, entry)| entry.clone()).collect();
         self.peer.record_applied(upto, Entry::len);
         entries
-    }
-
-    /// Prepares a tree from the files or from a leader for use.
-    pub(crate) fn adopt_tree(&mut self, tree: &mut Tree, now: Now) {
-        self.publish_config(tree, now);
-        self.first_tree = epoch_start_digest(tree);
-    }
-
-    /// Puts another tree in the place of `current`.
-    pub(crate) fn replace_tree(&mut self, current: &mut Tree, mut tree: Box<Tree>, now: Now) {
-        self.adopt_tree(&mut tree, now);
-        mem::swap(current, &mut *tree);
-        self.unloaded = None;
-        self.push_effect(Effect::DropTree(tree));
-    }
-
-    /// Frees the tree before its replacement is built, so that memory never holds two. The empty
-    /// tree in its place has zxid 0, of which no snapshot is taken.
-    pub(crate) fn unload_tree(&mut self, current: &mut Tree) {
-        let options = *current.options();
-        // Views recognize their tree by its seed.
-        let empty = Tree::new(tree::Options { hash_seed: !options.hash_seed, ..options });
-        let old = mem::replace(current, empty);
-        self.unloaded = Some(old.last_zxid());
-        self.push_effect(Effect::DropTree(Box::new(old)));
     }
 
     fn flush_appends(&mut self) {

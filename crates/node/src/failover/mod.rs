@@ -1,0 +1,223 @@
+//! A member's side of fast failover: its lease, and the time between two leaders.
+//!
+//! A member sends to its clients only while it has a lease, during which no leader expires their
+//! sessions. `docs/internals/failover.md` has the argument, and `sessions` the leader's side.
+//!
+//! # Invariants
+//! - At most one renewal is in flight, and the lease counts from when it was *sent*.
+//! - Each link to a leader has a new [`LeaseId`].
+
+mod releases;
+mod terms;
+
+use alloc::vec::Vec;
+use core::mem;
+
+use base::{Epoch, ServerId};
+use tree::ConnId;
+use wire::{LeaseId, LeaseRequest};
+
+use self::releases::Releases;
+pub(crate) use self::terms::{LeaseTerms, interval_ms};
+
+/// The most sessions in one message, which keeps its packet small.
+pub(crate) const MESSAGE_SESSIONS_MAX: usize = 50_000;
+
+/// No connection is given up before the member has waited this long for a leader's answer. A lease
+/// may have ended only because this process was paused.
+const GRACE_MS: i64 = 300;
+
+/// The interval between scans for ended leases, while no leader answers.
+const SCAN_MS: i64 = 100;
+
+/// How long connections are held without a new leader, where ZooKeeper would have closed them.
+const SEARCH_MS: i64 = 800;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Failover {
+    state: State,
+    terms: LeaseTerms,
+    /// The current or the last lease.
+    id: LeaseId,
+    releases: Releases,
+    /// When the connections are next scanned for ended leases, if no leader has answered by then.
+    scan_at_ms: i64,
+    /// Until when a leader that this member has left for its silence may still serve clients.
+    stale_leader_until_ms: i64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum State {
+    /// The server treats its clients as ZooKeeper does.
+    Off,
+    Leased(Lease),
+    Suspended(Suspension),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Lease {
+    /// When the last granted renewal was sent, or else when the lease began.
+    granted_ms: i64,
+    renewal: Renewal,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Renewal {
+    Due { at_ms: i64 },
+    InFlight { sent_ms: i64, claimed: Vec<ConnId> },
+}
+
+/// The time between a member's loss of its leader and its next established epoch.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Suspension {
+    /// The epoch in which the writes in flight were sent.
+    pub(crate) epoch: Epoch,
+    pub(crate) since_ms: i64,
+    /// True if ZooKeeper would still follow the leader, and serve these clients.
+    pub(crate) is_early: bool,
+    /// If this member has led, its deadlines of the sessions, for the next leader.
+    pub(crate) deadlines: Vec<LeaseRequest>,
+}
+
+/// A granted renewal.
+pub(crate) struct Grant {
+    pub(crate) sent_ms: i64,
+    pub(crate) claimed: Vec<ConnId>,
+    /// The releases that have waited for it.
+    pub(crate) releases: Vec<LeaseRequest>,
+}
+
+impl Failover {
+    /// `process` tells this process from earlier ones of the same server.
+    pub(crate) fn new(server: ServerId, process: i64, terms: LeaseTerms) -> Failover {
+        Failover {
+            state: State::Off,
+            terms,
+            id: LeaseId { server, process, number: 0 },
+            releases: Releases::default(),
+            scan_at_ms: 0,
+            stale_leader_until_ms: i64::MIN,
+        }
+    }
+
+    pub(crate) fn terms(&self) -> LeaseTerms {
+        self.terms
+    }
+
+    pub(crate) fn is_off(&self) -> bool {
+        matches!(self.state, State::Off)
+    }
+
+    /// The lease, while this member serves with fast failover.
+    pub(crate) fn lease_id(&self) -> Option<LeaseId> {
+        matches!(self.state, State::Leased(_)).then_some(self.id)
+    }
+
+    pub(crate) fn suspension(&self) -> Option<&Suspension> {
+        if let State::Suspended(suspension) = &self.state { Some(suspension) } else { None }
+    }
+
+    /// `None` while fast failover is off.
+    pub(crate) fn releases(&mut self) -> Option<&mut Releases> {
+        (!self.is_off()).then_some(&mut self.releases)
+    }
+
+    /// Begins a new lease in `epoch`. Returns what its leader must learn about the last one.
+    pub(crate) fn start_lease(&mut self, epoch: Epoch, now_ms: i64) -> Vec<LeaseRequest> {
+        assert!(self.lease_id().is_none(), "a lease begins before the last has ended");
+        self.id.number += 1;
+        let lease = Lease { granted_ms: now_ms, renewal: Renewal::Due { at_ms: now_ms } };
+        let deadlines = match mem::replace(&mut self.state, State::Leased(lease)) {
+            // The leader of an epoch in between may have granted later leases.
+            State::Suspended(ended) if ended.epoch.next() == epoch => ended.deadlines,
+            State::Suspended(_) | State::Leased(_) | State::Off => Vec::new(),
+        };
+        deadlines.into_iter().chain(self.releases.repeat(now_ms)).collect()
+    }
+
+    pub(crate) fn suspend(&mut self, suspension: Suspension) {
+        assert!(self.lease_id().is_some(), "connections are held without a lease");
+        self.scan_at_ms = suspension.since_ms + GRACE_MS;
+        self.state = State::Suspended(suspension);
+    }
+
+    pub(crate) fn turn_off(&mut self) {
+        (self.state, self.releases) = (State::Off, Releases::default());
+    }
+
+    pub(crate) fn record_silent_leader(&mut self, now_ms: i64) {
+        self.stale_leader_until_ms = now_ms + self.terms.sync_limit_ms + GRACE_MS;
+    }
+
+    /// For how long a leader that fell silent may still serve clients.
+    pub(crate) fn stale_leader_ms(&self, now_ms: i64) -> i32 {
+        interval_ms(now_ms, self.stale_leader_until_ms)
+    }
+
+    pub(crate) fn is_renewal_due(&self, now_ms: i64) -> bool {
+        matches!(self.renewal(), Some(Renewal::Due { at_ms }) if *at_ms <= now_ms)
+    }
+
+    /// Records that a renewal is sent, which claims these connections.
+    pub(crate) fn begin_renewal(&mut self, now_ms: i64, claimed: Vec<ConnId>) {
+        let State::Leased(Lease { renewal: renewal @ Renewal::Due { .. }, .. }) = &mut self.state
+        else {
+            panic!("a renewal is sent that is not due");
+        };
+        *renewal = Renewal::InFlight { sent_ms: now_ms, claimed };
+        self.scan_at_ms = now_ms + GRACE_MS;
+    }
+
+    /// Completes the renewal in flight, if there is one.
+    pub(crate) fn handle_granted(&mut self, now_ms: i64) -> Option<Grant> {
+        let State::Leased(lease) = &mut self.state else { return None };
+        let Renewal::InFlight { sent_ms, claimed } = &mut lease.renewal else { return None };
+        let (sent_ms, claimed) = (*sent_ms, mem::take(claimed));
+        let has_more_claims = claimed.len() == MESSAGE_SESSIONS_MAX;
+        let at_ms = if has_more_claims { now_ms } else { sent_ms + self.terms.renewal_ms() };
+        *lease = Lease { granted_ms: sent_ms, renewal: Renewal::Due { at_ms } };
+        Some(Grant { sent_ms, claimed, releases: self.releases.confirm(sent_ms, now_ms) })
+    }
+
+    /// True if the grant of the renewal in flight is late.
+    pub(crate) fn is_unanswered(&self, now_ms: i64) -> bool {
+        matches!(self.renewal(), Some(Renewal::InFlight { sent_ms, .. }) if now_ms - sent_ms >= GRACE_MS)
+    }
+
+    /// True if the lease has ended for sessions with this timeout.
+    pub(crate) fn has_ended(&self, timeout_ms: i32, now_ms: i64) -> bool {
+        let duration_ms = self.terms.duration_ms(timeout_ms);
+        matches!(&self.state, State::Leased(lease) if lease.granted_ms + duration_ms < now_ms)
+    }
+
+    /// True if the held connections are better closed, so that their clients try other servers.
+    /// `is_joining` tells whether this member has found its next leader.
+    pub(crate) fn has_waited_too_long(&self, is_joining: bool, now_ms: i64) -> bool {
+        self.suspension().is_some_and(|suspension| {
+            let waited_ms = now_ms - suspension.since_ms;
+            waited_ms >= self.terms.sync_limit_ms
+                || waited_ms >= SEARCH_MS && !is_joining && !suspension.is_early
+        })
+    }
+
+    /// Returns true if it is time to close the connections whose leases have ended.
+    pub(crate) fn take_scan(&mut self, now_ms: i64) -> bool {
+        let is_waiting = self.suspension().is_some() || self.is_unanswered(now_ms);
+        let is_due = is_waiting && self.scan_at_ms <= now_ms;
+        if is_due {
+            self.scan_at_ms = now_ms + SCAN_MS;
+        }
+        is_due
+    }
+
+    pub(crate) fn poll_timeout(&self) -> Option<i64> {
+        match self.renewal() {
+            Some(Renewal::Due { at_ms }) => Some(*at_ms),
+            Some(Renewal::InFlight { .. }) | None => (!self.is_off()).then_some(self.scan_at_ms),
+        }
+    }
+
+    fn renewal(&self) -> Option<&Renewal> {
+        if let State::Leased(lease) = &self.state { Some(&lease.renewal) } else { None }
+    }
+}

@@ -1,0 +1,43 @@
+//! The durations of a lease. `docs/internals/failover.md` has the argument.
+
+use base::mutant;
+
+/// The shortest interval between renewals, in milliseconds.
+const RENEWAL_MS_MIN: i64 = 20;
+
+/// The durations of a lease, on which all members must agree.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct LeaseTerms {
+    pub(crate) tick_ms: i64,
+    pub(crate) sync_limit_ms: i64,
+}
+
+impl LeaseTerms {
+    /// For how long after it has sent a renewal a member may send to a client with this timeout.
+    /// It is the longest time that keeps the protection within ZooKeeper's `timeout + tickTime`.
+    pub(crate) fn duration_ms(self, timeout_ms: i32) -> i64 {
+        (i64::from(timeout_ms) + self.tick_ms - give_up_ms(timeout_ms)).min(self.sync_limit_ms)
+    }
+
+    /// For how long after it has received a renewal the leader must not expire such a session.
+    pub(crate) fn protection_ms(self, timeout_ms: i32) -> i64 {
+        mutant!(LeaseOutlastsSession, return self.duration_ms(timeout_ms));
+        self.duration_ms(timeout_ms) + give_up_ms(timeout_ms)
+    }
+
+    pub(crate) fn renewal_ms(self) -> i64 {
+        (self.tick_ms / 4).max(RENEWAL_MS_MIN)
+    }
+}
+
+/// The time in which a client gives up a silent connection, with a margin for clock drift and for
+/// the last packet's way to the client.
+fn give_up_ms(timeout_ms: i32) -> i64 {
+    let timeout_ms = i64::from(timeout_ms);
+    2 * timeout_ms / 3 + timeout_ms / 50
+}
+
+/// The time from one instant to a later one, as lease messages carry it; 0 if it is not later.
+pub(crate) fn interval_ms(from_ms: i64, to_ms: i64) -> i32 {
+    i32::try_from(to_ms.saturating_sub(from_ms).max(0)).unwrap_or(i32::MAX)
+}

@@ -1,0 +1,187 @@
+//! The stages in which a member replaces its tree: with a leader's or a restored snapshot, or with
+//! what its files hold after a truncation.
+//!
+//! # Invariants
+//! - The tree is freed before a leader's snapshot or the files are loaded, so memory holds one.
+//! - No apply step runs during a reload.
+
+use alloc::boxed::Box;
+use core::mem;
+
+use base::{Now, Zxid, mutant};
+use tree::Tree;
+use zab::{ElectionCause, Input, LeaderLostReason, LogPosition};
+
+use super::QuorumMember;
+use crate::replication::divergence::epoch_start_digest;
+use crate::replication::{DiskOp, Effect, Reload, Role, TreeStep};
+
+pub(super) enum TreeStage {
+    Loaded,
+    /// The tree, which ended at this zxid, has made room for a snapshot.
+    Freed(Zxid),
+    /// A snapshot waits to be installed together with its epoch.
+    Staged {
+        tree: Box<Tree>,
+        /// The last zxid of the previous tree, if that is freed.
+        freed: Option<Zxid>,
+    },
+    Reloading,
+    /// The tree from the files waits for the write lock.
+    Reloaded {
+        tree: Box<Tree>,
+    },
+}
+
+impl QuorumMember {
+    /// Prepares a tree from the files or from a leader for use.
+    pub(crate) fn adopt_tree(&mut self, tree: &mut Tree, now: Now) {
+        self.publish_config(tree, now);
+        self.first_tree = epoch_start_digest(tree);
+    }
+
+    pub(crate) fn run_tree_step(&mut self, tree: &mut Tree, now: Now, step: TreeStep) {
+        match step {
+            TreeStep::SendSnapshot(to, since) => {
+                self.push_effect(Effect::SendSnapshot { to, since, view: tree.view() });
+            }
+            TreeStep::Truncate(to) => {
+                let needs_reload = tree.last_zxid() > to.zxid;
+                mutant!(TruncationKeepsTree, let needs_reload = false);
+                if needs_reload {
+                    self.free_tree(tree, TreeStage::Reloading);
+                }
+                let reload = if needs_reload { Reload::Required } else { Reload::NotRequired };
+                self.push_disk_op(DiskOp::Truncate(to, reload));
+            }
+            TreeStep::ReceiveSnapshot(position) => {
+                // A member without a database has an empty tree, and no files to reload it from.
+                if !self.peer.history().is_lost() {
+                    self.free_tree(tree, TreeStage::Freed(tree.last_zxid()));
+                }
+                self.push_effect(Effect::ReceiveSnapshot(position));
+            }
+            TreeStep::SaveCurrentEpoch(epoch) => match self.take_staged() {
+                Some(staged) => {
+                    self.replace_tree(tree, staged, now);
+                    self.digests.handle_snapshot_installed();
+                    self.push_disk_op(DiskOp::InstallSnapshot(epoch));
+                }
+                None => self.push_disk_op(DiskOp::SaveCurrentEpoch(epoch)),
+            },
+        }
+    }
+
+    /// Keeps a snapshot's tree until the next `currentEpoch` is saved.
+    pub(crate) fn stage_tree(&mut self, tree: Box<Tree>) {
+        assert!(
+            matches!(self.tree_stage, TreeStage::Loaded | TreeStage::Freed(_)),
+            "a tree is staged while another replaces the current one"
+        );
+        self.tree_stage = TreeStage::Staged { tree, freed: self.freed_zxid() };
+    }
+
+    /// Puts a reloaded tree in place, if one waits.
+    pub(crate) fn install_reloaded(&mut self, current: &mut Tree, now: Now) {
+        match mem::replace(&mut self.tree_stage, TreeStage::Loaded) {
+            TreeStage::Reloaded { tree } => self.replace_tree(current, tree, now),
+            stage @ (TreeStage::Loaded
+            | TreeStage::Freed(_)
+            | TreeStage::Staged { .. }
+            | TreeStage::Reloading) => self.tree_stage = stage,
+        }
+    }
+
+    /// Announces an election, and returns to the tree of the files if it interrupts a snapshot.
+    pub(crate) fn handle_election(&mut self, cause: Option<ElectionCause>) {
+        if let Some(staged) = self.take_staged() {
+            self.push_effect(Effect::DropTree(staged));
+            self.push_disk_op(DiskOp::AbortStaged);
+        }
+        if let Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(leader))) = cause {
+            let own = self.peer.history().last();
+            self.push_disk_op(DiskOp::Quarantine { own, leader });
+        }
+        if cause == Some(ElectionCause::LeaderLost(LeaderLostReason::CommitsLost)) {
+            self.digests.handle_diverged();
+        }
+        self.push_effect(Effect::StartElection(cause));
+        if self.freed_zxid().is_some() && cause != Some(ElectionCause::Shutdown) {
+            self.tree_stage = TreeStage::Reloading;
+            self.push_disk_op(DiskOp::Reload);
+        }
+    }
+
+    /// Stages a leader's snapshot, unless ZAB has given it up. `applied` is the tree's last zxid.
+    pub(super) fn handle_snapshot(
+        &mut self,
+        role: &mut Role,
+        now: Now,
+        applied: Zxid,
+        (snapshot, tree): (LogPosition, Box<Tree>),
+    ) {
+        self.handle_zab_input(role, now, Input::SnapshotReceived(snapshot));
+        if self.peer.history().position(snapshot.zxid) == snapshot {
+            let (own, keeps_old_files) =
+                (self.freed_zxid().unwrap_or(applied), self.keeps_old_files());
+            self.stage_tree(tree);
+            self.push_disk_op(DiskOp::UseStaged { snapshot, own, keeps_old_files });
+        } else {
+            self.push_effect(Effect::DropTree(tree));
+            self.push_disk_op(DiskOp::DiscardStaged(snapshot));
+        }
+    }
+
+    pub(super) fn handle_reloaded(&mut self, tree: Box<Tree>) {
+        assert!(matches!(self.tree_stage, TreeStage::Reloading), "the tree is reloaded unasked");
+        self.tree_stage = TreeStage::Reloaded { tree };
+    }
+
+    /// False while an empty tree stands in for the freed one.
+    pub(super) fn has_tree(&self) -> bool {
+        matches!(self.tree_stage, TreeStage::Loaded | TreeStage::Staged { freed: None, .. })
+    }
+
+    pub(super) fn is_reloading(&self) -> bool {
+        matches!(self.tree_stage, TreeStage::Reloading | TreeStage::Reloaded { .. })
+    }
+
+    fn freed_zxid(&self) -> Option<Zxid> {
+        if let TreeStage::Freed(zxid) = self.tree_stage { Some(zxid) } else { None }
+    }
+
+    /// Takes the staged tree, if there is one, and returns to the stage before it.
+    fn take_staged(&mut self) -> Option<Box<Tree>> {
+        let stage = mem::replace(&mut self.tree_stage, TreeStage::Loaded);
+        let TreeStage::Staged { tree, freed } = stage else {
+            self.tree_stage = stage;
+            return None;
+        };
+        self.tree_stage = freed.map_or(TreeStage::Loaded, TreeStage::Freed);
+        Some(tree)
+    }
+
+    /// True if a snapshot replaces a tree that may exist nowhere else.
+    fn keeps_old_files(&self) -> bool {
+        mutant!(DivergedFilesRemoved, return false);
+        let may_be_restored = self.reported_tree.is_some_and(|tree| tree.zxid.counter() == 0);
+        self.digests.is_resyncing() || may_be_restored || self.was_unattributed && self.is_sealed()
+    }
+
+    fn replace_tree(&mut self, current: &mut Tree, mut tree: Box<Tree>, now: Now) {
+        self.adopt_tree(&mut tree, now);
+        mem::swap(current, &mut *tree);
+        self.tree_stage = TreeStage::Loaded;
+        self.push_effect(Effect::DropTree(tree));
+    }
+
+    /// The empty tree that takes the freed one's place has zxid 0, of which no snapshot is taken.
+    fn free_tree(&mut self, current: &mut Tree, next: TreeStage) {
+        assert!(matches!(self.tree_stage, TreeStage::Loaded), "the tree is replaced twice at once");
+        let options = *current.options();
+        // Views recognize their tree by its seed.
+        let empty = Tree::new(tree::Options { hash_seed: !options.hash_seed, ..options });
+        self.tree_stage = next;
+        self.push_effect(Effect::DropTree(Box::new(mem::replace(current, empty))));
+    }
+}

@@ -1,0 +1,151 @@
+//! The leader's handling of lease requests, its own too, and of sessions that change their owner.
+
+use alloc::vec::Vec;
+
+use base::{ServerId, SessionId, Zxid, mutant};
+use wire::{LeaseId, LeaseReply, LeaseRequest, SessionDeadline, SessionTouch};
+
+use super::{Context, ServerCore};
+use crate::primary::Caller;
+use crate::replication::{PeerMessage, Role};
+use crate::sessions::{Holder, Move, move_cxid};
+
+impl ServerCore {
+    pub(super) fn handle_lease_request(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: Holder,
+        request: LeaseRequest,
+    ) {
+        let Role::Leading(preparer, leader) = &mut self.role else { return };
+        if let Some(learner) = from.link.filter(|_| leader.has_too_many_replies()) {
+            return self.drop_overloading_learner(cx.now, learner);
+        }
+        let (sessions, now_ms) = (&mut self.sessions, cx.now.mono_ms);
+        match request {
+            LeaseRequest::Renew { resumed, adopted, stale_leader_ms } => {
+                leader.owners.renew(from.lease, stale_leader_ms, now_ms);
+                let mut accepted = Vec::new();
+                let claims = resumed.iter().map(|claim| (claim, true));
+                for (claim, is_held) in claims.chain(adopted.iter().map(|claim| (claim, false))) {
+                    if sessions.can_move(claim.session)
+                        && leader.owners.claim(claim.session, from, is_held, now_ms)
+                    {
+                        sessions.track(claim.session, claim.timeout_ms, now_ms);
+                        accepted.push(claim.session);
+                    }
+                }
+                leader.queue_reply(from, LeaseReply::Granted { accepted });
+            }
+            LeaseRequest::Create { touch: SessionTouch { session, timeout_ms } } => {
+                leader.owners.assign(session, None, (from.link, Some(from.lease)), now_ms);
+                sessions.track(session, timeout_ms, now_ms);
+                let caller = Caller::server(session);
+                preparer.prepare_session(&cx.replica.tree, cx.now, caller, timeout_ms);
+            }
+            LeaseRequest::Attach { touch, conn } => self.handle_attach(cx, from, touch, conn),
+            LeaseRequest::Release { session, idle_ms } => {
+                leader.moves.record_closed(session, from.lease);
+                let last_seen_ms = now_ms - i64::from(idle_ms);
+                if sessions.can_move(session)
+                    && leader.owners.release(session, from.lease, last_seen_ms)
+                {
+                    sessions.track(session, sessions.timeout_ms(session), last_seen_ms);
+                }
+            }
+            LeaseRequest::Deadlines { owner, sessions: deadlines } => {
+                for SessionDeadline { session, remaining_ms } in deadlines {
+                    let (timeout_ms, at_ms) =
+                        (sessions.timeout_ms(session), now_ms + i64::from(remaining_ms));
+                    if sessions.can_move(session)
+                        && let Some(at_ms) =
+                            leader.owners.inherit(session, timeout_ms, owner, at_ms)
+                    {
+                        sessions.set_deadline(session, at_ms);
+                    }
+                }
+            }
+        }
+    }
+
+    fn handle_attach(&mut self, cx: &mut Context<'_>, to: Holder, touch: SessionTouch, conn: i64) {
+        let has_moved = self.move_session(cx, touch, to.link, Some(to.lease));
+        let Role::Leading(preparer, leader) = &mut self.role else { return };
+        if !has_moved {
+            return leader.queue_reply(to, LeaseReply::Expired { session: touch.session, conn });
+        }
+        let after = preparer.last_pending_of(touch.session).unwrap_or(Zxid::ZERO);
+        mutant!(ReconnectDoesNotWait, let after = Zxid::ZERO);
+        leader.moves.add(touch.session, Move { to, conn, after, since: preparer.last_zxid() });
+    }
+
+    /// Gives a session to a new connection behind the learner `link`, or else on this server, and
+    /// fences its last one. Returns false if the session has ended.
+    pub(super) fn move_session(
+        &mut self,
+        cx: &mut Context<'_>,
+        SessionTouch { session, timeout_ms }: SessionTouch,
+        link: Option<ServerId>,
+        lease: Option<LeaseId>,
+    ) -> bool {
+        let can_move = self.sessions.can_move(session);
+        mutant!(ClosingSessionMoves, let can_move = true);
+        if !can_move {
+            return false;
+        }
+        if link.is_some() {
+            self.close_connection_of(cx, session);
+        }
+        let old = self.role.leader_mut().and_then(|leader| leader.owners.lease_of(session));
+        // A member closes a session's connection itself before it attaches another.
+        if let Some(old) = old.filter(|old| !lease.is_some_and(|new| new.continues(*old))) {
+            self.revoke(session);
+            self.log_move(cx, session, old, link);
+        }
+        let Some(leader) = self.role.leader_mut() else { return false };
+        let (old_timeout_ms, now_ms) = (self.sessions.timeout_ms(session), cx.now.mono_ms);
+        leader.owners.assign(session, Some(old_timeout_ms), (link, lease), now_ms);
+        mutant!(MovedSessionUnowned, leader.owners.remove(session));
+        self.sessions.track(session, timeout_ms, now_ms);
+        true
+    }
+
+    fn log_move(
+        &mut self,
+        cx: &Context<'_>,
+        session: SessionId,
+        old: LeaseId,
+        to: Option<ServerId>,
+    ) {
+        mutant!(MovesNotLogged, return);
+        let Role::Leading(preparer, leader) = &mut self.role else { return };
+        let to = to.unwrap_or(ServerId(self.settings.server_id.into()));
+        preparer.prepare_move(cx.now, session, move_cxid(to));
+        leader.moves.add_fence(session, old, preparer.last_zxid());
+    }
+
+    /// Asks the learner that has a lease on the session to close its connection. The message
+    /// precedes any later grant, which therefore does not cover the session.
+    pub(super) fn revoke(&mut self, session: SessionId) {
+        if let Some(leader) = self.role.leader_mut()
+            && let Some(lease) = leader.owners.lease_of(session)
+            && let Some(link) = leader.owners.link_to(lease)
+        {
+            self.send(link, PeerMessage::LeaseReply(lease, LeaseReply::Revoke { session }));
+        }
+    }
+
+    /// Sends each reply whose ping a quorum has answered.
+    pub(super) fn send_lease_replies(&mut self, cx: &mut Context<'_>) {
+        while let Some(leader) = self.role.leader_mut()
+            && let Some((to, reply)) = leader.pop_confirmed_reply()
+        {
+            // The turn that handled the request may have read the clock before the request was sent.
+            leader.owners.renew(to.lease, 0, cx.now.mono_ms);
+            match to.link {
+                Some(link) => self.send(link, PeerMessage::LeaseReply(to.lease, reply)),
+                None => self.handle_lease_reply(cx, to.lease, reply),
+            }
+        }
+    }
+}
