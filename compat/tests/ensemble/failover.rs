@@ -112,11 +112,20 @@ fn connections_behind_an_observer_master_survive_a_paused_leader() -> Result<()>
 }
 
 #[test]
-fn a_leader_whose_disk_stalls_hands_over() -> Result<()> {
-    check_leader_fault(
-        |folder| with_fsync_delay(settings(folder), 0),
-        |leader| Ok(fs::write(leader.settings().folder.join(STALL_FILE), "")?),
-    )
+fn a_leader_whose_disk_stalls_hands_over_once_its_log_queue_is_full() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    // With this limit, backpressure begins at 1 MiB of unwritten proposals.
+    let settings =
+        |folder: &Path| with_fsync_delay(settings(folder).line("rookeeper.memoryLimit=64m"), 0);
+    let ensemble = start(folder.path(), settings)?;
+    let members = ensemble.leader_first()?;
+    let others: Vec<_> = members[1..].iter().map(|member| ensemble.addr(*member)).collect();
+    let mut writer = Session::open(others[0], 30_000)?;
+    check_connections_survive(&others, 1, || {
+        fs::write(ensemble.servers[members[0]].settings().folder.join(STALL_FILE), "")?;
+        (0..12).try_for_each(|_| writer.set_data("/", &vec![7; 100_000]).map(drop))
+    })
+    .with_context(|| ensemble.logs())
 }
 
 /// The old leader keeps its clients too (C-126).
@@ -268,5 +277,5 @@ fn is_pre_vote(message: &Message) -> bool {
 /// True for a message that only a server with fast failover understands.
 fn is_extension(message: &Message) -> bool {
     let text = message.body.to_string();
-    is_pre_vote(message) || ["FAILOVER", "TAKEOVER", "TOUCH"].iter().any(|it| text.starts_with(it))
+    is_pre_vote(message) || ["FAILOVER", "TAKEOVER", "LEASE"].iter().any(|it| text.starts_with(it))
 }

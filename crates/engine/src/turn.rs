@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use base::Now;
-use node::{ClientInput, Context, Effect, Input, Load, ServerCore, Sink};
+use node::{ClientInput, Context, Effect, Input, Load, PeerInput, ServerCore, Sink, zab};
 use tree::Tree;
 use wire::path;
 
@@ -90,6 +90,11 @@ impl<E> Engine<E> {
             let (input, now) = match rest.next() {
                 Some(Message::Core(input)) => (input, now),
                 Some(Message::Tick { mono_ms }) => {
+                    if shared.backpressure.is_caused_by(shared.disk_queue.lock().bytes()) {
+                        let full = Input::Peer(PeerInput::Zab(zab::Input::LogQueueFull));
+                        let now = Now { mono_ms, ..now };
+                        core.handle(&mut Context { replica: &replica, now, sink: shell }, full);
+                    }
                     let is_expiry_suspended = mono_ms < self.expiry_suspended_until_ms;
                     (Input::Tick { is_expiry_suspended }, Now { mono_ms, ..now })
                 }

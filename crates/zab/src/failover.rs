@@ -6,24 +6,130 @@
 //! intervals that this process has lived through, so its own pause is not blamed on a peer.
 //!
 //! # Invariant
-//! Nothing here affects which transactions are committed. It only decides when a role ends.
+//! No timer here affects which transactions are committed. It only decides when a role ends.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use core::fmt;
 
-use base::ServerId;
+use base::{Epoch, ServerId};
+
+use crate::config::ConfigState;
+use crate::peer::Timing;
+use crate::vote::{Notification, State};
 
 /// The number of heartbeat intervals in the failover timeout.
 pub(crate) const HEARTBEATS: i64 = 6;
+
+/// An absence of more than this many configured timeouts is worth an election.
+const SHORT_ABSENCE_TIMEOUTS: i64 = 4;
+
+/// What a leader tells its learners about fast failover.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct FailoverStatus {
+    /// The timeout for a silent leader; 0 turns fast failover off.
+    pub timeout_ms: u32,
+    /// The lower bound of the timeout after a short absence, for the next leader to keep.
+    pub backoff_ms: u16,
+    /// True while the leader hears no quorum. Its packets are then no sign of life.
+    pub is_isolated: bool,
+}
+
+impl FailoverStatus {
+    pub(crate) fn with_timeout(timeout_ms: Option<i64>) -> FailoverStatus {
+        let timeout_ms = u32::try_from(timeout_ms.unwrap_or(0)).unwrap_or(u32::MAX);
+        FailoverStatus { timeout_ms, ..FailoverStatus::default() }
+    }
+
+    /// Packs the fields into one number, from the lowest bit upward.
+    #[must_use]
+    pub fn to_bits(self) -> i64 {
+        i64::from(self.timeout_ms)
+            | i64::from(self.backoff_ms) << 32
+            | i64::from(self.is_isolated) << 48
+    }
+
+    /// Reverses [`FailoverStatus::to_bits`]. Returns `None` if an unknown bit is set.
+    #[must_use]
+    pub fn from_bits(bits: i64) -> Option<FailoverStatus> {
+        let status = FailoverStatus {
+            timeout_ms: u32::try_from(bits & 0xffff_ffff).ok()?,
+            backoff_ms: u16::try_from(bits >> 32 & 0xffff).ok()?,
+            is_isolated: bits >> 48 == 1,
+        };
+        (status.to_bits() == bits).then_some(status)
+    }
+}
+
+/// Prints the timeout, and the other fields if one is set.
+impl fmt::Display for FailoverStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let FailoverStatus { timeout_ms, backoff_ms, is_isolated } = *self;
+        write!(f, "{timeout_ms}")?;
+        if backoff_ms > 0 || is_isolated {
+            write!(f, " backoff_ms={backoff_ms} isolated={is_isolated}")?;
+        }
+        Ok(())
+    }
+}
+
+/// What a voter's notification shows about this server's leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Stance {
+    /// The voter follows that leader, or cannot help to replace it.
+    Neutral,
+    Suspects,
+    Looks,
+    /// The voter has another leader, with this epoch in its vote.
+    Moved(Epoch),
+}
+
+impl Stance {
+    pub(crate) fn toward(leader: ServerId, epoch: Epoch, report: Notification) -> Stance {
+        let vote = report.vote;
+        let is_same = (vote.leader, vote.epoch) == (leader, epoch);
+        match report.state {
+            State::Looking if !report.is_abstention() => Stance::Looks,
+            State::Suspecting if is_same => Stance::Suspects,
+            State::Following | State::Leading if !is_same && vote.epoch >= epoch => {
+                Stance::Moved(vote.epoch)
+            }
+            State::Looking
+            | State::Suspecting
+            | State::Following
+            | State::Leading
+            | State::Observing => Stance::Neutral,
+        }
+    }
+}
+
+/// A voter's last notification to a server that has a leader, or is one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct VoterReport {
+    pub(crate) stance: Stance,
+    pub(crate) at_ms: i64,
+    /// The voter's pre-vote counts from this time.
+    pub(crate) counts_from_ms: i64,
+}
 
 /// What fast failover remembers across roles.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct FailoverState {
     /// The voters that are known to support it, from their own word or from a leader's.
     pub(crate) supporters: BTreeSet<ServerId>,
-    /// When each voter last reported that it does not hear this server's leader.
-    pub(crate) suspecters: BTreeMap<ServerId, i64>,
-    /// True from this server's pre-vote until its retraction.
-    pub(crate) is_suspecting: bool,
+    pub(crate) reports: BTreeMap<ServerId, VoterReport>,
+    /// When this server has sent its first pre-vote, until the retraction.
+    pub(crate) suspects_since_ms: Option<i64>,
+    /// When each voter has last abstained.
+    pub(crate) abstentions: BTreeMap<ServerId, i64>,
+    /// When this server has last yielded an election, if it has not served since.
+    pub(crate) yielded_at_ms: Option<i64>,
+    /// True from the request to save `acceptedEpoch` until this server sends LEADERINFO or ACKEPOCH
+    /// for it. No leader has counted the acceptance, so the next one may, and skips no epoch.
+    pub(crate) is_epoch_unused: bool,
+    /// The silent leader that this server has left, and when it was last heard.
+    pub(crate) deposed: Option<(ServerId, i64)>,
+    /// The lower bound of the timeout after a short absence, in microseconds.
+    pub(crate) backoff_us: i64,
     /// True if the leader has named this server as its successor, until the next role begins.
     pub(crate) is_successor: bool,
     /// The timeout of the role that has just ended, if it had fast failover.
@@ -33,6 +139,49 @@ pub(crate) struct FailoverState {
     pub(crate) served_timeout_ms: Option<i64>,
     /// Before this time, a short disk stall starts no hand-over.
     pub(crate) stall_backoff_until_ms: i64,
+}
+
+impl FailoverState {
+    /// True if the other voters, and the rule for a quorum, allow fast failover.
+    pub(crate) fn is_supported(&self, me: ServerId, config: &ConfigState) -> bool {
+        config.voters().all(|voter| voter == me || self.supporters.contains(&voter))
+            && !config.is_oracle_active()
+    }
+
+    /// Records the end of a role that had this timeout.
+    pub(crate) fn end_role(&mut self, timeout_ms: Option<i64>, had_leader: bool) {
+        self.reports.clear();
+        (self.suspects_since_ms, self.previous_timeout_ms) = (None, timeout_ms);
+        if had_leader {
+            (self.served_timeout_ms, self.yielded_at_ms) = (timeout_ms, None);
+        }
+    }
+
+    /// Forgets what a server that is now unreachable has reported.
+    pub(crate) fn forget(&mut self, server: ServerId) {
+        self.reports.remove(&server);
+        self.abstentions.remove(&server);
+    }
+
+    pub(crate) fn has_abstained_since(&self, voter: ServerId, since_ms: i64) -> bool {
+        self.abstentions.get(&voter).is_some_and(|at_ms| *at_ms >= since_ms)
+    }
+
+    /// The highest epoch whose acceptance by this server a leader may have counted.
+    pub(crate) fn last_used(&self, accepted: Epoch) -> Epoch {
+        Epoch(accepted.0.saturating_sub(self.is_epoch_unused.into()))
+    }
+
+    /// Records that a leader was out of touch with its quorum, and has come back. If that was only
+    /// a little longer than the configured timeout, the next such absence causes no election.
+    pub(crate) fn record_absence(&mut self, absence_ms: i64, timing: &Timing) {
+        let base_ms = timing.failover_ms.unwrap_or(0);
+        let short_ms = SHORT_ABSENCE_TIMEOUTS * base_ms;
+        if (base_ms..=short_ms).contains(&absence_ms) {
+            let backoff_ms = (2 * absence_ms).min(short_ms + base_ms);
+            self.backoff_us = self.backoff_us.max(backoff_ms * 1000);
+        }
+    }
 }
 
 /// After a hand-over because of a disk stall, neither server starts another for this long.
@@ -47,13 +196,25 @@ pub(crate) struct SilenceTimer {
     pub(crate) ticks: i64,
     /// True from backpressure until the next packet. The leader's silence then means nothing.
     pub(crate) is_unread: bool,
+    /// True while the leader reports that it hears no quorum.
+    is_isolated: bool,
 }
 
 impl SilenceTimer {
     /// Returns `None` for a timeout of 0, which turns fast failover off.
-    pub(crate) fn start(timeout_ms: i64, now_ms: i64) -> Option<SilenceTimer> {
+    pub(crate) fn start(status: FailoverStatus, now_ms: i64) -> Option<SilenceTimer> {
+        let (timeout_ms, is_isolated) = (status.timeout_ms.into(), status.is_isolated);
         let due_ms = now_ms + heartbeat_interval_ms(timeout_ms);
-        (timeout_ms > 0).then_some(SilenceTimer { timeout_ms, due_ms, ticks: 0, is_unread: false })
+        let timer = SilenceTimer { timeout_ms, due_ms, ticks: 0, is_unread: false, is_isolated };
+        (timeout_ms > 0).then_some(timer)
+    }
+
+    /// Records that data has arrived, which ends the silence beyond `ticks`.
+    pub(crate) fn rewind_to(&mut self, ticks: i64) {
+        self.is_unread = false;
+        if !self.is_isolated {
+            self.ticks = self.ticks.min(ticks);
+        }
     }
 
     /// True once the leader has been silent for the whole timeout.

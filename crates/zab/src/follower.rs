@@ -64,8 +64,8 @@ impl Follower {
                 self.master.relay_heartbeat(self.link.failover_timeout_ms(), ctx);
                 Ok(())
             }
-            Packet::Failover(timeout_ms) => {
-                self.link.set_failover(timeout_ms.into(), ctx);
+            Packet::Failover(status) => {
+                self.link.set_failover(status, ctx);
                 Ok(())
             }
             Packet::Identity(report) => {

@@ -14,6 +14,7 @@ use base::{Epoch, Zxid, mutant};
 
 use crate::ahead::is_ahead;
 use crate::config::QuorumConfig;
+use crate::failover::FailoverStatus;
 use crate::follower::Follower;
 use crate::history::{History, LogPosition};
 use crate::identity::{IdentityReport, IdentityState, Roster};
@@ -99,7 +100,8 @@ impl Learner {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Learner {
-        let (accepted, is_observer) = (ctx.epochs.accepted, ctx.config.is_observer(ctx.me));
+        let accepted = ctx.failover.last_used(ctx.epochs.accepted);
+        let is_observer = ctx.config.is_observer(ctx.me);
         let info = LearnerInfo {
             is_observer,
             config_version: ctx.config.committed().version,
@@ -183,8 +185,8 @@ impl Learner {
             {
                 self.handle_new_leader(config, history, ctx)?;
             }
-            (Phase::AwaitingUpToDate, Packet::Failover(timeout_ms)) => {
-                self.link.set_failover(timeout_ms.into(), ctx);
+            (Phase::AwaitingUpToDate, Packet::Failover(status)) => {
+                self.link.set_failover(status, ctx);
             }
             (Phase::AwaitingUpToDate, Packet::UpToDate) => {
                 return self.finish_sync(history, ctx).map(Some);
@@ -346,6 +348,7 @@ impl Learner {
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
         let accepted = ctx.epochs.accepted;
+        let is_unused = core::mem::take(&mut ctx.failover.is_epoch_unused);
         mutant!(OldEpochJoined, let accepted = Epoch::ZERO);
         // A non-voter's `acceptedEpoch` counts toward no quorum, so it may join an older epoch.
         // An epoch above the maximum is negative on the wire, and so older than any other.
@@ -356,7 +359,7 @@ impl Learner {
             self.accept_leader_without_ids(history, ctx)?;
         }
         self.link.epoch = epoch;
-        let is_new = epoch > accepted;
+        let is_new = epoch > accepted || epoch == accepted && is_unused;
         mutant!(EpochUsedAgain, let is_new = true);
         if is_new {
             self.enter(Phase::SavingAcceptedEpoch);
@@ -381,6 +384,7 @@ impl Learner {
     ) {
         if self.phase == Phase::SavingAcceptedEpoch && epoch == self.link.epoch {
             self.enter(Phase::AwaitingSync);
+            ctx.failover.is_epoch_unused = false;
             let last = self.reported_zxid(history);
             // A Java leader steps down for a learner with a later `currentEpoch`, even one without
             // a database.
@@ -481,7 +485,9 @@ impl Learner {
         check_role(self.link.elected, &self.link, ctx)?;
         ctx.effects.push_back(Effect::Established(epoch));
         let mut link = LeaderLink { due_ms: ctx.now_ms + ctx.timing.sync_ms, ..self.link };
-        link.set_failover(link.failover_timeout_ms().unwrap_or(0), ctx);
+        if link.silence.is_none() {
+            link.set_failover(FailoverStatus::default(), ctx);
+        }
         let pending_acks = core::mem::take(&mut self.pending_acks);
         Ok(match link.is_observer {
             true => Role::Observing(Observer { link }),

@@ -18,6 +18,7 @@ extern crate std;
 
 mod ahead;
 mod config;
+mod disk_monitor;
 mod election;
 mod failover;
 mod follower;
@@ -41,6 +42,7 @@ pub use config::{
     QuorumConfig, ReconfigError, ReconfigRules,
 };
 pub use election::ElectionTimeouts;
+pub use failover::FailoverStatus;
 pub use history::{History, LogPosition, Retention};
 pub use identity::{
     EnsembleId, ForeignServer, Identity, IdentityError, IdentityReport, Roster, StoredIdentity,

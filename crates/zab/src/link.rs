@@ -5,7 +5,7 @@ use alloc::collections::VecDeque;
 
 use base::{Epoch, ServerId, Zxid};
 
-use crate::failover::SilenceTimer;
+use crate::failover::{FailoverStatus, SilenceTimer};
 use crate::history::History;
 use crate::identity::IdentityReport;
 use crate::packet::Packet;
@@ -17,7 +17,7 @@ pub enum LeaderLostReason {
     /// The leader sent nothing within the timeout.
     Timeout,
     /// Neither this server nor a quorum of voters has heard the leader within the failover timeout,
-    /// or the observer master is silent.
+    /// or the observer master is silent, or a stalled disk keeps this server from reading the link.
     Silent,
     /// The link closed or could not be opened, or the election result turned out to be stale.
     Disconnected,
@@ -70,14 +70,15 @@ impl LeaderLink {
     pub(crate) fn record_packet<P>(&mut self, ctx: &Context<'_, P>) {
         self.due_ms = ctx.now_ms + ctx.timing.sync_ms;
         if let Some(timer) = &mut self.silence {
-            (timer.ticks, timer.is_unread) = (0, false);
+            timer.rewind_to(0);
         }
     }
 
     /// Adopts the leader's failover timeout. It also tells whether all voters support that.
-    pub(crate) fn set_failover<P>(&mut self, timeout_ms: i64, ctx: &mut Context<'_, P>) {
-        self.silence = SilenceTimer::start(timeout_ms, ctx.now_ms);
-        ctx.failover.supporters = ctx.config.voters().filter(|_| timeout_ms > 0).collect();
+    pub(crate) fn set_failover<P>(&mut self, status: FailoverStatus, ctx: &mut Context<'_, P>) {
+        self.silence = SilenceTimer::start(status, ctx.now_ms);
+        ctx.failover.backoff_us = i64::from(status.backoff_ms) * 1000;
+        ctx.failover.supporters = ctx.config.voters().filter(|_| status.timeout_ms > 0).collect();
     }
 
     pub(crate) fn failover_timeout_ms(&self) -> Option<i64> {

@@ -12,6 +12,7 @@ use base::{Epoch, Prng, ServerId, Zxid};
 
 use crate::ahead::is_ahead;
 use crate::config::QuorumConfig;
+use crate::failover::FailoverStatus;
 use crate::history::History;
 use crate::leader::{AckKind, LearnerSet, LearnerStatus, is_standalone_zxid};
 use crate::link::LeaderLink;
@@ -59,7 +60,8 @@ impl ObserverMaster {
             }
             Packet::Ack(zxid) => match self.observers.record_ack(from, zxid, epoch) {
                 AckKind::NewLeader => {
-                    self.observers.announce_failover(link.failover_timeout_ms(), ctx);
+                    let status = FailoverStatus::with_timeout(link.failover_timeout_ms());
+                    self.observers.announce_failover(status, ctx);
                     self.observers.activate(from, epoch, history.committed(), ctx);
                     Ok(())
                 }
@@ -171,7 +173,7 @@ impl ObserverMaster {
 
     /// Passes on the leader's failover timeout and, with fast failover, its heartbeat.
     pub(crate) fn relay_heartbeat<P>(&mut self, timeout_ms: Option<i64>, ctx: &mut Context<'_, P>) {
-        self.observers.announce_failover(timeout_ms, ctx);
+        self.observers.announce_failover(FailoverStatus::with_timeout(timeout_ms), ctx);
         if timeout_ms.is_some() {
             self.observers.send_pings(ctx);
         }

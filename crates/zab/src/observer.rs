@@ -36,8 +36,8 @@ impl Observer {
                 ctx.send(self.link.leader, Packet::Pong(ping_seq));
                 Ok(())
             }
-            Packet::Failover(timeout_ms) => {
-                self.link.set_failover(timeout_ms.into(), ctx);
+            Packet::Failover(status) => {
+                self.link.set_failover(status, ctx);
                 Ok(())
             }
             Packet::Identity(report) => adopt_identity(&report, &self.link, history, ctx),

@@ -6,6 +6,7 @@ use core::iter;
 use base::{Epoch, ServerId, Zxid};
 
 use crate::config::QuorumConfig;
+use crate::failover::FailoverStatus;
 use crate::identity::IdentityReport;
 
 /// The sequence number of a leader's ping round. Heartbeats repeat the latest number.
@@ -126,9 +127,9 @@ pub enum Packet<P> {
     /// merely stale. An extension of the protocol: the shell drops it on links to servers that do
     /// not know it.
     Rejected(Zxid),
-    /// Leader to learner, an extension. The timeout of fast failover, in milliseconds; 0 turns it
-    /// off. The first one precedes UPTODATE.
-    Failover(u32),
+    /// Leader to learner, an extension. The status of fast failover, whenever it changes. The
+    /// first one precedes UPTODATE.
+    Failover(FailoverStatus),
     /// Leader to follower, an extension. The leader proposes nothing more, and names the follower
     /// as its successor.
     TakeOver {

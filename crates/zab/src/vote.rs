@@ -48,3 +48,10 @@ pub struct Notification {
     /// The election round in which the vote was cast.
     pub round: i64,
 }
+
+impl Notification {
+    /// True if the sender has no leader, and takes no part in the election.
+    pub(crate) fn is_abstention(self) -> bool {
+        self.state == State::Looking && self.vote.zxid == Zxid::NONE
+    }
+}

@@ -81,6 +81,11 @@ impl Backpressure {
         self.bytes.load(Ordering::SeqCst) > self.limits.hard_bytes
     }
 
+    /// True if this many pending bytes alone put clients under backpressure.
+    pub fn is_caused_by(&self, bytes: usize) -> bool {
+        bytes > self.limits.soft.bytes
+    }
+
     /// True if connections that already have requests in flight may not be read.
     pub(crate) fn is_over_soft_limit(&self) -> bool {
         let (load, soft) = (self.load(), self.limits.soft);

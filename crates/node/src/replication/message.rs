@@ -249,8 +249,8 @@ impl PeerMessage {
                 PeerMessage::Revalidated(data.read()?, data.read()?)
             }
             PacketKind::Failover => {
-                let timeout_ms = u32::try_from(zxid.0).map_err(|_| unexpected(packet))?;
-                PeerMessage::Zab(Packet::Failover(timeout_ms))
+                let status = zab::FailoverStatus::from_bits(zxid.0);
+                PeerMessage::Zab(Packet::Failover(status.ok_or_else(|| unexpected(packet))?))
             }
             PacketKind::TakeOver => PeerMessage::Zab(Packet::TakeOver { after_stall: zxid.0 == 1 }),
             PacketKind::Lease => {
@@ -409,9 +409,7 @@ fn write_packet(packet: &Packet<Entry>, me: ServerId, out: &mut Vec<u8>) {
         }
         Packet::UpToDate => write(out, PacketKind::UpToDate, Zxid::NONE, None),
         Packet::Rejected(end) => write(out, PacketKind::Rejected, *end, None),
-        Packet::Failover(timeout_ms) => {
-            write(out, PacketKind::Failover, Zxid((*timeout_ms).into()), None)
-        }
+        Packet::Failover(status) => write(out, PacketKind::Failover, Zxid(status.to_bits()), None),
         Packet::TakeOver { after_stall } => {
             write(out, PacketKind::TakeOver, Zxid((*after_stall).into()), None)
         }
@@ -584,7 +582,11 @@ mod tests {
             PeerMessage::Zab(Packet::Ping(3)),
             PeerMessage::Zab(Packet::Rejected(zxid)),
             PeerMessage::Revalidated(SessionId(2), true),
-            PeerMessage::Zab(Packet::Failover(600)),
+            PeerMessage::Zab(Packet::Failover(zab::FailoverStatus {
+                timeout_ms: 600,
+                backoff_ms: 500,
+                is_isolated: true,
+            })),
             PeerMessage::Zab(Packet::Identity(Arc::default())),
             PeerMessage::Zab(Packet::TakeOver { after_stall: true }),
             PeerMessage::LeaseReply(LEASE, LeaseReply::Granted { accepted: vec![SessionId(2)] }),

@@ -176,7 +176,10 @@ fn describe_election_cause(cause: ElectionCause) -> String {
         },
         ElectionCause::LeaderLost(reason) => match reason {
             LeaderLostReason::Timeout => "leader timed out".into(),
-            LeaderLostReason::Silent => "leader silent for rookeeper.failoverTimeout".into(),
+            LeaderLostReason::Silent => {
+                "leader silent for rookeeper.failoverTimeout, or unread because the disk stalls"
+                    .into()
+            }
             LeaderLostReason::Disconnected => "no connection to the leader".into(),
             LeaderLostReason::OldEpoch(_) => "leader's epoch is older than acceptedEpoch".into(),
             LeaderLostReason::NeedsSnapshot => "TRUNC goes too far back; snapshot needed".into(),

@@ -73,6 +73,7 @@ pub struct Election {
     stage: Stage,
     /// Voters that are unreachable or abstain. The election does not wait for their votes.
     lost: BTreeSet<ServerId>,
+    ignores_relayed_votes: bool,
     effects: VecDeque<Effect>,
 }
 
@@ -109,6 +110,8 @@ struct Search {
     /// The latest notification of each server that has a leader, in any round (Java's
     /// `outofelection`).
     out_of_election: BTreeMap<ServerId, Notification>,
+    /// A candidate that too few voters hear. It gets no vote until the next resend.
+    shunned: Option<ServerId>,
     /// When the election is decided, unless a better candidate appears.
     decide_at_ms: Option<i64>,
     resend_at_ms: i64,
@@ -124,15 +127,26 @@ impl Search {
             vote: own,
             received: BTreeMap::new(),
             out_of_election: BTreeMap::new(),
+            shunned: None,
             decide_at_ms: None,
             resend_at_ms: now_ms + timeouts.resend_ms_min,
             wait_ms: timeouts.resend_ms_min,
         }
     }
 
+    /// True if a quorum, apart from this server's candidate, takes part in the round but disagrees.
+    fn is_split(&self, me: ServerId, ctx: ElectionContext<'_>) -> bool {
+        let takes_part = |voter| {
+            (voter == me || voter != self.vote.leader)
+                && self.received.get(&voter).is_some_and(|it| it.state == State::Looking)
+        };
+        self.decide_at_ms.is_none() && takes_part(me) && ctx.config.is_election_quorum(takes_part)
+    }
+
     /// True if this server would give up `old` for `new`.
     fn prefers(&self, new: Vote, old: Vote, ctx: ElectionContext<'_>) -> bool {
         is_better(new, old, ctx)
+            && self.shunned != Some(new.leader)
             && self.reserve.is_none_or(|own| (new.epoch, new.zxid) >= (own.epoch, own.zxid))
     }
 }
@@ -142,7 +156,21 @@ impl Election {
     #[must_use]
     pub fn new(me: ServerId, timeouts: ElectionTimeouts) -> Election {
         let (lost, effects) = (BTreeSet::new(), VecDeque::new());
-        Election { me, timeouts, round: 0, stage: Stage::Idle, lost, effects }
+        Election {
+            me,
+            timeouts,
+            round: 0,
+            stage: Stage::Idle,
+            lost,
+            ignores_relayed_votes: false,
+            effects,
+        }
+    }
+
+    /// If set, this server votes only for candidates that it has heard from in the same round. It
+    /// could not follow any other.
+    pub fn set_ignores_relayed_votes(&mut self, ignores: bool) {
+        self.ignores_relayed_votes = ignores;
     }
 
     /// Starts an election. `own` is this server's vote for itself, or [`Vote::NONE`] if it
@@ -173,9 +201,9 @@ impl Election {
         ctx: ElectionContext<'_>,
     ) {
         if notification.state == State::Suspecting {
-            return self.answer_pre_vote(from, notification);
+            return;
         }
-        match notification.state == State::Looking && has_no_database(notification.vote) {
+        match notification.is_abstention() {
             true => self.mark_lost(from, ctx),
             false => drop(self.lost.remove(&from)),
         }
@@ -194,15 +222,12 @@ impl Election {
         self.receive_while_looking(search, from, notification, ctx);
     }
 
-    /// Tells a server that suspects its leader what this server does, unless it has the same
-    /// leader.
-    fn answer_pre_vote(&mut self, from: ServerId, pre_vote: Notification) {
-        let is_same =
-            |vote: Vote| (vote.leader, vote.epoch) == (pre_vote.vote.leader, pre_vote.vote.epoch);
+    /// Tells a server that suspects its leader what this server does.
+    pub fn answer_pre_vote(&mut self, from: ServerId) {
         let answer = match &self.stage {
             Stage::Looking(search) => self.looking(search.vote),
-            Stage::Found(found) if !is_same(found.notification.vote) => found.notification,
-            Stage::Found(_) | Stage::Idle => return,
+            Stage::Found(found) => found.notification,
+            Stage::Idle => return,
         };
         self.effects.push_back(Effect::Notify(from, answer));
     }
@@ -233,6 +258,13 @@ impl Election {
     pub fn handle_unreachable(&mut self, server: ServerId, ctx: ElectionContext<'_>) {
         self.mark_lost(server, ctx);
         match self.take_search() {
+            Some(search)
+                if self.ignores_relayed_votes
+                    && search.vote.leader == server
+                    && server != self.me =>
+            {
+                self.start_next_round(search, ctx)
+            }
             Some(search) => self.try_decide(search, ctx),
             None => self.check_viability(ctx),
         }
@@ -285,8 +317,16 @@ impl Election {
             return self.decide(&search, search.vote, self.round, ctx);
         }
         if search.resend_at_ms <= ctx.now_ms {
+            let is_overdue = search.wait_ms > self.timeouts.resend_ms_min;
+            search.shunned = None;
             search.wait_ms = (search.wait_ms * 2).min(self.timeouts.resend_ms_max);
             search.resend_at_ms = ctx.now_ms + search.wait_ms;
+            if self.ignores_relayed_votes && is_overdue && search.is_split(self.me, ctx) {
+                let is_best = search.received.values().all(|other| other.vote <= search.vote);
+                let shunned = Some(search.vote.leader).filter(|it| is_best && *it != self.me);
+                let search = Search { shunned, ..search.clone() };
+                return self.start_next_round(search, ctx);
+            }
             let has_refused = search.vote == Vote::NONE
                 && search.received.values().any(|other| other.vote.leader != Vote::NONE.leader);
             let (vote, reserve) = (search.vote, search.reserve.filter(|_| has_refused));
@@ -295,6 +335,15 @@ impl Election {
             self.propose(&mut search, own, ctx);
             self.try_decide(search, ctx);
         }
+    }
+
+    /// Withdraws this server's vote, which takes a new round.
+    fn start_next_round(&mut self, mut search: Search, ctx: ElectionContext<'_>) {
+        self.round = self.round.saturating_add(1);
+        search.received.clear();
+        let own = search.own;
+        self.propose(&mut search, own, ctx);
+        self.try_decide(search, ctx);
     }
 
     // --- vote counting
@@ -419,12 +468,18 @@ impl Election {
         {
             return;
         }
+        let candidate = notification.vote.leader;
+        let is_heard = !self.ignores_relayed_votes
+            || candidate == from
+            || notification.round == self.round
+                && search.received.contains_key(&candidate)
+                && !self.lost.contains(&candidate);
         if notification.round > self.round {
             self.round = notification.round;
             search.received.clear();
-            let is_better = search.prefers(notification.vote, search.own, ctx);
+            let is_better = is_heard && search.prefers(notification.vote, search.own, ctx);
             self.propose(search, if is_better { notification.vote } else { search.own }, ctx);
-        } else if search.prefers(notification.vote, search.vote, ctx) {
+        } else if is_heard && search.prefers(notification.vote, search.vote, ctx) {
             self.propose(search, notification.vote, ctx);
         }
         search.received.insert(from, notification);

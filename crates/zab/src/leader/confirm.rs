@@ -56,7 +56,7 @@ impl Leader {
         );
         self.confirmed = confirmed;
         if let Some(heartbeat) = &mut self.heartbeat {
-            heartbeat.record_confirmed(confirmed, ctx.now_ms);
+            heartbeat.record_confirmed(confirmed, ctx);
         }
         ctx.effects.push_back(Effect::Confirmed(confirmed));
         for (learner, rejection) in self.ahead.take_confirmed(confirmed) {

@@ -132,6 +132,26 @@ impl Leader {
         }
     }
 
+    /// Handles a stall of the disk before LEADERINFO. Yields if the learners can elect another
+    /// leader, and otherwise shows them that this one is alive.
+    pub(crate) fn yield_or_wait<P>(&self, ctx: &mut Context<'_, P>) -> Result<(), StepDownReason> {
+        if self.phase != Phase::SavingAcceptedEpoch {
+            return Ok(());
+        }
+        let since_ms = ctx.now_ms - ctx.timing.init_ms;
+        let is_fit = |server| {
+            self.learners.contains(server) && !ctx.failover.has_abstained_since(server, since_ms)
+        };
+        let has_yielded = ctx.failover.yielded_at_ms >= Some(since_ms);
+        if !has_yielded && ctx.restore.is_none() && has_epoch_quorum(false, is_fit, ctx) {
+            ctx.failover.yielded_at_ms = Some(ctx.now_ms);
+            return Err(StepDownReason::DiskStalled);
+        }
+        // No other packet may precede LEADERINFO. It extends the learner's deadline.
+        self.learners.iter().for_each(|(server, _)| self.learners.send_identity(server, ctx));
+        Ok(())
+    }
+
     /// Sends LEADERINFO, now that the leader's own `acceptedEpoch` is durable.
     pub(crate) fn handle_accepted_epoch_saved<P: Clone>(
         &mut self,
@@ -141,6 +161,7 @@ impl Leader {
     ) {
         if self.phase == Phase::SavingAcceptedEpoch && epoch == self.epoch {
             self.enter(Phase::AwaitingEpochAcks, ctx);
+            ctx.failover.is_epoch_unused = false;
             for (server, _) in self.learners.iter() {
                 self.learners.send_leader_info(server, epoch, ctx);
             }
@@ -211,7 +232,7 @@ impl Leader {
             Some(epoch) if (epoch, last) > mine && !is_joiner_before_change => {
                 let may_lead =
                     ctx.config.committed().is_voter(voter) && ctx.config.may_lead(voter, last);
-                return if may_lead { Err(StepDownReason::LogBehind(voter)) } else { Ok(()) };
+                return if may_lead { self.handle_rival(voter, ctx) } else { Ok(()) };
             }
             Some(_) => drop(self.epoch_acks.insert(voter)),
             // The voter may have accepted this epoch from another leader, so a new epoch is needed.
@@ -220,6 +241,24 @@ impl Leader {
             }
             None => {}
         }
+        Ok(())
+    }
+
+    /// Steps down for a voter with a newer history. If that voter has abstained, the others get
+    /// one failover timeout to form a quorum, which proves that its extra entries are uncommitted.
+    fn handle_rival<P>(
+        &mut self,
+        voter: ServerId,
+        ctx: &Context<'_, P>,
+    ) -> Result<(), StepDownReason> {
+        let is_other = |server| server != voter && self.learners.contains(server);
+        let is_dispensable =
+            ctx.failover.has_abstained_since(voter, ctx.now_ms - ctx.timing.init_ms)
+                && has_epoch_quorum(true, is_other, ctx);
+        let wait_ms = ctx.failover.served_timeout_ms.filter(|_| is_dispensable);
+        self.due_ms =
+            self.due_ms.min(ctx.now_ms + wait_ms.ok_or(StepDownReason::LogBehind(voter))?);
+        self.rival = Some(voter);
         Ok(())
     }
 

@@ -1,17 +1,17 @@
 //! The leader's side of [fast failover](crate::failover): frequent heartbeats, a timeout that
-//! adapts to the links, and the checks of its quorum and its disk.
+//! adapts to the links, and the evidence that it has lost its quorum.
 //!
 //! # Invariants
 //! - Fast failover is on only while every voter is known to support it.
 //! - The timeout is never below the configured one, unless `syncLimit` is, and never above that.
+//! - Silence alone never makes a leader step down before `syncLimit`.
 
 use base::ServerId;
 
-use super::{Leader, StepDownReason, has_quorum};
-use crate::failover::{HEARTBEATS, STALL_BACKOFF_MS, heartbeat_interval_ms};
-use crate::history::History;
+use super::{Leader, has_quorum};
+use crate::failover::{FailoverStatus, HEARTBEATS, Stance, heartbeat_interval_ms};
 use crate::packet::PingSeq;
-use crate::peer::{Context, ElectionCause};
+use crate::peer::Context;
 
 /// The timeout is at least this many times the recent peak of the quorum's round trip.
 const ROUND_TRIP_FACTOR: i64 = 4;
@@ -19,8 +19,8 @@ const ROUND_TRIP_FACTOR: i64 = 4;
 /// The peak loses one part in this many at each heartbeat, so it halves in 30 timeouts.
 const PEAK_DECAY: i64 = 256;
 
-/// A leader whose log has stalled for this long hands over, in milliseconds.
-const DISK_STALL_MS: i64 = 2000;
+/// The backoff loses one part in this many at each heartbeat, so it halves in 240 timeouts.
+const BACKOFF_DECAY: i64 = 2048;
 
 /// The heartbeat of a leader with fast failover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -35,13 +35,29 @@ pub(super) struct Heartbeat {
     peak_us: i64,
     /// For how long, in whole heartbeats, no quorum has been heard.
     unheard_ms: i64,
+    /// When a quorum has last answered a ping.
+    confirmed_at_ms: i64,
+    /// The backoff, as the learners are told it.
+    backoff_ms: i64,
 }
 
 impl Heartbeat {
     /// Completes the measurement, if a quorum has now answered its ping.
-    pub(super) fn record_confirmed(&mut self, confirmed: PingSeq, now_ms: i64) {
+    pub(super) fn record_confirmed<P>(&mut self, confirmed: PingSeq, ctx: &mut Context<'_, P>) {
+        let gap_ms = ctx.now_ms - core::mem::replace(&mut self.confirmed_at_ms, ctx.now_ms);
+        ctx.failover.record_absence(gap_ms, ctx.timing);
         if let Some((_, sent_ms)) = self.probe.take_if(|(probe, _)| *probe <= confirmed) {
-            self.peak_us = self.peak_us.max((now_ms - sent_ms) * 1000);
+            // Slow links delay all replies alike. A long gap between two is an outage instead.
+            let limit_ms = if gap_ms > self.base_ms { self.base_ms } else { i64::MAX };
+            self.peak_us = self.peak_us.max((ctx.now_ms - sent_ms).min(limit_ms) * 1000);
+        }
+    }
+
+    fn status(self) -> FailoverStatus {
+        FailoverStatus {
+            backoff_ms: u16::try_from(self.backoff_ms).unwrap_or(u16::MAX),
+            is_isolated: self.unheard_ms > 0,
+            ..FailoverStatus::with_timeout(Some(self.timeout_ms))
         }
     }
 
@@ -51,11 +67,12 @@ impl Heartbeat {
     }
 
     /// Sets the timeout to a whole number of heartbeats, so that it seldom changes.
-    fn adapt(&mut self, sync_ms: i64) {
+    fn adapt(&mut self, backoff_us: i64, sync_ms: i64) {
         let interval_ms = heartbeat_interval_ms(self.base_ms);
         self.peak_us -= self.peak_us / PEAK_DECAY;
         let needed_ms = (ROUND_TRIP_FACTOR * self.peak_us / 1000 / interval_ms + 1) * interval_ms;
-        self.timeout_ms = needed_ms.max(self.base_ms).min(sync_ms);
+        self.backoff_ms = backoff_us / 1000 / interval_ms * interval_ms;
+        self.timeout_ms = needed_ms.max(self.backoff_ms).max(self.base_ms).min(sync_ms);
     }
 }
 
@@ -76,9 +93,7 @@ impl Leader {
             }
         }
         ctx.failover.supporters.retain(|server| ctx.config.is_voter(*server));
-        let supports =
-            |voter: ServerId| voter == ctx.me || ctx.failover.supporters.contains(&voter);
-        if ctx.config.voters().all(supports) && !ctx.config.is_oracle_active() {
+        if ctx.failover.is_supported(ctx.me, ctx.config) {
             let base_ms = base_ms.min(ctx.timing.sync_ms);
             // What made the last leader raise its timeout probably still holds.
             let previous_ms = ctx.failover.previous_timeout_ms.filter(|ms| *ms > base_ms);
@@ -90,11 +105,14 @@ impl Leader {
                 probe: None,
                 peak_us: previous_ms * 1000 / ROUND_TRIP_FACTOR,
                 unheard_ms: 0,
+                confirmed_at_ms: ctx.now_ms,
+                backoff_ms: ctx.failover.backoff_us / 1000,
             });
         } else {
             self.heartbeat = None;
         }
-        self.learners.announce_failover(self.failover_timeout_ms(), ctx);
+        let status = self.heartbeat.map(Heartbeat::status).unwrap_or_default();
+        self.learners.announce_failover(status, ctx);
     }
 
     pub(crate) fn handle_receiving(&mut self, from: ServerId, now_ms: i64) {
@@ -103,47 +121,56 @@ impl Leader {
         }
     }
 
-    /// Sends the next heartbeat if it is due, and steps down if the quorum is silent.
-    pub(super) fn tick_heartbeat<P: Clone>(
-        &mut self,
-        history: &History<P>,
-        ctx: &mut Context<'_, P>,
-    ) -> Result<(), StepDownReason> {
+    /// Returns a test of whether a follower has sent something within two of its heartbeats.
+    fn heard(&self, heartbeat: Heartbeat, now_ms: i64) -> impl Fn(ServerId) -> bool {
+        let since_ms = now_ms - 2 * heartbeat.timeout_ms / HEARTBEATS;
+        self.learners.select(move |it| !it.is_observer() && it.was_seen_since(since_ms))
+    }
+
+    /// Sends the next heartbeat, if it is due.
+    pub(super) fn tick_heartbeat<P>(&mut self, ctx: &mut Context<'_, P>) {
         let Some(mut heartbeat) = self.heartbeat.filter(|it| it.due_ms <= ctx.now_ms) else {
-            return Ok(());
+            return;
         };
         let interval_ms = heartbeat_interval_ms(heartbeat.base_ms);
         heartbeat.due_ms = ctx.now_ms + interval_ms;
-        let since_ms = ctx.now_ms - 2 * heartbeat.timeout_ms / HEARTBEATS;
-        let is_heard = self.learners.select(|it| !it.is_observer() && it.was_seen_since(since_ms));
-        let is_followed = has_quorum(true, is_heard, ctx);
-        heartbeat.unheard_ms = if is_followed { 0 } else { heartbeat.unheard_ms + interval_ms };
-        // Stepping down early helps only if the others can elect a leader without this server.
-        if heartbeat.unheard_ms > heartbeat.timeout_ms && has_quorum(false, |_| true, ctx) {
-            return Err(StepDownReason::QuorumLost);
+        if has_quorum(true, self.heard(heartbeat, ctx.now_ms), ctx) {
+            heartbeat.unheard_ms = 0;
+            ctx.failover.backoff_us -= ctx.failover.backoff_us / BACKOFF_DECAY;
+            heartbeat.adapt(ctx.failover.backoff_us, ctx.timing.sync_ms);
+        } else {
+            // The timeout stays, because each new status restarts the learners' timers.
+            heartbeat.unheard_ms += interval_ms;
         }
-        heartbeat.adapt(ctx.timing.sync_ms);
         heartbeat.probe.get_or_insert((self.learners.last_ping() + 1, ctx.now_ms));
         self.heartbeat = Some(heartbeat);
         self.confirm_leadership(ctx);
         self.update_failover(ctx);
-        self.check_disk_stall(history, ctx);
-        Ok(())
     }
 
-    /// Hands over if the local log has stalled while the others have committed without it.
-    fn check_disk_stall<P: Clone>(&mut self, history: &History<P>, ctx: &mut Context<'_, P>) {
-        self.disk_timer.update(history.persisted(), history.last(), ctx.now_ms);
-        let Some(awaited) = self.disk_timer.awaited_for(DISK_STALL_MS, ctx.now_ms) else { return };
-        let has_logged =
-            |server: &ServerId| self.learners.select(|it| it.has_acked(awaited))(*server);
-        if ctx.now_ms >= ctx.failover.stall_backoff_until_ms
-            && history.committed() >= awaited
-            && let Some(successor) = self.best_successor(ctx).filter(has_logged)
-        {
-            ctx.failover.stall_backoff_until_ms = ctx.now_ms + STALL_BACKOFF_MS;
-            let cause = ElectionCause::SteppedDown(StepDownReason::DiskStalled);
-            self.hand_over_to(Some(successor), cause, ctx);
+    /// True if closed links or the voters' reports show that this leader has lost its quorum, and
+    /// that there is an election or a leader to join. `is_replaceable` says whether the voters that
+    /// seem to be up are a quorum without it.
+    pub(crate) fn is_deserted<P>(&self, is_replaceable: bool, ctx: &Context<'_, P>) -> bool {
+        let Some(heartbeat) = self.heartbeat.filter(|_| self.handing_over.is_none()) else {
+            return false;
+        };
+        // A report is outdated if the voter has used its link since.
+        let stance = |voter| {
+            let report = ctx.failover.reports.get(&voter)?;
+            let is_back = self.learners.select(|it| it.was_seen_since(report.at_ms + 1))(voter);
+            (!is_back).then_some(report.stance)
+        };
+        let has_left = |voter| matches!(stance(voter), Some(Stance::Looks | Stance::Moved(_)));
+        if !has_quorum(true, |server| self.learners.contains(server), ctx) {
+            // Otherwise a follower may only be reconnecting for a snapshot.
+            return is_replaceable || ctx.config.voters().any(has_left);
         }
+        let is_heard = self.heard(heartbeat, ctx.now_ms);
+        let is_ahead = |voter| matches!(stance(voter), Some(Stance::Moved(it)) if it > self.epoch);
+        heartbeat.unheard_ms > 0 && ctx.config.voters().any(is_ahead)
+            || heartbeat.unheard_ms > heartbeat.timeout_ms
+                && !has_quorum(true, &is_heard, ctx)
+                && has_quorum(true, |voter| is_heard(voter) || has_left(voter), ctx)
     }
 }

@@ -18,6 +18,7 @@ use alloc::vec::Vec;
 use base::{Epoch, ServerId, Zxid, mutant};
 
 use super::is_standalone_zxid;
+use crate::failover::FailoverStatus;
 use crate::history::{History, SyncMode};
 use crate::identity::{Identity, IdentityReport, Roster};
 use crate::packet::{LearnerInfo, Packet, PingSeq, TreeCheck};
@@ -86,8 +87,8 @@ pub(crate) struct LearnerProgress {
     acked_ping: PingSeq,
     last_seen_ms: i64,
     supports_failover: bool,
-    /// The failover timeout that the learner has been told.
-    failover_ms: Option<i64>,
+    /// The failover status that the learner has been sent.
+    failover: FailoverStatus,
 }
 
 /// What an ACK acknowledges.
@@ -102,12 +103,12 @@ pub(crate) enum AckKind {
 
 /// The zxid for which a server's log has been awaited longest, and when the wait began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct AckTimer(Option<(Zxid, i64)>);
+struct AckTimer(Option<(Zxid, i64)>);
 
 impl AckTimer {
     /// Updates the wait for a log that is durable up to `durable`, and should be up to `last`. The
     /// timer restarts whenever the log reaches the awaited zxid.
-    pub(crate) fn update(&mut self, durable: Zxid, last: Zxid, now_ms: i64) {
+    fn update(&mut self, durable: Zxid, last: Zxid, now_ms: i64) {
         if durable >= last {
             self.0 = None;
         } else if self.0.is_none_or(|(awaited, _)| durable >= awaited) {
@@ -115,13 +116,8 @@ impl AckTimer {
         }
     }
 
-    /// The awaited zxid, if the wait has lasted this long.
-    pub(crate) fn awaited_for(self, wait_ms: i64, now_ms: i64) -> Option<Zxid> {
-        self.0.filter(|(_, since_ms)| now_ms - since_ms >= wait_ms).map(|(awaited, _)| awaited)
-    }
-
     /// True if the wait has exceeded `syncLimit`.
-    pub(crate) fn is_overdue<P>(self, ctx: &Context<'_, P>) -> bool {
+    fn is_overdue<P>(self, ctx: &Context<'_, P>) -> bool {
         self.0.is_some_and(|(_, since_ms)| ctx.now_ms - since_ms > ctx.timing.sync_ms)
     }
 }
@@ -329,7 +325,7 @@ impl LearnerSet {
         }
     }
 
-    fn send_identity<P>(&self, server: ServerId, ctx: &mut Context<'_, P>) {
+    pub(super) fn send_identity<P>(&self, server: ServerId, ctx: &mut Context<'_, P>) {
         if self.reports.contains_key(&server) {
             ctx.send(server, Packet::Identity(Arc::new(ctx.leader_report())));
         }
@@ -537,18 +533,16 @@ impl LearnerSet {
         }
     }
 
-    /// Tells the failover timeout to each synchronized learner that supports it and has another.
+    /// Sends the failover status to each synchronized learner that supports it and has another.
     pub(crate) fn announce_failover<P>(
         &mut self,
-        timeout_ms: Option<i64>,
+        status: FailoverStatus,
         ctx: &mut Context<'_, P>,
     ) {
         for (server, learner) in &mut self.learners {
-            if learner.supports_failover && learner.is_synced() && learner.failover_ms != timeout_ms
-            {
-                learner.failover_ms = timeout_ms;
-                let timeout_ms = u32::try_from(timeout_ms.unwrap_or(0)).unwrap_or(u32::MAX);
-                ctx.send(*server, Packet::Failover(timeout_ms));
+            if learner.supports_failover && learner.is_synced() && learner.failover != status {
+                learner.failover = status;
+                ctx.send(*server, Packet::Failover(status));
             }
         }
     }

@@ -31,7 +31,6 @@ use base::{Epoch, ServerId, Zxid, mutant};
 pub(crate) use self::discovery::EPOCHS_AHEAD_MAX;
 pub(crate) use self::discovery::is_standalone_zxid;
 use self::heartbeat::Heartbeat;
-use self::learners::AckTimer;
 pub use self::learners::LearnerStatus;
 pub(crate) use self::learners::{AckKind, LearnerSet};
 pub use self::succession::TransferError;
@@ -74,8 +73,9 @@ pub(crate) struct Leader {
     initial: Zxid,
     /// The last ping that a quorum has answered.
     confirmed: PingSeq,
-    /// The wait for the leader's own log.
-    disk_timer: AckTimer,
+    /// A voter with a slow disk and a newer history. It deposes this leader, unless the others
+    /// accept the epoch in time.
+    rival: Option<ServerId>,
     /// `None` unless fast failover is on.
     heartbeat: Option<Heartbeat>,
     /// The cause of the hand-over, if one is in progress.
@@ -144,7 +144,7 @@ impl Leader {
             previous_epoch: epochs.current,
             initial,
             confirmed: 0,
-            disk_timer: AckTimer::default(),
+            rival: None,
             heartbeat: None,
             handing_over: None,
             successor: None,
@@ -212,7 +212,7 @@ impl Leader {
             Packet::Pong(ping_seq) => {
                 self.handle_pong(from, ping_seq, ctx);
                 // After a pause, the caller delays its ticks until it has read its sockets.
-                self.tick_heartbeat(history, ctx)?;
+                self.tick_heartbeat(ctx);
             }
             Packet::Identity(report) => {
                 self.learners.record_report(from, report, ctx);
@@ -275,13 +275,13 @@ impl Leader {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), StepDownReason> {
-        self.tick_heartbeat(history, ctx)?;
+        self.tick_heartbeat(ctx);
         if ctx.now_ms < self.due_ms {
             return Ok(());
         }
         match self.phase {
             Phase::Leading => {
-                self.check_liveness(history, ctx)?;
+                self.check_liveness(ctx)?;
                 self.update_failover(ctx);
                 self.update_identity(ctx);
                 for (server, fault) in self.learners.check_timeouts(history.last(), ctx) {
@@ -294,7 +294,12 @@ impl Leader {
             Phase::SavingAcceptedEpoch | Phase::SavingCurrentEpoch => {
                 return Err(StepDownReason::DiskStalled);
             }
-            Phase::AwaitingLearners | Phase::AwaitingEpochAcks | Phase::Synchronizing => {
+            Phase::AwaitingEpochAcks => {
+                return Err(self
+                    .rival
+                    .map_or(StepDownReason::QuorumLost, StepDownReason::LogBehind));
+            }
+            Phase::AwaitingLearners | Phase::Synchronizing => {
                 return Err(StepDownReason::QuorumLost);
             }
         }
@@ -303,13 +308,9 @@ impl Leader {
         Ok(())
     }
 
-    /// Steps down if no quorum responds, or if the leader's disk stalls and the others can do
-    /// without it.
-    fn check_liveness<P: Clone>(
-        &mut self,
-        history: &History<P>,
-        ctx: &Context<'_, P>,
-    ) -> Result<(), StepDownReason> {
+    /// Steps down if no quorum responds. Without fast failover, also steps down if the leader's
+    /// disk stalls and the others can do without it.
+    fn check_liveness<P>(&self, ctx: &Context<'_, P>) -> Result<(), StepDownReason> {
         let since_ms = ctx.now_ms - ctx.timing.sync_ms;
         let responds = self
             .learners
@@ -319,8 +320,7 @@ impl Leader {
         if !is_followed {
             return Err(StepDownReason::QuorumLost);
         }
-        self.disk_timer.update(history.persisted(), history.last(), ctx.now_ms);
-        if self.disk_timer.is_overdue(ctx) && has_quorum(false, &responds, ctx) {
+        if self.heartbeat.is_none() && ctx.disk.is_stalled() && has_quorum(false, &responds, ctx) {
             return Err(StepDownReason::DiskStalled);
         }
         Ok(())

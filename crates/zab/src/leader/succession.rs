@@ -5,9 +5,10 @@
 //! names it. It raises its vote by one zxid, and so wins the election in one round. If it fails
 //! meanwhile, the election is an ordinary one.
 
-use base::ServerId;
+use base::{ServerId, Zxid};
 
 use super::{Leader, StepDownReason};
+use crate::failover::STALL_BACKOFF_MS;
 use crate::packet::Packet;
 use crate::peer::{Context, ElectionCause};
 
@@ -43,7 +44,7 @@ impl Leader {
     }
 
     /// The follower that could take over and has the most of the log on disk.
-    pub(super) fn best_successor<P>(&self, ctx: &Context<'_, P>) -> Option<ServerId> {
+    fn best_successor<P>(&self, ctx: &Context<'_, P>) -> Option<ServerId> {
         let fit = self.learners.iter().filter(|(it, _)| self.check_successor(*it, ctx).is_ok());
         fit.max_by_key(|(server, learner)| (learner.acked(), *server)).map(|(server, _)| server)
     }
@@ -57,6 +58,16 @@ impl Leader {
     /// Starts a hand-over to the best successor, if there is one.
     pub(crate) fn hand_over_to_best<P>(&mut self, cause: ElectionCause, ctx: &mut Context<'_, P>) {
         self.hand_over_to(self.best_successor(ctx), cause, ctx);
+    }
+
+    /// Starts a hand-over because of a stalled disk, if a successor has logged all commits.
+    pub(crate) fn hand_over_after_stall<P>(&mut self, committed: Zxid, ctx: &mut Context<'_, P>) {
+        let has_logged = |it: &ServerId| self.learners.select(|it| it.has_acked(committed))(*it);
+        if let Some(successor) = self.best_successor(ctx).filter(has_logged) {
+            ctx.failover.stall_backoff_until_ms = ctx.now_ms + STALL_BACKOFF_MS;
+            let cause = ElectionCause::SteppedDown(StepDownReason::DiskStalled);
+            self.hand_over_to(Some(successor), cause, ctx);
+        }
     }
 
     /// Starts a hand-over. A successor must have passed [`Leader::check_successor`].

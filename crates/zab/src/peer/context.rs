@@ -13,6 +13,7 @@ use base::{Epoch, ServerId, Zxid, mutant};
 
 use super::{Effect, Peer, PeerFault, Restore};
 use crate::config::{ConfigState, QuorumConfig};
+use crate::disk_monitor::DiskMonitor;
 use crate::election::ElectionTimeouts;
 use crate::failover::FailoverState;
 use crate::history::History;
@@ -68,6 +69,7 @@ pub(crate) struct Context<'a, P> {
     pub(crate) epochs: &'a mut Epochs,
     pub(crate) restore: &'a mut Option<Restore>,
     pub(crate) failover: &'a mut FailoverState,
+    pub(crate) disk: &'a mut DiskMonitor,
     /// `None` if this server knows no ensemble ids.
     pub(crate) identity: &'a mut Option<IdentityState>,
     generations: &'a mut u64,
@@ -120,6 +122,8 @@ impl<P> Context<'_, P> {
         let accepted = self.epochs.accepted;
         assert!(epoch >= accepted, "acceptedEpoch cannot fall from {accepted} to {epoch}");
         self.epochs.accepted = epoch;
+        self.failover.is_epoch_unused = self.failover.served_timeout_ms.is_some();
+        self.disk.epoch_writes += 1;
         self.effects.push_back(Effect::SaveAcceptedEpoch(epoch));
         // The disk is idle while the other side saves its epoch.
         self.save_identity();
@@ -133,6 +137,7 @@ impl<P> Context<'_, P> {
             "a server with acceptedEpoch {accepted} cannot take part in epoch {epoch}"
         );
         *self.replaced = None;
+        self.disk.epoch_writes += 1;
         self.save_identity();
         self.effects.push_back(Effect::SaveCurrentEpoch(epoch));
     }
@@ -153,6 +158,7 @@ impl<P: Clone> Peer<P> {
             epochs: &mut self.epochs,
             restore: &mut self.restore,
             failover: &mut self.failover,
+            disk: &mut self.disk,
             identity: &mut self.identity,
             generations: &mut self.generations,
             replaced: &mut self.replaced,

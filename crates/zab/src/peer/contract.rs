@@ -80,6 +80,9 @@ pub enum Input<P> {
     TransferLeadership(ServerId),
     /// The link to the leader is not being read, because the disk is behind.
     Backpressure,
+    /// So much waits for the disk that clients are under backpressure. The caller repeats this at
+    /// each tick.
+    LogQueueFull,
     /// Part of a packet has arrived from the leader or from a learner, or backpressure has ended.
     Receiving(ServerId),
     /// The deadline from [`Peer::poll_timeout`](crate::Peer::poll_timeout) has passed.

@@ -1,5 +1,4 @@
-//! Completed disk operations: appends, epoch files and staged snapshots. They also show whether the
-//! disk keeps up.
+//! Completed disk operations: appends, epoch files and staged snapshots.
 //!
 //! # Invariants
 //! - Completions are cumulative. One for an earlier log generation reaches no role
@@ -13,18 +12,6 @@ use super::Peer;
 use crate::history::LogPosition;
 use crate::role::Role;
 
-/// Whether the local disk keeps up.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum DiskHealth {
-    Healthy,
-    /// The disk has resumed after a stall, but has not caught up. The vote covers only durable
-    /// transactions.
-    Lagging,
-    /// The disk has stalled. The server abstains until it resumes: otherwise it would be elected
-    /// again and again for its history, and could not lead.
-    Stalled,
-}
-
 impl<P: Clone> Peer<P> {
     pub(super) fn handle_persisted(&mut self, now_ms: i64, position: LogPosition) {
         if let Some(replaced) = &mut self.replaced {
@@ -37,22 +24,9 @@ impl<P: Clone> Peer<P> {
         }
     }
 
-    /// Records a completed disk operation. After a stall, the server votes again.
-    fn record_disk_progress(&mut self, now_ms: i64) {
-        let has_all = self.history.persisted() >= self.history.last();
-        let disk = if has_all || self.disk == DiskHealth::Healthy {
-            DiskHealth::Healthy
-        } else {
-            DiskHealth::Lagging
-        };
-        let before = core::mem::replace(&mut self.disk, disk);
-        if before == DiskHealth::Stalled && matches!(self.role, Role::Looking) {
-            self.start_election(now_ms, None);
-        }
-    }
-
     pub(super) fn handle_accepted_epoch_saved(&mut self, now_ms: i64, epoch: Epoch) {
         assert!(epoch <= self.epochs.accepted, "acceptedEpoch {epoch} was saved without a request");
+        self.disk.epoch_writes = self.disk.epoch_writes.saturating_sub(1);
         self.record_disk_progress(now_ms);
         self.with_role(now_ms, |role, history, ctx| {
             role.handle_accepted_epoch_saved(epoch, history, ctx)
@@ -65,6 +39,7 @@ impl<P: Clone> Peer<P> {
             "currentEpoch {epoch} was saved before acceptedEpoch"
         );
         self.epochs.current = self.epochs.current.max(epoch);
+        self.disk.epoch_writes = self.disk.epoch_writes.saturating_sub(1);
         self.record_disk_progress(now_ms);
         self.with_role(now_ms, |role, history, ctx| {
             role.handle_current_epoch_saved(epoch, history, ctx)

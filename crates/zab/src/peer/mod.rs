@@ -4,8 +4,8 @@
 //! This file holds the state, the public methods and the dispatch of inputs. [`contract`] defines
 //! the inputs and effects, [`transitions`] changes the role, [`disk`] handles completed disk
 //! operations, [`reconfig`] changes the membership, [`oracle`] lets one of two voters go on alone,
-//! [`pre_vote`] leaves a silent leader, [`identity`] ignores other ensembles, and [`context`] lends
-//! the state to the current role.
+//! [`pre_vote`] leaves a silent leader, [`stall`] reacts to a stalled disk, [`identity`] ignores
+//! other ensembles, and [`context`] lends the state to the current role.
 //!
 //! # Invariant
 //! The peer alone owns what outlives a role: the configuration, the epochs and the history.
@@ -18,6 +18,7 @@ mod oracle;
 mod pre_vote;
 mod reconfig;
 mod restore;
+mod stall;
 mod transitions;
 
 use alloc::collections::{BTreeMap, VecDeque};
@@ -27,9 +28,9 @@ use base::{Epoch, ServerId, Zxid};
 pub(crate) use self::context::Context;
 pub use self::context::{Epochs, Timing};
 pub use self::contract::{Effect, ElectionCause, Input, PeerFault};
-use self::disk::DiskHealth;
 use self::restore::Restore;
 use crate::config::{ConfigState, Membership, QuorumConfig};
+use crate::disk_monitor::DiskMonitor;
 use crate::election::{Election, ElectionContext};
 use crate::failover::FailoverState;
 use crate::follower::Follower;
@@ -72,7 +73,7 @@ pub struct Peer<P> {
     failover: FailoverState,
     /// `None` unless [`Peer::enable_identity`] was called.
     identity: Option<IdentityState>,
-    disk: DiskHealth,
+    disk: DiskMonitor,
     is_shutting_down: bool,
     /// True once this server has been found [ahead](LeaderLostReason::Ahead) of a confirmed leader.
     is_quarantined: bool,
@@ -112,7 +113,7 @@ impl<P: Clone> Peer<P> {
             restore: None,
             failover: FailoverState::default(),
             identity: None,
-            disk: DiskHealth::Healthy,
+            disk: DiskMonitor::default(),
             is_shutting_down: false,
             is_quarantined: false,
             effects: VecDeque::new(),
@@ -197,10 +198,9 @@ impl<P: Clone> Peer<P> {
         matches!(self.role, Role::Learning(_) | Role::Leading(_)) && self.role.epoch().is_none()
     }
 
-    /// True while its own disk keeps this server out of an ensemble that can go on without it.
-    #[must_use]
-    pub fn is_disk_stalled(&self) -> bool {
-        self.disk == DiskHealth::Stalled
+    /// True if every voter is known to support fast failover. This outlasts a role.
+    fn is_failover_negotiated(&self) -> bool {
+        self.timing.failover_ms.is_some() && self.failover.is_supported(self.me, &self.config)
     }
 
     /// The established epoch in which this server leads, follows or observes.
@@ -215,10 +215,9 @@ impl<P: Clone> Peer<P> {
         self.role.failover_timeout_ms()
     }
 
-    /// False if so many voters are known to be down or to abstain that no election can succeed.
-    #[must_use]
-    pub fn has_reachable_quorum(&self) -> bool {
-        self.config.is_election_quorum(|voter| !self.election.is_lost(voter))
+    /// True if the voters that are not known to be down or to abstain are a quorum without this one.
+    fn is_dispensable(&self) -> bool {
+        self.config.is_election_quorum(|voter| voter != self.me && !self.election.is_lost(voter))
     }
 
     /// Checks that this server leads, and could hand over to `successor` now.
@@ -276,11 +275,9 @@ impl<P: Clone> Peer<P> {
     /// When [`Input::Tick`] is next due, on the monotonic clock, in milliseconds.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<i64> {
-        if matches!(self.role, Role::Looking) {
-            self.election.poll_timeout()
-        } else {
-            self.role.due_ms()
-        }
+        let is_looking = matches!(self.role, Role::Looking);
+        let due_ms = if is_looking { self.election.poll_timeout() } else { self.role.due_ms() };
+        due_ms.into_iter().chain(self.disk.due_ms()).min()
     }
 
     /// Proposes a transaction, and returns its zxid. Returns `None` if this server does not lead or
@@ -359,12 +356,14 @@ impl<P: Clone> Peer<P> {
             Input::TransferLeadership(successor) => self.handle_transfer(now_ms, successor),
             Input::Receiving(from) => self.handle_receiving(now_ms, from),
             Input::Backpressure => self.handle_backpressure(),
+            Input::LogQueueFull => self.handle_log_queue_full(now_ms),
             Input::Tick => self.tick(now_ms),
         }
         self.consult_oracle(now_ms);
         self.end_hand_over(now_ms);
         self.drain_election(now_ms);
         self.check_restore(now_ms);
+        self.watch_disk(now_ms);
         // Replies to looking servers carry the established epoch.
         if let Some(epoch) = self.role.epoch()
             && let Some(result) = self.election.handle_established(epoch)
@@ -390,7 +389,7 @@ impl<P: Clone> Peer<P> {
     }
 
     fn handle_notification(&mut self, now_ms: i64, from: ServerId, notification: Notification) {
-        self.record_pre_vote(now_ms, from, notification);
+        self.record_report(now_ms, from, notification);
         if notification.state == State::Looking {
             self.record_looking_vote(from, notification.vote);
         }
@@ -407,6 +406,7 @@ impl<P: Clone> Peer<P> {
         if let Some(leader) = self.role.leader_mut() {
             leader.record_vote(server, None);
         }
+        self.failover.forget(server);
         self.config.forget_list(server);
         self.forget_report(server);
         self.recheck_quorums(now_ms);
@@ -424,7 +424,7 @@ impl<P: Clone> Peer<P> {
         if let (Role::Looking | Role::Backoff(..), Packet::LearnerInfo(info)) =
             (&self.role, &packet)
             && !self.history.is_lost()
-            && self.disk != DiskHealth::Stalled
+            && !self.disk.is_stalled()
             && !self.abstains()
             && !self.is_excluded()
         {
@@ -440,6 +440,7 @@ impl<P: Clone> Peer<P> {
         }
         if let (Role::Leading(_), Packet::LearnerInfo { .. }) = (&self.role, &packet) {
             self.election.record_follower(from);
+            self.failover.reports.remove(&from);
         }
         self.try_with_role(now_ms, |role, history, ctx| role.receive(from, packet, history, ctx));
     }
@@ -447,10 +448,12 @@ impl<P: Clone> Peer<P> {
     fn handle_disconnected(&mut self, now_ms: i64, server: ServerId) {
         self.early_learners.remove(&server);
         self.try_with_role(now_ms, |role, _, _| role.handle_disconnected(server));
+        self.check_deserted(now_ms);
         self.recheck_quorums(now_ms);
     }
 
     fn tick(&mut self, now_ms: i64) {
+        self.disk.sample(now_ms);
         if matches!(self.role, Role::Looking) {
             self.expire_foreign_lists(now_ms);
         }
@@ -462,6 +465,8 @@ impl<P: Clone> Peer<P> {
         }
         self.try_with_role(now_ms, |role, history, ctx| role.tick(history, ctx));
         self.tick_silence(now_ms);
+        self.tick_stall(now_ms);
+        self.check_deserted(now_ms);
         self.recheck_quorums(now_ms);
     }
 }

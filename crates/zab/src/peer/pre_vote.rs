@@ -1,15 +1,17 @@
 //! A learner's reaction to a silent leader, under fast failover. As in Raft's pre-vote, it asks the
-//! voters first, and keeps following meanwhile.
+//! voters first, and keeps following meanwhile. The leader reads the same reports of the voters.
 //!
 //! # Invariant
-//! A learner leaves its leader early only if a quorum of voters does not hear that leader. So one
-//! slow or half-connected member causes no election, and keeps its own link until `syncLimit`.
+//! A learner leaves its leader early only if a quorum of voters does not hear that leader, and
+//! could establish another. So one slow or half-connected member causes no election, and keeps its
+//! own link until `syncLimit`.
 
 use base::{ServerId, mutant};
 
 use super::{Effect, ElectionCause, Peer};
 use crate::election::ElectionContext;
-use crate::failover::{HEARTBEATS, heartbeat_interval_ms};
+use crate::failover::{HEARTBEATS, Stance, VoterReport, heartbeat_interval_ms};
+use crate::leader::StepDownReason;
 use crate::link::LeaderLostReason;
 use crate::packet::Packet;
 use crate::vote::{Notification, State};
@@ -37,14 +39,17 @@ impl<P: Clone> Peer<P> {
             }
             return;
         }
-        let was_suspecting =
-            core::mem::replace(&mut self.failover.is_suspecting, timer.has_expired());
-        if timer.has_expired() || was_suspecting {
+        // With a slow disk, an election would take longer than the leader has been silent.
+        let is_slow = self.config.is_voter(self.me) && self.disk.is_slow(now_ms);
+        let (suspects, since_ms) =
+            (timer.has_expired() && !is_slow, self.failover.suspects_since_ms);
+        self.failover.suspects_since_ms = suspects.then_some(since_ms.unwrap_or(now_ms));
+        if suspects || since_ms.is_some() {
             let ctx = ElectionContext { now_ms, config: &self.config };
-            self.election.announce_leader(timer.has_expired(), ctx);
+            self.election.announce_leader(suspects, ctx);
             self.drain_election(now_ms);
-            self.count_pre_votes(now_ms);
         }
+        self.count_pre_votes(now_ms);
     }
 
     /// Records that the leader's packets are not being read, so its silence means nothing.
@@ -62,44 +67,89 @@ impl<P: Clone> Peer<P> {
             && let Some(timer) = &mut link.silence
         {
             // The next tick still sends a ping, because the leader's are not being answered.
-            (timer.ticks, timer.is_unread) = (timer.ticks.min(1), false);
+            timer.rewind_to(1);
         }
     }
 
-    /// Records whether a voter's notification shows that it does not hear this server's leader.
-    pub(super) fn record_pre_vote(&mut self, now_ms: i64, from: ServerId, report: Notification) {
-        let Some(link) = self.role.serving_link().filter(|link| link.silence.is_some()) else {
+    /// Records what a notification shows about its sender, and about this server's leader.
+    pub(super) fn record_report(&mut self, now_ms: i64, from: ServerId, report: Notification) {
+        // Every pre-vote is answered, if not by a pre-vote, so its sender can tell an outage.
+        if report.state == State::Suspecting && self.failover.suspects_since_ms.is_none() {
+            self.election.answer_pre_vote(from);
+        }
+        if self.timing.failover_ms.is_none() || !self.config.is_voter(from) {
+            return;
+        }
+        if report.is_abstention() {
+            self.failover.abstentions.insert(from, now_ms);
+        }
+        // A server that has restarted begins with round 1.
+        if report.state == State::Looking
+            && let Some((_, heard_ms)) = self.failover.deposed.take_if(|(old, _)| *old == from)
+            && report.round > 1
+        {
+            self.failover.record_absence(now_ms - heard_ms, &self.timing);
+        }
+        let Some((epoch, timeout_ms)) = self.role.epoch().zip(self.role.failover_timeout_ms())
+        else {
             return;
         };
-        let is_same = (report.vote.leader, report.vote.epoch) == (link.elected, link.epoch);
-        let has_left = match report.state {
-            State::Looking => true,
-            State::Suspecting => is_same,
-            State::Following | State::Leading => !is_same && report.vote.epoch >= link.epoch,
-            State::Observing => false,
-        };
-        if has_left && self.config.is_voter(from) {
-            self.failover.suspecters.insert(from, now_ms);
-            self.count_pre_votes(now_ms);
-        } else {
-            self.failover.suspecters.remove(&from);
-        }
+        let leader = self.role.serving_link().map_or(self.me, |link| link.elected);
+        let stance = Stance::toward(leader, epoch, report);
+        let counts_from_ms = self.pre_vote_counts_from_ms(now_ms, from, timeout_ms);
+        self.failover.reports.insert(from, VoterReport { stance, at_ms: now_ms, counts_from_ms });
+        self.count_pre_votes(now_ms);
+        self.check_deserted(now_ms);
+    }
+
+    /// A voter that answers late was cut off from this server too, so the fault may have been the
+    /// network's. TCP doubles its delay with each retransmission, so the leader's link may need as
+    /// long again as the outage has lasted.
+    fn pre_vote_counts_from_ms(&self, now_ms: i64, voter: ServerId, timeout_ms: i64) -> i64 {
+        let Some(since_ms) = self.failover.suspects_since_ms else { return now_ms };
+        let last = self.failover.reports.get(&voter).filter(|last| last.at_ms >= since_ms);
+        let gap_ms = now_ms - last.map_or(since_ms, |last| last.at_ms);
+        let delay_ms = if gap_ms > timeout_ms / 2 { gap_ms + 2 * timeout_ms } else { 0 };
+        (now_ms + delay_ms).max(last.map_or(now_ms, |last| last.counts_from_ms))
     }
 
     /// Starts an election if neither this server nor a quorum hears the leader.
     fn count_pre_votes(&mut self, now_ms: i64) {
         let Some(link) = self.role.serving_link().copied() else { return };
         let Some(timer) = link.silence.filter(|timer| timer.has_expired()) else { return };
-        // A voter that still does not hear the leader repeats that at each heartbeat.
-        let is_recent = |at_ms: &i64| now_ms - at_ms <= timer.timeout_ms / 2;
-        let agrees =
-            |voter| voter == self.me || self.failover.suspecters.get(&voter).is_some_and(is_recent);
+        let is_against = |report: &VoterReport| {
+            // Pre-votes, and so their answers, are repeated at each heartbeat.
+            let is_recent = now_ms - report.at_ms <= timer.timeout_ms / 2;
+            match report.stance {
+                Stance::Neutral => false,
+                Stance::Suspects => is_recent && now_ms >= report.counts_from_ms,
+                Stance::Looks => is_recent,
+                Stance::Moved(_) => true,
+            }
+        };
+        let agrees = |voter| match voter == self.me {
+            true => !self.disk.is_slow(now_ms),
+            false => self.failover.reports.get(&voter).is_some_and(is_against),
+        };
         let has_quorum = self.config.is_election_quorum(agrees);
         mutant!(PreVoteSkipped, let has_quorum = true);
         if has_quorum {
+            let silence_ms = timer.ticks * heartbeat_interval_ms(timer.timeout_ms);
+            self.failover.deposed = Some((link.elected, now_ms - silence_ms));
             let ctx = ElectionContext { now_ms, config: &self.config };
             self.election.handle_unreachable(link.elected, ctx);
             self.start_election(now_ms, SILENT);
         }
+    }
+
+    /// Makes a leader step down once it has evidence that its quorum is gone.
+    pub(super) fn check_deserted(&mut self, now_ms: i64) {
+        let is_replaceable = self.is_dispensable();
+        self.try_with_role(now_ms, |role, _, ctx| {
+            match role.leader().is_some_and(|leader| leader.is_deserted(is_replaceable, ctx)) {
+                true => Err(ElectionCause::SteppedDown(StepDownReason::QuorumLost)),
+                false => Ok(()),
+            }
+        });
     }
 }

@@ -6,14 +6,10 @@
 //!   [`Effect::Looking`]. The exception is a learner that reconnects to ask for a snapshot.
 //! - A server that is shutting down, quarantined or stalled abstains.
 
-use alloc::collections::BTreeMap;
-
 use base::{Epoch, ServerId, Zxid, mutant};
 
-use super::disk::DiskHealth;
-use super::{Context, Effect, ElectionCause, Peer};
+use super::{Context, Effect, ElectionCause, Epochs, Peer};
 use crate::election::{self, ElectionContext};
-use crate::failover::FailoverState;
 use crate::history::History;
 use crate::leader::{Leader, StepDownReason};
 use crate::learner::Learner;
@@ -61,22 +57,8 @@ impl<P: Clone> Peer<P> {
         let cause = if self.is_shutting_down { Some(ElectionCause::Shutdown) } else { cause };
         let had_leader = self.role.epoch().is_some();
         self.failures = if cause.is_none() || had_leader { 0 } else { self.failures + 1 };
-        self.failover = FailoverState {
-            suspecters: BTreeMap::new(),
-            is_suspecting: false,
-            previous_timeout_ms: self.role.failover_timeout_ms(),
-            served_timeout_ms: match had_leader {
-                true => self.role.failover_timeout_ms(),
-                false => self.failover.served_timeout_ms,
-            },
-            ..core::mem::take(&mut self.failover)
-        };
+        self.failover.end_role(self.role.failover_timeout_ms(), had_leader);
         self.role.change_to(Role::Looking);
-        // The disk may have caught up during a hand-over, and would then report no more progress.
-        let is_behind = !had_leader || self.history.persisted() < self.history.last();
-        if cause == Some(ElectionCause::SteppedDown(StepDownReason::DiskStalled)) && is_behind {
-            self.disk = DiskHealth::Stalled;
-        }
         mutant!(AbortedSnapKeepsHistory, self.replaced = None);
         if let Some(history) = self.replaced.take() {
             self.history = history;
@@ -87,18 +69,19 @@ impl<P: Clone> Peer<P> {
     /// Starts an election round, with this server's own vote.
     pub(super) fn cast_vote(&mut self, now_ms: i64) {
         let vote = |zxid| Vote { epoch: self.epochs.current, zxid, leader: self.me };
-        let own = match self.disk {
-            _ if !self.config.is_voter(self.me) => Vote::NONE,
-            _ if self.abstains() => vote(Zxid::NONE),
-            DiskHealth::Healthy => {
-                let restore = self.restore.filter(|_| self.failures == 0);
-                let last = self.history.last();
-                let last = if self.failover.is_successor { last.next() } else { last };
-                vote(restore.map_or(last, |restore| restore.zxid))
-            }
-            DiskHealth::Lagging => vote(self.history.persisted()),
-            DiskHealth::Stalled => vote(Zxid::NONE),
+        let own = if !self.config.is_voter(self.me) {
+            Vote::NONE
+        } else if self.abstains() || self.disk.is_stalled() {
+            vote(Zxid::NONE)
+        } else {
+            let restore = self.restore.filter(|_| self.failures == 0);
+            let last = self.history.last();
+            let last = if self.failover.is_successor { last.next() } else { last };
+            vote(restore.map_or(last, |restore| restore.zxid))
         };
+        // A joiner's candidacy may be known only through other servers.
+        let is_stable = self.config.pending().is_none() && self.config.is_voter(self.me);
+        self.election.set_ignores_relayed_votes(is_stable && self.is_failover_negotiated());
         self.election.start(own, ElectionContext { now_ms, config: &self.config });
         self.drain_election(now_ms);
     }
@@ -188,7 +171,9 @@ impl<P: Clone> Peer<P> {
         }
         let due_ms = now_ms + self.timing.init_ms;
         let initial = self.history.last();
-        self.role.change_to(Role::Leading(Leader::new(self.epochs, initial, due_ms)));
+        let epochs =
+            Epochs { accepted: self.failover.last_used(self.epochs.accepted), ..self.epochs };
+        self.role.change_to(Role::Leading(Leader::new(epochs, initial, due_ms)));
         for (server, info) in core::mem::take(&mut self.early_learners) {
             self.handle_packet(now_ms, server, Packet::LearnerInfo(info));
         }

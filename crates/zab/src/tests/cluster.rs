@@ -8,6 +8,7 @@ use std::vec::Vec;
 use base::{Epoch, ServerId, Zxid};
 
 use super::fingerprint::Fingerprinted;
+use super::gray_faults::{GrayFault, GrayState};
 use crate::*;
 
 /// A sequence of transactions.
@@ -39,7 +40,7 @@ impl DiskOp {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Frame {
+pub(super) enum Frame {
     Packet(Packet<u32>),
     Snapshot(Zxid, Log),
 }
@@ -72,6 +73,8 @@ pub(super) struct Server {
     replaced: Option<(Log, Log)>,
     /// The leader that this server is connected to.
     link: Option<ServerId>,
+    /// The last ping that this leader has sent before a later epoch was established.
+    timely_ping: PingSeq,
 }
 
 impl Server {
@@ -126,6 +129,7 @@ pub(super) enum Action {
     PassTime(ServerId),
     /// A server proposes a transaction, if it leads.
     Propose(ServerId),
+    Gray(ServerId, GrayFault),
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -154,6 +158,9 @@ pub(super) struct Cluster {
     /// The seed of the observers' choice, if followers serve them.
     pub(super) observer_masters: Option<u64>,
     pub(super) has_oracle: bool,
+    pub(super) gray: GrayState,
+    /// Why roles have ended, until a test takes the list.
+    pub(super) causes: Vec<ElectionCause>,
 }
 
 /// The data for a learner that lags beyond the retained history: sometimes a DIFF from the log on
@@ -196,6 +203,8 @@ impl Cluster {
             was_restored: false,
             observer_masters: None,
             has_oracle: false,
+            gray: GrayState::default(),
+            causes: Vec::new(),
         }
     }
 
@@ -243,7 +252,7 @@ impl Cluster {
         let reads = |to: &ServerId| !self.servers[to].disk_ops.iter().any(takes);
         let links = self.links.iter().filter(|((_, to), link)| !link.is_empty() && reads(to));
         let packets = links.map(|((from, to), _)| Action::Deliver(*from, *to));
-        writes.chain(notified).chain(packets).collect()
+        writes.chain(notified).chain(packets).filter(|it| !self.gray.is_delayed(*it)).collect()
     }
 
     /// The optional events: faults, ticks and proposals.
@@ -253,6 +262,7 @@ impl Cluster {
         for (&id, server) in &self.servers {
             let Some(peer) = &server.peer else { continue };
             all.extend([Action::Crash(id), Action::PassTime(id)]);
+            all.extend(GrayFault::ALL.map(|fault| Action::Gray(id, fault)));
             all.extend(
                 self.links.keys().any(|(from, _)| *from == id).then_some(Action::CutLinks(id)),
             );
@@ -277,13 +287,14 @@ impl Cluster {
             Action::LoseVote(from, to) => drop(self.notified.remove(&(from, to))),
             Action::PassTime(id) => self.handle(id, Input::Tick),
             Action::Propose(id) => self.propose(id),
+            Action::Gray(id, fault) => self.inject(id, fault),
         }
     }
 
     // --- starts, crashes and links
 
     fn start(&mut self, id: ServerId) {
-        let (ensemble, now_ms, timing) = (self.ensemble.clone(), self.now_ms, self.timing);
+        let (ensemble, now_ms, timing) = (self.ensemble.clone(), self.clock_ms(id), self.timing);
         let Some(server) = self.servers.get_mut(&id).filter(|server| server.peer.is_none()) else {
             return;
         };
@@ -336,6 +347,7 @@ impl Cluster {
         self.notified.retain(|(from, to), _| *from != id && *to != id);
         self.last_sent.retain(|(from, _), _| *from != id);
         self.cut_links(id);
+        self.gray.unread.retain(|(_, leader), _| *leader != id);
         for other in self.servers.keys().copied().collect::<Vec<_>>() {
             self.handle(other, Input::Unreachable(id));
         }
@@ -359,14 +371,21 @@ impl Cluster {
 
     /// Closes a link. The server that closed it is not notified.
     fn cut_link(&mut self, learner: ServerId, leader: ServerId, by: Option<ServerId>) {
+        if by == Some(leader) {
+            self.gray.unread.remove(&(learner, leader));
+        }
         let Some(server) =
             self.servers.get_mut(&learner).filter(|server| server.link == Some(leader))
         else {
             return;
         };
         server.link = None;
-        self.links.remove(&(learner, leader));
+        let sent = self.links.remove(&(learner, leader)).unwrap_or_default();
         let unread = self.links.remove(&(leader, learner)).unwrap_or_default();
+        if by == Some(learner) && self.gray.silent.contains(&leader) {
+            self.gray.unread.insert((learner, leader), sent);
+            return;
+        }
         // A leader flushes the link that names its successor.
         let names_successor = |frame: &Frame| matches!(frame, Frame::Packet(Packet::CommitAndActivate(_, next)) if *next != leader);
         if by == Some(leader) && unread.iter().any(names_successor) {
@@ -383,7 +402,7 @@ impl Cluster {
     // --- effects of peers
 
     pub(super) fn handle(&mut self, id: ServerId, input: Input<u32>) {
-        let now_ms = self.now_ms;
+        let now_ms = self.clock_ms(id);
         if let Some(peer) = self.servers.get_mut(&id).and_then(|server| server.peer.as_mut()) {
             peer.handle(now_ms, input);
             self.drain_effects(id);
@@ -403,6 +422,7 @@ impl Cluster {
                 Effect::ConnectToMaster(master) => self.connect_to_master(id, master),
                 Effect::Send(to, packet) => {
                     server.check(&packet);
+                    self.record_ping(id, &packet);
                     self.send(id, to, Frame::Packet(packet));
                 }
                 Effect::SendSnapshot { to, at, since } => {
@@ -442,14 +462,36 @@ impl Cluster {
                     });
                 }
                 Effect::Commit(upto) => self.commit(id, upto),
-                Effect::Confirmed(_) | Effect::AwaitingQuorum { .. } | Effect::ForeignServer(_) => {
-                }
+                Effect::Confirmed(ping_seq) => self.check_confirmation(id, ping_seq),
+                Effect::AwaitingQuorum { .. } | Effect::ForeignServer(_) => {}
                 Effect::SaveIdentity(next) => server.disk_ops.push_back(DiskOp::Identity(next)),
                 Effect::SaveMembership(next) => server.disk_ops.push_back(DiskOp::Membership(next)),
                 Effect::Established(epoch) => self.established(id, epoch),
                 Effect::Looking(cause) => self.end_role(id, cause),
             }
         }
+    }
+
+    /// True if the server leads, although a later epoch is established.
+    fn is_deposed(&self, id: ServerId) -> bool {
+        let epoch = self.servers[&id].peer.as_ref().and_then(Peer::leading_epoch);
+        epoch.is_some() && epoch < self.leaders.keys().last().copied()
+    }
+
+    fn record_ping(&mut self, id: ServerId, packet: &Packet<u32>) {
+        if let Packet::Ping(ping_seq) = packet
+            && !self.is_deposed(id)
+        {
+            self.servers.get_mut(&id).unwrap().timely_ping = *ping_seq;
+        }
+    }
+
+    /// Asserts what leases and `sync` rest on: no later epoch was established before a confirmed
+    /// ping was sent.
+    fn check_confirmation(&self, id: ServerId, ping_seq: PingSeq) {
+        let is_late = self.is_deposed(id) && ping_seq > self.servers[&id].timely_ping;
+        let has_two_histories = self.was_restored || self.has_oracle;
+        assert!(!is_late || has_two_histories, "a deposed leader is confirmed: {id:?}");
     }
 
     fn end_role(&mut self, id: ServerId, cause: Option<ElectionCause>) {
@@ -462,7 +504,8 @@ impl Cluster {
         if cause == Some(ElectionCause::LeaderLost(LeaderLostReason::CommitsLost)) {
             assert!(self.was_restored || self.has_oracle, "the leader of {id:?} lacks commits");
         }
-        server.awaited_snapshot = None;
+        self.causes.extend(cause);
+        (server.awaited_snapshot, server.timely_ping) = (None, 0);
         if let Some((written, state)) = server.replaced.take() {
             (server.written, server.state) = (written, state);
             server.disk_ops.retain(|op| !op.is_staged());
@@ -482,6 +525,8 @@ impl Cluster {
             return self.handle(id, Input::Disconnected(leader));
         }
         self.servers.get_mut(&id).unwrap().link = Some(leader);
+        self.gray.unread.remove(&(id, leader));
+        self.gray.unread.remove(&(leader, id));
         self.links.insert((id, leader), VecDeque::new());
         self.links.insert((leader, id), VecDeque::new());
         self.handle(id, Input::Connected(leader));
@@ -518,7 +563,7 @@ impl Cluster {
             let leader = *self.leaders.entry(epoch).or_insert(id);
             assert_eq!(leader, id, "epoch {epoch} has two leaders");
             assert!(
-                server.written.starts_with(&self.committed),
+                server.written.starts_with(&self.committed) || self.is_deposed(id),
                 "{id:?} leads without all committed transactions"
             );
         }
@@ -557,7 +602,7 @@ impl Cluster {
                 Input::IdentitySaved(server.identity.as_ref().map(|stored| stored.identity.id))
             }
             DiskOp::Accepted(epoch) => {
-                assert!(epoch > server.epochs.accepted, "{id:?} does not raise its acceptedEpoch");
+                assert!(epoch >= server.epochs.accepted, "{id:?} lowers its acceptedEpoch");
                 server.epochs.accepted = epoch;
                 Input::AcceptedEpochSaved(epoch)
             }
@@ -587,7 +632,7 @@ impl Cluster {
         }
     }
 
-    fn receive(&mut self, from: ServerId, to: ServerId, frame: Frame) {
+    pub(super) fn receive(&mut self, from: ServerId, to: ServerId, frame: Frame) {
         match frame {
             Frame::Packet(packet) => {
                 if let Packet::Proposal(zxid, _)
@@ -629,7 +674,7 @@ impl Cluster {
     }
 
     fn propose(&mut self, id: ServerId) {
-        let now_ms = self.now_ms;
+        let now_ms = self.clock_ms(id);
         if let Some(peer) = self.servers.get_mut(&id).and_then(|server| server.peer.as_mut()) {
             self.proposed += u32::from(peer.propose(now_ms, self.proposed).is_some());
             self.drain_effects(id);

@@ -6,8 +6,10 @@ use std::vec::Vec;
 use base::{ServerId, Zxid};
 
 use super::cluster::{Action, Cluster};
+use super::failover::FAST;
 use super::fingerprint::fingerprint;
-use crate::{ElectionTimeouts, Timing};
+use super::gray_faults::GrayFault;
+use crate::{ElectionCause, ElectionTimeouts, LeaderLostReason, StepDownReason, Timing};
 
 /// All timeouts are zero, so any timer may fire at any moment.
 const TIMING: Timing = Timing {
@@ -28,14 +30,25 @@ struct Budget {
     losses: u8,
     timeouts: u8,
     proposals: u8,
+    /// Silent servers, stalled disks and transfers of the leadership.
+    gray_faults: u8,
+    /// How often one clock may gain a second.
+    leaps: u8,
     /// How often an in-flight event may run out of turn; `None` means without limit.
     reorderings: Option<u8>,
 }
 
 impl Budget {
     /// No faults, in any order.
-    const NOTHING: Budget =
-        Budget { crashes: 0, losses: 0, timeouts: 0, proposals: 0, reorderings: None };
+    const NOTHING: Budget = Budget {
+        crashes: 0,
+        losses: 0,
+        timeouts: 0,
+        proposals: 0,
+        gray_faults: 0,
+        leaps: 0,
+        reorderings: None,
+    };
 
     /// The budget left after `action`; `None` if the budget does not allow it.
     fn after(mut self, action: Action, is_its_turn: bool) -> Option<Budget> {
@@ -45,7 +58,15 @@ impl Budget {
             Action::CutLinks(_) | Action::LoseVote(..) => &mut self.losses,
             Action::PassTime(_) => &mut self.timeouts,
             Action::Propose(_) => &mut self.proposals,
-            Action::Start(_) | Action::Write(_) | Action::Deliver(..) | Action::Notify(..) => {
+            Action::Gray(_, GrayFault::Drift(_)) => &mut self.leaps,
+            Action::Gray(_, GrayFault::Silence | GrayFault::Stall | GrayFault::Transfer) => {
+                &mut self.gray_faults
+            }
+            Action::Gray(_, GrayFault::Heal)
+            | Action::Start(_)
+            | Action::Write(_)
+            | Action::Deliver(..)
+            | Action::Notify(..) => {
                 let Some(left) = &mut self.reorderings else { return Some(self) };
                 left
             }
@@ -57,6 +78,13 @@ impl Budget {
 
 /// Visits every reachable state, and returns their number. The cluster checks the invariants.
 fn explore(cluster: Cluster, budget: Budget) -> usize {
+    explore_causes(cluster, budget).0
+}
+
+/// Visits every reachable state. Returns their number, and why roles have ended on the way.
+fn explore_causes(mut cluster: Cluster, budget: Budget) -> (usize, HashSet<ElectionCause>) {
+    cluster.causes.clear();
+    let mut causes = HashSet::new();
     let mut seen = HashSet::from([fingerprint(&(fingerprint(&cluster), budget))]);
     let mut next = Vec::from([(cluster, budget)]);
     while let Some((cluster, budget)) = next.pop() {
@@ -68,18 +96,20 @@ fn explore(cluster: Cluster, budget: Budget) -> usize {
                 .filter(|(_, it)| it.peer.is_none())
                 .map(|(id, _)| Action::Start(*id)),
         );
+        due.extend(cluster.gray.repairs());
         let before = fingerprint(&cluster);
         for action in due.iter().chain(&faults) {
             let Some(budget) = budget.after(*action, due.first() == Some(action)) else { continue };
             let mut after = cluster.clone();
             after.act(*action);
+            causes.extend(after.causes.drain(..));
             let after_hash = fingerprint(&after);
             if after_hash != before && seen.insert(fingerprint(&(after_hash, budget))) {
                 next.push((after, budget));
             }
         }
     }
-    seen.len()
+    (seen.len(), causes)
 }
 
 fn started(voters: i64) -> Cluster {
@@ -90,7 +120,7 @@ fn started(voters: i64) -> Cluster {
 
 #[test]
 fn two_servers_are_safe_in_every_order() {
-    let budget = Budget { crashes: 1, losses: 1, timeouts: 1, proposals: 1, reorderings: None };
+    let budget = Budget { crashes: 1, losses: 1, timeouts: 1, proposals: 1, ..Budget::NOTHING };
     let states = explore(started(2), budget);
     assert!(states > 10_000, "{states}");
 }
@@ -116,14 +146,15 @@ fn three_servers_whose_logs_differ_agree_in_every_order() {
     assert!(states > 10_000, "{states}");
 }
 
+fn settle(cluster: &mut Cluster) {
+    while let Some(next) = cluster.in_flight().first().copied() {
+        cluster.act(next);
+    }
+}
+
 /// A cluster with an established leader and nothing in flight.
 fn established() -> Cluster {
     let mut cluster = started(3);
-    let settle = |cluster: &mut Cluster| {
-        while let Some(next) = cluster.in_flight().first().copied() {
-            cluster.act(next);
-        }
-    };
     settle(&mut cluster);
     while cluster.leaders.is_empty() {
         // End the wait for a better candidate.
@@ -139,9 +170,7 @@ fn half_committed() -> Cluster {
     let mut cluster = established();
     let leader = cluster.leaders.values().next().copied().expect("an epoch is established");
     cluster.act(Action::Propose(leader));
-    while let Some(next) = cluster.in_flight().first().copied() {
-        cluster.act(next);
-    }
+    settle(&mut cluster);
     cluster.act(Action::Propose(leader));
     cluster.act(Action::Write(leader));
     cluster
@@ -166,9 +195,10 @@ fn a_partly_replicated_proposal_is_safe_in_every_order() {
 /// dimension at a time.
 #[test]
 fn writes_crashes_and_losses_are_safe_at_every_step() {
-    let one = Budget { crashes: 1, losses: 1, proposals: 1, timeouts: 0, reorderings: Some(1) };
+    let one =
+        Budget { crashes: 1, losses: 1, proposals: 1, reorderings: Some(1), ..Budget::NOTHING };
     let wider = [
-        Budget { crashes: 2, losses: 2, proposals: 2, timeouts: 0, reorderings: Some(0) },
+        Budget { crashes: 2, losses: 2, proposals: 2, reorderings: Some(0), ..one },
         Budget { timeouts: 1, ..one },
         Budget { reorderings: Some(2), ..one },
     ];
@@ -179,4 +209,64 @@ fn writes_crashes_and_losses_are_safe_at_every_step() {
         std::println!("{budget:?}: {states} states");
         assert!(states > 5_000, "{states}");
     }
+}
+
+const SILENT: ElectionCause = ElectionCause::LeaderLost(LeaderLostReason::Silent);
+const STALLED: ElectionCause = ElectionCause::SteppedDown(StepDownReason::DiskStalled);
+
+/// Events in order, unless a test allows more.
+const IN_ORDER: Budget = Budget { reorderings: Some(0), ..Budget::NOTHING };
+
+/// Explores three voters with fast failover and one commit, after these faults. Server 3 leads.
+/// Some path must end a role for each of the `expected` causes. `ROOKEEPER_ORDERS` allows one more
+/// leap of a clock.
+fn explore_failover(faults: &[(i64, GrayFault)], mut budget: Budget, expected: &[ElectionCause]) {
+    let (mut cluster, leader) = (Cluster::new(3, 0, FAST), ServerId(3));
+    (1..=3).for_each(|id| cluster.act(Action::Start(ServerId(id))));
+    settle(&mut cluster);
+    cluster.act(Action::Propose(leader));
+    settle(&mut cluster);
+    assert_eq!(cluster.committed.len(), 1);
+    faults.iter().for_each(|(id, fault)| cluster.inject(ServerId(*id), *fault));
+    budget.leaps += u8::from(std::env::var("ROOKEEPER_ORDERS").is_ok());
+    let (states, causes) = explore_causes(cluster, budget);
+    std::println!("{faults:?}, {budget:?}: {states} states");
+    assert!(expected.iter().all(|cause| causes.contains(cause)), "{causes:?}");
+}
+
+/// Both followers have just sent their pre-votes.
+const SUSPECTED: [(i64, GrayFault); 3] =
+    [(3, GrayFault::Silence), (1, GrayFault::Drift(700)), (2, GrayFault::Drift(700))];
+
+#[test]
+fn a_pre_vote_is_safe_at_every_step() {
+    let budget = Budget { leaps: 1, proposals: 1, reorderings: Some(1), ..IN_ORDER };
+    explore_failover(&SUSPECTED, budget, &[SILENT]);
+}
+
+#[test]
+fn a_hand_over_is_safe_at_every_step() {
+    let budget = Budget { leaps: 1, proposals: 1, crashes: 1, ..IN_ORDER };
+    let transferred = ElectionCause::SteppedDown(StepDownReason::Transferred(ServerId(1)));
+    explore_failover(&[(1, GrayFault::Transfer)], budget, &[transferred]);
+}
+
+#[test]
+fn an_elected_server_yields_safely_at_every_step() {
+    let budget = Budget { leaps: 1, crashes: 1, ..IN_ORDER };
+    explore_failover(&[(2, GrayFault::Stall), (2, GrayFault::Transfer)], budget, &[STALLED]);
+}
+
+#[test]
+fn any_gray_fault_is_safe_at_every_step() {
+    let budget = Budget { gray_faults: 1, leaps: 1, proposals: 1, ..IN_ORDER };
+    explore_failover(&[(1, GrayFault::LEAP)], budget, &[SILENT]);
+}
+
+#[cfg(rookeeper_mutants)]
+#[test]
+#[should_panic = "a deposed leader is confirmed"]
+fn a_confirmation_without_a_quorum_is_found() {
+    base::plant(Some(base::Mutant::SyncUnconfirmed));
+    explore_failover(&SUSPECTED, Budget { leaps: 1, ..IN_ORDER }, &[]);
 }

@@ -6,7 +6,7 @@ use super::cluster::{Action, Cluster};
 use super::random::{Run, TIMING};
 use crate::{Input, Peer, Timing, TransferError};
 
-const FAST: Timing = Timing { failover_ms: Some(600), ..TIMING };
+pub(super) const FAST: Timing = Timing { failover_ms: Some(600), ..TIMING };
 
 impl Run {
     /// Starts the servers, and returns their leader once it has fast failover on.
@@ -108,7 +108,8 @@ fn the_timeout_rises_on_slow_links_and_falls_again() {
     let timeout_ms = |run: &Run| run.running_peer(other_than(leader)).failover_timeout_ms();
     assert!(timeout_ms(&run) > Some(1000), "{:?}", timeout_ms(&run));
     run.run_for(900, is_packet);
-    (0..3).for_each(|_| run.run_for(20_000, |_| false));
+    // That outage has also made the detector back off, which lasts for minutes.
+    (0..15).for_each(|_| run.run_for(20_000, |_| false));
     assert_eq!((timeout_ms(&run), run.cluster.leaders.len()), (Some(600), 1));
 }
 
@@ -188,12 +189,25 @@ fn only_a_synchronized_voter_can_be_named() {
     assert_eq!(peer.check_transfer(now_ms, other_than(other_than(leader))), Ok(()));
 }
 
+/// Stalls a server's disk with a full queue, and returns for how long it keeps its role.
+fn fill_log_queue(run: &mut Run, server: ServerId) -> i64 {
+    let (leader, start_ms) = (run.await_leader(), run.cluster.now_ms);
+    run.cluster.act(Action::Propose(leader));
+    while run.running_peer(server).serving_epoch().is_some() {
+        assert!(run.cluster.now_ms < start_ms + FAST.init_ms, "{server:?} keeps its role");
+        run.cluster.handle(server, Input::LogQueueFull);
+        run.run_for(100, |action| *action == Action::Write(server));
+    }
+    assert!(run.running_peer(server).is_disk_stalled());
+    run.cluster.now_ms - start_ms
+}
+
 #[test]
-fn a_stalled_leader_hands_over_and_its_successor_backs_off() {
+fn a_stalled_leader_with_a_full_queue_hands_over_and_its_successor_backs_off() {
     let (mut run, mut leader) = Run::with_failover(1, 3, 0);
-    for expected_ms in [2000..2500, FAST.sync_ms..FAST.sync_ms + 2500] {
-        run.cluster.act(Action::Propose(leader));
-        let (next, took_ms) = run.await_next_epoch(|action| *action == Action::Write(leader));
+    for expected_ms in [1000..1400, FAST.sync_ms..FAST.sync_ms + 400] {
+        let took_ms = fill_log_queue(&mut run, leader);
+        let next = run.await_leader();
         assert!(next != leader && expected_ms.contains(&took_ms), "{next:?} after {took_ms} ms");
         leader = next;
         run.run_for(3000, |_| false);
@@ -201,9 +215,34 @@ fn a_stalled_leader_hands_over_and_its_successor_backs_off() {
 }
 
 #[test]
+fn a_stalled_learner_with_a_full_queue_leaves() {
+    let (mut run, leader) = Run::with_failover(1, 3, 1);
+    for learner in [other_than(leader), ServerId(4)] {
+        let took_ms = fill_log_queue(&mut run, learner);
+        assert!((1000..1400).contains(&took_ms), "{learner:?} after {took_ms} ms");
+        run.run_for(1000, |_| false);
+        assert_eq!(run.running_peer(learner).followed_leader(), Some(leader));
+    }
+}
+
+#[test]
+fn a_pause_of_the_process_is_no_disk_stall() {
+    let (mut run, leader) = Run::with_failover(1, 3, 0);
+    let follower = other_than(leader);
+    run.cluster.act(Action::Propose(leader));
+    run.run_for(100, |action| *action == Action::Write(follower));
+    run.cluster.now_ms += 2000;
+    run.cluster.act(Action::PassTime(follower));
+    run.cluster.act(Action::CutLinks(follower));
+    assert!(!run.running_peer(follower).is_disk_stalled());
+}
+
+#[test]
 fn a_stalled_leader_stays_while_no_other_log_advances() {
     let (mut run, leader) = Run::with_failover(1, 3, 0);
     run.cluster.act(Action::Propose(leader));
     run.run_for(FAST.sync_ms - 500, |action| matches!(action, Action::Write(_)));
-    assert!(run.running_peer(leader).leading_epoch().is_some());
+    (1..=3).for_each(|id| run.cluster.handle(ServerId(id), Input::LogQueueFull));
+    run.run_for(100, |action| matches!(action, Action::Write(_)));
+    assert!((1..=3).all(|id| run.running_peer(ServerId(id)).serving_epoch().is_some()));
 }

@@ -49,7 +49,11 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
         20 => Packet::Inform(zxid, 7),
         21 => Packet::NewLeader(epoch, None),
         22 => Packet::UpToDate,
-        23 => Packet::Failover(pick(prng, &[0, 1, 600, u32::MAX])),
+        23 => Packet::Failover(crate::FailoverStatus {
+            timeout_ms: pick(prng, &[0, 1, 600, u32::MAX]),
+            backoff_ms: pick(prng, &[0, u16::MAX]),
+            is_isolated: pick(prng, &[false, true]),
+        }),
         24 => Packet::TakeOver { after_stall: prng.one_in(2) },
         25 => Packet::Identity(any_report(prng)),
         26 => return Input::Identified(from, Some(any_report(prng))),

@@ -9,6 +9,7 @@ mod cluster;
 mod exhaustive;
 mod failover;
 mod fingerprint;
+mod gray_faults;
 mod identity;
 mod invalid_input;
 mod known_faults;

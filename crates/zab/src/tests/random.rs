@@ -5,7 +5,9 @@ use std::vec::Vec;
 use base::{Prng, ServerId};
 
 use super::cluster::{Action, Cluster};
-use crate::{ElectionTimeouts, Input, Timing};
+use super::failover::FAST;
+use super::gray_faults::GrayFault;
+use crate::{ElectionCause, ElectionTimeouts, Input, LeaderLostReason, StepDownReason, Timing};
 
 pub(super) const TIMING: Timing = Timing {
     failover_ms: None,
@@ -59,8 +61,9 @@ impl Run {
 
     pub(super) fn pass_time(&mut self) {
         let servers = self.cluster.servers.iter();
-        let due =
-            servers.filter_map(|(id, server)| Some((server.peer.as_ref()?.poll_timeout()?, *id)));
+        let due = servers.filter_map(|(id, server)| {
+            Some((server.peer.as_ref()?.poll_timeout()? - self.cluster.gray.gain_ms(*id), *id))
+        });
         if let Some((due_ms, id)) = due.min() {
             self.cluster.now_ms = self.cluster.now_ms.max(due_ms);
             self.cluster.act(Action::PassTime(id));
@@ -93,29 +96,70 @@ impl Run {
     }
 }
 
+/// Starts all servers, and asserts that they get a leader and all committed transactions.
+fn assert_recovers(run: &mut Run, seed: u64, timers: usize) {
+    let ids: Vec<ServerId> = run.cluster.servers.keys().copied().collect();
+    ids.iter().for_each(|id| run.cluster.act(Action::Start(*id)));
+    for _ in 0..timers {
+        run.settle();
+        run.pass_time();
+    }
+    run.settle();
+    for (id, server) in &run.cluster.servers {
+        let peer = server.peer.as_ref().unwrap();
+        let serves = peer.leading_epoch().is_some() || peer.followed_leader().is_some();
+        assert!(serves, "seed {seed}: {id:?} has no leader: {:#?}", run.cluster);
+    }
+    ids.iter().for_each(|id| run.cluster.act(Action::Propose(*id)));
+    run.settle();
+    for (id, server) in &run.cluster.servers {
+        assert_eq!(server.state, run.cluster.committed, "seed {seed}: {id:?}");
+    }
+}
+
+#[test]
+fn fast_failover_is_safe_under_gray_faults() {
+    let (mut committed, mut causes) = (0, Vec::new());
+    let seeds = if std::env::var("ROOKEEPER_ORDERS").is_ok() { 3000 } else { 100 };
+    for seed in 0..seeds {
+        let mut run = Run::new(seed);
+        run.cluster = Cluster::new(run.voters, i64::from(seed % 2 == 0), FAST);
+        for _ in 0..200 {
+            let id = run.any_server();
+            let fault = match run.prng.below(20) {
+                0 => GrayFault::Silence,
+                1 => GrayFault::Stall,
+                2 => GrayFault::Transfer,
+                3..10 => GrayFault::Drift(run.prng.below(1200).cast_signed()),
+                _ => GrayFault::Heal,
+            };
+            run.cluster.act(Action::Start(id));
+            run.cluster.inject(id, fault);
+            run.run_with_faults(40, false);
+        }
+        run.cluster.gray.repairs().into_iter().for_each(|repair| run.cluster.act(repair));
+        assert_recovers(&mut run, seed, 1500);
+        committed += run.cluster.committed.len();
+        causes.append(&mut run.cluster.causes);
+    }
+    assert!(committed > 5000, "{committed} transactions");
+    for cause in [
+        ElectionCause::LeaderLost(LeaderLostReason::Silent),
+        ElectionCause::SteppedDown(StepDownReason::DiskStalled),
+        ElectionCause::SteppedDown(StepDownReason::Transferred(ServerId(1))),
+    ] {
+        let count = causes.iter().filter(|it| **it == cause).count();
+        assert!(count > 10, "{cause:?} occurs {count} times");
+    }
+}
+
 #[test]
 fn committed_transactions_survive_and_reach_every_server() {
     let (mut committed, mut epochs) = (0, 0);
     for seed in 0..400 {
         let mut run = Run::new(seed);
         run.run_with_faults(8000, false);
-        let ids: Vec<ServerId> = run.cluster.servers.keys().copied().collect();
-        ids.iter().for_each(|id| run.cluster.act(Action::Start(*id)));
-        for _ in 0..300 {
-            run.settle();
-            run.pass_time();
-        }
-        run.settle();
-        for (id, server) in &run.cluster.servers {
-            let peer = server.peer.as_ref().unwrap();
-            let serves = peer.leading_epoch().is_some() || peer.followed_leader().is_some();
-            assert!(serves, "seed {seed}: {id:?} has no leader: {:#?}", run.cluster);
-        }
-        ids.iter().for_each(|id| run.cluster.act(Action::Propose(*id)));
-        run.settle();
-        for (id, server) in &run.cluster.servers {
-            assert_eq!(server.state, run.cluster.committed, "seed {seed}: {id:?}");
-        }
+        assert_recovers(&mut run, seed, 300);
         committed += run.cluster.committed.len();
         epochs += run.cluster.leaders.len();
     }

@@ -1,0 +1,76 @@
+//! The health of the local disk, for every role: how long work has waited without any completion.
+//!
+//! The wait is sampled, and a long gap between two samples counts only in part. So a pause of the
+//! process is not blamed on the disk.
+
+/// The number of samples within the threshold, while the disk has work.
+const SAMPLES: i64 = 5;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct DiskMonitor {
+    /// The writes of epoch files that are in flight.
+    pub(crate) epoch_writes: u32,
+    /// `None` while the disk is idle.
+    wait: Option<Wait>,
+    /// After a stall, the disk counts as slow for as long again.
+    slow_until_ms: i64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Wait {
+    length_ms: i64,
+    sampled_at_ms: i64,
+    threshold_ms: i64,
+}
+
+impl Wait {
+    fn interval_ms(self) -> i64 {
+        (self.threshold_ms / SAMPLES).max(1)
+    }
+}
+
+impl DiskMonitor {
+    /// True if the disk has work: an epoch file, or else the log.
+    pub(crate) fn is_busy(&self, has_appends: bool) -> bool {
+        has_appends || self.epoch_writes > 0
+    }
+
+    /// Starts to time the disk's work. It has stalled once that takes `threshold_ms`.
+    pub(crate) fn start(&mut self, now_ms: i64, threshold_ms: i64) {
+        self.wait = Some(Wait { length_ms: 0, sampled_at_ms: now_ms, threshold_ms });
+    }
+
+    pub(crate) fn sample(&mut self, now_ms: i64) {
+        if let Some(wait) = self.wait.as_mut().filter(|wait| wait.sampled_at_ms < now_ms) {
+            wait.length_ms += (now_ms - wait.sampled_at_ms).min(2 * wait.interval_ms());
+            wait.sampled_at_ms = now_ms;
+        }
+    }
+
+    /// Ends the wait. The disk counts as slow for at most `slow_ms_max` afterward.
+    pub(crate) fn stop(&mut self, now_ms: i64, slow_ms_max: i64) {
+        if let Some(stalled_ms) = self.stalled_ms() {
+            self.slow_until_ms = now_ms + stalled_ms.min(slow_ms_max);
+        }
+        self.wait = None;
+    }
+
+    /// When the next sample is due; `None` while no work is being timed.
+    pub(crate) fn due_ms(&self) -> Option<i64> {
+        self.wait.map(|wait| wait.sampled_at_ms + wait.interval_ms())
+    }
+
+    /// The length of the wait, if it has reached the threshold.
+    pub(crate) fn stalled_ms(&self) -> Option<i64> {
+        self.wait.filter(|wait| wait.length_ms >= wait.threshold_ms).map(|wait| wait.length_ms)
+    }
+
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.stalled_ms().is_some()
+    }
+
+    /// True during and shortly after a stall.
+    pub(crate) fn is_slow(&self, now_ms: i64) -> bool {
+        self.is_stalled() || now_ms < self.slow_until_ms
+    }
+}
