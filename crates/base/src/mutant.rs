@@ -168,6 +168,13 @@ mutants! {
     DivergedTreeKept "a learner whose tree differs from the leader's at the same zxid serves that tree"
     DivergedFilesRemoved "a learner whose tree differed from the leader's does not keep its files"
 
+    // Local sessions, read-only mode and online restore.
+    LocalSessionsStay "a local session never expires"
+    UpgradeIgnoresSetting "a local session is upgraded although upgrades are disabled"
+    ReadOnlyClientsStay "read-only connections stay open when their server finds a leader"
+    RestoreKeepsSessions "a restored tree keeps the backup's sessions and ephemerals"
+    InstalledRestoreDenied "a restore whose snapshot is installed is reported as canceled"
+
     // Authentication.
     UnauthenticatedReadsServed "the read fast path ignores the required authentication"
     ClaimedNameTrusted "an auth packet of the `sasl` scheme authenticates the name in it"

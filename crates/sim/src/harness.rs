@@ -132,7 +132,7 @@ impl MemberHarness {
             has_failover: false,
             observer_master_seed: None,
             local_sessions: LocalSessions::Disabled,
-            read_only_after_ms: None,
+            has_read_only_mode: false,
         };
         let mut prng = Prng::new(1);
         let process = start(&disk, START, &mut prng, Some(&topology), SaslPolicy::Optional);

@@ -18,6 +18,7 @@ mod runner;
 mod simulation;
 mod workload;
 
+pub use checkers::progress::Observation;
 pub use harness::{MemberHarness, StandaloneHarness, create_txn};
 pub use history::trace::Trace;
 pub use model::members::MemberList;
@@ -26,8 +27,9 @@ pub use model::partition::PartitionShape;
 pub use model::sync_step::SyncStep;
 pub use plan::change::{Change, ReconfigTrigger};
 pub use plan::fault::{Action, Drill, Fault, TriggeredFault};
+pub use plan::gray::{GrayFault, Target};
 pub use plan::operations::ForeignVolume;
-pub use plan::{Failover, Plan, Recipe};
+pub use plan::{Failover, Feature, Plan, Recipe};
 pub use process::sasl::{SaslPolicy, sasl_response};
 pub use process::{MembershipMode, open_directory, volume};
 pub use runner::batch::{Summary, run_many};

@@ -29,26 +29,41 @@ struct Arguments {
     #[arg(long, value_name = "NAME", value_parser = mutants)]
     mutant: Option<SelectedMutants>,
     /// Run programs that use this recipe on the client library; without a name, each recipe in turn
-    #[arg(long, value_name = "NAME", num_args = 0..=1)]
+    #[arg(long, value_name = "NAME", num_args = 0..=1, group = "plan")]
     recipe: Option<Option<Recipe>>,
     /// Restore or wipe a majority of the servers, then start the stale members again
-    #[arg(long, conflicts_with_all = ["recipe", "voters", "clients"])]
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
     restore: bool,
     /// Run clients that authenticate with SASL, or fail to, on servers that may enforce it
-    #[arg(long, conflicts_with_all = ["recipe", "restore"])]
+    #[arg(long, group = "plan")]
     sasl: bool,
     /// Change the membership with reconfig requests, under all other faults
-    #[arg(long, conflicts_with_all = ["recipe", "restore", "sasl", "voters", "clients"])]
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
     reconfig: bool,
     /// Grow from three to five voters by a rolling restart with static member lists
-    #[arg(long, conflicts_with_all = ["recipe", "restore", "sasl", "reconfig", "voters", "clients"])]
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
     grow: bool,
     /// Check the promises of fast failover in drills, then strike the leader again and again
-    #[arg(long, conflicts_with_all = ["recipe", "restore", "sasl", "reconfig", "grow", "voters", "clients"])]
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
     failover: bool,
     /// Add routine operations: clean-up jobs, live copies, per-member restores and foreign members
-    #[arg(long, conflicts_with_all = ["recipe", "restore", "sasl", "reconfig", "grow", "failover", "voters", "clients"])]
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
     operations: bool,
+    /// Check that writes, expiries and events come in time while gray failures last
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
+    gray_failures: bool,
+    /// Enable local sessions, with or without upgrades
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
+    local_sessions: bool,
+    /// Enable read-only mode
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
+    read_only: bool,
+    /// Restore backups into running servers
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
+    online_restore: bool,
+    /// Run each kind of plan in turn
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
+    all: bool,
     /// Run only seeds with this number of voters (1 to 7)
     #[arg(long, value_name = "COUNT", value_parser = within(1..=7))]
     voters: Option<usize>,
@@ -84,17 +99,23 @@ fn main() -> ExitCode {
         None if arguments.grow => Plan::for_growth(seed),
         None if arguments.failover => Plan::for_failover(seed),
         None if arguments.operations => Plan::for_operations(seed),
+        None if arguments.gray_failures => Plan::for_gray_failures(seed),
+        None if arguments.local_sessions => Plan::for_local_sessions(seed),
+        None if arguments.read_only => Plan::for_read_only_mode(seed),
+        None if arguments.online_restore => Plan::for_online_restore(seed),
+        None if arguments.all => Plan::for_any_kind(seed),
         None => Plan::from_seed(seed),
         Some(None) => Plan::for_any_recipe(seed),
         Some(Some(recipe)) => Plan::for_recipe(seed, recipe),
     };
-    let replay = |plan: Plan| replay(if arguments.no_shrink { plan } else { shrink(&plan) });
+    let replay =
+        |seed, plan: Plan| replay(seed, if arguments.no_shrink { plan } else { shrink(&plan) });
     match (arguments.seed, arguments.mutant) {
         (Some(seed), Some(SelectedMutants(mutants))) => {
             let mutant = mutants[0];
-            with_mutant(mutant, || replay(plan_for_mutant(mutant, seed)))
+            with_mutant(mutant, || replay(seed, plan_for_mutant(mutant, seed)))
         }
-        (Some(seed), None) => replay(make_plan(seed)),
+        (Some(seed), None) => replay(seed, make_plan(seed)),
         (None, Some(SelectedMutants(mutants))) => {
             find_mutants(&mutants, arguments.from, arguments.seeds)
         }
@@ -111,8 +132,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn replay(plan: Plan) -> ExitCode {
-    let seed = plan.seed;
+fn replay(seed: u64, plan: Plan) -> ExitCode {
     let report = run(&Plan { is_traced: true, ..plan });
     print!("{}", report.trace);
     match report.violation {

@@ -9,7 +9,7 @@ use sim::{Plan, find_seed, plan_for_mutant, run, shrink, with_mutant};
 /// Seeds to try, from the recorded one on. Any change to the product changes what a seed does.
 const SEEDS_PER_MUTANT: u64 = 1000;
 
-/// Found by `cargo xtask sim --mutant all --seeds 2000`.
+/// With `BLESS=1`, each test `finds::*` records here the seed at which it has found its mutant.
 const FOUND: &[(Mutant, u64)] = &[
     (Mutant::FailedSyncTriedAgain, 3),
     (Mutant::LogContinuesAfterError, 3),
@@ -106,6 +106,11 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::MovesNotLogged, 67),
     (Mutant::ClientsOutliveSnapshot, 11),
     (Mutant::SyncBlocksMatch, 55),
+    (Mutant::LocalSessionsStay, 1),
+    (Mutant::UpgradeIgnoresSetting, 1),
+    (Mutant::ReadOnlyClientsStay, 1),
+    (Mutant::RestoreKeepsSessions, 1),
+    (Mutant::InstalledRestoreDenied, 1),
     (Mutant::UnauthenticatedReadsServed, 1),
     (Mutant::ClaimedNameTrusted, 1),
     (Mutant::SuperNotForwarded, 2),
@@ -143,11 +148,14 @@ const RULES: &[(&str, Mutant)] = &[
     ("kept", Mutant::DivergedFilesRemoved),
     ("lease", Mutant::LeaseIgnored),
     ("liveness", Mutant::LeaderVotesIgnored),
+    ("local", Mutant::LocalSessionsStay),
     ("once", Mutant::SyncBlocksMatch),
     ("order", Mutant::SyncSkipsProposals),
     ("protocol", Mutant::ReadsOvertakeWrites),
     ("quorum", Mutant::LeaderCommitsAlone),
+    ("read-only", Mutant::ReadOnlyClientsStay),
     ("reconfig", Mutant::ReconfigIgnoresVersion),
+    ("restore", Mutant::RestoreKeepsSessions),
     ("snapshot", Mutant::SnapshotHasLaterWrites),
     ("start", Mutant::AclUsesUncounted),
     ("stored", Mutant::ActivationOvertakesSave),
@@ -180,7 +188,19 @@ fn finds(mutant: Mutant) -> Result<(), Failed> {
     let detection =
         find_seed(mutant, seeds.clone()).ok_or(format!("not found with seeds {seeds:?}"))?;
     println!("seed {}, rule {}", detection.seed, detection.violation.rule);
+    if std::env::var_os("BLESS").is_some() && detection.seed != seeds.start {
+        record_seed(mutant, seeds.start, detection.seed)?;
+    }
     Ok(())
+}
+
+/// Rewrites a line of `FOUND`. The lock keeps out the tests that run at the same time.
+fn record_seed(mutant: Mutant, old: u64, new: u64) -> std::io::Result<()> {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/mutants.rs");
+    let file = std::fs::File::open(path)?;
+    file.lock()?;
+    let entry = |seed| format!("(Mutant::{}, {seed})", mutant.name());
+    std::fs::write(path, std::fs::read_to_string(path)?.replace(&entry(old), &entry(new)))
 }
 
 fn checks(rule: &str, mutant: Mutant) -> Result<(), Failed> {

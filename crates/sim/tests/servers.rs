@@ -72,6 +72,27 @@ fn fast_failover_keeps_its_promises() {
 }
 
 #[test]
+fn writes_expiries_and_events_come_in_time_under_gray_failures() {
+    run_seeds(Plan::for_gray_failures, " --gray-failures", seeds((run_count(RUNS) / 10).max(4)));
+    assert_deterministic(Plan::for_gray_failures, 1);
+}
+
+#[test]
+fn local_sessions_pass_all_checks_under_faults() {
+    run_seeds(Plan::for_local_sessions, " --local-sessions", seeds((run_count(RUNS) / 20).max(4)));
+}
+
+#[test]
+fn read_only_mode_passes_all_checks_under_faults() {
+    run_seeds(Plan::for_read_only_mode, " --read-only", seeds((run_count(RUNS) / 20).max(4)));
+}
+
+#[test]
+fn an_online_restore_takes_effect_wholly_or_not_at_all() {
+    run_seeds(Plan::for_online_restore, " --online-restore", seeds((run_count(RUNS) / 20).max(4)));
+}
+
+#[test]
 fn routine_operations_lose_no_data_and_split_no_ensemble() {
     // Eight consecutive seeds run each kind of operations.
     run_seeds(Plan::for_operations, " --operations", seeds((run_count(RUNS) / 5).max(8)));

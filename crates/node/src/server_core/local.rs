@@ -4,7 +4,7 @@
 //! Clients get them from members with `localSessionsEnabled`, and from a member in read-only mode
 //! (`readonlymode.enabled`, C-032).
 
-use base::SessionId;
+use base::{SessionId, mutant};
 use tree::{ConnId, TrackedSession};
 use wire::{ErrorCode, OpCode, WriteRequest};
 
@@ -57,6 +57,7 @@ impl ServerCore {
         session: SessionId,
         request: &ClientRequest,
     ) -> Option<PendingRequest> {
+        mutant!(UpgradeIgnoresSetting, self.upgrade_if_needed(cx, session, request));
         let meta = self.sessions.is_local(session).then_some(request.meta)?;
         if meta.op == OpCode::CloseSession {
             self.sessions.set_closing(session);
@@ -96,6 +97,7 @@ impl ServerCore {
 
     /// Expires idle local sessions.
     pub(super) fn expire_locals(&mut self, cx: &mut Context<'_>) {
+        mutant!(LocalSessionsStay, return);
         let now_ms = cx.now.mono_ms;
         let last_seen_ms = |session| self.connections.last_seen_ms(session, now_ms);
         for session in self.sessions.take_idle_local(now_ms, last_seen_ms) {

@@ -81,6 +81,7 @@ impl ServerCore {
     /// Does what must precede a member's next apply steps.
     pub(super) fn prepare_for_steps(&mut self, cx: &mut ApplyContext<'_, '_>) {
         if self.role.is_read_only() {
+            mutant!(ReadOnlyClientsStay, return self.role.enter(Role::Looking { since_ms: 0 }));
             // Synchronization may roll back state that clients have seen.
             self.stop_serving(&mut cx.shared());
         }

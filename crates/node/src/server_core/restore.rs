@@ -3,7 +3,7 @@
 
 use alloc::boxed::Box;
 
-use base::{Epoch, Now, Zxid};
+use base::{Epoch, Now, Zxid, mutant};
 use tree::Tree;
 use zab::{Input, LogPosition};
 
@@ -93,6 +93,7 @@ impl ServerCore {
 
     /// Reports the outcome of a restore whose snapshot this member has installed, if there is one.
     pub(super) fn end_installed_restore(&mut self, outcome: RestoreOutcome) {
+        mutant!(InstalledRestoreDenied, let outcome = RestoreOutcome::Canceled);
         if matches!(self.restore, Restore::Installed) {
             self.restore = Restore::Idle;
             self.replication.push_effect(Effect::RestoreEnded(outcome));

@@ -12,6 +12,7 @@ use wire::{
 
 use super::Violation;
 use super::model::{Model, Node, WriteResult, parent};
+use super::sessions::is_refusal;
 use crate::history::operation::Operation;
 use crate::history::{History, SessionEvent, SessionHistory};
 use crate::model::members::MemberList;
@@ -33,7 +34,7 @@ fn seen(session_history: &SessionHistory) -> Vec<Exchange<'_>> {
                 pending.insert(*request_id, operation);
             }
             SessionEvent::Completed(request_id, Outcome::Answered(reply)) => {
-                let operation = pending.remove(request_id);
+                let operation = pending.remove(request_id).filter(|_| !is_refusal(reply));
                 seen.extend(operation.map(|operation| Exchange {
                     session_history,
                     operation,

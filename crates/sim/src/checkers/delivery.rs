@@ -49,6 +49,11 @@ impl DeliveryChecker {
         DeliveryChecker { epochs: BTreeMap::new(), restored: Zxid(i64::MAX) }
     }
 
+    /// Records that a member serves the snapshot of an online restore, which ends at `zxid`.
+    pub(crate) fn on_restored(&mut self, zxid: Zxid) {
+        self.restored = self.restored.max(zxid);
+    }
+
     /// True if the transaction is from before a restore, and so was not seen being broadcast.
     pub(crate) fn is_restored(&self, zxid: Zxid) -> bool {
         zxid <= self.restored
@@ -85,8 +90,9 @@ impl DeliveryChecker {
         require(other.is_none(), "I-1, primary uniqueness", || {
             format!("leads epoch {epoch}, as server {} did", other.unwrap_or(leader))
         })?;
+        let restored = if epoch_of(self.restored) <= epoch { self.restored } else { Zxid::ZERO };
         let earlier =
-            self.epochs.range(..epoch).map(|(_, it)| it.delivered).fold(Zxid::ZERO, Zxid::max);
+            self.epochs.range(..epoch).map(|(_, it)| it.delivered).fold(restored, Zxid::max);
         require(earlier <= initial, "I-7, primary integrity", || {
             format!("leads epoch {epoch} with {initial}, but {earlier} was delivered")
         })?;

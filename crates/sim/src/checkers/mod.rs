@@ -1,15 +1,16 @@
 //! Checkers, one file per property.
 //!
-//! `online`, `protocol`, `delivery`, `leases` and `membership` watch the servers during a run. The
-//! others check its history afterward, and are independent of the server's code. They use only what
-//! clients observed, the order of writes in the log, each epoch's first configuration, and the
-//! final tree.
+//! `online`, `protocol`, `delivery`, `leases`, `membership` and `progress` watch the servers during
+//! a run. The others check its history afterward, and are independent of the server's code. They
+//! use only what clients observed, the order of writes in the log, each epoch's first
+//! configuration, and the final tree.
 
 mod delivery;
 pub(crate) mod ids;
 mod leases;
 pub(crate) mod membership;
 pub(crate) mod online;
+pub(crate) mod progress;
 pub(crate) mod protocol;
 
 mod answers;
@@ -17,6 +18,7 @@ mod events;
 mod model;
 mod order;
 mod reconfigs;
+mod sessions;
 #[cfg(test)]
 mod tests;
 mod tree;
@@ -56,6 +58,7 @@ pub fn check(history: &History) -> Result<usize, Violation> {
     let log = history.log.iter().map(|payload| LogEntry::decode(payload, Limits::default()));
     let log: Result<Vec<_>, _> = log.collect();
     let log = log.map_err(|error| Violation::new("log", error.to_string()))?;
+    sessions::check(history, &log)?;
     order::check(history, &log)?;
     let (checked, model) = answers::check(history, &log)?;
     reconfigs::check(history, &log)?;

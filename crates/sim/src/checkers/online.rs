@@ -14,6 +14,7 @@ use crate::checkers::delivery::DeliveryChecker;
 use crate::checkers::ids::IdChecker;
 use crate::checkers::leases::LeaseChecker;
 use crate::checkers::membership::MembershipChecker;
+use crate::checkers::progress::ProgressChecker;
 use crate::checkers::protocol::ProtocolChecker;
 use crate::model::members::MemberList;
 use crate::plan::{CLOCK_DRIFT_MAX, TIMEOUT_MS};
@@ -68,8 +69,8 @@ pub(crate) struct OnlineChecker {
     log: BTreeMap<Zxid, Vec<u8>>,
     pub(crate) deliveries: DeliveryChecker,
     pub(crate) ticks: Ticks,
-    /// The timeout with which each session was created.
-    timeouts_ms: BTreeMap<SessionId, i32>,
+    /// When each global session was created, and with which timeout in milliseconds.
+    created: BTreeMap<SessionId, (u64, i32)>,
     /// The recent contacts of each session.
     pub(crate) contacts: BTreeMap<SessionId, Contacts>,
     /// When the current server started or began to lead, which resets all session timeouts.
@@ -79,6 +80,8 @@ pub(crate) struct OnlineChecker {
     pub(crate) protocol: ProtocolChecker,
     pub(crate) leases: LeaseChecker,
     pub(crate) ids: IdChecker,
+    /// Present in a run with gray failures.
+    pub(crate) progress: Option<ProgressChecker>,
     /// Present if reconfiguration is enabled.
     pub(crate) membership: Option<MembershipChecker>,
     /// When each reconfig transaction was proposed.
@@ -94,13 +97,14 @@ impl OnlineChecker {
             log: BTreeMap::new(),
             deliveries: DeliveryChecker::default(),
             ticks: Ticks::SHORT,
-            timeouts_ms: BTreeMap::new(),
+            created: BTreeMap::new(),
             contacts: BTreeMap::new(),
             started_us: 0,
             delays: Vec::new(),
             protocol: ProtocolChecker::default(),
             leases: LeaseChecker::default(),
             ids: IdChecker::default(),
+            progress: None,
             membership: None,
             reconfigs_proposed_us: BTreeMap::new(),
             violation: None,
@@ -121,7 +125,7 @@ impl OnlineChecker {
 
     /// The timeout of a session. That of a local or restored one is taken to be the default.
     pub(crate) fn timeout_us(&self, session: SessionId) -> u64 {
-        u64::from(self.timeouts_ms.get(&session).unwrap_or(&TIMEOUT_MS).unsigned_abs()) * 1000
+        u64::from(self.created.get(&session).map_or(TIMEOUT_MS, |it| it.1).unsigned_abs()) * 1000
     }
 
     /// Records that a server has received data from a session.
@@ -159,6 +163,11 @@ impl OnlineChecker {
     /// Checks a server that starts leading `epoch` with history up to `initial`.
     pub(crate) fn on_leader(&mut self, server: usize, epoch: i64, initial: Zxid, now_us: u64) {
         self.started_us = now_us;
+        if let Some(progress) = &mut self.progress
+            && self.deliveries.newest_epoch() < Some(epoch)
+        {
+            progress.on_leader(server, now_us);
+        }
         let result = self.deliveries.on_leader(server, epoch, initial);
         self.record_result(server, result);
     }
@@ -209,7 +218,7 @@ impl OnlineChecker {
             return;
         };
         if let Txn::CreateSession(timeout_ms) = txn {
-            self.timeouts_ms.insert(header.session, timeout_ms);
+            self.created.insert(header.session, (now_us, timeout_ms));
         }
         // An expiry has cxid 0, because clients number their requests from 1.
         if header.op != OpCode::CloseSession.code() || header.cxid != 0 {
@@ -277,6 +286,35 @@ impl OnlineChecker {
         Ok(())
     }
 
+    /// Checks that a server's local sessions are its own, and have had recent contact.
+    pub(crate) fn check_local_sessions(
+        &self,
+        server: usize,
+        is_local: impl Fn(SessionId) -> bool,
+        now_us: u64,
+    ) -> Result<(), Violation> {
+        for session in self.contacts.keys().copied().filter(|session| is_local(*session)) {
+            let contact_us = self.last_contact_us(session);
+            let why = if usize::from(session.0.to_be_bytes()[0]) != server + 1 {
+                "another server has created"
+            } else if self.created.contains_key(&session) {
+                "was upgraded"
+            } else if contact_us + self.timeout_us(session) + LIVENESS_TIMEOUT_US < now_us {
+                "has timed out"
+            } else {
+                continue;
+            };
+            let what = format!("server {server} has the local session {session}, which {why}");
+            return Err(Violation::new("local", what));
+        }
+        Ok(())
+    }
+
+    /// True if a server has logged a transaction with this zxid.
+    pub(crate) fn is_logged(&self, zxid: Zxid) -> bool {
+        self.log.contains_key(&zxid)
+    }
+
     /// The payloads of the history that ends at `last`.
     pub(crate) fn log_until(&mut self, mut last: Zxid) -> Vec<Vec<u8>> {
         let mut history = Vec::new();
@@ -292,7 +330,8 @@ impl OnlineChecker {
 
     /// The session's last contact, or the last reset of all timeouts if that is later.
     fn last_contact_us(&self, session: SessionId) -> u64 {
-        self.contacts.get(&session).map_or(0, Contacts::last_us).max(self.started_us)
+        let created_us = self.created.get(&session).map_or(0, |it| it.0);
+        self.contacts.get(&session).map_or(created_us, Contacts::last_us).max(self.started_us)
     }
 }
 

@@ -47,6 +47,8 @@ pub struct History {
     pub tree: BTreeMap<String, (Vec<u8>, Stat)>,
     /// True if there was only one server. In an ensemble, reads may be stale.
     pub is_standalone: bool,
+    /// True if all sessions are local, and cannot be upgraded.
+    pub has_only_local_sessions: bool,
     /// The configuration with which each epoch began. Empty if reconfiguration is disabled.
     pub configs: BTreeMap<i64, MemberList>,
     /// The fewest voters that a reconfiguration may leave.

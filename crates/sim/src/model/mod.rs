@@ -1,6 +1,7 @@
 //! The simulated environment: time, member lists, the network and its partitions.
 
 pub(crate) mod event_queue;
+pub(crate) mod health;
 pub(crate) mod jitter;
 pub(crate) mod members;
 pub(crate) mod network;

@@ -22,12 +22,16 @@ pub enum PartitionShape {
     /// Each server reaches only its two neighbors. With five servers, each sees a different
     /// majority.
     Ring,
+    /// The target reaches only the next server.
+    OneNeighbor,
+    /// No server reaches any other.
+    Total,
 }
 
 impl PartitionShape {
-    pub(crate) const ALL: [PartitionShape; 8] = {
+    pub(crate) const ALL: [PartitionShape; 10] = {
         use PartitionShape::*;
-        [Isolated, NoOutbound, NoInbound, Pair, Split, Bridge, OneWay, Ring]
+        [Isolated, NoOutbound, NoInbound, Pair, Split, Bridge, OneWay, Ring, OneNeighbor, Total]
     };
 
     /// True if traffic from `from` to `to` is blocked. Indices are relative to the target, which is
@@ -44,6 +48,8 @@ impl PartitionShape {
             PartitionShape::Split => in_other_halves(servers),
             PartitionShape::Bridge => in_other_halves(servers - 1),
             PartitionShape::OneWay => is_next(from, to),
+            PartitionShape::OneNeighbor => from.min(to) == 0 && from.max(to) > 1,
+            PartitionShape::Total => true,
             PartitionShape::Ring => !is_next(from, to) && !is_next(to, from),
         }
     }
@@ -59,6 +65,8 @@ impl fmt::Display for PartitionShape {
             PartitionShape::Split => "the ensemble is split in half",
             PartitionShape::Bridge => "only one server reaches both halves",
             PartitionShape::OneWay => "traffic from each server to the next is dropped",
+            PartitionShape::OneNeighbor => "the server reaches only the next one",
+            PartitionShape::Total => "all peer traffic is dropped",
             PartitionShape::Ring => "each server reaches only its neighbors",
         })
     }
@@ -72,6 +80,6 @@ mod tests {
     fn each_shape_blocks_the_expected_number_of_links() {
         let blocked =
             |shape: PartitionShape| (0..25).filter(|way| shape.blocks(way / 5, way % 5, 5)).count();
-        assert_eq!(PartitionShape::ALL.map(blocked), [8, 4, 4, 2, 12, 8, 5, 10]);
+        assert_eq!(PartitionShape::ALL.map(blocked), [8, 4, 4, 2, 12, 8, 5, 10, 6, 20]);
     }
 }

@@ -6,6 +6,7 @@ use base::Prng;
 use storage::SilentFault;
 
 use super::change::{Change, ReconfigTrigger};
+use super::gray::{GrayFault, Target};
 use super::operations::ForeignVolume;
 use crate::model::partition::PartitionShape;
 use crate::model::sync_step::SyncStep;
@@ -131,6 +132,15 @@ pub enum Fault {
     Transfer,
     /// A fault is injected if the ensemble is healthy, and the outcome is checked.
     Drill(Drill),
+    /// A gray failure strikes a member that is chosen by its role.
+    Gray {
+        /// What happens.
+        kind: GrayFault,
+        /// The member.
+        target: Target,
+        /// The duration, in microseconds.
+        for_us: u64,
+    },
     /// All hosts lose power at once.
     Blackout,
     /// A fault is injected at a chosen step of the next learner synchronization.
@@ -317,6 +327,9 @@ impl fmt::Display for Fault {
             Fault::Rolling(fault) => write!(f, "on each server in turn: {fault}"),
             Fault::AtLeader(fault) => write!(f, "on the leader: {fault}"),
             Fault::Sequence([first, second]) => write!(f, "{first}; then {second}"),
+            Fault::Gray { kind, target, for_us } => {
+                write!(f, "{kind:?} at {target:?} for {for_us} us")
+            }
             Fault::Transfer => write!(f, "the server is asked to transfer its leadership"),
             Fault::Drill(drill) => write!(f, "the drill {drill:?} begins"),
             Fault::Abandon { client } => write!(f, "client {client} abandons its connection"),
@@ -343,6 +356,8 @@ pub enum Action {
     /// Stops all servers, and gives a majority their backups, or empty disks if there are none. It
     /// starts those, and the other servers later.
     Restore,
+    /// Sends a running server its backup, as the admin server's `restore` does.
+    RestoreOnline,
     /// Starts the servers that were not restored.
     ReturnStale,
     /// Runs `rookeeper recover resync` on each member that is quarantined or excluded.
@@ -419,6 +434,7 @@ impl fmt::Display for Action {
         f.write_str(match self {
             Action::Backup => "the operator backs up all servers",
             Action::Restore => "the operator restores or wipes a majority",
+            Action::RestoreOnline => "the operator restores a backup online",
             Action::ReturnStale => "the operator starts the stale members",
             Action::Resync => "the operator resyncs the members that are kept out",
             Action::Reconfigure(change) => return change.fmt(f),

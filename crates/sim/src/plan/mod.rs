@@ -3,6 +3,8 @@
 pub(crate) mod change;
 mod failover;
 pub(crate) mod fault;
+mod features;
+pub(crate) mod gray;
 pub(crate) mod membership;
 pub(crate) mod operations;
 
@@ -13,6 +15,8 @@ use clap::ValueEnum;
 use node::LocalSessions;
 
 use self::fault::{Action, Fault, TriggeredFault};
+pub use self::features::Feature;
+pub(crate) use self::features::ProbeRole;
 use crate::model::members::MemberList;
 use crate::process::sasl::SaslPolicy;
 use crate::process::{Capacity, Lists, MembershipMode, Profile, Ticks, Topology};
@@ -99,6 +103,8 @@ pub struct Plan {
     pub failover: Failover,
     /// True if followers serve the observers.
     pub has_observer_masters: bool,
+    /// What the run configures and checks beyond the default.
+    pub feature: Option<Feature>,
     /// Number of clients.
     pub clients: usize,
     /// The duration of the run, in simulated seconds.
@@ -175,6 +181,7 @@ impl Plan {
             mode: MembershipMode::Fixed,
             failover: Failover::from_seed(seed),
             has_observer_masters: Prng::new(seed ^ 0x6d61_7374).one_in(2),
+            feature: None,
             clients,
             seconds,
             rate,
@@ -196,17 +203,43 @@ impl Plan {
             sasl: self.sasl,
             log_bytes_max: self.log_bytes_max,
             has_autopurge: self.has_autopurge,
-            ticks: Ticks::SHORT,
+            ticks: if self.has_gray_failures() { Ticks::USUAL } else { Ticks::SHORT },
         }
+    }
+
+    pub(crate) fn has_gray_failures(&self) -> bool {
+        self.feature == Some(Feature::GrayFailures)
     }
 
     /// How much load the servers accept. One run in four has backpressure.
     fn capacity(&self) -> Capacity {
         match Prng::new(self.seed ^ 0x6c6f_6164).below(8) {
+            _ if self.has_gray_failures() => Capacity::Unlimited,
             0 => Capacity::Small,
             1 => Capacity::Throttled,
             _ => Capacity::Unlimited,
         }
+    }
+
+    /// Generates a plan of each kind in turn. Each kind gets consecutive seeds of its own.
+    #[must_use]
+    pub fn for_any_kind(seed: u64) -> Plan {
+        const KINDS: &[fn(u64) -> Plan] = &[
+            Plan::from_seed,
+            Plan::for_failover,
+            Plan::for_gray_failures,
+            Plan::for_reconfig,
+            Plan::for_growth,
+            Plan::for_operations,
+            Plan::for_restore,
+            Plan::for_online_restore,
+            Plan::for_local_sessions,
+            Plan::for_read_only_mode,
+            Plan::for_sasl,
+            Plan::for_any_recipe,
+        ];
+        let count = KINDS.len() as u64;
+        KINDS[usize::try_from(seed % count).unwrap_or(0)](seed / count)
     }
 
     /// Generates a plan for the recipe that the seed selects.
@@ -270,6 +303,7 @@ impl Plan {
             mode: MembershipMode::Fixed,
             failover: Failover::from_seed(seed),
             has_observer_masters: false,
+            feature: None,
             clients: 2,
             seconds: SETTLED_US / SECOND_US + 20 + QUIET_S,
             rate: 12,
@@ -301,13 +335,13 @@ impl Plan {
         Plan { sasl, rate: 20, ..Plan::from_seed(seed) }
     }
 
-    /// True if the operator relies on a majority quorum, and on no zxid rollover.
+    /// True if the operator or a checker relies on a majority quorum, and on no zxid rollover.
     fn needs_plain_ensemble(&self) -> bool {
         let needs_it = |fault| {
             use Action::{Restore, RestoreEach, StartClone};
             matches!(fault, Fault::Operator(Restore | RestoreEach | StartClone { .. }))
         };
-        self.faults.iter().any(|(_, fault)| needs_it(*fault))
+        self.has_gray_failures() || self.faults.iter().any(|(_, fault)| needs_it(*fault))
     }
 
     /// The number of servers.
@@ -331,8 +365,11 @@ impl Plan {
             has_failover: self.failover == Failover::On
                 || self.failover == Failover::Mixed && number > 0,
             observer_master_seed: self.has_observer_masters.then_some(self.seed ^ number as u64),
-            local_sessions: LocalSessions::Disabled,
-            read_only_after_ms: None,
+            local_sessions: match self.feature {
+                Some(Feature::LocalSessions(mode)) => mode,
+                _ => LocalSessions::Disabled,
+            },
+            has_read_only_mode: self.feature == Some(Feature::ReadOnlyMode),
         })
     }
 

@@ -26,7 +26,7 @@ use storage::{
     Case, DataDirectory, DirectoryOptions, Error, FakeDisk, FrozenTree, SnapshotFile,
     SnapshotOptions, Unthrottled,
 };
-use tree::ConnId;
+use tree::{ConnId, Tree};
 use wire::Stat;
 
 use connections::Connection;
@@ -60,6 +60,19 @@ pub fn open_directory(disk: &FakeDisk) -> Result<DataDirectory, Error> {
         autocreate: true,
     };
     DataDirectory::open_on(Arc::new(disk.clone()), &options)
+}
+
+/// The data and stat of every znode, by path.
+pub(crate) fn znodes(tree: &Tree) -> BTreeMap<String, (Vec<u8>, Stat)> {
+    let mut found = BTreeMap::new();
+    let mut paths = vec![String::from("/")];
+    while let Some(path) = paths.pop() {
+        let Some(node) = tree.node(&path) else { continue };
+        let above = path.trim_end_matches('/');
+        paths.extend(node.children().map(|name| format!("{above}/{name}")));
+        found.insert(path, (node.data().unwrap_or_default().to_vec(), node.stat()));
+    }
+    found
 }
 
 impl Process {
@@ -122,22 +135,17 @@ impl Process {
         self.engine.core.failover_timeout_ms()
     }
 
+    pub(crate) fn has_local_session(&self, session: SessionId) -> bool {
+        self.engine.core.local_sessions().session(session).is_some()
+    }
+
     pub(crate) fn is_holding_clients(&self) -> bool {
         self.engine.core.is_holding_clients()
     }
 
     /// Returns the data and stat of every node, by path.
     pub(crate) fn tree(&self) -> BTreeMap<String, (Vec<u8>, Stat)> {
-        let replica = self.replica();
-        let mut found = BTreeMap::new();
-        let mut paths = vec![String::from("/")];
-        while let Some(path) = paths.pop() {
-            let Some(node) = replica.tree.node(&path) else { continue };
-            let above = path.trim_end_matches('/');
-            paths.extend(node.children().map(|name| format!("{above}/{name}")));
-            found.insert(path, (node.data().unwrap_or_default().to_vec(), node.stat()));
-        }
-        found
+        znodes(&self.replica().tree)
     }
 
     // --- the I/O threads
@@ -209,8 +217,9 @@ impl Process {
         Ok(())
     }
 
-    /// Begins an online restore, from a snapshot of the tree in the files of `source`.
-    pub(crate) fn restore(&mut self, source: &FakeDisk, seed: u64) -> Result<(), Error> {
+    /// Begins an online restore, from a snapshot of the tree in the files of `source`. Returns the
+    /// zxid that the snapshot gets.
+    pub(crate) fn restore(&mut self, source: &FakeDisk, seed: u64) -> Result<Zxid, Error> {
         let ((mut tree, _), upload) = (volume::read_tree(source)?, FakeDisk::new());
         let file = open_directory(&upload)?.write_snapshot(
             &mut FrozenTree::new(&mut tree),
@@ -222,7 +231,7 @@ impl Process {
         self.restores += 1;
         let staged = self.shell.shared.stage_restore(&mut tree, zxid, self.restores)?;
         self.shell.inbox.put([Message::Core(Input::Restore(staged, tree))]);
-        Ok(())
+        Ok(zxid)
     }
 
     /// Queues a tick, unless it would do nothing.

@@ -9,6 +9,9 @@ use node::{LocalSessions, QuorumSettings};
 use super::settings::Ticks;
 use crate::model::members::{Member, MemberList};
 
+/// The time without a leader after which read-only mode begins, as in the server.
+const READ_ONLY_AFTER_MS: i64 = 2000;
+
 /// How the membership of an ensemble changes during a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MembershipMode {
@@ -76,7 +79,7 @@ pub(crate) struct Topology {
     /// Set if followers serve the observers.
     pub(crate) observer_master_seed: Option<u64>,
     pub(crate) local_sessions: LocalSessions,
-    pub(crate) read_only_after_ms: Option<i64>,
+    pub(crate) has_read_only_mode: bool,
 }
 
 impl Topology {
@@ -119,7 +122,7 @@ impl Topology {
             },
             leader_serves: true,
             local_sessions: self.local_sessions,
-            read_only_after_ms: self.read_only_after_ms,
+            read_only_after_ms: self.has_read_only_mode.then_some(READ_ONLY_AFTER_MS),
         }
     }
 }

@@ -23,13 +23,13 @@ pub struct Summary {
 }
 
 impl Summary {
-    fn run_plan(&mut self, plan: &Plan) {
+    fn run_plan(&mut self, seed: u64, plan: &Plan) {
         let report = run(plan);
         self.seconds += plan.seconds;
         self.checked += report.checked;
         self.starts += report.starts;
         self.reconfigs += report.reconfigs;
-        self.failed.extend(report.violation.map(|violation| (plan.seed, violation)));
+        self.failed.extend(report.violation.map(|violation| (seed, violation)));
     }
 
     fn add(&mut self, other: Summary) {
@@ -52,7 +52,7 @@ pub fn run_many(
     let live = || {
         let mut summary = Summary::default();
         while let Some(seed) = next() {
-            summary.run_plan(&make_plan(seed));
+            summary.run_plan(seed, &make_plan(seed));
         }
         summary
     };

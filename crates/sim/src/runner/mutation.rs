@@ -56,6 +56,12 @@ const FILE_MUTANTS: &[Mutant] = &[
     Mutant::ShortCopyVotes,
 ];
 
+const LOCAL_SESSION_MUTANTS: &[Mutant] =
+    &[Mutant::LocalSessionsStay, Mutant::UpgradeIgnoresSetting];
+
+const ONLINE_RESTORE_MUTANTS: &[Mutant] =
+    &[Mutant::RestoreKeepsSessions, Mutant::InstalledRestoreDenied];
+
 const FOREIGN_MUTANTS: &[Mutant] = &[Mutant::ForeignIdAdmitted, Mutant::FounderOverwritesData];
 
 const DIVERGENCE_MUTANTS: &[Mutant] = &[Mutant::DivergedTreeKept, Mutant::DivergedFilesRemoved];
@@ -90,6 +96,9 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
         None if mutant == Mutant::IdBindsEarly => Plan::for_lost_ids(seed),
         None if TORN_WRITE_MUTANTS.contains(&mutant) => Plan::for_torn_writes(seed),
         None if SASL_MUTANTS.contains(&mutant) => Plan::for_sasl(seed),
+        None if LOCAL_SESSION_MUTANTS.contains(&mutant) => Plan::for_local_sessions(seed),
+        None if mutant == Mutant::ReadOnlyClientsStay => Plan::for_read_only_mode(seed),
+        None if ONLINE_RESTORE_MUTANTS.contains(&mutant) => Plan::for_online_restore(seed),
         None => Plan::from_seed(seed),
     };
     // Fast failover repeats some of the rules that these mutants break, and would hide them.

@@ -132,6 +132,9 @@ impl Simulation {
                 self.inject(server, *first);
                 self.queue.schedule(self.now_us + 400_000, Event::Fault(server, *second));
             }
+            Fault::Gray { kind, target, for_us } => {
+                self.inject_gray_fault(server, kind, target, for_us)
+            }
             Fault::Transfer => self.transfer_leadership(server),
             Fault::Drill(drill) => self.start_drill(drill),
             Fault::Reset => self.reset_peers(server),

@@ -32,6 +32,12 @@ impl Simulation {
         if let Some((rule, what)) = self.clients[number].user.take_violation() {
             self.checker.record_violation(rule, what);
         }
+        while let Some((server, observation)) = self.clients[number].user.take_observation() {
+            if let Some(progress) = &mut self.checker.progress {
+                let result = progress.observe(server, observation, self.now_us);
+                self.checker.record_result(server, result);
+            }
+        }
         if let Some(oracle) = &self.oracle {
             for line in oracle.take_lines() {
                 self.trace.line(self.now_us, || line);
@@ -113,6 +119,9 @@ impl Simulation {
             End::Server => {
                 if let Some(process) = &mut self.hosts[server].process {
                     let session = process.receive(ConnId(link.0), bytes);
+                    if let Some((progress, session)) = self.checker.progress.as_mut().zip(session) {
+                        progress.on_contact(session, self.now_us);
+                    }
                     // Count the contact only if no partition can hide it from the leader.
                     let session = session.filter(|_| self.peers.is_fully_connected(self.now_us));
                     if let Some(session) = session {

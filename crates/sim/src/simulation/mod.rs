@@ -11,11 +11,13 @@ mod drills;
 mod faults;
 mod files;
 mod gates;
+mod gray;
 mod host;
 mod identity;
 mod links;
 mod live_copy;
 mod membership;
+mod online_restore;
 mod operator;
 mod peers;
 mod reconfig;
@@ -27,9 +29,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use base::{Now, Prng, Zxid, mutant};
-use node::ServerMode;
+use node::{LocalSessions, ServerMode};
 
 use crate::checkers::online::{self, LIVENESS_TIMEOUT_US, OnlineChecker};
+use crate::checkers::progress::ProgressChecker;
 use crate::checkers::{self, Violation};
 use crate::history::reconfig::Reconfig;
 use crate::history::trace::Trace;
@@ -43,6 +46,7 @@ use crate::plan::change::ReconfigTrigger;
 use crate::plan::fault::{Fault, TriggeredFault};
 use crate::process::{MembershipMode, Process, Profile};
 use crate::workload::client::Client;
+use crate::workload::probe::Probe;
 use crate::workload::programs::{Oracle, Program};
 use crate::workload::sasl_client::SaslClient;
 use crate::workload::sim_client::{ClientEvent, SimClient};
@@ -117,6 +121,8 @@ enum Event {
     EndDrill(Box<drills::Baseline>),
     /// The operator of a reconfigured ensemble looks at the servers.
     Inspect,
+    /// The deadlines of the progress checker are checked.
+    CheckProgress,
     /// A client's pause ends.
     ResumeClient(usize),
     /// A server's pause ends.
@@ -176,6 +182,7 @@ struct Simulation {
     /// True if a disk may lose durable data in this run.
     loses_data: bool,
     separate_restores: Option<identity::SeparateRestores>,
+    online_restores: Vec<online_restore::OnlineRestore>,
     /// The host of a running clone, and when it was started.
     clone: Option<(usize, u64)>,
     /// The network between the servers.
@@ -262,6 +269,21 @@ impl Simulation {
             queue.schedule(prng.below(100_000), Event::Request(number));
             queue.schedule(prng.below(1000), Event::Timer(number));
         }
+        for role in plan.probes() {
+            for server in 0..servers {
+                queue.schedule(prng.below(500_000), Event::Timer(clients.len()));
+                clients.push(ClientSlot::new(Box::new(Probe::new(*role, server, prng.bits()))));
+            }
+        }
+        checker.ticks = plan.profile().ticks;
+        if plan.has_gray_failures() {
+            queue.schedule(gray::PROGRESS_CHECK_US, Event::CheckProgress);
+            checker.progress = Some(ProgressChecker::new(
+                plan.members(),
+                checker.ticks,
+                plan.has_observer_masters,
+            ));
+        }
         let host = |it| Host::new(plan.topology(it), plan.drift(it), it + plan.spares >= servers);
         let hosts = (0..servers).map(host).collect();
         Simulation {
@@ -300,6 +322,7 @@ impl Simulation {
             initial_members,
             loses_data: false,
             clone: None,
+            online_restores: Vec::new(),
             separate_restores: None,
             peers: Peers::new(seed, hosts.len()),
             triggered_faults: Vec::new(),
@@ -409,6 +432,7 @@ impl Simulation {
             Event::Reconfig(client, request) => self.send_reconfig(client, *request),
             Event::EndDrill(baseline) => self.end_drill(&baseline),
             Event::Copy(copy) => self.continue_live_copy(copy),
+            Event::CheckProgress => self.check_progress(),
             Event::Inspect => self.inspect(),
             Event::ResumeClient(client) => self.resume_client(client),
             Event::ResumeServer(server) => self.resume_server(server),
@@ -426,6 +450,7 @@ impl Simulation {
                     self.hosts[server].process.iter_mut().for_each(|process| process.apply(now));
                     self.check_start_snapshot(server, false);
                 }
+                self.check_restores_ended();
                 return false;
             }
         }
@@ -511,7 +536,14 @@ impl Simulation {
         self.check_trees_kept()?;
         self.check_memberships_converged()?;
         let Some((server, process)) = self.primary() else { return Ok(()) };
-        self.checker.check_sessions_expired(&process.replica().tree, self.now_us)?;
+        // The progress checker has the bounds for sessions that outlast the quiet period.
+        if self.checker.progress.is_none() {
+            self.checker.check_sessions_expired(&process.replica().tree, self.now_us)?;
+        }
+        for (server, host) in self.hosts.iter().enumerate() {
+            let is_local = |id| host.process.as_ref().is_some_and(|it| it.has_local_session(id));
+            self.checker.check_local_sessions(server, is_local, self.now_us)?;
+        }
         if let Some(oracle) = &self.oracle {
             oracle.check(&process.tree())?;
         }
@@ -539,6 +571,17 @@ impl Simulation {
             MembershipMode::Reconfigured { voters_min } => voters_min,
             MembershipMode::Fixed | MembershipMode::Rewritten => 1,
         };
-        History { sessions, log, tree, is_standalone: is_alone, configs, voters_min }
+        let topology = self.hosts[0].topology.as_ref();
+        let has_only_local_sessions =
+            topology.is_some_and(|it| it.local_sessions == LocalSessions::Enabled);
+        History {
+            sessions,
+            log,
+            tree,
+            has_only_local_sessions,
+            is_standalone: is_alone,
+            configs,
+            voters_min,
+        }
     }
 }

@@ -22,6 +22,7 @@ impl Simulation {
                 self.hosts.iter_mut().for_each(|host| host.backup = Some(copy(&host.disk)));
             }
             Action::Restore => self.restore(server),
+            Action::RestoreOnline => self.restore_online(server),
             Action::ReturnStale => {
                 for server in 0..self.hosts.len() {
                     self.hosts[server].is_held_down = false;

@@ -130,6 +130,12 @@ impl Peers {
         self.gates.are_open() && self.blocked_until_us.values().all(|until_us| *until_us <= now_us)
     }
 
+    /// The directions that a partition blocks.
+    pub(super) fn blocked(&self, now_us: u64) -> BTreeSet<Ends> {
+        let active = self.blocked_until_us.iter().filter(|(_, until_us)| now_us < **until_us);
+        active.map(|(ends, _)| *ends).collect()
+    }
+
     /// The time from which `from` can reach `to`.
     fn reachable_at_us(&self, from: usize, to: usize) -> u64 {
         self.blocked_until_us.get(&(from, to)).copied().unwrap_or(0)
@@ -259,7 +265,10 @@ impl Simulation {
     fn run_effect(&mut self, server: usize, effect: Effect) {
         match effect {
             Effect::Notify(to, vote) => self.notify(server, to, vote),
-            Effect::RestoreEnded(outcome) => self.notice(server, Notice::RestoreEnded(outcome)),
+            Effect::RestoreEnded(outcome) => {
+                self.notice(server, Notice::RestoreEnded(outcome));
+                self.on_restore_ended(server, outcome);
+            }
             Effect::ForeignServer(conflict) => {
                 self.trace.line(self.now_us, || format!("server {server} sees {conflict:?}"));
                 if conflict.is_excluded {
@@ -329,6 +338,7 @@ impl Simulation {
         // The leader may have truncated what the server had recovered.
         files.recovered = files.recovered.min(last);
         (files.serving_since_us, files.is_short) = (Some(self.now_us), false);
+        self.check_restored_tree(server);
         self.check_served_tree(server, epoch);
         self.hosts[server].is_excluded = false;
         if self.hosts[server].is_quarantined() {
@@ -590,7 +600,7 @@ impl Simulation {
         };
         for (number, host) in hosts.filter(|(_, host)| !is_out(host)) {
             let mode = host.process.as_ref().map(|process| process.mode());
-            if matches!(mode, None | Some(ServerMode::Looking)) {
+            if matches!(mode, None | Some(ServerMode::Looking | ServerMode::ReadOnly)) {
                 let what = format!("server {number} does not serve after the faults have stopped");
                 return Err(Violation::new("liveness", what));
             }

@@ -44,6 +44,9 @@ impl Simulation {
                 self.trace.line(self.now_us, || format!("server {server} starts at {last}"));
                 let seen = self.newest_seen_zxid();
                 self.checker.on_start(last, seen, self.now_us);
+                if self.hosts.len() == 1 {
+                    self.check_restored_tree(server);
+                }
                 self.check_has_database(server);
                 self.check_started_membership(server);
                 self.schedule_step(server, Step::Tick, 1000);

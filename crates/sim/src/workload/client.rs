@@ -161,7 +161,7 @@ impl SimClient for Client {
                     Some(link) => return Some(ClientAction::Disconnect(link)),
                     None => continue,
                 },
-                // Simulated servers have no read-only mode.
+                // This client accepts no read-only session.
                 Effect::Probe(_) => continue,
                 Effect::Done(request_id, outcome) => SessionEvent::Completed(request_id, outcome),
                 Effect::Fired(event) => SessionEvent::WatchFired(event),

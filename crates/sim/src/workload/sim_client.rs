@@ -2,6 +2,7 @@
 
 use base::Zxid;
 
+use crate::checkers::progress::Observation;
 use crate::history::SessionHistory;
 use crate::history::operation::Operation;
 use crate::model::network::LinkId;
@@ -49,6 +50,11 @@ pub trait SimClient {
 
     /// Takes the rule and description of a violation, if the client checks replies as they arrive.
     fn take_violation(&mut self) -> Option<(&'static str, String)> {
+        None
+    }
+
+    /// Takes what a probe has observed, with the index of its server.
+    fn take_observation(&mut self) -> Option<(usize, Observation)> {
         None
     }
 

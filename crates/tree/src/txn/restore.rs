@@ -18,6 +18,7 @@ impl Tree {
         let is_ttl = |owner: SessionId| is_ttl_owner(owner) || owner.0 & !TTL_MS_MAX == i64::MIN;
         let owners = self.ephemeral_owners().filter(|owner| !is_ttl(*owner));
         let sessions: Vec<SessionId> = self.sessions().map(|(id, _)| id).chain(owners).collect();
+        base::mutant!(RestoreKeepsSessions, let sessions = Vec::new());
         for session in sessions {
             let op = OpCode::CloseSession.code();
             let header = TxnHeader { session, cxid: 0, zxid, time_ms: 0, op };

@@ -6,9 +6,6 @@ use crate::model::members::{Member, MemberList, Ports};
 use crate::process::{Lists, MembershipMode, Profile, Ticks, Topology};
 use crate::simulation::peers::id;
 
-/// The time without a leader after which read-only mode begins, as in the server.
-const READ_ONLY_AFTER_MS: i64 = 2000;
-
 /// The configuration files of a host. Servers are named by index, which is their id minus 1, and
 /// the address of a member is the host with its index.
 #[derive(Clone, Debug)]
@@ -78,7 +75,7 @@ impl ServerConfig {
             has_failover: self.has_failover,
             observer_master_seed: self.has_observer_masters.then_some(self.member as u64),
             local_sessions: self.local_sessions,
-            read_only_after_ms: self.has_read_only_mode.then_some(READ_ONLY_AFTER_MS),
+            has_read_only_mode: self.has_read_only_mode,
         })
     }
 }

@@ -1,0 +1,264 @@
+//! Checks bounded liveness while faults last, from what the probes of each server observe.
+//!
+//! - `late-write`: each healthy, connected quorum takes writes. If it includes the leader, each of
+//!   its members does.
+//! - `late-event`: such a member notifies its watcher of each write that it has acknowledged.
+//! - `late-expiry`: a silent client's session ends within its timeout and two ticks. Elections do
+//!   not extend that, and an *outage* does so by a bounded time. An outage is a stopped server, or
+//!   faults without a break for longer than `SHORT_FAULT_US`.
+
+use std::collections::BTreeMap;
+
+use base::{SessionId, Zxid};
+
+use super::Violation;
+use crate::model::health::Health;
+use crate::model::members::MemberList;
+use crate::process::Ticks;
+
+/// The longest time without a write, counted from the last one or from the last change of health.
+const WRITE_GAP_US: u64 = 3_000_000;
+
+/// The longest time from the reply to a write until its event.
+const EVENT_DELAY_US: u64 = 500_000;
+
+const SHORT_FAULT_US: u64 = 2_200_000;
+
+/// What a probe has seen of its server.
+#[derive(Clone, Copy, Debug)]
+pub enum Observation {
+    /// A new session is established.
+    Connected {
+        /// The session's id.
+        session: SessionId,
+        /// The negotiated timeout.
+        timeout_ms: i32,
+    },
+    /// A write to the root has succeeded.
+    Written {
+        /// When it was sent.
+        sent_us: u64,
+        /// Its transaction.
+        zxid: Zxid,
+    },
+    /// The root is watched from this zxid on.
+    WatchSet(Zxid),
+    /// The watch has fired for this transaction.
+    Notified(Zxid),
+    /// The watcher's connection has ended.
+    WatchLost,
+}
+
+#[derive(Clone, Debug)]
+struct Watch {
+    since_us: u64,
+    notified: Zxid,
+    /// The acknowledged writes whose event is missing, each with the time of its reply.
+    missing: BTreeMap<Zxid, u64>,
+}
+
+/// What the probes of one server have seen.
+#[derive(Clone, Debug, Default)]
+struct Service {
+    /// When the last successful write was sent, and when it was answered.
+    sent_us: u64,
+    written_us: u64,
+    watch: Option<Watch>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct ProbeSession {
+    server: usize,
+    timeout_us: u64,
+    connected_us: u64,
+    /// When its server last read from it.
+    heard_us: u64,
+}
+
+pub(crate) struct ProgressChecker {
+    members: MemberList,
+    ticks: Ticks,
+    has_observer_masters: bool,
+    health: Health,
+    quorums: Vec<Vec<usize>>,
+    changed_us: u64,
+    /// When there was last no fault.
+    faultless_us: u64,
+    is_outage: bool,
+    /// The last election or change of health in an outage.
+    disrupted_us: Option<u64>,
+    /// The leader of the newest epoch, and when it was established.
+    leader: Option<(usize, u64)>,
+    services: Vec<Service>,
+    sessions: BTreeMap<SessionId, ProbeSession>,
+}
+
+impl ProgressChecker {
+    pub(crate) fn new(members: MemberList, ticks: Ticks, has_observer_masters: bool) -> Self {
+        ProgressChecker {
+            ticks,
+            has_observer_masters,
+            health: Health::default(),
+            quorums: Health::default().quorums(&members),
+            changed_us: 0,
+            faultless_us: 0,
+            is_outage: false,
+            disrupted_us: None,
+            leader: None,
+            services: vec![Service::default(); members.members.len()],
+            sessions: BTreeMap::new(),
+            members,
+        }
+    }
+
+    pub(crate) fn on_leader(&mut self, server: usize, now_us: u64) {
+        self.leader = Some((server, now_us));
+    }
+
+    pub(crate) fn on_contact(&mut self, session: SessionId, now_us: u64) {
+        self.sessions.entry(session).and_modify(|it| it.heard_us = now_us);
+    }
+
+    pub(crate) fn on_health(&mut self, health: Health, now_us: u64) {
+        if health != self.health {
+            self.quorums = health.quorums(&self.members);
+            (self.health, self.changed_us) = (health, now_us);
+        }
+        self.is_outage |=
+            !self.health.stopped.is_empty() || now_us > self.faultless_us + SHORT_FAULT_US;
+        if self.is_outage {
+            self.disrupted_us = Some(self.changed_us.max(self.leader.map_or(0, |it| it.1)));
+        }
+        if !self.health.has_faults() {
+            self.faultless_us = now_us;
+            // The election that ends an outage belongs to it.
+            self.is_outage &= now_us < self.changed_us + WRITE_GAP_US;
+        }
+    }
+
+    pub(crate) fn observe(
+        &mut self,
+        server: usize,
+        observation: Observation,
+        now_us: u64,
+    ) -> Result<(), Violation> {
+        let service = &mut self.services[server];
+        match observation {
+            Observation::Connected { session, timeout_ms } => {
+                let timeout_us = u64::from(timeout_ms.unsigned_abs()) * 1000;
+                let new =
+                    ProbeSession { server, timeout_us, connected_us: now_us, heard_us: now_us };
+                self.sessions.insert(session, new);
+            }
+            Observation::Written { sent_us, zxid } => {
+                (service.sent_us, service.written_us) = (sent_us, now_us);
+                if let Some(watch) = service.watch.as_mut().filter(|it| it.notified < zxid) {
+                    watch.missing.insert(zxid, now_us);
+                }
+            }
+            Observation::WatchSet(notified) => {
+                service.watch =
+                    Some(Watch { since_us: now_us, notified, missing: BTreeMap::new() });
+            }
+            Observation::Notified(zxid) => {
+                let watch = service.watch.as_mut().expect("an event follows its watch");
+                watch.notified = zxid;
+                watch.missing.remove(&zxid);
+            }
+            Observation::WatchLost => {
+                let is_undisturbed = |watch: Watch| {
+                    !self.health.has_faults() && watch.since_us > self.changed_us + WRITE_GAP_US
+                };
+                if service.watch.take().is_some_and(is_undisturbed) {
+                    let what = "has lost its watcher without a fault".into();
+                    return Err(Violation::new("late-event", what));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks all deadlines. `has_session` looks into the tree of a server.
+    pub(crate) fn check(
+        &mut self,
+        now_us: u64,
+        has_session: impl Fn(usize, SessionId) -> bool,
+    ) -> Result<(), Violation> {
+        self.check_writes(now_us)?;
+        self.check_events(now_us)?;
+        self.check_expiry(now_us, has_session)
+    }
+
+    /// True if the server is in a healthy, connected quorum with the leader. An observer's master
+    /// may be any member, so all of them must be healthy.
+    fn must_serve(&self, server: usize) -> bool {
+        let Some((leader, _)) = self.leader else { return false };
+        let has_master = self.has_observer_masters && !self.members.is_voter(server);
+        !(has_master && self.health.has_faults())
+            && self.quorums.iter().any(|it| it.contains(&server) && it.contains(&leader))
+    }
+
+    fn check_writes(&self, now_us: u64) -> Result<(), Violation> {
+        let is_old = |at_us: u64| at_us.max(self.changed_us) + WRITE_GAP_US < now_us;
+        let is_late = |server: &usize| is_old(self.services[*server].written_us);
+        let is_settled = self.leader.is_some_and(|(_, since_us)| is_old(since_us));
+        let mut late = (0..self.services.len()).filter(is_late);
+        let who = if let Some(quorum) = self.quorums.iter().find(|it| it.iter().all(is_late)) {
+            format!("the quorum {quorum:?}")
+        } else if let Some(server) = late.find(|it| is_settled && self.must_serve(*it)) {
+            format!("server {server}")
+        } else {
+            return Ok(());
+        };
+        let what = format!("{who} has taken no write for {WRITE_GAP_US} us, in {:?}", self.health);
+        Err(Violation::new("late-write", what))
+    }
+
+    fn check_events(&self, now_us: u64) -> Result<(), Violation> {
+        for (server, service) in self.services.iter().enumerate() {
+            if let Some(watch) = &service.watch
+                && let Some((zxid, at_us)) = watch.missing.first_key_value()
+                && self.changed_us.max(*at_us) + EVENT_DELAY_US < now_us
+                && self.must_serve(server)
+            {
+                let what =
+                    format!("server {server} answered {zxid} at {at_us} us, and has sent no event");
+                return Err(Violation::new("late-event", what));
+            }
+        }
+        Ok(())
+    }
+
+    fn expiry_deadline_us(&self, session: &ProbeSession) -> u64 {
+        let us = |ms: i64| ms.unsigned_abs() * 1000;
+        let is_affected =
+            |at_us: &u64| session.connected_us <= *at_us || !self.must_serve(session.server);
+        let from_us = match self.disrupted_us.filter(is_affected) {
+            Some(at_us) => at_us.max(session.heard_us) + us(self.ticks.sync_ms),
+            None => session.heard_us,
+        };
+        from_us + session.timeout_us + 2 * us(self.ticks.tick_ms)
+    }
+
+    /// An expiry is late once the leader has committed a write that was sent after its deadline. A
+    /// fault that has just begun may become an outage, and a member that returns must rejoin first.
+    fn check_expiry(
+        &mut self,
+        now_us: u64,
+        has_session: impl Fn(usize, SessionId) -> bool,
+    ) -> Result<(), Violation> {
+        let Some((leader, _)) = self.leader else { return Ok(()) };
+        let sent_us = self.services[leader].sent_us;
+        if sent_us <= self.changed_us + SHORT_FAULT_US {
+            return Ok(());
+        }
+        self.sessions.retain(|id, it| it.connected_us > sent_us || has_session(leader, *id));
+        match self.sessions.iter().find(|(_, it)| self.expiry_deadline_us(it) < sent_us) {
+            Some((id, session)) => {
+                let what = format!("{id} has not expired at {now_us} us: {session:?}");
+                Err(Violation::new("late-expiry", what))
+            }
+            None => Ok(()),
+        }
+    }
+}
