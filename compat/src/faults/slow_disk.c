@@ -4,6 +4,7 @@
 
 static int slowly(long call, int file) {
     usleep(DELAY_US);
+    if (access(SLOW_FILE, F_OK) == 0) sleep(2);
     while (access(STALL_FILE, F_OK) == 0) usleep(10000);
     return syscall(call, file);
 }

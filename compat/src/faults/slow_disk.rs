@@ -9,8 +9,11 @@ use crate::Settings;
 /// No fsync returns while a file of this name is in the server's [folder](Settings::folder).
 pub const STALL_FILE: &str = "fsync.stalled";
 
+/// Each fsync takes two seconds more while a file of this name is in the server's folder.
+pub const SLOW_FILE: &str = "fsync.slow";
+
 /// Adds `delay_us` microseconds to every fsync and fdatasync of the server, and enables
-/// [`STALL_FILE`].
+/// [`STALL_FILE`] and [`SLOW_FILE`].
 ///
 /// # Panics
 /// Panics if the library cannot be compiled.
@@ -20,6 +23,7 @@ pub fn with_fsync_delay(mut settings: Settings, delay_us: u32) -> Settings {
     let mut cc = Command::new("cc");
     cc.args(["-shared", "-fPIC", &format!("-DDELAY_US={delay_us}"), "-o"]).arg(&library);
     cc.arg(format!("-DSTALL_FILE=\"{STALL_FILE}\""));
+    cc.arg(format!("-DSLOW_FILE=\"{SLOW_FILE}\""));
     cc.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/src/faults/slow_disk.c"));
     let made = fs::create_dir_all(&settings.folder).and_then(|()| cc.status());
     assert!(made.as_ref().is_ok_and(|status| status.success()), "{cc:?}: {made:?}");

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -149,6 +149,32 @@ impl Connection {
             Err(error) if !is_disconnect(error.kind()) => Err(error).context("sending"),
             _ => Ok(()),
         }
+    }
+
+    /// Closes the connection in both directions.
+    pub fn shutdown(&self) {
+        // The server may have closed it already.
+        let _ = self.stream.shutdown(Shutdown::Both);
+    }
+
+    /// Waits until the server sends or disconnects. Returns false if `deadline` comes first.
+    ///
+    /// # Errors
+    /// Returns an error if the socket rejects a timeout.
+    pub fn wait_for_input(&mut self, deadline: Instant) -> Result<bool> {
+        // The kernel rounds a long socket timeout up by as much as an eighth.
+        const SLICE: Duration = Duration::from_millis(100);
+        let mut has_input = self.consumed < self.inbox.len();
+        while !has_input {
+            let left = deadline.saturating_duration_since(Instant::now());
+            if left.is_zero() {
+                break;
+            }
+            self.stream.set_read_timeout(Some(left.min(SLICE)))?;
+            has_input = self.stream.peek(&mut [0]).err().is_none_or(|it| is_disconnect(it.kind()));
+        }
+        self.stream.set_read_timeout(Some(self.timeout))?;
+        Ok(has_input)
     }
 
     /// Returns the next message, or `None` if the server has disconnected.

@@ -137,6 +137,15 @@ pub fn ticks() -> Result<(u64, u64)> {
     Ok((cpu.steal.unwrap_or(0), cpu.user + cpu.nice + cpu.system + cpu.idle + optional))
 }
 
+/// Returns the share of CPU time that the host has stolen since [`ticks`] returned `before`.
+///
+/// # Errors
+/// Returns an error if the kernel does not report it.
+pub fn stolen_since(before: (u64, u64)) -> Result<f64> {
+    let after = ticks()?;
+    Ok((after.0 - before.0) as f64 / (after.1 - before.1).max(1) as f64)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -12,11 +12,13 @@ mod subject;
 // The results.
 mod machine;
 mod record;
+mod recorder;
 mod summary;
 mod targets;
 
 // Measuring and publishing.
 mod clients;
+mod gray;
 mod page;
 mod plan;
 mod workloads;
@@ -81,6 +83,13 @@ struct Arguments {
     /// only when they are named.
     #[arg(long, group = "section")]
     failover: bool,
+    /// Measure only partial faults of processes, disks and links, and publish only that section.
+    /// With ids, measure only those faults, and publish nothing.
+    #[arg(long, group = "section", num_args = 0.., value_name = "ID")]
+    gray_failures: Option<Vec<String>>,
+    /// Run one gray failure as the router of a new network. The program passes this to itself.
+    #[arg(long, hide = true, exclusive = true)]
+    gray_trial: Option<String>,
     /// Run one trial as the router of a new network. The program passes this to itself.
     #[arg(long, hide = true, exclusive = true)]
     isolated: Option<String>,
@@ -94,6 +103,7 @@ impl Arguments {
             (self.tls, Section::Tls),
             (self.operations, Section::Operations),
             (self.failover, Section::Failover),
+            (self.gray_failures.is_some(), Section::GrayFailures),
         ];
         flags.into_iter().find_map(|(is_set, section)| is_set.then_some(section))
     }
@@ -115,13 +125,11 @@ fn run() -> Result<()> {
     if let Some(trial) = &arguments.isolated {
         return workloads::trials::run_isolated(trial);
     }
+    if let Some(trial) = &arguments.gray_trial {
+        return gray::run_trial(trial);
+    }
     if arguments.list {
-        for row in ROWS {
-            println!(
-                "{:<16} {} ({}; {} rounds)",
-                row.id, row.title, row.setup.name, row.setup.rounds
-            );
-        }
+        list_rows();
         return Ok(());
     }
     let section = arguments.section();
@@ -132,6 +140,14 @@ fn run() -> Result<()> {
         fetch()?;
         build()?;
         return clients::compare();
+    }
+    let gray_rounds = arguments.rounds.unwrap_or(1);
+    if let Some(ids) = &arguments.gray_failures {
+        let scenarios = gray::select(ids)?;
+        fetch()?;
+        build()?;
+        gray::run(&scenarios, gray_rounds, arguments.smoke)?;
+        return if ids.is_empty() && !arguments.smoke { publish(section) } else { Ok(()) };
     }
     let is_published = arguments.rows.is_empty() && !arguments.targets;
     let rows = match section {
@@ -160,7 +176,19 @@ fn run() -> Result<()> {
         return plan.smoke();
     }
     plan.run()?;
+    if is_published && section.is_none() {
+        gray::run(&gray::select(&[])?, gray_rounds, false)?;
+    }
     if is_published { publish(section) } else { Ok(()) }
+}
+
+fn list_rows() {
+    for row in ROWS {
+        println!("{:<16} {} ({}; {} rounds)", row.id, row.title, row.setup.name, row.setup.rounds);
+    }
+    for scenario in gray::SCENARIOS {
+        println!("--gray-failures {:<20} {}", scenario.id, scenario.title);
+    }
 }
 
 fn build() -> Result<()> {

@@ -1,14 +1,14 @@
 //! Runs the selected rows round by round, and records the results.
 
 use std::path::PathBuf;
-use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::workspace::{self, git};
+use compat::workspace;
 use tempfile::TempDir;
 
-use crate::machine::{self, Disk, Machine};
-use crate::record::{self, Measurements, Record, RecordStore};
+use crate::machine;
+use crate::record::{Measurements, Record};
+use crate::recorder::Recorder;
 use crate::row::{Row, Section, Setup, Work};
 use crate::rows::ROWS;
 use crate::subject::Subject;
@@ -53,15 +53,7 @@ impl Plan {
     /// Returns an error if a server or the tool fails. Earlier measurements remain recorded.
     pub fn run(&self) -> Result<()> {
         let scratch = tempfile::tempdir_in(scratch()?)?;
-        let mut bench = Bench {
-            store: RecordStore::open(record::path())?,
-            commit: measured_commit()?,
-            day: today()?,
-            machine: Machine::current()?,
-            disk: Disk::measure(scratch.path())?,
-            scratch,
-        };
-        println!("{}; {}", bench.machine.cpu, bench.machine.system);
+        let mut bench = Bench { recorder: Recorder::open(scratch.path())?, scratch };
         let mut summaries = Vec::new();
         for (setup, rows) in self.setups()? {
             for round in 0..self.rounds.unwrap_or(setup.rounds) {
@@ -70,7 +62,9 @@ impl Plan {
                 }
             }
             for row in rows {
-                summaries.extend(row.metrics.iter().map(|it| Summary::of(row, *it, &bench.store)));
+                summaries.extend(
+                    row.metrics.iter().map(|it| Summary::of(row, *it, &bench.recorder.store)),
+                );
             }
         }
         for group in summaries.chunk_by(|a, b| a.row.setup.section == b.row.setup.section) {
@@ -112,11 +106,7 @@ impl Row {
 
 /// A run that records what it measures.
 struct Bench {
-    store: RecordStore,
-    commit: String,
-    day: String,
-    machine: Machine,
-    disk: Disk,
+    recorder: Recorder,
     /// Holds all files that the servers write. Removed when the run ends.
     scratch: TempDir,
 }
@@ -130,11 +120,10 @@ impl Bench {
         subject: Subject,
         round: u32,
     ) -> Result<()> {
-        let at = (self.commit.as_str(), &self.machine);
         let rows: Vec<&Row> = rows
             .iter()
             .filter(|row| row.is_for(subject))
-            .filter(|row| !self.store.has(row.id, subject, round, at))
+            .filter(|row| !self.recorder.has(row.id, subject, round))
             .copied()
             .collect();
         if rows.is_empty() {
@@ -153,8 +142,7 @@ impl Bench {
                 Ok(fixture) => fixture.work(&row.work),
                 Err(error) => Err(anyhow::anyhow!("{error:#}")),
             };
-            let after = machine::ticks()?;
-            let stolen = (after.0 - before.0) as f64 / (after.1 - before.1).max(1) as f64;
+            let stolen = machine::stolen_since(before)?;
             // A failure of Apache ZooKeeper or etcd is recorded as a result. Any other failure
             // aborts the run.
             let (figures, failure) = match found {
@@ -174,19 +162,9 @@ impl Bench {
                 round + 1,
                 format_figures(row, &figures)
             );
-            self.store.add(Record {
-                row: row.id.into(),
-                subject,
-                version: (subject == Subject::Etcd).then(etcd::version).transpose()?,
-                round,
-                commit: self.commit.clone(),
-                day: self.day.clone(),
-                machine: self.machine.clone(),
-                disk: self.disk,
-                stolen,
-                figures,
-                failure,
-            })?;
+            let version = (subject == Subject::Etcd).then(etcd::version).transpose()?;
+            let record = self.recorder.new_record(row.id, subject, round);
+            self.recorder.store.add(Record { version, stolen, figures, failure, ..record })?;
         }
         Ok(())
     }
@@ -205,47 +183,6 @@ fn first_line(text: &str) -> String {
     text.lines().next().unwrap_or_default().to_owned()
 }
 
-/// Returns the commit in the output of `rookeeper --version`.
-fn commit_in(version: &str) -> Result<&str> {
-    let commit = version.split(',').next().and_then(|it| it.trim_end().rsplit('-').next());
-    let commit = commit.filter(|it| it.len() >= 7 && it.chars().all(|it| it.is_ascii_hexdigit()));
-    commit.with_context(|| {
-        format!("results are recorded by commit; the binary is not a clean build of one: {version}")
-    })
-}
-
-/// Returns the commit of `$ROOKEEPER_BIN`, or else the last commit that changed the measured code.
-/// Fails if that code has uncommitted changes.
-fn measured_commit() -> Result<String> {
-    if let Some(binary) = std::env::var_os(workspace::BIN) {
-        let output = Command::new(binary).arg("--version").output().context(workspace::BIN)?;
-        return Ok(commit_in(&String::from_utf8_lossy(&output.stdout))?.to_owned());
-    }
-    // The workspace manifest and lock file are omitted, because most of their changes concern
-    // tests and tools.
-    const MEASURED: &[&str] = &[
-        "crates",
-        "rust-toolchain.toml",
-        ".cargo",
-        ":(exclude)crates/fuzz",
-        ":(exclude)crates/measure",
-        ":(exclude)crates/sim",
-        ":(exclude,glob)crates/**/tests/**",
-    ];
-    let changed = git(&[&["status", "--porcelain", "--"], MEASURED].concat())?;
-    ensure!(
-        changed.is_empty(),
-        "results are recorded by commit; commit these changes first:\n{changed}"
-    );
-    git(&[&["log", "-1", "--format=%h", "--abbrev=12", "--"], MEASURED].concat())
-}
-
-/// Returns the date, formatted like `2026-01-31`.
-fn today() -> Result<String> {
-    let output = Command::new("date").arg("+%F").output().context("failed to run date")?;
-    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
-}
-
 /// Returns the directory for server data. It is on the repository's disk, which `/tmp` may not be.
 fn scratch() -> Result<PathBuf> {
     let folder = workspace::cache().join("bench");
@@ -256,16 +193,6 @@ fn scratch() -> Result<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_a_clean_build_has_a_commit() {
-        let version =
-            |label| format!("rookeeper 3.9.5-rookeeper.0.1.0-{label}, built on 2026-01-31");
-        assert_eq!(commit_in(&version("f765fa5344a8")).unwrap(), "f765fa5344a8");
-        for label in ["f765fa5344a8.dirty", "f765fa5344a8.mutants", "unknown"] {
-            assert!(commit_in(&version(label)).is_err(), "{label}");
-        }
-    }
 
     #[test]
     fn rows_are_chosen_by_id() {

@@ -59,6 +59,8 @@ pub enum Section {
     Operations,
     /// Leader faults, beside etcd. Each of its rows is a [`Trial`].
     Failover,
+    /// Partial faults. Its rows are the scenarios of [`crate::gray`].
+    GrayFailures,
 }
 
 impl Setup {

@@ -149,6 +149,7 @@ pub fn table(section: Section, summaries: &[Summary]) -> String {
         Section::Main | Section::Applications | Section::Tls => {
             (&["Apache ZooKeeper", "Rookeeper", "ratio", "null server"], Summary::comparison_cells)
         }
+        Section::GrayFailures => unreachable!("no setup belongs to this section"),
         Section::Operations => (&["without", "with", "change"], Summary::overhead_cells),
         Section::Etcd | Section::Failover => {
             (&["Apache ZooKeeper", "etcd", "Rookeeper", "ratio"], Summary::cells_with_etcd)

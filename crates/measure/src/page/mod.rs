@@ -130,9 +130,10 @@ pub fn write_section(docs: &Path, section: Section, store: &RecordStore) -> Resu
 fn fill(template: &str, section: Section, summaries: &[Summary]) -> String {
     let text = template.replace("{table}", &summary::table(section, summaries));
     let records = summaries.iter().flat_map(|summary| &summary.records);
-    let etcd = records.filter(|it| it.subject == Etcd).filter_map(|it| it.version.as_deref());
+    let etcd =
+        records.clone().filter(|it| it.subject == Etcd).filter_map(|it| it.version.as_deref());
     let etcd = Vec::from_iter(BTreeSet::from_iter(etcd)).join(" and ");
-    text.replace("{hardware}", &hardware(summaries)).replace("{etcd}", &etcd)
+    text.replace("{hardware}", &hardware(records)).replace("{etcd}", &etcd)
 }
 
 fn ensure_measured(summaries: &[Summary]) -> Result<()> {
@@ -165,9 +166,9 @@ fn is_measured(summary: &Summary) -> bool {
 }
 
 /// Lists each machine, with the commits that were measured on it and the conditions meanwhile.
-fn hardware(summaries: &[Summary]) -> String {
+fn hardware<'a>(records: impl IntoIterator<Item = &'a Record>) -> String {
     let mut machines = BTreeMap::<_, Vec<&Record>>::new();
-    for record in summaries.iter().flat_map(|summary| &summary.records) {
+    for record in records {
         machines.entry(&record.machine).or_default().push(record);
     }
     let lines = machines.iter().map(|(machine, records)| {
@@ -196,6 +197,7 @@ fn hardware(summaries: &[Summary]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::gray::SCENARIOS;
     use crate::record::BASELINE;
 
     /// Records three rounds of all rows whose id does not end in `skipped`, with Rookeeper's values
@@ -322,6 +324,29 @@ mod tests {
         write_section(docs, Section::Failover, &store(complete.path(), "")).unwrap();
         assert!(write_section(docs, Section::Failover, &short).is_err());
         assert!(read_page(docs).contains("snapshots of all members"));
+    }
+
+    #[test]
+    fn the_gray_failure_section_shows_the_newest_run_unless_it_failed() {
+        let docs = tempfile::tempdir().unwrap();
+        let (docs, mut store) = (docs.path(), store(docs.path(), ""));
+        for (round, value) in [(0, 9.0), (1, 9.0), (0, 1.0)] {
+            for (row, subject) in
+                SCENARIOS.iter().flat_map(|it| [(it.id, Java), (it.id, Rookeeper)])
+            {
+                let figures = [("reconnect_s".into(), value)].into();
+                store
+                    .add(Record { subject, figures, ..Record::example(row, round, "abc") })
+                    .unwrap();
+            }
+        }
+        write(docs, &store).unwrap();
+        let page = read_page(docs);
+        assert!(page.contains("| 1.00 / 1.00 |") && page.contains("Rounds per row: 1."), "{page}");
+        let failure = Some("no leader".into());
+        store.add(Record { failure, ..Record::example("latch", 0, "abc") }).unwrap();
+        assert!(write_section(docs, Section::GrayFailures, &store).is_err());
+        assert_eq!(read_page(docs), page);
     }
 
     #[test]

@@ -1,8 +1,11 @@
 //! The sections after the main table. Each can be measured and published by itself.
 
+use std::collections::BTreeSet;
+
 use anyhow::Result;
 
-use super::{ensure_measured, fill, summarize};
+use super::{ensure_measured, fill, hardware, summarize};
+use crate::gray::{self, SCENARIOS};
 use crate::record::RecordStore;
 use crate::row::{Row, Section};
 use crate::rows::ROWS;
@@ -15,6 +18,7 @@ const TEMPLATES: &[(Section, &str)] = &[
     (Section::Tls, include_str!("tls.md")),
     (Section::Operations, include_str!("operations.md")),
     (Section::Failover, include_str!("failover.md")),
+    (Section::GrayFailures, include_str!("gray-failures.md")),
 ];
 
 /// The figures of the TLS section. The other sections show all metrics of their rows.
@@ -49,22 +53,34 @@ pub(super) fn render(old_page: &str, rewritten: &[Section], store: &RecordStore)
     let mut text = String::new();
     for &(section, template) in TEMPLATES {
         let old = old_sections.iter().find(|it| it.0 == section).map_or("", |it| it.1);
-        if rewritten.contains(&section) {
+        if !rewritten.contains(&section) {
+            text += old;
+        } else if section == Section::GrayFailures {
+            text += &format!("\n{}", fill_gray_failures(template, store)?);
+        } else {
             let summaries = summaries(section, old, store)?;
             ensure_measured(&summaries)?;
             text += &format!("\n{}", fill(template, section, &summaries));
-        } else {
-            text += old;
         }
     }
     Ok(text)
+}
+
+fn fill_gray_failures(template: &str, store: &RecordStore) -> Result<String> {
+    let (tables, records) = gray::recorded_tables(store)?;
+    let rounds = records.chunk_by(|a, b| a.subject == b.subject).map(|it| it.len().to_string());
+    let rounds = Vec::from_iter(BTreeSet::from_iter(rounds)).join(" or ");
+    let text = template.replace("{table}", &tables).replace("{rounds}", &rounds);
+    Ok(text.replace("{hardware}", &hardware(records)))
 }
 
 /// Returns the sections that are on `old_page` or have records.
 pub(super) fn present(old_page: &str, store: &RecordStore) -> Vec<Section> {
     let recorded = ROWS.iter().filter(|row| !store.newest(row.id).is_empty());
     let published = split(old_page).1.into_iter().map(|(section, _)| section);
-    published.chain(recorded.map(|row| row.setup.section)).collect()
+    let has_gray = SCENARIOS.iter().any(|it| !store.newest(it.id).is_empty());
+    let gray = has_gray.then_some(Section::GrayFailures);
+    published.chain(recorded.map(|row| row.setup.section)).chain(gray).collect()
 }
 
 /// Returns the ids of the rows in the sections that are [`present`].

@@ -1,0 +1,110 @@
+//! The gray failure section: partial faults of processes, disks and links, as clients see them.
+//!
+//! A trial mostly waits, so these rows run in parallel [`waves`] instead of a [`crate::plan::Plan`].
+
+// What is measured.
+mod figure;
+mod scenario;
+mod scenarios;
+
+// One trial.
+mod client;
+mod faults;
+mod load;
+mod probes;
+mod timeline;
+mod trial;
+
+// The whole section.
+mod table;
+mod waves;
+
+use std::fs;
+
+use anyhow::{Context, Result, ensure};
+use compat::workspace;
+
+use self::scenario::Scenario;
+pub use self::scenarios::SCENARIOS;
+use self::table::Outcome;
+pub use self::trial::run_trial;
+use crate::machine;
+use crate::record::{Record, RecordStore};
+use crate::recorder::Recorder;
+use crate::subject::Subject;
+
+const SUBJECTS: &[Subject] = &[Subject::Java, Subject::Rookeeper];
+
+fn find_scenario(id: &str) -> Result<&'static Scenario> {
+    let found = SCENARIOS.iter().find(|it| it.id == id);
+    found.with_context(|| format!("unknown gray failure {id}; --list shows all rows"))
+}
+
+/// Returns the scenarios with these ids, or all if there is no id.
+///
+/// # Errors
+/// Returns an error if an id is unknown.
+pub fn select(ids: &[String]) -> Result<Vec<&'static Scenario>> {
+    ids.iter().try_for_each(|id| find_scenario(id).map(drop))?;
+    Ok(SCENARIOS.iter().filter(|it| ids.is_empty() || ids.iter().any(|id| id == it.id)).collect())
+}
+
+/// Measures scenarios and prints their figures. A smoke run omits Apache ZooKeeper, and records
+/// nothing.
+///
+/// # Errors
+/// Returns an error if a trial fails, after the others have run.
+pub fn run(scenarios: &[&'static Scenario], rounds: u32, is_smoke: bool) -> Result<()> {
+    let logs = workspace::target().join("bench/gray-failures");
+    fs::create_dir_all(&logs)?;
+    let mut recorder = (!is_smoke).then(|| Recorder::open(&logs)).transpose()?;
+    let waves = waves::plan(scenarios, if is_smoke { &[Subject::Rookeeper] } else { SUBJECTS });
+    let (mut outcomes, mut failures) = (Vec::new(), Vec::new());
+    for (round, wave) in (0..rounds).flat_map(|round| waves.iter().map(move |it| (round, it))) {
+        let before = machine::ticks()?;
+        let results = waves::run(wave, &logs.join(format!("round-{}", round + 1)))?;
+        let stolen = machine::stolen_since(before)?;
+        for (&(scenario, subject), result) in wave.iter().zip(results) {
+            let failure = result.as_ref().err().map(|error| format!("{error:#}"));
+            let figures = result.unwrap_or_default();
+            let shown = failure.clone().unwrap_or_else(|| format!("{figures:.2?}"));
+            println!("{:<20} {:<18} round {} {shown}", scenario.id, subject.title(), round + 1);
+            failures.extend(failure.clone());
+            if let Some(recorder) = &mut recorder {
+                let record = recorder.new_record(scenario.id, subject, round);
+                recorder.store.add(Record {
+                    stolen,
+                    figures: figures.clone(),
+                    failure,
+                    ..record
+                })?;
+            }
+            outcomes.push(Outcome { scenario: scenario.id, subject, figures });
+        }
+    }
+    println!("\nApache ZooKeeper / Rookeeper, in seconds; (!) is more than 1 s worse.\n");
+    println!("{}\nThe logs are in {}.", table::tables(&outcomes), logs.display());
+    ensure!(failures.is_empty(), "{}", failures.join("\n"));
+    Ok(())
+}
+
+/// Returns the tables of each scenario's newest run, and the records behind them.
+///
+/// # Errors
+/// Returns an error if a scenario has no records, or its newest run has failed.
+pub fn recorded_tables(store: &RecordStore) -> Result<(String, Vec<&Record>)> {
+    let (mut outcomes, mut all) = (Vec::new(), Vec::new());
+    for (id, subject) in SCENARIOS.iter().flat_map(|it| SUBJECTS.iter().map(|s| (it.id, *s))) {
+        let mut records = store.newest(id);
+        records.retain(|it| it.subject == subject);
+        records.truncate(records.iter().position(|it| it.round == 0).map_or(0, |first| first + 1));
+        ensure!(
+            !records.is_empty() && records.iter().all(|it| it.failure.is_none()),
+            "the page is unchanged, because a row has no result; run `cargo xtask bench --gray-failures {id}`"
+        );
+        let outcome = |it: &&Record| Outcome { scenario: id, subject, figures: it.figures.clone() };
+        outcomes.extend(records.iter().map(outcome));
+        all.extend(records);
+    }
+    Ok((table::tables(&outcomes), all))
+}
