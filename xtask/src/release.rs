@@ -49,7 +49,8 @@ fn check_semver_against(commit: &str) -> Result<()> {
     Ok(())
 }
 
-/// Upgrades an ensemble of each release one member at a time under load, and downgrades it.
+/// Upgrades an ensemble of each release one member at a time under load, and downgrades it. A
+/// second pass kills and pauses members in each mixed state.
 ///
 /// The old binary is built from git history, unless `old_binary` is that of the release `only`.
 /// The new one is a release build of the checkout unless `ROOKEEPER_BIN` names it.
@@ -101,7 +102,7 @@ fn build_old_binary(commit: &str) -> Result<PathBuf> {
     Ok(binary)
 }
 
-/// Builds `compat/examples/upgrade.rs` and returns the path of the program.
+/// Builds `compat/examples/upgrade` and returns the path of the program.
 fn build_upgrade_driver() -> Result<PathBuf> {
     let mut build = cargo::command("build --quiet --package compat --example upgrade");
     build.arg("--message-format=json-render-diagnostics");

@@ -1,6 +1,10 @@
-//! Upgrades a three-member ensemble one member at a time under load, and downgrades it again.
+//! Upgrades a three-member ensemble one member at a time under load, and downgrades it again. A
+//! second pass does so with kills and pauses in each mixed state.
 //!
 //! `cargo xtask release-check upgrade` builds both binaries and runs this program.
+
+mod faults;
+mod sessions;
 
 use std::path::PathBuf;
 use std::time::Instant;
@@ -12,6 +16,9 @@ use compat::availability_probe::AvailabilityProbe;
 use compat::ensemble::Ensemble;
 use compat::load::{BurstEnd, Load};
 use compat::workspace;
+
+use crate::faults::Fault;
+use crate::sessions::IdleSessions;
 
 const MEMBERS: usize = 3;
 const WORKERS: u64 = 4;
@@ -36,19 +43,52 @@ fn main() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = Ensemble::start(&vec![old.clone(); MEMBERS], folder.path())?;
     let mut load = Load::new(ensemble.addr(0), WORKERS, seed)?;
+    let sessions = IdleSessions::open(&ensemble.addrs())?;
+    let steps = [("upgrade", &new), ("downgrade", &old)];
     let probe =
         AvailabilityProbe::start((0..MEMBERS).map(|member| ensemble.addr(member)).collect());
-    for (step, kind) in [("upgrade", &new), ("downgrade", &old)] {
+    for (step, kind) in steps {
         // Followers go first, as in production, so that the leader changes only once.
         for member in ensemble.leader_first()?.into_iter().rev() {
             replace(&mut ensemble, &mut load, member, kind)
                 .with_context(|| format!("{step} of server {} to {kind}", member + 1))?;
         }
+        sessions.assert_alive()?;
         let pause_ms = probe.longest_pause(Instant::now())?.as_millis();
         println!("{step} complete; longest time without a write: {pause_ms} ms");
     }
-    println!("{} acknowledged writes, none lost", load.successes());
+    drop(probe);
+    for (step, kind) in steps {
+        replace_all_under_faults(&mut ensemble, &mut load, &sessions, kind)
+            .with_context(|| format!("{step} under faults\n{}", ensemble.logs()))?;
+        println!("{step} under faults complete");
+    }
+    println!("{} acknowledged writes, none lost or doubled; no session lost", load.successes());
     Ok(())
+}
+
+/// Restarts each member as `kind`. In each mixed state, injects every fault under a leader of each
+/// version, with the clients at a follower of the other version.
+fn replace_all_under_faults(
+    ensemble: &mut Ensemble,
+    load: &mut Load,
+    sessions: &IdleSessions,
+    kind: &Kind,
+) -> Result<()> {
+    let last = MEMBERS - 1;
+    for member in 0..last {
+        replace(ensemble, load, member, kind)?;
+        for (leader, follower) in [(member, last), (last, member)] {
+            for fault in Fault::ALL {
+                let version = ensemble.servers[leader].kind();
+                println!("{} of {MEMBERS} replaced, led by {version}: {fault:?}", member + 1);
+                fault.inject(ensemble, load, leader, follower)?;
+                sessions.assert_alive()?;
+            }
+        }
+    }
+    replace(ensemble, load, last, kind)?;
+    sessions.assert_alive()
 }
 
 /// Restarts one member as `kind`, and checks that all members hold every acknowledged write.
