@@ -3,6 +3,7 @@
 // Between servers.
 pub mod network;
 pub mod partitions;
+pub mod port_forwarder;
 pub mod quorum_proxy;
 
 // Between a client and a server.

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use compat::client::{Session, create_body, encoded, watch_body};
 use compat::dynamic::{Change, DynamicEnsemble, Id, TIMEOUT};
+use compat::faults::port_forwarder::PortForwarder;
 use compat::{Kind, ports, wait_until};
 use wire::{CreateMode, ErrorCode, OpCode};
 
@@ -293,4 +294,29 @@ fn an_observer_connects_to_the_leader_if_no_follower_serves_it() -> Result<()> {
     let lines = lines(&ensemble);
     [LEADER, MASTER, OBSERVER].iter().try_for_each(|id| ensemble.launch(*id, &ours, &lines))?;
     wait_for_master(&ensemble, LEADER)
+}
+
+/// The observer dials [`SPARE`]'s host, where a forwarder leads to [`MASTER`].
+#[test]
+fn a_session_moves_to_an_observer_behind_a_port_forwarder() -> Result<()> {
+    let (ours, port, forwarded) = (Kind::rookeeper(), ports::free(1), ports::free(1));
+    let _forwarder = PortForwarder::start(forwarded, format!("127.0.0.{MASTER}:{port}").parse()?)?;
+    let mut ensemble = DynamicEnsemble::new(move |id, settings| {
+        let port = if id == OBSERVER { forwarded } else { port };
+        settings.line(format!("observerMasterPort={port}"))
+    })?;
+    ensemble.launch(LEADER, &ours, &lines(&ensemble))?;
+    // Fast failover is on only once every voter has joined.
+    [MASTER, SPARE, OBSERVER].iter().try_for_each(|id| add(&mut ensemble, *id, &ours))?;
+    wait_for_master(&ensemble, SPARE)?;
+    wait_for_metric(&ensemble, MASTER, "zk_synced_observers", 1)?;
+
+    for from in [LEADER, SPARE, MASTER] {
+        let session = ensemble.session(from)?;
+        ensemble.session(OBSERVER)?.sync("/")?;
+        let moved = session.reconnect(ensemble.addr(OBSERVER));
+        let mut moved = moved.with_context(|| format!("the move from server {from}"))?;
+        moved.create(&format!("/from-{from}"), b"", CreateMode::Ephemeral)?;
+    }
+    Ok(())
 }
