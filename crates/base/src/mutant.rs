@@ -143,6 +143,8 @@ mutants! {
     LeaseIgnored "a member answers a session whose lease has ended"
     LeaseOutlastsSession "a leader expires a session before the client of an unreachable member has given up"
     ElectionRestartsTimeouts "a deposed leader does not hand over the deadlines of its sessions"
+    IdleLeaseEnds "a renewal skips idle connections, so their events wait for the next ping"
+    StallUnnoticed "a member whose disk has stalled takes part in elections like any other"
     WritesRepeatedInEpoch "writes in flight are forwarded again in the same epoch"
     MovesNotLogged "a session's old connection is resumed after the session has moved"
     ClientsOutliveSnapshot "clients stay connected while a snapshot replaces the tree"

@@ -8,7 +8,7 @@
 
 use alloc::vec::Vec;
 
-use base::{Epoch, SessionId, Zxid};
+use base::{Epoch, SessionId, Zxid, mutant};
 use tree::ConnId;
 use wire::{LeaseId, LeaseReply, LeaseRequest, SessionTouch};
 
@@ -168,6 +168,12 @@ impl ServerCore {
         }
         let terms = self.failover.terms();
         for connection in self.connections.iter() {
+            mutant!(
+                IdleLeaseEnds,
+                if connection.state.last_seen_ms(now_ms) < now_ms - 999 {
+                    continue;
+                }
+            );
             if matches!(connection.lease_state(), LeaseState::Leased | LeaseState::Attaching { .. })
             {
                 connection

@@ -19,6 +19,9 @@ use crate::process::Ticks;
 /// The longest time without a write, counted from the last one or from the last change of health.
 const WRITE_GAP_US: u64 = 3_000_000;
 
+/// The most that the failure detector's backoff may add to that.
+const BACKOFF_US_MAX: u64 = 2_400_000;
+
 /// The longest time from the reply to a write until its event.
 const EVENT_DELAY_US: u64 = 500_000;
 
@@ -82,6 +85,8 @@ pub(crate) struct ProgressChecker {
     health: Health,
     quorums: Vec<Vec<usize>>,
     changed_us: u64,
+    /// The largest backoff of any failure detector since then.
+    backoff_us: u64,
     /// When there was last no fault.
     faultless_us: u64,
     is_outage: bool,
@@ -101,6 +106,7 @@ impl ProgressChecker {
             health: Health::default(),
             quorums: Health::default().quorums(&members),
             changed_us: 0,
+            backoff_us: 0,
             faultless_us: 0,
             is_outage: false,
             disrupted_us: None,
@@ -119,11 +125,12 @@ impl ProgressChecker {
         self.sessions.entry(session).and_modify(|it| it.heard_us = now_us);
     }
 
-    pub(crate) fn on_health(&mut self, health: Health, now_us: u64) {
+    pub(crate) fn on_health(&mut self, health: Health, backoff_us: u64, now_us: u64) {
         if health != self.health {
             self.quorums = health.quorums(&self.members);
-            (self.health, self.changed_us) = (health, now_us);
+            (self.health, self.changed_us, self.backoff_us) = (health, now_us, 0);
         }
+        self.backoff_us = backoff_us.clamp(self.backoff_us, BACKOFF_US_MAX);
         self.is_outage |=
             !self.health.stopped.is_empty() || now_us > self.faultless_us + SHORT_FAULT_US;
         if self.is_outage {
@@ -199,7 +206,8 @@ impl ProgressChecker {
     }
 
     fn check_writes(&self, now_us: u64) -> Result<(), Violation> {
-        let is_old = |at_us: u64| at_us.max(self.changed_us) + WRITE_GAP_US < now_us;
+        let gap_us = WRITE_GAP_US + self.backoff_us;
+        let is_old = |at_us: u64| at_us.max(self.changed_us) + gap_us < now_us;
         let is_late = |server: &usize| is_old(self.services[*server].written_us);
         let is_settled = self.leader.is_some_and(|(_, since_us)| is_old(since_us));
         let mut late = (0..self.services.len()).filter(is_late);
@@ -210,7 +218,7 @@ impl ProgressChecker {
         } else {
             return Ok(());
         };
-        let what = format!("{who} has taken no write for {WRITE_GAP_US} us, in {:?}", self.health);
+        let what = format!("{who} has taken no write for {gap_us} us, in {:?}", self.health);
         Err(Violation::new("late-write", what))
     }
 

@@ -34,7 +34,7 @@ pub(crate) use settings::{Capacity, Profile, REAP_INTERVAL_MS, Ticks};
 pub(crate) use shell::{HostEffect, PeerLink};
 use shell::{LearnerConnected, SimShell};
 pub use topology::MembershipMode;
-pub(crate) use topology::{Lists, Topology};
+pub(crate) use topology::{FAILOVER_MS, Lists, Topology};
 
 /// A running server.
 pub(crate) struct Process {

@@ -9,6 +9,9 @@ use node::{LocalSessions, QuorumSettings};
 use super::settings::Ticks;
 use crate::model::members::{Member, MemberList};
 
+/// `rookeeper.failoverTimeout`.
+pub(crate) const FAILOVER_MS: i64 = 600;
+
 /// The time without a leader after which read-only mode begins, as in the server.
 const READ_ONLY_AFTER_MS: i64 = 2000;
 
@@ -115,7 +118,7 @@ impl Topology {
                 tick_ms: ticks.tick_ms,
                 init_ms: ticks.init_ms,
                 sync_ms: ticks.sync_ms,
-                failover_ms: self.has_failover.then_some(600),
+                failover_ms: self.has_failover.then_some(FAILOVER_MS),
                 backoff_ms_max: 1000,
                 election: ElectionTimeouts::default(),
                 epoch_txns_max: self.epoch_txns_max,

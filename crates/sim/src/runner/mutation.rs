@@ -47,6 +47,13 @@ const FAILOVER_MUTANTS: &[Mutant] = &[
     Mutant::SyncBlocksMatch,
 ];
 
+const GRAY_MUTANTS: &[Mutant] = &[
+    Mutant::LeaseOutlastsSession,
+    Mutant::ElectionRestartsTimeouts,
+    Mutant::IdleLeaseEnds,
+    Mutant::StallUnnoticed,
+];
+
 const FILE_MUTANTS: &[Mutant] = &[
     Mutant::FourthLogStarted,
     Mutant::StartSnapshotSkipped,
@@ -83,6 +90,9 @@ pub fn with_mutant<R>(mutant: Mutant, work: impl FnOnce() -> R) -> R {
 pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
     if FAILOVER_MUTANTS.contains(&mutant) {
         return Plan::for_failover(seed);
+    }
+    if GRAY_MUTANTS.contains(&mutant) {
+        return Plan::for_gray_failures(seed);
     }
     let plan = match CLIENT_MUTANTS.iter().find(|(candidate, _)| *candidate == mutant) {
         Some((_, recipe)) => Plan::for_recipe(seed, *recipe),

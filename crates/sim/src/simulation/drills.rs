@@ -13,7 +13,7 @@ use super::peers::id;
 use super::{Event, Simulation};
 use crate::model::partition::PartitionShape;
 use crate::plan::fault::{Drill, Fault};
-use crate::process::{Capacity, Process};
+use crate::process::{Capacity, FAILOVER_MS, Process};
 
 /// The time from the fault to the check. The simulator's timers have a resolution of 50 ms, which
 /// stretches each heartbeat.
@@ -55,7 +55,7 @@ impl Simulation {
     }
 
     pub(super) fn start_drill(&mut self, drill: Drill) {
-        let is_ready = |process: &Process| process.failover_timeout_ms() == Some(600);
+        let is_ready = |process: &Process| process.failover_timeout_ms() == Some(FAILOVER_MS);
         let is_healthy = self.hosts.iter().all(|host| host.process.as_ref().is_some_and(is_ready));
         let Some(leader) = self.newest_leader().filter(|_| is_healthy) else { return };
         let Some(follower) = self.next_candidate(leader.0) else { return };

@@ -8,6 +8,7 @@ use crate::checkers::Violation;
 use crate::model::health::Health;
 use crate::plan::fault::Fault;
 use crate::plan::gray::{GrayFault, Target};
+use crate::process::FAILOVER_MS;
 
 /// The interval between two checks of progress.
 pub(super) const PROGRESS_CHECK_US: u64 = 100_000;
@@ -58,8 +59,11 @@ impl Simulation {
             }),
             blocked: self.peers.blocked(now_us),
         };
+        let timeouts_ms =
+            self.hosts.iter().filter_map(|it| it.process.as_ref()?.failover_timeout_ms());
+        let backoff_us = timeouts_ms.fold(FAILOVER_MS, i64::max).abs_diff(FAILOVER_MS) * 1000;
         if let Some(progress) = &mut self.checker.progress {
-            progress.on_health(health, now_us);
+            progress.on_health(health, backoff_us, now_us);
         }
     }
 

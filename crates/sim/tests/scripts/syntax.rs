@@ -6,7 +6,8 @@ use sim::{ScriptedCluster, ServerConfig};
 
 use crate::command::Words;
 
-const SETTINGS: [&str; 12] = [
+const SETTINGS: [&str; 13] = [
+    "smallQueues",
     "usualTiming",
     "autopurge",
     "members",
@@ -81,6 +82,7 @@ pub fn config(own: usize, words: &[String]) -> ServerConfig {
         has_short_history: switch("shortHistory", false),
         has_autopurge: switch("autopurge", true),
         has_usual_timing: switch("usualTiming", false),
+        has_small_queues: switch("smallQueues", false),
         has_read_only_mode: switch("readOnly", false),
         local_sessions: match args.value("localSessions") {
             Some("upgradable") => LocalSessions::Upgradable,

@@ -28,6 +28,7 @@ impl<P: Clone> Peer<P> {
     /// hangs on a leader's last proposal is known before the pre-vote.
     fn stall_threshold_ms(&self) -> i64 {
         let limit_ms = self.timing.sync_ms.min(self.timing.init_ms).max(1);
+        base::mutant!(StallUnnoticed, return limit_ms);
         let failover_ms = self.timing.failover_ms.filter(|_| self.is_failover_negotiated());
         failover_ms.map_or(limit_ms, |ms| (ms - ms / 6).max(STALL_MS_MIN).min(limit_ms))
     }

@@ -3,7 +3,7 @@
 use node::LocalSessions;
 
 use crate::model::members::{Member, MemberList, Ports};
-use crate::process::{Lists, MembershipMode, Profile, Ticks, Topology};
+use crate::process::{Capacity, Lists, MembershipMode, Profile, Ticks, Topology};
 use crate::simulation::peers::id;
 
 /// The configuration files of a host. Servers are named by index, which is their id minus 1, and
@@ -28,6 +28,8 @@ pub struct ServerConfig {
     pub has_autopurge: bool,
     /// True for `tickTime=2000`, `syncLimit=5` and `initLimit=10`.
     pub has_usual_timing: bool,
+    /// True if a few pending requests cause backpressure.
+    pub has_small_queues: bool,
     /// `readonlymode.enabled`.
     pub has_read_only_mode: bool,
     /// Whether new sessions are local.
@@ -62,7 +64,8 @@ impl ServerConfig {
     pub(super) fn profile(&self) -> Profile {
         let ServerConfig { has_short_history, has_autopurge, .. } = *self;
         let ticks = if self.has_usual_timing { Ticks::USUAL } else { Ticks::SHORT };
-        Profile { has_short_history, has_autopurge, ticks, ..Profile::DEFAULT }
+        let capacity = if self.has_small_queues { Capacity::Small } else { Capacity::Unlimited };
+        Profile { capacity, has_short_history, has_autopurge, ticks, ..Profile::DEFAULT }
     }
 
     /// The topology, with the `stored` lists in place of the configured one.
