@@ -199,10 +199,19 @@ impl ProgressChecker {
     /// True if the server is in a healthy, connected quorum with the leader. An observer's master
     /// may be any member, so all of them must be healthy.
     fn must_serve(&self, server: usize) -> bool {
-        let Some((leader, _)) = self.leader else { return false };
+        let Some((leader, since_us)) = self.leader else { return false };
+        // As in ZooKeeper, a member joins a leader only if a quorum of the others reports it.
+        let has_joined =
+            server == leader || self.services[server].sent_us > since_us.max(self.changed_us);
+        let admits = |quorum: &[usize]| {
+            has_joined || self.members.is_quorum(|it| it != server && quorum.contains(&it))
+        };
         let has_master = self.has_observer_masters && !self.members.is_voter(server);
         !(has_master && self.health.has_faults())
-            && self.quorums.iter().any(|it| it.contains(&server) && it.contains(&leader))
+            && self
+                .quorums
+                .iter()
+                .any(|it| it.contains(&server) && it.contains(&leader) && admits(it))
     }
 
     fn check_writes(&self, now_us: u64) -> Result<(), Violation> {
