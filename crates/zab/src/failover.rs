@@ -196,6 +196,8 @@ pub(crate) struct SilenceTimer {
     pub(crate) ticks: i64,
     /// True from backpressure until the next packet. The leader's silence then means nothing.
     pub(crate) is_unread: bool,
+    /// True if part of a packet has arrived since the timer last fired.
+    pub(crate) is_receiving: bool,
     /// True while the leader reports that it hears no quorum.
     is_isolated: bool,
 }
@@ -205,7 +207,14 @@ impl SilenceTimer {
     pub(crate) fn start(status: FailoverStatus, now_ms: i64) -> Option<SilenceTimer> {
         let (timeout_ms, is_isolated) = (status.timeout_ms.into(), status.is_isolated);
         let due_ms = now_ms + heartbeat_interval_ms(timeout_ms);
-        let timer = SilenceTimer { timeout_ms, due_ms, ticks: 0, is_unread: false, is_isolated };
+        let timer = SilenceTimer {
+            timeout_ms,
+            due_ms,
+            ticks: 0,
+            is_unread: false,
+            is_receiving: false,
+            is_isolated,
+        };
         (timeout_ms > 0).then_some(timer)
     }
 

@@ -134,7 +134,8 @@ impl Leader {
         };
         let interval_ms = heartbeat_interval_ms(heartbeat.base_ms);
         heartbeat.due_ms = ctx.now_ms + interval_ms;
-        if has_quorum(true, self.heard(heartbeat, ctx.now_ms), ctx) {
+        // With a stalled disk, the leader commits only what a quorum of its followers has logged.
+        if has_quorum(!ctx.disk.is_stalled(), self.heard(heartbeat, ctx.now_ms), ctx) {
             heartbeat.unheard_ms = 0;
             ctx.failover.backoff_us -= ctx.failover.backoff_us / BACKOFF_DECAY;
             heartbeat.adapt(ctx.failover.backoff_us, ctx.timing.sync_ms);
@@ -169,7 +170,7 @@ impl Leader {
         let is_heard = self.heard(heartbeat, ctx.now_ms);
         let is_ahead = |voter| matches!(stance(voter), Some(Stance::Moved(it)) if it > self.epoch);
         heartbeat.unheard_ms > 0 && ctx.config.voters().any(is_ahead)
-            || heartbeat.unheard_ms > heartbeat.timeout_ms
+            || heartbeat.unheard_ms > heartbeat.base_ms / 2
                 && !has_quorum(true, &is_heard, ctx)
                 && has_quorum(true, |voter| is_heard(voter) || has_left(voter), ctx)
     }

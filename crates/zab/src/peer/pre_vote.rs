@@ -27,9 +27,11 @@ impl<P: Clone> Peer<P> {
         };
         timer.due_ms = now_ms + heartbeat_interval_ms(timer.timeout_ms);
         timer.ticks += 1;
+        let is_receiving = core::mem::take(&mut timer.is_receiving);
         let (timer, link) = (*timer, *link);
-        if timer.ticks > 1 {
-            // The leader's pings may be unread or delayed, and it must still hear this server.
+        if timer.ticks > 1 && (timer.is_unread || is_receiving) {
+            // The leader's pings are unread or delayed, and it must still hear this server. It must
+            // not count on a server that receives nothing.
             self.effects.push_back(Effect::Send(link.leader, Packet::Pong(0)));
         }
         if link.leader != link.elected {
@@ -68,6 +70,7 @@ impl<P: Clone> Peer<P> {
         {
             // The next tick still sends a ping, because the leader's are not being answered.
             timer.rewind_to(1);
+            timer.is_receiving = true;
         }
     }
 
