@@ -97,10 +97,12 @@ impl Run {
 }
 
 /// Starts all servers, and asserts that they get a leader and all committed transactions.
-fn assert_recovers(run: &mut Run, seed: u64, timers: usize) {
+fn assert_recovers(run: &mut Run, seed: u64) {
     let ids: Vec<ServerId> = run.cluster.servers.keys().copied().collect();
     ids.iter().for_each(|id| run.cluster.act(Action::Start(*id)));
-    for _ in 0..timers {
+    // An observer may learn of the leader only when it resends its vote.
+    let end_ms = run.cluster.now_ms + TIMING.election.resend_ms_max + 3 * TIMING.init_ms;
+    while run.cluster.now_ms < end_ms {
         run.settle();
         run.pass_time();
     }
@@ -138,7 +140,7 @@ fn fast_failover_is_safe_under_gray_faults() {
             run.run_with_faults(40, false);
         }
         run.cluster.gray.repairs().into_iter().for_each(|repair| run.cluster.act(repair));
-        assert_recovers(&mut run, seed, 1500);
+        assert_recovers(&mut run, seed);
         committed += run.cluster.committed.len();
         causes.append(&mut run.cluster.causes);
     }
@@ -159,7 +161,7 @@ fn committed_transactions_survive_and_reach_every_server() {
     for seed in 0..400 {
         let mut run = Run::new(seed);
         run.run_with_faults(8000, false);
-        assert_recovers(&mut run, seed, 300);
+        assert_recovers(&mut run, seed);
         committed += run.cluster.committed.len();
         epochs += run.cluster.leaders.len();
     }
