@@ -4,6 +4,7 @@
 use base::Prng;
 
 use super::fault::{Drill, Fault};
+use super::gray::{GrayFault, Target};
 use super::{Failover, Plan, QUIET_S};
 use crate::model::partition::PartitionShape;
 
@@ -32,6 +33,30 @@ const AT_LEADER: &[Fault] = &[
     Fault::Partition { shape: PartitionShape::NoOutbound, for_us: 1_700_000 },
     Fault::Partition { shape: PartitionShape::Split, for_us: 9_000_000 },
 ];
+
+/// A follower is cut off while some of its clients move, and returns to another leader.
+fn missed_moves(prng: &mut Prng, clients: usize) -> Vec<(u64, Fault)> {
+    let at_us = FAULTS_FROM_US + prng.below(FAULTS_FOR_US);
+    let kind = GrayFault::Partition(PartitionShape::Isolated);
+    let mut faults = vec![
+        (at_us, Fault::Gray { kind, target: Target::HighestFollower, for_us: 1_200_000 }),
+        (at_us + 1_000_000, Fault::Gray { kind, target: Target::Leader, for_us: 2_500_000 }),
+    ];
+    let moving = (0..clients).filter(|_| prng.one_in(2));
+    faults.extend(moving.map(|client| (at_us + 400_000, Fault::Abandon { client })));
+    faults
+}
+
+/// The leader dies with many proposals that a follower has logged, and that are not committed.
+fn uncommitted_backlog(prng: &mut Prng) -> [(u64, Fault); 3] {
+    let at_us = FAULTS_FROM_US + prng.below(FAULTS_FOR_US);
+    let stall = |target| Fault::Gray { kind: GrayFault::HungDisk, target, for_us: 1_500_000 };
+    [
+        (at_us, stall(Target::Leader)),
+        (at_us, stall(Target::HighestFollower)),
+        (at_us + 1_490_000, Fault::AtLeader(&Fault::Kill)),
+    ]
+}
 
 impl Plan {
     /// A run of at least three voters that all have fast failover.
@@ -67,6 +92,8 @@ impl Plan {
             at_us + 1,
             Fault::Sequence(&[Fault::SlowDisk { by_us: 200_000 }, Fault::Reset]),
         ));
+        faults.extend(missed_moves(&mut prng, clients));
+        faults.extend(uncommitted_backlog(&mut prng));
         faults.sort_by_key(|(at_us, _)| *at_us);
         Plan {
             seed,

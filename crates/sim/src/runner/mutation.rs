@@ -40,7 +40,6 @@ const RECONFIG_MUTANTS: &[Mutant] = &[
 
 const FAILOVER_MUTANTS: &[Mutant] = &[
     Mutant::PreVoteSkipped,
-    Mutant::LeaseIgnored,
     Mutant::WritesRepeatedInEpoch,
     Mutant::MovesNotLogged,
     Mutant::ClientsOutliveSnapshot,
@@ -48,6 +47,7 @@ const FAILOVER_MUTANTS: &[Mutant] = &[
 ];
 
 const GRAY_MUTANTS: &[Mutant] = &[
+    Mutant::LeaseIgnored,
     Mutant::LeaseOutlastsSession,
     Mutant::ElectionRestartsTimeouts,
     Mutant::IdleLeaseEnds,
