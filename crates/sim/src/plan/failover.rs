@@ -34,16 +34,17 @@ const AT_LEADER: &[Fault] = &[
     Fault::Partition { shape: PartitionShape::Split, for_us: 9_000_000 },
 ];
 
-/// A follower is cut off while some of its clients move, and returns to another leader.
+/// A member is cut off while some of its clients move, and returns to another leader.
 fn missed_moves(prng: &mut Prng, clients: usize) -> Vec<(u64, Fault)> {
     let at_us = FAULTS_FROM_US + prng.below(FAULTS_FOR_US);
-    let kind = GrayFault::Partition(PartitionShape::Isolated);
+    // Faults at the same time have the same target. Without its link, it misses the revocations.
     let mut faults = vec![
-        (at_us, Fault::Gray { kind, target: Target::HighestFollower, for_us: 1_200_000 }),
-        (at_us + 1_000_000, Fault::Gray { kind, target: Target::Leader, for_us: 2_500_000 }),
+        (at_us, Fault::Reset),
+        (at_us, Fault::Partition { shape: PartitionShape::Isolated, for_us: 700_000 }),
+        (at_us + 690_000, Fault::AtLeader(&Fault::Kill)),
     ];
     let moving = (0..clients).filter(|_| prng.one_in(2));
-    faults.extend(moving.map(|client| (at_us + 400_000, Fault::Abandon { client })));
+    faults.extend(moving.map(|client| (at_us + 300_000, Fault::Abandon { client })));
     faults
 }
 
