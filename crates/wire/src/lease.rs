@@ -22,7 +22,7 @@ records! {
     }
 
     /// The time that a session has left.
-    #[derive(Copy)]
+    #[derive(Copy, Hash)]
     pub struct SessionDeadline {
         /// The session id.
         pub session: SessionId,
@@ -51,7 +51,7 @@ macro_rules! tagged_records {
         })*
     })*) => {$(
         $(#[$meta])*
-        #[derive(Clone, Debug, PartialEq, Eq)]
+        #[derive(Clone, Debug, PartialEq, Eq, Hash)]
         pub enum $name {
             $($(#[$variant_meta])* $variant { $($(#[$field_meta])* $field: $type,)* },)*
         }

@@ -42,7 +42,7 @@ records! {
     }
 
     /// A session that was active on a learner since the previous PING. Sent in the reply to PING.
-    #[derive(Copy)]
+    #[derive(Copy, Hash)]
     pub struct SessionTouch {
         /// The session id.
         pub session: SessionId,

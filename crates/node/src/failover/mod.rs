@@ -33,7 +33,7 @@ const SCAN_MS: i64 = 100;
 /// How long connections are held without a new leader, where ZooKeeper would have closed them.
 const SEARCH_MS: i64 = 800;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Failover {
     state: State,
     terms: LeaseTerms,
@@ -46,7 +46,7 @@ pub(crate) struct Failover {
     stale_leader_until_ms: i64,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum State {
     /// The server treats its clients as ZooKeeper does.
     Off,
@@ -54,21 +54,21 @@ enum State {
     Suspended(Suspension),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Lease {
     /// When the last granted renewal was sent, or else when the lease began.
     granted_ms: i64,
     renewal: Renewal,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Renewal {
     Due { at_ms: i64 },
     InFlight { sent_ms: i64, claimed: Vec<ConnId> },
 }
 
 /// The time between a member's loss of its leader and its next established epoch.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Suspension {
     /// The epoch in which the writes in flight were sent.
     pub(crate) epoch: Epoch,

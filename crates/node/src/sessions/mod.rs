@@ -5,6 +5,8 @@
 //! A session is global or local, never both.
 
 mod ids;
+#[cfg(test)]
+mod model_check;
 mod moves;
 mod owners;
 

@@ -28,7 +28,7 @@ pub(crate) fn is_move(header: &TxnHeader) -> bool {
 }
 
 /// A handshake that waits for the leader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Move {
     pub(crate) to: Holder,
     pub(crate) conn: i64,
@@ -38,7 +38,7 @@ pub(crate) struct Move {
     pub(crate) since: Zxid,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Moves {
     /// The open fences of each session: the old lease, and the transaction that records the move.
     fences: BTreeMap<SessionId, Vec<(LeaseId, Zxid)>>,

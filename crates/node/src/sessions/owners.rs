@@ -210,7 +210,10 @@ impl Owners {
             if !matches!(self.owner(session), Some(Owner::Unleased(_))) {
                 let deadline_ms = deadline_ms.max(self.protected_until_ms(session, timeout_ms));
                 let remaining_ms = interval_ms(now_ms, deadline_ms);
-                let owner = self.lease_of(session).unwrap_or(LeaseId::NONE);
+                // The owner's release says nothing about the lease of an earlier owner.
+                let is_sole_owner =
+                    |_: &LeaseId| self.records[&session].protected_until_ms <= now_ms;
+                let owner = self.lease_of(session).filter(is_sole_owner).unwrap_or(LeaseId::NONE);
                 by_owner.entry(owner).or_default().push(SessionDeadline { session, remaining_ms });
             }
         }

@@ -1,0 +1,332 @@
+//! An exhaustive check of leases and moves, on the real [`Failover`], [`Owners`] and [`Moves`].
+//!
+//! One session moves between two members. Each order of messages, confirmations and commits is
+//! explored, around a bounded number of [`Fault`]s. ZAB is reduced to its promise that only the
+//! newest leader is confirmed, and commits. Clocks drift in the worst direction: the leaders' run
+//! fast, and those of the members and the client run slow.
+
+use core::hash::BuildHasher;
+use std::collections::{HashSet, VecDeque};
+use std::vec::Vec;
+
+use base::{Epoch, ServerId, SessionId, Zxid};
+use foldhash::quality::FixedState;
+use wire::{LeaseId, LeaseReply, LeaseRequest, SessionTouch};
+
+use super::{Holder, Move, Moves, Owners};
+use crate::failover::{Failover, LeaseTerms, Suspension};
+
+const SESSION: SessionId = SessionId(1);
+const TIMEOUT_MS: i32 = 10_000;
+const TOUCH: SessionTouch = SessionTouch { session: SESSION, timeout_ms: TIMEOUT_MS };
+const TERMS: LeaseTerms = LeaseTerms { tick_ms: 2000, sync_limit_ms: 10_000 };
+
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    /// Three seconds pass, which makes the renewals due.
+    Delay,
+    Election,
+    Reconnect(usize),
+    Disconnect(usize),
+    /// A member loses its link with the messages on it, and joins the newest leader.
+    Rejoin(usize),
+}
+
+#[derive(Clone, Copy, Hash)]
+struct Connection {
+    id: i64,
+    /// Orders the completed handshakes as the leaders have; `None` during the handshake.
+    since: Option<Zxid>,
+    is_held: bool,
+    lease_until_ms: i64,
+}
+
+#[derive(Clone, Hash)]
+struct Member {
+    failover: Failover,
+    epoch: u32,
+    connection: Option<Connection>,
+    requests: VecDeque<LeaseRequest>,
+    replies: VecDeque<LeaseReply>,
+    /// The replies that wait for the leader's confirmation.
+    unconfirmed: Vec<LeaseReply>,
+}
+
+#[derive(Clone, Hash)]
+struct World {
+    drift_permille: i64,
+    awaits_fences: bool,
+    faults_left: u8,
+    now_ms: i64,
+    members: [Member; 2],
+    epoch: u32,
+    owners: Owners,
+    /// The previous leader's, until it hands them over.
+    old_owners: Option<Owners>,
+    last_zxid: Zxid,
+    /// The last logged move, and the last committed one.
+    logged: Zxid,
+    committed: Zxid,
+    /// The last handshake that has completed.
+    newest: Zxid,
+    is_fence_broken: bool,
+    moves: Moves,
+}
+
+impl World {
+    /// The session is connected to the first member.
+    fn new(faults: u8, drift_permille: i64, awaits_fences: bool) -> World {
+        let members = [0, 1].map(|server| {
+            let mut failover = Failover::new(ServerId(server), 0, TERMS);
+            let requests = failover.start_lease(Epoch(0), 0).into();
+            let (connection, replies, unconfirmed) = Default::default();
+            Member { failover, epoch: 0, connection, requests, replies, unconfirmed }
+        });
+        let mut world = World {
+            drift_permille,
+            awaits_fences,
+            faults_left: faults + 1,
+            now_ms: 0,
+            members,
+            epoch: 0,
+            owners: Owners::new(Some(TERMS), 0),
+            old_owners: None,
+            last_zxid: Zxid::ZERO,
+            logged: Zxid::ZERO,
+            committed: Zxid::ZERO,
+            newest: Zxid::ZERO,
+            is_fence_broken: false,
+            moves: Moves::default(),
+        };
+        // A new session has no earlier owner.
+        world.owners.assign(SESSION, None, (None, None), 0);
+        world.inject(Fault::Reconnect(0));
+        world.deliver_request(0);
+        world.confirm();
+        world.deliver_reply(0);
+        world
+    }
+
+    fn member_ms(&self) -> i64 {
+        self.now_ms * (1000 - self.drift_permille) / 1000
+    }
+
+    fn leader_ms(&self) -> i64 {
+        self.now_ms * (1000 + self.drift_permille) / 1000
+    }
+
+    fn lease(&self, index: usize) -> LeaseId {
+        self.members[index].failover.lease_id().unwrap()
+    }
+
+    fn inject(&mut self, fault: Fault) {
+        self.faults_left -= 1;
+        match fault {
+            Fault::Delay => self.now_ms += 3000,
+            Fault::Election => {
+                let owners = Owners::new(Some(TERMS), self.leader_ms());
+                self.old_owners = Some(core::mem::replace(&mut self.owners, owners));
+                (self.epoch, self.logged, self.moves) =
+                    (self.epoch + 1, self.committed, Moves::default());
+                self.members.iter_mut().for_each(|member| member.unconfirmed.clear());
+            }
+            Fault::Reconnect(index) => {
+                self.close(index);
+                let lease_until_ms = self.member_ms() + TERMS.duration_ms(TIMEOUT_MS);
+                let (member, id) = (&mut self.members[index], self.faults_left.into());
+                member.connection =
+                    Some(Connection { id, since: None, is_held: false, lease_until_ms });
+                member.failover.releases().unwrap().cancel(SESSION);
+                member.requests.push_back(LeaseRequest::Attach { touch: TOUCH, conn: id });
+            }
+            Fault::Disconnect(index) => self.close(index),
+            Fault::Rejoin(index) => self.rejoin(index),
+        }
+    }
+
+    fn close(&mut self, index: usize) {
+        let (now_ms, member) = (self.member_ms(), &mut self.members[index]);
+        if member.connection.take().is_some() {
+            member.requests.extend(member.failover.releases().unwrap().add(SESSION, 0, now_ms));
+        }
+    }
+
+    fn rejoin(&mut self, index: usize) {
+        let Member { connection, epoch, .. } = self.members[index];
+        let is_lost = |it: Connection| it.is_held || it.since < Some(self.committed);
+        if connection.is_some_and(is_lost) || self.epoch > epoch + 1 {
+            self.close(index);
+        }
+        self.owners.forget_link(self.lease(index).server);
+        self.moves.forget_link(self.lease(index).server);
+        let (since_ms, member) = (self.member_ms(), &mut self.members[index]);
+        member.failover.suspend(Suspension {
+            epoch: Epoch(epoch),
+            since_ms,
+            is_early: false,
+            deadlines: Vec::new(),
+        });
+        member.requests = member.failover.start_lease(Epoch(self.epoch), since_ms).into();
+        member.connection = member.connection.map(|it| Connection { is_held: true, ..it });
+        (member.epoch, member.replies, member.unconfirmed) =
+            (self.epoch, VecDeque::new(), Vec::new());
+    }
+
+    fn renew(&mut self, index: usize) {
+        let (now_ms, member) = (self.member_ms(), &mut self.members[index]);
+        if let Some(connection) = member.connection
+            && member.failover.is_renewal_due(now_ms)
+        {
+            member.failover.begin_renewal(now_ms, Vec::new());
+            let resumed = Vec::from_iter(connection.is_held.then_some(TOUCH));
+            member.requests.push_back(LeaseRequest::Renew {
+                resumed,
+                adopted: Vec::new(),
+                stale_leader_ms: 0,
+            });
+        }
+    }
+
+    fn deliver_request(&mut self, index: usize) {
+        let (lease, now_ms) = (self.lease(index), self.leader_ms());
+        let (from, member) = (Holder { lease, link: Some(lease.server) }, &mut self.members[index]);
+        match member.requests.pop_front_if(|_| member.epoch == self.epoch) {
+            Some(LeaseRequest::Renew { resumed, .. }) => {
+                self.owners.renew(lease, 0, now_ms);
+                let is_accepted =
+                    !resumed.is_empty() && self.owners.claim(SESSION, from, true, now_ms);
+                let is_stale =
+                    member.connection.is_some_and(|it| it.is_held && it.since < Some(self.newest));
+                self.is_fence_broken |= is_accepted && is_stale;
+                let accepted = Vec::from_iter(is_accepted.then_some(SESSION));
+                member.unconfirmed.push(LeaseReply::Granted { accepted });
+            }
+            Some(LeaseRequest::Attach { conn, .. }) => self.attach(from, conn, 1 - index),
+            Some(LeaseRequest::Release { .. }) => {
+                self.moves.record_closed(SESSION, lease);
+                self.owners.release(SESSION, lease, 0);
+            }
+            Some(LeaseRequest::Create { .. } | LeaseRequest::Deadlines { .. }) | None => {}
+        }
+    }
+
+    fn attach(&mut self, to: Holder, conn: i64, other: usize) {
+        self.last_zxid = self.last_zxid.next();
+        if let Some(old) = self.owners.lease_of(SESSION).filter(|old| !to.lease.continues(*old)) {
+            let revoke = self.owners.link_to(old).map(|_| LeaseReply::Revoke { session: SESSION });
+            self.members[other].replies.extend(revoke);
+            self.logged = self.last_zxid;
+            if self.awaits_fences {
+                self.moves.add_fence(SESSION, old, self.logged);
+            }
+        }
+        self.owners.assign(SESSION, Some(TIMEOUT_MS), (to.link, Some(to.lease)), self.leader_ms());
+        self.moves.add(SESSION, Move { to, conn, after: Zxid::ZERO, since: self.last_zxid });
+    }
+
+    fn confirm(&mut self) {
+        for Move { to, conn, since, .. } in self.moves.take_completed(self.committed) {
+            let member = &mut self.members[usize::try_from(to.lease.server.0).unwrap()];
+            member.unconfirmed.push(LeaseReply::Attached { conn, since });
+        }
+        for member in &mut self.members {
+            member.replies.extend(member.unconfirmed.drain(..));
+        }
+    }
+
+    fn deliver_reply(&mut self, index: usize) {
+        let (now_ms, member) = (self.member_ms(), &mut self.members[index]);
+        match (member.replies.pop_front(), &mut member.connection) {
+            (Some(LeaseReply::Granted { accepted }), connection) => {
+                let sent_ms = member.failover.handle_granted(now_ms).unwrap().sent_ms;
+                let Some(it) = connection.as_mut().filter(|it| !it.is_held || !accepted.is_empty())
+                else {
+                    return self.close(index);
+                };
+                it.is_held = false;
+                it.lease_until_ms = it.lease_until_ms.max(sent_ms + TERMS.duration_ms(TIMEOUT_MS));
+            }
+            (Some(LeaseReply::Attached { conn, since }), Some(it)) if it.id == conn => {
+                (it.since, self.newest) = (Some(since), self.newest.max(since));
+            }
+            (Some(LeaseReply::Revoke { .. }), _) => self.close(index),
+            _ => {}
+        }
+    }
+
+    fn hand_over(&mut self) {
+        let (Some(old), now_ms) = (self.old_owners.take(), self.leader_ms()) else { return };
+        for message in old.deadlines([(SESSION, TIMEOUT_MS, 0)].into_iter(), now_ms) {
+            if let LeaseRequest::Deadlines { owner, sessions } = message {
+                let deadline_ms = now_ms + i64::from(sessions[0].remaining_ms);
+                self.owners.inherit(SESSION, TIMEOUT_MS, owner, deadline_ms);
+            }
+        }
+    }
+
+    fn check(&self) -> Result<(), &'static str> {
+        let protected_ms = self.owners.protected_until_ms(SESSION, TIMEOUT_MS).max(0);
+        let outlasts_session = |connection: Connection| {
+            let gives_up_ms = connection.lease_until_ms + i64::from(TIMEOUT_MS) * 2 / 3;
+            connection.since == Some(self.newest)
+                && gives_up_ms * (1000 + self.drift_permille)
+                    > protected_ms * (1000 - self.drift_permille)
+        };
+        if self.is_fence_broken {
+            Err("an old connection is resumed")
+        } else if self.members.iter().filter_map(|it| it.connection).any(outlasts_session) {
+            Err("the session may expire before its client gives up")
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Returns the number of states, or the first violation.
+    fn explore(self) -> Result<usize, &'static str> {
+        let (mut seen, mut stack) = (HashSet::new(), Vec::from([(self, Vec::new())]));
+        while let Some((world, faults)) = stack.pop() {
+            world.check().inspect_err(|_| std::println!("after {faults:?}"))?;
+            let mut step = |fault: Option<Fault>, action: &dyn Fn(&mut World)| {
+                let mut next = world.clone();
+                action(&mut next);
+                if seen.insert(FixedState::with_seed(1).hash_one(&next)) {
+                    stack.push((next, faults.iter().copied().chain(fault).collect()));
+                }
+            };
+            step(None, &World::confirm);
+            step(None, &World::hand_over);
+            step(None, &|it| it.committed = it.logged);
+            let mut possible = Vec::from([Fault::Delay, Fault::Election]);
+            for index in 0..2 {
+                step(None, &|it| it.renew(index));
+                step(None, &|it| it.deliver_request(index));
+                step(None, &|it| it.deliver_reply(index));
+                possible.extend(
+                    [Fault::Reconnect, Fault::Disconnect, Fault::Rejoin].map(|it| it(index)),
+                );
+            }
+            for fault in possible.into_iter().filter(|_| world.faults_left > 0) {
+                step(Some(fault), &|it| it.inject(fault));
+            }
+        }
+        Ok(seen.len())
+    }
+}
+
+#[test]
+fn leases_and_fences_hold_in_every_order_while_clocks_drift_by_half_a_percent() {
+    let states = World::new(4, 5, true).explore().unwrap();
+    std::println!("{states} states");
+    assert!(states > 10_000, "only {states} states");
+}
+
+#[test]
+fn the_check_finds_a_drift_beyond_the_margin() {
+    let violation = "the session may expire before its client gives up";
+    assert_eq!(World::new(1, 10, true).explore(), Err(violation));
+}
+
+#[test]
+fn the_check_finds_a_move_without_a_fence() {
+    assert_eq!(World::new(3, 0, false).explore(), Err("an old connection is resumed"));
+}
