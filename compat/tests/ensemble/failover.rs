@@ -189,14 +189,17 @@ fn a_half_connected_follower_causes_no_election() -> Result<()> {
 }
 
 /// The transaction tells the member that the session has left to close its connection (C-129).
+/// The leader closes its own connection directly.
 #[test]
-fn a_reconnect_is_logged_as_one_transaction() -> Result<()> {
+fn a_move_from_a_followers_open_connection_is_logged_as_one_transaction() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let all: Vec<SocketAddr> = (0..3).map(|member| ensemble.addr(member)).collect();
+    begin_epoch_with_fast_failover(&all, ensemble.leader()?)?;
     let members = ensemble.leader_first()?;
     let mut session = Session::open(ensemble.addr(members[0]), 60_000)?;
     session.create("/n", b"", CreateMode::Ephemeral)?;
-    for member in [members[1], members[2], members[0]] {
+    for (member, logged) in [(members[1], 0), (members[2], 1), (members[0], 1)] {
         let before = session.set_data("/n", b"")?.mzxid;
         // The member must have caught up, or it refuses the session.
         wait_until("the member has the write", TIMEOUT, || {
@@ -204,7 +207,7 @@ fn a_reconnect_is_logged_as_one_transaction() -> Result<()> {
         })?;
         let mut moved = session.reconnect(ensemble.addr(member))?;
         let after = moved.set_data("/n", b"")?.mzxid;
-        ensure!(after.0 == before.0 + 2, "the write after {before} has {after}");
+        ensure!(after.0 == before.0 + 1 + logged, "the write after {before} has {after}");
         ensure!(session.connection.next_frame()?.is_none(), "the old connection is open");
         session = moved;
     }

@@ -52,6 +52,8 @@ enum State {
     Off,
     Leased(Lease),
     Suspended(Suspension),
+    /// The held connections are closed, and the next leader has yet to learn of that.
+    Abandoned(Suspension),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -105,7 +107,7 @@ impl Failover {
     }
 
     pub(crate) fn is_off(&self) -> bool {
-        matches!(self.state, State::Off)
+        matches!(self.state, State::Off | State::Abandoned(_))
     }
 
     /// The lease, while this member serves with fast failover.
@@ -130,7 +132,13 @@ impl Failover {
         let deadlines = match mem::replace(&mut self.state, State::Leased(lease)) {
             // The leader of an epoch in between may have granted later leases.
             State::Suspended(ended) if ended.epoch.next() == epoch => ended.deadlines,
-            State::Suspended(_) | State::Leased(_) | State::Off => Vec::new(),
+            // After a longer outage, the clients get new timeouts, as in ZooKeeper.
+            State::Abandoned(ended)
+                if ended.epoch.next() == epoch && now_ms - ended.since_ms <= self.terms.tick_ms =>
+            {
+                ended.deadlines
+            }
+            State::Abandoned(_) | State::Suspended(_) | State::Leased(_) | State::Off => Vec::new(),
         };
         deadlines.into_iter().chain(self.releases.repeat(now_ms)).collect()
     }
@@ -141,12 +149,22 @@ impl Failover {
         self.state = State::Suspended(suspension);
     }
 
+    /// Records that all connections are closed.
+    pub(crate) fn abandon(&mut self) {
+        if let State::Suspended(ended) | State::Abandoned(ended) =
+            mem::replace(&mut self.state, State::Off)
+        {
+            self.state = State::Abandoned(ended);
+        }
+    }
+
+    /// Forgets all, because this member serves without fast failover.
     pub(crate) fn turn_off(&mut self) {
         (self.state, self.releases) = (State::Off, Releases::default());
     }
 
     pub(crate) fn record_silent_leader(&mut self, now_ms: i64) {
-        self.stale_leader_until_ms = now_ms + self.terms.sync_limit_ms + GRACE_MS;
+        self.stale_leader_until_ms = now_ms + self.terms.stale_leader_ms();
     }
 
     /// For how long a leader that fell silent may still serve clients.

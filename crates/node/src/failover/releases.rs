@@ -11,6 +11,10 @@ use wire::LeaseRequest;
 
 use super::terms::interval_ms;
 
+/// At most this much of a member's time without a leader counts as a client's idle time. After that,
+/// the client may have found no server at all.
+const OUTAGE_MS: i64 = 1000;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Release {
     last_seen_ms: i64,
@@ -62,7 +66,7 @@ impl Releases {
     pub(super) fn repeat(&self, now_ms: i64) -> impl Iterator<Item = LeaseRequest> {
         self.unconfirmed.iter().map(move |(&session, release)| LeaseRequest::Release {
             session,
-            idle_ms: interval_ms(release.last_seen_ms, now_ms),
+            idle_ms: interval_ms(release.last_seen_ms, now_ms.min(release.closed_ms + OUTAGE_MS)),
         })
     }
 }

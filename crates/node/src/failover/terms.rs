@@ -2,6 +2,8 @@
 
 use base::mutant;
 
+use super::GRACE_MS;
+
 /// The shortest interval between renewals, in milliseconds.
 const RENEWAL_MS_MIN: i64 = 20;
 
@@ -23,6 +25,11 @@ impl LeaseTerms {
     pub(crate) fn protection_ms(self, timeout_ms: i32) -> i64 {
         mutant!(LeaseOutlastsSession, return self.duration_ms(timeout_ms));
         self.duration_ms(timeout_ms) + give_up_ms(timeout_ms)
+    }
+
+    /// For how long a leader that has fallen silent may still serve clients.
+    pub(crate) fn stale_leader_ms(self) -> i64 {
+        self.sync_limit_ms + GRACE_MS
     }
 
     pub(crate) fn renewal_ms(self) -> i64 {

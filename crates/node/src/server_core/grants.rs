@@ -100,7 +100,13 @@ impl ServerCore {
         // A member closes a session's connection itself before it attaches another.
         if let Some(old) = old.filter(|old| !lease.is_some_and(|new| new.continues(*old))) {
             self.revoke(session);
-            self.log_move(cx, session, old, link);
+            self.log_move(cx, session, Some(old), link);
+        } else if !self.failover.is_off()
+            && self.role.leader_mut().is_some_and(|it| it.owners.is_inherited(session))
+        {
+            // A member that joins late must not take the new connection's transactions for the
+            // results of the writes that it holds.
+            self.log_move(cx, session, None, link);
         }
         let Some(leader) = self.role.leader_mut() else { return false };
         let (old_timeout_ms, now_ms) = (self.sessions.timeout_ms(session), cx.now.mono_ms);
@@ -114,14 +120,16 @@ impl ServerCore {
         &mut self,
         cx: &Context<'_>,
         session: SessionId,
-        old: LeaseId,
+        old: Option<LeaseId>,
         to: Option<ServerId>,
     ) {
         mutant!(MovesNotLogged, return);
         let Role::Leading(preparer, leader) = &mut self.role else { return };
         let to = to.unwrap_or(ServerId(self.settings.server_id.into()));
         preparer.prepare_move(cx.now, session, move_cxid(to));
-        leader.moves.add_fence(session, old, preparer.last_zxid());
+        if let Some(old) = old {
+            leader.moves.add_fence(session, old, preparer.last_zxid());
+        }
     }
 
     /// Asks the learner that has a lease on the session to close its connection. The message

@@ -134,6 +134,9 @@ impl ServerCore {
         if self.is_holding_clients() && !(has_failover && serves) {
             self.disconnect_clients(cx);
         }
+        if !has_failover {
+            self.failover.turn_off();
+        }
         if let Some(next) = next_zxid {
             let leader = LeaderState::new(epoch.start_zxid(), terms, now);
             self.start_leading(&cx.replica.tree, now, Zxid(next.0 - 1), leader);
@@ -141,7 +144,13 @@ impl ServerCore {
             let learner = LearnerState { touched_ms: now.mono_ms, ..LearnerState::default() };
             self.role.enter(Role::Learning(learner));
         }
-        self.resume_clients(cx, epoch);
+        let held_since = self.failover.suspension().map(|suspension| suspension.epoch);
+        if has_failover {
+            self.start_lease(cx, epoch);
+        }
+        if let Some(held_since) = held_since {
+            self.resume_clients(cx, held_since, epoch);
+        }
     }
 
     /// Ends the role and closes all connections.
@@ -153,7 +162,14 @@ impl ServerCore {
     /// Closes all connections of a server without a role. Pending requests get no reply, so their
     /// outcome is unknown to clients.
     pub(super) fn disconnect_clients(&mut self, cx: &mut Context<'_>) {
-        self.failover.turn_off();
+        if let Some(releases) = self.failover.releases() {
+            let now_ms = cx.now.mono_ms;
+            for leased in self.connections.iter().filter(|it| it.state.lease_until_ms().is_some()) {
+                // The next lease sends it.
+                releases.add(leased.session, leased.state.last_seen_ms(now_ms), now_ms);
+            }
+        }
+        self.failover.abandon();
         self.sessions.clear();
         for conn in self.connections.drain() {
             cx.sink.close(conn);

@@ -108,13 +108,11 @@ impl ServerCore {
 
     /// Goes on with the held connections, now that this member serves in `epoch`. The first renewal
     /// of the new lease claims those of global sessions.
-    pub(super) fn resume_clients(&mut self, cx: &mut Context<'_>, epoch: Epoch) {
-        let Some(suspension) = self.failover.suspension() else { return };
-        let is_new_epoch = epoch > suspension.epoch;
-        // The leader of an epoch in between has logged no moves of unclaimed sessions.
-        let has_gap = epoch > suspension.epoch.next();
+    pub(super) fn resume_clients(&mut self, cx: &mut Context<'_>, held_since: Epoch, epoch: Epoch) {
+        let is_new_epoch = epoch > held_since;
+        // The leader of an epoch in between has not fenced the moves of unclaimed sessions.
+        let has_gap = epoch > held_since.next();
         mutant!(WritesRepeatedInEpoch, let is_new_epoch = true);
-        self.start_lease(cx, epoch);
         for conn in self.connections.ids() {
             let Some((connection, totals)) = self.connections.get_mut(conn) else { continue };
             if has_gap || !connection.requests.hold_writes(is_new_epoch, totals) {

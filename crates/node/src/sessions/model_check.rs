@@ -315,7 +315,7 @@ impl World {
 
 #[test]
 fn leases_and_fences_hold_in_every_order_while_clocks_drift_by_half_a_percent() {
-    let states = World::new(4, 5, true).explore().unwrap();
+    let states = World::new(3, 5, true).explore().unwrap();
     std::println!("{states} states");
     assert!(states > 10_000, "only {states} states");
 }

@@ -84,6 +84,11 @@ impl Owners {
         )
     }
 
+    /// True if the session has been neither connected nor released in this epoch.
+    pub(crate) fn is_inherited(&self, session: SessionId) -> bool {
+        !self.records.contains_key(&session)
+    }
+
     /// The lease that the session is attached to.
     pub(crate) fn lease_of(&self, session: SessionId) -> Option<LeaseId> {
         if let Owner::Leased(holder) = self.owner(session)? { Some(holder.lease) } else { None }
@@ -139,8 +144,10 @@ impl Owners {
         if let Some(record) = self.leases.get_mut(&lease) {
             record.renewed_ms = record.renewed_ms.max(now_ms);
         }
-        if stale_leader_ms > 0 {
-            let until_ms = now_ms + i64::from(stale_leader_ms);
+        if let Some(terms) = self.terms.filter(|_| stale_leader_ms > 0) {
+            // An earlier leader fell silent before this epoch. A later report is about this leader.
+            let until_ms =
+                (now_ms + i64::from(stale_leader_ms)).min(self.since_ms + terms.stale_leader_ms());
             self.stale_leader_until_ms = self.stale_leader_until_ms.max(until_ms);
         }
     }
@@ -280,5 +287,17 @@ impl Owners {
             self.leases.entry(lease).or_insert(new).sessions += 1;
             self.renew(lease, 0, now_ms);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_follower_that_keeps_losing_this_leader_does_not_keep_a_session_alive() {
+        let mut owners = Owners::new(Some(LeaseTerms { tick_ms: 2000, sync_limit_ms: 10_000 }), 0);
+        owners.renew(LeaseId::NONE, 10_000, 35_000);
+        assert_eq!(owners.protected_until_ms(SessionId(1), 30_000), 40_300);
     }
 }

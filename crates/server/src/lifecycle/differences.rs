@@ -32,7 +32,7 @@ pub(super) fn find(config: &ServerConfig, data: DataFacts) -> Vec<String> {
             ensemble.is_some_and(|it| it.failover_timeout_ms.is_some() && it.oracle_path.is_none()),
             "once all voters are Rookeeper servers, a leader that pauses for \
              rookeeper.failoverTimeout is replaced, clients see no disconnect at an election, and \
-             each reconnect takes a zxid; 0 keeps Java's behavior (C-125, C-129)",
+             a reconnect can take a zxid; 0 keeps Java's behavior (C-125, C-129)",
         ),
         (
             config.snapshots.snap_count.is_none() && data.snapshot_bytes >= LARGE_SNAPSHOT_BYTES,
