@@ -17,7 +17,7 @@ pub(crate) enum Role {
     ReadOnly,
     /// Prepares transactions for its own clients and for the learners'. A standalone server leads a
     /// quorum of one.
-    Leading(Box<Preparer>, LeaderState),
+    Leading(Box<Preparer>, Box<LeaderState>),
     /// Forwards writes to the leader.
     Learning(LearnerState),
 }

@@ -214,7 +214,7 @@ impl ServerCore {
     /// Becomes the primary. Every session in the tree gets its full timeout.
     fn start_leading(&mut self, tree: &Tree, now: Now, last_zxid: Zxid, leader: LeaderState) {
         let preparer = Box::new(Preparer::new(&self.settings, tree, last_zxid, now));
-        self.role.enter(Role::Leading(preparer, leader));
+        self.role.enter(Role::Leading(preparer, Box::new(leader)));
         self.sessions.load(tree, now.mono_ms);
     }
 }

@@ -139,6 +139,10 @@ impl Process {
         self.engine.core.local_sessions().session(session).is_some()
     }
 
+    pub(crate) fn is_connection_open(&self, conn: ConnId) -> bool {
+        self.shell.connections.get(&conn).is_some_and(|it| !it.outbox.is_closing)
+    }
+
     pub(crate) fn is_holding_clients(&self) -> bool {
         self.engine.core.is_holding_clients()
     }

@@ -206,11 +206,7 @@ impl Simulation {
                 self.checker.on_delivery(server, before, zxid);
                 self.check_joint_commit(server, zxid);
                 let processes = self.hosts.iter().filter_map(|host| host.process.as_ref());
-                let is_open = |conn| {
-                    processes.clone().any(|it| {
-                        it.shell.connections.get(&conn).is_some_and(|it| !it.outbox.is_closing)
-                    })
-                };
+                let is_open = |conn| processes.clone().any(|it| it.is_connection_open(conn));
                 let result = self.checker.leases.on_applied(zxid, self.now_us, is_open);
                 self.checker.record_result(server, result);
             }

@@ -46,10 +46,13 @@ impl Heartbeat {
     pub(super) fn record_confirmed<P>(&mut self, confirmed: PingSeq, ctx: &mut Context<'_, P>) {
         let gap_ms = ctx.now_ms - core::mem::replace(&mut self.confirmed_at_ms, ctx.now_ms);
         ctx.failover.record_absence(gap_ms, ctx.timing);
+        // Slow links delay all replies alike. A long gap between two is an outage instead, also for a
+        // probe that a later reply confirms.
+        if let Some((_, sent_ms)) = self.probe.as_mut().filter(|_| gap_ms > self.base_ms) {
+            *sent_ms = (*sent_ms).max(ctx.now_ms - self.base_ms);
+        }
         if let Some((_, sent_ms)) = self.probe.take_if(|(probe, _)| *probe <= confirmed) {
-            // Slow links delay all replies alike. A long gap between two is an outage instead.
-            let limit_ms = if gap_ms > self.base_ms { self.base_ms } else { i64::MAX };
-            self.peak_us = self.peak_us.max((ctx.now_ms - sent_ms).min(limit_ms) * 1000);
+            self.peak_us = self.peak_us.max((ctx.now_ms - sent_ms) * 1000);
         }
     }
 

@@ -14,6 +14,9 @@ use crate::role::Role;
 /// The shortest wait that counts as a stall under fast failover, in milliseconds.
 const STALL_MS_MIN: i64 = 500;
 
+/// The longest that a disk counts as slow after a stall has ended, in milliseconds.
+const SLOW_MS_MAX: i64 = 2000;
+
 impl<P: Clone> Peer<P> {
     /// True while its own disk keeps this server out of an ensemble that can go on without it.
     #[must_use]
@@ -48,7 +51,7 @@ impl<P: Clone> Peer<P> {
     /// Records a completed disk operation. After a stall, the server votes again.
     pub(super) fn record_disk_progress(&mut self, now_ms: i64) {
         let was_stalled = self.disk.is_stalled();
-        self.disk.stop(now_ms, self.timing.sync_ms);
+        self.disk.stop(now_ms, SLOW_MS_MAX);
         if was_stalled && matches!(self.role, Role::Looking) {
             self.cast_vote(now_ms);
         }
