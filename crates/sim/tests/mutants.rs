@@ -65,7 +65,7 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::TruncationKeepsTree, 104),
     (Mutant::PrefixAssumedFromZxid, 18),
     (Mutant::DiffInsteadOfSnap, 2),
-    (Mutant::AbortedSnapKeepsHistory, 738),
+    (Mutant::AbortedSnapKeepsHistory, 1),
     (Mutant::DiffHasGap, 2),
     (Mutant::SnapOmitsLaterTxns, 76),
     (Mutant::LeaderIgnoresQuorumLoss, 24),

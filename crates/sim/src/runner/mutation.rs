@@ -3,6 +3,8 @@
 use base::{Mutant, plant};
 
 use crate::checkers::Violation;
+use crate::model::sync_step::SyncStep;
+use crate::plan::fault::{Fault, TriggeredFault};
 use crate::plan::{Failover, Plan, Recipe};
 use crate::simulation::run;
 
@@ -109,10 +111,25 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
         None if LOCAL_SESSION_MUTANTS.contains(&mutant) => Plan::for_local_sessions(seed),
         None if mutant == Mutant::ReadOnlyClientsStay => Plan::for_read_only_mode(seed),
         None if ONLINE_RESTORE_MUTANTS.contains(&mutant) => Plan::for_online_restore(seed),
+        None if mutant == Mutant::AbortedSnapKeepsHistory => interrupted_syncs(seed),
         None => Plan::from_seed(seed),
     };
     // Fast failover repeats some of the rules that these mutants break, and would hide them.
     Plan { failover: Failover::Off, has_observer_masters: false, ..plan }
+}
+
+/// A plan in which members restart under load, and lose their links as their histories arrive.
+fn interrupted_syncs(seed: u64) -> Plan {
+    let reset =
+        |at| Fault::Triggered(TriggeredFault { at, targets_sender: false, fault: &Fault::Reset });
+    let round = [
+        Fault::Kill,
+        Fault::AtLeader(&Fault::SlowDisk { by_us: 200_000 }),
+        reset(SyncStep::History),
+        reset(SyncStep::NewLeader),
+    ];
+    let faults = (1..=5).flat_map(|number| round.map(|fault| (number * 7_000_000, fault)));
+    Plan { voters: 3, faults: faults.collect(), ..Plan::from_seed(seed << 1) }
 }
 
 /// Returns the first of these seeds whose run detects the mutant.
