@@ -60,6 +60,8 @@ fn an_observer_stops_answering_before_its_locks_move() -> Result<()> {
 #[test]
 fn a_leader_with_a_minority_stops_answering_before_its_locks_move() -> Result<()> {
     let folder = tempfile::tempdir()?;
+    // After a silent leader, the timeouts of unclaimed sessions begin only at `syncLimit`.
+    let settings = |folder: &Path| settings(folder).line("syncLimit=40");
     let ensemble = Ensemble::start_proxied(&ours(5), folder.path(), settings, false)?;
     let members = ensemble.leader_first()?;
     check_locks(&ensemble, &members[..2], &members[2..])
