@@ -120,6 +120,8 @@ pub struct Plan {
     pub log_bytes_max: Option<u64>,
     /// True if the servers purge their old files themselves.
     pub has_autopurge: bool,
+    /// True if a learner that lags gets a snapshot, although the log has what it lacks.
+    pub forces_snapshots: bool,
     /// The faults, with their times in microseconds.
     pub faults: Vec<(u64, Fault)>,
     /// Whether to record a readable trace.
@@ -189,6 +191,7 @@ impl Plan {
             sasl: None,
             log_bytes_max: None,
             has_autopurge: true,
+            forces_snapshots: false,
             faults,
             is_traced: false,
         }
@@ -199,7 +202,8 @@ impl Plan {
             self.failover == Failover::On && Prng::new(self.seed ^ 0x7368_6f72).one_in(4);
         Profile {
             capacity: self.capacity(),
-            has_short_history,
+            has_short_history: has_short_history || self.forces_snapshots,
+            forces_snapshots: self.forces_snapshots,
             sasl: self.sasl,
             log_bytes_max: self.log_bytes_max,
             has_autopurge: self.has_autopurge,
@@ -311,6 +315,7 @@ impl Plan {
             sasl: None,
             log_bytes_max: None,
             has_autopurge: true,
+            forces_snapshots: false,
             faults,
             is_traced: false,
         }

@@ -51,6 +51,8 @@ pub(crate) struct Profile {
     pub(crate) capacity: Capacity,
     /// True if members retain so little of the log that even a short absence takes a snapshot.
     pub(crate) has_short_history: bool,
+    /// True if no DIFF is read from the log on disk.
+    pub(crate) forces_snapshots: bool,
     /// `None` for a server without a SASL login and without the `sasl` and `x509` schemes.
     pub(crate) sasl: Option<SaslPolicy>,
     pub(crate) log_bytes_max: Option<u64>,
@@ -62,6 +64,7 @@ impl Profile {
     pub(crate) const DEFAULT: Profile = Profile {
         capacity: Capacity::Unlimited,
         has_short_history: false,
+        forces_snapshots: false,
         sasl: None,
         log_bytes_max: None,
         has_autopurge: true,
@@ -76,7 +79,7 @@ pub(super) fn tree_options(hash_seed: u64) -> tree::Options {
 
 pub(super) fn settings(
     topology: Option<&Topology>,
-    Profile { capacity, has_short_history, sasl, log_bytes_max, has_autopurge, ticks }: Profile,
+    Profile { capacity, has_short_history, sasl, log_bytes_max, has_autopurge, ticks, .. }: Profile,
     hash_seed: u64,
 ) -> EngineSettings {
     let reconfig_enabled = topology.is_some_and(|topology| topology.mode.is_reconfigured());

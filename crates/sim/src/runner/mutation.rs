@@ -91,7 +91,8 @@ pub fn with_mutant<R>(mutant: Mutant, work: impl FnOnce() -> R) -> R {
 #[must_use]
 pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
     if FAILOVER_MUTANTS.contains(&mutant) {
-        return Plan::for_failover(seed);
+        let forces_snapshots = mutant == Mutant::ClientsOutliveSnapshot;
+        return Plan { forces_snapshots, ..Plan::for_failover(seed) };
     }
     if GRAY_MUTANTS.contains(&mutant) {
         return Plan::for_gray_failures(seed);
@@ -118,18 +119,26 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
     Plan { failover: Failover::Off, has_observer_masters: false, ..plan }
 }
 
-/// A plan in which members restart under load, and lose their links as their histories arrive.
+/// A plan in which members restart under load, and lose their links while they make the leader's
+/// snapshot durable.
 fn interrupted_syncs(seed: u64) -> Plan {
-    let reset =
-        |at| Fault::Triggered(TriggeredFault { at, targets_sender: false, fault: &Fault::Reset });
+    let trigger =
+        |at, targets_sender, fault| Fault::Triggered(TriggeredFault { at, targets_sender, fault });
     let round = [
         Fault::Kill,
-        Fault::AtLeader(&Fault::SlowDisk { by_us: 200_000 }),
-        reset(SyncStep::History),
-        reset(SyncStep::NewLeader),
+        // The leader collects uncommitted proposals, which follow the snapshot.
+        trigger(SyncStep::LearnerInfo, false, &Fault::DiskStall { for_us: 900_000 }),
+        trigger(SyncStep::LeaderInfo, false, &Fault::DiskStall { for_us: 300_000 }),
+        trigger(SyncStep::AckEpoch, true, &Fault::DiskStall { for_us: 300_000 }),
+        trigger(SyncStep::NewLeader, false, &Fault::Reset),
     ];
     let faults = (1..=5).flat_map(|number| round.map(|fault| (number * 7_000_000, fault)));
-    Plan { voters: 3, faults: faults.collect(), ..Plan::from_seed(seed << 1) }
+    Plan {
+        voters: 3,
+        forces_snapshots: true,
+        faults: faults.collect(),
+        ..Plan::from_seed(seed << 1)
+    }
 }
 
 /// Returns the first of these seeds whose run detects the mutant.

@@ -367,6 +367,7 @@ impl Simulation {
     ) {
         let Some(process) = &self.hosts[server].process else { return };
         let (at, directory) = (snapshot.view().last_zxid(), &process.shell.shared.directory);
+        let since = since.filter(|_| !self.profile.forces_snapshots);
         let missing = since.and_then(|since| directory.read_log_range(since, at, u64::MAX).ok()?);
         let mut bytes = Vec::new();
         let is_sent = missing.is_none() && send_snapshot(&mut snapshot, &mut bytes).is_ok();
