@@ -19,6 +19,7 @@ const REGRESSION_SEEDS: &[u64] = &[
     4_452_335_644_507_193_254,
     1_554_045_354,
     3_596_369_310_060_566,
+    8_985_370_024_453_063_608,
 ];
 
 /// Runs seeds with this lowest bit: 1 for a standalone server, 0 for an ensemble. Asserts that the

@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use base::Zxid;
 
 use crate::checkers::Violation;
+use crate::model::members::MemberList;
 
 /// The state of an established epoch.
 #[derive(Clone, Copy, Debug)]
@@ -33,6 +34,8 @@ pub(crate) struct DeliveryChecker {
     /// The end of the history that came from a backup. It is unknown, and so unbounded, until the
     /// first leader serves.
     restored: Zxid,
+    /// The servers that have saved each `currentEpoch`, with the end of their durable logs then.
+    joined: BTreeMap<i64, BTreeMap<usize, Zxid>>,
 }
 
 fn epoch_of(zxid: Zxid) -> i64 {
@@ -46,7 +49,7 @@ fn require(holds: bool, invariant: &str, what: impl FnOnce() -> String) -> Resul
 
 impl DeliveryChecker {
     pub(crate) fn after_restore() -> DeliveryChecker {
-        DeliveryChecker { epochs: BTreeMap::new(), restored: Zxid(i64::MAX) }
+        DeliveryChecker { restored: Zxid(i64::MAX), ..DeliveryChecker::default() }
     }
 
     /// Records that a member serves the snapshot of an online restore, which ends at `zxid`.
@@ -63,6 +66,17 @@ impl DeliveryChecker {
     pub(crate) fn is_delivered(&self, zxid: Zxid) -> bool {
         self.is_restored(zxid)
             || self.epochs.get(&epoch_of(zxid)).is_some_and(|epoch| zxid <= epoch.delivered)
+    }
+
+    pub(crate) fn on_current_epoch_saved(&mut self, server: usize, epoch: i64, durable: Zxid) {
+        self.joined.entry(epoch).or_default().insert(server, durable);
+    }
+
+    /// True if a quorum has begun a later epoch with a history that ends at this transaction. That
+    /// commits it, even if the leader steps down before any member serves.
+    pub(crate) fn ends_initial_history(&self, zxid: Zxid, members: &MemberList) -> bool {
+        let mut later = self.joined.range(epoch_of(zxid) + 1..);
+        later.any(|(_, ends)| members.is_quorum(|server| ends.get(&server) == Some(&zxid)))
     }
 
     /// The newest epoch that was established.

@@ -259,8 +259,16 @@ impl OnlineChecker {
 
     /// Checks that a snapshot is a consistent point-in-time image, despite concurrent writes, and
     /// holds only committed transactions. The history of a stale member is unknown.
-    pub(crate) fn on_snapshot(&mut self, disk: &FakeDisk, written: &SnapshotFile, is_stale: bool) {
-        if !self.is_standalone && !is_stale && !self.deliveries.is_delivered(written.zxid) {
+    pub(crate) fn on_snapshot(
+        &mut self,
+        disk: &FakeDisk,
+        written: &SnapshotFile,
+        is_stale: bool,
+        members: Option<&MemberList>,
+    ) {
+        let is_committed = self.deliveries.is_delivered(written.zxid)
+            || members.is_some_and(|it| self.deliveries.ends_initial_history(written.zxid, it));
+        if !self.is_standalone && !is_stale && !is_committed {
             let what = format!("{} holds an uncommitted transaction", written.path.display());
             self.record_violation("snapshot", what);
         }

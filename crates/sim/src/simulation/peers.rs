@@ -252,6 +252,9 @@ impl Simulation {
             checker.on_epoch_saved(server, epoch, file == EpochFile::Current);
         }
         let host = &self.hosts[server];
+        if file == EpochFile::Current {
+            self.checker.deliveries.on_current_epoch_saved(server, epoch, host.durable);
+        }
         if !host.is_observer(server) {
             let result = self.checker.protocol.on_epoch_saved(server, (file, epoch), host.durable);
             self.checker.record_result(server, result);

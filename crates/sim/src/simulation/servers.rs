@@ -138,7 +138,10 @@ impl Simulation {
             Step::Fsync => done = process.fsync(now),
             Step::SyncWatermark => done = process.worker.sync_watermark(),
             Step::Snapshot => match process.write_snapshot() {
-                Ok(Some(file)) => self.checker.on_snapshot(&host.disk, &file, host.is_stale),
+                Ok(Some(file)) => {
+                    let members = host.lists.as_ref().map(|lists| &lists.committed);
+                    self.checker.on_snapshot(&host.disk, &file, host.is_stale, members);
+                }
                 Ok(None) => {}
                 Err(error) => self.trace.line(self.now_us, || format!("snapshot failed: {error}")),
             },
