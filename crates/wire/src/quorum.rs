@@ -159,7 +159,7 @@ pub const EXTENSIONS: &[u8] = b"RKPR\0\0\0\x01";
 
 /// Ends FOLLOWERINFO and OBSERVERINFO if the learner takes part in fast failover. It follows any
 /// [`LearnerData`], so that servers with version 1 still find that.
-pub const FAST_FAILOVER: &[u8] = b"FAIL\0\0\0\x02";
+pub const FAST_FAILOVER: &[u8] = b"FAIL\0\0\0\x03";
 
 /// Follows [`EXTENSIONS`] on servers that have a lease per session. It is skipped.
 const FAST_FAILOVER_V1: &[u8] = b"FAIL\0\0\0\x01";

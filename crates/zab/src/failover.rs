@@ -32,6 +32,8 @@ pub struct FailoverStatus {
     pub backoff_ms: u16,
     /// True while the leader hears no quorum. Its packets are then no sign of life.
     pub is_isolated: bool,
+    /// At least this many epochs just before the leader's were never established.
+    pub skipped_epochs: u8,
 }
 
 impl FailoverStatus {
@@ -46,6 +48,7 @@ impl FailoverStatus {
         i64::from(self.timeout_ms)
             | i64::from(self.backoff_ms) << 32
             | i64::from(self.is_isolated) << 48
+            | i64::from(self.skipped_epochs) << 49
     }
 
     /// Reverses [`FailoverStatus::to_bits`]. Returns `None` if an unknown bit is set.
@@ -54,7 +57,8 @@ impl FailoverStatus {
         let status = FailoverStatus {
             timeout_ms: u32::try_from(bits & 0xffff_ffff).ok()?,
             backoff_ms: u16::try_from(bits >> 32 & 0xffff).ok()?,
-            is_isolated: bits >> 48 == 1,
+            is_isolated: bits >> 48 & 1 == 1,
+            skipped_epochs: u8::try_from(bits >> 49).ok()?,
         };
         (status.to_bits() == bits).then_some(status)
     }
@@ -63,10 +67,13 @@ impl FailoverStatus {
 /// Prints the timeout, and the other fields if one is set.
 impl fmt::Display for FailoverStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let FailoverStatus { timeout_ms, backoff_ms, is_isolated } = *self;
+        let FailoverStatus { timeout_ms, backoff_ms, is_isolated, skipped_epochs } = *self;
         write!(f, "{timeout_ms}")?;
         if backoff_ms > 0 || is_isolated {
             write!(f, " backoff_ms={backoff_ms} isolated={is_isolated}")?;
+        }
+        if skipped_epochs > 0 {
+            write!(f, " skipped_epochs={skipped_epochs}")?;
         }
         Ok(())
     }

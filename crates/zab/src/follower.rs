@@ -61,7 +61,7 @@ impl Follower {
             }
             Packet::Ping(ping_seq) => {
                 ctx.send(self.link.leader, Packet::Pong(ping_seq));
-                self.master.relay_heartbeat(self.link.failover_timeout_ms(), ctx);
+                self.master.relay_heartbeat(self.link.relayed_status(), ctx);
                 Ok(())
             }
             Packet::Failover(status) => {

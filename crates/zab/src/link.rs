@@ -63,6 +63,8 @@ pub(crate) struct LeaderLink {
     pub(crate) due_ms: i64,
     /// `None` unless the leader has turned fast failover on.
     pub(crate) silence: Option<SilenceTimer>,
+    /// As in [`FailoverStatus::skipped_epochs`].
+    pub(crate) skipped_epochs: u8,
 }
 
 impl LeaderLink {
@@ -77,12 +79,19 @@ impl LeaderLink {
     /// Adopts the leader's failover timeout. It also tells whether all voters support that.
     pub(crate) fn set_failover<P>(&mut self, status: FailoverStatus, ctx: &mut Context<'_, P>) {
         self.silence = SilenceTimer::start(status, ctx.now_ms);
+        self.skipped_epochs = status.skipped_epochs;
         ctx.failover.backoff_us = i64::from(status.backoff_ms) * 1000;
         ctx.failover.supporters = ctx.config.voters().filter(|_| status.timeout_ms > 0).collect();
     }
 
     pub(crate) fn failover_timeout_ms(&self) -> Option<i64> {
         self.silence.map(|timer| timer.timeout_ms)
+    }
+
+    /// The part of the leader's status that an observer master sends to its observers.
+    pub(crate) fn relayed_status(&self) -> FailoverStatus {
+        let status = FailoverStatus::with_timeout(self.failover_timeout_ms());
+        FailoverStatus { skipped_epochs: self.skipped_epochs, ..status }
     }
 
     /// When the link's next timer is due, once the learner is synchronized.

@@ -60,8 +60,7 @@ impl ObserverMaster {
             }
             Packet::Ack(zxid) => match self.observers.record_ack(from, zxid, epoch) {
                 AckKind::NewLeader => {
-                    let status = FailoverStatus::with_timeout(link.failover_timeout_ms());
-                    self.observers.announce_failover(status, ctx);
+                    self.observers.announce_failover(link.relayed_status(), ctx);
                     self.observers.activate(from, epoch, history.committed(), ctx);
                     Ok(())
                 }
@@ -171,10 +170,10 @@ impl ObserverMaster {
         self.observers.announce_identity(ctx);
     }
 
-    /// Passes on the leader's failover timeout and, with fast failover, its heartbeat.
-    pub(crate) fn relay_heartbeat<P>(&mut self, timeout_ms: Option<i64>, ctx: &mut Context<'_, P>) {
-        self.observers.announce_failover(FailoverStatus::with_timeout(timeout_ms), ctx);
-        if timeout_ms.is_some() {
+    /// Relays the leader's failover status and, with fast failover, its heartbeat.
+    pub(crate) fn relay_heartbeat<P>(&mut self, status: FailoverStatus, ctx: &mut Context<'_, P>) {
+        self.observers.announce_failover(status, ctx);
+        if status.timeout_ms > 0 {
             self.observers.send_pings(ctx);
         }
     }

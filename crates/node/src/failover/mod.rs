@@ -124,17 +124,18 @@ impl Failover {
         (!self.is_off()).then_some(&mut self.releases)
     }
 
-    /// Begins a new lease in `epoch`. Returns what its leader must learn about the last one.
-    pub(crate) fn start_lease(&mut self, epoch: Epoch, now_ms: i64) -> Vec<LeaseRequest> {
+    /// Begins a new lease, in the first established epoch after `preceding`. Returns what its leader
+    /// must learn about the last lease.
+    pub(crate) fn start_lease(&mut self, preceding: Epoch, now_ms: i64) -> Vec<LeaseRequest> {
         assert!(self.lease_id().is_none(), "a lease begins before the last has ended");
         self.id.number += 1;
         let lease = Lease { granted_ms: now_ms, renewal: Renewal::Due { at_ms: now_ms } };
         let deadlines = match mem::replace(&mut self.state, State::Leased(lease)) {
             // The leader of an epoch in between may have granted later leases.
-            State::Suspended(ended) if ended.epoch.next() == epoch => ended.deadlines,
+            State::Suspended(ended) if ended.epoch == preceding => ended.deadlines,
             // After a longer outage, the clients get new timeouts, as in ZooKeeper.
             State::Abandoned(ended)
-                if ended.epoch.next() == epoch && now_ms - ended.since_ms <= self.terms.tick_ms =>
+                if ended.epoch == preceding && now_ms - ended.since_ms <= self.terms.tick_ms =>
             {
                 ended.deadlines
             }

@@ -586,6 +586,7 @@ mod tests {
                 timeout_ms: 600,
                 backoff_ms: 500,
                 is_isolated: true,
+                skipped_epochs: u8::MAX,
             })),
             PeerMessage::Zab(Packet::Identity(Arc::default())),
             PeerMessage::Zab(Packet::TakeOver { after_stall: true }),

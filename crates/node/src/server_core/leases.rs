@@ -23,9 +23,9 @@ impl ServerCore {
     pub(super) fn maintain_lease(&mut self, cx: &mut Context<'_>) {
         let Some(member) = self.replication.member() else { return };
         let is_serving = matches!(self.role, Role::Leading(..) | Role::Learning(_));
-        let Some(epoch) = member.peer.serving_epoch().filter(|_| is_serving) else { return };
+        let Some(preceding) = member.peer.preceding_epoch().filter(|_| is_serving) else { return };
         match (member.peer.failover_timeout_ms(), self.failover.lease_id()) {
-            (Some(_), None) => self.start_lease(cx, epoch),
+            (Some(_), None) => self.start_lease(cx, preceding),
             (None, Some(_)) => self.end_lease(cx),
             (Some(_), Some(_)) | (None, None) => {}
         }
@@ -34,8 +34,8 @@ impl ServerCore {
         }
     }
 
-    pub(super) fn start_lease(&mut self, cx: &mut Context<'_>, epoch: Epoch) {
-        for request in self.failover.start_lease(epoch, cx.now.mono_ms) {
+    pub(super) fn start_lease(&mut self, cx: &mut Context<'_>, preceding: Epoch) {
+        for request in self.failover.start_lease(preceding, cx.now.mono_ms) {
             self.send_lease_request(cx, request);
         }
     }

@@ -126,6 +126,7 @@ impl ServerCore {
             // The role has already ended.
             (None, None) => return,
         };
+        let Some(preceding) = member.peer.preceding_epoch() else { return };
         member.push_effect(Effect::StartServing(mode, epoch));
         let (next_zxid, has_failover) =
             (member.peer.next_zxid(), member.peer.failover_timeout_ms().is_some());
@@ -146,10 +147,10 @@ impl ServerCore {
         }
         let held_since = self.failover.suspension().map(|suspension| suspension.epoch);
         if has_failover {
-            self.start_lease(cx, epoch);
+            self.start_lease(cx, preceding);
         }
         if let Some(held_since) = held_since {
-            self.resume_clients(cx, held_since, epoch);
+            self.resume_clients(cx, held_since, preceding, epoch);
         }
     }
 

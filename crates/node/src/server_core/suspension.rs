@@ -106,12 +106,18 @@ impl ServerCore {
         }
     }
 
-    /// Goes on with the held connections, now that this member serves in `epoch`. The first renewal
-    /// of the new lease claims those of global sessions.
-    pub(super) fn resume_clients(&mut self, cx: &mut Context<'_>, held_since: Epoch, epoch: Epoch) {
+    /// Goes on with the held connections, now that this member serves in `epoch`, the first
+    /// established one after `preceding`. The new lease's first renewal claims the global sessions.
+    pub(super) fn resume_clients(
+        &mut self,
+        cx: &mut Context<'_>,
+        held_since: Epoch,
+        preceding: Epoch,
+        epoch: Epoch,
+    ) {
         let is_new_epoch = epoch > held_since;
         // The leader of an epoch in between has not fenced the moves of unclaimed sessions.
-        let has_gap = epoch > held_since.next();
+        let has_gap = preceding > held_since;
         mutant!(WritesRepeatedInEpoch, let is_new_epoch = true);
         for conn in self.connections.ids() {
             let Some((connection, totals)) = self.connections.get_mut(conn) else { continue };

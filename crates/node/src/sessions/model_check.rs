@@ -166,7 +166,8 @@ impl World {
             is_early: false,
             deadlines: Vec::new(),
         });
-        member.requests = member.failover.start_lease(Epoch(self.epoch), since_ms).into();
+        member.requests =
+            member.failover.start_lease(Epoch(self.epoch.saturating_sub(1)), since_ms).into();
         member.connection = member.connection.map(|it| Connection { is_held: true, ..it });
         (member.epoch, member.replies, member.unconfirmed) =
             (self.epoch, VecDeque::new(), Vec::new());

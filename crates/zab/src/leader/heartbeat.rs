@@ -46,18 +46,18 @@ impl Heartbeat {
     pub(super) fn record_confirmed<P>(&mut self, confirmed: PingSeq, ctx: &mut Context<'_, P>) {
         let gap_ms = ctx.now_ms - core::mem::replace(&mut self.confirmed_at_ms, ctx.now_ms);
         ctx.failover.record_absence(gap_ms, ctx.timing);
-        // Slow links delay all replies alike. A long gap between two is an outage instead, also for a
-        // probe that a later reply confirms.
-        if let Some((_, sent_ms)) = self.probe.as_mut().filter(|_| gap_ms > self.base_ms) {
-            *sent_ms = (*sent_ms).max(ctx.now_ms - self.base_ms);
+        // Slow links delay all replies alike. A long gap between two is an outage instead.
+        if gap_ms > self.base_ms {
+            self.probe = None;
         }
         if let Some((_, sent_ms)) = self.probe.take_if(|(probe, _)| *probe <= confirmed) {
             self.peak_us = self.peak_us.max((ctx.now_ms - sent_ms) * 1000);
         }
     }
 
-    fn status(self) -> FailoverStatus {
+    fn status(self, skipped_epochs: u8) -> FailoverStatus {
         FailoverStatus {
+            skipped_epochs,
             backoff_ms: u16::try_from(self.backoff_ms).unwrap_or(u16::MAX),
             is_isolated: self.unheard_ms > 0,
             ..FailoverStatus::with_timeout(Some(self.timeout_ms))
@@ -83,6 +83,12 @@ impl Leader {
     /// The failover timeout, if fast failover is on.
     pub(crate) fn failover_timeout_ms(&self) -> Option<i64> {
         self.heartbeat.map(|heartbeat| heartbeat.timeout_ms)
+    }
+
+    /// The number of epochs between this leader's last `currentEpoch` and its own. A quorum would
+    /// have saved any of them that was established, and would not have supported this leader.
+    pub(crate) fn skipped_epochs(&self) -> u8 {
+        u8::try_from(self.epoch.0.saturating_sub(self.previous_epoch.0 + 1)).unwrap_or(u8::MAX)
     }
 
     /// Turns fast failover on or off, and tells the learners of any change.
@@ -114,7 +120,7 @@ impl Leader {
         } else {
             self.heartbeat = None;
         }
-        let status = self.heartbeat.map(Heartbeat::status).unwrap_or_default();
+        let status = self.heartbeat.map(|it| it.status(self.skipped_epochs())).unwrap_or_default();
         self.learners.announce_failover(status, ctx);
     }
 

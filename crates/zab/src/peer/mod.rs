@@ -215,6 +215,16 @@ impl<P: Clone> Peer<P> {
         self.role.failover_timeout_ms()
     }
 
+    /// No epoch between this one and the [serving epoch](Peer::serving_epoch) was established.
+    #[must_use]
+    pub fn preceding_epoch(&self) -> Option<Epoch> {
+        let skipped = match self.role.leader() {
+            Some(leader) => leader.skipped_epochs(),
+            None => self.role.serving_link()?.skipped_epochs,
+        };
+        Some(Epoch(self.serving_epoch()?.0.saturating_sub(u32::from(skipped) + 1)))
+    }
+
     /// True if the voters that are not known to be down or to abstain are a quorum without this one.
     fn is_dispensable(&self) -> bool {
         self.config.is_election_quorum(|voter| voter != self.me && !self.election.is_lost(voter))

@@ -153,6 +153,7 @@ impl<P: Clone> Peer<P> {
             knows_ids: false,
             due_ms: now_ms + wait_ms,
             silence: None,
+            skipped_epochs: 0,
         }));
         self.effects.push_back(match leader == elected {
             true => Effect::Connect(leader),

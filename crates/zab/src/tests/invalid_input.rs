@@ -53,6 +53,7 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
             timeout_ms: pick(prng, &[0, 1, 600, u32::MAX]),
             backoff_ms: pick(prng, &[0, u16::MAX]),
             is_isolated: pick(prng, &[false, true]),
+            skipped_epochs: pick(prng, &[0, u8::MAX]),
         }),
         24 => Packet::TakeOver { after_stall: prng.one_in(2) },
         25 => Packet::Identity(any_report(prng)),
