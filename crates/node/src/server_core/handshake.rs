@@ -82,7 +82,7 @@ impl ServerCore {
 
     /// Moves a session to a new connection. When the handshake completes, a write whose outcome the
     /// client does not know is either visible or never happens, and no newer leader has committed
-    /// transactions that this server lacks. Without a lease, that takes a `sync`.
+    /// transactions that this server lacks. A member without a lease needs a `sync` for that.
     fn reconnect(
         &mut self,
         cx: &mut Context<'_>,
@@ -121,6 +121,9 @@ impl ServerCore {
             self.move_session(cx, touch, None, None);
         }
         if let Role::Leading(preparer, leader) = &mut self.role {
+            if self.replication.member().is_none() && preparer.last_pending_of(session).is_none() {
+                return self.complete_sync(cx, SyncWaiter::Reconnect(conn));
+            }
             let after = preparer.last_zxid();
             mutant!(ReconnectDoesNotWait, let after = Zxid::ZERO);
             leader.queue_sync(SyncWaiter::Reconnect(conn), after);
