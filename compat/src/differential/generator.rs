@@ -40,8 +40,7 @@ const WEIGHTS: &[(u32, OpCode)] = &[
     (80, OpCode::Create2),
     (45, OpCode::CreateContainer),
     (40, OpCode::CreateTtl),
-    (70, OpCode::Delete),
-    (25, OpCode::DeleteContainer),
+    (85, OpCode::Delete),
     (90, OpCode::SetData),
     (45, OpCode::SetAcl),
     (80, OpCode::Multi),
@@ -220,8 +219,8 @@ impl Generator {
         }
     }
 
-    /// Returns bytes that make a server disconnect: an invalid length, or a frame without a
-    /// complete header.
+    /// Returns bytes that make a server disconnect: an invalid length, a frame without a complete
+    /// header, or deleteContainer.
     fn garbage(&mut self) -> Vec<u8> {
         let frame: &[u8] = self.draw.choose(&[
             &[0, 0x10, 0, 0][..],
@@ -229,6 +228,7 @@ impl Generator {
             &[0x80, 0, 0, 0],
             &[0; 4],
             &[0, 0, 0, 4, 0, 0, 0, 1],
+            &[0, 0, 0, 14, 0, 0, 0, 1, 0, 0, 0, 20, 0, 0, 0, 2, b'/', b'q'],
         ]);
         frame.to_vec()
     }

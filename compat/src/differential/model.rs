@@ -60,14 +60,6 @@ impl Model {
         self.restricted.iter().nth(n).map(String::as_str)
     }
 
-    /// True if the parent is known, and its ACL restricts no client.
-    #[must_use]
-    pub fn has_open_parent(&self, path: &str) -> bool {
-        let is_open =
-            |parent: &str| self.nodes.contains_key(parent) && !self.restricted.contains(parent);
-        path::split(path).is_none_or(|(parent, _)| is_open(parent) || path == "/zookeeper")
-    }
-
     /// Picks a random ephemeral znode.
     pub fn ephemeral(&self, draw: &mut Sampler) -> Option<&str> {
         let n = draw.below(self.ephemerals.len());
@@ -112,13 +104,14 @@ impl Model {
                 }
             }
             WriteRequest::Delete(delete) => self.forget(&delete.path),
-            WriteRequest::DeleteContainer(delete) => self.forget(&delete.path),
             WriteRequest::SetData(set) => self.learn_stat(&set.path, reader(reply).read().ok()),
             WriteRequest::SetAcl(set) => {
                 self.learn_acl(&set);
                 self.learn_stat(&set.path, reader(reply).read().ok());
             }
-            WriteRequest::Check(_) | WriteRequest::Reconfig(_) => {}
+            WriteRequest::Check(_)
+            | WriteRequest::Reconfig(_)
+            | WriteRequest::DeleteContainer(_) => {}
         }
     }
 

@@ -1,8 +1,8 @@
 //! Generates the bodies of write requests.
 
 use wire::{
-    Acl, CheckVersionRequest, CreateRequest, DeleteRequest, Id, MultiHeader, OpCode, PathRequest,
-    Perms, ReconfigRequest, Record as _, SetAclRequest, SetDataRequest,
+    Acl, CheckVersionRequest, CreateRequest, DeleteRequest, Id, MultiHeader, OpCode, Perms,
+    ReconfigRequest, Record as _, SetAclRequest, SetDataRequest,
 };
 
 use super::generator::Generator;
@@ -50,9 +50,6 @@ impl Generator {
     pub(super) fn write(&mut self, op: OpCode) -> Vec<u8> {
         match op {
             OpCode::Multi => self.multi(),
-            OpCode::DeleteContainer => {
-                encoded(&PathRequest { path: self.delete_container_target().into() })
-            }
             OpCode::SetAcl => {
                 let path = self.target();
                 let aversion = self.model.node(&path).aversion;
@@ -194,21 +191,6 @@ impl Generator {
             _ => return self.absent(),
         };
         found.unwrap_or("/none").into()
-    }
-
-    /// Picks a path for deleteContainer. Java checks no ACL there and Rookeeper does (C-049), so the
-    /// parent's ACL must be open. About half of all paths are unsuitable, so several are drawn.
-    fn delete_container_target(&mut self) -> String {
-        for _ in 0..4 {
-            let path = match self.draw.below(100) {
-                0..20 => self.model.parent(&mut self.draw).unwrap_or("/none").into(),
-                _ => self.delete_target(),
-            };
-            if self.model.has_open_parent(&path) {
-                return path;
-            }
-        }
-        "/none/a".into()
     }
 
     /// Picks a path to create, usually a valid one.

@@ -320,7 +320,7 @@ pub enum WriteRequest<'a> {
     Create(CreateRequest<'a>),
     /// delete.
     Delete(DeleteRequest<'a>),
-    /// deleteContainer. Issued by the server's reaper, but also accepted from clients, as in Java.
+    /// deleteContainer. Issued by the server's reaper, or forwarded by a member before 3.9.6.
     DeleteContainer(PathRequest<'a>),
     /// setData.
     SetData(SetDataRequest<'a>),

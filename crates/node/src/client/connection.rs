@@ -370,6 +370,8 @@ impl ClientConnection {
             Some(OpCode::Auth) => self.authenticate(xid, input, host),
             Some(OpCode::Sasl) => self.exchange_sasl(xid, input, host),
             _ if !self.may_request => Err(Self::refuse_unauthenticated(xid, host)),
+            // A Java leader would check no ACL for it.
+            Some(OpCode::DeleteContainer) => Err(ClientError::InternalRequest),
             Some(op) => {
                 let bytes = input.rest().len();
                 if !self.state.try_charge(bytes) {

@@ -126,6 +126,9 @@ pub enum ClientError<'a> {
     /// The connect request is far longer than any that clients send.
     #[error("connect request too large")]
     HandshakeTooLong,
+    /// The client has sent a request that only a server may issue.
+    #[error("deleteContainer is internal to servers; use delete")]
+    InternalRequest,
     /// A request of this size exceeds the large-request budget.
     #[error("request of {0} bytes: too many large requests in flight (largeRequestMaxBytes)")]
     TooLarge(usize),

@@ -296,8 +296,9 @@ fn who_am_i(context: &ReadContext<'_>, out: &mut Vec<u8>) {
     context.identities.iter().map(to_info).collect::<Vec<ClientInfo<'_>>>().write(out);
 }
 
-/// Restores watches after a reconnect. A missed change triggers its event at once, with zxid -1 and
-/// without an ACL check; otherwise the watch is set.
+/// Restores watches after a reconnect. A missed change triggers its watch at once, with zxid -1;
+/// otherwise the watch is set. The event is dropped if the client may not read the node. A deleted
+/// node has no ACL, and `exists` tells any client that it is gone.
 fn set_watches(
     replica: &Replica,
     context: &ReadContext<'_>,
@@ -305,8 +306,12 @@ fn set_watches(
     out: &mut Vec<u8>,
 ) {
     let (tree, conn) = (&replica.tree, context.conn);
+    let acl_cache = AclCache::default();
+    let context = ReadContext { acl_cache: Some(&acl_cache), ..*context };
     let mut notify = |event: EventType, path: &str| {
-        WatcherEvent::new(event, path).write_framed(Zxid(-1), out);
+        if tree.node(path).is_none_or(|node| context.check_acl(Perms::READ, node).is_ok()) {
+            WatcherEvent::new(event, path).write_framed(Zxid(-1), out);
+        }
     };
     let seen = set.relative_zxid;
     replica.watches.with(|watches| {

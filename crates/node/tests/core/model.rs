@@ -425,8 +425,9 @@ impl Watcher {
 
     /// Restores data, exist and child watches on `path`, and returns the events that fire at once.
     pub fn catch_up(&mut self, model: &Model, since: i64, path: &str) -> Vec<String> {
-        let node = model.at(self.zxid).nodes.get(path).map(|node| node.stat);
-        let (data, child) = match node {
+        let node = model.at(self.zxid).nodes.get(path);
+        let may_read = node.is_none_or(|node| node.access.permits_read(self.caller));
+        let (data, child) = match node.map(|node| node.stat) {
             None => ("NodeDeleted", "NodeDeleted"),
             Some(stat) => (
                 if stat.mzxid > Zxid(since) { "NodeDataChanged" } else { "" },
@@ -438,7 +439,8 @@ impl Watcher {
         for (event, of_children) in [(data, false), (exist, false), (child, true)] {
             match event {
                 "" => self.add(path, of_children, Kind::Once),
-                _ => events.push(format!("event {event} {path} @-1")),
+                _ if may_read => events.push(format!("event {event} {path} @-1")),
+                _ => {}
             }
         }
         events

@@ -42,6 +42,7 @@ fn refusal_of(error: &ClientError<'_>) -> Refusal {
         ClientError::BadFrame(_)
         | ClientError::Malformed(_)
         | ClientError::WrongProtocol(_)
+        | ClientError::InternalRequest
         | ClientError::HandshakeTooLong => Refusal::BadRequest,
         ClientError::TooLarge(_) => Refusal::LargeRequest,
         ClientError::AuthFailed(..)

@@ -377,7 +377,7 @@ impl Preparer<'_> {
         let parent_path = deletable_parent_of(path)?;
         let parent = overlay.node(self.tree, parent_path)?;
         if self.context.session != SessionId::NONE {
-            // A client can send this request too, and needs the permission of a delete (C-049).
+            // An older member forwards this from a client, which needs the permission (C-049).
             self.check_permission(Perms::DELETE, &parent.acl)?;
         }
         let node = overlay.node(self.tree, path)?;

@@ -201,6 +201,12 @@ fn no_operation_is_served_without_a_required_identity() {
     }
 }
 
+#[test]
+fn delete_container_closes_the_connection() {
+    let delete = request(OpCode::DeleteContainer.code(), &frame(b"/a"));
+    assert_eq!(Client::open(&[], false).receive(&[delete, get()].concat()), ["close"]);
+}
+
 /// C-087
 #[test]
 fn a_required_identity_is_due_within_the_session_timeout() {
