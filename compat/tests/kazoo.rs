@@ -2,7 +2,7 @@
 //! `ROOKEEPER_SERVERS=3`.
 //!
 //! `kazoo/expected.txt` lists the tests that must pass: all that pass on a standalone Apache
-//! ZooKeeper 3.9.5. `kazoo/ensemble.txt` lists those that must also pass with three servers.
+//! ZooKeeper 3.9.6. `kazoo/ensemble.txt` lists those that must also pass with three servers.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -151,7 +151,7 @@ fn pytest(folder: &Path, tests: &[String], servers: Servers) -> Result<Command> 
         .env_remove("CI")
         .env("TMPDIR", folder)
         .env("ZOOKEEPER_CLASSPATH", Release::V3_9.class_path())
-        .env("ZOOKEEPER_VERSION", "3.9.5")
+        .env("ZOOKEEPER_VERSION", "3.9.6")
         .env("ZOOKEEPER_CLUSTER_SIZE", (servers as u16).to_string())
         .env("ZOOKEEPER_PORT_OFFSET", ports::free(PORTS * servers as u16).to_string())
         .stderr(fs::File::create(folder.join("stderr"))?);
@@ -160,6 +160,9 @@ fn pytest(folder: &Path, tests: &[String], servers: Servers) -> Result<Command> 
     if let Kind::Rookeeper(binary) = Kind::under_test() {
         path = format!("{}:{path}", list("bin").display());
         command.env(workspace::BIN, binary);
+    } else {
+        // Only Java needs this for DIGEST-MD5 (C-071).
+        command.env("JAVA_TOOL_OPTIONS", "-Dzookeeper.fips-mode=false");
     }
     command.env("PATH", path);
     Ok(command)

@@ -60,7 +60,9 @@ impl JavaClient {
     }
 }
 
-fn with_jaas(settings: Settings, jaas: &str) -> Settings {
+fn with_jaas(mut settings: Settings, jaas: &str) -> Settings {
+    // Only Java needs this for DIGEST-MD5 (C-071).
+    settings.jvm.push("-Dzookeeper.fips-mode=false".into());
     let file = settings.folder.join("server.jaas");
     fs::create_dir_all(&settings.folder).expect("the folder can be created");
     fs::write(&file, jaas).expect("the JAAS file can be written");

@@ -47,7 +47,9 @@ fn with_tls(settings: Settings) -> Result<(Settings, String)> {
     Ok((settings, format!("localhost:{port}")))
 }
 
-fn with_sasl(settings: Settings, jaas: &str) -> Result<Settings> {
+fn with_sasl(mut settings: Settings, jaas: &str) -> Result<Settings> {
+    // Only Java needs this for DIGEST-MD5 (C-071).
+    settings.jvm.push("-Dzookeeper.fips-mode=false".into());
     let file = settings.folder.join("server.jaas");
     fs::write(&file, jaas)?;
     Ok(settings

@@ -56,7 +56,7 @@ pub const JARS: &[Jars] = &[
     Jars {
         name: "3.9",
         artifacts: &[
-            "org.apache.zookeeper:zookeeper:3.9.5",
+            "org.apache.zookeeper:zookeeper:3.9.6",
             "io.dropwizard.metrics:metrics-core:4.1.12.1",
             "org.xerial.snappy:snappy-java:1.1.10.5",
             "ch.qos.logback:logback-classic:1.3.15",
@@ -79,7 +79,7 @@ pub const JARS: &[Jars] = &[
         artifacts: &[
             "org.apache.curator:curator-recipes:5.9.0",
             "org.apache.curator:curator-x-discovery:5.9.0",
-            "org.apache.zookeeper:zookeeper:3.9.5",
+            "org.apache.zookeeper:zookeeper:3.9.6",
             "ch.qos.logback:logback-classic:1.3.15",
         ],
     },
