@@ -1,10 +1,15 @@
-//! The admin server and the Prometheus endpoint, beside Apache ZooKeeper.
+//! The admin server and the Prometheus endpoint, beside Apache ZooKeeper, and the console's API.
 
+mod access;
 mod backup;
 mod commands;
+mod console_api;
+mod console_memory;
+mod console_proxy;
 mod dashboards;
 mod divergence;
 mod http;
+mod memory;
 mod metrics;
 mod ports;
 mod prometheus;

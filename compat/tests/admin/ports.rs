@@ -30,24 +30,42 @@ fn a_busy_port_gets_a_warning_and_is_opened_once_it_is_free() -> Result<()> {
 }
 
 /// Waits for the next admin address in the output, and then until that server is ready.
-fn wait_until_ready(process: &mut ChildProcess) -> Result<()> {
+/// Returns the status of a request for a snapshot under a foreign host name.
+fn status_under_other_name(process: &mut ChildProcess) -> Result<u16> {
     let line = process.wait_for_line("admin server is at http://127.0.0.1:")?;
     let address = line.split('/').find_map(|part| part.parse().ok()).context(line)?;
     let is_ready = || Ok(send(connect(address)?, "GET /health/ready", "", b"")?.status == 200);
-    wait_until("the server is ready", DEADLINE, is_ready)
+    wait_until("the server is ready", DEADLINE, is_ready)?;
+    for host in ["localhost:1", "127.0.0.1", "[::1]:8080"] {
+        let reply =
+            send(connect(address)?, "GET /commands/ruok", &format!("Host: {host}\r\n"), b"")?;
+        ensure!(reply.status == 200, "{host}");
+    }
+    let headers = "Host: other.test\r\nAuthorization: ip\r\n";
+    Ok(send(connect(address)?, "GET /commands/snapshot", headers, b"")?.status)
 }
 
 /// C-104
 #[test]
-fn a_server_without_a_file_and_a_local_ensemble_print_their_addresses() -> Result<()> {
+fn a_server_without_a_file_and_a_local_ensemble_open_guarded_ports() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut server = Command::new(workspace::binary());
-    server.args(["server", "0"]).arg(folder.path().join("data"));
-    wait_until_ready(&mut ChildProcess::start(&mut server)?)?;
+    for (property, status) in [
+        ("admin.restore.enabled=false", 403),
+        ("admin.serverPort=0", 200),
+        ("rookeeper.adminCheckHost=false", 200),
+    ] {
+        let mut server = Command::new(workspace::binary());
+        server.args(["server", &format!("-Dzookeeper.{property}"), "0"]);
+        let mut server = ChildProcess::start(server.arg(folder.path().join("data")))?;
+        ensure!(status_under_other_name(&mut server)? == status, "{property}");
+    }
 
     let port = ports::free_with(2, &[707, 1707]).to_string();
     let mut ensemble = Command::new(workspace::binary());
     ensemble.args(["ensemble", "--servers", "2", "--port", &port, "--dir"]).arg(folder.path());
     let mut ensemble = ChildProcess::start(&mut ensemble)?;
-    (0..2).try_for_each(|_| wait_until_ready(&mut ensemble))
+    for _ in 0..2 {
+        ensure!(status_under_other_name(&mut ensemble)? == 403);
+    }
+    Ok(())
 }

@@ -6,11 +6,14 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
+use compat::client::{Session, create_body, encoded};
 use compat::ensemble::Ensemble;
 use compat::{Kind, Release, Server, Settings, class_path, ports, wait_until};
+use procfs::process::Process;
 use serde_json::Value;
 use tempfile::TempDir;
+use wire::{Acl, CreateMode, OpCode, SetAclRequest};
 
 pub const DEADLINE: Duration = Duration::from_secs(30);
 pub const JAVA: Kind = Kind::Java(Release::V3_9);
@@ -165,4 +168,49 @@ pub fn sample(server: &Server, series: &str) -> Result<f64> {
 /// The name of a series, without its labels.
 pub fn name_of(series: &str) -> &str {
     series.split_once('{').map_or(series, |(name, _)| name)
+}
+
+pub fn set_acl(session: &mut Session, path: &str, acl: Vec<Acl<'_>>) -> Result<()> {
+    let body = encoded(&SetAclRequest { path: path.into(), acl: Some(acl), version: -1 });
+    session.call(OpCode::SetAcl, &body)?.into_body().map(drop)
+}
+
+/// Sends requests in pipelined batches. Each must succeed.
+pub fn call_all(
+    session: &mut Session,
+    op: OpCode,
+    bodies: impl Iterator<Item = Vec<u8>>,
+) -> Result<()> {
+    let mut bodies = bodies.peekable();
+    while bodies.peek().is_some() {
+        let (mut count, mut bytes) = (0, 0);
+        while let Some(body) = bodies.next_if(|_| bytes < 64 << 10) {
+            session.queue(op, &body);
+            (count, bytes) = (count + 1, bytes + body.len());
+        }
+        session.connection.flush()?;
+        (0..count).try_for_each(|_| session.reply()?.into_body().map(drop))?;
+    }
+    Ok(())
+}
+
+/// Creates `parent` with `count` children, whose names are numbers of `digits` digits.
+pub fn create_children(
+    session: &mut Session,
+    parent: &str,
+    count: usize,
+    digits: usize,
+) -> Result<()> {
+    session.create(parent, b"", CreateMode::Persistent)?;
+    let body = |n| create_body(&format!("{parent}/{n:0digits$}"), None, CreateMode::Persistent);
+    call_all(session, OpCode::Create, (0..count).map(body))
+}
+
+/// Checks the peak of the server's memory, without the binary's pages, which can be reclaimed.
+pub fn check_peak(server: &Server, mib_max: u64) -> Result<()> {
+    let status = Process::new(server.pid().cast_signed())?.status()?;
+    let peak_mib = (status.vmhwm.context("no peak")? - status.rssfile.unwrap_or(0)) >> 10;
+    println!("peak of {peak_mib} MiB");
+    ensure!(peak_mib < mib_max, "the peak is {peak_mib} MiB");
+    Ok(())
 }

@@ -1,7 +1,7 @@
 //! Routes a request to an asset or to the API, and adds the security headers.
 
 use httpd::header::{HeaderName, HeaderValue};
-use httpd::{Handler, Method, Request, Response, StatusCode, respond, respond_text};
+use httpd::{BodyError, Handler, Method, Request, Response, StatusCode, respond, respond_text};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
@@ -10,11 +10,10 @@ use crate::error::ApiError;
 use crate::guard::{self, Guard};
 use crate::{Options, assets};
 
-/// The size limit of a request with a file or with the data of a znode.
-const UPLOAD_BYTES_MAX: u64 = 48 << 20;
-const UPLOADS: [&str; 5] = ["import", "preview-import", "set", "create", "check-yaml"];
+/// The size limit of a request that needs no session. A tab keeps the credentials in it.
+const SESSIONLESS_BYTES_MAX: u64 = 16 << 10;
 
-/// The size limit of other requests. A list of long paths is the largest.
+/// The size limit of a request without a file or data. A list of long paths is the largest.
 const BODY_BYTES_MAX: u64 = 2 << 20;
 
 /// Larger requests run one at a time, which bounds their memory.
@@ -41,11 +40,13 @@ pub(crate) struct App {
     guard: Guard,
     api: Api,
     large_request: Semaphore,
+    upload_bytes_max: u64,
 }
 
 impl App {
     pub(crate) fn new(options: Options, guard: Guard) -> App {
-        App { guard, api: Api::new(options), large_request: Semaphore::new(1) }
+        let upload_bytes_max = options.limits().upload_bytes as u64;
+        App { upload_bytes_max, guard, api: Api::new(options), large_request: Semaphore::new(1) }
     }
 
     async fn route(&self, request: Request) -> Response {
@@ -71,18 +72,22 @@ impl App {
 
     async fn call(&self, operation: &str, mut request: Request) -> Result<Value, ApiError> {
         let headers = &request.head.headers;
-        self.guard.check_api(headers)?;
+        self.guard.check_api(headers, request.head.version)?;
         let tab = guard::text(headers, &TAB).to_owned();
         let length = guard::text(headers, &httpd::header::CONTENT_LENGTH).parse::<u64>();
-        let (bytes_max, _permit) = if length.is_ok_and(|length| length > SMALL_BODY_BYTES) {
-            let is_upload = UPLOADS.contains(&operation);
-            let bytes_max = if is_upload { UPLOAD_BYTES_MAX } else { BODY_BYTES_MAX };
-            (bytes_max, Some(api::take_turn(&self.large_request).await?))
-        } else {
-            (SMALL_BODY_BYTES, None)
+        let bytes_max = match operation {
+            "open" | "close" | "cluster" | "digest" => SESSIONLESS_BYTES_MAX,
+            "import" | "preview-import" | "set" | "create" => self.upload_bytes_max,
+            _ => BODY_BYTES_MAX,
         };
-        let body = request.read_body(bytes_max).await;
-        let body = body.map_err(|error| ApiError::invalid(error.to_string()))?;
+        let (bytes_max, _permit) = match length {
+            Ok(length) if length > bytes_max => return Err(BodyError::TooLarge(bytes_max).into()),
+            Ok(length) if length > SMALL_BODY_BYTES => {
+                (bytes_max, Some(api::take_turn(&self.large_request).await?))
+            }
+            _ => (bytes_max.min(SMALL_BODY_BYTES), None),
+        };
+        let body = request.read_body(bytes_max).await?;
         let arguments = api::Arguments::parse(&body)?;
         drop(body);
         self.api.run(operation, &tab, &arguments).await

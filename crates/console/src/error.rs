@@ -1,8 +1,8 @@
 //! The errors of API requests.
 
 use cli::shared::ShellError;
-use httpd::StatusCode;
-use rookeeper_client::ErrorCode;
+use httpd::{BodyError, StatusCode};
+use rookeeper_client::{ErrorCode, RequestError};
 
 /// A failed request, as the page receives it.
 #[derive(Debug)]
@@ -21,6 +21,12 @@ impl ApiError {
         ApiError::new("Invalid", message)
     }
 
+    /// `subject` has more than `limit`, which is a number with its unit.
+    pub(crate) fn too_large(subject: &str, limit: &str) -> ApiError {
+        let message = format!("{subject} has more than {limit}; use rookeeper shell for it");
+        ApiError::new("TooLarge", message)
+    }
+
     pub(crate) fn refused() -> ApiError {
         ApiError::new("AuthFailed", "the server requires valid credentials")
     }
@@ -30,6 +36,7 @@ impl ApiError {
         match self.kind {
             "Forbidden" | "ReadOnly" | "Token" => StatusCode::FORBIDDEN,
             "Invalid" => StatusCode::BAD_REQUEST,
+            "TooLarge" => StatusCode::PAYLOAD_TOO_LARGE,
             "Busy" => StatusCode::SERVICE_UNAVAILABLE,
             _ => StatusCode::OK,
         }
@@ -50,6 +57,17 @@ impl ApiError {
     }
 }
 
+impl From<BodyError> for ApiError {
+    fn from(error: BodyError) -> ApiError {
+        match error {
+            BodyError::TooLarge(limit) => {
+                ApiError::too_large("the request", &format!("{limit} bytes"))
+            }
+            BodyError::TimedOut | BodyError::Broken => ApiError::invalid(error.to_string()),
+        }
+    }
+}
+
 impl From<ShellError> for ApiError {
     fn from(error: ShellError) -> ApiError {
         ApiError::from_code(error.code, error.text.replacen(" : ", ": ", 1))
@@ -60,6 +78,9 @@ macro_rules! from_client_errors {
     ($($error:ident)*) => {$(
         impl From<rookeeper_client::$error> for ApiError {
             fn from(error: rookeeper_client::$error) -> ApiError {
+                if error == RequestError::TooLong.into() {
+                    return ApiError::too_large("the server's reply", "this console can hold");
+                }
                 ApiError::from_code(error.code(), error.to_string())
             }
         }

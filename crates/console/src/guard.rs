@@ -4,52 +4,73 @@
 //! access token stops users who should not get the console's address or identity (C-124).
 
 use std::io;
-use std::net::IpAddr;
 
 use httpd::header::{AUTHORIZATION, HOST, HeaderMap, HeaderName, ORIGIN};
+use httpd::{Version, is_known_host, without_port};
 use subtle::ConstantTimeEq;
 
 use crate::Options;
 use crate::error::ApiError;
 
+/// Headers that proxies add, and browsers do not send.
+const PROXY_HEADERS: [&str; 6] =
+    ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
+
 pub(crate) struct Guard {
     allowed_hosts: Vec<String>,
     token: Option<String>,
+    /// True if the sessions match the `ip` ACLs of this machine.
+    lends_address: bool,
 }
 
 impl Guard {
     pub(crate) fn new(options: &Options) -> Guard {
-        Guard { allowed_hosts: options.allowed_hosts.clone(), token: options.token.clone() }
+        Guard {
+            allowed_hosts: options.allowed_hosts.clone(),
+            token: options.token.clone(),
+            lends_address: options.relay_credentials().is_none(),
+        }
     }
 
-    /// True if `Host` is an IP address, `localhost` or an allowed name. Any port is accepted,
-    /// because a tunnel changes it.
+    /// True if `Host` is an IP address, `localhost` or an allowed name.
     pub(crate) fn allows_host(&self, headers: &HeaderMap) -> bool {
-        let authority = text(headers, &HOST);
-        let host = match authority.rsplit_once(':') {
-            Some((host, port)) if port.parse::<u16>().is_ok() => host,
-            _ => authority,
-        };
-        let mut names = self.allowed_hosts.iter().map(String::as_str).chain(["localhost"]);
-        host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
-            || names.any(|name| name.eq_ignore_ascii_case(host))
+        is_known_host(text(headers, &HOST), &self.allowed_hosts)
     }
 
     /// Checks that an API request comes from the console's own page, and has the access token.
-    pub(crate) fn check_api(&self, headers: &HeaderMap) -> Result<(), ApiError> {
-        // A proxy may add TLS, so the scheme is not compared.
-        let origin = text(headers, &ORIGIN).split_once("://").map(|(_, authority)| authority);
-        if origin != Some(text(headers, &HOST)) {
-            return Err(ApiError::new("Forbidden", "the request's Origin is not the console"));
+    pub(crate) fn check_api(&self, headers: &HeaderMap, version: Version) -> Result<(), ApiError> {
+        if !self.is_own_origin(headers) {
+            let message = "the request's Origin is not the console; a proxy must pass Host on \
+                           unchanged, with its port";
+            return Err(ApiError::new("Forbidden", message));
         }
         let given = text(headers, &AUTHORIZATION).strip_prefix("Bearer ").unwrap_or_default();
         match &self.token {
             Some(token) if !is_same_secret(token, given) => {
                 Err(ApiError::new("Token", "the access token is missing or wrong"))
             }
+            None if self.lends_address && is_proxied(headers, version) => {
+                let message = "behind a proxy, the console needs an access token; start it with \
+                               ROOKEEPER_CONSOLE_TOKEN";
+                Err(ApiError::new("Forbidden", message))
+            }
             _ => Ok(()),
         }
     }
+
+    /// A proxy may add TLS, so the scheme is not compared. It may also drop the port from `Host`.
+    /// Then only the token tells the console's page from one on another port.
+    fn is_own_origin(&self, headers: &HeaderMap) -> bool {
+        let host = text(headers, &HOST);
+        text(headers, &ORIGIN).split_once("://").is_some_and(|(_, origin)| {
+            origin == host || (self.token.is_some() && without_port(origin) == host)
+        })
+    }
+}
+
+/// True if the request shows that it has passed a proxy. No browser uses HTTP/1.0, as nginx does.
+fn is_proxied(headers: &HeaderMap, version: Version) -> bool {
+    version == Version::HTTP_10 || PROXY_HEADERS.iter().any(|name| headers.contains_key(*name))
 }
 
 /// The value of a header, or nothing if it is missing or not ASCII.
@@ -77,7 +98,11 @@ mod tests {
     }
 
     fn guard() -> Guard {
-        Guard { allowed_hosts: vec!["zk.example".into()], token: Some("secret".into()) }
+        Guard {
+            allowed_hosts: vec!["zk.example".into()],
+            token: Some("secret".into()),
+            lends_address: true,
+        }
     }
 
     #[test]
@@ -109,7 +134,8 @@ mod tests {
             ("http://localhost:1", "", Some("Token")),
         ] {
             let all = [(HOST, "localhost:1"), (ORIGIN, origin), (AUTHORIZATION, authorization)];
-            let refusal = guard().check_api(&headers(&all)).err().map(|error| error.kind);
+            let refusal =
+                guard().check_api(&headers(&all), Version::HTTP_11).err().map(|error| error.kind);
             assert_eq!(refusal, expected, "{origin} {authorization}");
         }
     }

@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! - Each browser tab has its own ZooKeeper session, with the credentials entered there.
-//! - The console's address and identity are available only to users of its own machine, or to
-//!   holders of its access token.
+//! - The console's identity is available only to holders of its access token. So is its address,
+//!   if the servers are known to be Rookeeper; otherwise users of its own machine have that too.
 //! - It sets no lasting watch, and sends only pings to a server while no page asks for more.
 //! - Connections, sessions, request bodies and subtree operations are bounded.
 
@@ -11,7 +11,9 @@ mod api;
 mod app;
 mod assets;
 mod error;
+pub mod fuzz;
 mod guard;
+mod limits;
 mod listener;
 mod socket;
 mod tabs;
@@ -20,11 +22,12 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::thread;
 
-use cli::ClientSettings;
+use cli::{ClientSettings, Credentials};
 use rookeeper_client::AddressError;
 
 use crate::app::App;
 use crate::guard::Guard;
+use crate::limits::Limits;
 
 /// The port of the console, unless another is chosen.
 pub const DEFAULT_PORT: u16 = 8180;
@@ -45,12 +48,16 @@ pub struct Options {
     pub token: Option<String>,
     /// The key and certificate for HTTPS.
     pub https: Option<tls::Context>,
+    /// True if all servers are of this release, so that a session can give up its address.
+    pub has_own_servers: bool,
+    /// The memory that the console may use. It determines the limits of requests.
+    pub memory_bytes: usize,
 }
 
 impl Options {
     /// The settings of a plain console on loopback.
     #[must_use]
-    pub fn on_loopback(port: u16, servers: String) -> Options {
+    pub fn on_loopback(port: u16, servers: String, memory_bytes: usize) -> Options {
         Options {
             listen: SocketAddr::from(([127, 0, 0, 1], port)),
             servers,
@@ -59,7 +66,20 @@ impl Options {
             allowed_hosts: Vec::new(),
             token: None,
             https: None,
+            has_own_servers: false,
+            memory_bytes,
         }
+    }
+
+    fn limits(&self) -> Limits {
+        Limits::new(self.memory_bytes)
+    }
+
+    /// The credentials with which a session gives up the rights of its address (C-181). A local
+    /// proxy can look exactly like a local browser, so only the token earns those rights.
+    fn relay_credentials(&self) -> Option<Credentials> {
+        (self.has_own_servers && self.token.is_none())
+            .then(|| Credentials { scheme: "rookeeper-relay".into(), id: String::new() })
     }
 
     /// True if a user of the console would gain something: the address of another machine, which
@@ -127,7 +147,7 @@ impl Console {
         cli::shared::Progress::hide_on_this_thread();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (https, guard) = (options.https.take(), Guard::new(&options));
-        let serve = listener::serve(listener, https, App::new(options, guard));
+        let serve = listener::serve(listener, https, options.limits(), App::new(options, guard));
         tokio::task::LocalSet::new().block_on(&runtime, serve)
     }
 
@@ -149,7 +169,7 @@ mod tests {
     /// C-124
     #[test]
     fn a_token_is_needed_where_the_console_has_something_to_lend() {
-        let local = || Options::on_loopback(0, "localhost".into());
+        let local = || Options::on_loopback(0, "localhost".into(), 0);
         assert!(!local().needs_token());
         assert!(Options { listen: ([0, 0, 0, 0], 0).into(), ..local() }.needs_token());
         assert!(Options { allowed_hosts: vec!["proxy".into()], ..local() }.needs_token());

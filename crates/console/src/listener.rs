@@ -11,10 +11,8 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_local;
 
 use crate::app::App;
+use crate::limits::Limits;
 use crate::socket::Socket;
-
-/// Further connections wait in the listen queue. A browser opens up to six.
-const CONNECTIONS_MAX: usize = 256;
 
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -24,11 +22,12 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 pub(crate) async fn serve(
     listener: std::net::TcpListener,
     https: Option<tls::Context>,
+    limits: Limits,
     app: App,
 ) -> io::Result<()> {
     let listener = TcpListener::from_std(listener)?;
-    let service = Rc::new(Service::new(app, IDLE_TIMEOUT));
-    let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let service = Rc::new(Service::new(app, IDLE_TIMEOUT, limits.unsent_bytes));
+    let slots = Arc::new(Semaphore::new(limits.connections));
     while let Ok(slot) = slots.clone().acquire_owned().await {
         let Ok((stream, peer)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_RETRY).await;

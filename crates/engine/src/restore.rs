@@ -2,7 +2,9 @@
 
 use base::{Epoch, Zxid};
 use node::LogPosition;
-use storage::{Disk, Error, FrozenTree, SnapshotFile, SnapshotSource, load_snapshot};
+use storage::{
+    Disk, Error, FrozenTree, HasRoom, SnapshotFile, SnapshotSource, load_snapshot_within,
+};
 use tree::Tree;
 
 use crate::shared::Shared;
@@ -15,15 +17,16 @@ impl Shared {
     /// tree's hash seed, and must be unique.
     ///
     /// # Errors
-    /// Returns an error if the file is damaged or cannot be read.
+    /// Returns an error if the file is damaged, cannot be read, or does not fit.
     pub fn load_restore(
         &self,
         disk: &dyn Disk,
         file: &SnapshotFile,
         seed: u64,
+        has_room: HasRoom<'_>,
     ) -> Result<(Box<Tree>, Epoch), Error> {
         let options = tree::Options { hash_seed: seed, ..self.tree_options };
-        let content = load_snapshot(disk, file, options, &mut |_| {})?;
+        let content = load_snapshot_within(disk, file, options, has_room)?;
         let (mut tree, mut last) =
             (Box::new(content.tree), content.last_zxid.unwrap_or(Zxid::ZERO));
         // A snapshot from Java may have no last zxid, or include transactions after it.

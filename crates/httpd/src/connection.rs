@@ -27,9 +27,6 @@ const BUFFER_BYTES_MAX: usize = 64 << 10;
 /// the connection, and the client could lose that response.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The limit on the large responses that wait for their clients, together.
-const UNSENT_BYTES_MAX: usize = 64 << 20;
-
 /// A [`Handler`] as a trait object, so that the binary has one copy of hyper's server.
 trait BoxedHandler {
     fn handle(&self, request: Request) -> Pin<Box<dyn Future<Output = Response> + '_>>;
@@ -50,9 +47,10 @@ pub struct Service {
 }
 
 impl Service {
-    /// A service that closes a connection after `idle_timeout` without progress.
-    pub fn new(handler: impl Handler, idle_timeout: Duration) -> Service {
-        let budget = Arc::new(Semaphore::new(UNSENT_BYTES_MAX));
+    /// A service that closes a connection after `idle_timeout` without progress. The large
+    /// responses that wait for their clients may take `unsent_bytes_max` together.
+    pub fn new(handler: impl Handler, idle_timeout: Duration, unsent_bytes_max: usize) -> Service {
+        let budget = Arc::new(Semaphore::new(unsent_bytes_max));
         Service { handler: Box::new(handler), idle_timeout, budget }
     }
 

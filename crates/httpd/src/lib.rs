@@ -7,13 +7,15 @@
 
 mod body;
 mod connection;
+mod host;
 mod request;
 mod stream;
 
-pub use hyper::{Method, StatusCode, header};
+pub use hyper::{Method, StatusCode, Version, header};
 
 pub use self::body::Body;
 pub use self::connection::Service;
+pub use self::host::{is_known_host, without_port};
 pub use self::request::{BodyError, Request};
 pub use self::stream::Connection;
 

@@ -19,6 +19,8 @@ pub struct Settings {
     pub rules: Rules,
     /// Size limits for the fields of requests.
     pub limits: Limits,
+    /// The size limit of a reply that lists children or ephemerals, or answers a multiRead.
+    pub list_bytes_max: usize,
     /// Interval between scans for expired containers and TTL nodes, in milliseconds.
     pub reap_interval_ms: i64,
     /// The maximum number of containers and TTL nodes deleted per minute.
@@ -45,7 +47,9 @@ pub struct AuthPolicy {
 }
 
 impl AuthPolicy {
-    pub(crate) fn is_satisfied_by(&self, identities: &[Id<'_>]) -> bool {
+    /// True if a connection with these identities is served.
+    #[must_use]
+    pub fn is_satisfied_by(&self, identities: &[Id<'_>]) -> bool {
         self.required_schemes.is_empty() || identities.iter().any(|id| self.requires(id.scheme()))
     }
 

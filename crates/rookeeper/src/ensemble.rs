@@ -83,7 +83,11 @@ fn serve(arguments: &Arguments) -> io::Result<()> {
         ids.map(|id| format!("127.0.0.1:{}", arguments.port + id - 1)).collect();
     outln!("clients connect to {}; Ctrl-C stops all servers", addresses.join(","));
     let console_port = if arguments.port == CLIENT_PORT { console::DEFAULT_PORT } else { 0 };
-    crate::web_console::start_for_ensemble(console_port, addresses.join(","));
+    crate::web_console::start_for_ensemble(
+        console_port,
+        addresses.join(","),
+        arguments.java.is_some(),
+    );
     outln!("{}", control::USAGE);
     supervisor::supervise(&mut members, &control)
 }
@@ -140,7 +144,9 @@ fn admin_lines(arguments: &Arguments, id: u16) -> String {
     }
     // With other client ports, the usual admin ports may belong to another ensemble.
     let port = if arguments.port == CLIENT_PORT { ADMIN_PORT + id - 1 } else { 0 };
-    format!("admin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n")
+    format!(
+        "admin.serverAddress=127.0.0.1\nadmin.serverPort={port}\nrookeeper.adminCheckHost=true\n"
+    )
 }
 
 fn java(home: &Path, config: &Path) -> Vec<OsString> {

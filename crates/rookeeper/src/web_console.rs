@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use cli::{ClientSettings, SecurityOptions};
 use console::{Console, DEFAULT_PORT, Options, StartError};
 use server::config::WebConsole;
+use server::memory_limit_bytes;
 use tools::{eprint_line, outln};
 
 const TOKEN: &str = "ROOKEEPER_CONSOLE_TOKEN";
@@ -74,6 +75,8 @@ fn serve(arguments: Arguments, settings: ClientSettings) -> Result<(), (u8, Stri
         allowed_hosts: arguments.allow_host,
         token: read_token().map_err(usage)?,
         https: arguments.https.map(load_https).transpose().map_err(usage)?,
+        has_own_servers: false,
+        memory_bytes: memory_limit_bytes() / 2,
     };
     let is_exposed = !options.listen.ip().is_loopback() && options.https.is_none();
     let console = Console::bind(options).map_err(|error| match error {
@@ -107,14 +110,23 @@ fn load_https(key_store: PathBuf) -> Result<tls::Context, String> {
     settings.and_then(tls::Context::load).map_err(|error| format!("--https: {error}"))
 }
 
-/// Starts the console of the server whose plain client port is `address`. It is on loopback only,
-/// where its users already have the server's address (C-124). A failure does not stop the server.
+/// Opens the port of a console that runs beside its servers.
+fn bind_embedded(options: Options) -> Result<Console, String> {
+    Console::bind(Options { token: read_token()?, ..options }).map_err(|error| error.to_string())
+}
+
+/// Starts the console of the server whose plain client port is `address`. It is on loopback only
+/// (C-124). A failure does not stop the server.
 pub(crate) fn start_in_server(config: &WebConsole, mut address: SocketAddr) {
     if address.ip().is_unspecified() {
         address.set_ip(Ipv4Addr::LOCALHOST.into());
     }
-    let options = Options::on_loopback(config.port, address.to_string());
-    match Console::bind(Options { is_read_only: config.is_read_only, ..options }) {
+    let options = Options::on_loopback(config.port, address.to_string(), memory_limit_bytes() / 4);
+    match bind_embedded(Options {
+        is_read_only: config.is_read_only,
+        has_own_servers: true,
+        ..options
+    }) {
         Ok(console) => {
             tracing::info!("console is at {}", console.url());
             console.spawn(|error| tracing::warn!(%error, "failed to start the console"));
@@ -126,9 +138,10 @@ pub(crate) fn start_in_server(config: &WebConsole, mut address: SocketAddr) {
 }
 
 /// Starts the console of `rookeeper ensemble`. It runs in the supervisor, so it outlives any member.
-pub(crate) fn start_for_ensemble(port: u16, servers: String) {
+pub(crate) fn start_for_ensemble(port: u16, servers: String, has_java_member: bool) {
     let report: fn(&io::Error) = |error| eprint_line(&format!("no console: {error}"));
-    match Console::bind(Options::on_loopback(port, servers)) {
+    let options = Options::on_loopback(port, servers, memory_limit_bytes() / 4);
+    match bind_embedded(Options { has_own_servers: !has_java_member, ..options }) {
         Ok(console) => {
             outln!("console is at {}", console.url());
             console.spawn(report);

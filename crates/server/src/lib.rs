@@ -29,12 +29,14 @@ pub mod metrics;
 mod runtime;
 pub mod version;
 
+pub use admin::commands::fuzz_admission;
 pub use admin::four_letter;
 pub use audit::AUDIT_TARGET;
 pub use engine::set_ensemble_id;
 pub use lifecycle::doctor::DoctorReport;
 pub use lifecycle::signals::{Signals, is_not_ignored};
 pub use lifecycle::{ExitReason, Server, ServerError};
+pub use memory::memory_limit_bytes;
 pub use node::zab::EnsembleId;
 pub use quorum::has_quorum_without_me;
 pub use storage::{DataDirectory, Origin, Progress};

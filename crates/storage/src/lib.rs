@@ -58,8 +58,8 @@ pub use recovery::{
     Case, Epochs, Finding, LogTail, Origin, Progress, Recovered, RecoveryOptions, Verdict, recover,
 };
 pub use snapshot::{
-    ChunkSynced, FrozenTree, SharedDiskThrottle, SnapshotContent, SnapshotFile, SnapshotOptions,
-    SnapshotSource, Throttle, ThrottleStep, Unthrottled, load_snapshot, receive_snapshot,
-    send_snapshot, valid_snapshots, write_snapshot,
+    ChunkSynced, FrozenTree, HasRoom, SharedDiskThrottle, SnapshotContent, SnapshotFile,
+    SnapshotOptions, SnapshotSource, Throttle, ThrottleStep, Unthrottled, load_snapshot,
+    load_snapshot_within, receive_snapshot, send_snapshot, valid_snapshots, write_snapshot,
 };
 pub use staging::{OldFiles, StagedSnapshot, StagingArea, has_unique_txns};

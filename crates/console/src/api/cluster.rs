@@ -20,7 +20,6 @@ use crate::error::ApiError;
 const WORDS: [&str; 4] = ["cons", "dump", "mntr", "wchc"];
 
 const WORD_TIMEOUT: Duration = Duration::from_secs(3);
-const WORD_BYTES_MAX: u64 = 8 << 20;
 
 /// All tabs share a sample of this age, so more tabs do not add load.
 const SAMPLE_AGE_MAX: Duration = Duration::from_millis(800);
@@ -57,9 +56,9 @@ impl Cluster {
             seeds: seeds.expect("the connect string is checked before the port opens"),
             inspector: Inspector {
                 settings,
-                auth: None,
+                auth: options.relay_credentials(),
                 timeout: WORD_TIMEOUT,
-                response_bytes_max: WORD_BYTES_MAX,
+                response_bytes_max: options.limits().word_bytes as u64,
             },
             members: RefCell::default(),
             divergences: RefCell::new((Divergences::default(), Instant::now())),

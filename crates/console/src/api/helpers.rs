@@ -7,6 +7,7 @@ use sha1::{Digest, Sha1};
 use yaml_rust2::parser::{Event, Parser};
 
 use super::{Arguments, Reply};
+use crate::error::ApiError;
 
 /// Returns the id of a `digest` ACL entry, for servers with the default algorithm.
 pub(super) fn digest(arguments: &Arguments) -> Reply {
@@ -16,8 +17,13 @@ pub(super) fn digest(arguments: &Arguments) -> Reply {
 }
 
 /// Returns the first syntax error of a YAML text. It builds no document, so aliases cost nothing.
-pub(super) fn check_yaml(arguments: &Arguments) -> Reply {
-    let mut parser = Parser::new_from_str(arguments.text("text")?);
+pub(super) fn check_yaml(arguments: &Arguments, bytes_max: usize) -> Reply {
+    let text = arguments.text("text")?;
+    if text.len() > bytes_max {
+        let message = format!("YAML of more than {bytes_max} bytes is not checked");
+        return Err(ApiError::new("TooLarge", message));
+    }
+    let mut parser = Parser::new_from_str(text);
     loop {
         match parser.next_token() {
             Ok((Event::StreamEnd, _)) => return Ok(json!({ "problem": null })),
@@ -39,7 +45,7 @@ mod tests {
 
     #[test]
     fn invalid_yaml_has_a_problem() {
-        let check = |body: &[u8]| check_yaml(&Arguments::parse(body).unwrap()).unwrap();
+        let check = |body: &[u8]| check_yaml(&Arguments::parse(body).unwrap(), 9).unwrap();
         assert!(check(br#"{"text":"a: [1, 2]"}"#)["problem"].is_null());
         assert!(check(br#"{"text":"a: [1, 2"}"#)["problem"].is_string());
     }

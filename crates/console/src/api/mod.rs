@@ -3,6 +3,7 @@
 
 mod arguments;
 mod cluster;
+mod extent;
 mod helpers;
 mod session;
 mod subtree;
@@ -19,6 +20,7 @@ pub(crate) use self::arguments::Arguments;
 use self::cluster::Cluster;
 use crate::Options;
 use crate::error::ApiError;
+use crate::limits::Limits;
 use crate::tabs::Tabs;
 
 type Reply = Result<Value, ApiError>;
@@ -26,23 +28,35 @@ type Reply = Result<Value, ApiError>;
 /// How long a request waits for an operation of which only a few may run.
 const TURN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A child list can take megabytes, so few requests for them run at a time.
-const LISTINGS_MAX: usize = 4;
+/// A znode's data, ACL or child list can take megabytes, so few requests for them run at a time.
+const ZNODE_REQUESTS_MAX: usize = 4;
 
 pub(crate) struct Api {
     options: Options,
+    limits: Limits,
     tabs: Tabs,
     cluster: Cluster,
     /// Subtree operations hold the subtree in memory, so one runs at a time.
     subtree_turn: Semaphore,
-    listing_turn: Semaphore,
+    /// Reads of many znodes have several large replies in flight, so one runs at a time.
+    batch_turn: Semaphore,
+    znode_turn: Semaphore,
+    report_turn: Semaphore,
 }
 
 impl Api {
     pub(crate) fn new(options: Options) -> Api {
-        let cluster = Cluster::new(&options);
-        let (subtree_turn, listing_turn) = (Semaphore::new(1), Semaphore::new(LISTINGS_MAX));
-        Api { options, tabs: Tabs::default(), cluster, subtree_turn, listing_turn }
+        let (cluster, limits) = (Cluster::new(&options), options.limits());
+        Api {
+            options,
+            limits,
+            tabs: Tabs::default(),
+            cluster,
+            subtree_turn: Semaphore::new(1),
+            batch_turn: Semaphore::new(1),
+            znode_turn: Semaphore::new(ZNODE_REQUESTS_MAX),
+            report_turn: Semaphore::new(limits.reports),
+        }
     }
 
     /// Runs an operation for the tab with the key `tab`.
@@ -55,7 +69,6 @@ impl Api {
             }
             "cluster" => return Ok(self.cluster.status(arguments.flag("withMetrics")).await),
             "digest" => return helpers::digest(arguments),
-            "check-yaml" => return helpers::check_yaml(arguments),
             _ => {}
         }
         let client = self.tabs.client(tab)?;
@@ -77,17 +90,21 @@ impl Api {
         arguments: &Arguments,
     ) -> Reply {
         let _turn = match operation {
-            "children" | "scan" => Some(take_turn(&self.listing_turn).await?),
+            "children" | "get" | "set" | "set-acl" => Some(take_turn(&self.znode_turn).await?),
+            "scan" | "previews" => Some(take_turn(&self.batch_turn).await?),
+            "word" | "sample" => Some(take_turn(&self.report_turn).await?),
             _ => None,
         };
+        let limits = &self.limits;
         match operation {
+            "check-yaml" => helpers::check_yaml(arguments, limits.yaml_bytes),
             "identities" => session::identities(client).await,
             "word" => self.cluster.word(client, arguments).await,
             "stats" => tree::stats(client, arguments).await,
             "children" => tree::children(client, arguments).await,
-            "scan" => tree::scan(client, arguments).await,
-            "previews" => tree::previews(client, arguments).await,
-            "sample" => tree::sample_writes(client).await,
+            "scan" => tree::scan(client, arguments, limits).await,
+            "previews" => tree::previews(client, arguments, limits).await,
+            "sample" => tree::sample_writes(client, limits).await,
             "get" => znode::get(client, arguments).await,
             "set" => znode::set(self.writable(client)?, arguments).await,
             "set-acl" => znode::set_acl(self.writable(client)?, arguments).await,
@@ -102,15 +119,15 @@ impl Api {
         client: &Client,
         arguments: &Arguments,
     ) -> Reply {
-        let _turn = take_turn(&self.subtree_turn).await?;
+        let (_turn, limits) = (take_turn(&self.subtree_turn).await?, &self.limits);
         match operation {
-            "count" => subtree::count(client, arguments).await,
-            "export" => subtree::export(client, arguments).await,
-            "compare" => subtree::compare(client, arguments).await,
-            "preview-import" => subtree::preview_import(client, arguments).await,
-            "import" => subtree::import(self.writable(client)?, arguments).await,
-            "copy" => subtree::copy(self.writable(client)?, arguments).await,
-            "delete" => subtree::delete(self.writable(client)?, arguments).await,
+            "count" => subtree::count(client, arguments, limits).await,
+            "export" => subtree::export(client, arguments, limits).await,
+            "compare" => subtree::compare(client, arguments, limits).await,
+            "preview-import" => subtree::preview_import(client, arguments, limits).await,
+            "import" => subtree::import(self.writable(client)?, arguments, limits).await,
+            "copy" => subtree::copy(self.writable(client)?, arguments, limits).await,
+            "delete" => subtree::delete(self.writable(client)?, arguments, limits).await,
             _ => Err(ApiError::invalid("unknown operation")),
         }
     }
@@ -128,4 +145,22 @@ pub(crate) async fn take_turn(turn: &Semaphore) -> Result<SemaphorePermit<'_>, A
     let permit = tokio::time::timeout(TURN_TIMEOUT, turn.acquire()).await;
     let busy = || ApiError::new("Busy", "another large operation is running; try again");
     permit.ok().and_then(Result::ok).ok_or_else(busy)
+}
+
+/// Parses the body of a request, and runs all that the operations do with it without a server.
+pub fn fuzz_arguments(body: &[u8]) {
+    let Ok(arguments) = Arguments::parse(body) else { return };
+    let limits = Limits::new(64 << 20);
+    if let (Ok(Some(data)), Ok(wanted)) = (arguments.bytes("data"), arguments.text("value")) {
+        tree::excerpt(&data, &wanted.to_lowercase());
+    }
+    let results = [
+        arguments.path("path").map(drop),
+        arguments.number::<i32>("version").map(drop),
+        arguments.acl().map(drop),
+        helpers::digest(&arguments).map(drop),
+        helpers::check_yaml(&arguments, limits.yaml_bytes).map(drop),
+        subtree::parse_file(&arguments, &limits).map(drop),
+    ];
+    assert!(results.into_iter().filter_map(Result::err).all(|error| !error.message.is_empty()));
 }

@@ -13,16 +13,17 @@ use crate::tabs::Tabs;
 /// How long a request waits for a server. It covers an election.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The default size limit of a reply. It fits the names of about a million children.
-const REPLY_BYTES_MAX: u32 = 32 << 20;
-
 /// Starts a session. One without credentials needs no server yet, so the page also works while
 /// the ensemble is down.
 pub(super) async fn open(options: &Options, tabs: &Tabs, arguments: &Arguments) -> Reply {
     let builder = options.settings.connect_to(&options.servers).allow_read_only();
-    let builder = builder
+    let reply_bytes = u32::try_from(options.limits().reply_bytes).unwrap_or(u32::MAX);
+    let mut builder = builder
         .connect_timeout(CONNECT_TIMEOUT)
-        .response_bytes_max(options.settings.reply_bytes_max.unwrap_or(REPLY_BYTES_MAX));
+        .response_bytes_max(options.settings.reply_bytes_max.unwrap_or(reply_bytes));
+    if let Some(relay) = options.relay_credentials() {
+        builder = builder.credentials(&relay.scheme, relay.id.as_bytes());
+    }
     if !arguments.has("scheme") {
         return Ok(json!({ "tab": tabs.open(builder)? }));
     }

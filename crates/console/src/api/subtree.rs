@@ -1,69 +1,25 @@
 //! Operations on subtrees, with the code of the shell's `cp`, `mv`, `diff`, `export`, `import` and
 //! `deleteall`. Each measures the subtree first, and refuses one that is too large to hold.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use cli::shared::{self, Counters, PathContext, Skipped, WriteOptions, Znodes};
-use futures_util::future::join_all;
-use rookeeper_client::{Client, ReadError};
+use cli::shared::{self, Counters, Skipped, WriteOptions, Znodes};
+use rookeeper_client::Client;
 use serde_json::{Value, json};
 use sha1::{Digest, Sha1};
 
+use super::extent::{check_content, check_size, measure};
 use super::{Arguments, Reply};
 use crate::error::ApiError;
-
-const ZNODES_MAX: usize = 200_000;
-const BYTES_MAX: u64 = 16 << 20;
-const IN_FLIGHT_MAX: usize = 64;
+use crate::limits::Limits;
 
 /// The number of differences that a reply lists.
 const DIFFERENCES_MAX: usize = 500;
 
 /// The number of notices that a reply has.
 const NOTICES_MAX: usize = 5;
-
-/// The extent of a subtree.
-#[derive(Default)]
-struct Extent {
-    /// Parents come before their children.
-    paths: Vec<String>,
-    bytes: u64,
-    ephemerals: usize,
-    /// Znodes that this session may not list. Their descendants are not counted.
-    unreadable: usize,
-}
-
-async fn measure(client: &Client, root: &str) -> Result<Extent, ApiError> {
-    let (mut extent, mut next) = (Extent { paths: vec![root.to_owned()], ..Extent::default() }, 0);
-    while next < extent.paths.len() {
-        let batch = extent.paths[next..].iter().take(IN_FLIGHT_MAX);
-        for listed in join_all(batch.map(|path| client.children(path))).await {
-            let parent = extent.paths[next].clone();
-            next += 1;
-            match listed {
-                Err(ReadError::NoNode) if parent != root => {}
-                Err(ReadError::NoAuth) => extent.unreadable += 1,
-                listed => {
-                    let (children, parent) =
-                        (listed.for_path(&parent)?, parent.trim_end_matches('/'));
-                    extent.bytes += u64::try_from(children.stat.data_length).unwrap_or(0);
-                    extent.ephemerals += usize::from(children.stat.ephemeral_owner != 0);
-                    extent.paths.extend(children.names.iter().map(|it| format!("{parent}/{it}")));
-                }
-            }
-            if extent.paths.len() > ZNODES_MAX {
-                return Err(too_large(root, &format!("{ZNODES_MAX} znodes")));
-            }
-        }
-    }
-    Ok(extent)
-}
-
-fn too_large(root: &str, limit: &str) -> ApiError {
-    ApiError::new("Failed", format!("{root} has more than {limit}; use rookeeper shell for it"))
-}
 
 fn counters(arguments: &Arguments) -> Counters {
     if arguments.flag("counters") { Counters::All } else { Counters::Sequential }
@@ -73,29 +29,28 @@ async fn read(
     client: &Client,
     root: &str,
     counters: Counters,
+    limits: &Limits,
 ) -> Result<(Znodes, Skipped), ApiError> {
-    if measure(client, root).await?.bytes > BYTES_MAX {
-        return Err(too_large(root, &format!("{} MiB of data", BYTES_MAX >> 20)));
-    }
+    check_content(client, root, limits).await?;
     Ok(shared::read_subtree(client, root, counters).await?)
 }
 
-pub(super) async fn count(client: &Client, arguments: &Arguments) -> Reply {
-    let extent = measure(client, arguments.path("path")?).await?;
+pub(super) async fn count(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
+    let extent = measure(client, arguments.path("path")?, limits).await?;
     Ok(json!({
         "znodes": extent.paths.len(),
-        "bytes": extent.bytes,
+        "bytes": extent.data_bytes,
         "ephemerals": extent.ephemerals,
         "unreadable": extent.unreadable,
     }))
 }
 
 /// Deletes a subtree, unless it has more znodes than the user confirmed.
-pub(super) async fn delete(client: &Client, arguments: &Arguments) -> Reply {
+pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
     let root = arguments.path("path")?;
     shared::check_removable(root).map_err(|error| ApiError::invalid(error.text))?;
     client.sync(root).await?;
-    let paths = measure(client, root).await?.paths;
+    let paths = measure(client, root, limits).await?.paths;
     if paths.len() > arguments.number("znodes")? {
         let message = format!("{root} now has {} znodes; nothing was deleted", paths.len());
         return Err(ApiError::new("BadVersion", message));
@@ -105,7 +60,7 @@ pub(super) async fn delete(client: &Client, arguments: &Arguments) -> Reply {
 }
 
 /// Copies a subtree. With `isMove`, then deletes the source.
-pub(super) async fn copy(client: &Client, arguments: &Arguments) -> Reply {
+pub(super) async fn copy(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
     let (source, target) = (arguments.path("path")?, arguments.path("target")?);
     let is_move = arguments.flag("isMove");
     shared::check_target_outside(source, target)?;
@@ -113,14 +68,14 @@ pub(super) async fn copy(client: &Client, arguments: &Arguments) -> Reply {
         let checked = shared::check_movable(source, target, true);
         checked.map_err(|error| ApiError::invalid(error.text))?;
     }
-    let (znodes, skipped) = read(client, source, counters(arguments)).await?;
+    let (znodes, skipped) = read(client, source, counters(arguments), limits).await?;
     if is_move && skipped.count > 0 {
         let message = format!("{source} has ephemeral or unreadable znodes; nothing was moved");
         return Err(ApiError::new("Failed", message));
     }
     let versions = shared::source_versions(source, &znodes);
     let notices = Vec::from_iter(skipped.counter_notice());
-    let mut reply = write(client, target, znodes, arguments, notices).await?;
+    let mut reply = write(client, target, znodes, arguments, notices, limits).await?;
     if is_move {
         shared::delete_copied(client, source, &versions).await?;
     }
@@ -135,17 +90,22 @@ async fn write(
     znodes: Znodes,
     arguments: &Arguments,
     notices: Vec<String>,
+    limits: &Limits,
 ) -> Reply {
-    let notices = RefCell::new(notices);
-    let notify = |notice: &str| notices.borrow_mut().push(notice.to_owned());
+    let path_bytes = znodes.keys().map(|below| target.len() + below.len()).sum();
+    check_size("the copy", znodes.len(), path_bytes, limits)?;
+    let (notices, omitted) = (RefCell::new(notices), Cell::new(0));
+    let notify = |notice: &str| match &mut *notices.borrow_mut() {
+        notices if notices.len() < NOTICES_MAX => notices.push(notice.to_owned()),
+        _ => omitted.set(omitted.get() + 1),
+    };
     // The page gets no reply if this process is killed, so interim ACLs are named on stderr.
     let trace = |line: &str| shared::eprint_line(&format!("console: {}", line.escape_debug()));
     let (overwrite, counters) = (arguments.flag("overwrite"), counters(arguments));
     let options = WriteOptions { overwrite, counters, notify: &notify, trace: &trace };
     let written = shared::write_subtree(client, target, znodes, options).await?;
     let mut notices = notices.into_inner();
-    if notices.len() > NOTICES_MAX {
-        let more = notices.drain(NOTICES_MAX..).count();
+    if let more @ 1.. = omitted.get() {
         notices.push(format!("and {more} more notices"));
     }
     notices.extend(shared::ttl_notice(client).await.map(str::to_owned));
@@ -153,8 +113,9 @@ async fn write(
     Ok(json!({ "znodes": written.count, "skipped": skipped, "notices": notices }))
 }
 
-pub(super) async fn export(client: &Client, arguments: &Arguments) -> Reply {
-    let (znodes, skipped) = read(client, arguments.path("path")?, counters(arguments)).await?;
+pub(super) async fn export(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
+    let (znodes, skipped) =
+        read(client, arguments.path("path")?, counters(arguments), limits).await?;
     let (text, notice) = shared::format_export(&znodes, counters(arguments))?;
     let notices: Vec<String> = notice.into_iter().chain(skipped.counter_notice()).collect();
     let mut reply = json!({ "znodes": znodes.len(), "skipped": skipped.count, "notices": notices });
@@ -162,19 +123,21 @@ pub(super) async fn export(client: &Client, arguments: &Arguments) -> Reply {
     Ok(reply)
 }
 
-fn parse_file(arguments: &Arguments) -> Result<Znodes, ApiError> {
+pub(super) fn parse_file(arguments: &Arguments, limits: &Limits) -> Result<Znodes, ApiError> {
     let parsed = shared::parse_export(&arguments.bytes("file")?.unwrap_or_default());
     let znodes = parsed
         .map_err(|reason| ApiError::new("Failed", format!("not an export file: {reason}")))?;
-    if znodes.len() > ZNODES_MAX {
-        return Err(too_large("the file", &format!("{ZNODES_MAX} znodes")));
-    }
+    check_size("the file", znodes.len(), 0, limits)?;
     Ok(znodes)
 }
 
 /// Reads the target of an import, which need not exist. Also returns the number of skipped znodes.
-async fn read_target(client: &Client, path: &str) -> Result<(Znodes, usize), ApiError> {
-    match read(client, path, Counters::None).await {
+async fn read_target(
+    client: &Client,
+    path: &str,
+    limits: &Limits,
+) -> Result<(Znodes, usize), ApiError> {
+    match read(client, path, Counters::None, limits).await {
         Err(error) if error.kind == "NoNode" => Ok((Znodes::new(), 0)),
         read => read.map(|(znodes, skipped)| (znodes, skipped.count)),
     }
@@ -190,11 +153,11 @@ fn fingerprint(root: &str, znodes: &Znodes) -> String {
 }
 
 /// Writes a file. It overwrites only a target that the preview saw in full and that is unchanged.
-pub(super) async fn import(client: &Client, arguments: &Arguments) -> Reply {
+pub(super) async fn import(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
     let path = arguments.path("path")?;
     if arguments.flag("overwrite") {
         client.sync(path).await?;
-        let (existing, skipped) = read_target(client, path).await?;
+        let (existing, skipped) = read_target(client, path, limits).await?;
         if skipped > 0 {
             let message =
                 format!("{path} has ephemeral or unreadable znodes; nothing was imported");
@@ -205,13 +168,17 @@ pub(super) async fn import(client: &Client, arguments: &Arguments) -> Reply {
             return Err(ApiError::new("BadVersion", message));
         }
     }
-    write(client, path, parse_file(arguments)?, arguments, Vec::new()).await
+    write(client, path, parse_file(arguments, limits)?, arguments, Vec::new(), limits).await
 }
 
 /// Lists what a file would create (`right`) and change (`other`) at `path`.
-pub(super) async fn preview_import(client: &Client, arguments: &Arguments) -> Reply {
-    let (path, file) = (arguments.path("path")?, parse_file(arguments)?);
-    let (existing, skipped) = read_target(client, path).await?;
+pub(super) async fn preview_import(
+    client: &Client,
+    arguments: &Arguments,
+    limits: &Limits,
+) -> Reply {
+    let (path, file) = (arguments.path("path")?, parse_file(arguments, limits)?);
+    let (existing, skipped) = read_target(client, path, limits).await?;
     let mut differences = shared::differences(&existing, &file, false);
     differences.retain(|(_, how)| *how != "left");
     let mut reply = describe_differences(&differences, file.len(), skipped);
@@ -220,9 +187,10 @@ pub(super) async fn preview_import(client: &Client, arguments: &Arguments) -> Re
     Ok(reply)
 }
 
-pub(super) async fn compare(client: &Client, arguments: &Arguments) -> Reply {
-    let (left, skipped) = read(client, arguments.path("path")?, Counters::All).await?;
-    let (right, right_skipped) = read(client, arguments.path("target")?, Counters::All).await?;
+pub(super) async fn compare(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
+    let (left, skipped) = read(client, arguments.path("path")?, Counters::All, limits).await?;
+    let (right, right_skipped) =
+        read(client, arguments.path("target")?, Counters::All, limits).await?;
     let differences = shared::differences(&left, &right, arguments.flag("counters"));
     Ok(describe_differences(&differences, right.len(), skipped.count + right_skipped.count))
 }

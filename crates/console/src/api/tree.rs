@@ -13,12 +13,14 @@ use serde_json::{Value, json};
 
 use super::{Arguments, Reply};
 use crate::error::ApiError;
+use crate::limits::Limits;
 
-/// Requests in flight. Each reply can have a megabyte of data.
-const IN_FLIGHT_MAX: usize = 32;
+/// Requests for a stat that are in flight.
+const STATS_IN_FLIGHT: usize = 32;
 
-/// A reply ends early once it has this many names. The page then asks for the remaining paths.
-const SCAN_NAMES_MAX: usize = 100_000;
+/// A reply ends early once its names and excerpts take this much memory. The page then asks for the
+/// remaining paths.
+const SCAN_BYTES_MAX: usize = 2 << 20;
 
 const PREVIEW_BYTES_MAX: usize = 8 << 10;
 
@@ -32,15 +34,23 @@ type Read<'a> = futures_util::future::LocalBoxFuture<'a, Reply>;
 
 /// Reads each of the request's `paths`. A znode that is missing or not readable has the result
 /// `{"error": "NoNode"}` or `{"error": "NoAuth"}`.
-async fn read_each<'a>(arguments: &'a Arguments, read: &dyn Fn(&'a str) -> Read<'a>) -> Reply {
-    let mut reads = stream::iter(arguments.list("paths")?).map(read).buffered(IN_FLIGHT_MAX);
-    let (mut results, mut names) = (Vec::new(), 0);
-    while let Some(result) = reads.next().await.filter(|_| names < SCAN_NAMES_MAX) {
+async fn read_each<'a>(
+    arguments: &'a Arguments,
+    in_flight: usize,
+    read: &dyn Fn(&'a str) -> Read<'a>,
+) -> Reply {
+    let mut reads = stream::iter(arguments.list("paths")?).map(read).buffered(in_flight);
+    let (mut results, mut bytes) = (Vec::new(), 0);
+    while bytes < SCAN_BYTES_MAX
+        && let Some(result) = reads.next().await
+    {
         let result = match result {
             Err(ApiError { kind: kind @ ("NoNode" | "NoAuth"), .. }) => json!({ "error": kind }),
             result => result?,
         };
-        names += result["names"].as_array().map_or(0, Vec::len);
+        let texts = result["names"].as_array().into_iter().flatten().chain([&result["excerpt"]]);
+        bytes +=
+            texts.map(|it| size_of::<Value>() + it.as_str().map_or(0, str::len)).sum::<usize>();
         results.push(result);
     }
     Ok(results.into())
@@ -51,7 +61,7 @@ pub(super) async fn stats(client: &Client, arguments: &Arguments) -> Reply {
         let stat = client.exists(path).await?.ok_or(ReadError::NoNode)?;
         Ok(json!({ "stat": stat_json(&stat) }))
     };
-    read_each(arguments, &|path| Box::pin(read(path))).await
+    read_each(arguments, STATS_IN_FLIGHT, &|path| Box::pin(read(path))).await
 }
 
 pub(super) async fn children(client: &Client, arguments: &Arguments) -> Reply {
@@ -67,7 +77,7 @@ async fn list(client: &Client, path: &str) -> Reply {
 }
 
 /// Lists each path. If the request has `name` or `value`, also tells whether the znode matches.
-pub(super) async fn scan(client: &Client, arguments: &Arguments) -> Reply {
+pub(super) async fn scan(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
     let wanted = |name| arguments.text(name).ok().map(str::to_lowercase);
     let (pattern, text) = (&wanted("name"), &wanted("value"));
     let read = async |path: &str| {
@@ -81,11 +91,11 @@ pub(super) async fn scan(client: &Client, arguments: &Arguments) -> Reply {
         }
         Ok(value)
     };
-    read_each(arguments, &|path| Box::pin(read(path))).await
+    read_each(arguments, limits.reads_in_flight, &|path| Box::pin(read(path))).await
 }
 
 /// Returns the text around the first occurrence of `lowercase`, ignoring case.
-fn excerpt(data: &[u8], lowercase: &str) -> Option<String> {
+pub(super) fn excerpt(data: &[u8], lowercase: &str) -> Option<String> {
     let text = String::from_utf8_lossy(data);
     let folded = text.to_lowercase();
     let start = folded[..folded.find(lowercase)?].chars().count().saturating_sub(EXCERPT_MARGIN);
@@ -96,24 +106,28 @@ fn excerpt(data: &[u8], lowercase: &str) -> Option<String> {
 }
 
 /// Returns the stat of each path, and the start of its data as text.
-pub(super) async fn previews(client: &Client, arguments: &Arguments) -> Reply {
+pub(super) async fn previews(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
     let read = async |path| {
         let Node { mut data, stat, .. } = client.get(path).await?;
         data.truncate(PREVIEW_BYTES_MAX);
         Ok(json!({ "stat": stat_json(&stat), "text": String::from_utf8_lossy(&data) }))
     };
-    read_each(arguments, &|path| Box::pin(read(path))).await
+    read_each(arguments, limits.reads_in_flight, &|path| Box::pin(read(path))).await
 }
 
 /// Counts the writes to each readable znode for a few seconds, with a recursive watch.
-pub(super) async fn sample_writes(client: &Client) -> Reply {
+pub(super) async fn sample_writes(client: &Client, limits: &Limits) -> Reply {
     let mut watch = client.watch_subtree("/").await?;
     let (started, mut counts) = (tokio::time::Instant::now(), BTreeMap::<String, usize>::new());
+    let mut bytes = 0;
     for _ in 0..SAMPLE_EVENTS_MAX {
         match tokio::time::timeout_at(started + SAMPLE_DURATION, watch.next()).await {
             Ok(Some(event)) if event.kind == EventKind::Missed => {}
-            Ok(Some(event)) => *counts.entry(event.path).or_default() += 1,
-            Ok(None) | Err(_) => break,
+            Ok(Some(event)) if bytes + event.path.len() <= limits.reply_bytes => {
+                bytes += event.path.len();
+                *counts.entry(event.path).or_default() += 1;
+            }
+            Ok(_) | Err(_) => break,
         }
     }
     let counts: Value = counts.into_iter().collect();

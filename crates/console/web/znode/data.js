@@ -1,10 +1,10 @@
 // Shows a znode's data in a format, and edits it.
 
-import { call } from "../lib/api.js";
+import { call, isKind } from "../lib/api.js";
 import { Dialog } from "../lib/dialog.js";
 import { fill, h } from "../lib/dom.js";
 import { visible } from "../lib/format.js";
-import { button, emptyState, messageOf, notice } from "../lib/widgets.js";
+import { button, emptyState, messageOf, notice, toast } from "../lib/widgets.js";
 import { review } from "./change.js";
 import { decode, detectSyntax, encode, fromBase64, hexDump, jsonProblem, toBase64 } from "./codec.js";
 import { color, indent, indentJson, isMinifiedJson, minifyJson, xmlProblem } from "./syntax.js";
@@ -31,12 +31,23 @@ export async function dataView({ data, isReadable }, format) {
   }
 }
 
+/** A text that is too long to check can still be saved. @param {string} text */
+async function yamlProblem(text) {
+  try {
+    return (await call("check-yaml", { text })).problem;
+  } catch (error) {
+    if (!isKind(error, "TooLarge")) throw error;
+    toast("This YAML is too long for a syntax check.");
+    return null;
+  }
+}
+
 /** Describes why text is not valid in a format. @param {string} text @param {string} format */
 export async function findProblem(text, format) {
   let problem;
   if (format === "json") problem = jsonProblem(text);
   if (format === "xml") problem = xmlProblem(text);
-  if (format === "yaml") problem = (await call("check-yaml", { text })).problem;
+  if (format === "yaml") problem = await yamlProblem(text);
   return problem ? `This is not valid ${format.toUpperCase()}: ${problem}` : undefined;
 }
 

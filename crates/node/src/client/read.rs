@@ -6,8 +6,8 @@ use base::{SessionId, Zxid, mutant};
 use tree::{AclCache, Authenticator, ConnId, NodeRef, Tree, Watches, mask_digests, permits};
 use wire::{
     AddWatchMode, CheckWatchesRequest, ClientInfo, DataResponse, ErrorCode, EventType, Id, Limits,
-    MultiReadPart, MultiResult, OpCode, Perms, ReadRequest, Record, ReplyHeader, SetWatchesRequest,
-    Text, WatcherEvent, WriteRequest, write_reply,
+    MultiHeader, MultiReadPart, MultiResult, OpCode, Perms, ReadRequest, Record, ReplyHeader,
+    SetWatchesRequest, Text, WatcherEvent, WriteRequest, write_reply,
 };
 
 use crate::replica::Replica;
@@ -21,6 +21,12 @@ const REPLY_BYTES_MAX: usize = 1 << 30;
 /// of times; clients accept 1 MiB by default (C-026).
 const MULTI_READ_BYTES_MAX: usize = 64 << 20;
 
+/// The error for a reply that exceeds its limit (C-026).
+const TOO_LONG: ErrorCode = ErrorCode::MarshallingError;
+
+/// After a refused reply of this size, the output buffer is shrunk.
+const LONG_REPLY_BYTES: usize = 1 << 20;
+
 /// The identity of a reader, and the rules that apply to its reads.
 #[derive(Clone, Copy)]
 pub struct ReadContext<'a> {
@@ -33,6 +39,7 @@ pub struct ReadContext<'a> {
     schemes: &'a Authenticator,
     skip_acl: bool,
     pub(super) limits: Limits,
+    list_bytes_max: usize,
 }
 
 impl<'a> ReadContext<'a> {
@@ -45,8 +52,17 @@ impl<'a> ReadContext<'a> {
         identities: &'a [Id<'static>],
     ) -> ReadContext<'a> {
         let (schemes, skip_acl) = (&settings.rules.schemes, settings.rules.skip_acl);
-        let limits = settings.limits;
-        ReadContext { conn, session, identities, acl_cache: None, schemes, skip_acl, limits }
+        let (limits, list_bytes_max) = (settings.limits, settings.list_bytes_max);
+        ReadContext {
+            conn,
+            session,
+            identities,
+            acl_cache: None,
+            schemes,
+            skip_acl,
+            limits,
+            list_bytes_max,
+        }
     }
 
     fn check_acl(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {
@@ -110,7 +126,7 @@ pub fn read(
         Err(_) => Err(ErrorCode::MarshallingError),
     };
     if let Err(code) = outcome {
-        let was_long = out.len() - start > MULTI_READ_BYTES_MAX;
+        let was_long = out.len() - start > LONG_REPLY_BYTES;
         out.truncate(start);
         if was_long {
             out.shrink_to_fit();
@@ -161,13 +177,13 @@ fn respond(
         ReadRequest::GetAcl(args) => acl(tree, context, &args.path, out)?,
         ReadRequest::GetChildren(args) => {
             let node = readable(tree, context, &args.path)?;
+            bytes_read = Some(node.write_children(out, context.list_bytes_max).ok_or(TOO_LONG)?);
             watch(&args.path, args.watch, Watches::watch_children);
-            bytes_read = Some(node.write_children(out));
         }
         ReadRequest::GetChildren2(args) => {
             let node = readable(tree, context, &args.path)?;
+            bytes_read = Some(node.write_children(out, context.list_bytes_max).ok_or(TOO_LONG)?);
             watch(&args.path, args.watch, Watches::watch_children);
-            bytes_read = Some(node.write_children(out));
             node.stat().write(out);
         }
         ReadRequest::GetAllChildrenNumber(args) => {
@@ -177,15 +193,15 @@ fn respond(
             let count = count + usize::from(args.path.is_empty());
             i32::try_from(count).unwrap_or(i32::MAX).write(out);
         }
-        ReadRequest::GetEphemerals(prefix) => ephemerals(tree, context, prefix.as_deref(), out),
+        ReadRequest::GetEphemerals(prefix) => ephemerals(tree, context, prefix.as_deref(), out)?,
         ReadRequest::MultiRead(parts) => {
-            let end = out.len() + MULTI_READ_BYTES_MAX;
+            let end = out.len() + MULTI_READ_BYTES_MAX.min(context.list_bytes_max);
             let acl_cache = AclCache::default();
             let context = ReadContext { acl_cache: Some(&acl_cache), ..*context };
             for part in parts {
-                write_part(tree, &context, part, out);
+                write_part(tree, &context, part, end - out.len(), out)?;
                 if out.len() > end {
-                    return Err(ErrorCode::MarshallingError);
+                    return Err(TOO_LONG);
                 }
             }
             MultiResult::write_end(out);
@@ -246,24 +262,49 @@ fn acl(
 
 /// Lists the session's ephemeral nodes. A prefix other than empty or `/` is matched as a string,
 /// not by path components.
-fn ephemerals(tree: &Tree, context: &ReadContext<'_>, prefix: Option<&str>, out: &mut Vec<u8>) {
+fn ephemerals(
+    tree: &Tree,
+    context: &ReadContext<'_>,
+    prefix: Option<&str>,
+    out: &mut Vec<u8>,
+) -> Result<(), ErrorCode> {
     let prefix = prefix.unwrap_or_default();
     // Java's `trim` also removes control characters.
     let all = matches!(prefix.trim_matches(|c| c <= ' '), "" | "/");
     let paths = tree.ephemerals(context.session).filter(|path| all || path.starts_with(prefix));
-    paths.map(Text::Owned).collect::<Vec<Text<'_>>>().write(out);
+    let (start, mut count) = (out.len(), 0i32);
+    count.write(out);
+    for path in paths {
+        Text::Owned(path).write(out);
+        count += 1;
+        if out.len() - start > context.list_bytes_max {
+            return Err(TOO_LONG);
+        }
+    }
+    out[start..][..size_of::<i32>()].copy_from_slice(&count.to_be_bytes());
+    Ok(())
 }
 
-fn write_part(tree: &Tree, context: &ReadContext<'_>, part: &MultiReadPart<'_>, out: &mut Vec<u8>) {
-    let node_at = |path: &str| readable(tree, context, path);
-    let result = match part {
-        MultiReadPart::GetChildren(args) => node_at(&args.path)
-            .map(|node| MultiResult::Children(node.children().map(Text::Borrowed).collect())),
-        MultiReadPart::GetData(args) => {
-            node_at(&args.path).map(|node| MultiResult::Data(node.data(), node.stat()))
+/// Appends one result of a multiRead. A list of children may take `free_bytes`.
+fn write_part(
+    tree: &Tree,
+    context: &ReadContext<'_>,
+    part: &MultiReadPart<'_>,
+    free_bytes: usize,
+    out: &mut Vec<u8>,
+) -> Result<(), ErrorCode> {
+    let (MultiReadPart::GetChildren(args) | MultiReadPart::GetData(args)) = part;
+    match (readable(tree, context, &args.path), part) {
+        (Err(code), _) => MultiResult::Error(code.code()).write(out),
+        (Ok(node), MultiReadPart::GetData(_)) => {
+            MultiResult::Data(node.data(), node.stat()).write(out)
         }
-    };
-    result.unwrap_or_else(|code| MultiResult::Error(code.code())).write(out);
+        (Ok(node), MultiReadPart::GetChildren(_)) => {
+            MultiHeader { op: OpCode::GetChildren.code(), done: false, err: 0 }.write(out);
+            node.write_children(out, free_bytes).ok_or(TOO_LONG)?;
+        }
+    }
+    Ok(())
 }
 
 fn check_watches(

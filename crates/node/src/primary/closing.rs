@@ -2,7 +2,7 @@
 //!
 //! One round prepares about [`ROUND_ZNODES`] deletions, and the next starts once those are applied.
 //! A session normally ends in one closeSession transaction. One with more than [`ATOMIC_MAX`]
-//! ephemerals ends in steps (C-051):
+//! ephemerals, or [`ATOMIC_BYTES_MAX`] of their paths, ends in steps (C-051):
 //!
 //! 1. a createSession transaction sets its timeout to zero;
 //! 2. multi transactions delete its ephemerals;
@@ -23,6 +23,13 @@ use super::{Caller, Preparer};
 
 /// The most ephemerals that are deleted in their session's closeSession transaction.
 const ATOMIC_MAX: usize = 10_000;
+
+/// The most bytes of paths that are deleted in a closeSession transaction. The tree stores a common
+/// prefix once, and the transaction for each znode.
+const ATOMIC_BYTES_MAX: usize = 4 << 20;
+
+/// So many bytes of paths count as one znode of a round.
+const ZNODE_BYTES: usize = 1 << 10;
 
 /// A round takes no more sessions once it deletes this many znodes and sessions.
 const ROUND_ZNODES: usize = 2048;
@@ -70,6 +77,15 @@ impl ClosingSessions {
     }
 }
 
+/// The bytes of the paths of a session's ephemerals, if one transaction may delete them all.
+fn atomic_bytes(tree: &Tree, session: SessionId) -> Option<usize> {
+    if tree.ephemeral_count_of(session) > ATOMIC_MAX {
+        return None;
+    }
+    let mut paths = tree.ephemerals(session);
+    paths.try_fold(0, |sum, path| Some(sum + path.len()).filter(|sum| *sum <= ATOMIC_BYTES_MAX))
+}
+
 impl Preparer {
     /// Ends a session, now or in a later round. It must be marked as closing.
     pub(crate) fn close_session(&mut self, tree: &Tree, now: Now, caller: Caller<'_>) {
@@ -99,7 +115,8 @@ impl Preparer {
     }
 
     fn begin_closing(&mut self, tree: &Tree, now: Now, caller: Caller<'static>) {
-        if tree.ephemeral_count_of(caller.session) <= ATOMIC_MAX {
+        if let Some(bytes) = atomic_bytes(tree, caller.session) {
+            self.closing.round_znodes += bytes / ZNODE_BYTES;
             return self.finish_closing(tree, now, caller);
         }
         self.prepare_session(tree, now, Caller::server(caller.session), 0);

@@ -8,6 +8,12 @@ use tree::{Overlay, Tree};
 
 use crate::settings::Settings;
 
+/// A scan ends once it has found this many bytes of paths.
+const DUE_BYTES_MAX: usize = 1 << 20;
+
+/// The longest wait for the next scan after one that has ended early.
+const RESCAN_MS: i64 = 100;
+
 /// Scans for expired containers and TTL nodes at an interval, and deletes them at a limited rate.
 pub(crate) struct Reaper {
     interval_ms: i64,
@@ -37,12 +43,24 @@ impl Reaper {
         if self.due.is_empty() { self.next_scan_ms } else { self.next_reap_ms }
     }
 
+    fn scan(&mut self, tree: &Tree, now: Now) {
+        self.next_scan_ms = now.mono_ms + self.interval_ms;
+        self.next_reap_ms = now.mono_ms;
+        let mut bytes = 0;
+        for path in tree.reap_candidates(now.wall_ms, self.never_used_ms) {
+            bytes += path.len();
+            self.due.push_back(path);
+            if bytes >= DUE_BYTES_MAX {
+                self.next_scan_ms = now.mono_ms + self.interval_ms.min(RESCAN_MS);
+                return;
+            }
+        }
+    }
+
     /// The next node to delete, if a deletion is due.
     pub(crate) fn next(&mut self, tree: &Tree, overlay: &Overlay, now: Now) -> Option<String> {
         if self.due.is_empty() && now.mono_ms >= self.next_scan_ms {
-            self.next_scan_ms = now.mono_ms + self.interval_ms;
-            self.next_reap_ms = now.mono_ms;
-            self.due = tree.reap_candidates(now.wall_ms, self.never_used_ms).into();
+            self.scan(tree, now);
         }
         if now.mono_ms < self.next_reap_ms {
             return None;

@@ -40,6 +40,7 @@ pub fn settings() -> Settings {
         reap_interval_ms: 60_000,
         reap_per_minute: 10_000,
         never_used_ms: 0,
+        list_bytes_max: 1 << 30,
         throttle: RequestThrottle {
             throttled_op_wait_time_ms: THROTTLED_AFTER_MS,
             ..RequestThrottle::default()

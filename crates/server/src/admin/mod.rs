@@ -9,5 +9,6 @@ pub(crate) mod restore;
 pub(crate) mod status;
 
 mod environment;
+mod listings;
 mod own_gauges;
 mod views;

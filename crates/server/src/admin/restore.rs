@@ -7,9 +7,10 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use std::{fmt, sync};
 
-use base::Zxid;
+use base::{Epoch, Zxid};
 use node::{Input, RestoreOutcome, ServerMode};
 use storage::{Compression, RealDisk, SnapshotFile};
+use tree::Tree;
 
 use crate::driver::Driver;
 use crate::metrics::Summary;
@@ -27,6 +28,11 @@ pub(crate) enum RestoreError {
     BesideJava,
     Unreadable(io::Error),
     Storage(storage::Error),
+    /// Both trees do not fit within the memory limit.
+    TooLarge {
+        used_bytes: usize,
+        limit_bytes: usize,
+    },
     EpochTooHigh,
     Canceled,
     Unknown,
@@ -50,6 +56,13 @@ impl fmt::Display for RestoreError {
             RestoreError::BesideJava => write!(f, "the ensemble has a Java member; {OFFLINE}"),
             RestoreError::Unreadable(error) => write!(f, "cannot read the snapshot: {error}"),
             RestoreError::Storage(error) => write!(f, "nothing was restored: {error}"),
+            RestoreError::TooLarge { used_bytes, limit_bytes } => write!(
+                f,
+                "nothing was restored: the snapshot does not fit beside the {} MiB in use, within \
+                 the memory limit of {} MiB; raise the limit, or {OFFLINE}",
+                used_bytes >> 20,
+                limit_bytes >> 20
+            ),
             RestoreError::EpochTooHigh => {
                 write!(f, "the snapshot's epoch is too far ahead of this server's; {OFFLINE}")
             }
@@ -74,8 +87,7 @@ pub(crate) fn restore(driver: &Driver, snapshot: &Path) -> Result<Zxid, RestoreE
     check_server(driver)?;
     let started = Instant::now();
     let file = snapshot_file(snapshot).map_err(RestoreError::Unreadable)?;
-    let loaded = driver.shared.load_restore(&RealDisk, &file, random_seed());
-    let (mut tree, epoch) = loaded.map_err(RestoreError::Storage)?;
+    let (mut tree, epoch) = load_within_limit(driver, &file)?;
     let zxid = driver.lock().engine.core.restore_zxid(epoch).ok_or(RestoreError::EpochTooHigh)?;
     let staged = driver.shared.stage_restore(&mut tree, zxid, *attempts);
     let (staged, nodes) = (staged.map_err(RestoreError::Storage)?, tree.node_count());
@@ -95,6 +107,29 @@ pub(crate) fn restore(driver: &Driver, snapshot: &Path) -> Result<Zxid, RestoreE
         Ok(RestoreOutcome::Canceled) => Err(RestoreError::Canceled),
         Ok(RestoreOutcome::Unknown) | Err(_) => Err(RestoreError::Unknown),
     }
+}
+
+/// Loads the new tree beside the old one. The file's size says little about the tree's, so the
+/// usage is measured during the load.
+fn load_within_limit(
+    driver: &Driver,
+    file: &SnapshotFile,
+) -> Result<(Box<Tree>, Epoch), RestoreError> {
+    let memory = &driver.memory;
+    let used_before = memory.used_bytes().unwrap_or(0);
+    let has_room = |pending_bytes: u64| {
+        let used = memory.used_bytes().unwrap_or(0);
+        // The index is built at the end, and what was read is copied twice on its way to the tree.
+        let index_bytes = used.saturating_sub(used_before) / 8;
+        (used + index_bytes) as u64 + 2 * pending_bytes <= memory.critical_bytes() as u64
+    };
+    let loaded = driver.shared.load_restore(&RealDisk, file, random_seed(), &has_room);
+    loaded.map_err(|error| match error {
+        storage::Error::Io { source, .. } if source.kind() == io::ErrorKind::OutOfMemory => {
+            RestoreError::TooLarge { used_bytes: used_before, limit_bytes: memory.limit_bytes() }
+        }
+        error => RestoreError::Storage(error),
+    })
 }
 
 /// Fails if this server already knows that it cannot restore.

@@ -1,6 +1,6 @@
 //! Collects the views of the status model from the running server.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicI32, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use base::{Now, ServerId, SessionId, Zxid};
 use node::ServerMode;
 use storage::{RealDisk, SnapshotFile, valid_snapshots};
-use tree::{AclList, ConnId, SessionTracker};
+use tree::{AclList, ConnId, SessionTracker, Tree};
 
 use super::environment::Environment;
 use super::views::{
@@ -19,6 +19,7 @@ use super::views::{
 use crate::config::Whitelist;
 use crate::driver::membership::MembershipView;
 use crate::driver::{Driver, DriverState};
+use crate::memory::MemoryBudget;
 use crate::metrics::{
     BusiestView, ConnectionGauges, FileDescriptors, GaugeValues, LeaderGauges, NamespaceQuota,
     QuorumGauges, SessionGauges, TreeGauges, namespace,
@@ -26,9 +27,6 @@ use crate::metrics::{
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::link::Link;
 use crate::version::full_version;
-
-/// Size limit of a response, so that a short request cannot exhaust the server's memory.
-pub(super) const ANSWER_BYTES_MAX: usize = 64 << 20;
 
 /// Java NIO's interest flags.
 const READ: u32 = 1;
@@ -159,29 +157,6 @@ impl StatusCollector {
         }
     }
 
-    pub(super) fn watches_by_session(&self) -> Vec<(SessionId, Vec<String>)> {
-        let driver = &*self.driver;
-        let sessions = sessions_of(driver);
-        let replica = driver.shared.replica.read();
-        replica.watches.with(|watches| {
-            let named = watches.by_connection(&replica.tree);
-            named.filter_map(|(conn, paths)| Some((*sessions.get(&conn)?, paths))).collect()
-        })
-    }
-
-    pub(super) fn watches_by_path(&self) -> Vec<(String, Vec<SessionId>)> {
-        let driver = &*self.driver;
-        let sessions = sessions_of(driver);
-        let replica = driver.shared.replica.read();
-        replica.watches.with(|watches| {
-            let named = watches.by_path(&replica.tree);
-            let sessions = |conns: Vec<ConnId>| {
-                conns.iter().filter_map(|conn| sessions.get(conn).copied()).collect()
-            };
-            named.map(|(path, conns)| (path, sessions(conns))).collect()
-        })
-    }
-
     pub(super) fn conf(&self) -> ConfView {
         let quorum = self.conf.quorum.as_ref().zip(self.driver.links.as_ref());
         let quorum = quorum.and_then(|(start, links)| {
@@ -270,7 +245,7 @@ impl StatusCollector {
                 .as_ref()
                 .map(|it| it.expiry_seconds()),
             files,
-            quotas: tree.quotas().filter_map(quota_gauge).collect(),
+            quotas: quota_gauges(tree),
             quorum: quorum_gauges(driver, &state, driver.clock.mono_ms()),
         }
     }
@@ -291,9 +266,7 @@ impl StatusCollector {
         } else {
             Sessions::ByExpiry(self.sessions_by_expiry(&state, state.engine.core.sessions(), now))
         };
-        let owners = tree.ephemeral_owners();
-        let ephemerals = owners.map(|id| (id, tree.ephemerals(id).collect::<Vec<String>>()));
-        DumpView { sessions, locals, ephemerals: ephemerals.collect(), connections }
+        DumpView { sessions, locals, connections }
     }
 
     /// Groups sessions by expiry time. A session with activity that the core has not seen yet is
@@ -351,6 +324,16 @@ fn sorted_connections(state: &DriverState) -> Vec<&Arc<ConnectionHandle>> {
     let mut clients: Vec<_> = state.clients.values().collect();
     clients.sort_unstable_by_key(|client| client.state.id);
     clients
+}
+
+/// Clients choose the number and the names of quotas, so those beyond the budget are left out.
+fn quota_gauges(tree: &Tree) -> Vec<NamespaceQuota> {
+    let mut free_bytes = MemoryBudget::QUOTA_GAUGES.bytes();
+    let fitting = tree.quotas().filter_map(quota_gauge).map_while(|quota| {
+        free_bytes = free_bytes.checked_sub(size_of_val(&quota) + quota.namespace.len())?;
+        Some(quota)
+    });
+    fitting.collect()
 }
 
 fn quota_gauge(
@@ -456,9 +439,4 @@ fn connection(client: &ConnectionHandle, is_requester: bool) -> ConnectionView {
         sent,
         session,
     }
-}
-
-fn sessions_of(driver: &Driver) -> HashMap<ConnId, SessionId> {
-    let state = driver.lock();
-    state.clients.iter().map(|(id, client)| (*id, client.state.session())).collect()
 }

@@ -274,12 +274,11 @@ pub(crate) struct ClientView {
     pub(crate) is_tls: bool,
 }
 
-/// What `dump` shows.
+/// What `dump` shows besides the ephemerals.
 pub(crate) struct DumpView {
     pub(crate) sessions: Sessions,
     /// The local sessions, if there are any.
     pub(crate) locals: Option<ExpirySets<SessionEntry>>,
-    pub(crate) ephemerals: Vec<(SessionId, Vec<String>)>,
     pub(crate) connections: ExpirySets<ConnectionEntry>,
 }
 

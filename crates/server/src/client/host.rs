@@ -145,7 +145,11 @@ impl ConnectionHost for Host<'_> {
         }
         self.on_event(ConnectionEvent::PacketReceived);
         let answer = answer_word(status, self.client.state.id, word, &bytes[4..]);
-        let write = |out: &mut Vec<u8>| out.extend_from_slice(answer.as_bytes());
+        // A word is the first input of its connection, so a long answer needs no copy.
+        let write = |out: &mut Vec<u8>| match out.is_empty() {
+            true => *out = answer.into_bytes(),
+            false => out.extend_from_slice(answer.as_bytes()),
+        };
         self.client.outbox.lock().append_raw(&self.worker.recorder, write);
         WordMatch::Answered
     }

@@ -40,6 +40,8 @@ pub struct Admin {
     pub host: String,
     /// `admin.serverPort`; 0 lets the system choose.
     pub port: u16,
+    /// `rookeeper.adminCheckHost`: `Host` must be `localhost` or an IP address.
+    pub checks_host: bool,
     /// `admin.commandURL`, without a trailing slash.
     pub command_url: String,
     /// `admin.idleTimeout`.
@@ -124,7 +126,15 @@ fn admin(settings: &mut Settings, listen: &Listen) -> Result<Admin, ConfigError>
     {
         return Err(setting.invalid("the port has no TLS; set admin.forceHttps=true"));
     }
+    let is_default_port = settings.path().is_none()
+        && scheme == Scheme::Http
+        && get("serverAddress").or(get("serverPort")).is_none();
+    let checks_host = match settings.property("zookeeper.rookeeper.adminCheckHost") {
+        None => is_default_port,
+        setting => strict_flag(setting)?,
+    };
     Ok(Admin {
+        checks_host,
         host: get("serverAddress").map_or_else(|| host.to_owned(), |setting| setting.value),
         port: get("serverPort").map_or(Ok(port), parse_port)?,
         command_url: get("commandURL").map_or_else(|| Ok("/commands".into()), parse_url)?,

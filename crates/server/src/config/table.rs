@@ -265,6 +265,7 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("admin.snapshot.enabled", any("boolean", "`true`", "Enable the `snapshot` command.")),
         property("admin.restore.enabled", any("boolean", "`true`", "Enable the `restore` command.")),
         property("admin.rateLimiterIntervalInMS", any("ms", "`300000`", "Minimum time between two `restore` commands. For `snapshot` it is a thousandth of that, as in Java.")),
+        property("rookeeper.adminCheckHost", any("boolean", "true without a file, unless an address, a port or HTTPS is set", "Refuse requests whose `Host` is neither `localhost` nor an IP address, which stops DNS rebinding.")),
         property("rookeeper.restoreMaxBytes", any("bytes", "16 GiB (`17179869184`)", "Limit on the body of `restore`. Half of the free space in `dataDir` is a limit too.")),
     ]),
     ("Web console", &[

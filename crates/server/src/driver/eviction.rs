@@ -1,11 +1,15 @@
 //! Disconnects clients when a memory budget is exhausted.
 
 use node::ServerMode;
+use tree::{ConnId, Watches};
 
 use crate::driver::Driver;
 use crate::memory::MemoryBudget;
 use crate::metrics::Refusal;
 use crate::net::connection_handle::ConnectionHandle;
+
+/// The typical size of a watch on a znode that many clients watch.
+const WATCH_BYTES: usize = 4;
 
 impl Driver {
     /// Measures memory usage and disconnects clients that exceed a budget. No lock may be held.
@@ -17,17 +21,23 @@ impl Driver {
             links.close_lagging();
         }
         self.enforce_output_limit();
-        let largest_watchers = self
-            .shared
-            .replica
-            .read()
-            .watches
-            .with(|it| it.largest_watchers(MemoryBudget::MISSING_PATH_WATCHES.bytes()));
-        for conn in largest_watchers {
+        self.evict_watchers("closing client with too many watches on missing paths", |watches| {
+            watches.largest_watchers(MemoryBudget::MISSING_PATH_WATCHES.bytes())
+        });
+        if is_critical {
+            self.evict_watchers("closing client with too many watches; memory is low", |watches| {
+                watches.most_watching(MemoryBudget::WATCHES_UNDER_PRESSURE.bytes() / WATCH_BYTES)
+            });
+        }
+    }
+
+    fn evict_watchers(&self, reason: &str, select: fn(&Watches) -> Vec<ConnId>) {
+        let selected = self.shared.replica.read().watches.with(|watches| select(watches));
+        for conn in selected {
             let Some(client) = self.lock().clients.get(&conn).cloned() else { continue };
             // Disconnect first, so that the client cannot read a change whose watch event it
             // missed.
-            evict(&client, "closing client with too many watches on missing paths");
+            evict(&client, reason);
             self.metrics.refused(Refusal::WatchLimit);
             self.shared.replica.read().watches.with(|watches| watches.remove_conn(conn));
         }

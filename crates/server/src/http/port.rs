@@ -13,6 +13,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Handler;
 use super::connection::HttpConnection;
+use crate::memory::MemoryBudget;
 use crate::metrics::{Counter, Metrics};
 use crate::net::listen_address::ListenAddress;
 use crate::net::listener::{ACCEPT_RETRY, ConnectionTasks};
@@ -70,7 +71,7 @@ impl Port {
             sleep(BIND_RETRY).await;
             listener = self.bind().await.ok();
         };
-        let service = Service::new(handler, self.idle_timeout);
+        let service = Service::new(handler, self.idle_timeout, MemoryBudget::ANSWER.bytes());
         let name = self.name;
         let shared = Rc::new((self, service, HandshakeFailures::default()));
         let (mut tasks, mut flood) = (ConnectionTasks::default(), LogLimiter::default());

@@ -80,7 +80,24 @@ pub(super) fn find(config: &ServerConfig, data: DataFacts) -> Vec<String> {
              auditLinesDropped (C-115)",
         ),
     ];
-    warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.into()).collect()
+    let warnings = warnings.into_iter().chain(http_warnings(config));
+    warnings.filter(|(applies, _)| *applies).map(|(_, text)| text.into()).collect()
+}
+
+fn http_warnings(config: &ServerConfig) -> [(bool, &'static str); 2] {
+    [
+        (
+            config.http.admin.is_some() && !config.access.policy.required_schemes.is_empty(),
+            "the admin commands snapshot (backup --url) and shed_connections need an identity of \
+             the enforced scheme, the superuser, or an identity that the ACL of / names; the open \
+             commands still show paths and sessions without authentication (C-180)",
+        ),
+        (
+            config.http.console.is_some(),
+            "the sessions of the server's console match no ip ACL, unless ROOKEEPER_CONSOLE_TOKEN \
+             is set, which the console then requires (C-181)",
+        ),
+    ]
 }
 
 #[cfg(test)]
@@ -121,6 +138,8 @@ mod tests {
             (&[admin], "(C-108)"),
             (&[admin, "admin.restore.enabled=false"], ""),
             (&[admin, "DigestAuthenticationProvider.superDigest=super:x"], ""),
+            (&[admin, "enforce.auth.enabled=true\nenforce.auth.schemes=digest"], "(C-108)(C-180)"),
+            (&["rookeeper.consolePort=0"], "(C-181)"),
             (&[prometheus], "(C-119)"),
             (&["audit.enable=true"], "(C-115)"),
         ] {

@@ -38,8 +38,11 @@ impl HttpThread {
         }
         let runtime = single_threaded()?;
         let admin = config.http.admin.as_ref().map(|admin| {
-            let authorizer =
-                Authorizer { schemes: schemes(config), skip_acl: config.access.skip_acl };
+            let authorizer = Authorizer {
+                schemes: schemes(config),
+                skip_acl: config.access.skip_acl,
+                policy: config.access.policy.clone(),
+            };
             let port = admin_port(admin, tls, metrics);
             let handler = AdminServer::new(admin.clone(), authorizer, status.clone());
             (runtime.block_on(port.open()), port, handler)

@@ -62,6 +62,7 @@ fn core_settings(config: &ServerConfig) -> Settings {
             entry_bytes_max: limits.field_bytes_max as usize,
         },
         limits,
+        list_bytes_max: MemoryBudget::LIST_REPLY.bytes(),
         reap_interval_ms: config.reaper.check_interval_ms.into(),
         reap_per_minute: config.reaper.max_per_minute.into(),
         never_used_ms: config

@@ -24,6 +24,15 @@ impl MemoryBudget {
     pub(crate) const TOTAL_OUTPUT: MemoryBudget = MemoryBudget(4, UNLIMITED);
     /// Watches on paths that have no znode.
     pub(crate) const MISSING_PATH_WATCHES: MemoryBudget = MemoryBudget(8, UNLIMITED);
+    /// Watches on znodes, while the memory limit is almost reached.
+    pub(crate) const WATCHES_UNDER_PRESSURE: MemoryBudget = MemoryBudget(16, UNLIMITED);
+    /// One reply that lists children or ephemerals, or answers a multiRead.
+    pub(crate) const LIST_REPLY: MemoryBudget = MemoryBudget(8, 1024);
+    /// One response to a four-letter word or an admin command. The large responses that wait for
+    /// the clients of one HTTP port may take as much together.
+    pub(crate) const ANSWER: MemoryBudget = MemoryBudget(16, 64);
+    /// The quotas that the metrics show. Each is then copied about eight times.
+    pub(crate) const QUOTA_GAUGES: MemoryBudget = MemoryBudget(128, 8);
     /// Transactions kept in memory, or read from the log, for a DIFF. A learner that lacks more
     /// gets a snapshot.
     pub(crate) const HISTORY: MemoryBudget = MemoryBudget(16, 128);

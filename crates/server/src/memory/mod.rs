@@ -35,6 +35,13 @@ const CRITICAL_PERCENT: usize = 90;
 /// Memory stays short until usage falls to this percentage.
 const LOW_WATER_PERCENT: usize = 75;
 
+/// The memory limit of this process. In a server, call it only after [`crate::Server::start`], which
+/// applies `rookeeper.memoryLimit`.
+#[must_use]
+pub fn memory_limit_bytes() -> usize {
+    *LIMIT_BYTES
+}
+
 /// The server's memory limit, usage and budgets.
 #[derive(Debug)]
 pub(crate) struct Memory {
@@ -79,7 +86,12 @@ impl Memory {
     pub(crate) fn measure(&self) -> bool {
         let Some(used_bytes) = self.gauge.used_bytes() else { return false };
         self.record_usage(used_bytes);
-        used_bytes > self.limit_bytes / 100 * CRITICAL_PERCENT
+        used_bytes > self.critical_bytes()
+    }
+
+    /// The usage above which the limit is almost reached.
+    pub(crate) fn critical_bytes(&self) -> usize {
+        self.limit_bytes / 100 * CRITICAL_PERCENT
     }
 
     fn record_usage(&self, used_bytes: usize) {

@@ -198,7 +198,7 @@ metrics! {
         SlowClient = "slow_client",
         /// A connection that fast failover could not keep, or whose session has moved or ended.
         Failover = "failover",
-        /// A connection with too many watches on missing paths.
+        /// A connection with too many watches.
         WatchLimit = "watch_limit",
     }
 }

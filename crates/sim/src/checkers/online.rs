@@ -352,7 +352,7 @@ pub(crate) fn check_reaped(tree: &Tree, now: Now) -> Result<(), Violation> {
             matches!(Owner::read(owner, tree.options().types), Owner::Ttl(_))
         })
     };
-    match tree.reap_candidates(lately_ms, 0).into_iter().find(has_ttl) {
+    match tree.reap_candidates(lately_ms, 0).find(has_ttl) {
         Some(path) => Err(Violation::new("reaper", format!("{path} was not deleted"))),
         None => Ok(()),
     }

@@ -230,7 +230,7 @@ impl Process {
             SnapshotOptions::default(),
             &mut Unthrottled,
         )?;
-        let (mut tree, epoch) = self.shell.shared.load_restore(&upload, &file, seed)?;
+        let (mut tree, epoch) = self.shell.shared.load_restore(&upload, &file, seed, &|_| true)?;
         let zxid = self.engine.core.restore_zxid(epoch).expect("the snapshot's epoch is in reach");
         self.restores += 1;
         let staged = self.shell.shared.stage_restore(&mut tree, zxid, self.restores)?;

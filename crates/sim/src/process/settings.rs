@@ -108,6 +108,7 @@ pub(super) fn settings(
             reap_interval_ms: REAP_INTERVAL_MS,
             reap_per_minute: 10_000,
             never_used_ms: 0,
+            list_bytes_max: 1 << 30,
             throttle: RequestThrottle { max_requests, ..RequestThrottle::default() },
             ensemble_names: None,
             auth_policy: sasl.map(SaslPolicy::auth_policy).unwrap_or_default(),

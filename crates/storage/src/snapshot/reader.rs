@@ -47,7 +47,24 @@ pub fn load_snapshot(
     options: tree::Options,
     progress: &mut dyn FnMut(u64),
 ) -> Result<SnapshotContent, Error> {
-    load(open(disk, snapshot)?, snapshot, options, progress)
+    load(open(disk, snapshot)?, snapshot, options, progress, &|_| true)
+}
+
+/// Decides whether a load may read on. It receives the number of uncompressed bytes that were read
+/// and are not in the tree yet.
+pub type HasRoom<'a> = &'a (dyn Fn(u64) -> bool + Sync);
+
+/// Like [`load_snapshot`], but asks `has_room` before each read.
+///
+/// # Errors
+/// See [`load_snapshot`]. Without room, it is [`Error::Io`] of the kind `OutOfMemory`.
+pub fn load_snapshot_within(
+    disk: &dyn Disk,
+    snapshot: &SnapshotFile,
+    options: tree::Options,
+    has_room: HasRoom<'_>,
+) -> Result<SnapshotContent, Error> {
+    load(open(disk, snapshot)?, snapshot, options, &mut |_| {}, has_room)
 }
 
 /// Like [`load_snapshot`], for the content of `snapshot` in a stream.
@@ -56,7 +73,7 @@ pub(crate) fn load_snapshot_stream(
     snapshot: &SnapshotFile,
     options: tree::Options,
 ) -> Result<SnapshotContent, Error> {
-    load(input, snapshot, options, &mut |_| {})
+    load(input, snapshot, options, &mut |_| {}, &|_| true)
 }
 
 fn load(
@@ -64,9 +81,11 @@ fn load(
     snapshot: &SnapshotFile,
     options: tree::Options,
     progress: &mut dyn FnMut(u64),
+    has_room: HasRoom<'_>,
 ) -> Result<SnapshotContent, Error> {
     let mut loader = Loader::new(options);
-    let (trailer, end) = read_file(input, snapshot, progress, |part| part.load(&mut loader))?;
+    let (trailer, end) =
+        read_file(input, snapshot, progress, has_room, |part| part.load(&mut loader))?;
     Ok(SnapshotContent {
         missing_acls: loader.missing_acls().to_vec(),
         tree: loader.finish(snapshot.zxid).map_err(load_error(snapshot, end))?,
@@ -123,7 +142,7 @@ pub(crate) fn verify_snapshot_stream(
     progress: &mut dyn FnMut(u64),
     see: &mut dyn FnMut(Seen<'_>),
 ) -> Result<Zxid, Error> {
-    let (trailer, _) = read_file(input, snapshot, progress, |part| {
+    let (trailer, _) = read_file(input, snapshot, progress, &|_| true, |part| {
         part.report(see);
         Ok(())
     })?;
@@ -142,15 +161,20 @@ fn read_file(
     mut input: impl Read + Send,
     snapshot: &SnapshotFile,
     progress: &mut dyn FnMut(u64),
+    has_room: HasRoom<'_>,
     mut consume: impl FnMut(&Part) -> Result<(), LoadError>,
 ) -> Result<(Trailer, u64), Error> {
     let path = &snapshot.path;
     let file_bytes = AtomicU64::new(0);
     let counted = CountingReader { file: &mut input, read: &file_bytes };
-    let reading = |ahead: &ReadAhead<PartAt>| read_parts(counted, snapshot, ahead);
+    let consumed = AtomicU64::new(0);
+    let may_read_at = |offset: u64| has_room(offset - consumed.load(Ordering::Relaxed));
+    let reading = |ahead: &ReadAhead<PartAt>| read_parts(counted, snapshot, ahead, &may_read_at);
     read_ahead(path, reading, |(offset, part)| {
         progress(file_bytes.load(Ordering::Relaxed));
-        consume(part).map_err(load_error(snapshot, *offset))
+        consume(part).map_err(load_error(snapshot, *offset))?;
+        consumed.store(*offset, Ordering::Relaxed);
+        Ok(())
     })?
 }
 
@@ -159,12 +183,14 @@ fn read_parts(
     file: CountingReader<'_>,
     snapshot: &SnapshotFile,
     ahead: &ReadAhead<PartAt>,
+    may_read_at: &dyn Fn(u64) -> bool,
 ) -> Result<(Trailer, u64), Error> {
     let decompressed = match CompressedSource::new(file, snapshot.compression) {
         Ok(decompressed) => decompressed,
         Err(e) => return Err(read_error(e.into(), snapshot, 0)),
     };
-    let mut source = FieldReader::new(decompressed);
+    let mut source =
+        FieldReader::new(GuardedReader { input: decompressed, offset: 0, may_read_at });
     let content = read_content(&mut source, ahead);
     let end = source.offset();
     content.map(|trailer| (trailer, end)).map_err(|cause| read_error(cause, snapshot, end))
@@ -192,6 +218,25 @@ impl Read for CountingReader<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let read_len = self.file.read(into)?;
         self.read.fetch_add(read_len as u64, Ordering::Relaxed);
+        Ok(read_len)
+    }
+}
+
+/// Ends a load that is out of memory. It reads the decompressed stream, because a few bytes of the
+/// file can expand to any size.
+struct GuardedReader<'a, R> {
+    input: R,
+    offset: u64,
+    may_read_at: &'a dyn Fn(u64) -> bool,
+}
+
+impl<R: Read> Read for GuardedReader<'_, R> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        if !(self.may_read_at)(self.offset) {
+            return Err(io::ErrorKind::OutOfMemory.into());
+        }
+        let read_len = self.input.read(into)?;
+        self.offset += read_len as u64;
         Ok(read_len)
     }
 }

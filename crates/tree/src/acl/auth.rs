@@ -136,6 +136,12 @@ impl Authenticator {
     ) -> Result<(), AuthError> {
         match (scheme, &self.digest) {
             ("ip", _) => add(identities, Id::new("ip", peer.to_string())),
+            // The client acts for others, and gives up the rights of its address (C-181). The new
+            // name matches no ACL, and keeps the address in the audit log.
+            ("rookeeper-relay", _) => {
+                identities.retain(|id| id.scheme() != "ip");
+                identities.insert(0, Id::new("ip", alloc::format!("via-{peer}")));
+            }
             ("digest", Some(digest)) => {
                 let credentials = credentials.ok_or(AuthError)?;
                 let id = digest.identity(&String::from_utf8_lossy(credentials));

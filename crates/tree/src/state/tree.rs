@@ -239,10 +239,13 @@ impl Tree {
     /// enough.
     ///
     /// `never_used_ms` is the lifetime of a container that never had a child; 0 means forever.
-    #[must_use]
-    pub fn reap_candidates(&self, wall_ms: i64, never_used_ms: i64) -> Vec<String> {
-        let due = |id: &&NodeId| self.is_due(**id, wall_ms, never_used_ms);
-        self.reapable.iter().filter(due).map(|id| self.store.path(*id)).collect()
+    pub fn reap_candidates(
+        &self,
+        wall_ms: i64,
+        never_used_ms: i64,
+    ) -> impl Iterator<Item = String> {
+        let due = move |id: &&NodeId| self.is_due(**id, wall_ms, never_used_ms);
+        self.reapable.iter().filter(due).map(|id| self.store.path(*id))
     }
 
     /// True if `reap_candidates` would return `path`.
@@ -496,7 +499,8 @@ impl<'t> NodeRef<'t> {
 
     /// Appends the names of the children in wire format. Returns the total length of the names in
     /// bytes.
-    pub fn write_children(&self, out: &mut Vec<u8>) -> usize {
+    /// Returns `None`, with a part of the list in `out`, if the list exceeds `bytes_max`.
+    pub fn write_children(&self, out: &mut Vec<u8>, bytes_max: usize) -> Option<usize> {
         const LENGTH_BYTES: usize = size_of::<i32>();
         let (store, begin) = (&self.tree.store, out.len());
         if let Some(encoded) = store.child_lists.find(self.id) {
@@ -504,10 +508,13 @@ impl<'t> NodeRef<'t> {
         } else {
             self.child_count().write(out);
             // There may be millions of names, so write each as a buffer, without UTF-8 validation.
-            store.children(self.id).for_each(|child| Some(child.name_bytes()).write(out));
+            store.children(self.id).try_for_each(|child| {
+                Some(child.name_bytes()).write(out);
+                (out.len() - begin <= bytes_max).then_some(())
+            })?;
             store.child_lists.insert(self.id, &out[begin..]);
         }
-        out.len() - begin - LENGTH_BYTES * (1 + self.node.links().children as usize)
+        Some(out.len() - begin - LENGTH_BYTES * (1 + self.node.links().children as usize))
     }
 
     /// The number of descendants.

@@ -284,20 +284,36 @@ impl Watches {
     /// permission, and nothing else bounds this memory.
     #[must_use]
     pub fn largest_watchers(&self, bytes_max: usize) -> Vec<ConnId> {
-        let mut left = self.missing.bytes();
-        if left <= bytes_max {
+        self.largest_holders(self.missing.bytes(), bytes_max, |it| self.missing.bytes_of(&it.data))
+    }
+
+    /// If there are more than `count_max` watches, returns the connections to close: those with the
+    /// most, until a quarter of the limit is free.
+    #[must_use]
+    pub fn most_watching(&self, count_max: usize) -> Vec<ConnId> {
+        self.largest_holders(self.count(), count_max, |it| {
+            usize::try_from(it.data.len() + it.child.len()).unwrap_or(usize::MAX)
+        })
+    }
+
+    fn largest_holders(
+        &self,
+        mut total: usize,
+        total_max: usize,
+        share_of: impl Fn(&ConnWatches) -> usize,
+    ) -> Vec<ConnId> {
+        if total <= total_max {
             return Vec::new();
         }
         let holders = self.holders.iter().flatten();
-        let mut shares: Vec<_> =
-            holders.map(|it| (self.missing.bytes_of(&it.data), it.conn)).collect();
+        let mut shares: Vec<_> = holders.map(|it| (share_of(it), it.conn)).collect();
         shares.sort_unstable();
-        let mut hoarders = Vec::new();
-        while let Some((bytes, conn)) = shares.pop_if(|_| left > bytes_max / 4 * 3) {
-            left = left.saturating_sub(bytes);
-            hoarders.push(conn);
+        let mut largest = Vec::new();
+        while let Some((share, conn)) = shares.pop_if(|_| total > total_max / 4 * 3) {
+            total = total.saturating_sub(share);
+            largest.push(conn);
         }
-        hoarders
+        largest
     }
 
     /// The counts of the data table, the only one that ZooKeeper's `wchs` reports.
@@ -315,11 +331,11 @@ impl Watches {
     pub fn by_connection<'w>(
         &'w self,
         tree: &'w Tree,
-    ) -> impl Iterator<Item = (ConnId, Vec<String>)> + 'w {
+    ) -> impl Iterator<Item = (ConnId, impl Iterator<Item = String> + 'w)> + 'w {
         let holders = self.holders.iter().flatten().filter(|holder| !holder.data.is_empty());
         holders.map(|holder| {
             let paths = holder.data.iter().map(|target| self.path(tree, WatchTarget(target)));
-            (holder.conn, paths.collect())
+            (holder.conn, paths)
         })
     }
 

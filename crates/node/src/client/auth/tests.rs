@@ -94,6 +94,7 @@ impl Client {
             reap_interval_ms: 1,
             reap_per_minute: 1,
             never_used_ms: 0,
+            list_bytes_max: 1 << 30,
             throttle: RequestThrottle::default(),
             ensemble_names: None,
             auth_policy: AuthPolicy { required_schemes, allow_sasl_failure },

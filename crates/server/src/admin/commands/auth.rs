@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use httpd::header::HOST;
+use node::AuthPolicy;
 use tree::{Authenticator, permits};
 use wire::{Acl, Id, Perms};
 
@@ -11,7 +13,8 @@ use crate::http::{Request, StatusCode};
 /// What an identity needs in order to run a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Access {
-    /// All permissions on `/`.
+    /// All permissions on `/`. Where a scheme is enforced, an identity of another scheme needs
+    /// `NamedRoot`, because the client port would not serve it (C-180).
     Root,
     /// All permissions on `/` through entries that name the identity, or the superuser. Neither
     /// `world:anyone` nor `skipACL` grants it (C-108).
@@ -21,6 +24,23 @@ pub(super) enum Access {
 pub(crate) struct Authorizer {
     pub(crate) schemes: Authenticator,
     pub(crate) skip_acl: bool,
+    pub(crate) policy: AuthPolicy,
+}
+
+/// False if a web page may have sent the request by DNS rebinding (C-104). A browser always sends
+/// `Host`.
+pub(super) fn has_known_host(request: &Request) -> bool {
+    let mut hosts = request.head.headers.get_all(HOST).iter();
+    hosts.all(|host| host.to_str().is_ok_and(|host| httpd::is_known_host(host, &[])))
+}
+
+/// For the fuzzer: true if a server that enforces SASL would grant the request a snapshot.
+#[must_use]
+pub fn fuzz_admission(request: &Request) -> bool {
+    let policy = AuthPolicy { required_schemes: vec!["sasl".into()], ..AuthPolicy::default() };
+    let authorizer = Authorizer { schemes: Authenticator::built_in(), skip_acl: false, policy };
+    has_known_host(request)
+        && authorizer.check(request, Access::Root, &[Acl::world(Perms::ALL)]).is_ok()
 }
 
 impl Authorizer {
@@ -36,10 +56,15 @@ impl Authorizer {
         let header = String::from_utf8_lossy(header.as_bytes());
         let identities = self.authenticate(&header, request.peer.ip(), request.subject.as_deref());
         let identities = identities.ok_or_else(|| unauthorized("Not authenticated"))?;
-        match self.is_granted(&identities, access, root_acl) {
-            true => Ok(()),
-            false => Err(Refusal::new(StatusCode::FORBIDDEN, "Not authorized")),
+        if self.is_granted(&identities, access, root_acl) {
+            return Ok(());
         }
+        let mut error = "Not authorized".to_owned();
+        if !self.policy.is_satisfied_by(&identities) {
+            error += "; the server enforces another scheme, so use the superuser, or name this \
+                      identity in the ACL of /";
+        }
+        Err(Refusal::new(StatusCode::FORBIDDEN, error))
     }
 
     /// `ip` stands for the socket's address, whatever a header claims (CVE-2024-51504).
@@ -70,8 +95,10 @@ impl Authorizer {
                 .all(|permission| permits(&self.schemes, acl, permission, identities))
         };
         match access {
-            Access::Root => self.skip_acl || grants_all(acl),
-            Access::NamedRoot => {
+            Access::Root if self.policy.is_satisfied_by(identities) => {
+                self.skip_acl || grants_all(acl)
+            }
+            Access::Root | Access::NamedRoot => {
                 let named = acl.iter().filter(|entry| entry.id.scheme() != "world").cloned();
                 // An empty list would be open to all.
                 grants_all(&named.chain([Acl::world(0)]).collect::<Vec<_>>())
@@ -92,7 +119,7 @@ mod tests {
         let id = |login| DigestScheme::default().identity(login);
         let digest = DigestScheme { super_digest: Some(id("super:s")), ..DigestScheme::default() };
         let schemes = Authenticator { digest: Some(digest), ..Authenticator::default() };
-        let authorizer = Authorizer { schemes, skip_acl: false };
+        let authorizer = Authorizer { schemes, skip_acl: false, policy: AuthPolicy::default() };
         let grants = |header: &str, acl: &[Acl<'static>]| {
             let identities = authorizer.authenticate(header, [127, 0, 0, 1].into(), None).unwrap();
             [Access::Root, Access::NamedRoot].map(|it| authorizer.is_granted(&identities, it, acl))

@@ -1,12 +1,14 @@
 //! The JSON of the commands about clients: `connections`, `dump` and the watch lists.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use base::SessionId;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use wire::OpCode;
 
 use crate::admin::four_letter::JavaAddress;
+use crate::admin::listings::{PathsBySession, WatchList};
 use crate::admin::status::StatusCollector;
 use crate::admin::views::{ClientView, DumpView, Sessions};
 
@@ -80,12 +82,12 @@ fn details(client: &ClientView, idle_timeout_ms: i64) -> Details {
 }
 
 #[derive(Serialize)]
-pub(super) struct Dump {
+struct Dump<Paths> {
     expiry_time_to_session_ids: BTreeMap<i64, Vec<i64>>,
-    session_id_to_ephemeral_paths: BTreeMap<i64, Vec<String>>,
+    session_id_to_ephemeral_paths: Paths,
 }
 
-pub(super) fn dump(view: DumpView) -> Dump {
+pub(super) fn dump(view: DumpView, ephemerals: PathsBySession<'_>) -> impl Serialize {
     let sets = match view.sessions {
         Sessions::ByExpiry(sets) => sets.sets,
         Sessions::Known(_) => Vec::new(),
@@ -93,20 +95,39 @@ pub(super) fn dump(view: DumpView) -> Dump {
     let sets = sets.iter().map(|it| (it.expires_ms, it.members.iter().map(|it| it.0.0).collect()));
     Dump {
         expiry_time_to_session_ids: sets.collect(),
-        session_id_to_ephemeral_paths: by_session(view.ephemerals),
+        session_id_to_ephemeral_paths: by_session(ephemerals),
     }
 }
 
-pub(super) fn watches_by_session(status: &StatusCollector) -> impl Serialize {
-    BTreeMap::from([("session_id_to_watched_paths", by_session(status.watches_by_session()))])
+pub(super) fn watches_by_session(watches: &WatchList<'_>) -> impl Serialize {
+    BTreeMap::from([("session_id_to_watched_paths", by_session(watches.by_session()))])
 }
 
-pub(super) fn watches_by_path(status: &StatusCollector) -> impl Serialize {
+pub(super) fn watches_by_path(watches: &WatchList<'_>) -> impl Serialize {
     let numbers = |ids: Vec<SessionId>| ids.into_iter().map(|id| id.0).collect::<Vec<_>>();
-    let paths = status.watches_by_path().into_iter().map(|(path, ids)| (path, numbers(ids)));
-    BTreeMap::from([("path_to_session_ids", paths.collect::<BTreeMap<_, _>>())])
+    let paths = watches.by_path().map(move |(path, ids)| (path, numbers(ids)));
+    BTreeMap::from([("path_to_session_ids", LazyMap(RefCell::new(paths)))])
 }
 
-fn by_session(paths: Vec<(SessionId, Vec<String>)>) -> BTreeMap<i64, Vec<String>> {
-    paths.into_iter().map(|(id, paths)| (id.0, paths)).collect()
+fn by_session(sessions: PathsBySession<'_>) -> impl Serialize {
+    let lists = sessions.into_iter().map(|(id, paths)| (id.0, LazyList(RefCell::new(paths))));
+    lists.collect::<BTreeMap<_, _>>()
+}
+
+/// An array whose items are produced while it is serialized, which can happen once.
+struct LazyList<I>(RefCell<I>);
+
+impl<I: Iterator<Item: Serialize>> Serialize for LazyList<I> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(&mut *self.0.borrow_mut())
+    }
+}
+
+/// An object whose entries are produced while it is serialized, which can happen once.
+struct LazyMap<I>(RefCell<I>);
+
+impl<V: Serialize, I: Iterator<Item = (String, V)>> Serialize for LazyMap<I> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(&mut *self.0.borrow_mut())
+    }
 }

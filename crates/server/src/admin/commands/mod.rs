@@ -23,6 +23,7 @@ use std::time::Duration;
 use serde_json::json;
 
 pub(crate) use self::auth::Authorizer;
+pub use self::auth::fuzz_admission;
 use self::rate_limit::RateLimiter;
 use self::reply::{Refusal, Reply, to_json};
 pub(crate) use self::restore::remove_spool;
@@ -44,6 +45,11 @@ pub(crate) struct AdminServer {
 
 impl Handler for AdminServer {
     async fn handle(&self, mut request: Request) -> Response {
+        if self.config.checks_host && !auth::has_known_host(&request) {
+            let text = "this host name is not allowed; use localhost or an IP address, or set \
+                        rookeeper.adminCheckHost=false";
+            return respond_text(StatusCode::FORBIDDEN, text);
+        }
         let uri = request.head.uri.clone();
         match (uri.path(), uri.path().strip_prefix(&self.config.command_url)) {
             ("/health/live", _) => health(StatusCode::OK, &json!({"live": true})),
@@ -146,7 +152,10 @@ impl AdminServer {
             Command::Configuration => reply.show(status.conf()),
             Command::Connections => reply.show(clients::connections(status, true)),
             Command::Dirs => reply.show(status.sizes()),
-            Command::Dump => reply.show(clients::dump(status.dump(mode))),
+            Command::Dump => {
+                let view = status.dump(mode);
+                status.with_ephemerals(|ephemerals| reply.show(clients::dump(view, ephemerals)))
+            }
             Command::Hash => reply.show(server::digests(status)),
             Command::InitialConfiguration => {
                 let text = self.config.disclosed.file.as_ref().filter(|_| mode == Mode::Standalone);
@@ -163,8 +172,12 @@ impl AdminServer {
             }
             Command::VotingView => reply.show(ensemble::voting_view(status, mode)),
             Command::WatchSummary => reply.show(status.watch_summary()),
-            Command::Watches => reply.show(clients::watches_by_session(status)),
-            Command::WatchesByPath => reply.show(clients::watches_by_path(status)),
+            Command::Watches => {
+                status.with_watches(|it| reply.show(clients::watches_by_session(&it)))
+            }
+            Command::WatchesByPath => {
+                status.with_watches(|it| reply.show(clients::watches_by_path(&it)))
+            }
             Command::Ruok => reply.show(()),
             Command::ConnectionStatReset => {
                 status.reset_connections();

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 use serde::Serialize;
 use serde_json::ser::{Formatter, Serializer};
 
-use crate::admin::status::ANSWER_BYTES_MAX;
 use crate::http::{BodyError, Response, StatusCode, respond};
+use crate::memory::MemoryBudget;
 use crate::metrics::JavaDouble;
 
 /// Why a command was not executed. Unlike in Java, a refusal always has a text (C-110).
@@ -65,19 +65,22 @@ impl Reply<'_> {
 }
 
 pub(super) fn to_json(view: &impl Serialize) -> serde_json::Result<Vec<u8>> {
-    let mut out = Bounded(Vec::new());
+    let mut out = Bounded { json: Vec::new(), bytes_max: MemoryBudget::ANSWER.bytes() };
     view.serialize(&mut Serializer::with_formatter(&mut out, Jackson::default()))?;
-    Ok(out.0)
+    Ok(out.json)
 }
 
-struct Bounded(Vec<u8>);
+struct Bounded {
+    json: Vec<u8>,
+    bytes_max: usize,
+}
 
 impl Write for Bounded {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.0.len() + bytes.len() > ANSWER_BYTES_MAX {
-            return Err(io::Error::other(format!("the response exceeds {ANSWER_BYTES_MAX} bytes")));
+        if self.json.len() + bytes.len() > self.bytes_max {
+            return Err(io::Error::other(format!("the response exceeds {} bytes", self.bytes_max)));
         }
-        self.0.write(bytes)
+        self.json.write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {

@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 
 use super::AdminServer;
 use super::reply::{Refusal, Reply};
-use crate::admin::restore::{check_server, restore};
+use crate::admin::restore::{RestoreError, check_server, restore};
 use crate::admin::status::StatusCollector;
 use crate::driver::Driver;
 use crate::http::{Request, Response, StatusCode};
@@ -92,7 +92,12 @@ fn replace_state(driver: &Driver, snapshot: &Path) -> Result<Zxid, Refusal> {
             return Refusal::new(StatusCode::CONFLICT, error.to_string());
         }
         driver.metrics.add(Counter::RestoreErrorCount, 1);
-        Refusal::internal(error.to_string())
+        match error {
+            RestoreError::TooLarge { .. } => {
+                Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, error.to_string())
+            }
+            _ => Refusal::internal(error.to_string()),
+        }
     })
 }
 

@@ -9,8 +9,9 @@ use super::{
     BoundedText, CONNECTION_STATS_RESET, IMOK, NOT_SERVING, SERVER_STATS_RESET, Word, answer, conf,
     cons, dirs, dump, envi, hash, isro, mntr, srvr, stat, trace_mask, wchc, wchp, wchs,
 };
-use crate::admin::status::{ANSWER_BYTES_MAX, StatusCollector};
+use crate::admin::status::StatusCollector;
 use crate::admin::views::{DumpView, Mode, MonitorView};
+use crate::memory::MemoryBudget;
 use crate::metrics::Counter;
 
 /// Returns the response to a word. `after` holds the bytes that followed the word.
@@ -23,6 +24,7 @@ pub(crate) fn answer_word(
     if !status.whitelist.allows(word) {
         return word.not_in_whitelist();
     }
+    let bytes_max = MemoryBudget::ANSWER.bytes();
     match (word, status.mode()) {
         (Word::Ruok, _) => IMOK.into(),
         (Word::Isro, mode) => isro(mode).into(),
@@ -32,7 +34,7 @@ pub(crate) fn answer_word(
             status.trace_mask.store(mask, Ordering::Relaxed);
             mask.to_string()
         }
-        (Word::Envi, _) => answer(ANSWER_BYTES_MAX, |out| envi(out, &status.environment)),
+        (Word::Envi, _) => answer(bytes_max, |out| envi(out, &status.environment)),
         (_, None) => NOT_SERVING.into(),
         (Word::Crst, _) => {
             status.reset_connections();
@@ -42,15 +44,11 @@ pub(crate) fn answer_word(
             status.driver.metrics.reset();
             SERVER_STATS_RESET.into()
         }
-        (Word::Srvr, Some(mode)) if after.starts_with(b"digest") => {
-            answer(ANSWER_BYTES_MAX, |out| {
-                srvr(out, &status.server(mode))?;
-                write_digest(status, out)
-            })
-        }
-        (_, Some(mode)) => {
-            answer(ANSWER_BYTES_MAX, |out| write(status, mode, requester, word, out))
-        }
+        (Word::Srvr, Some(mode)) if after.starts_with(b"digest") => answer(bytes_max, |out| {
+            srvr(out, &status.server(mode))?;
+            write_digest(status, out)
+        }),
+        (_, Some(mode)) => answer(bytes_max, |out| write(status, mode, requester, word, out)),
     }
 }
 
@@ -84,12 +82,14 @@ fn write(
         }
         Word::Hash => hash(out, status.digests()),
         Word::Dump => {
-            let DumpView { sessions, locals, ephemerals, connections } = status.dump(mode);
-            dump(out, &sessions, locals.as_ref(), ephemerals, &connections)
+            let DumpView { sessions, locals, connections } = status.dump(mode);
+            status.with_ephemerals(|ephemerals| {
+                dump(out, &sessions, locals.as_ref(), ephemerals, &connections)
+            })
         }
         Word::Wchs => wchs(out, status.watch_summary()),
-        Word::Wchc => wchc(out, status.watches_by_session()),
-        Word::Wchp => wchp(out, status.watches_by_path()),
+        Word::Wchc => status.with_watches(|watches| wchc(out, watches.by_session())),
+        Word::Wchp => status.with_watches(|watches| wchp(out, watches.by_path())),
         _ => Ok(()),
     }
 }

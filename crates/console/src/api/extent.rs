@@ -1,0 +1,92 @@
+//! Measures a subtree, and refuses one that is too large to hold in memory.
+
+use cli::shared::PathContext;
+use futures_util::future::join_all;
+use futures_util::stream::{self, StreamExt};
+use rookeeper_client::{Acl, Client, ReadError};
+
+use crate::error::ApiError;
+use crate::limits::Limits;
+
+/// The extent of a subtree.
+#[derive(Default)]
+pub(super) struct Extent {
+    /// Parents come before their children.
+    pub(super) paths: Vec<String>,
+    pub(super) data_bytes: usize,
+    path_bytes: usize,
+    pub(super) ephemerals: usize,
+    /// Znodes that this session may not list. Their descendants are not counted.
+    pub(super) unreadable: usize,
+}
+
+pub(super) async fn measure(
+    client: &Client,
+    root: &str,
+    limits: &Limits,
+) -> Result<Extent, ApiError> {
+    let (mut extent, mut next) = (Extent { paths: vec![root.to_owned()], ..Extent::default() }, 0);
+    while next < extent.paths.len() {
+        let batch = extent.paths[next..].iter().take(limits.reads_in_flight);
+        for listed in join_all(batch.map(|path| client.children(path))).await {
+            let parent = extent.paths[next].clone();
+            next += 1;
+            let children = match listed {
+                Err(ReadError::NoNode) if parent != root => continue,
+                Err(ReadError::NoAuth) => {
+                    extent.unreadable += 1;
+                    continue;
+                }
+                listed => listed.for_path(&parent)?,
+            };
+            let (names, parent) = (children.names.iter(), parent.trim_end_matches('/'));
+            extent.data_bytes += usize::try_from(children.stat.data_length).unwrap_or(0);
+            extent.ephemerals += usize::from(children.stat.ephemeral_owner != 0);
+            extent.path_bytes += names.clone().map(|it| parent.len() + 1 + it.len()).sum::<usize>();
+            check_size(root, extent.paths.len() + names.len(), extent.path_bytes, limits)?;
+            extent.paths.extend(names.map(|name| format!("{parent}/{name}")));
+        }
+    }
+    Ok(extent)
+}
+
+/// Checks that a subtree fits in memory with its data and ACLs.
+pub(super) async fn check_content(
+    client: &Client,
+    root: &str,
+    limits: &Limits,
+) -> Result<(), ApiError> {
+    let Extent { paths, data_bytes, path_bytes, .. } = measure(client, root, limits).await?;
+    if data_bytes > limits.subtree_data_bytes {
+        let limit = format!("{} MiB of data", limits.subtree_data_bytes >> 20);
+        return Err(ApiError::too_large(root, &limit));
+    }
+    let size = |it: &Acl<'_>| size_of_val(it) + it.id.scheme().len() + it.id.name().len();
+    let mut acls = stream::iter(&paths).map(|it| client.acl(it)).buffered(limits.reads_in_flight);
+    let mut name_bytes = path_bytes;
+    while let Some(read) = acls.next().await {
+        match read {
+            Err(ReadError::NoNode | ReadError::NoAuth) => {}
+            read => name_bytes += read?.0.iter().map(size).sum::<usize>(),
+        }
+        check_size(root, paths.len(), name_bytes, limits)?;
+    }
+    Ok(())
+}
+
+/// `name_bytes` is the size of the paths and ACLs.
+pub(super) fn check_size(
+    subject: &str,
+    znodes: usize,
+    name_bytes: usize,
+    limits: &Limits,
+) -> Result<(), ApiError> {
+    let limit = if znodes > limits.subtree_znodes {
+        format!("{} znodes", limits.subtree_znodes)
+    } else if name_bytes > limits.subtree_name_bytes {
+        format!("{} MiB of paths and ACLs", limits.subtree_name_bytes >> 20)
+    } else {
+        return Ok(());
+    };
+    Err(ApiError::too_large(subject, &limit))
+}
