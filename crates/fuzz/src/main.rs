@@ -7,6 +7,7 @@
 
 mod corpus;
 mod files;
+mod http_input;
 #[cfg(feature = "campaign")]
 mod libfuzzer;
 mod mutate;
@@ -87,6 +88,12 @@ pub const TARGETS: &[Target] = &[
     Target { name: "snapshot", run: files::snapshot, examples: files::snapshots },
     Target { name: "config", run: text::config, examples: text::configs },
     Target { name: "members", run: text::members, examples: text::member_lists },
+    Target { name: "http", run: http_input::http, examples: http_input::http_examples },
+    Target {
+        name: "console",
+        run: console::fuzz::arguments,
+        examples: http_input::console_examples,
+    },
     Target { name: "word", run: text::word, examples: text::words },
     Target { name: "certificate", run: tls::fuzz::certificate, examples: tls_input::certificates },
     Target { name: "jks", run: tls::fuzz::jks, examples: tls_input::jks_files },
