@@ -91,7 +91,8 @@ fn ipv6_addresses_are_read_and_written_as_java_does() -> Result<()> {
              echo 1 > /proc/sys/net/ipv6/bindv6only",
         )?;
         let (folder, first) = (tempfile::tempdir()?, ports::free(9));
-        let hosts = [("::1", "::"), ("fe80::2%lo", "::ffff:127.0.0.1"), ("::1", "0::0")];
+        let hosts =
+            [("0:0:0:0:0:0:0:1%lo", "::"), ("fe80::2%lo", "::ffff:127.0.0.1"), ("::1", "0::0")];
         let port = |id: usize, n: u16| first + 3 * u16::try_from(id - 1).unwrap_or(0) + n;
         let lines: Vec<String> = (1..)
             .zip(hosts)

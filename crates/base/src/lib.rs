@@ -7,11 +7,13 @@
 #[cfg(rookeeper_mutants)]
 extern crate std;
 
+mod host;
 mod ids;
 mod mutant;
 mod now;
 mod prng;
 
+pub use host::resolvable_host;
 pub use ids::{Epoch, ServerId, SessionId, Zxid};
 pub use mutant::{HAS_MUTANTS, Mutant, is_planted, plant};
 pub use now::Now;

@@ -77,7 +77,8 @@ impl Runtime for Tokio {
         let Server { host, port } = server.clone();
         let first = usize::try_from(self.random() >> 32).unwrap_or(0);
         Box::pin(async move {
-            let mut addresses: Vec<_> = lookup_host((host.as_str(), port)).await?.collect();
+            let mut addresses: Vec<_> =
+                lookup_host((base::resolvable_host(&host), port)).await?.collect();
             // Spreads clients over the servers that share one name.
             let first = first % addresses.len().max(1);
             addresses.rotate_left(first);

@@ -66,10 +66,13 @@ pub fn parse_servers(text: &str) -> Result<Vec<SocketAddr>, String> {
 
 fn parse_server(text: &str) -> Result<SocketAddr, String> {
     let has_port = text.contains("]:") || text.matches(':').count() == 1;
-    let found = match has_port {
-        true => text.to_socket_addrs(),
-        false => (text.trim_matches(['[', ']']), DEFAULT_PORT).to_socket_addrs(),
+    let (host, port) = match text.rsplit_once(':').filter(|_| has_port) {
+        Some((host, port)) => {
+            (host, port.parse().map_err(|_| format!("`{text}`: invalid port value"))?)
+        }
+        None => (text, DEFAULT_PORT),
     };
+    let found = (base::resolvable_host(host), port).to_socket_addrs();
     let found: Vec<_> = found.map_err(|error| format!("`{text}`: {error}"))?.collect();
     let v4 = found.iter().find(|address| address.is_ipv4());
     v4.or(found.first()).copied().ok_or_else(|| format!("`{text}` has no address"))

@@ -103,7 +103,7 @@ fn address_by_keys(
 
 /// An empty host means loopback, as in Java.
 fn resolve(setting: &Setting, host: &str, env: &impl HostEnv) -> Result<ScopedIp, ConfigError> {
-    let host = host.trim_start_matches('[').trim_end_matches(']');
+    let host = base::resolvable_host(host);
     if host.is_empty() {
         return Ok((Ipv4Addr::LOCALHOST.into(), 0));
     }

@@ -25,9 +25,9 @@ const LOOKUP_GRACE: Duration = Duration::from_millis(50);
 /// Delay before the next address is tried in parallel.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(200);
 
-/// Strips the brackets from an IPv6 address, as the resolver requires.
+/// Strips the brackets and a needless scope from an IPv6 address, as the resolver requires.
 pub(crate) fn unbracketed(host: &str) -> &str {
-    host.trim_start_matches('[').trim_end_matches(']')
+    base::resolvable_host(host)
 }
 
 /// True for `0.0.0.0` and `[::]`, which name no machine.

@@ -201,7 +201,7 @@ impl Download<'_> {
             None => String::new(),
         };
         let mut socket = Err(io::Error::other("the host has no address"));
-        for address in (host.as_str(), *port).to_socket_addrs()? {
+        for address in (base::resolvable_host(host), *port).to_socket_addrs()? {
             socket = socket.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT));
         }
         let socket = socket?;
