@@ -4,12 +4,15 @@ use std::fs;
 use std::io::{Read, Write};
 use std::net::SocketAddr;
 use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use compat::client::{Session, create_body, encoded, watch_body};
 use compat::ensemble::Ensemble;
-use compat::harness::kdc::{Kdc, REALM, jaas_section};
-use compat::{ChildProcess, Kind, Release, Server, Settings, java, javac, load};
+use compat::harness::kdc::{ENCTYPES, Kdc, REALM, jaas_section, libraries};
+use compat::process::run_quiet;
+use compat::{ChildProcess, Kind, Release, Server, Settings, java, javac, load, workspace};
 use tempfile::tempdir;
 use wire::{CreateMode, ErrorCode, OpCode};
 
@@ -239,6 +242,36 @@ fn kerberos_clients_are_known_by_their_principals() -> Result<()> {
         .line("security.auth_to_local=RULE:[2:$1](kafka)s/kafka/broker/ DEFAULT");
     let server = Server::start(Kind::under_test(), &settings)?;
     client.check(server.addr(), "alice whoami -> sasl:alice\nkafka whoami -> sasl:broker")
+}
+
+/// kazoo uses MIT's GSS-API library, which asks for mutual authentication.
+#[test]
+fn mits_library_authenticates_with_every_encryption_type() -> Result<()> {
+    let (folder, kdc) = (tempdir()?, Kdc::start()?);
+    let (keytab, bob) = (kdc.add_principal("zookeeper/localhost")?, kdc.add_principal("bob")?);
+    let settings =
+        kerberos_settings(folder.path(), &kdc, &keytab).line("sessionRequireClientSASLAuth=true");
+    let server = Server::start(Kind::under_test(), &settings)?;
+    let program = format!(
+        "from kazoo.client import KazooClient
+client = KazooClient('localhost:{}', sasl_options=dict(mechanism='GSSAPI'))
+client.start(30)
+client.get('/')",
+        server.addr().port()
+    );
+    let cache = workspace::cache();
+    for (enctype, number) in ENCTYPES.into_iter().zip([18, 17, 20, 19]) {
+        kdc.admin(&["set_string", "zookeeper/localhost", "session_enctypes", enctype])?;
+        let mut python = Command::new(cache.join("venv/bin/python"));
+        python.args(["-c", &program]).current_dir(cache.join("kazoo"));
+        python.env("PYTHONPATH", cache.join("python-kerberos/usr/lib/python3/dist-packages"));
+        python.env("LD_LIBRARY_PATH", std::env::join_paths(libraries()?)?);
+        python.env("KRB5_CONFIG", kdc.krb5_conf()).env("KRB5CCNAME", kdc.kinit("bob", &bob, &[])?);
+        run_quiet(&mut python, Duration::from_secs(60))?;
+        let issued = format!("({number})}}, bob@{REALM} for zookeeper/");
+        ensure!(kdc.log().contains(&issued), "{}", kdc.log());
+    }
+    Ok(())
 }
 
 /// C-077

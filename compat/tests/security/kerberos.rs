@@ -130,3 +130,40 @@ fn a_cached_ticket_is_renewed_beyond_its_lifetime() -> Result<()> {
     ensure!(authenticate(&login, &server, SERVICE)? == format!("bob@{REALM}"));
     Ok(())
 }
+
+/// An account of Active Directory has one key for all its service names.
+#[test]
+fn a_ticket_for_another_name_needs_the_same_key() -> Result<()> {
+    let kdc = Kdc::start()?;
+    for (name, password) in [(SERVICE, "a"), ("zookeeper/alias", "a"), ("zookeeper/other", "b")] {
+        kdc.admin(&["addprinc", "-e", "aes256-sha1:onlyrealm", "-pw", password, name])?;
+    }
+    let keytab = kdc.file("own.keytab");
+    kdc.admin(&["ktadd", "-norandkey", "-k", &keytab.to_string_lossy(), SERVICE])?;
+    kdc.rotate_keys("zookeeper/other", &keytab)?;
+    let server = server(&kdc, SERVICE, &keytab)?;
+    let login = client(&kdc, &Section::keytab("bob", &kdc.add_principal("bob")?))?;
+    authenticate(&login, &server, "zookeeper/alias")?;
+    expect_error(authenticate(&login, &server, "zookeeper/other"), "has another key")
+}
+
+fn expect_error<T>(result: Result<T>, part: &str) -> Result<()> {
+    let error = result.err().context("not refused")?.to_string();
+    ensure!(error.contains(part), "{error}");
+    Ok(())
+}
+
+#[test]
+fn rc4_and_a_missing_ticket_cache_have_a_remedy() -> Result<()> {
+    let (kdc, old) = (Kdc::start()?, "zookeeper/old");
+    let rc4 = kdc.add_principal_with(old, &["-e", "arcfour-hmac:normal"])?;
+    expect_error(server(&kdc, old, &rc4), "give the account AES keys")?;
+    kdc.admin(&["set_string", old, "session_enctypes", "aes256-sha1"])?;
+    let server = server(&kdc, SERVICE, &kdc.add_principal(SERVICE)?)?;
+    let login = client(&kdc, &Section::keytab("bob", &kdc.add_principal("bob")?))?;
+    expect_error(
+        authenticate(&login, &server, old),
+        "(RC4) is not supported; give the account AES",
+    )?;
+    expect_error(client(&kdc, &Section::ticket_cache(Some(&kdc.file("none")))), "run kinit")
+}

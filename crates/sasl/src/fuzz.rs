@@ -1,13 +1,15 @@
 //! Entry points for fuzzing, one per parser. None reads a file or uses the network.
 
-use kerbcore::KerberosKey;
-use kerbcore::messages::Ticket;
-use kerbcore::types::EncryptedData;
-
-use crate::kerberos::basics::{Credential, ENCTYPES, Principal, key, parse_time};
+use crate::kerberos::basics::{Credential, Principal, parse_time};
+pub use crate::kerberos::codec::fuzz::{
+    authenticator, authenticator_examples, cipher, cipher_examples, kdc_error, kdc_error_examples,
+    kdc_reply, kdc_reply_examples, ticket, ticket_examples,
+};
+use crate::kerberos::codec::fuzz::{example_keys, example_ticket, seal};
+use crate::kerberos::codec::{Key, decode, encode};
 use crate::kerberos::config::Config;
 use crate::kerberos::wrap::{Channel, Sender};
-use crate::kerberos::{self as krb, acceptor, initiator, kdc};
+use crate::kerberos::{self as krb, initiator};
 use crate::names::NameMapping;
 use crate::{Jaas, Service};
 
@@ -64,19 +66,16 @@ pub fn ticket_cache_examples() -> Vec<Vec<u8>> {
         return Vec::new();
     };
     let name = [vec![0; 4], encode_principal(&server, 4)].concat();
-    let (key, ticket) = (counted(key.key(), 4), counted(&ticket.encode(), 4));
+    let (key, ticket) = (counted(key.bytes(), 4), counted(&encode::ticket(&ticket), 4));
     vec![
         [&[5, 4, 0, 0][..], &name, &name, &name, &[0, 18], &key, &[0; 29], &ticket, &[0; 4]]
             .concat(),
     ]
 }
 
-/// Takes the input as each Kerberos message that a peer or a KDC sends, encrypted or not.
+/// Takes the input as a client's first token, as a time and as a wrap token.
 pub fn kerberos(bytes: &[u8]) {
-    let _ = (acceptor::parse_request(bytes), kdc::parse_reply(bytes), kdc::preauth_enctypes(bytes));
-    let _ = kerbcore::acceptor::parse_authenticator(bytes);
-    let _ = kerbcore::acceptor::parse_enc_ticket_part(bytes);
-    let _ = kerbcore::client::parse_enc_kdc_rep_part(bytes);
+    let _ = decode::request(bytes);
     let _ = parse_time(&String::from_utf8_lossy(bytes));
     if let Some(credential) = example_credential() {
         let _ = example_channel(credential).verify(bytes);
@@ -87,7 +86,7 @@ pub fn kerberos(bytes: &[u8]) {
 pub fn kerberos_examples() -> Vec<Vec<u8>> {
     let Some(credential) = example_credential() else { return Vec::new() };
     let request = initiator::Exchange::start(&credential).map(|(_, token)| token);
-    let sealed = kerbcore::gss::wrap(&credential.key, 0, b"data", false, false);
+    let sealed = seal(&credential.key, b"data");
     let others = [sealed, example_channel(credential).wrap(b"data"), b"20260101000000Z".into()];
     request.into_iter().chain(others).collect()
 }
@@ -98,9 +97,7 @@ fn example_channel(credential: Credential) -> Channel {
 
 fn example_credential() -> Option<Credential> {
     let server = Principal::tgs("R", "R");
-    let enc_part = EncryptedData { etype: 18, kvno: Some(1), cipher: vec![0; 40] };
-    let ticket = Ticket { tkt_vno: 5, realm: "R".into(), sname: server.name(), enc_part };
-    let key = key(18, &[0; 32], &ENCTYPES).ok()?;
+    let (ticket, key) = (example_ticket(), example_keys().next()?);
     Some(Credential {
         client: server.clone(),
         server,
@@ -113,10 +110,11 @@ fn example_credential() -> Option<Credential> {
 }
 
 /// Encodes an entry of a keytab, with key version 1.
-pub(crate) fn keytab_record(owner: &Principal, key: &KerberosKey) -> Vec<u8> {
-    let enctype = &key.enctype().to_i32().to_be_bytes()[2..];
+pub(crate) fn keytab_record(owner: &Principal, key: &Key) -> Vec<u8> {
+    let enctype = &key.enctype().to_be_bytes()[2..];
     counted(
-        &[&encode_principal(owner, 2), &[0; 8][..], &[1], enctype, &counted(key.key(), 2)].concat(),
+        &[&encode_principal(owner, 2), &[0; 8][..], &[1], enctype, &counted(key.bytes(), 2)]
+            .concat(),
         4,
     )
 }
@@ -145,7 +143,7 @@ mod tests {
         assert_eq!(entries.unwrap().len(), 1);
         assert!(krb::ticket_cache::parse(&ticket_cache_examples()[0]).is_some());
         let messages = kerberos_examples();
-        assert!(acceptor::parse_request(&messages[0]).is_ok());
+        assert!(decode::request(&messages[0]).is_ok());
         for token in &messages[1..3] {
             assert_eq!(
                 example_channel(example_credential().unwrap()).verify(token).unwrap(),

@@ -5,15 +5,11 @@
 
 use std::sync::Mutex;
 
-use kerbcore::acceptor::{
-    ApReq, Authenticator, EncTicketPart, KU_TICKET, build_ap_rep, parse_ap_req,
-    parse_authenticator, parse_enc_ticket_part,
+use super::basics::{Principal, lock, now, parse_time, random_number};
+use super::codec::{
+    AP_OPTS_MUTUAL_REQUIRED, ApReq, Authenticator, EncTicketPart, KU_AP_REQ_AUTH, KU_TICKET, Key,
+    Ticket, check_enctype, decode, encode,
 };
-use kerbcore::client::{AP_OPTS_MUTUAL_REQUIRED, KU_AP_REQ_AUTH};
-use kerbcore::gss::{self, TOK_ID_AP_REP, TOK_ID_AP_REQ};
-use kerbcore::messages::Ticket;
-
-use super::basics::{Principal, lock, malformed, now, parse_time, random_number, session_key};
 use super::config::Config;
 use super::keytab::Keytab;
 use super::replay_cache::ReplayCache;
@@ -59,34 +55,33 @@ impl Verifier {
 
     /// Verifies the client's first token, and returns the answer.
     pub(crate) fn accept(&self, token: &[u8]) -> Result<(Exchange, Vec<u8>)> {
-        let request = parse_request(token)?;
+        let request = decode::request(token)?;
         let ticket = self.decrypt_ticket(&request.ticket)?;
         let client = Principal::new(&ticket.cname, &ticket.crealm);
         self.verify(&request, &ticket, client.clone()).map_err(|error| error.context(client))
     }
 
+    /// As in Java, the key alone decides. The service name in a ticket is not authenticated, and an
+    /// account of Active Directory has one key for all its names.
     fn decrypt_ticket(&self, ticket: &Ticket) -> Result<EncTicketPart> {
-        let (server, own) = (Principal::new(&ticket.sname, &ticket.realm), &self.keytab.principal);
-        if !server.matches(own) {
-            bail!("the ticket is for {server}, not for {own}");
-        }
         let (enctype, version) = (ticket.enc_part.etype, ticket.enc_part.kvno.unwrap_or(0));
-        if !self.permitted.contains(&enctype) {
-            bail!("the ticket has encryption type {enctype}; permitted are {:?}", self.permitted);
-        }
+        let (server, own) = (Principal::new(&ticket.sname, &ticket.realm), &self.keytab.principal);
+        check_enctype(enctype, &self.permitted)
+            .map_err(|error| error.context(format_args!("ticket for {server}")))?;
         let entries = self.keytab.entries();
-        let mut keys: Vec<_> =
-            entries.iter().filter(|it| it.key.enctype().to_i32() == enctype).collect();
+        let mut keys: Vec<_> = entries.iter().filter(|it| it.key.enctype() == enctype).collect();
         // Other versions are tried too, because `ktutil` and `ktpass` often record a wrong one.
         keys.sort_by_key(|entry| entry.version != version);
         let mut keys = keys.iter().take(KEYS_TRIED_MAX);
-        let Some(plain) =
-            keys.find_map(|it| it.key.decrypt(KU_TICKET, &ticket.enc_part.cipher).ok())
+        let Some(plain) = keys.find_map(|it| it.key.decrypt(KU_TICKET, &ticket.enc_part.cipher))
         else {
+            if !server.matches(own) {
+                bail!("the ticket is for {server}, not for {own}, and has another key");
+            }
             let path = self.keytab.path.display();
             bail!("no key in {path} decrypts the ticket (version {version}, type {enctype})");
         };
-        parse_enc_ticket_part(&plain).map_err(malformed("ticket"))
+        decode::ticket_part(&plain)
     }
 
     fn verify(
@@ -95,11 +90,11 @@ impl Verifier {
         ticket: &EncTicketPart,
         client: Principal,
     ) -> Result<(Exchange, Vec<u8>)> {
-        let ticket_key = session_key(&ticket.key, &self.permitted)?;
+        let ticket_key = Key::from_sent(&ticket.key, &self.permitted)?;
         let plain = ticket_key
             .decrypt(KU_AP_REQ_AUTH, &request.enc_auth.cipher)
-            .map_err(|_| Error::new("the authenticator does not match the ticket"))?;
-        let authenticator = parse_authenticator(&plain).map_err(malformed("authenticator"))?;
+            .ok_or_else(|| Error::new("the authenticator does not match the ticket"))?;
+        let authenticator = decode::authenticator(&plain)?;
         if Principal::new(&authenticator.cname, &authenticator.crealm) != client {
             bail!("the authenticator names another client than the ticket");
         }
@@ -112,7 +107,7 @@ impl Verifier {
         }
         self.check_times(request, ticket, &authenticator)?;
 
-        let subkey = authenticator.subkey.as_ref().map(|key| session_key(key, &self.permitted));
+        let subkey = authenticator.subkey.as_ref().map(|key| Key::from_sent(key, &self.permitted));
         let key = subkey.transpose()?.unwrap_or_else(|| ticket_key.clone());
         let sequence = authenticator.seq_number.unwrap_or(0);
         let from_client = Channel { key, sender: Sender::Initiator, sequence };
@@ -124,8 +119,7 @@ impl Verifier {
             (offer(sequence), None)
         } else {
             let own_sequence = random_number()?;
-            let reply = build_ap_rep(&ticket_key, &authenticator, None, Some(own_sequence));
-            (gss::initial_context_token(TOK_ID_AP_REP, &reply), Some(offer(own_sequence)))
+            (encode::reply(&ticket_key, &authenticator, own_sequence), Some(offer(own_sequence)))
         };
         Ok((Exchange { client, offer, from_client }, answer))
     }
@@ -151,14 +145,6 @@ impl Verifier {
         // The end of the ciphertext is its verified MAC, which identifies the authenticator.
         let mac = request.enc_auth.cipher.last_chunk().copied().unwrap_or_default();
         lock(&REPLAYS).insert(&Principal::new(&ticket.cname, &ticket.crealm), sent + skew, mac, now)
-    }
-}
-
-pub(crate) fn parse_request(token: &[u8]) -> Result<ApReq> {
-    match gss::parse_initial_context_token(token) {
-        Ok((TOK_ID_AP_REQ, request)) => parse_ap_req(&request).map_err(malformed("AP-REQ")),
-        _ if token.is_empty() => bail!("the peer uses DIGEST-MD5, and this server Kerberos"),
-        _ => bail!("the first token is not a Kerberos AP-REQ"),
     }
 }
 

@@ -1,19 +1,11 @@
-//! Principals, keys, times and tickets, and a reader for MIT's binary files.
+//! Principals, times and tickets, and a reader for MIT's binary files.
 
 use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use kerbcore::KerberosKey;
-use kerbcore::client::{NT_PRINCIPAL, NT_SRV_INST, unix_to_kerberos_time};
-use kerbcore::der::DerError;
-use kerbcore::messages::Ticket;
-use kerbcore::types::{EncryptionKey, PrincipalName};
-
+use super::codec::{Authenticator, Key, NT_PRINCIPAL, NT_SRV_INST, PrincipalName, Ticket, encode};
 use crate::{Error, Result, bail, random};
-
-/// The supported encryption types, in Java's order of preference.
-pub(crate) const ENCTYPES: [i32; 4] = [18, 17, 20, 19];
 
 /// The most components of a principal in a file.
 const COMPONENTS_MAX: usize = 16;
@@ -90,7 +82,7 @@ pub(crate) struct Credential {
     pub(crate) client: Principal,
     pub(crate) server: Principal,
     pub(crate) ticket: Ticket,
-    pub(crate) key: KerberosKey,
+    pub(crate) key: Key,
     pub(crate) start: u64,
     pub(crate) end: u64,
     /// The latest end that a renewal can reach; 0 if the ticket is not renewable.
@@ -98,6 +90,21 @@ pub(crate) struct Credential {
 }
 
 impl Credential {
+    /// An authenticator for the current time, without the optional fields.
+    pub(crate) fn authenticator(&self) -> Authenticator {
+        let (ctime, cusec) = timestamp();
+        Authenticator {
+            authenticator_vno: 5,
+            crealm: self.client.realm.clone(),
+            cname: self.client.name(),
+            cksum: None,
+            cusec,
+            ctime,
+            subkey: None,
+            seq_number: None,
+        }
+    }
+
     /// When the ticket is replaced: after 80% of its lifetime, as in Java.
     pub(crate) fn refresh_time(&self) -> u64 {
         self.start + self.end.saturating_sub(self.start) * 4 / 5
@@ -110,18 +117,6 @@ impl Credential {
     pub(crate) fn is_valid(&self) -> bool {
         now().as_secs() < self.end
     }
-}
-
-/// Returns a key, unless its type is not among `permitted` or its length is wrong.
-pub(crate) fn key(enctype: i32, bytes: &[u8], permitted: &[i32]) -> Result<KerberosKey> {
-    if !permitted.contains(&enctype) {
-        bail!("encryption type {enctype} is not among the permitted types {permitted:?}");
-    }
-    KerberosKey::from_i32(enctype, bytes.into()).map_err(|error| Error::new(error.to_string()))
-}
-
-pub(crate) fn session_key(sent: &EncryptionKey, permitted: &[i32]) -> Result<KerberosKey> {
-    key(sent.keytype, &sent.keyvalue, permitted)
 }
 
 /// A nonce or a first sequence number. It has 30 bits, because some peers read it as signed.
@@ -137,7 +132,7 @@ pub(crate) fn now() -> Duration {
 /// The current time as Kerberos sends it: seconds as text, and microseconds.
 pub(crate) fn timestamp() -> (String, i32) {
     let now = now();
-    (unix_to_kerberos_time(now.as_secs()), now.subsec_micros().cast_signed())
+    (encode::time(now.as_secs()), now.subsec_micros().cast_signed())
 }
 
 /// Parses `YYYYMMDDHHMMSSZ` into Unix seconds.
@@ -151,18 +146,13 @@ pub(crate) fn parse_time(text: &str) -> Result<u64> {
         let days = (days + field(6, 8)?).checked_sub(719_469)?;
         Some(days * 86_400 + field(8, 10)? * 3600 + field(10, 12)? * 60 + field(12, 14)?)
     };
-    let canonical = seconds().filter(|&seconds| unix_to_kerberos_time(seconds) == text);
+    let canonical = seconds().filter(|&seconds| encode::time(seconds) == text);
     canonical.ok_or_else(|| Error::new("malformed Kerberos time"))
 }
 
 /// Locks a mutex whose data is valid after every statement.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Maps a decoding error of the message `what`.
-pub(crate) fn malformed(what: &'static str) -> impl Fn(DerError) -> Error {
-    move |error| Error::new(format!("malformed Kerberos {what} ({error})"))
 }
 
 /// Reads big-endian fields. Every method returns `None` at the end of the input.

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use super::basics::ENCTYPES;
+use super::codec::ENCTYPES;
 use crate::{Error, Properties, Result, bail, read_file};
 
 const SYSTEM_FILE: &str = "/etc/krb5.conf";
@@ -194,7 +194,7 @@ impl Config {
             }
         }
         if enctypes.is_empty() {
-            bail!("{key} in krb5.conf has no AES type; DES, RC4 and Camellia are not supported");
+            bail!("{key} in krb5.conf has no AES type, and no other is supported; add aes256-cts");
         }
         Ok(enctypes)
     }

@@ -1,12 +1,9 @@
 //! The client's side of GSSAPI, in Java's form: without an AP-REP. The server's wrap token
 //! authenticates it, because only the service can read the new subkey in the authenticator.
 
-use kerbcore::client::build_ap_req_with_confounder;
-use kerbcore::gss::{TOK_ID_AP_REQ, initial_context_token};
-use kerbcore::types::{Checksum, EncryptionKey};
-
 use super::acceptor::GSS_CHECKSUM;
-use super::basics::{Credential, ENCTYPES, random_number, session_key, timestamp};
+use super::basics::{Credential, random_number};
+use super::codec::{Authenticator, Checksum, ENCTYPES, EncryptionKey, Key, encode};
 use super::wrap::{Channel, NO_SECURITY_LAYER, Sender};
 use crate::{Result, bail, random};
 
@@ -23,28 +20,24 @@ impl Exchange {
     /// Returns the exchange and its first token.
     pub(crate) fn start(credential: &Credential) -> Result<(Self, Vec<u8>)> {
         let Credential { client, ticket, key, .. } = credential;
-        let keyvalue = random::<32>()?[..key.enctype().key_len()].to_vec();
-        let subkey = EncryptionKey { keytype: key.enctype().to_i32(), keyvalue };
+        let keyvalue = random::<32>()?[..key.bytes().len()].to_vec();
+        let subkey = EncryptionKey { keytype: key.enctype(), keyvalue };
         // The length of the channel bindings, 16 zero bytes for none, and the flags.
         let checksum = [&[16, 0, 0, 0][..], &[0; 16], &[FLAGS, 0, 0, 0]].concat();
-        let ((time, micros), sequence) = (timestamp(), random_number()?);
-        let request = build_ap_req_with_confounder(
-            ticket,
-            key,
-            &client.realm,
-            &client.name(),
-            &time,
-            micros,
-            0,
-            Some(&Checksum { cksumtype: GSS_CHECKSUM, checksum }),
-            Some(&subkey),
-            Some(sequence),
-            &random::<16>()?,
-        );
-        let key = session_key(&subkey, &ENCTYPES)?;
-        let from_server = Channel { key, sender: Sender::Acceptor, sequence };
+        let sequence = random_number()?;
+        let from_server = Channel {
+            key: Key::from_sent(&subkey, &ENCTYPES)?,
+            sender: Sender::Acceptor,
+            sequence,
+        };
+        let authenticator = Authenticator {
+            cksum: Some(Checksum { cksumtype: GSS_CHECKSUM, checksum }),
+            subkey: Some(subkey),
+            seq_number: Some(sequence),
+            ..credential.authenticator()
+        };
         let exchange = Self { client: client.to_string(), from_server };
-        Ok((exchange, initial_context_token(TOK_ID_AP_REQ, &request)))
+        Ok((exchange, encode::request(ticket, key, &authenticator)))
     }
 
     /// Verifies the server's wrap token, and returns the client's last token.

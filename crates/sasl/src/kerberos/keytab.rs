@@ -6,9 +6,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
-use kerbcore::KerberosKey;
-
-use super::basics::{ENCTYPES, Principal, Reader, key, lock};
+use super::basics::{Principal, Reader, lock};
+use super::codec::{ENCTYPES, Key};
 use super::config::{Config, file_path};
 use crate::jaas::Module;
 use crate::{Result, bail, is_true, read_file};
@@ -16,7 +15,7 @@ use crate::{Result, bail, is_true, read_file};
 /// A long-term key.
 pub(crate) struct Entry {
     pub(crate) version: u32,
-    pub(crate) key: KerberosKey,
+    pub(crate) key: Key,
 }
 
 /// The keys of one principal in a keytab file.
@@ -75,7 +74,11 @@ impl Keytab {
         let keytab = Self { principal, path: file_path(name), loaded };
         let entries = keytab.read()?;
         if entries.is_empty() {
-            bail!("keytab {} has no AES key for {}", keytab.path.display(), keytab.principal);
+            let (path, principal) = (keytab.path.display(), &keytab.principal);
+            bail!(
+                "keytab {path} has no AES key for {principal}; check the name with klist -ke, or {}",
+                Key::REMEDY
+            );
         }
         lock(&keytab.loaded).entries = entries;
         Ok(Some(keytab))
@@ -120,7 +123,7 @@ pub(crate) fn parse(bytes: &[u8], principal: &Principal) -> Option<Vec<Entry>> {
         let bytes = record.counted(2)?;
         let version = record.number(4).filter(|&version| version != 0).unwrap_or(short_version);
         if owner.matches(principal) {
-            entries.extend(key(enctype, bytes, &ENCTYPES).map(|key| Entry { version, key }));
+            entries.extend(Key::new(enctype, bytes, &ENCTYPES).map(|key| Entry { version, key }));
         }
     }
     entries.sort_by_key(|entry| Reverse(entry.version));

@@ -5,18 +5,13 @@ use std::net::UdpSocket;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use kerbcore::KerberosKey;
-use kerbcore::acceptor::KU_TICKET;
-use kerbcore::client::unix_to_kerberos_time;
-use kerbcore::der::{TAG_BIT_STRING, encode_sequence, tlv};
-use kerbcore::messages::Ticket;
-use kerbcore::types::{EncryptionKey, KerberosTime, encode_realm};
 use tempfile::TempDir;
 
-use super::basics::{Credential, ENCTYPES, Principal, key, now, parse_time};
+use super::basics::{Credential, Principal, now, parse_time};
+use super::codec::fuzz::ticket_part;
+use super::codec::{ENCTYPES, KU_TICKET, Key, Ticket, encode};
 use super::config::Config;
 use super::initiator::Exchange;
-use super::kdc::{encrypt, message};
 use super::replay_cache::ReplayCache;
 use super::transport;
 use crate::fuzz::keytab_record;
@@ -26,38 +21,27 @@ fn principal(text: &str) -> Principal {
     Principal::parse(text, Some("R")).unwrap()
 }
 
-fn test_key(enctype: i32, fill: u8) -> KerberosKey {
-    key(enctype, &[fill; 32][..if enctype % 2 == 0 { 32 } else { 16 }], &ENCTYPES).unwrap()
+fn test_key(enctype: i32, fill: u8) -> Key {
+    Key::new(enctype, &[fill; 32][..if enctype % 2 == 0 { 32 } else { 16 }], &ENCTYPES).unwrap()
 }
 
 /// Issues `bob/h@R` a ticket for `server` that is valid between two offsets from now.
-fn issue(server: &str, service_key: &KerberosKey, [start, end]: [i64; 2]) -> Credential {
+fn issue(server: &str, service_key: &Key, [start, end]: [i64; 2]) -> Credential {
     let (client, server) = (principal("bob/h"), principal(server));
-    let key = test_key(service_key.enctype().to_i32(), 99);
+    let key = test_key(service_key.enctype(), 99);
     let [start, end] = [start, end].map(|offset| now().as_secs().saturating_add_signed(offset));
-    let time = |seconds| KerberosTime(unix_to_kerberos_time(seconds)).encode();
-    let sent = EncryptionKey { keytype: key.enctype().to_i32(), keyvalue: key.key().into() };
-    let fields = [
-        (0, tlv(TAG_BIT_STRING, &[0; 5])),
-        (1, sent.encode()),
-        (2, encode_realm("R")),
-        (3, client.name().encode()),
-        (4, encode_sequence(&[])),
-        (5, time(start)),
-        (7, time(end)),
-    ];
-    let enc_part = encrypt(service_key, KU_TICKET, &message(3, &fields));
+    let enc_part = service_key.encrypt(KU_TICKET, &ticket_part(&client.name(), &key, [start, end]));
     let ticket = Ticket { tkt_vno: 5, realm: "R".into(), sname: server.name(), enc_part };
     Credential { client, server, ticket, key, start, end, renew_until: 0 }
 }
 
-fn write_keytab(directory: &Path, keys: &[KerberosKey]) {
+fn write_keytab(directory: &Path, keys: &[Key]) {
     let records = keys.iter().flat_map(|key| keytab_record(&principal("zk/h"), key));
     fs::write(directory.join("keytab"), [5, 2].into_iter().chain(records).collect::<Vec<_>>())
         .unwrap();
 }
 
-fn server(keys: &[KerberosKey], settings: &str) -> (TempDir, ServerLogin) {
+fn server(keys: &[Key], settings: &str) -> (TempDir, ServerLogin) {
     let directory = TempDir::new().unwrap();
     write_keytab(directory.path(), keys);
     let config = directory.path().join("krb5.conf");
@@ -88,6 +72,15 @@ fn every_encryption_type_authenticates() {
 }
 
 #[test]
+fn a_ticket_from_a_read_only_domain_controller_authenticates() {
+    let keys = [test_key(18, 1)];
+    let (_directory, server) = server(&keys, "");
+    let mut credential = issue("zk/h", &keys[0], [0, 60]);
+    credential.ticket.enc_part.kvno = Some(40_000 << 16 | 1);
+    authenticate(&server, &credential).unwrap();
+}
+
+#[test]
 fn bad_tickets_are_rejected() {
     let keys = [test_key(18, 1), test_key(17, 1)];
     let (_directory, server) =
@@ -95,7 +88,7 @@ fn bad_tickets_are_rejected() {
     let good = issue("zk/h", &keys[0], [-90, -30]);
     assert!(authenticate(&server, &good).is_ok());
     for (credential, cause) in [
-        (issue("zk/other", &keys[0], [0, 60]), "not for zk/h@R"),
+        (issue("zk/other", &test_key(18, 2), [0, 60]), "not for zk/h@R"),
         (issue("zk/h", &test_key(18, 2), [0, 60]), "no key in"),
         (issue("zk/h", &keys[1], [0, 60]), "encryption type 17"),
         (issue("zk/h", &keys[0], [-200, -100]), "expired"),
@@ -219,7 +212,7 @@ fn a_silent_kdc_times_out() {
 #[test]
 fn times_are_parsed_strictly() {
     for seconds in [0, 951_782_400, 1_798_274_892, 4_107_542_399] {
-        assert_eq!(parse_time(&unix_to_kerberos_time(seconds)), Ok(seconds));
+        assert_eq!(parse_time(&encode::time(seconds)), Ok(seconds));
     }
     for text in ["", "20260230000000Z", "19690101000000Z", "202€01000000Z", "00000000000000Z"] {
         assert!(parse_time(text).is_err(), "{text}");

@@ -2,17 +2,27 @@
 
 use std::path::Path;
 
-use kerbcore::messages::Ticket;
-
-use super::basics::{Credential, ENCTYPES, Principal, Reader, key};
+use super::basics::{Credential, Principal, Reader};
+use super::codec::{ENCTYPES, Key, decode};
 use crate::{Result, bail, read_file};
 
 /// Returns the ticket-granting ticket in the cache, which may have expired.
 pub(crate) fn read(path: &Path) -> Result<Credential> {
+    if matches!(path.try_exists(), Ok(false)) {
+        bail!(
+            "ticket cache {0} does not exist; run kinit -c FILE:{0}, or use a keytab",
+            path.display()
+        );
+    }
     match parse(&read_file(path)?) {
         Some(credential) => Ok(credential),
         None => {
-            bail!("{} has no ticket-granting ticket with an AES key; run kinit", path.display())
+            bail!(
+                "{} has no ticket-granting ticket with an AES key; run kinit, and if klist -e \
+                   then shows RC4, {}",
+                path.display(),
+                Key::REMEDY
+            )
         }
     }
 }
@@ -44,7 +54,7 @@ fn entry(file: &mut Reader<'_>, version: u32) -> Option<Option<Credential>> {
     if version == 0x503 {
         let _enctype_again = file.take(2)?;
     }
-    let key = key(enctype, file.counted(4)?, &ENCTYPES);
+    let key = Key::new(enctype, file.counted(4)?, &ENCTYPES);
     let mut time = || file.number(4).map(u64::from);
     let (authenticated, start, end, renew_until) = (time()?, time()?, time()?, time()?);
     let _flags = file.take(5)?;
@@ -54,7 +64,7 @@ fn entry(file: &mut Reader<'_>, version: u32) -> Option<Option<Credential>> {
             let _type_and_data = (file.take(2)?, file.counted(4)?);
         }
     }
-    let (ticket, _second_ticket) = (Ticket::decode(file.counted(4)?), file.counted(4)?);
+    let (ticket, _second_ticket) = (decode::ticket(file.counted(4)?), file.counted(4)?);
     let start = start.max(authenticated);
     let usable = key.ok().zip(ticket.ok());
     Some(usable.map(|(key, ticket)| Credential {

@@ -4,8 +4,7 @@ use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs, UdpSocket};
 use std::time::{Duration, Instant};
 
-use kerbcore::messages::KrbError;
-
+use super::codec::decode;
 use super::config::Config;
 use crate::{Error, Result};
 
@@ -78,8 +77,8 @@ fn ask(
 }
 
 fn is_final(reply: &[u8]) -> bool {
-    !KrbError::decode(reply)
-        .is_ok_and(|it| matches!(it.error_code, SERVICE_UNAVAILABLE | RESPONSE_TOO_BIG))
+    !decode::kdc_error(reply)
+        .is_some_and(|it| matches!(it.error_code, SERVICE_UNAVAILABLE | RESPONSE_TOO_BIG))
 }
 
 fn remaining(deadline: Instant) -> io::Result<Duration> {

@@ -1,8 +1,8 @@
 //! The wrap tokens (RFC 4121, 4.2.6.2) with which both sides agree on "no security layer".
 
-use kerbcore::{KG_USAGE_ACCEPTOR_SEAL, KG_USAGE_INITIATOR_SEAL, KerberosKey, gss};
 use subtle::ConstantTimeEq;
 
+use super::codec::{KG_USAGE_ACCEPTOR_SEAL, KG_USAGE_INITIATOR_SEAL, Key};
 use crate::{Error, Result, bail};
 
 /// The bit for "no security layer" in the first byte of the data (RFC 4752).
@@ -20,7 +20,7 @@ pub(crate) enum Sender {
 /// One direction of a security context, which carries a single token.
 #[derive(Clone)]
 pub(crate) struct Channel {
-    pub(crate) key: KerberosKey,
+    pub(crate) key: Key,
     pub(crate) sender: Sender,
     pub(crate) sequence: u32,
 }
@@ -46,7 +46,7 @@ impl Channel {
         }
         let data = match flags & SEALED {
             0 => self.verify_checksum(*header, body),
-            _ => gss::unwrap(&self.key, token).ok(),
+            _ => self.key.unseal(token),
         };
         data.ok_or_else(|| Error::new("the Kerberos wrap token has a wrong checksum"))
     }
