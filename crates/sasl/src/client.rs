@@ -38,6 +38,7 @@ impl ClientLogin {
     /// `zookeeper.server.realm` and `zookeeper.fips-mode`, which forbids DIGEST-MD5 if it is set to
     /// `true`.
     pub fn new(section: &Section, properties: Properties<'_>) -> Result<Self> {
+        section.check_complete()?;
         if let Some(module) = section.kerberos_module() {
             let tickets = Box::new(Tickets::new(module, properties)?);
             return Ok(Self(Arc::new(Credentials::Kerberos(tickets))));

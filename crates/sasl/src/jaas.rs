@@ -8,6 +8,7 @@ use std::iter::Peekable;
 use std::path::Path;
 use std::str::Chars;
 
+use crate::platform::{is_predefined, platform_property};
 use crate::{Error, Mechanism, Properties, Result, bail, read_file};
 
 const KERBEROS_MODULE: &str = "Krb5LoginModule";
@@ -22,6 +23,8 @@ pub struct Jaas {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Section {
     modules: Vec<Module>,
+    /// A property in its values that only a JVM knows. The other sections are usable without it.
+    missing_property: Option<String>,
 }
 
 /// A login module and its options.
@@ -50,6 +53,9 @@ impl Jaas {
     /// Reads the file that [`Self::PROPERTY`] names. Returns `None` if the property is not set.
     pub fn from_properties(properties: Properties<'_>) -> Result<Option<Self>> {
         let Some(value) = properties(Self::PROPERTY) else { return Ok(None) };
+        let mut missing = None;
+        let value = expand(&value, properties, &mut missing)?;
+        check_not_missing(missing.as_deref())?;
         // A leading `=` tells Java to read no other file. The value may also be a URL.
         let location = value.strip_prefix('=').unwrap_or(&value);
         let path = location.strip_prefix("file:").unwrap_or(location);
@@ -67,7 +73,8 @@ impl Jaas {
     pub fn parse(text: &str, properties: Properties<'_>) -> Result<Self> {
         // Java makes a byte order mark part of the first section's name, which turns SASL off.
         let text = text.trim_start_matches('\u{feff}');
-        let mut parser = Parser { chars: text.chars().peekable(), line: 1, properties };
+        let mut parser =
+            Parser { chars: text.chars().peekable(), line: 1, properties, missing_property: None };
         parser.file().map_err(|error| error.context(format_args!("line {}", parser.line)))
     }
 
@@ -101,7 +108,7 @@ impl Section {
 
     fn single(class: &str, options: &[(&str, &str)]) -> Self {
         let options = options.iter().map(|&(key, value)| (key.into(), value.into())).collect();
-        Self { modules: vec![Module { class: class.into(), options }] }
+        Self { modules: vec![Module { class: class.into(), options }], missing_property: None }
     }
 
     /// Kerberos if the section has a `Krb5LoginModule`, and DIGEST-MD5 otherwise.
@@ -112,6 +119,11 @@ impl Section {
     /// The Kerberos principal that the section names, if any.
     pub fn principal(&self) -> Option<&str> {
         self.kerberos_module()?.option("principal")
+    }
+
+    /// Fails if a value could not be expanded.
+    pub(crate) fn check_complete(&self) -> Result<()> {
+        check_not_missing(self.missing_property.as_deref())
     }
 
     pub(crate) fn kerberos_module(&self) -> Option<&Module> {
@@ -132,10 +144,42 @@ impl Section {
     }
 }
 
+/// Replaces each `${name}`. Like Java, it keeps `${{name}}` and an unclosed `${`. A name that only a
+/// JVM knows is stored in `missing`.
+fn expand(
+    mut value: &str,
+    properties: Properties<'_>,
+    missing: &mut Option<String>,
+) -> Result<String> {
+    let mut expanded = String::new();
+    while let Some((before, after)) = value.split_once("${") {
+        let Some((name, rest)) = after.split_once('}') else { break };
+        expanded += before;
+        match name {
+            "/" => expanded.push(std::path::MAIN_SEPARATOR),
+            _ if name.starts_with('{') => expanded.extend(["${", name, "}"]),
+            _ => match properties(name).or_else(|| platform_property(name)) {
+                Some(property) => expanded += &property,
+                None if is_predefined(name) => *missing = Some(name.to_owned()),
+                None => bail!("a value refers to a system property that is not set"),
+            },
+        }
+        value = rest;
+    }
+    Ok(expanded + value)
+}
+
+fn check_not_missing(property: Option<&str>) -> Result<()> {
+    let Some(name) = property else { return Ok(()) };
+    bail!("${{{name}}} has no value without a JVM; set it with -D{name}=VALUE")
+}
+
 struct Parser<'a> {
     chars: Peekable<Chars<'a>>,
     line: usize,
     properties: Properties<'a>,
+    /// Becomes the field of the current section.
+    missing_property: Option<String>,
 }
 
 impl Parser<'_> {
@@ -149,7 +193,8 @@ impl Parser<'_> {
                 modules.push(self.module()?);
             }
             self.expect(';')?;
-            if sections.insert(name, Section { modules }).is_some() {
+            let missing_property = self.missing_property.take();
+            if sections.insert(name, Section { modules, missing_property }).is_some() {
                 bail!("an earlier section has the same name");
             }
         }
@@ -168,28 +213,9 @@ impl Parser<'_> {
             let key = self.text("an option or `;`")?;
             self.expect('=')?;
             let value = self.text("a value in double quotes")?;
-            options.insert(key, self.expand(&value)?);
+            options.insert(key, expand(&value, self.properties, &mut self.missing_property)?);
         }
         Ok(Module { class, options })
-    }
-
-    /// Replaces each `${name}`. Like Java, it keeps `${{name}}` and an unclosed `${`.
-    fn expand(&self, mut value: &str) -> Result<String> {
-        let mut expanded = String::new();
-        while let Some((before, after)) = value.split_once("${") {
-            let Some((name, rest)) = after.split_once('}') else { break };
-            expanded += before;
-            match name {
-                "/" => expanded.push(std::path::MAIN_SEPARATOR),
-                _ if name.starts_with('{') => expanded.extend(["${", name, "}"]),
-                _ => match (self.properties)(name) {
-                    Some(property) => expanded += &property,
-                    None => bail!("a value refers to a system property that is not set"),
-                },
-            }
-            value = rest;
-        }
-        Ok(expanded + value)
     }
 
     fn advance(&mut self) -> Option<char> {
@@ -338,5 +364,16 @@ mod tests {
         assert_eq!(server.mechanism(), Mechanism::DigestMd5);
         assert_eq!(jaas.section("Client").unwrap().mechanism(), Mechanism::Kerberos);
         assert!(!format!("{jaas:?}").contains("secret"));
+    }
+
+    #[test]
+    fn a_property_that_only_a_jvm_has_fails_only_its_section() {
+        let text = r#"A { B required user_a="${java.version}"; }; C { B required user_a=b; };"#;
+        let jaas = parse(text).unwrap();
+        let login = |name| {
+            crate::ServerLogin::new(jaas.section(name).unwrap(), crate::Service::Client, &|_| None)
+        };
+        assert!(login("A").unwrap_err().to_string().contains("-Djava.version="));
+        assert!(login("C").is_ok());
     }
 }

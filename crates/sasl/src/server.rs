@@ -35,6 +35,7 @@ impl ServerLogin {
     /// `kerberos.removeHostFromPrincipal`, `kerberos.removeRealmFromPrincipal` and
     /// `requireKerberosConfig`.
     pub fn new(section: &Section, service: Service, properties: Properties<'_>) -> Result<Self> {
+        section.check_complete()?;
         let requires_config = is_true(properties("zookeeper.requireKerberosConfig"));
         let (credentials, config) = match section.kerberos_module() {
             Some(module) => {

@@ -3,6 +3,8 @@
 use std::env;
 use std::fs;
 
+use sasl::platform_property;
+
 /// Java's placeholder for a missing property.
 const NONE: &str = "<NA>";
 
@@ -34,7 +36,7 @@ impl Environment {
             ("java.io.tmpdir", env::temp_dir().display().to_string()),
             ("java.compiler", none()),
             ("os.name", text(system.sysname())),
-            ("os.arch", arch(env::consts::ARCH).to_owned()),
+            ("os.arch", platform_property("os.arch").unwrap_or_else(none)),
             ("os.version", text(system.release())),
             ("user.name", user_name().unwrap_or_else(none)),
             ("user.home", env::home_dir().map_or_else(none, |home| home.display().to_string())),
@@ -52,26 +54,9 @@ impl Environment {
     }
 }
 
-/// The name of the process's user. `/etc/passwd` takes precedence, because `USER` may be unset or
-/// name the login user.
+/// The name of the process's user.
 pub(crate) fn user_name() -> Option<String> {
-    let users = fs::read_to_string("/etc/passwd").ok()?;
-    name_in(&users, rustix::process::getuid().as_raw()).or_else(|| env::var("USER").ok())
-}
-
-fn name_in(users: &str, id: u32) -> Option<String> {
-    // name:password:id:...
-    let has_uid = |fields: &Vec<&str>| fields.get(2).and_then(|id| id.parse().ok()) == Some(id);
-    let mut lines = users.lines().map(|line| line.split(':').collect::<Vec<_>>());
-    lines.find(has_uid)?.first().map(|name| (*name).to_owned())
-}
-
-/// Java's name for an architecture.
-fn arch(name: &str) -> &str {
-    match name {
-        "x86_64" => "amd64",
-        name => name,
-    }
+    platform_property("user.name")
 }
 
 /// The machine's memory in MiB; zero if unavailable.
@@ -100,13 +85,6 @@ impl Memory {
 mod tests {
     use super::*;
     use crate::admin::four_letter::{answer, envi};
-
-    #[test]
-    fn looks_up_user_name_by_uid() {
-        let users = "root:x:0:0:root:/root:/bin/bash\n# none\nzoo:x:107:1:,,,:/var:/bin/sh\n";
-        assert_eq!(name_in(users, 107).as_deref(), Some("zoo"));
-        assert_eq!(name_in(users, 10), None);
-    }
 
     #[test]
     fn envi_has_the_keys_of_java_in_their_order() {
