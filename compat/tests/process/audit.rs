@@ -57,7 +57,11 @@ fn writes() -> Vec<WriteRequest<'static>> {
     let delete =
         |path: &'static str| WriteRequest::Delete(DeleteRequest { path: path.into(), version: -1 });
     let set_acl = |path: &'static str| {
-        let entries = [(Perms::ALL, "auth", ""), (3, "ip", "10.0.0.1"), (16, "digest", "bob:hash")];
+        let entries = [
+            (Perms::ALL, "auth", ""),
+            (3, "ip", "10.0.0.1"),
+            (16, "digest", "bob:5w9W4eL3797Y4Wq8AcKUPPk8ha4="),
+        ];
         let acl = entries.map(|(perms, scheme, id)| Acl { perms, id: Id::new(scheme, id) });
         WriteRequest::SetAcl(SetAclRequest {
             path: path.into(),

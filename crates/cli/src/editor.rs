@@ -100,7 +100,7 @@ impl Editor {
             match line {
                 Ok(line) => {
                     // Keep passwords out of the history file.
-                    if !line.trim_start().starts_with("addauth") {
+                    if !may_have_password(&line) {
                         let _ = self.editor.add_history_entry(&line);
                     }
                     return Some(line);
@@ -189,5 +189,25 @@ impl ShellHelper {
             children.names.iter().map(|name| format!("{parent}/{name}")).collect();
         paths.sort();
         paths
+    }
+}
+
+/// True for `addauth`, and for an ACL entry with a secret, as in `auth:USER:PASSWORD:cdrwa`.
+fn may_have_password(line: &str) -> bool {
+    let has_secret = |word: &str| {
+        ["auth:", "digest:"].iter().any(|it| word.contains(it)) && word.matches(':').count() > 2
+    };
+    line.trim_start().starts_with("addauth") || line.split([' ', ',']).any(has_secret)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_with_passwords_are_recognized() {
+        assert!(may_have_password(" addauth digest bob:x"));
+        assert!(may_have_password("setAcl /a world:anyone:r,auth:bob:x:cdrwa"));
+        assert!(!may_have_password("setAcl /a world:anyone:r,auth::cdrwa"));
     }
 }

@@ -84,7 +84,29 @@ fn acl_text(acl: &Acl<'_>) -> String {
     let perms: String = letters.iter().filter(|it| acl.perms & it.0 != 0).map(|it| it.1).collect();
     // Java's clients send an empty id as null, and Java prints that.
     let [scheme, id] = [&acl.id.scheme, &acl.id.id].map(|text| text.as_deref().unwrap_or("null"));
-    format!("{scheme}:{id}:{perms}")
+    match id.split_once(':') {
+        Some((user, rest)) if may_be_password(scheme, rest) => {
+            format!("{scheme}:{user}:(hidden):{perms}")
+        }
+        _ => format!("{scheme}:{id}:{perms}"),
+    }
+}
+
+/// Judges what follows the colon in an id. Many guides write `auth:USER:PASSWORD`, whose id the
+/// server ignores, and `digest:USER:PASSWORD` is a common mistake (C-191).
+fn may_be_password(scheme: &str, text: &str) -> bool {
+    /// The hashes of MD5, SHA-1, SHA-2 and SHA-3 in Base64: their lengths without and with padding.
+    const HASHES: [(usize, usize); 6] =
+        [(22, 24), (27, 28), (38, 40), (43, 44), (64, 64), (86, 88)];
+    match scheme {
+        "ip" | "x509" => false,
+        "digest" => {
+            let digits = text.trim_end_matches('=');
+            let is_base64 = digits.chars().all(|c| c.is_ascii_alphanumeric() || "+/".contains(c));
+            !(is_base64 && HASHES.contains(&(digits.len(), text.len())))
+        }
+        _ => true,
+    }
 }
 
 fn mode_name(mode: CreateMode) -> &'static str {
