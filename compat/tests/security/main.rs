@@ -5,6 +5,7 @@ mod kerberos;
 mod observer_master;
 mod our_client;
 mod quorum_sasl;
+mod start_scripts;
 mod tls;
 mod tls_quorum;
 mod tls_stores;

@@ -19,7 +19,7 @@ const JAVA: Kind = Kind::Java(Release::V3_9);
 const DIGEST: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 
 /// Runs each line `SCRIPT => EXIT_CODE TEXT` with bash. The output must contain the text.
-fn check(folder: &Path, server: &str, lines: &str) -> Result<String> {
+pub(crate) fn check(folder: &Path, server: &str, lines: &str) -> Result<String> {
     let mut text = String::new();
     for (script, expected) in lines.lines().map(|line| line.split_once(" => ").expect(line)) {
         let (code, part) = expected.split_once(' ').unwrap_or((expected, ""));

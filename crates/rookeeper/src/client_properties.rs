@@ -8,18 +8,20 @@ use std::{env, fs};
 
 use cli::{ClientSettings, SecurityOptions};
 use rookeeper_client::{Sasl, SaslBuilder, Security};
-use server::config::Properties;
+use server::config::{CommandLine, JvmSources, Origin, Properties, read_options_file};
 use tools::{decode_text, eprint_line, escape_field};
+
+use crate::serve::jvm_variable;
 
 const MAX_BUFFER: &str = "jute.maxbuffer";
 const SECURE: &str = "zookeeper.client.secure";
-const JVM_VARIABLES: [&str; 2] = ["CLIENT_JVMFLAGS", "JVMFLAGS"];
+const SCRIPT_VARIABLES: [&str; 2] = ["CLIENT_JVMFLAGS", "JVMFLAGS"];
 
 /// The size limit of a properties file or password file.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Each property's value, and where it was set.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Sources(BTreeMap<String, (String, String)>);
 
 impl Sources {
@@ -28,13 +30,14 @@ impl Sources {
     }
 }
 
-/// Loads the settings. A later source wins: `CLIENT_JVMFLAGS`, `JVMFLAGS` and the
+/// Loads the settings. A later source wins: the variables with JVM flags and the
 /// `--client-configuration` file as in Apache's shell, then `-D`, then the other options.
 ///
 /// # Errors
 /// If a file is unusable or a value is invalid.
 pub(crate) fn load(options: &SecurityOptions) -> Result<ClientSettings, String> {
-    let mut properties = read_properties(options)?;
+    let jvm = read_jvm_flags()?;
+    let mut properties = read_properties(options, jvm.clone())?;
     apply_tls_options(options, &mut properties)?;
     if let Some(file) = &options.jaas {
         properties.set("java.security.auth.login.config", &file.to_string_lossy(), "--jaas");
@@ -49,7 +52,7 @@ pub(crate) fn load(options: &SecurityOptions) -> Result<ClientSettings, String> 
     if let (Some(file), None) = (&options.jaas, security.sasl()) {
         return Err(format!("{}: the JAAS file has no section Client", file.display()));
     }
-    warn(&security, &properties);
+    warn(&security, &properties, &jvm);
     let reply_bytes_max = properties.0.get(MAX_BUFFER).map(|(value, source)| {
         let invalid =
             || format!("{source}: {MAX_BUFFER}={value} is not a positive number of bytes");
@@ -58,22 +61,34 @@ pub(crate) fn load(options: &SecurityOptions) -> Result<ClientSettings, String> 
     Ok(ClientSettings { security, reply_bytes_max: reply_bytes_max.transpose()? })
 }
 
-fn read_properties(options: &SecurityOptions) -> Result<Sources, String> {
+fn read_jvm_flags() -> Result<Sources, String> {
+    let sources = JvmSources {
+        variable: &jvm_variable,
+        read_file: &read_options_file,
+        script_variables: &SCRIPT_VARIABLES,
+    };
+    let line = CommandLine::read_from(&[], sources).map_err(|error| error.to_string())?;
+    for warning in line.warnings() {
+        eprint_line(&format!("warning: {}", escape_field(&warning.text)));
+    }
     let mut properties = Sources::default();
-    for variable in JVM_VARIABLES {
-        let flags = env::var_os(variable).unwrap_or_default();
-        for flag in flags.to_string_lossy().split_whitespace() {
-            if let Some((key, value)) = flag.strip_prefix("-D").and_then(|it| it.split_once('=')) {
-                properties.set(key, value, variable);
-            }
+    for (key, property) in line.properties.iter() {
+        // Replies have no limit by default, and a host's setting for all its JVMs must not add one.
+        if key != MAX_BUFFER || SCRIPT_VARIABLES.map(Origin::Variable).contains(&property.origin) {
+            properties.set(key, &property.value, &property.origin.to_string());
         }
     }
+    Ok(properties)
+}
+
+fn read_properties(options: &SecurityOptions, mut properties: Sources) -> Result<Sources, String> {
     if let Some(file) = &options.client_configuration {
         let bytes = read_file(file)?;
-        // A file that is not Unicode is in ISO-8859-1, which the parser reads.
-        let bytes = decode_text(&bytes).map_or(bytes, escape_non_ascii);
         let source = |line| format!("{}, line {line}", file.display());
-        let parsed = Properties::parse(&bytes);
+        let parsed = match decode_text(&bytes) {
+            Ok(text) => Properties::parse_unicode(&text),
+            Err(_) => Properties::parse(&bytes),
+        };
         let parsed =
             parsed.map_err(|error| format!("{}: invalid \\u escape", source(error.line)))?;
         for entry in parsed.entries() {
@@ -85,15 +100,6 @@ fn read_properties(options: &SecurityOptions) -> Result<Sources, String> {
         properties.set(key, value, "-D");
     }
     Ok(properties)
-}
-
-/// Escapes text for the parser, so that paths and passwords keep their characters.
-fn escape_non_ascii(text: String) -> Vec<u8> {
-    let escape = |unit: u16| match u8::try_from(unit) {
-        Ok(byte @ ..0x80) => vec![byte],
-        _ => format!("\\u{unit:04x}").into_bytes(),
-    };
-    text.encode_utf16().flat_map(escape).collect()
 }
 
 fn apply_tls_options(options: &SecurityOptions, properties: &mut Sources) -> Result<(), String> {
@@ -142,13 +148,12 @@ fn credentials(options: &SecurityOptions) -> Result<Option<SaslBuilder>, String>
 
 /// Names each property without an effect. The JVM's variables also carry settings for logging and
 /// for servers, so of theirs only the client's security settings are named.
-fn warn(security: &Security, properties: &Sources) {
+fn warn(security: &Security, properties: &Sources, jvm: &Sources) {
     let prefixes = ["ssl.keyStore", "ssl.trustStore", "sasl.client", "server.principal"];
     for key in security.unused_properties().iter().filter(|key| *key != MAX_BUFFER) {
         let Some((_, source)) = properties.0.get(key) else { continue };
         let name = key.strip_prefix("zookeeper.").unwrap_or_default();
-        if !JVM_VARIABLES.contains(&source.as_str())
-            || prefixes.iter().any(|it| name.starts_with(it))
+        if jvm.0.get(key) != properties.0.get(key) || prefixes.iter().any(|it| name.starts_with(it))
         {
             eprint_line(&format!("warning: {source}: {} has no effect", escape_field(key)));
         }

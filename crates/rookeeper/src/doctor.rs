@@ -1,5 +1,6 @@
 //! `rookeeper doctor`.
 
+mod java_server;
 mod security;
 
 use std::process::ExitCode;
@@ -36,6 +37,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         }
     };
     print_configuration(&config);
+    let loses_protection = java_server::print_lost_settings(&arguments.words, &config);
     let security = SecurityReport::collect(&config);
     if !security.lines.is_empty() {
         outln!("\nsecurity");
@@ -60,6 +62,10 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
             if security.has_errors || !report.problems.is_empty() {
                 report.problems.iter().for_each(|problem| outln!("  error: {problem}"));
                 outln!("\nRookeeper would start, but not serve all clients. Nothing was changed.");
+                return ExitCode::FAILURE;
+            }
+            if loses_protection {
+                outln!("\nRookeeper would start, but lose security settings. Nothing was changed.");
                 return ExitCode::FAILURE;
             }
             outln!("\nRookeeper would start. Nothing was changed.");

@@ -107,8 +107,17 @@ fn exit_code(end: Result<ExitReason, Failure>) -> ExitCode {
     }
 }
 
+/// Reads a variable with JVM flags. A byte that is not UTF-8 must not cost the other flags.
+pub(crate) fn jvm_variable(name: &str) -> Option<String> {
+    std::env::var_os(name).map(|value| value.to_string_lossy().into_owned())
+}
+
+pub(crate) fn read_command_line(words: &[String]) -> Result<CommandLine, ConfigError> {
+    CommandLine::read(words, jvm_variable)
+}
+
 pub(crate) fn configure(words: &[String]) -> Result<ServerConfig, ConfigError> {
-    let line = CommandLine::read(words, |name| std::env::var(name).ok())?;
+    let line = read_command_line(words)?;
     let machine = SystemEnv::current().map_err(|error| {
         ConfigError::Usage(format!("the working directory cannot be used: {error}"))
     })?;

@@ -39,8 +39,8 @@ pub use backup::{
     RestorePoint,
 };
 pub use directory::{
-    DataDirectory, DirectoryOptions, ENSEMBLE_FILE, LOCK_FILE, Layout, QUARANTINE_FILE,
-    RESTORING_FILE,
+    DataDirectory, DirectoryOptions, ENSEMBLE_FILE, JavaProcess, LOCK_FILE, Layout,
+    QUARANTINE_FILE, RESTORING_FILE,
 };
 #[cfg(any(test, feature = "fakes"))]
 pub use disk::fake::{FakeDisk, Fault, SilentFault};

@@ -27,6 +27,7 @@ find_client_address
 # set_acl PATH: version 0 keeps an ACL that was changed before this member lost its disk.
 set_acl() {
     output=$(env -u ROOKEEPER_KEY_STORE -u ROOKEEPER_TRUST_STORE -u JVMFLAGS \
+        -u JAVA_TOOL_OPTIONS -u JDK_JAVA_OPTIONS -u _JAVA_OPTIONS \
         rookeeper shell --server "$client_address" setAcl -v 0 "$1" "sasl:$user:crdwa" 2>&1) ||
         [[ $output == *'version No is not valid'* || $output == *'Insufficient permission'* ]]
 }

@@ -328,7 +328,8 @@ impl Access {
         self.digest_alg = digest_alg(settings)?;
         let super_digest = settings.property("zookeeper.DigestAuthenticationProvider.superDigest");
         self.super_digest = super_digest.map(|setting| Secret::new(setting.value));
-        self.apply_providers(settings)
+        self.apply_providers(settings);
+        Ok(())
     }
 }
 

@@ -1,7 +1,11 @@
-//! Parses the arguments of `rookeeper server` and the environment variables of ZooKeeper's scripts.
+//! Parses the arguments of `rookeeper server` and the variables of the JVM and its start scripts.
+
+use std::io;
+use std::path::Path;
 
 use super::error::ConfigError;
-use super::notice::Notice;
+use super::jvm_options::{QUOTES, read_options_file, split_argument_file, split_words};
+use super::notice::{Notice, Severity};
 use super::origin::Origin;
 use super::system::{JvmArg, SystemProperties, is_jvm_property, parse_jvm_arg};
 
@@ -11,14 +15,29 @@ const MAIN_CLASSES: [&str; 2] = [
     "org.apache.zookeeper.server.ZooKeeperServerMain",
 ];
 
-/// Variables with JVM flags, and the characters that quote in each: the JVM's own variables, then
-/// those of `zkServer.sh` in its order. Later ones override earlier ones.
-const VARIABLES: [(&str, &str); 4] = [
-    ("JAVA_TOOL_OPTIONS", "'\""),
-    ("JDK_JAVA_OPTIONS", "'\""),
-    ("SERVER_JVMFLAGS", ""),
-    ("JVMFLAGS", ""),
+/// The JVM's variables that its command line overrides, weakest first. `OpenJ9` reads the middle two.
+const JVM_DEFAULTS: [&str; 4] =
+    ["JAVA_TOOL_OPTIONS", "IBM_JAVA_OPTIONS", "OPENJ9_JAVA_OPTIONS", "JDK_JAVA_OPTIONS"];
+
+/// The JVM's variable that overrides its command line.
+const JVM_OVERRIDES: &str = "_JAVA_OPTIONS";
+
+/// The variables of `zkServer.sh`, weakest first.
+const SERVER_VARIABLES: [&str; 2] = ["SERVER_JVMFLAGS", "JVMFLAGS"];
+
+/// The variables that the scripts of Kafka and Debian pass to a ZooKeeper server. They take no
+/// effect, because they may as well be meant for another program.
+const FOREIGN_VARIABLES: [&str; 6] = [
+    "JAVA_OPTS",
+    "KAFKA_HEAP_OPTS",
+    "KAFKA_JVM_PERFORMANCE_OPTS",
+    "KAFKA_JMX_OPTS",
+    "EXTRA_ARGS",
+    "KAFKA_OPTS",
 ];
+
+/// An `@` file may name a `-XX:VMOptionsFile`, which names no other file.
+const FILE_DEPTH_MAX: usize = 2;
 
 /// The variable with which `zkServer.sh` disables the creation of missing directories.
 const NO_AUTOCREATE: &str = "ZOO_DATADIR_AUTOCREATE_DISABLE";
@@ -26,7 +45,7 @@ const NO_AUTOCREATE: &str = "ZOO_DATADIR_AUTOCREATE_DISABLE";
 /// The parsed command line: system properties and operands.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CommandLine {
-    /// Every `-Dname=value`. The command line overrides the environment.
+    /// Every `-Dname=value`. The command line overrides all variables but `_JAVA_OPTIONS`.
     pub properties: SystemProperties,
     /// The remaining arguments: a file, or a port and a directory.
     pub operands: Vec<String>,
@@ -34,73 +53,164 @@ pub struct CommandLine {
     pub notices: Vec<Notice>,
     /// True if the ignored flags include `-Xmx`.
     pub has_heap_limit: bool,
+    /// The properties in variables such as `KAFKA_OPTS`, which take no effect.
+    pub foreign: SystemProperties,
+}
+
+/// Where a JVM gets options from, apart from its arguments.
+#[derive(Clone, Copy)]
+pub struct JvmSources<'a> {
+    /// Looks up an environment variable.
+    pub variable: &'a dyn Fn(&str) -> Option<String>,
+    /// Reads a file of options.
+    pub read_file: &'a dyn Fn(&Path) -> io::Result<Vec<u8>>,
+    /// The variables that the start script turns into arguments, weakest first.
+    pub script_variables: &'a [&'static str],
+}
+
+/// The place of a list of words.
+struct Place {
+    origin: Origin,
+    /// True on the command line, and in the files that it names.
+    has_operands: bool,
+    /// The number of files that lead here.
+    depth: usize,
 }
 
 impl CommandLine {
     /// Parses the environment and the arguments, which exclude the program and subcommand names.
     ///
     /// # Errors
-    /// [`ConfigError::Usage`] for an argument that is neither an operand nor a known JVM flag.
+    /// [`ConfigError::Usage`] for an argument that is neither an operand nor a known JVM flag, and
+    /// [`ConfigError::Unreadable`] for a file of options.
     pub fn read(
         arguments: &[String],
         variable: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, ConfigError> {
-        let mut line = Self::default();
-        if variable(NO_AUTOCREATE).is_some_and(|value| !value.is_empty()) {
-            line.properties.set(
-                "zookeeper.datadir.autocreate",
-                "false",
-                Origin::Variable(NO_AUTOCREATE),
-            );
+        let sources = JvmSources {
+            variable: &variable,
+            read_file: &read_options_file,
+            script_variables: &SERVER_VARIABLES,
+        };
+        let mut line = Self::read_from(arguments, sources)?;
+        let autocreate = "zookeeper.datadir.autocreate";
+        if variable(NO_AUTOCREATE).is_some_and(|value| !value.is_empty())
+            && line.properties.get(autocreate).is_none()
+        {
+            line.properties.set(autocreate, "false", Origin::Variable(NO_AUTOCREATE));
         }
-        for (name, quotes) in VARIABLES {
-            let flags = variable(name).unwrap_or_default();
-            line.parse_variable(name, &split_words(&flags, quotes));
-        }
-        line.parse_arguments(arguments)?;
-        Ok(line)
-    }
-
-    fn parse_variable(&mut self, name: &'static str, words: &[String]) {
-        let origin = Origin::Variable(name);
-        let mut ignored = IgnoredFlags::default();
-        let mut words = words.iter().map(String::as_str);
-        while let Some(word) = words.next() {
-            match parse_jvm_arg(word) {
-                JvmArg::Define { name, value } => self.define(name, value, &origin, &mut ignored),
-                JvmArg::FlagWithValue(flag) => ignored.flag_with_value(flag, words.next()),
-                JvmArg::Flag(word) | JvmArg::Unknown(word) => ignored.word(word),
-                // It may be the rest of a password that contains a space.
-                JvmArg::Operand(_) => ignored.word("..."),
-            }
-        }
-        self.record_ignored(ignored, &origin);
-    }
-
-    fn record_ignored(&mut self, ignored: IgnoredFlags, origin: &Origin) {
-        self.has_heap_limit |= ignored.0.iter().any(|flag| flag.starts_with("-Xmx"));
-        self.notices.extend(ignored.notice(origin));
-    }
-
-    fn parse_arguments(&mut self, arguments: &[String]) -> Result<(), ConfigError> {
-        let origin = Origin::CommandLine;
-        let mut ignored = IgnoredFlags::default();
-        let mut words = arguments.iter().map(String::as_str);
-        while let Some(word) = words.next() {
-            match parse_jvm_arg(word) {
-                JvmArg::Define { name, value } => self.define(name, value, &origin, &mut ignored),
-                JvmArg::Flag(flag) => ignored.word(flag),
-                JvmArg::FlagWithValue(flag) => ignored.flag_with_value(flag, words.next()),
-                JvmArg::Operand(class)
-                    if self.operands.is_empty() && MAIN_CLASSES.contains(&class) => {}
-                JvmArg::Operand(operand) => self.operands.push(operand.to_owned()),
-                JvmArg::Unknown(word) => {
-                    return Err(ConfigError::Usage(format!("Unknown option: {word}")));
+        for source in FOREIGN_VARIABLES {
+            for word in split_words(&variable(source).unwrap_or_default(), QUOTES) {
+                if let JvmArg::Define { name, value } = parse_jvm_arg(&word) {
+                    line.foreign.set(name, value, Origin::Variable(source));
                 }
             }
         }
-        self.record_ignored(ignored, &origin);
+        Ok(line)
+    }
+
+    /// Parses the options of any JVM, in its order of precedence.
+    ///
+    /// # Errors
+    /// Those of [`Self::read`].
+    pub fn read_from(arguments: &[String], sources: JvmSources<'_>) -> Result<Self, ConfigError> {
+        let mut line = Self::default();
+        for name in JVM_DEFAULTS {
+            line.parse_variable(name, QUOTES, sources)?;
+        }
+        for name in sources.script_variables {
+            line.parse_variable(name, "", sources)?;
+        }
+        let place = Place { origin: Origin::CommandLine, has_operands: true, depth: 0 };
+        line.parse_words(arguments, &place, sources)?;
+        line.parse_variable(JVM_OVERRIDES, QUOTES, sources)?;
+        Ok(line)
+    }
+
+    /// The notices about settings that may be missing.
+    pub fn warnings(&self) -> impl Iterator<Item = &Notice> {
+        self.notices.iter().filter(|notice| notice.severity == Severity::Warning)
+    }
+
+    fn parse_variable(
+        &mut self,
+        name: &'static str,
+        quotes: &str,
+        sources: JvmSources<'_>,
+    ) -> Result<(), ConfigError> {
+        let words = split_words(&(sources.variable)(name).unwrap_or_default(), quotes);
+        let place = Place { origin: Origin::Variable(name), has_operands: false, depth: 0 };
+        self.parse_words(&words, &place, sources)
+    }
+
+    fn parse_words(
+        &mut self,
+        words: &[String],
+        place: &Place,
+        sources: JvmSources<'_>,
+    ) -> Result<(), ConfigError> {
+        let (origin, mut ignored) = (&place.origin, IgnoredFlags::default());
+        let mut words = words.iter().map(String::as_str);
+        while let Some(word) = words.next() {
+            if self.include_file(word, place, sources)? {
+                continue;
+            }
+            match parse_jvm_arg(word) {
+                JvmArg::Define { name, value } => self.define(name, value, origin, &mut ignored),
+                JvmArg::Flag(flag) => ignored.word(&without_value(flag)),
+                JvmArg::FlagWithValue(flag) => ignored.flag_with_value(flag, words.next()),
+                JvmArg::Operand(class)
+                    if self.operands.is_empty() && MAIN_CLASSES.contains(&class) => {}
+                JvmArg::Operand(operand) if place.has_operands => {
+                    self.operands.push(operand.to_owned());
+                }
+                JvmArg::Unknown(word) if *origin == Origin::CommandLine => {
+                    let option = without_value(word);
+                    return Err(ConfigError::Usage(format!("Unknown option: {option}")));
+                }
+                // It may be the rest of a password that contains a space.
+                JvmArg::Operand(_) | JvmArg::Unknown(_) => ignored.word("..."),
+            }
+        }
+        self.has_heap_limit |= ignored.0.iter().any(|flag| flag.starts_with("-Xmx"));
+        self.notices.extend(ignored.notice(origin));
         Ok(())
+    }
+
+    /// Parses the file of options that `word` names. Returns false if there is none.
+    fn include_file(
+        &mut self,
+        word: &str,
+        place: &Place,
+        sources: JvmSources<'_>,
+    ) -> Result<bool, ConfigError> {
+        let argument_file = word.strip_prefix('@').filter(|_| self.operands.is_empty());
+        let Some(name) = argument_file.or_else(|| word.strip_prefix("-XX:VMOptionsFile=")) else {
+            return Ok(false);
+        };
+        let (origin, path) = (&place.origin, Path::new(name));
+        if place.depth == FILE_DEPTH_MAX {
+            return Err(ConfigError::Usage(format!("{origin}: files of options nest too deeply")));
+        }
+        let text = match (sources.read_file)(path) {
+            Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+            // Java does not start, but earlier releases did (C-190).
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                // A word such as `@x` may be the rest of a password.
+                let name = if path.is_absolute() { name } else { "with a relative path" };
+                let text = "does not exist, so its settings are missing";
+                self.notices.push(Notice::warning(format!("{origin}: options file {name} {text}")));
+                return Ok(false);
+            }
+            Err(error) => return Err(ConfigError::Unreadable { path: path.to_owned(), error }),
+        };
+        let text = text.trim_start_matches('\u{feff}');
+        let words = match argument_file {
+            Some(_) => split_argument_file(text),
+            None => split_words(text, QUOTES),
+        };
+        let place = Place { origin: Origin::File(path.into()), depth: place.depth + 1, ..*place };
+        self.parse_words(&words, &place, sources).map(|()| true)
     }
 
     /// Stores the property. A Java platform property is also listed as ignored, unless the key
@@ -113,20 +223,9 @@ impl CommandLine {
     }
 }
 
-/// Splits `text` at whitespace outside `quotes`, and removes those. The JVM has no escapes here.
-fn split_words(text: &str, quotes: &str) -> Vec<String> {
-    let (mut words, mut word, mut open) = (Vec::new(), String::new(), None);
-    for c in text.chars() {
-        match open {
-            Some(quote) if c == quote => open = None,
-            None if quotes.contains(c) => open = Some(c),
-            None if c.is_whitespace() => words.push(std::mem::take(&mut word)),
-            _ => word.push(c),
-        }
-    }
-    words.push(word);
-    words.retain(|word| !word.is_empty());
-    words
+/// Cuts a flag after its name. The options of an agent, for example, often include a password.
+fn without_value(flag: &str) -> String {
+    flag.split_once('=').map_or_else(|| flag.to_owned(), |(name, _)| format!("{name}=..."))
 }
 
 /// Ignored JVM flags, collected for one notice.

@@ -37,7 +37,7 @@ impl Disclosed {
 }
 
 /// An unknown key may be a misspelled password key, or belong to another program.
-fn disclose<'v>(key: &str, value: &'v str, is_known: bool) -> &'v str {
+pub(super) fn disclose<'v>(key: &str, value: &'v str, is_known: bool) -> &'v str {
     let is_public = [".location", ".type", ".passwordPath"].iter().any(|it| key.ends_with(it));
     let is_store_secret = key.to_ascii_lowercase().contains("store.") && !is_public;
     if is_known && !is_store_secret { redact(key, value) } else { HIDDEN }

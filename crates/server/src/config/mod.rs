@@ -17,6 +17,8 @@ mod ensemble;
 mod error;
 mod host_env;
 mod http;
+mod jvm_options;
+mod lost_settings;
 mod members;
 mod myid;
 mod notice;
@@ -39,13 +41,15 @@ mod word;
 pub use self::sasl::{ClientSasl, SaslLogin};
 pub use self::tls::{ClientTls, QuorumTls, Tls};
 pub use audit::Audit;
-pub use command_line::CommandLine;
+pub use command_line::{CommandLine, JvmSources};
 pub use disclosed::Disclosed;
 pub use dynamic::ConfigFiles;
 pub use ensemble::{Ensemble, MultiAddress};
 pub use error::{ConfigError, USAGE};
 pub use host_env::{HostEnv, SystemEnv};
 pub use http::{Admin, Http, Prometheus, Scheme, WebConsole};
+pub use jvm_options::read_options_file;
+pub use lost_settings::{JavaComparison, LostSetting};
 pub use notice::{Notice, Severity};
 pub use origin::Origin;
 pub use properties::{Entry, MalformedEscape, Properties};
@@ -54,6 +58,7 @@ pub use server_config::{
     Access, ConnectionThrottle, ConnectionWeights, Dirs, Features, Limits, Listen, Purge, Reaper,
     RequestThrottle, Secret, SecureAddress, ServerConfig, Sessions, Snapshots, TxnLog,
 };
+pub use storage::JavaProcess;
 pub use system::{Property, SystemProperties};
 pub use whitelist::Whitelist;
 pub use word::Word;

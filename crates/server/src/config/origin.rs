@@ -13,7 +13,7 @@ pub enum Origin {
         /// The line.
         line: usize,
     },
-    /// A whole file, for errors about missing keys.
+    /// A whole file: one of JVM options, or a `zoo.cfg` that lacks a key.
     File(PathBuf),
     /// A command-line argument.
     CommandLine,

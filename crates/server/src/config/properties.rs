@@ -45,6 +45,19 @@ impl Properties {
         Ok(properties)
     }
 
+    /// Parses text that is not limited to ISO-8859-1, so that paths and passwords keep their
+    /// characters.
+    ///
+    /// # Errors
+    /// Those of [`Self::parse`].
+    pub fn parse_unicode(text: &str) -> Result<Self, MalformedEscape> {
+        let escape = |unit: u16| match u8::try_from(unit) {
+            Ok(byte @ ..0x80) => vec![byte],
+            _ => format!("\\u{unit:04x}").into_bytes(),
+        };
+        Self::parse(&text.encode_utf16().flat_map(escape).collect::<Vec<_>>())
+    }
+
     /// The effective entries, in line order.
     #[must_use]
     pub fn entries(&self) -> &[Entry] {

@@ -7,6 +7,7 @@ use super::command_line::CommandLine;
 use super::diagnostics::diagnostics;
 use super::error::ConfigError;
 use super::host_env::{HostEnv, read_file};
+use super::lost_settings::unread_settings;
 use super::notice::Notice;
 use super::origin::Origin;
 use super::server_config::{Dirs, Listen, Purge, ServerConfig, Sessions};
@@ -81,6 +82,7 @@ fn finish(
     config.apply_properties(&mut settings)?;
     config.upgrade_notes = upgrade_notes(&settings, &config);
     let mut notices = std::mem::take(&mut config.notices);
+    notices.extend(unread_settings(line, &settings));
     notices.extend(settings.into_notices());
     notices.extend(line.notices.iter().cloned());
     notices.extend(diagnostics);

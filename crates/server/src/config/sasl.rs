@@ -54,7 +54,7 @@ impl SaslLogin {
 
 impl Access {
     /// Registers the classes in `authProvider.*`.
-    pub(super) fn apply_providers(&mut self, settings: &Settings) -> Result<(), ConfigError> {
+    pub(super) fn apply_providers(&mut self, settings: &Settings) {
         let value = |name| settings.property(name).map(|setting| setting.value);
         self.ensemble_names = value("zookeeper.ensembleAuthName")
             .map(|names| names.split(',').map(|name| name.trim().to_owned()).collect());
@@ -64,23 +64,41 @@ impl Access {
                     self.ensemble_names.get_or_insert_default();
                 }
                 Some("DigestAuthenticationProvider") => self.digest_provider_enabled = true,
-                // `ip` is always on, and the TLS settings look for the X509 provider.
-                Some("IPAuthenticationProvider" | "X509AuthenticationProvider") => {}
                 Some("SASLAuthenticationProvider") => {
                     let any_user_id = value("zookeeper.letAnySaslUserDoX");
                     self.sasl.scheme = Some(SaslScheme { any_user_id });
                 }
-                // Java logs a warning and starts without the provider (C-075).
-                _ => {
-                    return Err(provider.invalid(format!(
-                        "unknown provider; write {PROVIDER_PACKAGE}NAMEAuthenticationProvider with \
-                         SASL, X509, Digest, IP or Ensemble as NAME, or remove the key"
-                    )));
-                }
+                // `ip` is always on, and the TLS settings look for the X509 provider.
+                _ => {}
             }
         }
-        Ok(())
     }
+}
+
+/// Warns of each class that is not Apache's. Its scheme has no provider, so it admits nobody. But
+/// the class may have replaced a scheme whose own provider admits everybody (C-075).
+fn check_unknown_providers(
+    settings: &mut Settings,
+    required: &[String],
+) -> Result<(), ConfigError> {
+    for provider in with_prefix(settings, "zookeeper.authProvider.") {
+        let class = provider.value.trim().strip_prefix(PROVIDER_PACKAGE);
+        let name = class.and_then(|class| class.strip_suffix("AuthenticationProvider"));
+        if matches!(name, Some("SASL" | "X509" | "Digest" | "IP" | "Ensemble")) {
+            continue;
+        }
+        if let Some(open) = required.iter().find(|it| matches!(it.as_str(), "digest" | "ip")) {
+            return Err(provider.invalid(format!(
+                "unknown provider, and without it the enforced scheme {open:?} admits every \
+                 client; enforce sasl or x509, or remove this key"
+            )));
+        }
+        settings.add_notice(provider.warning(format!(
+            "unknown provider, so its scheme is denied; the known ones are \
+             {PROVIDER_PACKAGE}NAMEAuthenticationProvider with SASL, X509, Digest, IP or Ensemble"
+        )));
+    }
+    Ok(())
 }
 
 impl ServerConfig {
@@ -94,10 +112,15 @@ impl ServerConfig {
             required_schemes: self.required_schemes(settings)?,
             allow_sasl_failure: settings.flag("zookeeper.allowSaslFailedClients", false),
         };
+        check_unknown_providers(settings, &self.access.policy.required_schemes)?;
         let is_required = self.access.policy.required_schemes.iter().any(|scheme| scheme == "sasl");
         let warning = match &self.access.sasl.login {
             None if is_required => {
                 "SASL is required, but no client can authenticate with it; set \
+                 -Djava.security.auth.login.config to a JAAS file that has the server's section"
+            }
+            None if self.access.sasl.scheme.is_some() => {
+                "the SASL provider is registered, but no client can authenticate with it; set \
                  -Djava.security.auth.login.config to a JAAS file that has the server's section"
             }
             Some(_) if self.access.sasl.scheme.is_none() => {
@@ -220,7 +243,10 @@ mod tests {
     #[test]
     fn a_setting_that_cannot_be_honored_stops_the_start() {
         for (lines, expected) in [
-            ("authProvider.1=com.example.Provider", "unknown provider"),
+            (
+                "authProvider.1=a.B\nenforce.auth.enabled=true\nenforce.auth.schemes=digest",
+                "admits every client",
+            ),
             ("sessionRequireClientSASLAuth=true", "\"sasl\" has no provider"),
             ("sessionRequireClientSASLAuth=", "write true or false"),
             ("enforce.auth.enabled=yes", "write true or false"),

@@ -1,9 +1,11 @@
 //! Keys whose effect has changed since early 0.1.0. `doctor` lists those in use.
 
 use super::number::is_true;
+use super::origin::Origin;
 use super::sasl::PROVIDER_PACKAGE;
 use super::server_config::ServerConfig;
 use super::settings::{Setting, Settings};
+use super::table;
 
 const WAS_IGNORED: &str = "earlier releases ignored it";
 
@@ -31,6 +33,10 @@ const FILE_KEYS: &[&str] = &[
 pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> {
     let note = |(name, _): (&str, _)| {
         let setting = settings.property(name)?;
+        if is_new_source(&setting.origin) && table::find_property(name).is_some() {
+            let Setting { origin, key, .. } = setting;
+            return Some(format!("{origin}: {key} is now read from here; {WAS_IGNORED}"));
+        }
         let change = describe_change(name.trim_start_matches("zookeeper."), &setting, config)?;
         Some(format!("{}: {} {change}", setting.origin, setting.key))
     };
@@ -40,6 +46,15 @@ pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> 
     };
     let in_file = FILE_KEYS.iter().filter_map(|key| settings.in_file(key)).filter_map(file_note);
     settings.properties().iter().filter_map(note).chain(in_file).collect()
+}
+
+/// True for the files and variables with JVM options that earlier releases did not read.
+fn is_new_source(origin: &Origin) -> bool {
+    matches!(
+        origin,
+        Origin::File(_)
+            | Origin::Variable("_JAVA_OPTIONS" | "IBM_JAVA_OPTIONS" | "OPENJ9_JAVA_OPTIONS")
+    )
 }
 
 fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Option<String> {

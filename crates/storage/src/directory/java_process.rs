@@ -2,8 +2,9 @@
 //! the pid file of `zkServer.sh`, files that are open for writing, and command lines. Files are
 //! compared by inode, because a path may mean something else in that server's mount namespace.
 
+use std::collections::BTreeMap;
 use std::fs;
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use super::process_paths::{is_same_file, open_as};
@@ -18,6 +19,57 @@ const JAVA_PACKAGE: &str = "org.apache.zookeeper.server.";
 const ACCESS_MODE: u32 = 0o3;
 /// The most that is read of another server's configuration.
 const CONFIG_BYTES_MAX: u64 = 1 << 20;
+
+/// A running Java server.
+#[derive(Clone, Copy, Debug)]
+pub struct JavaProcess {
+    /// The process id.
+    pub pid: u32,
+}
+
+impl JavaProcess {
+    /// Finds the server that uses the directories.
+    #[must_use]
+    pub fn find(options: &DirectoryOptions) -> Option<JavaProcess> {
+        let dirs = existing_dirs(&Layout::new(&options.data_dir, &options.data_log_dir));
+        let is_jvm = |pid| name(pid) == "java";
+        let users = other_pids().filter(|&pid| {
+            uses_dirs(pid, &dirs) || is_jvm(pid) && has_file_open_for_writing(pid, &dirs)
+        });
+        // A wrapper such as `sudo` has the same arguments, but not the same environment.
+        let pid = users.chain(pid_in_file(options, &dirs)).min_by_key(|&pid| !is_jvm(pid))?;
+        Some(JavaProcess { pid })
+    }
+
+    /// The arguments after the program's name.
+    #[must_use]
+    pub fn arguments(&self) -> Vec<String> {
+        arguments(self.pid).into_iter().skip(1).collect()
+    }
+
+    /// The environment with which the process was started.
+    ///
+    /// # Errors
+    /// Returns an error if the process is another user's.
+    pub fn environment(&self) -> io::Result<BTreeMap<String, String>> {
+        let bytes = fs::read(format!("/proc/{}/environ", self.pid))?;
+        let text = String::from_utf8_lossy(&bytes);
+        let pairs = text.split('\0').filter_map(|entry| entry.split_once('='));
+        Ok(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+    }
+
+    /// Reads a configuration file at the path by which the process knows it.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be reached or read.
+    pub fn read_file(&self, path: &Path) -> io::Result<Vec<u8>> {
+        let unreachable = || io::Error::new(io::ErrorKind::NotFound, "missing, or another user's");
+        let file = open_as(self.pid, path).ok_or_else(unreachable)?;
+        let mut bytes = Vec::new();
+        file.take(CONFIG_BYTES_MAX).read_to_end(&mut bytes)?;
+        Ok(bytes)
+    }
+}
 
 /// Fails if a running Java server uses the directories. Processes that cannot be inspected, such as
 /// another user's, are not detected.
@@ -50,18 +102,17 @@ fn existing_dirs(layout: &Layout) -> Vec<PathBuf> {
     layout.dirs().filter(|dir| dir.exists()).map(Path::to_owned).collect()
 }
 
-fn check_pid_file(options: &DirectoryOptions, dirs: &[PathBuf]) -> Result<(), Error> {
-    let path = options.data_dir.join(PID_FILE);
-    let text = fs::read_to_string(&path).unwrap_or_default();
-    let Ok(pid) = text.trim().parse() else {
-        return Ok(());
-    };
+/// The running Java server that the pid file names.
+fn pid_in_file(options: &DirectoryOptions, dirs: &[PathBuf]) -> Option<u32> {
+    let pid = fs::read_to_string(options.data_dir.join(PID_FILE)).ok()?.trim().parse().ok()?;
     // The process id may have been reused, for example by a server with another directory. It may
     // also be this process's own, just written by a start script.
     let is_elsewhere = !data_dirs(pid).is_empty() && !uses_dirs(pid, dirs);
-    if own_pids().contains(&pid) || !is_java_server(&arguments(pid)) || is_elsewhere {
-        return Ok(());
-    }
+    (!own_pids().contains(&pid) && is_java_server(&arguments(pid)) && !is_elsewhere).then_some(pid)
+}
+
+fn check_pid_file(options: &DirectoryOptions, dirs: &[PathBuf]) -> Result<(), Error> {
+    let Some(pid) = pid_in_file(options, dirs) else { return Ok(()) };
     Err(Error::InUse {
         path: options.data_dir.clone(),
         holder: format!("a ZooKeeper server, process {pid} ({PID_FILE})"),
@@ -140,9 +191,8 @@ fn data_dirs(pid: u32) -> Vec<PathBuf> {
 
 /// `dataDir` and `dataLogDir` of a zoo.cfg. Only plain `key=value` lines are recognized.
 fn configured_dirs(pid: u32, path: &Path) -> Vec<PathBuf> {
-    let mut bytes = Vec::new();
     // What cannot be read is no evidence.
-    let _ = open_as(pid, path).map(|file| file.take(CONFIG_BYTES_MAX).read_to_end(&mut bytes));
+    let bytes = JavaProcess { pid }.read_file(path).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
     let value = |line: &str| {
         let (key, value) = line.split_once('=')?;

@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use base::{Zxid, mutant};
 
 pub use ensemble_id::ENSEMBLE_FILE;
+pub use java_process::JavaProcess;
 pub use layout::Layout;
 pub use lock::LOCK_FILE;
 use lock::Lock;

@@ -1,0 +1,147 @@
+//! Finds the settings that a Java server has and this server lacks: those of a running process, and
+//! those in the variables of other start scripts.
+
+use std::path::Path;
+
+use storage::JavaProcess;
+
+use super::command_line::{CommandLine, JvmSources};
+use super::disclosed::disclose;
+use super::error::ConfigError;
+use super::jvm_options::read_options_file;
+use super::notice::Notice;
+use super::settings::{Setting, Settings};
+use super::system::{JvmArg, parse_jvm_arg};
+use super::table::{self, Key, Scope, Support};
+
+/// Parts of the names of the settings that authenticate, encrypt or audit, in lower case.
+const PROTECTIONS: [&str; 7] = ["auth", "sasl", "ssl", "secur", "kerberos", "https", "audit"];
+
+/// Prefixes of the Java platform's security properties.
+const PLATFORM_SECURITY: [&str; 8] = [
+    "java.security.auth.",
+    "java.security.manager",
+    "java.security.properties",
+    "javax.net.ssl.",
+    "javax.security.",
+    "jdk.tls.",
+    "com.sun.net.ssl.",
+    "com.sun.security.",
+];
+
+/// The Java platform's own file of settings, which can name a JAAS file and disable algorithms.
+const SECURITY_FILE: &str = "java.security.properties";
+
+/// The variable that names the default ticket cache.
+const TICKET_CACHE: &str = "KRB5CCNAME";
+
+/// A setting of a Java server that this server would not have.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostSetting {
+    /// The origin, the setting and what becomes of it. It contains no secret.
+    pub text: String,
+    /// True if this server would run without a protection that it could have.
+    pub is_protection: bool,
+}
+
+/// The settings of a running Java server, compared with those of this server.
+#[derive(Debug)]
+pub struct JavaComparison {
+    /// The settings that would be missing or different.
+    pub lost: Vec<LostSetting>,
+    /// The reasons why that list may be incomplete.
+    pub gaps: Vec<String>,
+}
+
+impl JavaComparison {
+    /// Reads the arguments, the environment and the files of `java`, and compares them with `own`.
+    ///
+    /// # Errors
+    /// Returns an error if a file of either server is unreadable or invalid.
+    pub fn new(java: &JavaProcess, own: &CommandLine) -> Result<Self, ConfigError> {
+        let mut gaps = Vec::new();
+        let environment = java.environment().unwrap_or_else(|error| {
+            gaps.push(format!("cannot read its environment ({error}); run doctor as its user"));
+            Default::default()
+        });
+        let sources = JvmSources {
+            variable: &|name| environment.get(name).cloned(),
+            read_file: &|path| java.read_file(path),
+            script_variables: &[],
+        };
+        let mut arguments = java.arguments();
+        arguments.retain(|word| !matches!(parse_jvm_arg(word), JvmArg::Unknown(_)));
+        let line = CommandLine::read_from(&arguments, sources)?;
+        gaps.extend(line.warnings().map(ToString::to_string));
+        let theirs = load(&line, sources.read_file)?;
+        let mut lost = compare(&theirs, &load(own, &read_options_file)?);
+        if let Some(cache) = environment.get(TICKET_CACHE)
+            && std::env::var(TICKET_CACHE).as_ref() != Ok(cache)
+        {
+            let text = format!("environment: {TICKET_CACHE}={cache} would be lost");
+            lost.push(LostSetting { text, is_protection: false });
+        }
+        Ok(Self { lost, gaps })
+    }
+}
+
+fn load(
+    line: &CommandLine,
+    read_file: &dyn Fn(&Path) -> std::io::Result<Vec<u8>>,
+) -> Result<Settings, ConfigError> {
+    let [file] = &line.operands[..] else {
+        return Ok(Settings::without_file(line.properties.clone()));
+    };
+    let unreadable = |error| ConfigError::Unreadable { path: file.into(), error };
+    let bytes = read_file(Path::new(file)).map_err(unreadable)?;
+    Settings::from_file(Path::new(file), &bytes, line.properties.clone())
+}
+
+/// Warns of the settings in `KAFKA_OPTS` and the like, and of Java's own file of security settings.
+pub(super) fn unread_settings(line: &CommandLine, own: &Settings) -> Vec<Notice> {
+    let foreign = compare(&Settings::without_file(line.foreign.clone()), own);
+    let remedy = "this variable is not read, so put the server's settings into SERVER_JVMFLAGS";
+    let foreign = foreign.iter().map(|lost| Notice::warning(format!("{}; {remedy}", lost.text)));
+    let file = own.property(SECURITY_FILE).map(|setting| {
+        setting.warning(
+            "this file is not read; name a JAAS file with -Djava.security.auth.login.config, and \
+             restrict TLS with the ssl.* keys",
+        )
+    });
+    foreign.chain(file).collect()
+}
+
+fn compare(theirs: &Settings, own: &Settings) -> Vec<LostSetting> {
+    let in_file = theirs.file_entries().filter_map(|setting| {
+        let key = table::find(&setting.key).filter(|key| matches!(key.scope, Scope::File(_)))?;
+        describe(&setting, Some(key), own.in_file(&setting.key))
+    });
+    let properties = theirs.properties().iter().filter_map(|(name, _)| {
+        let key = table::find_property(name);
+        let is_relevant = key.is_some() || PLATFORM_SECURITY.iter().any(|it| name.starts_with(it));
+        describe(&theirs.property(name).filter(|_| is_relevant)?, key, own.property(name))
+    });
+    in_file.chain(properties).collect()
+}
+
+fn describe(theirs: &Setting, key: Option<&Key>, own: Option<Setting>) -> Option<LostSetting> {
+    let Setting { key: name, value, origin } = theirs;
+    let own = own.map(|own| own.value);
+    let (fate, is_supported) = match (key.map(|key| &key.support), &own) {
+        (Some(Support::Ignored(_) | Support::Client), _) => return None,
+        (Some(Support::Unsupported(_)) | None, _) => {
+            ("has no effect in Rookeeper".to_owned(), false)
+        }
+        (_, Some(own)) if own == value => return None,
+        (_, Some(own)) => (format!("would become {}", disclose(name, own, true)), true),
+        (_, None) => ("would be lost".to_owned(), true),
+    };
+    let is_off = |value: &str| value.is_empty() || value.eq_ignore_ascii_case("false");
+    // A path or a password may differ with good reason.
+    let is_turned_off = is_supported && !is_off(value) && own.as_deref().is_none_or(is_off);
+    let lower_case = name.to_ascii_lowercase();
+    Some(LostSetting {
+        text: format!("{origin}: {name}={} {fate}", disclose(name, value, true)),
+        is_protection: is_turned_off && PROTECTIONS.iter().any(|part| lower_case.contains(part)),
+    })
+}
