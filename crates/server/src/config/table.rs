@@ -216,7 +216,7 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         property("DigestAuthenticationProvider.enabled", any("boolean", "`true`", "Enable the `digest` scheme.")),
         property("DigestAuthenticationProvider.digestAlg", any("algorithm", "`SHA1`", "Hash of digest ids: SHA1, or SHA or SHA3 with -224, -256, -384 or -512.")),
         property("DigestAuthenticationProvider.superDigest", any("user:hash", "none", "Digest id of the superuser, who passes every ACL check.")),
-        property("authProvider.*", any("class name", "none", "Enable Apache's SASL, X509, digest, IP or ensemble provider. Any other class stops the start.")),
+        property("authProvider.*", any("class name", "none", "Enable Apache's SASL, X509, digest, IP or ensemble provider. Any other class gets a warning.")),
         property("ensembleAuthName", any("list", "none", "Names of this ensemble, separated by commas. A client that sends another name with the `ensemble` scheme is disconnected.")),
         property("enforce.auth.enabled", any("boolean", "`false`", "Serve only clients that have authenticated with one of `enforce.auth.schemes`.")),
         property("enforce.auth.schemes", any("list", "none", "Schemes for `enforce.auth.enabled`, separated by commas. Each needs a provider.")),
