@@ -136,6 +136,6 @@ fn any_ipv6_address_may_have_a_scope() -> Result<()> {
     let settings = Settings::new(folder.path()).line(format!("clientPortAddress={host}"));
     let server = Server::spawn(Kind::rookeeper(), &settings)?;
     server.wait_for_log("serves clients on [::1]")?;
-    let script = "rookeeper ls => 0 zookeeper";
+    let script = "rookeeper ls => 0 zookeeper\nrookeeper status => 0 standalone";
     check(folder.path(), &format!("[{host}]:{}", server.addr().port()), script).map(drop)
 }

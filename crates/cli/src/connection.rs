@@ -133,7 +133,7 @@ pub(crate) async fn diagnose_connection(
 
 /// Returns the error of a TCP connection to `server`. A slow server has none.
 async fn connect_error(server: &Server) -> Option<String> {
-    let connecting = TcpStream::connect((server.host.as_str(), server.port));
+    let connecting = TcpStream::connect((base::resolvable_host(&server.host), server.port));
     let error = timeout(RESPONSE_TIMEOUT, connecting).await.ok()?.err()?;
     Some(format!("{server}: {error}"))
 }

@@ -27,7 +27,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("recipes", &["client"]),
     ("tools", &["storage", "tree", "wire", "base"]),
     ("bench", &["tls", "sasl", "wire", "base"]),
-    ("cli", &["recipes", "tools", "client"]),
+    ("cli", &["recipes", "tools", "client", "base"]),
     ("console", &["cli", "httpd", "client", "tls"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
     ("fuzz", &[]),

@@ -151,7 +151,9 @@ pub(super) async fn send_limited(
     let exchange = async {
         let mut stream: Box<dyn Transport> = match security.tls() {
             Some(tls) => tls.connect(server).await?,
-            None => Box::new(TcpStream::connect((server.host.as_str(), server.port)).await?),
+            None => Box::new(
+                TcpStream::connect((base::resolvable_host(&server.host), server.port)).await?,
+            ),
         };
         stream.write_all(request).await?;
         stream.flush().await?;

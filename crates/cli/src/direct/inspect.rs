@@ -163,7 +163,8 @@ impl Inspector {
     /// True if a target has the address of `seed`, under any name.
     async fn has_address(&self, targets: &[Target], seed: &Server) -> bool {
         let resolve = async |server: &Server| {
-            let lookup = tokio::net::lookup_host((server.host.as_str(), server.port));
+            let lookup =
+                tokio::net::lookup_host((base::resolvable_host(&server.host), server.port));
             let found = tokio::time::timeout(self.timeout, lookup).await;
             found.into_iter().flatten().flatten().collect::<Vec<_>>()
         };
