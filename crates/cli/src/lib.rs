@@ -15,6 +15,7 @@ mod editor;
 mod error;
 mod events;
 mod export_file;
+pub mod fuzz;
 mod invocation;
 mod node_copy;
 mod output;

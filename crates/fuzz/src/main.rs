@@ -5,6 +5,7 @@
 //! `cargo xtask fuzz` runs coverage-guided fuzzing.
 #![cfg_attr(feature = "campaign", no_main)]
 
+mod client_input;
 mod corpus;
 mod files;
 mod http_input;
@@ -79,11 +80,41 @@ pub const TARGETS: &[Target] = &[
         examples: sasl_input::ticket_cache_examples,
     },
     Target { name: "kerberos", run: sasl_input::kerberos, examples: sasl_input::kerberos_examples },
+    Target { name: "krb-ticket", run: sasl::fuzz::ticket, examples: sasl::fuzz::ticket_examples },
+    Target {
+        name: "krb-authenticator",
+        run: sasl::fuzz::authenticator,
+        examples: sasl::fuzz::authenticator_examples,
+    },
+    Target {
+        name: "krb-kdc-reply",
+        run: sasl::fuzz::kdc_reply,
+        examples: sasl::fuzz::kdc_reply_examples,
+    },
+    Target {
+        name: "krb-kdc-error",
+        run: sasl::fuzz::kdc_error,
+        examples: sasl::fuzz::kdc_error_examples,
+    },
+    Target { name: "krb-cipher", run: sasl::fuzz::cipher, examples: sasl::fuzz::cipher_examples },
     Target {
         name: "quorum-auth",
         run: sasl_input::quorum_auth,
         examples: sasl_input::quorum_auth_examples,
     },
+    Target { name: "backup", run: client_input::backup, examples: client_input::backups },
+    Target { name: "export", run: cli::fuzz::export, examples: client_input::exports },
+    Target {
+        name: "settings",
+        run: client_input::settings,
+        examples: client_input::settings_files,
+    },
+    Target {
+        name: "client-properties",
+        run: client_input::client_properties,
+        examples: client_input::client_property_files,
+    },
+    Target { name: "config-node", run: client_input::config_node, examples: text::member_lists },
     Target { name: "log", run: files::log, examples: files::logs },
     Target { name: "snapshot", run: files::snapshot, examples: files::snapshots },
     Target { name: "config", run: text::config, examples: text::configs },

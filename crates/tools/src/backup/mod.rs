@@ -22,7 +22,7 @@ pub use create::{Backup, Output, backup};
 pub use download::{AdminUrl, Download, Stream};
 pub use installation::Members;
 pub use manifest::{parse_time, parse_zxid};
-pub use restore::{Restore, restore};
+pub use restore::{Restore, fuzz, restore};
 pub use source::{Directory, Source, Synced};
 pub use storage::{BackupStart, DirectoryOptions, RestorePoint, SnapshotOptions};
 

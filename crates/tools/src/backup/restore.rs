@@ -105,6 +105,24 @@ fn load(restore: &Restore) -> Result<(Tree, Option<String>, String)> {
     Ok((rebuild.tree, manifest.ensemble.filter(|_| !is_other), summary))
 }
 
+/// For fuzzing: takes the input as a manifest and as an uncompressed archive, and restores it in
+/// memory. Returns true if it is an intact archive.
+#[must_use]
+pub fn fuzz(bytes: &[u8]) -> bool {
+    if let Ok(manifest) = Manifest::parse(bytes) {
+        let _ = (manifest.coverage(), manifest.caveats(Zxid::ZERO), manifest.end_time_ms());
+    }
+    let restore = |point| -> Result<()> {
+        let (reader, manifest) = ArchiveReader::open(bytes, Progress::message())?;
+        check_coverage(&manifest, point)?;
+        let start = choose_epoch(manifest.epoch, None)?.start_zxid();
+        rebuild(reader, &manifest, point)?.tree.restart_without_sessions(start);
+        Ok(())
+    };
+    let _ = restore(RestorePoint::Zxid(Zxid(2)));
+    restore(RestorePoint::End).is_ok()
+}
+
 /// Prints where the archive comes from. A restore on other machines is legitimate, so a mismatch
 /// only warns (C-142).
 fn report_source(restore: &Restore, manifest: &Manifest, tree: &Tree) {
