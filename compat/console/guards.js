@@ -31,6 +31,16 @@ const scenarios = {
     await tab.see(".row", "zookeeper");
   },
 
+  async "YAML that is too long to check can be saved"({ tab }) {
+    await tab.show("/zookeeper");
+    await tab.press("New child");
+    await tab.type("Path", "/long");
+    await tab.choose("Format", "yaml");
+    await tab.type("Data", `a: [${"b ".repeat(70_000)}`);
+    await tab.confirm("Create");
+    await tab.see("h1 a:last-child", "long");
+  },
+
   async "disabled words are named"({ tab }) {
     await tab.go("/sessions");
     await tab.see(".notice", "Add cons, dump, mntr, wchc to 4lw.commands.whitelist");

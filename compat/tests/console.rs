@@ -26,6 +26,7 @@ fn console_is_guarded() -> Result<()> {
     std::fs::write(&jaas, format!("Server {{ {module} required user_ann=\"secret\"; }};"))?;
     let port = compat::ports::free(1);
     let settings = Settings::new(folder.path())
+        .line("rookeeper.memoryLimit=256m")
         .line("4lw.commands.whitelist=srvr")
         .line(format!("rookeeper.consolePort={port}"))
         .line("authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider")
@@ -34,7 +35,7 @@ fn console_is_guarded() -> Result<()> {
     let mut server = Server::start(Kind::rookeeper(), &settings)?;
     server.wait_for_log("console is at")?;
     let arguments = [server.addr().to_string(), format!("http://127.0.0.1:{port}/")];
-    run("guards.js", &arguments, &mut server, 7)
+    run("guards.js", &arguments, &mut server, 8)
 }
 
 /// C-143

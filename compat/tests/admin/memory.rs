@@ -197,12 +197,15 @@ fn a_full_server_disconnects_the_clients_with_the_most_watches() -> Result<()> {
     let server =
         Server::start(Kind::rookeeper(), &settings(folder.path(), "rookeeper.memoryLimit=32m"))?;
     let paths: Vec<Text<'_>> = (0..ZNODES).map(|n| format!("/w/{n}").into()).collect();
-    let set_watches = [encoded(&i64::MAX), encoded(&paths), encoded(&0), encoded(&paths)].concat();
-    let mut watchers = (0..32).map(|_| open(&server)).collect::<Result<Vec<_>>>()?;
+    let set_watches = [encoded(&i64::MAX), encoded(&paths), encoded(&0), encoded(&0)].concat();
+    let mut watchers = (0..64).map(|_| open(&server)).collect::<Result<Vec<_>>>()?;
     for watcher in &mut watchers {
         watcher.call(OpCode::SetWatches, &set_watches)?.into_body()?;
     }
-    ensure!(command(&server, "monitor")?.json()?["watch_count"] == (32 << 20) / 64);
+    // That is exactly the share, and too many to list.
+    for name in ["watches", "watches_by_path"] {
+        ensure!(command(&server, name)?.text().contains("with 524288 watches"), "{name}");
+    }
     let mut modest = open(&server)?;
     modest.exists("/w", true)?;
     server.wait_for_log("too many watches; memory is low")?;

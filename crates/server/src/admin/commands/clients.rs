@@ -7,10 +7,12 @@ use base::SessionId;
 use serde::{Serialize, Serializer};
 use wire::OpCode;
 
+use super::reply::Refusal;
 use crate::admin::four_letter::JavaAddress;
 use crate::admin::listings::{PathsBySession, WatchList};
 use crate::admin::status::StatusCollector;
 use crate::admin::views::{ClientView, DumpView, Sessions};
+use crate::memory::MemoryBudget;
 
 #[derive(Default, Serialize)]
 pub(super) struct Connections {
@@ -97,6 +99,18 @@ pub(super) fn dump(view: DumpView, ephemerals: PathsBySession<'_>) -> impl Seria
         expiry_time_to_session_ids: sets.collect(),
         session_id_to_ephemeral_paths: by_session(ephemerals),
     }
+}
+
+/// Refuses a list of watches that cannot fit, without holding up writes to render its start.
+pub(super) fn check_watch_count(status: &StatusCollector) -> Result<(), Refusal> {
+    const WATCH_BYTES_MIN: usize = r#" "/a","#.len();
+    let (watches, bytes_max) = (status.watch_summary().watches, MemoryBudget::ANSWER.bytes());
+    if watches > (bytes_max / WATCH_BYTES_MIN) as u64 {
+        return Err(Refusal::internal(format!(
+            "the response exceeds {bytes_max} bytes with {watches} watches; use watch_summary"
+        )));
+    }
+    Ok(())
 }
 
 pub(super) fn watches_by_session(watches: &WatchList<'_>) -> impl Serialize {

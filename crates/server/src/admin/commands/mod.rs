@@ -173,9 +173,11 @@ impl AdminServer {
             Command::VotingView => reply.show(ensemble::voting_view(status, mode)),
             Command::WatchSummary => reply.show(status.watch_summary()),
             Command::Watches => {
+                clients::check_watch_count(status)?;
                 status.with_watches(|it| reply.show(clients::watches_by_session(&it)))
             }
             Command::WatchesByPath => {
+                clients::check_watch_count(status)?;
                 status.with_watches(|it| reply.show(clients::watches_by_path(&it)))
             }
             Command::Ruok => reply.show(()),
