@@ -125,7 +125,9 @@ stop() {
     exit 1
 }
 
-status() {
+# Sets address, port and is_secure. A plaintext port is preferred.
+find_client_port() {
+    is_secure=false
     address="$(setting clientPortAddress "$ZOOCFG")"
     port="$(setting clientPort "$ZOOCFG")"
     if [ -z "$port" ]; then
@@ -137,6 +139,11 @@ status() {
             client="$(setting "$line" "$(setting dynamicConfigFile "$ZOOCFG")")"
         fi
         if [ "${client#*;}" = "$client" ]; then
+            echo "Client port not found. Looking for secureClientPort in the static config."
+            address="$(setting secureClientPortAddress "$ZOOCFG")"
+            port="$(setting secureClientPort "$ZOOCFG")"
+            is_secure=true
+            [ -z "$port" ] || return 0
             echo "Unable to find either secure or unsecure client port in any configs. Terminating."
             exit 1
         fi
@@ -144,22 +151,42 @@ status() {
         port="${client##*:}"
         [ "$client" = "$port" ] || address="${client%:*}"
     fi
+}
+
+srvr_in_plaintext() {
+    exec 2> /dev/null 3<> "/dev/tcp/$address/$port" || exit
+    printf srvr >&3
+    while IFS= read -r -t 10 line <&3; do
+        echo "$line"
+    done
+}
+
+# As in Apache's script, CLIENT_JVMFLAGS names the stores. The request holds no secret, and the
+# certificate need not name localhost.
+srvr_in_tls() {
+    [[ "$address" != *:* ]] || address="[$address]"
+    CLIENT_JVMFLAGS="-Dzookeeper.ssl.hostnameVerification=false $CLIENT_JVMFLAGS" \
+        "$ROOKEEPER" 4lw srvr --tls -Dzookeeper.sasl.client=false --server "$address:$port" 2>&1
+}
+
+status() {
+    find_client_port
     address="${address:-localhost}"
-    echo "Client port found: $port. Client address: $address. Client SSL: false."
-    # Brackets are for those who write a port behind them.
-    address="${address#[}"
-    answer="$(
-        exec 2> /dev/null 3<> "/dev/tcp/${address%]}/$port" || exit
-        printf srvr >&3
-        while IFS= read -r -t 10 line <&3; do
-            echo "$line"
-        done
-    )"
+    echo "Client port found: $port. Client address: $address. Client SSL: $is_secure."
+    address="${address//[][]/}"
+    if $is_secure; then
+        answer="$(srvr_in_tls)"
+    else
+        answer="$(srvr_in_plaintext)"
+    fi
     mode="$(grep '^Mode:' <<< "$answer")"
     if [ -z "$mode" ]; then
         echo "Error contacting service. It is probably not running."
-        if [[ "$answer" = *'not currently serving requests'* ]]; then
+        if [[ "$answer" = *'not currently serving requests'* || "$answer" = *'has no quorum'* ]]; then
             echo "The server is running, but not serving: it has no quorum, or is still loading or syncing. See $log" >&2
+        elif $is_secure; then
+            echo "$answer" >&2
+            echo "TLS needs -Dzookeeper.ssl.trustStore.location and -Dzookeeper.ssl.keyStore.location in CLIENT_JVMFLAGS." >&2
         elif is_running; then
             echo "The server is running as process $pid, but does not answer; it may still be loading. See $log" >&2
         fi

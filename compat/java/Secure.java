@@ -48,7 +48,7 @@ public class Secure {
         ZKClientConfig config = new ZKClientConfig();
         config.setProperty("zookeeper.client.secure", "true");
         config.setProperty("zookeeper.clientCnxnSocket", "org.apache.zookeeper.ClientCnxnSocketNetty");
-        config.setProperty("zookeeper.ssl.protocol", protocol);
+        config.setProperty("zookeeper.ssl.enabledProtocols", protocol);
         config.setProperty("zookeeper.ssl.keyStore.location", name + ".pem");
         config.setProperty("zookeeper.ssl.trustStore.location", "ca.crt");
         config.setProperty("zookeeper.ssl.trustStore.type", "PEM");

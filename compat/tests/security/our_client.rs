@@ -118,7 +118,8 @@ fn tls_works_with_our_server_and_our_certificates() -> Result<()> {
 #[test]
 fn the_printed_lines_secure_a_mixed_ensemble() -> Result<()> {
     let (folder, first) = (tempdir()?, ports::free(2));
-    let lines = check(folder.path(), "", "rookeeper certs --member localhost --client app => 0")?;
+    let lines =
+        check(folder.path(), "", "rookeeper certs --member localhost,127.0.0.1 --client app => 0")?;
     let member = |port: u16| {
         Settings::new(folder.path().join(port.to_string()))
             .line(lines.replace("Port=2281", &format!("Port={port}")))

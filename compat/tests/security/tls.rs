@@ -61,7 +61,7 @@ fn tls_java_client_gets_its_x509_identity() -> Result<()> {
     pki.keytool(&format!("-importcert {store} -file keytool.pem"))?;
     let (server, address) = pki.serve(&format!(
         "ssl.keyStore.location=server.jks ssl.keyStore.password={PASSWORD} \
-         ssl.enabledProtocols=TLSv1.2,TLSv1.3 X509AuthenticationProvider.superUser=CN=root"
+         X509AuthenticationProvider.superUser=CN=root"
     ))?;
     let mut client = java(&javac::compile(&Release::V3_9.class_path(), &["Secure"])?, "Secure");
     client.arg(address.to_string()).current_dir(pki.folder());
@@ -81,7 +81,7 @@ fn tls_each_way_of_lacking_the_certificate_is_refused_and_logged_once() -> Resul
     pki.issue("for-servers", "ca", "extendedKeyUsage=serverAuth")?;
     pki.run(&format!("openssl req {NEW_KEY} -subj /CN=old -keyout old.key -out old.csr"))?;
     pki.sign("old", "ca", "", -1)?;
-    let (server, address) = pki.serve("")?;
+    let (server, address) = pki.serve("ssl.enabledProtocols=TLSv1.3")?;
     // A health probe is no failed handshake.
     drop(TcpStream::connect(address)?);
     let good = "keyStore.location=@good.pem trustStore.location=@ca.crt";
@@ -92,7 +92,7 @@ fn tls_each_way_of_lacking_the_certificate_is_refused_and_logged_once() -> Resul
         (pki.client("below-a-leaf")?, "is not a CA"),
         (pki.client("for-servers")?, "its usage excludes clients"),
         (pki.client("old")?, "it expired"),
-        (pki.load(&format!("{good} protocol=TLSv1.2"))?, "no common protocol"),
+        (pki.load(&format!("{good} enabledProtocols=TLSv1.2"))?, "no common protocol"),
     ];
     for (client, cause) in &refused {
         ensure!(word(client, address, "ruok").is_err(), "admitted although {cause}");
@@ -151,6 +151,43 @@ fn tls_can_be_the_only_port() -> Result<()> {
     let _server = compat::ChildProcess::start(command.current_dir(pki.folder()))?;
     let client = pki.load("trustStore.location=@ca.crt")?;
     wait_until(|| Ok(word(&client, address, "conf").is_ok_and(|it| it.contains("clientPort=-1\n"))))
+}
+
+#[test]
+fn tls_the_status_script_reaches_a_server_with_only_a_secure_port() -> Result<()> {
+    let pki = Pki::new()?;
+    pki.issue("zk1", "ca", "")?;
+    let (_server, address) = pki.serve("ssl.keyStore.location=zk1.pem")?;
+    fs::write(pki.path("tls.cfg"), format!("dataDir=data\nsecureClientPort={}", address.port()))?;
+    let stores =
+        "-Dzookeeper.ssl.keyStore.location=zk1.pem -Dzookeeper.ssl.trustStore.location=ca.crt";
+    for (flags, exit_code, expected) in
+        [(stores, 0, "Client SSL: true.\nMode: standalone\n"), ("", 1, "in CLIENT_JVMFLAGS")]
+    {
+        fs::write(pki.path("java.env"), format!("CLIENT_JVMFLAGS='{flags}'"))?;
+        let mut script = Command::new(compat::workspace::root().join("bin/zkServer.sh"));
+        script.args(["--config", ".", "status", "tls.cfg"]).current_dir(pki.folder());
+        let output = script
+            .env("ROOKEEPER", compat::workspace::binary())
+            .env("ZOO_LOG_DIR", ".")
+            .output()?;
+        let text = String::from_utf8([output.stdout, output.stderr].concat())?;
+        ensure!(output.status.code() == Some(exit_code) && text.contains(expected), "{text}");
+    }
+    Ok(())
+}
+
+#[test]
+fn tls_the_java_3_8_client_connects_with_its_defaults() -> Result<()> {
+    let pki = Pki::new()?;
+    let (server, address) = pki.serve("")?;
+    let options = "client.secure=true clientCnxnSocket=org.apache.zookeeper.ClientCnxnSocketNetty \
+                   ssl.keyStore.location=server.pem ssl.trustStore.location=ca.pem";
+    let options: Vec<_> = options.split(' ').map(|it| format!("-Dzookeeper.{it}")).collect();
+    let mut shell = java(&Release::V3_8.class_path(), "org.apache.zookeeper.ZooKeeperMain");
+    shell.args(["-server", &address.to_string(), "create", "/a"]).current_dir(pki.folder());
+    shell.env("JAVA_TOOL_OPTIONS", options.join(" "));
+    process::run_quiet(&mut shell, Duration::from_secs(90)).with_context(|| server.log())
 }
 
 /// C-060

@@ -38,8 +38,7 @@ fn respawn(server: &mut Server, lines: &str) -> Result<()> {
 #[test]
 fn tls_quorum_of_java_is_migrated_and_back_under_load() -> Result<()> {
     let pki = Pki::new()?;
-    // By default no name is checked between servers, and ensembles rely on that.
-    pki.issue("member", "ca", "")?;
+    pki.issue("member", "ca", LOCALHOST)?;
     let kinds = vec![Kind::Java(Release::V3_9); 3];
     let mut ensemble = Ensemble::start_with(&kinds, pki.folder(), |folder| {
         settings(&pki, folder, "sslQuorum=true")
@@ -119,6 +118,33 @@ fn tls_quorum_refuses_members_without_the_right_certificate() -> Result<()> {
     let [quorum_port, _] = ensemble.peer_addrs(0);
     ensure!(word(&pki.client("misnamed")?, quorum_port, "ruok").is_err());
     wait_for_log(&ensemble.servers[0], "refused on the quorum port: TLS handshake failed").map(drop)
+}
+
+/// C-170
+#[test]
+fn tls_quorum_warns_of_a_misnamed_member_until_verification_is_set() -> Result<()> {
+    let pki = Pki::new()?;
+    pki.issue("member", "ca", LOCALHOST)?;
+    pki.issue("misnamed", "ca", "subjectAltName=DNS:elsewhere.test")?;
+    let mut ensemble = Ensemble::start_with(&vec![Kind::rookeeper(); 3], pki.folder(), |folder| {
+        settings(&pki, folder, "sslQuorum=true")
+    })?;
+    let warning = "admitted a member whose certificate names another host";
+    ensure!(!ensemble.logs().contains(warning));
+    let store = format!("ssl.quorum.keyStore.location={}", pki.path("misnamed.pem").display());
+    respawn(&mut ensemble.servers[2], &store)?;
+    ensemble.wait_for_write(2)?;
+    // At most one warning for each direction.
+    ensure!(wait_for_log(&ensemble.servers[0], warning)? <= 2, "{}", ensemble.logs());
+
+    for member in 0..3 {
+        respawn(&mut ensemble.servers[member], "ssl.quorum.hostnameVerification=true")?;
+    }
+    ensemble.wait_for_write(0)?;
+    wait_for_log(&ensemble.servers[0], "refused: it is for")?;
+    let mode = ensemble.servers[2].four_letter("srvr").unwrap_or_default();
+    ensure!(!mode.contains("Mode: "), "{mode}");
+    Ok(())
 }
 
 /// With TLS 1.3, a member learns of the refusal only after its own handshake has ended.

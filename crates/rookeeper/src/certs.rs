@@ -1,6 +1,6 @@
 //! `rookeeper certs`: certificate authorities, and certificates for members and clients.
 //!
-//! Members and clients have separate CAs. By default servers check no names among themselves, so
+//! Members and clients have separate CAs. By default servers enforce no names among themselves, so
 //! with one CA every client's certificate would also admit it to the quorum ports.
 
 use std::fs::{self, DirBuilder};
@@ -98,12 +98,14 @@ fn create(arguments: &Arguments) -> Result<(), String> {
     };
     let member_ca = open("ca", "member", !arguments.member.is_empty())?;
     let client_ca = open("client-ca", "client", !arguments.client.is_empty())?;
+    let has_address = |hosts: &String| hosts.split(',').any(|host| host.parse::<IpAddr>().is_ok());
+    let has_addresses = member.iter().all(has_address);
     let mut advice = String::new();
     for (hosts, ca) in arguments.member.iter().zip(member_ca.iter().cycle()) {
         let hosts: Vec<_> = hosts.split(',').map(str::to_owned).collect();
         let name = hosts[0].clone();
         let path = dir.join(format!("member-{}.pem", name.replace(['*', ':'], "_")));
-        advice += &member_lines(&name, &path, &dir);
+        advice += &member_lines(&name, &path, &dir, has_addresses);
         files.push(PemFile { path, text: ca.issue(&name, hosts, arguments.days)?, has_key: true });
     }
     for (name, ca) in arguments.client.iter().zip(client_ca.iter().cycle()) {
@@ -165,7 +167,15 @@ fn property(path: &Path) -> String {
     path.to_string_lossy().encode_utf16().map(escape).collect()
 }
 
-fn member_lines(name: &str, store: &Path, dir: &Path) -> String {
+fn member_lines(name: &str, store: &Path, dir: &Path, has_addresses: bool) -> String {
+    // Java 3.9.6 refuses a member whose certificate lacks the address that it connects from.
+    let name_check = match has_addresses {
+        true => "",
+        false => {
+            "# Not every member's certificate has an address to check.
+ssl.quorum.clientHostnameVerification=false\n"
+        }
+    };
     let (store, dir) = (property(store), property(dir));
     format!(
         "# zoo.cfg of {name}. Remove clientPort to serve no plaintext.
@@ -175,7 +185,8 @@ ssl.keyStore.location={store}
 ssl.trustStore.location={dir}/client-ca.pem
 sslQuorum=true
 ssl.quorum.keyStore.location={store}
-ssl.quorum.trustStore.location={dir}/ca.pem\n\n"
+ssl.quorum.trustStore.location={dir}/ca.pem
+{name_check}\n"
     )
 }
 

@@ -2,6 +2,7 @@
 
 mod java_server;
 mod security;
+mod tls_peers;
 
 use std::process::ExitCode;
 

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use x509_parser::asn1_rs::{Any, Class, Tag};
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate, X509Name};
 
-use crate::der::Element;
+use crate::der::{Element, oid_text};
 use crate::verify::names;
 
 /// The attribute types that `X500Principal.getName()` writes as keywords.
@@ -21,6 +21,9 @@ const KEYWORDS: [(&str, &str); 9] = [
     ("0.9.2342.19200300.100.1.1", "UID"),
     ("0.9.2342.19200300.100.1.25", "DC"),
 ];
+
+/// The usages for server-gated cryptography, which Java accepts in place of `serverAuth`.
+const SERVER_GATED: [&str; 2] = ["1.3.6.1.4.1.311.10.3.3", "2.16.840.1.113730.4.1"];
 
 /// The facts about a certificate that operators and name checks need.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,20 +46,21 @@ pub struct CertificateInfo {
     pub allows_server: bool,
     /// Whether the key usages allow a TLS client.
     pub allows_client: bool,
+    /// Whether it limits the names that it may certify.
+    pub has_name_constraints: bool,
 }
 
 impl CertificateInfo {
     /// Parses a DER certificate. Returns `None` if it is malformed.
     pub fn parse(der: &[u8]) -> Option<Self> {
         let certificate = parse(der)?;
-        let common_name = certificate.subject().iter_common_name().last();
-        let common_name = common_name.and_then(|name| decode_string(name.attr_value()));
         let mut info = Self {
             subject: name_text(certificate.subject().as_raw())?,
             issuer: name_text(certificate.issuer().as_raw())?,
             not_before: certificate.validity().not_before.timestamp(),
             not_after: certificate.validity().not_after.timestamp(),
-            common_name,
+            common_name: common_name(&certificate),
+            has_name_constraints: !matches!(certificate.name_constraints(), Ok(None)),
             dns_names: Vec::new(),
             addresses: Vec::new(),
             allows_server: allows(&certificate, Side::Server),
@@ -122,13 +126,43 @@ fn allows(certificate: &X509Certificate<'_>, side: Side) -> bool {
     netscape
         && basic.is_none_or(|usage| usage.value.digital_signature())
         && extended.is_none_or(|usage| {
-            usage.value.any || pick(usage.value.server_auth, usage.value.client_auth)
+            let is_gated =
+                usage.value.other.iter().any(|oid| SERVER_GATED.contains(&&*oid_text(oid)));
+            usage.value.any || pick(usage.value.server_auth || is_gated, usage.value.client_auth)
         })
 }
 
-/// A form in which names that differ only in case or string type are equal.
+/// The most specific common name of the subject.
+pub(crate) fn common_name(certificate: &X509Certificate<'_>) -> Option<String> {
+    decode_string(certificate.subject().iter_common_name().last()?.attr_value())
+}
+
+pub(crate) fn is_self_issued(certificate: &X509Certificate<'_>) -> bool {
+    canonical_name(certificate.subject()) == canonical_name(certificate.issuer())
+}
+
+/// A form in which names that differ only in case, spacing or string type are equal.
 pub(crate) fn canonical_name(name: &X509Name<'_>) -> String {
-    name_text(name.as_raw()).map_or_else(|| hex(name.as_raw()), |text| text.to_lowercase())
+    canonical_parts(name.as_raw()).map_or_else(|| hex(name.as_raw()), |parts| parts.join(","))
+}
+
+/// The parts of a DER name in the form of [`canonical_name`], the most general one first.
+pub(crate) fn canonical_parts(der: &[u8]) -> Option<Vec<String>> {
+    let attribute_text = |attribute: Element<'_>| {
+        let (oid, value) = attribute.typed_value()?;
+        let Some(text) = decode_string(&value.decode()?) else {
+            return Some(format!("{oid}=#{}", hex(value.raw)));
+        };
+        let words: Vec<_> = text.split_whitespace().collect();
+        Some(format!("{oid}={}", escape(&words.join(" ").to_lowercase())))
+    };
+    let part_text = |part: Element<'_>| {
+        let attributes = part.fields()?.into_iter().map(attribute_text);
+        let mut attributes = attributes.collect::<Option<Vec<_>>>()?;
+        attributes.sort();
+        Some(attributes.join("+"))
+    };
+    Element::parse(der)?.fields()?.into_iter().map(part_text).collect()
 }
 
 /// Writes a DER name as `X500Principal.getName()` does.

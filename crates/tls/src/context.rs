@@ -15,9 +15,10 @@ use rustls::{ClientConfig, ClientConnection, ServerConfig, ServerConnection};
 use rustls::{SignatureScheme, SupportedCipherSuite};
 
 use crate::certificate::{Side, name_text};
+use crate::p521::P521;
 use crate::store::{self, Identity};
 use crate::verify::Verifier;
-use crate::verify::names::{NameCheck, parse_address};
+use crate::verify::names::NameCheck;
 use crate::verify::path::TrustStore;
 use crate::verify::revocation::RevocationChecker;
 use crate::{CertificateInfo, ClientAuth, Error, Password, Purpose, Settings, StoreFile};
@@ -60,8 +61,9 @@ impl Context {
             Reloadable::load(format!("{prefix}trustStore"), trust_store, |bytes, password| {
                 TrustStore::new(store::parse_trusted(bytes, password)?)
             })?;
-        let provider =
+        let mut provider =
             CryptoProvider { cipher_suites: settings.suites.clone(), ..default_provider() };
+        provider.kx_groups.push(&P521);
         let revocation =
             (settings.crl || settings.ocsp).then(|| RevocationChecker::new(settings.ocsp));
         Ok(Self {
@@ -109,22 +111,19 @@ impl Context {
         result
     }
 
-    /// Whether a handshake can wait for DNS, a CRL or an OCSP responder, for up to 8 seconds. If
+    /// Whether a handshake can wait for DNS, a CRL or an OCSP responder, for several seconds. If
     /// so, call `process_new_packets` on a thread that may block until the handshake is done.
     pub fn may_block(&self) -> bool {
         let settings = &self.settings;
-        self.revocation.is_some() || (settings.allow_reverse_dns && settings.checks_server_name())
+        let checks_names = settings.checks_server_name() || settings.checks_client_name();
+        self.revocation.is_some() || (settings.allow_reverse_dns && checks_names)
     }
 
     /// Starts the server side of a connection from `peer`.
     pub fn accept(&self, peer: IpAddr) -> Result<ServerConnection, rustls::Error> {
         let settings = &self.settings;
-        let allow_reverse_dns = settings.allow_reverse_dns;
-        // Java's client port compares with 127.0.0.1, or fails every handshake (C-064).
-        let name_check = match settings.checks_client_name() {
-            true => NameCheck::ZooKeeper { address: peer, dialed: None, allow_reverse_dns },
-            false => NameCheck::Off,
-        };
+        let name_check =
+            settings.checks_client_name().then(|| NameCheck::of_client(settings, peer));
         let builder = ServerConfig::builder_with_provider(self.provider.clone())
             .with_protocol_versions(&settings.versions())?;
         let builder = match settings.client_auth {
@@ -150,15 +149,9 @@ impl Context {
         address: IpAddr,
     ) -> Result<(Arc<ClientConfig>, ServerName<'static>), rustls::Error> {
         let settings = &self.settings;
-        let name_check = match (settings.checks_server_name(), settings.fips_mode) {
-            (false, _) => NameCheck::Off,
-            (true, true) => NameCheck::Https(host.into()),
-            (true, false) => NameCheck::ZooKeeper {
-                address,
-                dialed: parse_address(host).is_none().then(|| host.into()),
-                allow_reverse_dns: settings.allow_reverse_dns,
-            },
-        };
+        let name_check = settings
+            .checks_server_name()
+            .then(|| NameCheck::of_server(settings, host, Some(address)));
         let mut config = ClientConfig::builder_with_provider(self.provider.clone())
             .with_protocol_versions(&settings.versions())?
             .dangerous()
@@ -170,7 +163,7 @@ impl Context {
         Ok((Arc::new(config), name.unwrap_or_else(|| address.into())))
     }
 
-    fn verifier(&self, name_check: NameCheck) -> Arc<Verifier> {
+    fn verifier(&self, name_check: Option<NameCheck>) -> Arc<Verifier> {
         Arc::new(Verifier {
             trust: self.trust.current(),
             name_check,

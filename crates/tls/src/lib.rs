@@ -6,7 +6,7 @@
 //!
 //! Invariants: no password or key appears in an error or in `Debug` output. Sessions are never
 //! resumed, so every connection is checked against the current trust store. Only
-//! [`Context::load`], [`Context::reload`] and the handshakes of a context that
+//! [`Context::load`], [`Context::reload`], name checks and the handshakes of a context that
 //! [may block](Context::may_block) do I/O.
 
 mod certificate;
@@ -14,6 +14,7 @@ mod context;
 mod der;
 mod error;
 pub mod fuzz;
+mod p521;
 mod settings;
 mod store;
 #[cfg(test)]
@@ -24,7 +25,8 @@ pub use certificate::{CertificateInfo, peer_subject};
 pub use context::Context;
 pub use error::{Error, describe};
 pub use rustls;
-pub use settings::{ClientAuth, Password, Purpose, Settings, StoreFile};
+pub use settings::{ClientAuth, NamePolicy, Password, Purpose, Settings, StoreFile};
+pub use verify::names::{NameCheck, resolve_host};
 
 /// The first byte of a TLS connection. Port unification treats any other as plaintext.
 pub const HANDSHAKE_RECORD: u8 = 0x16;

@@ -10,32 +10,22 @@ use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
 use crate::Error;
 
-/// The suites by IANA name, each with whether Java enables it by default.
-static SUITES: [(&str, &SupportedCipherSuite, bool); 9] = [
-    ("TLS_AES_128_GCM_SHA256", &suite::TLS13_AES_128_GCM_SHA256, true),
-    ("TLS_AES_256_GCM_SHA384", &suite::TLS13_AES_256_GCM_SHA384, true),
-    ("TLS_CHACHA20_POLY1305_SHA256", &suite::TLS13_CHACHA20_POLY1305_SHA256, true),
-    (
-        "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
-        &suite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
-        true,
-    ),
-    ("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", &suite::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, true),
-    (
-        "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
-        &suite::TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
-        true,
-    ),
-    ("TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", &suite::TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384, true),
+/// The suites by IANA name. As in Java, all are enabled by default.
+static SUITES: [(&str, &SupportedCipherSuite); 9] = [
+    ("TLS_AES_128_GCM_SHA256", &suite::TLS13_AES_128_GCM_SHA256),
+    ("TLS_AES_256_GCM_SHA384", &suite::TLS13_AES_256_GCM_SHA384),
+    ("TLS_CHACHA20_POLY1305_SHA256", &suite::TLS13_CHACHA20_POLY1305_SHA256),
+    ("TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", &suite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256),
+    ("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", &suite::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256),
+    ("TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", &suite::TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384),
+    ("TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", &suite::TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384),
     (
         "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
         &suite::TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
-        false,
     ),
     (
         "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
         &suite::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
-        false,
     ),
 ];
 
@@ -73,6 +63,17 @@ pub enum ClientAuth {
     Want,
     /// A trusted certificate is required.
     Need,
+}
+
+/// What happens to a peer whose certificate names another host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NamePolicy {
+    /// It is admitted.
+    Ignore,
+    /// It is admitted, and the caller should log a warning.
+    Warn,
+    /// It is refused.
+    Enforce,
 }
 
 /// The password of a store. `Debug` does not show it.
@@ -114,10 +115,10 @@ pub struct Settings {
     pub trust_store: Option<StoreFile>,
     /// Whether the accepting side asks for a certificate.
     pub client_auth: ClientAuth,
-    /// `hostnameVerification`: whether any name is checked.
-    pub hostname_verification: bool,
-    /// `clientHostnameVerification`: whether the accepting side checks names too.
-    pub client_hostname_verification: bool,
+    /// The dialing side's check, from `hostnameVerification`.
+    pub server_names: NamePolicy,
+    /// The accepting side's check, which also needs `clientHostnameVerification`.
+    pub client_names: NamePolicy,
     /// Whether a name check may fall back on the PTR record of the peer's address.
     pub allow_reverse_dns: bool,
     /// `fips-mode`. As in Java, it selects the name rule; it does not select FIPS cryptography.
@@ -148,22 +149,14 @@ impl Settings {
         }
         let is_quorum = purpose == Purpose::Quorum;
         let fips_mode = parse_flag("fips-mode", property("fips-mode"), true)?;
-        let name_checks = ["hostnameVerification", "clientHostnameVerification"];
-        for name in name_checks.into_iter().filter(|_| is_quorum && fips_mode) {
-            if parser.flag(name, false)? {
-                parser.notices.push(format!(
-                    "ssl.quorum.{name} has no effect while fips-mode is true, as in Java; \
-                     set fips-mode=false to check the names of servers"
-                ));
-            }
-        }
+        let (server_names, client_names) = parser.name_policies(fips_mode)?;
         let settings = Self {
             purpose,
             key_store: parser.store("keyStore")?,
             trust_store: parser.store("trustStore")?,
             client_auth: parser.client_auth()?,
-            hostname_verification: parser.flag("hostnameVerification", true)?,
-            client_hostname_verification: parser.flag("clientHostnameVerification", is_quorum)?,
+            server_names,
+            client_names,
             allow_reverse_dns: parser.flag("allowReverseDnsLookup", is_quorum)?,
             fips_mode,
             crl: parser.flag("crl", false)?,
@@ -199,16 +192,16 @@ impl Settings {
 
     /// Whether the dialing side checks the server's name.
     pub fn checks_server_name(&self) -> bool {
-        self.hostname_verification && !(self.purpose == Purpose::Quorum && self.fips_mode)
+        self.server_names == NamePolicy::Enforce
     }
 
     /// Whether the accepting side checks the name in a client's certificate.
     pub fn checks_client_name(&self) -> bool {
-        self.checks_server_name() && self.client_hostname_verification
+        self.client_names == NamePolicy::Enforce
     }
 
     /// The protocol versions that have an enabled suite.
-    pub(crate) fn versions(&self) -> Vec<&'static SupportedProtocolVersion> {
+    pub fn versions(&self) -> Vec<&'static SupportedProtocolVersion> {
         let is_used = |version: &_| self.suites.iter().any(|suite| suite.version() == *version);
         [&TLS13, &TLS12].into_iter().filter(is_used).collect()
     }
@@ -242,6 +235,24 @@ impl Parser<'_> {
 
     fn flag(&self, name: &str, default: bool) -> Result<bool, Error> {
         parse_flag(&self.key(name), self.get(name), default)
+    }
+
+    /// Returns the policies of the dialing and the accepting side.
+    fn name_policies(&self, fips_mode: bool) -> Result<(NamePolicy, NamePolicy), Error> {
+        let (any, clients) = ("hostnameVerification", "clientHostnameVerification");
+        let is_quorum = self.purpose == Purpose::Quorum;
+        let checks_servers = self.flag(any, true)?;
+        let checks_clients = self.flag(clients, is_quorum)? && checks_servers;
+        // Before 3.9.6, members checked no names in FIPS mode. Enforcing a mere default could cost
+        // such an ensemble its quorum (C-170).
+        let is_default = is_quorum && fips_mode && self.get(any).is_none();
+        let policy = |is_on, is_default| match (is_on, is_default) {
+            (false, _) => NamePolicy::Ignore,
+            (true, true) => NamePolicy::Warn,
+            (true, false) => NamePolicy::Enforce,
+        };
+        let for_clients = policy(checks_clients, is_default && self.get(clients).is_none());
+        Ok((policy(checks_servers, is_default), for_clients))
     }
 
     fn store(&self, store: &str) -> Result<Option<StoreFile>, Error> {
@@ -282,11 +293,12 @@ impl Parser<'_> {
         let protocol = self.get("protocol");
         let (key, list) = match (self.get("enabledProtocols"), protocol.as_deref(), self.purpose) {
             (Some(list), _, _) => ("enabledProtocols", list),
-            (None, None, Purpose::ClientPort) => return Ok(vec![&TLS13]),
-            // A client offers both, so that it also reaches servers with only 1.2 (C-066).
-            (None, None | Some("TLS"), _) | (None, Some("TLSv1.3"), Purpose::Quorum) => {
+            (None, None | Some("TLS"), _)
+            | (None, Some("TLSv1.3"), Purpose::Quorum)
+            | (None, Some("TLSv1.2"), Purpose::Client | Purpose::ClientPort) => {
                 return Ok(vec![&TLS13, &TLS12]);
             }
+            // `ssl.protocol=TLSv1.3` excludes 1.2, as it does in Java before 3.9.6 (C-066).
             (None, Some(protocol), _) => ("protocol", protocol.to_owned()),
         };
         let versions = self.select(key, &list, |name| match name {
@@ -306,7 +318,7 @@ impl Parser<'_> {
             Some(list) => self.select("ciphersuites", &list, |name| {
                 SUITES.iter().find(|suite| suite.0 == name).map(|suite| *suite.1)
             }),
-            None => SUITES.iter().filter(|suite| suite.2).map(|suite| *suite.1).collect(),
+            None => SUITES.iter().map(|suite| *suite.1).collect(),
         };
         suites.retain(|suite| versions.contains(&suite.version()));
         if suites.is_empty() {

@@ -114,7 +114,7 @@ fn chains_and_directly_trusted_certificates_are_accepted() {
     let middle = Party::new("middle", Some(&root), as_ca);
     let app = Party::new("app", Some(&middle), |_| {});
     let twin = Party::new("root", None, as_ca);
-    for extra in ["", "ssl.protocol=TLSv1.2"] {
+    for extra in ["", "ssl.enabledProtocols=TLSv1.2"] {
         let trusted = format!("{}{}", root.chain, twin.chain);
         assert_eq!(admit(Some(&app), &trusted, extra), Ok(Some("CN=app".into())));
     }
@@ -227,6 +227,42 @@ fn names_are_written_as_java_writes_them() {
     assert_eq!(text(&[(cn, Tag::BmpString, b"\0a\0\xfc")]), "CN=aü");
     assert_eq!(text(&[(5, Tag::PrintableString, b"42")]), "2.5.4.5=#13023432");
     assert_eq!(text(&[(cn, Tag::Integer, b"\x01")]), "CN=#020101");
+}
+
+/// C-066
+#[test]
+fn the_client_port_takes_both_versions_unless_it_is_restricted() {
+    let (old, new) = (&rustls::version::TLS12, &rustls::version::TLS13);
+    for (line, versions) in [
+        ("", &[new, old][..]),
+        ("ssl.protocol=TLSv1.2", &[new, old]),
+        ("ssl.protocol=TLSv1.3", &[new]),
+        ("ssl.ciphersuites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", &[old]),
+    ] {
+        let lines = format!("ssl.keyStore.location=a ssl.clientAuth=none {line}");
+        assert_eq!(parse(Purpose::ClientPort, &lines).unwrap().versions(), versions, "{line}");
+    }
+}
+
+/// C-172. Java's verdicts depend on the update of the JDK, so the differential test omits these.
+#[test]
+fn wildcards_do_not_escape_name_constraints() {
+    let root = Party::new("root", None, as_ca);
+    let confined = Party::new("middle", Some(&root), |params| {
+        as_ca(params);
+        params.name_constraints = Some(NameConstraints {
+            permitted_subtrees: vec![GeneralSubtree::DnsName(".a.test".into())],
+            excluded_subtrees: vec![GeneralSubtree::DnsName("x.a.test".into())],
+        });
+    });
+    let check = |name| {
+        let app = Party::new(name, Some(&confined), |params| params.subject_alt_names.clear());
+        admit(Some(&app), &root.chain, "")
+    };
+    check("*.y.a.test").unwrap();
+    for name in ["*.b.test", "*.a.test", "zk.*.a.test", "*a.test", "a.test"] {
+        assert_refused(check(name), "outside the name constraints");
+    }
 }
 
 /// C-060, C-062

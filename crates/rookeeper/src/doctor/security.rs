@@ -5,6 +5,8 @@
 use server::config::{Ensemble, ServerConfig};
 use tls::{CertificateInfo, Context, Purpose, Settings};
 
+use super::tls_peers;
+
 const DAY_SECS: i64 = 86_400;
 
 /// A certificate that expires within so many days gets a warning.
@@ -82,13 +84,8 @@ impl SecurityReport {
                 &format!("a member with this trust store refuses this one: {cause}"),
             );
         }
-        for host in hosts.iter().filter(|host| !matches!(**host, "0.0.0.0" | "0:0:0:0:0:0:0:0")) {
-            if (!is_quorum || settings.checks_server_name())
-                && !leaves.iter().any(|leaf| leaf.matches_host(host))
-            {
-                let text = format!("no certificate names {host}, so peers that check it may fail");
-                self.add(false, &text);
-            }
+        for (is_error, text) in tls_peers::predict(&context, hosts) {
+            self.add(is_error, &text);
         }
     }
 

@@ -24,6 +24,9 @@ fn certs_keeps_keys_private_and_never_overwrites() {
     for arguments in ["", "--client ../x", "--member a,", "--member a/b", "--client a --days 0"] {
         workspace.run(&format!("rookeeper certs {arguments}"), 2);
     }
+    let without_address = workspace.stdout("rookeeper certs --member zk3");
+    let line = "\nssl.quorum.clientHostnameVerification=false\n";
+    assert!(without_address.contains(line) && !lines.contains(line), "{without_address}");
     workspace.expect("rookeeper certs --client ca", 2, "choose another name");
 }
 
@@ -80,6 +83,35 @@ fn doctor_checks_stores_expiry_and_names() {
                   | grep -i quorum | sed s,other/ca,certs/ca, >> zoo.cfg; rookeeper doctor zoo.cfg";
     let report = workspace.stdout(quorum);
     assert!(report.contains("a member with this trust store refuses this one"), "{report}");
+}
+
+/// C-170
+#[test]
+fn doctor_predicts_the_name_checks_of_members() {
+    let workspace = Workspace::without_server();
+    let [port, quorum, election] = [(); 3].map(|()| compat::ports::free(1));
+    workspace
+        .stdout("mkdir data; echo 1 > data/myid; rookeeper certs --member 127.0.0.1 --member zk9");
+    for (name, line, exit_code, message) in [
+        ("127.0.0.1", "hostnameVerification=true", 0, "days left\n\n"),
+        ("127.0.0.1", "enabledProtocols=TLSv1.3", 0, "TLS 1.2 is off"),
+        ("zk9", "hostnameVerification=true", 1, "error: connections to this member are refused"),
+        ("zk9", "hostnameVerification=false", 0, "days left\n\n"),
+        ("zk9", "clientHostnameVerification=true", 0, "from this member may be refused"),
+        ("zk9", "clientAuth=need", 0, "are admitted with a warning"),
+    ] {
+        workspace.write(
+            "zoo.cfg",
+            format!(
+                "dataDir=data\nclientPort={port}\nclientPortAddress=127.0.0.1\ninitLimit=5\nsyncLimit=2\n\
+                 server.1=127.0.0.1:{quorum}:{election}\nserver.2=127.0.0.2:{quorum}:{election}\n\
+                 sslQuorum=true\nssl.quorum.keyStore.location=certs/member-{name}.pem\n\
+                 ssl.quorum.trustStore.location=certs/ca.pem\nssl.quorum.{line}\n"
+            ),
+        );
+        let report = workspace.run("rookeeper doctor zoo.cfg", exit_code).stdout;
+        assert!(report.contains(message), "no {message:?} in\n{report}");
+    }
 }
 
 #[test]

@@ -249,7 +249,7 @@ pub const TOPICS: &[(&str, &[Key])] = &[
         file("portUnification", Bool, member("boolean", "`false`", "Accept both TLS and plaintext on those ports, for a [rolling switch](../operations/tls.md#between-servers).")),
         file("sslQuorumReloadCertFiles", Bool, member("boolean", "`true`", "Reload the stores of those ports when they change.")),
         property("ssl.*", any("various", "none", "Stores, protocols and checks: `ssl.NAME` for clients, `ssl.quorum.NAME` between servers. [TLS](../operations/tls.md#settings) lists the names.")),
-        property("fips-mode", any("boolean", "`true`", "If true, names in certificates are not checked between servers, as in Java. It does not select FIPS cryptography.")),
+        property("fips-mode", any("boolean", "`true`", "Selects the [rule for names](../operations/tls.md#names) in certificates, as in Java. It does not select FIPS cryptography.")),
         property("X509AuthenticationProvider.superUser", any("subject", "none", "Certificate subject of the superuser, who passes every ACL check.")),
         property("netty.server.outstandingHandshake.limit", any("handshakes", "`1000`", "Limit on TLS handshakes with clients in progress. Further connections are closed.")),
     ]),

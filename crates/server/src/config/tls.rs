@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use tls::{ClientAuth, Purpose};
+use tls::{ClientAuth, NamePolicy, Purpose};
 
 use super::error::ConfigError;
 use super::http::{Admin, Scheme};
@@ -139,7 +139,8 @@ impl Reader<'_> {
     fn admin_tls(&mut self, admin: &Admin) -> Result<tls::Settings, ConfigError> {
         let client_auth = if admin.needs_client_auth { ClientAuth::Need } else { ClientAuth::None };
         let settings = self.parse(Purpose::Quorum)?;
-        Ok(tls::Settings { client_auth, hostname_verification: false, ..settings })
+        let (server_names, client_names) = (NamePolicy::Ignore, NamePolicy::Ignore);
+        Ok(tls::Settings { client_auth, server_names, client_names, ..settings })
     }
 
     fn get(&self, key: &str) -> Option<String> {

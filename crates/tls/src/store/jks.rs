@@ -4,7 +4,8 @@ use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY, SHA1_OUTPUT_LEN};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::{KeyEntry, WRONG_PASSWORD, pem};
+use super::{KeyEntry, WRONG_PASSWORD};
+use crate::der::Element;
 
 const KEY_ENTRY: u32 = 1;
 const CERTIFICATE_ENTRY: u32 = 2;
@@ -30,7 +31,7 @@ pub(super) fn parse(bytes: &[u8], password: &str) -> Result<Entries, String> {
 pub(crate) fn parse_entries(body: &[u8], password: &[u8]) -> Option<Entries> {
     let mut reader = Reader(body);
     let (_magic, version, count) = (reader.int()?, reader.int()?, reader.int()?);
-    if version != 2 {
+    if !matches!(version, 1 | 2) {
         return None;
     }
     let mut entries = Entries::default();
@@ -39,7 +40,7 @@ pub(crate) fn parse_entries(body: &[u8], password: &[u8]) -> Option<Entries> {
         match tag {
             KEY_ENTRY => {
                 let protected = reader.bytes()?;
-                let chain = (0..reader.int()?).map(|_| reader.certificate());
+                let chain = (0..reader.int()?).map(|_| reader.certificate(version));
                 let chain = chain.collect::<Option<Vec<_>>>()?;
                 let key = decrypt_key(protected, password).ok_or_else(|| {
                     "the key's password differs from the store's; \
@@ -48,7 +49,7 @@ pub(crate) fn parse_entries(body: &[u8], password: &[u8]) -> Option<Entries> {
                 });
                 entries.keys.push(key.map(|key| KeyEntry { key, chain }));
             }
-            CERTIFICATE_ENTRY => entries.trusted.push(reader.certificate()?),
+            CERTIFICATE_ENTRY => entries.trusted.push(reader.certificate(version)?),
             _ => return None,
         }
     }
@@ -56,8 +57,9 @@ pub(crate) fn parse_entries(body: &[u8], password: &[u8]) -> Option<Entries> {
 }
 
 fn decrypt_key(protected: &[u8], password: &[u8]) -> Option<PrivateKeyDer<'static>> {
-    let info = pem::EncryptedKey::parse(protected).filter(|info| info.oid == KEY_PROTECTOR)?;
-    let (salt, rest) = info.data.split_first_chunk::<SHA1_OUTPUT_LEN>()?;
+    let [algorithm, data] = Element::parse(protected)?.fields()?[..] else { return None };
+    algorithm.first_oid().filter(|oid| oid == KEY_PROTECTOR)?;
+    let (salt, rest) = data.content.split_first_chunk::<SHA1_OUTPUT_LEN>()?;
     let (encrypted, sum) = rest.split_last_chunk::<SHA1_OUTPUT_LEN>()?;
     let mut block = salt.to_vec();
     let mut key = Vec::with_capacity(encrypted.len());
@@ -98,8 +100,12 @@ impl<'a> Reader<'a> {
         self.take(length)
     }
 
-    fn certificate(&mut self) -> Option<CertificateDer<'static>> {
-        self.text().filter(|kind| kind == b"X.509")?;
+    fn certificate(&mut self, version: u32) -> Option<CertificateDer<'static>> {
+        if version > 1 {
+            // Java knows the type by both names, and cert-manager writes the second.
+            self.text()
+                .filter(|kind| matches!(&kind.to_ascii_uppercase()[..], b"X.509" | b"X509"))?;
+        }
         Some(self.bytes()?.to_vec().into())
     }
 }

@@ -2,8 +2,9 @@
 //! the `type` property says (C-061).
 
 pub(crate) mod jks;
+pub(crate) mod password;
 pub(crate) mod pem;
-mod pkcs12;
+pub(crate) mod pkcs12;
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -15,10 +16,12 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use x509_parser::prelude::{FromDer, SubjectPublicKeyInfo};
 
+use self::password::Secret;
 use crate::certificate::{self, CertificateInfo};
+use crate::error::SUPPORTED_KEYS;
 
 /// The size limit of a store, a password file or a CRL.
-pub(crate) const FILE_BYTES_MAX: u64 = 16 << 20;
+pub(crate) const FILE_BYTES_MAX: usize = 16 << 20;
 
 /// The limit on certificates in a chain, as `jdk.tls.maxCertificateChainLength`.
 pub(crate) const CHAIN_MAX: usize = 10;
@@ -45,7 +48,7 @@ pub(crate) fn read_file(path: &Path) -> io::Result<Vec<u8>> {
         return Err(io::Error::other("not a regular file"));
     }
     let mut bytes = Vec::new();
-    if File::open(path)?.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > FILE_BYTES_MAX {
+    if File::open(path)?.take(FILE_BYTES_MAX as u64 + 1).read_to_end(&mut bytes)? > FILE_BYTES_MAX {
         return Err(io::Error::other("larger than 16 MiB"));
     }
     Ok(bytes)
@@ -73,8 +76,8 @@ fn detect_format(bytes: &[u8]) -> Result<Format, String> {
 pub(crate) fn parse_identities(bytes: &[u8], password: &str) -> Result<Vec<Identity>, String> {
     let entries = match detect_format(bytes)? {
         Format::Jks => jks::parse(bytes, password)?.keys,
-        Format::Pkcs12 => pkcs12::parse_keys(bytes, password)?,
-        Format::Pem => vec![pem::parse_key(bytes, password)],
+        Format::Pkcs12 => pkcs12::parse_keys(bytes, &Secret::new(password))?,
+        Format::Pem => vec![pem::parse_key(bytes, &Secret::new(password))],
     };
     let mut problem = "it has no private key; name the key store, not the trust store".to_owned();
     let mut identities = Vec::new();
@@ -87,16 +90,14 @@ pub(crate) fn parse_identities(bytes: &[u8], password: &str) -> Result<Vec<Ident
     if identities.is_empty() { Err(problem) } else { Ok(identities) }
 }
 
-fn load_identity(entry: KeyEntry) -> Result<Identity, String> {
+pub(crate) fn load_identity(entry: KeyEntry) -> Result<Identity, String> {
     let malformed = "a certificate of the key is missing or malformed; add the key's chain";
     let chain: Option<Vec<_>> = entry.chain.iter().map(|der| CertificateInfo::parse(der)).collect();
     let chain = chain.ok_or(malformed)?;
     let leaf = entry.chain.first().and_then(|der| certificate::parse(der)).ok_or(malformed)?;
     // C-062
-    let key = any_supported_type(&entry.key).map_err(|_| {
-        "the key's type or size is not supported; \
-         use RSA with 2048 to 8192 bits, EC on P-256, P-384 or P-521, or Ed25519"
-    })?;
+    let key = any_supported_type(&entry.key)
+        .map_err(|_| format!("the key's type or size is not supported; use {SUPPORTED_KEYS}"))?;
     let is_pair = key.public_key().is_some_and(|public| {
         SubjectPublicKeyInfo::from_der(&public).is_ok_and(|(_, public)| {
             public.subject_public_key.data == leaf.public_key().subject_public_key.data
@@ -115,7 +116,7 @@ pub(crate) fn parse_trusted(
 ) -> Result<Vec<CertificateDer<'static>>, String> {
     let trusted = match detect_format(bytes)? {
         Format::Jks => jks::parse(bytes, password)?.trusted,
-        Format::Pkcs12 => pkcs12::parse_trusted(bytes, password)?,
+        Format::Pkcs12 => pkcs12::parse_trusted(bytes, &Secret::new(password))?,
         Format::Pem => pem::parse_certificates(bytes)?,
     };
     if trusted.is_empty() {

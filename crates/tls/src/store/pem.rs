@@ -1,35 +1,28 @@
-//! PEM stores, and the password-based encryption of PKCS#8 keys.
+//! PEM stores.
 
-use cbc::cipher::block_padding::Pkcs7;
-use cbc::cipher::{BlockModeDecrypt, KeyIvInit};
-use md5::{Digest, Md5};
-use pkcs5::pbes2::Kdf;
-use pkcs12::kdf::{Pkcs12KeyType, derive_key_utf8};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use x509_parser::pem::Pem;
 
+use super::password::{Secret, Unreadable};
 use super::{KeyEntry, WRONG_PASSWORD};
 use crate::der::Element;
 
-const PBE_SHA1_3DES: &str = "1.2.840.113549.1.12.1.3";
-const PBE_MD5_DES: &str = "1.2.840.113549.1.5.3";
-const PBES2: &str = "1.2.840.113549.1.5.13";
-
-/// Bounds the time that a damaged iteration count can take.
-const ITERATIONS_MAX: u32 = 1_000_000;
+/// The headers of a key with OpenSSL's traditional encryption.
+const ENCRYPTION_HEADERS: [&str; 2] = ["Proc-Type: 4,ENCRYPTED", "DEK-Info:"];
 
 const UNSUPPORTED: &str =
-    "the key's encryption is not supported; encrypt it again with openssl pkcs8 -topk8";
+    "the key's encryption is weak or not supported; encrypt it again with openssl pkcs8 -topk8";
 
 fn parse_blocks(bytes: &[u8]) -> Result<Vec<Pem>, String> {
     // Java finds blocks after a byte order mark and in indented text.
     let text = String::from_utf8_lossy(bytes).replace('\u{feff}', "");
     // `cat` joins two blocks on one line if the first file has no final newline.
     let text = text.replace("----------BEGIN ", "-----\n-----BEGIN ");
-    let text = text.lines().map(str::trim).collect::<Vec<_>>().join("\n");
-    if text.contains("Proc-Type: 4,ENCRYPTED") {
-        return Err(UNSUPPORTED.into());
-    }
+    // Java needs no line break between the markers and the content.
+    let text = text.replace("----- ", "-----\n").replace("-----END ", "\n-----END ");
+    let is_header = |line: &str| ENCRYPTION_HEADERS.iter().any(|name| line.starts_with(name));
+    let lines = text.split(['\r', '\n']).map(str::trim).filter(|line| !is_header(line));
+    let text = lines.collect::<Vec<_>>().join("\n");
     let blocks: Result<Vec<_>, _> = Pem::iter_from_buffer(text.as_bytes()).collect();
     match blocks {
         Ok(blocks) if !blocks.is_empty() => Ok(blocks),
@@ -40,7 +33,9 @@ fn parse_blocks(bytes: &[u8]) -> Result<Vec<Pem>, String> {
 
 fn certificates(blocks: &[Pem]) -> Vec<CertificateDer<'static>> {
     let blocks = blocks.iter().filter(|block| block.label.ends_with("CERTIFICATE"));
-    blocks.map(|block| block.contents.clone().into()).collect()
+    // `openssl x509 -trustout` appends trust settings, which Java ignores.
+    let strip = |der: &[u8]| Element::first(der).map_or(der, |first| first.raw).to_vec();
+    blocks.map(|block| strip(&block.contents).into()).collect()
 }
 
 pub(crate) fn parse_certificates(bytes: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
@@ -48,7 +43,10 @@ pub(crate) fn parse_certificates(bytes: &[u8]) -> Result<Vec<CertificateDer<'sta
 }
 
 /// Reads the first key and all certificates. More kinds of key work than in Java (C-061).
-pub(super) fn parse_key(bytes: &[u8], password: &str) -> Result<KeyEntry, String> {
+pub(crate) fn parse_key(bytes: &[u8], secret: &Secret<'_>) -> Result<KeyEntry, String> {
+    if String::from_utf8_lossy(bytes).contains(ENCRYPTION_HEADERS[0]) {
+        return Err(UNSUPPORTED.into());
+    }
     let blocks = parse_blocks(bytes)?;
     let block = blocks.iter().find(|block| block.label.ends_with("PRIVATE KEY"));
     let block = block.ok_or("it has no private key; put the key and its chain in one file")?;
@@ -57,77 +55,13 @@ pub(super) fn parse_key(bytes: &[u8], password: &str) -> Result<KeyEntry, String
         "RSA PRIVATE KEY" => PrivateKeyDer::Pkcs1(der.into()),
         "EC PRIVATE KEY" => PrivateKeyDer::Sec1(der.into()),
         "ENCRYPTED PRIVATE KEY" => {
-            let encrypted = EncryptedKey::parse(&der).ok_or(UNSUPPORTED)?;
-            PrivateKeyDer::Pkcs8(encrypted.decrypt(password)?.into())
+            match secret.decrypt_key(Element::parse_ber(&der).ok_or(UNSUPPORTED)?) {
+                Ok(key) => PrivateKeyDer::Pkcs8(key.into()),
+                Err(Unreadable::WrongPassword) => return Err(WRONG_PASSWORD.into()),
+                Err(_) => return Err(UNSUPPORTED.into()),
+            }
         }
         _ => PrivateKeyDer::Pkcs8(der.into()),
     };
     Ok(KeyEntry { key, chain: certificates(&blocks) })
-}
-
-/// PKCS#8's `EncryptedPrivateKeyInfo`.
-pub(crate) struct EncryptedKey<'a> {
-    pub(super) oid: String,
-    algorithm: Element<'a>,
-    parameters: Option<Element<'a>>,
-    pub(super) data: &'a [u8],
-}
-
-impl<'a> EncryptedKey<'a> {
-    pub(crate) fn parse(der: &'a [u8]) -> Option<Self> {
-        let [algorithm, data] = Element::parse(der)?.fields()?[..] else { return None };
-        let fields = algorithm.fields()?;
-        let (oid, parameters) = (fields.first()?.oid()?, fields.get(1).copied());
-        Some(Self { oid, algorithm, parameters, data: data.content })
-    }
-
-    fn decrypt(&self, password: &str) -> Result<Vec<u8>, &'static str> {
-        let key = match self.oid.as_str() {
-            PBES2 => self.decrypt_pbes2(password)?,
-            PBE_SHA1_3DES => {
-                let (salt, rounds) = self.salt_and_rounds()?;
-                let derive = |kind, length| {
-                    derive_key_utf8::<pkcs12_sha1::Sha1>(password, salt, kind, rounds, length)
-                        .map_err(|_| WRONG_PASSWORD)
-                };
-                let key = derive(Pkcs12KeyType::EncryptionKey, 24)?;
-                let iv = derive(Pkcs12KeyType::Iv, 8)?;
-                let cipher = cbc::Decryptor::<des::TdesEde3>::new_from_slices(&key, &iv);
-                cipher.map_err(|_| UNSUPPORTED)?.decrypt_padded_vec::<Pkcs7>(self.data).ok()
-            }
-            PBE_MD5_DES => {
-                let (salt, rounds) = self.salt_and_rounds()?;
-                let first = Md5::new().chain_update(password).chain_update(salt).finalize();
-                let derived = (1..rounds).fold(first, |hash, _| Md5::digest(hash));
-                let (key, iv) = derived.split_at(8);
-                let cipher = cbc::Decryptor::<des::Des>::new_from_slices(key, iv);
-                cipher.map_err(|_| UNSUPPORTED)?.decrypt_padded_vec::<Pkcs7>(self.data).ok()
-            }
-            _ => return Err(UNSUPPORTED),
-        };
-        // One wrong password in 256 yields valid padding.
-        key.filter(|key| Element::parse(key).is_some()).ok_or(WRONG_PASSWORD)
-    }
-
-    fn decrypt_pbes2(&self, password: &str) -> Result<Option<Vec<u8>>, &'static str> {
-        let scheme =
-            pkcs5::EncryptionScheme::try_from(self.algorithm.raw).map_err(|_| UNSUPPORTED)?;
-        match scheme.pbes2().map(|parameters| &parameters.kdf) {
-            Some(Kdf::Pbkdf2(kdf)) if kdf.iteration_count <= ITERATIONS_MAX => {
-                Ok(scheme.decrypt(password, self.data).ok())
-            }
-            _ => Err(UNSUPPORTED),
-        }
-    }
-
-    fn salt_and_rounds(&self) -> Result<(&'a [u8], i32), &'static str> {
-        let fields = self.parameters.and_then(Element::fields).unwrap_or_default();
-        let [salt, rounds] = fields[..] else { return Err(UNSUPPORTED) };
-        match rounds.decode::<u32>() {
-            Some(rounds @ 1..=ITERATIONS_MAX) if !salt.content.is_empty() => {
-                Ok((salt.content, rounds.cast_signed()))
-            }
-            _ => Err(UNSUPPORTED),
-        }
-    }
 }

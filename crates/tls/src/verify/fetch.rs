@@ -7,6 +7,7 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use super::download::{Download, SMALL_BYTES_MAX};
 use crate::store::FILE_BYTES_MAX;
 
 /// The limit on lookup threads, including those whose caller has given up.
@@ -45,7 +46,7 @@ fn time_left(deadline: Instant) -> io::Result<Duration> {
 }
 
 /// GETs an `http:` URL, or POSTs an OCSP request to it. HTTP/1.0 rules out chunked replies.
-pub(super) fn http(url: &str, ocsp: Option<&[u8]>, deadline: Instant) -> io::Result<Vec<u8>> {
+pub(super) fn http(url: &str, ocsp: Option<&[u8]>, deadline: Instant) -> io::Result<Download> {
     let rest = url.strip_prefix("http://").filter(|_| url.bytes().all(|b| b.is_ascii_graphic()));
     let rest = rest.ok_or_else(|| io::Error::other("not an http: URL"))?;
     let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
@@ -62,22 +63,14 @@ pub(super) fn http(url: &str, ocsp: Option<&[u8]>, deadline: Instant) -> io::Res
     let mut stream = connect(host, deadline)?;
     stream.set_write_timeout(Some(time_left(deadline)?))?;
     stream.write_all(&request)?;
-    let (mut reply, mut chunk) = (Vec::new(), [0; 16 << 10]);
-    loop {
+    let bytes_max = if ocsp.is_some() { SMALL_BYTES_MAX } else { FILE_BYTES_MAX };
+    let mut reply = Download::read(bytes_max, deadline, |chunk| {
         stream.set_read_timeout(Some(time_left(deadline)?))?;
-        match stream.read(&mut chunk) {
-            Ok(0) => return parse_reply(&reply).map(<[u8]>::to_vec),
-            Ok(_) if reply.len() as u64 > FILE_BYTES_MAX => {
-                return Err(io::Error::other("the reply is larger than 16 MiB"));
-            }
-            Ok(length) => reply.extend(&chunk[..length]),
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                return Err(io::ErrorKind::TimedOut.into());
-            }
-            Err(error) => return Err(error),
-        }
-    }
+        stream.read(chunk)
+    })?;
+    let head_bytes = reply.bytes.len() - parse_reply(&reply.bytes)?.len();
+    reply.bytes.drain(..head_bytes);
+    Ok(reply)
 }
 
 fn connect(host: &str, deadline: Instant) -> io::Result<TcpStream> {

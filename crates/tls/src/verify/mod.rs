@@ -3,10 +3,15 @@
 //! The checks that use the network come after the path, so only a certificate from a trusted
 //! issuer can cause a lookup or name a URL.
 
+pub(crate) mod constraints;
+pub(crate) mod crl;
+mod crl_cache;
+mod download;
 pub(crate) mod fetch;
 pub(crate) mod names;
 pub(crate) mod ocsp;
 pub(crate) mod path;
+pub(crate) mod policies;
 pub(crate) mod revocation;
 mod signature;
 
@@ -21,15 +26,18 @@ use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use self::names::NameCheck;
 use self::path::TrustStore;
 use self::revocation::RevocationChecker;
-pub(crate) use self::signature::is_issued_by;
+pub(crate) use self::signature::is_signed_by;
 use crate::certificate::{self, CertificateInfo, Side};
-use crate::error::Refusal;
+use crate::error::{Refusal, SUPPORTED_KEYS};
+
+/// The size limit of a peer's certificates, as `jdk.tls.maxHandshakeMessageSize`.
+const CHAIN_BYTES_MAX: usize = 32 << 10;
 
 /// The verifier for one connection.
 #[derive(Debug)]
 pub(crate) struct Verifier {
     pub(crate) trust: Arc<TrustStore>,
-    pub(crate) name_check: NameCheck,
+    pub(crate) name_check: Option<NameCheck>,
     pub(crate) revocation: Option<Arc<RevocationChecker>>,
     pub(crate) is_mandatory: bool,
     pub(crate) algorithms: WebPkiSupportedAlgorithms,
@@ -43,10 +51,16 @@ impl Verifier {
         side: Side,
         now: UnixTime,
     ) -> Result<(), Refusal> {
+        if intermediates.iter().chain([leaf]).map(|der| der.len()).sum::<usize>() > CHAIN_BYTES_MAX
+        {
+            return Err(Refusal("the peer's certificates are larger than 32 KiB".into()));
+        }
         let info = CertificateInfo::parse(leaf).ok_or_else(malformed)?;
         let refuse = |cause| Refusal(format!("certificate {:?} refused: {cause}", info.subject));
         let path = self.trust.build_path(leaf, intermediates, side, now).map_err(refuse)?;
-        self.name_check.verify(&info).map_err(refuse)?;
+        if let Some(check) = &self.name_check {
+            check.verify(&info).map_err(refuse)?;
+        }
         match &self.revocation {
             Some(checker) => checker.check(&path, now.as_secs().cast_signed()).map_err(refuse),
             None => Ok(()),
@@ -72,9 +86,11 @@ impl Verifier {
             algorithms.any(|&with| key.verify_signature(with, message, signed.signature()).is_ok())
         };
         if !is_valid {
-            let cause = "invalid handshake signature: the peer lacks its certificate's key, \
-                         or has an RSA key of less than 2048 bits";
-            return Err(Refusal(cause.into()).into());
+            let cause = format!(
+                "invalid handshake signature: the peer lacks its certificate's key, \
+                 or the key is weak; use {SUPPORTED_KEYS}"
+            );
+            return Err(Refusal(cause).into());
         }
         Ok(HandshakeSignatureValid::assertion())
     }

@@ -4,43 +4,59 @@ use std::net::{IpAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
 use super::fetch::run_until;
-use crate::CertificateInfo;
+use crate::{CertificateInfo, Purpose, Settings};
 
-const REVERSE_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What a certificate's names are compared with.
-#[derive(Debug)]
-pub(crate) enum NameCheck {
-    Off,
-    /// The JDK's HTTPS rule, against the host that was dialed.
-    Https(String),
-    /// ZooKeeper's rule: the address, then the dialed name or else the address's PTR name.
-    ZooKeeper {
-        address: IpAddr,
-        dialed: Option<String>,
-        allow_reverse_dns: bool,
-    },
+/// What a peer's certificate must name.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct NameCheck {
+    /// Selects the JDK's HTTPS rule instead of ZooKeeper's.
+    is_https: bool,
+    /// Names and addresses, of which one must match.
+    hosts: Vec<String>,
+    /// The address whose PTR name is tried last.
+    reverse: Option<IpAddr>,
 }
 
 impl NameCheck {
-    pub(super) fn verify(&self, info: &CertificateInfo) -> Result<(), String> {
-        let tried = match self {
-            Self::Off => return Ok(()),
-            Self::Https(host) if matches_https(info, host) => return Ok(()),
-            Self::Https(host) => host.clone(),
-            Self::ZooKeeper { address, dialed, allow_reverse_dns } => {
-                let address = address.to_canonical();
-                if matches_zookeeper(info, &address.to_string()) {
-                    return Ok(());
-                }
-                let reverse = || allow_reverse_dns.then(|| look_up_name(address)).flatten();
-                match dialed.clone().or_else(reverse) {
-                    Some(name) if matches_zookeeper(info, &name) => return Ok(()),
-                    Some(name) => format!("{address} or {name}"),
-                    None => address.to_string(),
-                }
+    /// The check of a server that was dialed as `host`, at `address` if that is known.
+    pub fn of_server(settings: &Settings, host: &str, address: Option<IpAddr>) -> Self {
+        let is_https = settings.fips_mode;
+        let address = address.filter(|_| !is_https).map(|address| address.to_canonical());
+        let mut hosts: Vec<_> = address.iter().map(IpAddr::to_string).collect();
+        let is_name = parse_address(host).is_none();
+        if is_name || hosts.is_empty() {
+            hosts.push(host.into());
+        }
+        let reverse = address.filter(|_| settings.allow_reverse_dns && !is_name);
+        Self { is_https, hosts, reverse }
+    }
+
+    /// The check of a peer that has connected from `address`.
+    pub fn of_client(settings: &Settings, address: IpAddr) -> Self {
+        let address = address.to_canonical();
+        Self {
+            // Java's client port compares with 127.0.0.1, or fails every handshake (C-064).
+            is_https: settings.fips_mode && settings.purpose == Purpose::Quorum,
+            hosts: vec![address.to_string()],
+            // In FIPS mode Java ignores this setting (C-170).
+            reverse: settings.allow_reverse_dns.then_some(address),
+        }
+    }
+
+    /// Returns the cause of a mismatch. A reverse lookup blocks for up to 3 seconds.
+    pub fn verify(&self, info: &CertificateInfo) -> Result<(), String> {
+        let matches = if self.is_https { matches_https } else { matches_zookeeper };
+        let reverse = self.reverse.into_iter().filter_map(look_up_name);
+        let mut tried = Vec::new();
+        for host in self.hosts.iter().cloned().chain(reverse) {
+            if matches(info, &host) {
+                return Ok(());
             }
-        };
+            tried.push(host);
+        }
+        let tried = tried.join(" or ");
         let mut names = info.dns_names.clone();
         names.extend(info.addresses.iter().map(IpAddr::to_string));
         if names.is_empty() {
@@ -48,6 +64,13 @@ impl NameCheck {
         }
         Err(format!("it is for {names:?}, not for {tried}"))
     }
+}
+
+/// Returns the addresses of `host`, or none if it does not resolve within 3 seconds.
+pub fn resolve_host(host: &str) -> Vec<IpAddr> {
+    let target = (host.to_owned(), 0);
+    let found = run_until(Instant::now() + LOOKUP_TIMEOUT, move || target.to_socket_addrs());
+    found.into_iter().flatten().map(|found| found.ip()).collect()
 }
 
 /// Returns the PTR name if it resolves back to `address`. Otherwise the owner of an address could
@@ -58,11 +81,14 @@ fn look_up_name(address: IpAddr) -> Option<String> {
         let mut found = (name.as_str(), 0).to_socket_addrs()?;
         Ok(found.any(|found| found.ip().to_canonical() == address).then_some(name))
     };
-    run_until(Instant::now() + REVERSE_LOOKUP_TIMEOUT, lookup).ok().flatten()
+    run_until(Instant::now() + LOOKUP_TIMEOUT, lookup).ok().flatten()
 }
 
 pub(crate) fn parse_address(host: &str) -> Option<IpAddr> {
-    let address = host.trim_start_matches('[').trim_end_matches(']').parse::<IpAddr>();
+    let host = host.trim_start_matches('[').trim_end_matches(']');
+    // Certificates have no place for the zone of an IPv6 address.
+    let unscoped = host.split_once('%').map(|parts| parts.0).filter(|it| it.contains(':'));
+    let address = unscoped.unwrap_or(host).parse::<IpAddr>();
     address.ok().map(|address| address.to_canonical())
 }
 
@@ -77,7 +103,8 @@ pub(crate) fn matches_zookeeper(info: &CertificateInfo, host: &str) -> bool {
         }
         None => {
             let mut patterns = info.dns_names.iter().map(String::as_str).chain(common_name);
-            patterns.any(|pattern| matches_pattern(pattern, host))
+            // Unlike the JDK, ZooKeeper expands only one wildcard.
+            patterns.any(|it| it.matches('*').count() <= 1 && matches_pattern(it, host))
         }
     }
 }
@@ -98,15 +125,14 @@ fn matches_https(info: &CertificateInfo, host: &str) -> bool {
     }
 }
 
-/// Case is ignored, and one `*` stands for any text without a dot.
-fn matches_pattern(pattern: &str, host: &str) -> bool {
+/// Case is ignored, and one `*` in a label stands for any text without a dot.
+pub(super) fn matches_pattern(pattern: &str, host: &str) -> bool {
     let normalize = |name: &str| name.trim_end_matches('.').to_ascii_lowercase();
     let (pattern, host) = (normalize(pattern), normalize(host));
-    match pattern.split_once('*') {
-        Some((prefix, suffix)) => {
-            let middle = host.strip_prefix(prefix).and_then(|rest| rest.strip_suffix(suffix));
-            middle.is_some_and(|middle| !middle.contains('.'))
-        }
-        None => pattern == host,
-    }
+    let matches_label = |(pattern, label): (&str, &str)| match pattern.split_once('*') {
+        Some((start, end)) => label.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
+        None => pattern == label,
+    };
+    pattern.split('.').count() == host.split('.').count()
+        && pattern.split('.').zip(host.split('.')).all(matches_label)
 }

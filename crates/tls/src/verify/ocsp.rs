@@ -8,16 +8,14 @@ use super::path::check_dates_and_extensions;
 use super::revocation::{CLOCK_SKEW, Query, Status};
 use super::signature;
 use crate::certificate;
-use crate::der::{Element, encode};
+use crate::der::{EXPLICIT_0, EXPLICIT_1, Element, encode};
 
 /// The `AlgorithmIdentifier` of SHA-1.
 const SHA1: &[u8] = b"\x30\x09\x06\x05\x2b\x0e\x03\x02\x1a\x05\x00";
 const BASIC_RESPONSE: &str = "1.3.6.1.5.5.7.48.1.1";
 
-/// The identifiers of context-specific tags.
+/// The identifier of the status `good`.
 const GOOD: u8 = 0x80;
-const EXPLICIT_0: u8 = 0xa0;
-const EXPLICIT_1: u8 = 0xa1;
 
 /// Bounds the signature checks for one response.
 const DELEGATES_MAX: usize = 8;
@@ -99,7 +97,7 @@ pub(crate) fn parse_response(reply: &[u8]) -> Option<Response<'_>> {
     refuse_critical_extensions(optional)?;
     Some(Response {
         signed: data.raw,
-        algorithm: algorithm.fields()?.first()?.oid()?,
+        algorithm: algorithm.first_oid()?,
         signature: signature.content.strip_prefix(&[0])?,
         certificates: match certificates.first() {
             Some(list) => list.inner()?.fields()?,

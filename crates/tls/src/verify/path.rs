@@ -1,14 +1,15 @@
 //! Certification paths, by the rules of Java's PKIX validator.
 //!
 //! webpki alone does not do: it refuses version 1 and `CA:TRUE` leaves, has no directly trusted
-//! leaves, and ignores key usage. It is still asked whenever a path has name constraints.
+//! leaves, ignores key usage, and refuses most kinds of name constraint.
 
 use rustls::DistinguishedName;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use x509_parser::prelude::{ParsedExtension, X509Certificate, X509Version};
 
-use super::signature::is_signed_by;
-use crate::certificate::{self, CertificateInfo, Side, canonical_name};
+use super::signature::{describe_mismatch, is_signed_by};
+use super::{constraints, policies};
+use crate::certificate::{self, CertificateInfo, Side, canonical_name, is_self_issued};
 use crate::der::oid_text;
 use crate::store::CHAIN_MAX;
 
@@ -86,14 +87,14 @@ impl TrustStore {
             anchors: &self.anchors,
             intermediates: intermediates.iter().filter_map(|der| certificate::parse(der)).collect(),
             now: seconds,
+            violation: None,
             checks_left: SIGNATURE_CHECKS_MAX,
             problem: format!("its issuer {:?} does not lead to the trust store", info.issuer),
         };
         let mut path = vec![parsed];
         if !search.extend(&mut path) {
-            return Err(search.problem);
+            return Err(search.violation.unwrap_or(search.problem));
         }
-        check_name_constraints(&path, side, now)?;
         Ok(path)
     }
 }
@@ -106,6 +107,8 @@ struct Search<'a> {
     checks_left: usize,
     /// Why the last candidate failed.
     problem: String,
+    /// The constraint that a complete path failed, which says more than `problem`.
+    violation: Option<String>,
 }
 
 impl<'a> Search<'a> {
@@ -116,7 +119,7 @@ impl<'a> Search<'a> {
         };
         let anchors = self.anchors.iter().filter(|anchor| anchor.name == name);
         for anchor in anchors.filter_map(|anchor| certificate::parse(&anchor.der)) {
-            if self.accepts(path, &anchor, true) {
+            if self.accepts(path, &anchor, true) && self.meets_constraints(path) {
                 path.push(anchor);
                 return true;
             }
@@ -134,6 +137,11 @@ impl<'a> Search<'a> {
             }
         }
         false
+    }
+
+    fn meets_constraints(&mut self, path: &[X509Certificate<'a>]) -> bool {
+        let checked = constraints::check(path).and_then(|()| policies::check(path));
+        checked.map_err(|problem| self.violation = Some(problem)).is_ok()
     }
 
     fn accepts(
@@ -158,8 +166,9 @@ fn check_issuer(
     is_anchor: bool,
     now: i64,
 ) -> Result<(), String> {
-    if !path.last().is_some_and(|subject| is_signed_by(subject, issuer)) {
-        return Err("has another key, or used an unsupported signature algorithm".into());
+    let subject = path.last().expect("a path starts with its leaf");
+    if !is_signed_by(subject, issuer) {
+        return Err(describe_mismatch(subject, issuer));
     }
     if is_anchor && issuer.version() == X509Version::V1 {
         return Ok(());
@@ -176,7 +185,7 @@ fn check_issuer(
     if is_anchor {
         return Ok(());
     }
-    let below = path.iter().skip(1).filter(|ca| ca.subject().as_raw() != ca.issuer().as_raw());
+    let below = path.iter().skip(1).filter(|ca| !is_self_issued(ca));
     if constraints.path_len_constraint.is_some_and(|limit| below.count() > limit as usize) {
         return Err("allows fewer CAs below it".into());
     }
@@ -201,9 +210,8 @@ pub(super) fn check_dates_and_extensions(
     check_dates(certificate, now)?;
     for extension in certificate.extensions() {
         let is_understood = match extension.parsed_extension() {
-            // Policies are not evaluated, so a path that requires one cannot be accepted.
-            ParsedExtension::PolicyConstraints(policy) => policy.require_explicit_policy.is_none(),
-            ParsedExtension::BasicConstraints(_)
+            ParsedExtension::PolicyConstraints(_)
+            | ParsedExtension::BasicConstraints(_)
             | ParsedExtension::KeyUsage(_)
             | ParsedExtension::ExtendedKeyUsage(_)
             | ParsedExtension::NSCertType(_)
@@ -219,29 +227,4 @@ pub(super) fn check_dates_and_extensions(
         }
     }
     Ok(())
-}
-
-/// Has webpki validate the path again if an intermediate CA has name constraints.
-fn check_name_constraints(
-    path: &[X509Certificate<'_>],
-    side: Side,
-    now: UnixTime,
-) -> Result<(), String> {
-    let [leaf, intermediates @ .., anchor] = path else { return Ok(()) };
-    if intermediates.iter().all(|ca| matches!(ca.name_constraints(), Ok(None))) {
-        return Ok(());
-    }
-    let refuse = |error| format!("it fails the name constraints of its issuers ({error})");
-    let (leaf, anchor) = (leaf.as_raw().into(), anchor.as_raw().into());
-    let anchors = [webpki::anchor_from_trusted_cert(&anchor).map_err(refuse)?];
-    let intermediates: Vec<_> = intermediates.iter().map(|ca| ca.as_raw().into()).collect();
-    let usage = match side {
-        Side::Server => webpki::KeyUsage::server_auth(),
-        Side::Client => webpki::KeyUsage::client_auth(),
-    };
-    let leaf = webpki::EndEntityCert::try_from(&leaf).map_err(refuse)?;
-    let algorithms = webpki::ALL_VERIFICATION_ALGS;
-    leaf.verify_for_usage(algorithms, &anchors, &intermediates, now, usage, None, None)
-        .map(drop)
-        .map_err(refuse)
 }

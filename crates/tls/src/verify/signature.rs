@@ -2,9 +2,10 @@
 
 use aws_lc_rs::signature::{self as alg, UnparsedPublicKey, VerificationAlgorithm};
 use x509_parser::prelude::{SubjectPublicKeyInfo, X509Certificate};
+use x509_parser::public_key::PublicKey;
 
-use crate::certificate;
 use crate::der::oid_text;
+use crate::error::SUPPORTED_KEYS;
 
 const RSA: &str = "1.2.840.113549.1.1.1";
 const RSA_PSS: &str = "1.2.840.113549.1.1.10";
@@ -48,24 +49,48 @@ pub(super) fn is_valid(
     message: &[u8],
     signature: &[u8],
 ) -> bool {
-    let curve = key.algorithm.parameters.as_ref().and_then(|any| any.as_oid().ok());
-    let kind = oid_text(curve.as_ref().unwrap_or(&key.algorithm.algorithm));
-    let kind = if oid_text(&key.algorithm.algorithm) == RSA { RSA } else { &kind };
-    ALGORITHMS.iter().filter(|entry| entry.0 == kind && entry.1 == oid).any(|entry| {
-        let key = UnparsedPublicKey::new(entry.2, &key.subject_public_key.data);
+    algorithms(key, oid).any(|algorithm| {
+        let key = UnparsedPublicKey::new(algorithm, &key.subject_public_key.data);
         key.verify(message, signature).is_ok()
     })
 }
 
-pub(super) fn is_signed_by(subject: &X509Certificate<'_>, issuer: &X509Certificate<'_>) -> bool {
+fn algorithms(
+    key: &SubjectPublicKeyInfo<'_>,
+    oid: &str,
+) -> impl Iterator<Item = &'static dyn VerificationAlgorithm> {
+    let curve = key.algorithm.parameters.as_ref().and_then(|any| any.as_oid().ok());
+    let kind = match (oid_text(&key.algorithm.algorithm).as_str(), oid) {
+        (RSA, _) | (RSA_PSS, RSA_PSS) => RSA.to_owned(),
+        _ => oid_text(curve.as_ref().unwrap_or(&key.algorithm.algorithm)),
+    };
+    ALGORITHMS.iter().filter(move |entry| entry.0 == kind && entry.1 == oid).map(|entry| entry.2)
+}
+
+pub(crate) fn is_signed_by(subject: &X509Certificate<'_>, issuer: &X509Certificate<'_>) -> bool {
     let oid = &subject.signature_algorithm.algorithm;
     let (message, signature) = (subject.tbs_certificate.as_ref(), &subject.signature_value.data);
     *oid == subject.tbs_certificate.signature.algorithm
         && is_valid(issuer.public_key(), &oid_text(oid), message, signature)
 }
 
-/// [`is_signed_by`] for DER certificates.
-pub(crate) fn is_issued_by(subject: &[u8], issuer: &[u8]) -> bool {
-    let pair = certificate::parse(subject).zip(certificate::parse(issuer));
-    pair.is_some_and(|(subject, issuer)| is_signed_by(&subject, &issuer))
+/// Says what is wrong with an issuer for which [`is_signed_by`] is false (C-171).
+pub(super) fn describe_mismatch(
+    subject: &X509Certificate<'_>,
+    issuer: &X509Certificate<'_>,
+) -> String {
+    let (key, oid) = (issuer.public_key(), oid_text(&subject.signature_algorithm.algorithm));
+    let is_small = matches!(key.parsed(), Ok(PublicKey::RSA(rsa)) if rsa.modulus.len() < 256);
+    if is_small || algorithms(key, &oid).next().is_none() {
+        format!(
+            "has a weak or unsupported key or signature algorithm ({oid}); \
+             sign again with SHA-256 and a CA whose key is {SUPPORTED_KEYS}"
+        )
+    } else if oid == RSA_PSS {
+        "has another key, or used unsupported RSA-PSS parameters; \
+         sign again with SHA-256 and rsa_pss_saltlen:digest"
+            .into()
+    } else {
+        "has another key".into()
+    }
 }

@@ -5,6 +5,7 @@
 //!   public-key work and lookups delay no ping and no vote.
 //! - Clients and members have separate budgets, so a storm of clients delays no election.
 
+mod name_warnings;
 pub(crate) mod peers;
 pub(crate) mod stream;
 
@@ -30,6 +31,12 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 /// Concurrent handshake steps if they may wait for the network. Otherwise they only compute, and
 /// get half of the cores.
 const BLOCKING_STEPS_MAX: usize = 32;
+
+/// What a peer may send in a handshake without waiting. A usual one sends less than half of it.
+const SMALL_HANDSHAKE_BYTES_MAX: usize = 16 << 10;
+
+/// Concurrent handshakes beyond that size. rustls buffers messages of up to 64 KiB for each.
+const LARGE_HANDSHAKES_MAX: usize = 64;
 
 /// The server's TLS state.
 #[derive(Debug, Default)]
@@ -70,6 +77,7 @@ pub(crate) struct TlsEndpoint {
     pub(crate) context: tls::Context,
     /// A permit for each handshake step that may run at once.
     steps: Arc<Semaphore>,
+    large_handshakes: Semaphore,
 }
 
 impl TlsEndpoint {
@@ -78,7 +86,11 @@ impl TlsEndpoint {
         let context = tls::Context::load(settings.clone())?;
         let half_the_cores = thread::available_parallelism().map_or(1, |it| it.get().div_ceil(2));
         let steps = if context.may_block() { BLOCKING_STEPS_MAX } else { half_the_cores };
-        let endpoint = TlsEndpoint { context, steps: Arc::new(Semaphore::new(steps)) };
+        let endpoint = TlsEndpoint {
+            context,
+            steps: Arc::new(Semaphore::new(steps)),
+            large_handshakes: Semaphore::new(LARGE_HANDSHAKES_MAX),
+        };
         endpoint.warn_if_expired();
         Ok(Arc::new(endpoint))
     }
@@ -136,6 +148,7 @@ impl TlsEndpoint {
         connection: Connection,
     ) -> io::Result<Box<TlsStream>> {
         let mut connection = Box::new(connection);
+        let (mut received_bytes, mut large_permit) = (0, None);
         loop {
             while !stream::write_records(&mut connection, &socket)? {
                 socket.writable().await?;
@@ -144,7 +157,11 @@ impl TlsEndpoint {
                 return Ok(Box::new(TlsStream::new(socket, *connection)?));
             }
             socket.readable().await?;
-            match connection.read_tls(&mut stream::NonBlocking(&socket)) {
+            if received_bytes >= SMALL_HANDSHAKE_BYTES_MAX && large_permit.is_none() {
+                large_permit =
+                    Some(self.large_handshakes.acquire().await.map_err(io::Error::other)?);
+            }
+            received_bytes += match connection.read_tls(&mut stream::NonBlocking(&socket)) {
                 Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
                 Err(error) if error.kind() == ErrorKind::WouldBlock => continue,
                 read => read?,

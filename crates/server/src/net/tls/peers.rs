@@ -4,9 +4,11 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tls::{NameCheck, NamePolicy};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
+use super::name_warnings::NameWarnings;
 use super::stream::TlsStream;
 use super::{TlsEndpoint, describe_failure, is_tls_next};
 use crate::config::QuorumTls;
@@ -22,6 +24,7 @@ pub(crate) struct PeerTls {
     dials_tls: bool,
     accepts_plaintext: bool,
     pub(crate) reloads: bool,
+    name_warnings: Arc<NameWarnings>,
 }
 
 impl PeerTls {
@@ -31,15 +34,24 @@ impl PeerTls {
             dials_tls: config.dials_tls,
             accepts_plaintext: config.is_unified,
             reloads: config.reloads,
+            name_warnings: Arc::default(),
         })
     }
 
     /// Runs the handshake, if any, on an inbound connection.
     pub(crate) async fn accept(&self, socket: TcpStream) -> io::Result<Transport> {
         let Some(endpoint) = &self.endpoint else { return Ok(Transport::Plain(socket)) };
-        let detected = timeout(endpoint.context.settings().detection_timeout, is_tls_next(&socket));
+        let settings = endpoint.context.settings();
+        let detected = timeout(settings.detection_timeout, is_tls_next(&socket));
         match detected.await.ok().transpose()? {
-            Some(true) => finish(endpoint.accept(socket)).await,
+            Some(true) => {
+                let address = socket.peer_addr()?.ip();
+                let stream = finish(endpoint.accept(socket)).await?;
+                if settings.client_names == NamePolicy::Warn {
+                    self.name_warnings.check(&stream, NameCheck::of_client(settings, address));
+                }
+                Ok(Transport::Tls(stream))
+            }
             _ if self.accepts_plaintext => Ok(Transport::Plain(socket)),
             Some(false) => Err(io::Error::other(
                 "it does not speak TLS; set sslQuorum=true there, or portUnification=true here",
@@ -53,16 +65,21 @@ impl PeerTls {
         let Some(endpoint) = self.endpoint.as_ref().filter(|_| self.dials_tls) else {
             return Ok(Transport::Plain(socket));
         };
-        let connection = endpoint.context.connect(host, socket.peer_addr()?.ip());
-        finish(endpoint.handshake(socket, connection.map_err(io::Error::other)?.into())).await
+        let (settings, address) = (endpoint.context.settings(), socket.peer_addr()?.ip());
+        let connection = endpoint.context.connect(host, address).map_err(io::Error::other)?;
+        let stream = finish(endpoint.handshake(socket, connection.into())).await?;
+        if settings.server_names == NamePolicy::Warn {
+            self.name_warnings.check(&stream, NameCheck::of_server(settings, host, Some(address)));
+        }
+        Ok(Transport::Tls(stream))
     }
 }
 
 async fn finish(
     handshake: impl Future<Output = io::Result<Box<TlsStream>>>,
-) -> io::Result<Transport> {
+) -> io::Result<Box<TlsStream>> {
     let result = timeout(HANDSHAKE_TIMEOUT, handshake).await;
     let result = result.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()));
     let failed = |error| format!("TLS handshake failed: {}", describe_failure(&error));
-    result.map(Transport::Tls).map_err(|error| io::Error::other(failed(error)))
+    result.map_err(|error| io::Error::other(failed(error)))
 }

@@ -84,6 +84,11 @@ impl TlsStream {
         tls::peer_subject(&self.session.lock().connection)
     }
 
+    /// The peer's certificate, if it sent one.
+    pub(super) fn peer_certificate(&self) -> Option<tls::CertificateInfo> {
+        tls::CertificateInfo::parse(self.session.lock().connection.peer_certificates()?.first()?)
+    }
+
     /// The number of decrypted bytes that wait to be read.
     pub(crate) fn buffered_bytes(&self) -> usize {
         self.session.lock().received.len()

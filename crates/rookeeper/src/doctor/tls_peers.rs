@@ -1,0 +1,91 @@
+//! Predicts which peers the TLS name checks and protocol versions keep out.
+//!
+//! Other members are assumed to have this member's settings.
+
+use std::net::IpAddr;
+
+use tls::rustls::version::TLS12;
+use tls::{CertificateInfo, Context, NameCheck, NamePolicy, Purpose, Settings};
+
+/// Whether it is an error, and its text.
+type Finding = (bool, String);
+
+/// `hosts` are those of this member's `server.N` line.
+pub(super) fn predict(context: &Context, hosts: &[&str]) -> Vec<Finding> {
+    let (settings, chains) = (context.settings(), context.key_chains());
+    let leaves: Vec<_> = chains.iter().filter_map(|chain| chain.first()).collect();
+    let is_quorum = settings.purpose == Purpose::Quorum;
+    let (mut findings, mut warnings) = (Vec::new(), Vec::new());
+    let is_wildcard = |host: &str| host.parse().is_ok_and(|it: IpAddr| it.is_unspecified());
+    for host in hosts.iter().filter(|host| !is_wildcard(host)) {
+        if is_quorum {
+            findings.extend(check_member(settings, &leaves, host));
+        } else if !leaves.iter().any(|leaf| leaf.matches_host(host)) {
+            warnings.push(format!("no certificate names {host}, so peers that check it may fail"));
+        }
+    }
+    let is_enforced = settings.checks_server_name() || settings.checks_client_name();
+    if is_quorum && is_enforced && hosts.iter().any(|host| is_wildcard(host)) {
+        let text = "members check names, but this server.N line has a wildcard address; make sure \
+                    that the certificate has the name and address that the others use";
+        warnings.push(text.into());
+    }
+    if !settings.versions().contains(&&TLS12) {
+        let peers = if is_quorum { "Java 3.8 and 3.9.6 members" } else { "Java 3.8 clients" };
+        warnings.push(format!("TLS 1.2 is off, but {peers} use it by default"));
+    }
+    let trusted = context.trusted_certificates();
+    for ca in trusted.iter().filter(|ca| ca.has_name_constraints) {
+        warnings.push(format!(
+            "the name constraints of {} have no effect, because it is in the trust store",
+            ca.subject
+        ));
+    }
+    for ca in chains.iter().flatten().filter(|ca| ca.has_name_constraints && !trusted.contains(ca))
+    {
+        warnings.push(format!(
+            "the name constraints of {} also apply to the common name of a peer without DNS names",
+            ca.subject
+        ));
+    }
+    findings.extend(warnings.into_iter().map(|text| (false, text)));
+    findings
+}
+
+/// Runs the checks of the members that dial `host`, and of those that it dials.
+fn check_member(settings: &Settings, leaves: &[&CertificateInfo], host: &str) -> Vec<Finding> {
+    if settings.server_names == NamePolicy::Ignore {
+        return Vec::new();
+    }
+    let addresses = tls::resolve_host(host);
+    let as_server = vec![NameCheck::of_server(settings, host, addresses.first().copied())];
+    let as_client = addresses.iter().map(|&it| NameCheck::of_client(settings, it)).collect();
+    // Many systems resolve their own name to a loopback address, which no other member sees.
+    let is_source_known = !addresses.iter().any(IpAddr::is_loopback);
+    let mut findings = Vec::new();
+    for (policy, checks, direction, is_certain) in [
+        (settings.server_names, as_server, "to", true),
+        (settings.client_names, as_client, "from", is_source_known),
+    ] {
+        // Without FIPS mode, the result also depends on how the others resolve the host.
+        let is_error = policy == NamePolicy::Enforce && is_certain && settings.fips_mode;
+        let outcome = match policy {
+            NamePolicy::Ignore => continue,
+            NamePolicy::Warn => "are admitted with a warning, but Java 3.9.6 refuses them",
+            NamePolicy::Enforce if is_error => "are refused",
+            NamePolicy::Enforce => "may be refused",
+        };
+        let results = checks.iter().flat_map(|check| leaves.iter().map(|leaf| check.verify(leaf)));
+        let text = match results.reduce(Result::or) {
+            Some(Ok(())) => continue,
+            Some(Err(cause)) => format!(
+                "connections {direction} this member {outcome}, because of its certificate: \
+                 {cause}; issue one with its name and address, or set \
+                 ssl.quorum.hostnameVerification=false on all members"
+            ),
+            None => format!("{host} does not resolve, so its address is not checked here"),
+        };
+        findings.push((is_error && !checks.is_empty(), text));
+    }
+    findings
+}
