@@ -19,6 +19,7 @@ mod seeded;
 mod servers;
 mod text;
 mod tls_input;
+mod tls_pki;
 
 pub use corpus::{load_corpus, pack, unpack};
 pub use mutate::mutate;
@@ -127,6 +128,10 @@ pub const TARGETS: &[Target] = &[
     },
     Target { name: "word", run: text::word, examples: text::words },
     Target { name: "certificate", run: tls::fuzz::certificate, examples: tls_input::certificates },
+    Target { name: "certificate-path", run: tls_pki::path, examples: tls_pki::paths },
+    Target { name: "crl", run: tls_pki::crl, examples: tls_pki::crls },
+    Target { name: "pkcs12", run: tls_pki::pkcs12, examples: tls_pki::pkcs12_files },
+    Target { name: "encrypted-pem", run: tls_pki::encrypted_pem, examples: tls_pki::key_files },
     Target { name: "jks", run: tls::fuzz::jks, examples: tls_input::jks_files },
     Target { name: "pem", run: tls::fuzz::pem, examples: tls_input::pem_files },
     Target { name: "ocsp", run: tls::fuzz::ocsp, examples: tls_input::ocsp_responses },

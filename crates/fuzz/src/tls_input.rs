@@ -9,16 +9,19 @@ fn certificate() -> rcgen::Certificate {
     params.self_signed(&KeyPair::generate().expect("a key")).expect("a certificate")
 }
 
-/// A DER element of up to 255 bytes.
-fn element(identifier: u8, fields: &[&[u8]]) -> Vec<u8> {
+/// A DER element of less than 64 KiB.
+pub(crate) fn element(identifier: u8, fields: &[&[u8]]) -> Vec<u8> {
     let content = fields.concat();
-    let length = u8::try_from(content.len()).expect("a short element");
-    let header: &[u8] =
-        if length < 128 { &[identifier, length] } else { &[identifier, 0x81, length] };
+    let [high, low] = u16::try_from(content.len()).expect("a short element").to_be_bytes();
+    let header: &[u8] = match (high, low) {
+        (0, ..128) => &[identifier, low],
+        (0, _) => &[identifier, 0x81, low],
+        _ => &[identifier, 0x82, high, low],
+    };
     [header, &content].concat()
 }
 
-fn sequence(fields: &[&[u8]]) -> Vec<u8> {
+pub(crate) fn sequence(fields: &[&[u8]]) -> Vec<u8> {
     element(0x30, fields)
 }
 
@@ -33,7 +36,7 @@ pub(crate) fn certificates() -> Vec<Vec<u8>> {
 }
 
 pub(crate) fn pem_files() -> Vec<Vec<u8>> {
-    vec![certificate().pem().into_bytes(), encrypted_key()]
+    vec![certificate().pem().into_bytes()]
 }
 
 pub(crate) fn jks_files() -> Vec<Vec<u8>> {
