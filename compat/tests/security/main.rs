@@ -7,6 +7,8 @@ mod our_client;
 mod quorum_sasl;
 mod start_scripts;
 mod tls;
+mod tls_differential;
+mod tls_memory;
 mod tls_quorum;
 mod tls_stores;
 mod tls_support;

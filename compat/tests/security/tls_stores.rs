@@ -4,12 +4,12 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::thread;
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use rustix::net::sockopt::{Timeout, set_socket_timeout};
 
-use crate::tls_support::{LOCALHOST, NEW_KEY, PASSWORD, Pki, issue_and_revoke, wait_for_log, word};
+use crate::tls_support::{
+    LOCALHOST, NEW_KEY, PASSWORD, Pki, issue_and_revoke, listen, wait_for_log, word,
+};
 
 /// C-061
 #[test]
@@ -114,13 +114,6 @@ fn tls_crls_refuse_revoked_and_undetermined_certificates() -> Result<()> {
         wait_for_log(&server, cause)?;
     }
     Ok(())
-}
-
-/// Binds a mock HTTP server. A server that never asks it must fail the test, not hang it.
-fn listen() -> Result<TcpListener> {
-    let listener = TcpListener::bind("127.0.0.1:0")?;
-    set_socket_timeout(&listener, Timeout::Recv, Some(Duration::from_secs(30)))?;
-    Ok(listener)
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use compat::{Kind, Server, Settings, ports, process};
+use rustix::net::sockopt::{Timeout, set_socket_timeout};
 use tempfile::TempDir;
 use tls::rustls::{ClientConnection, StreamOwned};
 use tls::{Context, Purpose};
@@ -159,4 +160,11 @@ pub fn wait_until(mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
         thread::sleep(Duration::from_millis(10));
     }
     Ok(())
+}
+
+/// Binds a free port. A peer that never connects must fail the test, not hang it.
+pub fn listen() -> Result<TcpListener> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    set_socket_timeout(&listener, Timeout::Recv, Some(Duration::from_secs(30)))?;
+    Ok(listener)
 }

@@ -19,7 +19,7 @@ const CLIENT_TARGETS: &[(&str, &[&str])] = &[
 
 /// Runs shellcheck on the shell scripts of the packages, the image, the chart and the release build.
 pub(super) fn shell_scripts(job: &mut Job) -> Result<()> {
-    let mut scripts: Vec<PathBuf> = files(&["deploy", "compat/packages", "xtask"])?;
+    let mut scripts: Vec<PathBuf> = files(&["deploy", "compat/packages", "compat/tls", "xtask"])?;
     scripts.retain(|path| is_shell_script(path, &fs::read(root().join(path)).unwrap_or_default()));
     job.check(program(&pins::SHELLCHECK)?.arg("--external-sources").args(scripts))
 }

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use super::pins::{
-    DEBIAN, DEBIAN_CHROMIUM, DEBIAN_KERBEROS, DEBIAN_PROMETHEUS, DEBIAN_PYTHON_KERBEROS,
+    DEBIAN, DEBIAN_CHROMIUM, DEBIAN_KERBEROS, DEBIAN_PKI, DEBIAN_PROMETHEUS, DEBIAN_PYTHON_KERBEROS,
 };
 use super::{DEADLINE, Item, client, text};
 use crate::process::run_lines;
@@ -21,6 +21,7 @@ type Download = fn(&Path, &[&str]) -> Result<()>;
 pub(super) fn items() -> Vec<Item> {
     let mut items = vec![
         item("C client (Debian)", "deb", DEBIAN, download),
+        item("certificate tools (Debian)", "pki", DEBIAN_PKI, download_with_missing),
         item("KDC (Debian)", "krb5", DEBIAN_KERBEROS, download),
         item("Kerberos for kazoo (Debian)", "python-kerberos", DEBIAN_PYTHON_KERBEROS, download),
         item("Prometheus (Debian)", "prometheus", DEBIAN_PROMETHEUS, download),

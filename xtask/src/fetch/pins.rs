@@ -154,6 +154,10 @@ pub const DEBIAN_KERBEROS: &[&str] = &[
 /// headers. It is built for the distribution's version of Python.
 pub const DEBIAN_PYTHON_KERBEROS: &[&str] = &["python3-kerberos"];
 
+/// Debian packages: GnuTLS, CFSSL, Bouncy Castle and NSS, which write certificates and key stores.
+/// The libraries that they need are added if the machine lacks them.
+pub const DEBIAN_PKI: &[&str] = &["gnutls-bin", "golang-cfssl", "libbcprov-java", "libnss3-tools"];
+
 /// Debian package: Prometheus, which runs the queries of the dashboard and the alert rules.
 pub const DEBIAN_PROMETHEUS: &[&str] = &["prometheus"];
 
