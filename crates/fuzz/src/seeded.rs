@@ -11,6 +11,10 @@ use crate::{TARGETS, Target, load_corpus, mutate};
 
 const DEFAULT_CASES: usize = 2000;
 
+/// These take far longer for an input than the others, so they get a tenth of the mutations.
+const SLOW_TARGETS: &[&str] =
+    &["backup", "certificate-path", "client-properties", "encrypted-pem", "krb-cipher"];
+
 /// Prints the target's name and the input if the test panics.
 struct Shown<'b>(&'static str, &'b [u8]);
 
@@ -36,6 +40,7 @@ fn check(target: &Target) -> Result<(), Failed> {
     let cases = std::env::var("ROOKEEPER_CASES").map_or(Ok(DEFAULT_CASES), |text| text.parse())?;
     let mut prng = Prng::new(seed);
     let corpus = [(target.examples)(), load_corpus(target).expect("the corpus")].concat();
+    let cases = if SLOW_TARGETS.contains(&target.name) { corpus.len() + cases / 10 } else { cases };
     for run in 0..cases {
         let input = corpus.get(run).cloned().unwrap_or_else(|| {
             let mut input = corpus[prng.pick(corpus.len())].clone();
