@@ -7,7 +7,8 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use super::pins::{
-    DEBIAN, DEBIAN_CHROMIUM, DEBIAN_KERBEROS, DEBIAN_PKI, DEBIAN_PROMETHEUS, DEBIAN_PYTHON_KERBEROS,
+    DEBIAN, DEBIAN_CHROMIUM, DEBIAN_KERBEROS, DEBIAN_NGINX, DEBIAN_PKI, DEBIAN_PROMETHEUS,
+    DEBIAN_PYTHON_KERBEROS,
 };
 use super::{DEADLINE, Item, client, text};
 use crate::process::run_lines;
@@ -24,6 +25,7 @@ pub(super) fn items() -> Vec<Item> {
         item("certificate tools (Debian)", "pki", DEBIAN_PKI, download_with_missing),
         item("KDC (Debian)", "krb5", DEBIAN_KERBEROS, download),
         item("Kerberos for kazoo (Debian)", "python-kerberos", DEBIAN_PYTHON_KERBEROS, download),
+        item("nginx (Debian)", "nginx", DEBIAN_NGINX, download),
         item("Prometheus (Debian)", "prometheus", DEBIAN_PROMETHEUS, download),
     ];
     if std::env::var_os(CHROMIUM).is_none() {

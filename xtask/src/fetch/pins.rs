@@ -161,6 +161,9 @@ pub const DEBIAN_PKI: &[&str] = &["gnutls-bin", "golang-cfssl", "libbcprov-java"
 /// Debian package: Prometheus, which runs the queries of the dashboard and the alert rules.
 pub const DEBIAN_PROMETHEUS: &[&str] = &["prometheus"];
 
+/// Debian package: the reverse proxy in front of the console.
+pub const DEBIAN_NGINX: &[&str] = &["nginx"];
+
 /// Debian packages: the browser for the console's tests. The libraries that it needs are added if
 /// the machine lacks them.
 pub const DEBIAN_CHROMIUM: &[&str] = &["chromium", "chromium-common"];
