@@ -7,6 +7,7 @@ mod commit_delay;
 mod membership_files;
 pub(crate) mod purge;
 pub(crate) mod space;
+mod watermark_schedule;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,19 +22,15 @@ use tokio::sync::oneshot;
 
 use self::commit_delay::CommitDelay;
 use self::membership_files::MembershipFiles;
+use self::watermark_schedule::WatermarkSchedule;
 use crate::config::ServerConfig;
 use crate::driver::Driver;
 use crate::driver::log_queue::LogQueue;
 use crate::metrics::{Counter, Summary};
 use crate::net::tls::stream::DeferEncryption;
 
-/// Idle time after which the durability watermark is fsynced.
-const WATERMARK_IDLE_DELAY: Duration = Duration::from_millis(100);
-
-/// Under load, fsyncing the watermark takes 1 part in this many of the time, but happens at least
-/// once per `WATERMARK_INTERVAL_MAX`.
-const WATERMARK_TIME_DIVISOR: u32 = 200;
-const WATERMARK_INTERVAL_MAX: Duration = Duration::from_secs(1);
+/// Idle time after which a snapshot is taken, if enough has been logged.
+const IDLE_SNAPSHOT_DELAY: Duration = Duration::from_secs(1);
 
 /// How often an idle disk thread checks whether a requested snapshot can start.
 const SNAPSHOT_REQUEST_INTERVAL: Duration = Duration::from_millis(20);
@@ -46,10 +43,9 @@ pub(crate) struct DiskThread {
     membership_files: Option<MembershipFiles>,
     /// Bytes logged since startup. The snapshot throttle reads this.
     logged: Arc<AtomicU64>,
-    /// When the watermark was last known to be durable, and the interval until its next fsync under
-    /// load.
+    /// When the watermark was last known to be durable.
     watermark_synced: Instant,
-    watermark_interval: Duration,
+    watermark: WatermarkSchedule,
     /// The thread that is writing a snapshot, if any.
     snapshot: Option<JoinHandle<Option<SnapshotFile>>>,
     /// The recipient of the snapshot that is being started.
@@ -64,7 +60,7 @@ impl DiskThread {
             membership_files: config.ensemble.as_ref().and_then(MembershipFiles::open),
             logged: Arc::default(),
             watermark_synced: Instant::now(),
-            watermark_interval: Duration::ZERO,
+            watermark: WatermarkSchedule::default(),
             snapshot: None,
             requester: None,
         }
@@ -90,6 +86,7 @@ impl DiskThread {
             let Some(synced) = worker.sync()? else { continue };
             let now = Instant::now();
             self.record_synced(&synced, now - started, now - written);
+            self.watermark.log_fsync = now - written;
             let delay = commit_delay.next_delay(synced.bytes, now - started);
             worker.finish(&synced, &mut self)?;
             if let Some(delay) = delay {
@@ -105,21 +102,20 @@ impl DiskThread {
     fn next_work(&mut self, worker: &mut DiskWorker) -> Result<Option<Work>, Error> {
         self.start_requested_snapshot(worker)?;
         if !worker.is_watermark_synced() {
-            if self.watermark_synced.elapsed() < self.watermark_interval
-                && let Some(work) = self.driver.log.take(Some(WATERMARK_IDLE_DELAY))
+            if let Some(delay) = self.watermark.idle_delay(self.watermark_synced.elapsed())
+                && let Some(work) = self.driver.log.take(Some(delay))
             {
                 return Ok(Some(work));
             }
             let started = Instant::now();
             worker.sync_watermark()?;
-            self.watermark_interval =
-                WATERMARK_INTERVAL_MAX.min(started.elapsed() * WATERMARK_TIME_DIVISOR);
+            self.watermark.watermark_fsync = started.elapsed();
         }
         let mut work = None;
         while work.is_none() && worker.is_snapshot_due_when_idle() && !self.driver.log.is_closed() {
             // Take the snapshot even if no more writes arrive; otherwise a restart has much to
             // replay.
-            work = self.driver.log.take(Some(WATERMARK_INTERVAL_MAX));
+            work = self.driver.log.take(Some(IDLE_SNAPSHOT_DELAY));
             if work.is_none() {
                 worker.snapshot_or_roll(self)?;
             }
