@@ -69,8 +69,8 @@ impl DiskMonitor {
         self.stalled_ms().is_some()
     }
 
-    /// True during and shortly after a stall.
-    pub(crate) fn is_slow(&self, now_ms: i64) -> bool {
-        self.is_stalled() || now_ms < self.slow_until_ms
+    /// False while an epoch file is in flight, and during and shortly after a stall.
+    pub(crate) fn is_ready(&self, now_ms: i64) -> bool {
+        self.epoch_writes == 0 && !self.is_stalled() && now_ms >= self.slow_until_ms
     }
 }

@@ -14,7 +14,7 @@ use core::fmt;
 use base::{Epoch, ServerId};
 
 use crate::config::ConfigState;
-use crate::peer::Timing;
+use crate::peer::{JoinTimer, Timing};
 use crate::vote::{Notification, State};
 
 /// The number of heartbeat intervals in the failover timeout.
@@ -30,7 +30,7 @@ pub struct FailoverStatus {
     pub timeout_ms: u32,
     /// The lower bound of the timeout after a short absence, for the next leader to keep.
     pub backoff_ms: u16,
-    /// True while the leader hears no quorum. Its packets are then no sign of life.
+    /// True while the leader hears no quorum that can commit. Its packets are then no sign of life.
     pub is_isolated: bool,
     /// At least this many epochs just before the leader's were never established.
     pub skipped_epochs: u8,
@@ -144,6 +144,9 @@ pub(crate) struct FailoverState {
     /// The timeout of the last role that had a leader, if it had fast failover. Unlike
     /// `previous_timeout_ms`, it outlasts failed attempts to connect.
     pub(crate) served_timeout_ms: Option<i64>,
+    /// When that role has ended.
+    pub(crate) served_until_ms: i64,
+    pub(crate) join_timer: Option<JoinTimer>,
     /// Before this time, a short disk stall starts no hand-over.
     pub(crate) stall_backoff_until_ms: i64,
 }
@@ -156,11 +159,12 @@ impl FailoverState {
     }
 
     /// Records the end of a role that had this timeout.
-    pub(crate) fn end_role(&mut self, timeout_ms: Option<i64>, had_leader: bool) {
+    pub(crate) fn end_role(&mut self, timeout_ms: Option<i64>, had_leader: bool, now_ms: i64) {
         self.reports.clear();
         (self.suspects_since_ms, self.previous_timeout_ms) = (None, timeout_ms);
         if had_leader {
             (self.served_timeout_ms, self.yielded_at_ms) = (timeout_ms, None);
+            self.served_until_ms = timeout_ms.map_or(0, |_| now_ms);
         }
     }
 

@@ -135,7 +135,8 @@ impl Failover {
             State::Suspended(ended) if ended.epoch == preceding => ended.deadlines,
             // After a longer outage, the clients get new timeouts, as in ZooKeeper.
             State::Abandoned(ended)
-                if ended.epoch == preceding && now_ms - ended.since_ms <= self.terms.tick_ms =>
+                if ended.epoch == preceding
+                    && now_ms - ended.since_ms <= self.terms.sync_limit_ms =>
             {
                 ended.deadlines
             }

@@ -242,11 +242,24 @@ impl Election {
             .extend(others.map(|it| Effect::Notify(it, Notification { state, ..notification })));
     }
 
+    /// Sends a pre-vote to the elected leader itself, which answers it.
+    pub fn ask_leader(&mut self) {
+        if let Stage::Found(Found { notification, .. }) = self.stage {
+            let question = Notification { state: State::Suspecting, ..notification };
+            self.effects.push_back(Effect::Notify(notification.vote.leader, question));
+        }
+    }
+
     /// Tells a server whom this server follows, if the election is decided.
     pub fn announce_result(&mut self, to: ServerId) {
         if let Stage::Found(found) = &self.stage {
             self.effects.push_back(Effect::Notify(to, found.notification));
         }
+    }
+
+    /// The current round, or the one that has elected the leader.
+    pub fn round(&self) -> i64 {
+        self.round
     }
 
     /// True if the voter is unreachable or abstains.

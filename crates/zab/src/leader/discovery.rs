@@ -111,6 +111,13 @@ impl Leader {
         Ok(())
     }
 
+    /// Moves the deadline for a quorum to connect forward to `due_ms`.
+    pub(crate) fn limit_wait_for_learners(&mut self, due_ms: i64) {
+        if self.phase == Phase::AwaitingLearners {
+            self.due_ms = self.due_ms.min(due_ms);
+        }
+    }
+
     /// Once a quorum has connected, picks an epoch higher than any that its members have accepted.
     fn choose_epoch<P>(&mut self, ctx: &mut Context<'_, P>) {
         if self.phase == Phase::AwaitingLearners

@@ -6,10 +6,11 @@
 //! - The timeout is never below the configured one, unless `syncLimit` is, and never above that.
 //! - Silence alone never makes a leader step down before `syncLimit`.
 
-use base::ServerId;
+use base::{ServerId, Zxid};
 
 use super::{Leader, has_quorum};
 use crate::failover::{FailoverStatus, HEARTBEATS, Stance, heartbeat_interval_ms};
+use crate::history::History;
 use crate::packet::PingSeq;
 use crate::peer::Context;
 
@@ -39,6 +40,10 @@ pub(super) struct Heartbeat {
     confirmed_at_ms: i64,
     /// The backoff, as the learners are told it.
     backoff_ms: i64,
+    /// The commit point at the last heartbeat, if proposals were pending.
+    committed: Option<Zxid>,
+    /// For how long a quorum has answered pings while those proposals stayed uncommitted.
+    blocked_ms: i64,
 }
 
 impl Heartbeat {
@@ -55,11 +60,27 @@ impl Heartbeat {
         }
     }
 
+    /// Times the wait for the next commit. A quorum that answers later pings has received the
+    /// proposals, so only its disks can be the cause.
+    fn watch_commits<P: Clone>(&mut self, history: &History<P>, now_ms: i64) {
+        let interval_ms = heartbeat_interval_ms(self.base_ms);
+        let committed = Some(history.committed()).filter(|it| *it < history.last());
+        if core::mem::replace(&mut self.committed, committed) != committed || committed.is_none() {
+            self.blocked_ms = 0;
+        } else if now_ms - self.confirmed_at_ms <= 2 * interval_ms {
+            self.blocked_ms += interval_ms;
+        }
+    }
+
+    fn is_isolated(self) -> bool {
+        self.unheard_ms > 0 || self.blocked_ms > self.base_ms.max(2 * self.peak_us / 1000)
+    }
+
     fn status(self, skipped_epochs: u8) -> FailoverStatus {
         FailoverStatus {
             skipped_epochs,
             backoff_ms: u16::try_from(self.backoff_ms).unwrap_or(u16::MAX),
-            is_isolated: self.unheard_ms > 0,
+            is_isolated: self.is_isolated(),
             ..FailoverStatus::with_timeout(Some(self.timeout_ms))
         }
     }
@@ -116,6 +137,8 @@ impl Leader {
                 unheard_ms: 0,
                 confirmed_at_ms: ctx.now_ms,
                 backoff_ms: ctx.failover.backoff_us / 1000,
+                committed: None,
+                blocked_ms: 0,
             });
         } else {
             self.heartbeat = None;
@@ -137,20 +160,27 @@ impl Leader {
     }
 
     /// Sends the next heartbeat, if it is due.
-    pub(super) fn tick_heartbeat<P>(&mut self, ctx: &mut Context<'_, P>) {
+    pub(super) fn tick_heartbeat<P: Clone>(
+        &mut self,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
         let Some(mut heartbeat) = self.heartbeat.filter(|it| it.due_ms <= ctx.now_ms) else {
             return;
         };
         let interval_ms = heartbeat_interval_ms(heartbeat.base_ms);
         heartbeat.due_ms = ctx.now_ms + interval_ms;
+        heartbeat.watch_commits(history, ctx.now_ms);
         // With a stalled disk, the leader commits only what a quorum of its followers has logged.
         if has_quorum(!ctx.disk.is_stalled(), self.heard(heartbeat, ctx.now_ms), ctx) {
             heartbeat.unheard_ms = 0;
+        } else {
+            heartbeat.unheard_ms += interval_ms;
+        }
+        // An isolated leader keeps its timeout, because a new status restarts the learners' timers.
+        if !heartbeat.is_isolated() {
             ctx.failover.backoff_us -= ctx.failover.backoff_us / BACKOFF_DECAY;
             heartbeat.adapt(ctx.failover.backoff_us, ctx.timing.sync_ms);
-        } else {
-            // The timeout stays, because each new status restarts the learners' timers.
-            heartbeat.unheard_ms += interval_ms;
         }
         heartbeat.probe.get_or_insert((self.learners.last_ping() + 1, ctx.now_ms));
         self.heartbeat = Some(heartbeat);

@@ -212,7 +212,7 @@ impl Leader {
             Packet::Pong(ping_seq) => {
                 self.handle_pong(from, ping_seq, ctx);
                 // After a pause, the caller delays its ticks until it has read its sockets.
-                self.tick_heartbeat(ctx);
+                self.tick_heartbeat(history, ctx);
             }
             Packet::Identity(report) => {
                 self.learners.record_report(from, report, ctx);
@@ -275,7 +275,7 @@ impl Leader {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), StepDownReason> {
-        self.tick_heartbeat(ctx);
+        self.tick_heartbeat(history, ctx);
         if ctx.now_ms < self.due_ms {
             return Ok(());
         }

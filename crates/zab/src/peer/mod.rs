@@ -14,6 +14,7 @@ mod context;
 mod contract;
 mod disk;
 mod identity;
+mod joining;
 mod oracle;
 mod pre_vote;
 mod reconfig;
@@ -28,6 +29,7 @@ use base::{Epoch, ServerId, Zxid};
 pub(crate) use self::context::Context;
 pub use self::context::{Epochs, Timing};
 pub use self::contract::{Effect, ElectionCause, Input, PeerFault};
+pub(crate) use self::joining::JoinTimer;
 use self::restore::Restore;
 use crate::config::{ConfigState, Membership, QuorumConfig};
 use crate::disk_monitor::DiskMonitor;
@@ -287,7 +289,8 @@ impl<P: Clone> Peer<P> {
     pub fn poll_timeout(&self) -> Option<i64> {
         let is_looking = matches!(self.role, Role::Looking);
         let due_ms = if is_looking { self.election.poll_timeout() } else { self.role.due_ms() };
-        due_ms.into_iter().chain(self.disk.due_ms()).min()
+        let join_ms = self.failover.join_timer.map(|timer| timer.due_ms);
+        due_ms.into_iter().chain(self.disk.due_ms()).chain(join_ms).min()
     }
 
     /// Proposes a transaction, and returns its zxid. Returns `None` if this server does not lead or
@@ -374,6 +377,7 @@ impl<P: Clone> Peer<P> {
         self.drain_election(now_ms);
         self.check_restore(now_ms);
         self.watch_disk(now_ms);
+        self.watch_join(now_ms);
         // Replies to looking servers carry the established epoch.
         if let Some(epoch) = self.role.epoch()
             && let Some(result) = self.election.handle_established(epoch)
@@ -399,7 +403,11 @@ impl<P: Clone> Peer<P> {
     }
 
     fn handle_notification(&mut self, now_ms: i64, from: ServerId, notification: Notification) {
+        self.record_heard(from);
         self.record_report(now_ms, from, notification);
+        if self.config.is_voter(from) && notification.round != self.election.round() {
+            self.handle_other_round(now_ms);
+        }
         if notification.state == State::Looking {
             self.record_looking_vote(from, notification.vote);
         }
@@ -431,6 +439,7 @@ impl<P: Clone> Peer<P> {
     }
 
     fn handle_packet(&mut self, now_ms: i64, from: ServerId, packet: Packet<P>) {
+        self.record_heard(from);
         if let (Role::Looking | Role::Backoff(..), Packet::LearnerInfo(info)) =
             (&self.role, &packet)
             && !self.history.is_lost()
@@ -475,6 +484,7 @@ impl<P: Clone> Peer<P> {
         }
         self.try_with_role(now_ms, |role, history, ctx| role.tick(history, ctx));
         self.tick_silence(now_ms);
+        self.tick_join(now_ms);
         self.tick_stall(now_ms);
         self.check_deserted(now_ms);
         self.recheck_quorums(now_ms);

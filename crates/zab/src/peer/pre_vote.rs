@@ -42,7 +42,11 @@ impl<P: Clone> Peer<P> {
             return;
         }
         // With a slow disk, an election would take longer than the leader has been silent.
-        let is_slow = self.config.is_voter(self.me) && self.disk.is_slow(now_ms);
+        let is_voter = self.config.is_voter(self.me);
+        if is_voter && timer.ticks == HEARTBEATS && !timer.is_unread {
+            self.probe_disk(now_ms);
+        }
+        let is_slow = is_voter && !self.disk.is_ready(now_ms);
         let (suspects, since_ms) =
             (timer.has_expired() && !is_slow, self.failover.suspects_since_ms);
         self.failover.suspects_since_ms = suspects.then_some(since_ms.unwrap_or(now_ms));
@@ -131,7 +135,7 @@ impl<P: Clone> Peer<P> {
             }
         };
         let agrees = |voter| match voter == self.me {
-            true => !self.disk.is_slow(now_ms),
+            true => self.disk.is_ready(now_ms),
             false => self.failover.reports.get(&voter).is_some_and(is_against),
         };
         let has_quorum = self.config.is_election_quorum(agrees);

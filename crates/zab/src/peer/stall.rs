@@ -7,7 +7,7 @@
 //! - An elected server yields at most once per `initLimit` without a leader, and only to a quorum
 //!   that has not abstained. So an ensemble whose disks are all slow still gets a leader.
 
-use super::{ElectionCause, Peer};
+use super::{Effect, ElectionCause, Peer};
 use crate::link::LeaderLostReason;
 use crate::role::Role;
 
@@ -45,6 +45,14 @@ impl<P: Clone> Peer<P> {
             // The work was for a staged snapshot that has been dropped.
             (false, Some(_)) => self.record_disk_progress(now_ms),
             (false, None) => {}
+        }
+    }
+
+    /// Saves `acceptedEpoch` again, unchanged, because an idle disk shows no stall.
+    pub(super) fn probe_disk(&mut self, now_ms: i64) {
+        if self.disk.is_ready(now_ms) {
+            self.disk.epoch_writes += 1;
+            self.effects.push_back(Effect::SaveAcceptedEpoch(self.epochs.accepted));
         }
     }
 

@@ -34,7 +34,7 @@ const FIRST_ATTEMPT_TIMEOUTS: i64 = 3;
 impl<P: Clone> Peer<P> {
     /// Ends the current role. An election follows, unless a reconfiguration has named the leader.
     pub(super) fn start_election(&mut self, now_ms: i64, cause: Option<ElectionCause>) {
-        self.end_role(cause);
+        self.end_role(now_ms, cause);
         if let Some(
             ElectionCause::SteppedDown(StepDownReason::Reconfigured(leader))
             | ElectionCause::LeaderLost(LeaderLostReason::Reconfigured(leader)),
@@ -51,13 +51,13 @@ impl<P: Clone> Peer<P> {
         self.cast_vote(now_ms);
     }
 
-    fn end_role(&mut self, cause: Option<ElectionCause>) {
+    fn end_role(&mut self, now_ms: i64, cause: Option<ElectionCause>) {
         self.is_quarantined |=
             matches!(cause, Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))));
         let cause = if self.is_shutting_down { Some(ElectionCause::Shutdown) } else { cause };
         let had_leader = self.role.epoch().is_some();
         self.failures = if cause.is_none() || had_leader { 0 } else { self.failures + 1 };
-        self.failover.end_role(self.role.failover_timeout_ms(), had_leader);
+        self.failover.end_role(self.role.failover_timeout_ms(), had_leader, now_ms);
         self.role.change_to(Role::Looking);
         mutant!(AbortedSnapKeepsHistory, self.replaced = None);
         if let Some(history) = self.replaced.take() {
@@ -112,6 +112,17 @@ impl<P: Clone> Peer<P> {
         let backoff_ms = BACKOFF_MS << self.failures.min(BACKOFF_DOUBLINGS);
         let due_ms = now_ms + backoff_ms.min(self.timing.backoff_ms_max);
         self.role.change_to(Role::Backoff(leader, due_ms));
+    }
+
+    /// Shortens an elected server's wait for its learners, because a voter is in another round. The
+    /// votes that it has won may be outdated, and another election may succeed.
+    pub(super) fn handle_other_round(&mut self, now_ms: i64) {
+        if let Role::Leading(leader) = &mut self.role
+            && let Some(timeout_ms) = self.failover.served_timeout_ms.or(self.timing.failover_ms)
+        {
+            let timeouts = FIRST_ATTEMPT_TIMEOUTS + i64::from(self.failures);
+            leader.limit_wait_for_learners(now_ms + timeouts * timeout_ms);
+        }
     }
 
     /// Starts to lead, or connects to the elected leader.
@@ -233,7 +244,7 @@ impl<P: Clone> Peer<P> {
     pub(super) fn handle_resync(&mut self, now_ms: i64) {
         if let Some(link) = self.role.serving_link().copied() {
             self.needs_snapshot_in = Some(link.epoch);
-            self.end_role(Some(ElectionCause::LeaderLost(LeaderLostReason::Resync)));
+            self.end_role(now_ms, Some(ElectionCause::LeaderLost(LeaderLostReason::Resync)));
             self.enter_role(now_ms, link.elected);
         }
     }
