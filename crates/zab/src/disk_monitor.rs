@@ -12,8 +12,10 @@ pub(crate) struct DiskMonitor {
     pub(crate) epoch_writes: u32,
     /// `None` while the disk is idle.
     wait: Option<Wait>,
-    /// After a stall, the disk counts as slow for as long again.
+    /// After a slow operation, the disk counts as slow for as long again.
     slow_until_ms: i64,
+    /// True from the start of a probe until an operation is slow, or the result is outdated.
+    is_probed: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -47,12 +49,14 @@ impl DiskMonitor {
         }
     }
 
-    /// Ends the wait. The disk counts as slow for at most `slow_ms_max` afterward.
+    /// Ends the wait. If it has taken half the threshold, the disk counts as slow for at most
+    /// `slow_ms_max`: an election waits for four epoch files in turn.
     pub(crate) fn stop(&mut self, now_ms: i64, slow_ms_max: i64) {
-        if let Some(stalled_ms) = self.stalled_ms() {
-            self.slow_until_ms = now_ms + stalled_ms.min(slow_ms_max);
+        self.sample(now_ms);
+        if let Some(wait) = self.wait.take().filter(|it| 2 * it.length_ms >= it.threshold_ms) {
+            (self.slow_until_ms, self.is_probed) =
+                (now_ms + wait.length_ms.min(slow_ms_max), false);
         }
-        self.wait = None;
     }
 
     /// When the next sample is due; `None` while no work is being timed.
@@ -69,8 +73,24 @@ impl DiskMonitor {
         self.stalled_ms().is_some()
     }
 
-    /// False while an epoch file is in flight, and during and shortly after a stall.
-    pub(crate) fn is_ready(&self, now_ms: i64) -> bool {
-        self.epoch_writes == 0 && !self.is_stalled() && now_ms >= self.slow_until_ms
+    /// Returns true if an epoch file must be written now, to find out whether the disk is fast.
+    pub(crate) fn start_probe(&mut self, now_ms: i64) -> bool {
+        let is_due = !self.is_probed
+            && self.epoch_writes == 0
+            && !self.is_stalled()
+            && now_ms >= self.slow_until_ms;
+        if is_due {
+            (self.is_probed, self.epoch_writes) = (true, self.epoch_writes + 1);
+        }
+        is_due
+    }
+
+    pub(crate) fn forget_probe(&mut self) {
+        self.is_probed = false;
+    }
+
+    /// True if the probe has completed, and neither it nor a later operation was slow.
+    pub(crate) fn is_fast(&self) -> bool {
+        self.is_probed && self.epoch_writes == 0 && !self.is_stalled()
     }
 }

@@ -41,12 +41,14 @@ impl<P: Clone> Peer<P> {
             }
             return;
         }
-        // With a slow disk, an election would take longer than the leader has been silent.
+        // With a slow disk, an election could take much longer than the leader stays silent.
         let is_voter = self.config.is_voter(self.me);
-        if is_voter && timer.ticks == HEARTBEATS && !timer.is_unread {
+        if is_voter && timer.ticks >= HEARTBEATS && !timer.is_unread {
             self.probe_disk(now_ms);
+        } else {
+            self.disk.forget_probe();
         }
-        let is_slow = is_voter && !self.disk.is_ready(now_ms);
+        let is_slow = is_voter && !self.disk.is_fast();
         let (suspects, since_ms) =
             (timer.has_expired() && !is_slow, self.failover.suspects_since_ms);
         self.failover.suspects_since_ms = suspects.then_some(since_ms.unwrap_or(now_ms));
@@ -135,7 +137,7 @@ impl<P: Clone> Peer<P> {
             }
         };
         let agrees = |voter| match voter == self.me {
-            true => self.disk.is_ready(now_ms),
+            true => self.disk.is_fast(),
             false => self.failover.reports.get(&voter).is_some_and(is_against),
         };
         let has_quorum = self.config.is_election_quorum(agrees);

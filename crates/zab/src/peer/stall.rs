@@ -50,8 +50,7 @@ impl<P: Clone> Peer<P> {
 
     /// Saves `acceptedEpoch` again, unchanged, because an idle disk shows no stall.
     pub(super) fn probe_disk(&mut self, now_ms: i64) {
-        if self.disk.is_ready(now_ms) {
-            self.disk.epoch_writes += 1;
+        if self.disk.start_probe(now_ms) {
             self.effects.push_back(Effect::SaveAcceptedEpoch(self.epochs.accepted));
         }
     }
