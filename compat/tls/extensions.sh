@@ -59,7 +59,7 @@ below() {
 }
 
 constrain 'permitted;DNS:a.test,excluded;DNS:x.a.test'
-below both DNS:a.test DNS:ZK.A.test 'DNS:*.y.a.test' IP:10.0.0.1 /CN=zk.a.test '/CN=Jane Doe'
+below both DNS:a.test DNS:ZK.A.test 'DNS:*.y.a.test' IP:10.0.0.1 /CN=zk.a.test '/CN=Jane Doe' /CN=12345
 below neither DNS:ba.test DNS:a.test,DNS:b.test DNS:zk.x.a.test /CN=zk.b.test /CN=app
 subject=/CN=b.test below both DNS:y.a.test
 subject=/CN=b.test below neither IP:10.0.0.2

@@ -157,9 +157,10 @@ fn collect_names(certificate: &X509Certificate<'_>, is_leaf: bool) -> Option<Vec
     Some(names)
 }
 
-/// Returns `None` for a common name such as `Jane Doe`, which names no host.
+/// Returns `None` for a common name such as `Jane Doe` or `12345`, which names no host.
 fn as_host(text: &str) -> Option<Name> {
-    let is_dns = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.*".contains(&byte));
+    let is_dns = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.*".contains(&byte))
+        && !text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     let name = || Name::new(&GeneralName::DNSName(text)).filter(|_| is_dns);
     parse_address(text).map(Name::from_address).or_else(name)
 }
