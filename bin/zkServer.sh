@@ -174,6 +174,8 @@ status() {
     address="${address:-localhost}"
     echo "Client port found: $port. Client address: $address. Client SSL: $is_secure."
     address="${address//[][]/}"
+    # The C library takes a scope only on a link-local address.
+    [[ "$address" = [fF][eE][89abAB]* ]] || address="${address%\%*}"
     if $is_secure; then
         answer="$(srvr_in_tls)"
     else

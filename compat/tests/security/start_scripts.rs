@@ -34,6 +34,7 @@ fn scattered_settings(folder: &Path) -> Result<Settings> {
         .line("fips-mode=false")
         .property("zookeeper.sessionRequireClientSASLAuth=false")
         .property("zookeeper.ssl.keyStore.password=s3cret")
+        .property("zookeeper.admin.serverAddress=127.0.0.1")
         .property("jute.maxbuffer=2000000");
     settings.env.push(("JDK_JAVA_OPTIONS".into(), format!("@{at}/arguments")));
     settings.env.push(("_JAVA_OPTIONS".into(), format!("{REQUIRE}=true")));
@@ -59,12 +60,14 @@ fn doctor_lists_what_a_running_java_server_would_lose() -> Result<()> {
     let folder = tempdir()?;
     let _java = start_protected(Kind::Java(Release::V3_9), folder.path())?;
     let secure = format!(
-        "rookeeper doctor @$PWD/arguments {REQUIRE}=true -Dzookeeper.ssl.keyStore.password=s3cret"
+        "rookeeper doctor @$PWD/arguments {REQUIRE}=true -Dzookeeper.ssl.keyStore.password=s3cret \
+         -Dzookeeper.admin.serverAddress=127.0.0.1"
     );
     let script = format!(
         "rookeeper doctor zoo.cfg => 1 error: _JAVA_OPTIONS: {REQUIRE}=true would be lost
          rookeeper doctor zoo.cfg => 1 vm: -Djava.security.auth.login.config=
          rookeeper doctor zoo.cfg => 1 password=(hidden) would be lost
+         rookeeper doctor zoo.cfg => 1 error: command line: -Dzookeeper.admin.serverAddress=
          {secure} {REQUIRE}=false zoo.cfg => 1 =true would become false
          {secure} zoo.cfg => 0 ! command line: -Djute.maxbuffer=2000000 would be lost
          grep -v fips zoo.cfg > new.cfg; {secure} new.cfg => 0 fips-mode=false would be lost
@@ -91,6 +94,19 @@ fn settings_without_effect_get_a_warning() -> Result<()> {
          {doctor} --password=s3cret => 2 Unknown option: --password"
     );
     check(tempdir()?.path(), "", &script).map(drop)
+}
+
+#[test]
+fn an_unusable_jaas_file_for_all_jvms_stops_no_client_command() -> Result<()> {
+    let folder = tempdir()?;
+    let server = Server::start(Kind::rookeeper(), &Settings::new(folder.path()))?;
+    let flag = "-Djava.security.auth.login.config=gone";
+    let script = format!(
+        "JAVA_TOOL_OPTIONS={flag} rookeeper 4lw srvr => 0 standalone
+         _JAVA_OPTIONS={flag} rookeeper ls => 0 continuing without SASL
+         CLIENT_JVMFLAGS={flag} rookeeper ls => 2 gone"
+    );
+    check(folder.path(), &server.addr().to_string(), &script).map(drop)
 }
 
 /// C-191
@@ -136,6 +152,11 @@ fn any_ipv6_address_may_have_a_scope() -> Result<()> {
     let settings = Settings::new(folder.path()).line(format!("clientPortAddress={host}"));
     let server = Server::spawn(Kind::rookeeper(), &settings)?;
     server.wait_for_log("serves clients on [::1]")?;
-    let script = "rookeeper ls => 0 zookeeper\nrookeeper status => 0 standalone";
-    check(folder.path(), &format!("[{host}]:{}", server.addr().port()), script).map(drop)
+    let script = format!(
+        "rookeeper ls => 0 zookeeper
+         rookeeper status => 0 standalone
+         ROOKEEPER=$BINARY ZOO_LOG_DIR=. {} --config . status => 0 standalone",
+        compat::workspace::root().join("bin/zkServer.sh").display()
+    );
+    check(folder.path(), &format!("[{host}]:{}", server.addr().port()), &script).map(drop)
 }

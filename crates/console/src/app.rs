@@ -51,7 +51,7 @@ impl App {
 
     async fn route(&self, request: Request) -> Response {
         if !self.guard.allows_host(&request.head.headers) {
-            let text = "this host name is not allowed; start the console with --allow-host NAME";
+            let text = "this host name is not allowed; run rookeeper console --allow-host NAME";
             return respond_text(StatusCode::FORBIDDEN, text);
         }
         let path = request.head.uri.path().to_owned();

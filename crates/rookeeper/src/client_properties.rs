@@ -14,6 +14,7 @@ use tools::{decode_text, eprint_line, escape_field};
 use crate::serve::jvm_variable;
 
 const MAX_BUFFER: &str = "jute.maxbuffer";
+const JAAS_FILE: &str = "java.security.auth.login.config";
 const SECURE: &str = "zookeeper.client.secure";
 const SCRIPT_VARIABLES: [&str; 2] = ["CLIENT_JVMFLAGS", "JVMFLAGS"];
 
@@ -40,15 +41,21 @@ pub(crate) fn load(options: &SecurityOptions) -> Result<ClientSettings, String> 
     let mut properties = read_properties(options, jvm.clone())?;
     apply_tls_options(options, &mut properties)?;
     if let Some(file) = &options.jaas {
-        properties.set("java.security.auth.login.config", &file.to_string_lossy(), "--jaas");
+        properties.set(JAAS_FILE, &file.to_string_lossy(), "--jaas");
         properties.set("zookeeper.sasl.client", "true", "--jaas");
     }
-    let pairs = properties.0.iter().map(|(key, (value, _))| (key.as_str(), value.as_str()));
-    let security = match credentials(options)? {
-        Some(credentials) => Security::from_properties_with(pairs, credentials),
-        None => Security::from_properties(pairs),
-    };
-    let security = security.map_err(|error| error.to_string())?;
+    let security = load_security(options, &properties).or_else(|error| {
+        // A JAAS file for all of a host's JVMs may be another user's. Java's client also goes on.
+        let is_host_wide = |entry: &(String, String)| {
+            jvm.0.get(JAAS_FILE) == Some(entry) && !SCRIPT_VARIABLES.contains(&entry.1.as_str())
+        };
+        let Some((_, source)) = properties.0.remove(JAAS_FILE).filter(is_host_wide) else {
+            return Err(error);
+        };
+        let security = load_security(options, &properties)?;
+        eprint_line(&format!("warning: {source}: continuing without SASL: {error}"));
+        Ok(security)
+    })?;
     if let (Some(file), None) = (&options.jaas, security.sasl()) {
         return Err(format!("{}: the JAAS file has no section Client", file.display()));
     }
@@ -59,6 +66,15 @@ pub(crate) fn load(options: &SecurityOptions) -> Result<ClientSettings, String> 
         parse_size(value).ok_or_else(invalid)
     });
     Ok(ClientSettings { security, reply_bytes_max: reply_bytes_max.transpose()? })
+}
+
+fn load_security(options: &SecurityOptions, properties: &Sources) -> Result<Security, String> {
+    let pairs = properties.0.iter().map(|(key, (value, _))| (key.as_str(), value.as_str()));
+    let security = match credentials(options)? {
+        Some(credentials) => Security::from_properties_with(pairs, credentials),
+        None => Security::from_properties(pairs),
+    };
+    security.map_err(|error| error.to_string())
 }
 
 fn read_jvm_flags() -> Result<Sources, String> {

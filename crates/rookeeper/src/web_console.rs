@@ -112,7 +112,10 @@ fn load_https(key_store: PathBuf) -> Result<tls::Context, String> {
 
 /// Opens the port of a console that runs beside its servers.
 fn bind_embedded(options: Options) -> Result<Console, String> {
-    Console::bind(Options { token: read_token()?, ..options }).map_err(|error| error.to_string())
+    // A template that has no value for the variable leaves it empty.
+    let is_empty = std::env::var_os(TOKEN).is_some_and(|token| token.is_empty());
+    let token = if is_empty { None } else { read_token()? };
+    Console::bind(Options { token, ..options }).map_err(|error| error.to_string())
 }
 
 /// Starts the console of the server whose plain client port is `address`. It is on loopback only

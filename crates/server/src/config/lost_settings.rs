@@ -14,8 +14,9 @@ use super::settings::{Setting, Settings};
 use super::system::{JvmArg, parse_jvm_arg};
 use super::table::{self, Key, Scope, Support};
 
-/// Parts of the names of the settings that authenticate, encrypt or audit, in lower case.
-const PROTECTIONS: [&str; 7] = ["auth", "sasl", "ssl", "secur", "kerberos", "https", "audit"];
+/// Parts of the names of the settings that authenticate, encrypt, audit or confine the admin port.
+const PROTECTIONS: [&str; 8] =
+    ["auth", "sasl", "ssl", "secur", "kerberos", "https", "audit", "serveraddress"];
 
 /// Prefixes of the Java platform's security properties.
 const PLATFORM_SECURITY: [&str; 8] = [
