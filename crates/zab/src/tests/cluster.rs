@@ -560,11 +560,13 @@ impl Cluster {
     /// no established epoch is reported as skipped.
     fn established(&mut self, id: ServerId, epoch: Epoch) {
         let server = &self.servers[&id];
-        if let Some(preceding) = server.peer.as_ref().unwrap().preceding_epoch() {
+        let peer = server.peer.as_ref().unwrap();
+        // Under an oracle, quorums need not intersect, and fast failover is off.
+        if let Some(preceding) = peer.failover_timeout_ms().and(peer.preceding_epoch()) {
             let missed = self.leaders.keys().find(|it| preceding < **it && **it < epoch);
             assert_eq!(missed, None, "{id:?} takes an established epoch for a skipped one");
         }
-        if server.peer.as_ref().unwrap().leading_epoch() == Some(epoch) {
+        if peer.leading_epoch() == Some(epoch) {
             let leader = *self.leaders.entry(epoch).or_insert(id);
             assert_eq!(leader, id, "epoch {epoch} has two leaders");
             assert!(

@@ -88,11 +88,20 @@ impl Cluster {
             let due_ms = self.servers[&id].peer.as_ref().and_then(|peer| peer.poll_timeout());
             let next_ms = due_ms.unwrap_or(end_ms).clamp(self.clock_ms(id) + 1, end_ms);
             self.gray.gains_ms.insert(id, next_ms - self.now_ms);
+            let was_idle = !self.can_write(id);
             self.handle(id, Input::Tick);
+            // A healthy, idle disk completes a probe before the next timer.
+            if was_idle && self.can_write(id) {
+                self.act(Action::Write(id));
+            }
         }
         if self.gray.stalled.contains(&id) {
             self.handle(id, Input::LogQueueFull);
         }
+    }
+
+    fn can_write(&self, id: ServerId) -> bool {
+        self.in_flight().contains(&Action::Write(id))
     }
 
     fn heal(&mut self, id: ServerId) {
