@@ -25,6 +25,8 @@ pub(super) struct FileState {
     pub(super) has_disk_fault: bool,
     /// True from the start on a short copy until the leader's snapshot has replaced it.
     pub(super) is_short: bool,
+    /// The durable end of the log before a start that found less. Its ACK may still be in flight.
+    pub(super) lost: Zxid,
 }
 
 /// The last zxid and the digest of the tree in these files.

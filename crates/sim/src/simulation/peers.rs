@@ -577,7 +577,10 @@ impl Simulation {
         let keeps = |voter: usize| {
             let mut hosts = self.hosts.iter().enumerate();
             hosts.any(|(it, host)| {
-                self.id_of(it) == id(voter) && host.foreign.is_none() && host.durable >= committed
+                let lost = host.files.lost;
+                let was_durable = host.durable >= committed
+                    || lost >= committed && lost.epoch() == committed.epoch();
+                self.id_of(it) == id(voter) && host.foreign.is_none() && was_durable
             })
         };
         let lists = self.hosts[server].lists.as_ref().filter(|_| !self.mode.is_reconfigured());

@@ -34,6 +34,9 @@ impl Simulation {
                 host.generation += 1;
                 host.scheduled = [false; Step::COUNT];
                 let last = process.last_zxid();
+                if last < host.durable {
+                    host.files.lost = host.durable;
+                }
                 host.durable = last;
                 host.files.recovered = last;
                 host.files.serving_since_us = host.topology.is_none().then_some(self.now_us);
