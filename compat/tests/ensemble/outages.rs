@@ -106,6 +106,31 @@ fn a_leader_whose_disk_is_full_is_replaced() -> Result<()> {
     )
 }
 
+/// An election would stop the followers, which cannot save an epoch. Their logs have room.
+#[test]
+fn followers_with_a_full_data_dir_wait_for_a_paused_leader() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let disk = SmallDisk::mount(&folder.path().join("small"), 8)?;
+    let on_disk = |folder: &Path| {
+        load::settings(folder)
+            .data_dir(disk.path().join(folder.file_name().unwrap_or_default()))
+            .line(format!("dataLogDir={}", folder.join("logs").display()))
+            .line("tickTime=5000")
+    };
+    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), on_disk)?;
+    let leader = ensemble.leader()?;
+    (0..3).try_for_each(|member| ensemble.wait_for_write(member).map(drop))?;
+    disk.fill(0)?;
+    ensemble.servers[leader].signal(Signal::STOP)?;
+    for follower in [(leader + 1) % 3, (leader + 2) % 3] {
+        ensemble.servers[follower].wait_for_log("disk probe failed")?;
+    }
+    ensemble.servers[leader].signal(Signal::CONT)?;
+    (0..3).try_for_each(|member| ensemble.wait_for_write(member).map(drop))?;
+    ensure!(ensemble.leader()? == leader, "the leader was replaced");
+    Ok(())
+}
+
 /// Neither the pause nor the follower's catch-up blocks the other members.
 #[test]
 fn paused_follower_does_not_block_writes() -> Result<()> {

@@ -85,6 +85,11 @@ impl DiskMonitor {
         is_due
     }
 
+    pub(crate) fn fail_probe(&mut self, retry_at_ms: i64) {
+        self.epoch_writes = self.epoch_writes.saturating_sub(1);
+        (self.slow_until_ms, self.is_probed) = (retry_at_ms, false);
+    }
+
     pub(crate) fn forget_probe(&mut self) {
         self.is_probed = false;
     }

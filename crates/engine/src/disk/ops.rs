@@ -22,6 +22,7 @@ impl DiskWorker {
                 directory.save_epoch(EpochFile::Accepted, epoch.into())?;
                 host.report(DiskEvent::AcceptedEpochSaved(epoch));
             }
+            DiskOp::Probe(epoch) => host.report(self.probe(epoch)?),
             DiskOp::SaveCurrentEpoch(epoch) => {
                 assert!(
                     self.staged.is_none(),
@@ -67,6 +68,17 @@ impl DiskWorker {
             }
         }
         Ok(())
+    }
+
+    /// After a failure, the file holds the same epoch whether or not it was replaced.
+    fn probe(&self, epoch: Epoch) -> Result<DiskEvent, Error> {
+        match self.shared.directory.save_epoch(EpochFile::Accepted, epoch.into()) {
+            Err(error @ Error::Io { .. }) => {
+                tracing::warn!(%error, "disk probe failed; waiting syncLimit for the silent leader");
+                Ok(DiskEvent::ProbeFailed)
+            }
+            saved => saved.map(|()| DiskEvent::AcceptedEpochSaved(epoch)),
+        }
     }
 
     fn install_snapshot(&mut self, epoch: Epoch, host: &mut impl DiskHost) -> Result<(), Error> {

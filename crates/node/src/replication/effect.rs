@@ -33,6 +33,8 @@ pub enum PeerInput {
 pub enum DiskEvent {
     /// `acceptedEpoch` is durable.
     AcceptedEpochSaved(Epoch),
+    /// [`DiskOp::Probe`] could not write.
+    ProbeFailed,
     /// `currentEpoch` is durable, and a staged snapshot is installed with it.
     CurrentEpochSaved(Epoch),
     /// The ensemble's identity is durable, with this id.
@@ -153,6 +155,8 @@ pub enum DiskOp {
     Reload,
     /// Makes `acceptedEpoch` durable, and reports it.
     SaveAcceptedEpoch(Epoch),
+    /// Saves `acceptedEpoch` again, unchanged, and reports that or the failure.
+    Probe(Epoch),
     /// Makes `currentEpoch` durable, and reports it.
     SaveCurrentEpoch(Epoch),
     /// Tells the disk worker that the tree, now at this zxid, holds only committed transactions

@@ -47,8 +47,10 @@ pub enum Input<P> {
     Disconnected(ServerId),
     /// The log is durable up to this position.
     Persisted(LogPosition),
-    /// [`Effect::SaveAcceptedEpoch`] is durable.
+    /// [`Effect::SaveAcceptedEpoch`] or [`Effect::ProbeDisk`] is durable.
     AcceptedEpochSaved(Epoch),
+    /// [`Effect::ProbeDisk`] could not write.
+    ProbeFailed,
     /// [`Effect::SaveCurrentEpoch`] is durable.
     CurrentEpochSaved(Epoch),
     /// [`Effect::SaveIdentity`] is durable, with this id.
@@ -134,6 +136,8 @@ pub enum Effect<P> {
     RestoreCanceled,
     /// Makes `acceptedEpoch` durable.
     SaveAcceptedEpoch(Epoch),
+    /// Saves `acceptedEpoch` again, unchanged. A failure must not stop the server.
+    ProbeDisk(Epoch),
     /// Makes `currentEpoch` durable and, atomically with that, installs the staged snapshot if
     /// there is one. An epoch's data must never be on disk without its number.
     SaveCurrentEpoch(Epoch),

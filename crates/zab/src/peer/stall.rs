@@ -51,8 +51,15 @@ impl<P: Clone> Peer<P> {
     /// Saves `acceptedEpoch` again, unchanged, because an idle disk shows no stall.
     pub(super) fn probe_disk(&mut self, now_ms: i64) {
         if self.disk.start_probe(now_ms) {
-            self.effects.push_back(Effect::SaveAcceptedEpoch(self.epochs.accepted));
+            self.effects.push_back(Effect::ProbeDisk(self.epochs.accepted));
         }
+    }
+
+    /// A disk that cannot save an epoch counts as slow: an election would stop this server, while
+    /// its preallocated log may still have room.
+    pub(super) fn handle_probe_failed(&mut self, now_ms: i64) {
+        self.record_disk_progress(now_ms);
+        self.disk.fail_probe(now_ms + SLOW_MS_MAX);
     }
 
     /// Records a completed disk operation. After a stall, the server votes again.

@@ -452,7 +452,7 @@ impl Cluster {
                 Effect::ReceiveSnapshot(state) => server.awaited_snapshot = Some(state),
                 Effect::Restore(at) => server.stage_restore(at),
                 Effect::RestoreCanceled => {}
-                Effect::SaveAcceptedEpoch(epoch) => {
+                Effect::SaveAcceptedEpoch(epoch) | Effect::ProbeDisk(epoch) => {
                     server.disk_ops.push_back(DiskOp::Accepted(epoch))
                 }
                 Effect::SaveCurrentEpoch(epoch) => {

@@ -117,7 +117,7 @@ fn no_input_from_the_network_causes_a_panic() {
                     Effect::ReceiveSnapshot(at) => {
                         completions.push_back(Input::SnapshotReceived(at))
                     }
-                    Effect::SaveAcceptedEpoch(saved) => {
+                    Effect::SaveAcceptedEpoch(saved) | Effect::ProbeDisk(saved) => {
                         epoch = saved;
                         completions.push_back(Input::AcceptedEpochSaved(saved));
                     }

@@ -57,6 +57,7 @@ impl QuorumMember {
     pub(crate) fn handle_disk_event(&mut self, role: &mut Role, now: Now, event: DiskEvent) {
         let input = match event {
             DiskEvent::AcceptedEpochSaved(epoch) => Input::AcceptedEpochSaved(epoch),
+            DiskEvent::ProbeFailed => Input::ProbeFailed,
             DiskEvent::CurrentEpochSaved(epoch) => Input::CurrentEpochSaved(epoch),
             DiskEvent::IdentitySaved(id) => Input::IdentitySaved(id),
             DiskEvent::MembershipSaved => return self.activation.record_saved(),

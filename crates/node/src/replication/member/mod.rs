@@ -327,6 +327,7 @@ impl QuorumMember {
                     Queued::Shell(Effect::Disk(DiskOp::SaveIdentity(stored)))
                 }
                 Zab::ForeignServer(conflict) => Queued::Shell(Effect::ForeignServer(conflict)),
+                Zab::ProbeDisk(epoch) => Queued::Shell(Effect::Disk(DiskOp::Probe(epoch))),
                 Zab::SaveAcceptedEpoch(epoch) => {
                     Queued::Shell(Effect::Disk(DiskOp::SaveAcceptedEpoch(epoch)))
                 }
