@@ -120,7 +120,13 @@ fn compare(theirs: &Settings, own: &Settings) -> Vec<LostSetting> {
     let properties = theirs.properties().iter().filter_map(|(name, _)| {
         let key = table::find_property(name);
         let is_relevant = key.is_some() || PLATFORM_SECURITY.iter().any(|it| name.starts_with(it));
-        describe(&theirs.property(name).filter(|_| is_relevant)?, key, own.property(name))
+        let setting = theirs.property(name).filter(|_| is_relevant)?;
+        let mut lost = describe(&setting, key, own.property(name))?;
+        // Only without FIPS mode are the members' names enforced by default.
+        lost.is_protection |= name == "zookeeper.fips-mode"
+            && setting.value.eq_ignore_ascii_case("false")
+            && own.in_file("sslQuorum").is_some_and(|it| it.value.eq_ignore_ascii_case("true"));
+        Some(lost)
     });
     in_file.chain(properties).collect()
 }
@@ -145,4 +151,25 @@ fn describe(theirs: &Setting, key: Option<&Key>, own: Option<Setting>) -> Option
         text: format!("{origin}: {name}={} {fate}", disclose(name, value, true)),
         is_protection: is_turned_off && PROTECTIONS.iter().any(|part| lower_case.contains(part)),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lost_fips_mode_is_a_lost_protection_only_with_quorum_tls() {
+        let settings = |text: &str| {
+            let read_file = |_: &Path| Ok(text.as_bytes().to_vec());
+            let sources =
+                JvmSources { variable: &|_| None, read_file: &read_file, script_variables: &[] };
+            load(&CommandLine::read_from(&["zoo.cfg".into()], sources).unwrap(), &read_file)
+                .unwrap()
+        };
+        for has_tls in [false, true] {
+            let own = format!("sslQuorum={has_tls}\n");
+            let lost = compare(&settings(&format!("{own}fips-mode=false")), &settings(&own));
+            assert_eq!(lost[0].is_protection, has_tls, "{lost:?}");
+        }
+    }
 }

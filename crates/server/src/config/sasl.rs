@@ -75,8 +75,8 @@ impl Access {
     }
 }
 
-/// Warns of each class that is not Apache's. Its scheme has no provider, so it admits nobody. But
-/// the class may have replaced a scheme whose own provider admits everybody (C-075).
+/// Warns of each class that is not Apache's. Its scheme has no provider, so it admits no client.
+/// But the class may have replaced a scheme whose own provider admits every client (C-075).
 fn check_unknown_providers(
     settings: &mut Settings,
     required: &[String],
