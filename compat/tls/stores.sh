@@ -42,12 +42,12 @@ expect neither 'keytool -importcert' $trust=default.p12 $trust_password
 pkcs8 both '' 3des -v1 PBE-SHA1-3DES
 pkcs8 both '' rc2 -v1 PBE-SHA1-RC2-40
 pkcs8 both '' des -v1 PBE-MD5-DES
-pkcs8 neither 'openssl pkcs8 -topk8' scrypt -scrypt
 openssl ec -in app.key -aes128 -passout pass:changeit | cat - ca.crt > traditional.pem
 expect neither 'openssl pkcs8 -topk8' $keys=traditional.pem $password
 
 # C-061
 p12 rookeeper '' plain-key -keypbe NONE
+pkcs8 rookeeper '' scrypt -scrypt
 pkcs8 rookeeper '' pbes2 -v2 aes192 -v2prf hmacWithSHA224
 pkcs8 rookeeper '' pbes2-3des -v2 des3 -v2prf hmacWithSHA1
 openssl ec -in app.key | cat - app.chain > sec1.pem

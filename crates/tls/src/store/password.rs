@@ -3,7 +3,7 @@
 
 use std::num::NonZeroU32;
 
-use aws_lc_rs::pbkdf2 as native;
+use aws_lc_rs::{aead, pbkdf2 as native};
 use cbc::cipher::block_padding::Pkcs7;
 use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, InnerIvInit, KeyInit};
 use md5::Md5;
@@ -20,10 +20,14 @@ use crate::der::{Element, SEQUENCE};
 
 const PBES2: &str = "1.2.840.113549.1.5.13";
 const PBKDF2: &str = "1.2.840.113549.1.5.12";
+const SCRYPT: &str = "1.3.6.1.4.1.11591.4.11";
 const HMAC_SHA1: &str = "1.2.840.113549.2.7";
 
 /// Java's limit. It bounds the time that a damaged iteration count can take.
 const ROUNDS_MAX: u32 = 5_000_000;
+
+/// The limit on the product of scrypt's three costs. It allows 128 MiB of memory.
+const SCRYPT_COST_MAX: u32 = 1 << 20;
 
 /// Why protected content cannot be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,7 +56,7 @@ struct Derivation<'a> {
     rounds: NonZeroU32,
 }
 
-/// A block cipher in CBC mode. The arguments are the key, the IV and the ciphertext.
+/// A cipher. The arguments are the key, the IV and the ciphertext.
 type Decrypt = fn(&[u8], &[u8], &[u8]) -> Result<Vec<u8>, Unreadable>;
 
 impl<'a> Secret<'a> {
@@ -108,13 +112,34 @@ impl<'a> Secret<'a> {
             "2.16.840.1.101.3.4.1.2" => (16, decrypt_cbc::<Aes128>),
             "2.16.840.1.101.3.4.1.22" => (24, decrypt_cbc::<Aes192>),
             "2.16.840.1.101.3.4.1.42" => (32, decrypt_cbc::<Aes256>),
+            "2.16.840.1.101.3.4.1.6" => (16, decrypt_gcm),
+            "2.16.840.1.101.3.4.1.46" => (32, decrypt_gcm),
             "1.2.840.113549.3.7" => (24, decrypt_cbc::<des::TdesEde3>),
             _ => return Err(Unsupported),
         };
-        let (_, parameters) = kdf.typed_value().filter(|kdf| kdf.0 == PBKDF2).ok_or(Unsupported)?;
+        let (kdf, parameters) = kdf.typed_value().ok_or(Unsupported)?;
+        let derive = match kdf.as_str() {
+            PBKDF2 => Self::derive_pbkdf2,
+            SCRYPT => Self::derive_scrypt,
+            _ => return Err(Unsupported),
+        };
         let mut key = vec![0; key_bytes];
-        self.derive_pbkdf2(&parameters.fields().ok_or(Malformed)?, &mut key)?;
+        derive(self, &parameters.fields().ok_or(Malformed)?, &mut key)?;
         decrypt(&key, iv.content, data)
+    }
+
+    fn derive_scrypt(&self, parameters: &[Element<'_>], key: &mut [u8]) -> Result<(), Unreadable> {
+        let [salt, n, r, p, ..] = parameters else { return Err(Malformed) };
+        let [Some(n), Some(r), Some(p)] = [n, r, p].map(|cost| cost.decode::<u32>()) else {
+            return Err(Unsupported);
+        };
+        let cost = n.saturating_mul(r).saturating_mul(p);
+        if !n.is_power_of_two() || cost > self.rounds_max.min(SCRYPT_COST_MAX) {
+            return Err(Unsupported);
+        }
+        let log_n = u8::try_from(n.ilog2()).map_err(|_| Unsupported)?;
+        let costs = scrypt::Params::new(log_n, r, p).map_err(|_| Unsupported)?;
+        scrypt::scrypt(self.text.as_bytes(), salt.content, &costs, key).map_err(|_| Unsupported)
     }
 
     fn derive_pbkdf2(&self, parameters: &[Element<'_>], key: &mut [u8]) -> Result<(), Unreadable> {
@@ -195,4 +220,33 @@ fn decrypt_cbc<C: BlockCipherDecrypt + KeyInit>(
     let cipher = C::new_from_slice(key).map_err(|_| Unsupported)?;
     let mode = cbc::Decryptor::inner_iv_slice_init(cipher, iv).map_err(|_| Unsupported)?;
     mode.decrypt_padded_vec::<Pkcs7>(data).map_err(|_| WrongPassword)
+}
+
+/// AES-GCM as the `pkcs5` crate writes it: a bare nonce, and the tag after the ciphertext.
+fn decrypt_gcm(key: &[u8], nonce: &[u8], data: &[u8]) -> Result<Vec<u8>, Unreadable> {
+    let algorithm = if key.len() == 16 { &aead::AES_128_GCM } else { &aead::AES_256_GCM };
+    let key = aead::UnboundKey::new(algorithm, key).map_err(|_| Unsupported)?;
+    let nonce = aead::Nonce::try_assume_unique_for_key(nonce).map_err(|_| Unsupported)?;
+    let mut buffer = data.to_vec();
+    let plain = aead::LessSafeKey::new(key).open_in_place(nonce, aead::Aad::empty(), &mut buffer);
+    plain.map(|plain| plain.to_vec()).map_err(|_| WrongPassword)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scrypt_with_aes_gcm_decrypts_within_the_cost_limit() {
+        // N=16, r=1 and p=1; AES-256. Python's `cryptography` has encrypted an ASN.1 NULL.
+        let kdf = b"\x30\x20\x06\x09\x2b\x06\x01\x04\x01\xda\x47\x04\x0b\
+            \x30\x13\x04\x08saltsalt\x02\x01\x10\x02\x01\x01\x02\x01\x01";
+        let cipher = b"\x30\x19\x06\x09\x60\x86\x48\x01\x65\x03\x04\x01\x2e\x04\x0ctwelve bytes";
+        let data = b"\xf2\xb2\x0f\x70\x36\x55\x2b\xb3\xca\x9d\xe5\xa3\xd4\x25\x86\x4b\xfa\x99";
+        let fields = [Element::parse(kdf).unwrap(), Element::parse(cipher).unwrap()];
+        let decrypt = |secret: Secret<'_>| secret.decrypt_pbes2(&fields, data);
+        assert_eq!(decrypt(Secret::new("changeit")), Ok(vec![5, 0]));
+        assert_eq!(decrypt(Secret::new("other")), Err(WrongPassword));
+        assert_eq!(decrypt(Secret { rounds_max: 15, ..Secret::new("changeit") }), Err(Unsupported));
+    }
 }
