@@ -283,6 +283,14 @@ impl Server {
         Usage::of(self.pid())
     }
 
+    /// Checks the peak of the server's memory, without the binary's pages, which can be reclaimed.
+    pub fn check_peak(&self, mib_max: u64) -> Result<()> {
+        let status = procfs::process::Process::new(self.pid().cast_signed())?.status()?;
+        let peak_mib = (status.vmhwm.context("VmHWM")? - status.rssfile.context("RssFile")?) >> 10;
+        ensure!(peak_mib < mib_max, "the peak is {peak_mib} MiB; the limit is {mib_max} MiB");
+        Ok(())
+    }
+
     /// Returns the number of open file descriptors.
     pub fn open_files(&self) -> Result<usize> {
         Ok(procfs::process::Process::new(self.pid().cast_signed())?.fd_count()?)

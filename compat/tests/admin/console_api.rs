@@ -1,7 +1,7 @@
 //! A client of the console's API.
 
 use std::io::Write;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpStream};
 
 use anyhow::{Context, Result};
 use compat::{Kind, Server, ports};
@@ -48,10 +48,15 @@ impl Tab {
 
     /// Sends a request that announces `length` bytes.
     pub fn send(&self, operation: &str, length: usize, body: &str) -> Result<Reply> {
+        Reply::read(&mut self.begin(operation, length, body)?)
+    }
+
+    /// Sends a request, and leaves the response unread.
+    pub fn begin(&self, operation: &str, length: usize, body: &str) -> Result<TcpStream> {
         let (mut socket, headers) = (connect(self.address)?, &self.headers);
         let head = format!("POST /api/{operation} HTTP/1.1\r\n{headers}Content-Length: {length}");
         socket.write_all(format!("{head}\r\n\r\n{body}").as_bytes())?;
-        Reply::read(&mut socket)
+        Ok(socket)
     }
 
     /// Returns the kind of the failure, or `ok`.

@@ -1,5 +1,8 @@
 //! The console's requests at and beyond their limits, in a server with 256 MiB.
 
+use std::thread;
+use std::time::Duration;
+
 use anyhow::{Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -8,7 +11,7 @@ use serde_json::{Value, json};
 use wire::{Acl, CreateMode, Id, OpCode, Perms};
 
 use crate::console_api::{Tab, start_embedded};
-use crate::support::{call_all, check_peak, create_children, set_acl};
+use crate::support::{DEADLINE, Reply, call_all, create_children, set_acl};
 
 const MIB: usize = 1 << 20;
 const ZNODES_MAX: usize = 16_384;
@@ -18,7 +21,7 @@ fn within_limit(test: impl FnOnce(&Tab, &mut Session) -> Result<()>) -> Result<(
     let (_folder, server, console) =
         start_embedded("rookeeper.memoryLimit=256m forceSync=no", None)?;
     test(&Tab::new(console, "localhost", "").open()?, &mut Session::open(server.addr(), 40_000)?)?;
-    check_peak(&server, 128)
+    server.check_peak(128)
 }
 
 fn expect(tab: &Tab, operation: &str, body: &Value, expected: &str) -> Result<()> {
@@ -81,7 +84,8 @@ fn subtrees_are_limited_in_znodes_data_paths_and_acls() -> Result<()> {
         session.set_data("/full", b"x")?;
         export("/full", "TooLarge")?;
         session.create("/full/a", b"", CreateMode::Persistent)?;
-        expect(tab, "count", &json!({"path": "/full"}), "TooLarge")?;
+        session.set_data("/full", b"")?;
+        export("/full", "TooLarge")?;
 
         let long = format!("/{}", "x".repeat(MIB / 8));
         create_children(session, &long, 32, 1)?;
@@ -99,7 +103,7 @@ fn subtrees_are_limited_in_znodes_data_paths_and_acls() -> Result<()> {
 #[test]
 fn listings_previews_and_words_are_limited() -> Result<()> {
     within_limit(|tab, session| {
-        create_children(session, "/a", 2047, 1020)?;
+        create_children(session, "/a", 8191, 1020)?;
         session.set_data("/a", &vec![b'x'; 1_000_000])?;
         expect(tab, "children", &json!({"path": "/a"}), "ok")?;
         let batch = json!({"paths": vec!["/a"; 256]});
@@ -113,7 +117,101 @@ fn listings_previews_and_words_are_limited() -> Result<()> {
             ensure!(reply[0]["problem"].is_null() == fits, "{count}: {}", reply[0]["problem"]);
         }
 
-        session.create(&format!("/a/{:01020}", 2047), b"", CreateMode::Persistent)?;
-        expect(tab, "children", &json!({"path": "/a"}), "TooLarge")
+        session.create(&format!("/a/{:01020}", 8191), b"", CreateMode::Persistent)?;
+        for operation in ["children", "count"] {
+            let reply = tab.call(operation, &json!({"path": "/a"}))?.to_string();
+            ensure!(reply.contains("children of /a has more than 8388608 bytes"), "{reply}");
+        }
+        Ok(())
     })
+}
+
+#[test]
+fn a_large_directory_is_listed_and_counted() -> Result<()> {
+    within_limit(|tab, session| {
+        // The list has the size of 60,000 UUIDs, and too many znodes for an export.
+        create_children(session, "/a", 20_000, 116)?;
+        let path = json!({"path": "/a"});
+        ensure!(tab.call("children", &path)?["names"].as_array().map(Vec::len) == Some(20_000));
+        ensure!(tab.call("count", &path)?["znodes"] == 20_001);
+        Ok(())
+    })
+}
+
+#[test]
+fn children_are_limited_in_number() -> Result<()> {
+    let (_folder, server, console) =
+        start_embedded("rookeeper.memoryLimit=32m forceSync=no", None)?;
+    let (tab, path) = (Tab::new(console, "localhost", "").open()?, json!({"path": "/a"}));
+    let mut session = Session::open(server.addr(), 40_000)?;
+    create_children(&mut session, "/a", 32_768, 1)?;
+    expect(&tab, "children", &path, "ok")?;
+    expect(&tab, "count", &path, "TooLarge")?;
+    session.create("/a/more", b"", CreateMode::Persistent)?;
+    expect(&tab, "children", &path, "TooLarge")?;
+    server.check_peak(32)
+}
+
+#[test]
+fn tabs_and_connections_are_limited() -> Result<()> {
+    within_limit(|tab, _| {
+        (1..32).try_for_each(|_| expect(tab, "open", &json!({}), "ok"))?;
+        expect(tab, "open", &json!({}), "Busy")?;
+
+        let body = " ".repeat((256 << 10) - 1);
+        let stall = || tab.begin("status", body.len() + 1, &body);
+        let _stalled = (0..31).map(|_| stall()).collect::<Result<Vec<_>>>()?;
+        expect(tab, "status", &json!({}), "ok")?;
+        let (last, mut waiting) = (stall()?, tab.begin("status", 2, "{}")?);
+        waiting.set_read_timeout(Some(Duration::from_millis(300)))?;
+        ensure!(waiting.peek(&mut [0]).is_err());
+        drop(last);
+        waiting.set_read_timeout(Some(DEADLINE))?;
+        ensure!(Reply::read(&mut waiting)?.status == 200);
+        Ok(())
+    })
+}
+
+#[test]
+fn unread_responses_share_a_budget() -> Result<()> {
+    within_limit(|tab, session| {
+        create_children(session, "/a", 128, 65_000)?;
+        let (body, mut unread) = (r#"{"path":"/a"}"#, Vec::new());
+        for expected in [b"HTTP/1.1 200", b"HTTP/1.1 200", b"HTTP/1.1 503"] {
+            let (socket, mut start) = (tab.begin("children", body.len(), body)?, [0; 12]);
+            socket.peek(&mut start)?;
+            ensure!(start == *expected, "{}", start.escape_ascii());
+            unread.push(socket);
+        }
+        expect(tab, "status", &json!({}), "ok")
+    })
+}
+
+#[test]
+fn a_sample_ends_at_its_limit_of_paths() -> Result<()> {
+    within_limit(|tab, session| {
+        let path = format!("/{}", "x".repeat(MIB / 2 - 1));
+        session.create(&path, b"", CreateMode::Persistent)?;
+        thread::scope(|scope| {
+            let sample = scope.spawn(|| tab.call("sample", &json!({})));
+            while !sample.is_finished() {
+                session.set_data(&path, b"")?;
+            }
+            ensure!(sample.join().unwrap()?["counts"][&path] == 4);
+            Ok(())
+        })
+    })
+}
+
+#[test]
+fn tabs_do_not_keep_their_longest_reply() -> Result<()> {
+    let (_folder, server, console) =
+        start_embedded("rookeeper.memoryLimit=256m forceSync=no", None)?;
+    let mut session = Session::open(server.addr(), 40_000)?;
+    create_children(&mut session, "/a", 128, 65_000)?;
+    for _ in 0..20 {
+        let tab = Tab::new(console, "localhost", "").open()?;
+        expect(&tab, "export", &json!({"path": "/a"}), "TooLarge")?;
+    }
+    server.check_peak(128)
 }

@@ -1,4 +1,4 @@
-//! A console behind nginx must not lend the rights of `ip:127.0.0.1` to visitors (C-181).
+//! Consoles behind nginx, and which visitors get the rights of `ip:127.0.0.1` (C-181).
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -6,12 +6,12 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
-use compat::{ChildProcess, Server, ports, wait_until, workspace};
+use compat::{ChildProcess, Kind, Server, ports, wait_until, workspace};
 use serde_json::json;
 use wire::{Acl, CreateMode, Id, Perms};
 
 use crate::console_api::{Tab, start_embedded};
-use crate::support::{DEADLINE, connect, set_acl};
+use crate::support::{DEADLINE, connect, set_acl, start};
 
 const TOKEN: &str = "0123456789abcdef";
 
@@ -91,7 +91,7 @@ fn an_embedded_console_with_a_token_serves_only_its_holders() -> Result<()> {
 }
 
 #[test]
-fn a_separate_console_without_a_token_refuses_a_visible_proxy() -> Result<()> {
+fn a_separate_console_without_a_token_serves_and_warns_of_a_proxy() -> Result<()> {
     let (folder, server, _) = start_embedded("", None)?;
     create_local_znode(&server)?;
     let mut command = Command::new(workspace::binary());
@@ -102,8 +102,27 @@ fn a_separate_console_without_a_token_refuses_a_visible_proxy() -> Result<()> {
     check_local_access(&Tab::new(console, "localhost", "").open()?, "ok")?;
     let (_nginx, sites) = start_nginx(folder.path(), console)?;
     for (address, origin) in &sites[..3] {
-        let reply = Tab::new(*address, origin, "").call("open", &json!({}))?.to_string();
-        ensure!(reply.contains("behind a proxy"), "{reply}");
+        check_local_access(&Tab::new(*address, origin, "").open()?, "ok")?;
     }
-    Ok(())
+    process.wait_for_line("behind a proxy").map(drop)
+}
+
+#[test]
+fn an_embedded_console_takes_an_empty_token_for_none() -> Result<()> {
+    let (_folder, server, console) = start_embedded("", Some(""))?;
+    create_local_znode(&server)?;
+    check_local_access(&Tab::new(console, "localhost", "").open()?, "NoAuth")
+}
+
+#[test]
+fn an_embedded_console_allows_host_names_only_with_a_token() -> Result<()> {
+    let hosts = "rookeeper.consoleAllowHosts=a.example,b.example";
+    let (folder, _server, console) = start_embedded(hosts, Some(TOKEN))?;
+    let (_nginx, [_, (proxy, _), ..]) = start_nginx(folder.path(), console)?;
+    Tab::new(proxy, "b.example", TOKEN).open()?;
+    ensure!(Tab::new(proxy, "b.example", "").outcome("open", &json!({}))? == "Token");
+    ensure!(Tab::new(proxy, "c.example", TOKEN).send("open", 2, "{}")?.status == 403);
+
+    let (_folder, server) = start(Kind::rookeeper(), &format!("{hosts} rookeeper.consolePort=0"))?;
+    server.wait_for_log("consoleAllowHosts needs an access token")
 }

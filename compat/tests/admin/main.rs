@@ -8,6 +8,7 @@ mod console_memory;
 mod console_proxy;
 mod dashboards;
 mod divergence;
+mod full_memory;
 mod http;
 mod memory;
 mod metrics;

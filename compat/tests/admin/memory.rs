@@ -3,15 +3,16 @@
 
 use std::io::Write;
 use std::net::TcpStream;
+use std::process::Command;
 
 use anyhow::{Result, ensure};
 use compat::client::{Session, create_body, encoded, watch_body};
-use compat::{Kind, Server, wait_until};
+use compat::{Kind, Server, wait_until, workspace};
 use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, Text};
 
 use crate::support::{
-    DEADLINE, SUPER, call_all, check_peak, command, connect, connect_admin, create_children,
-    prometheus_lines, request, scrape, settings, start,
+    DEADLINE, SUPER, call_all, command, connect, connect_admin, create_children, prometheus_lines,
+    request, scrape, settings, start,
 };
 
 const ANSWER_BYTES_MAX: usize = 4 << 20;
@@ -21,10 +22,10 @@ fn within_limit(lines: &str, test: impl FnOnce(&Server, &mut Session) -> Result<
     let lines = format!("rookeeper.memoryLimit=64m {UNLIMITED} {lines}");
     let (_folder, server) = start(Kind::rookeeper(), &lines)?;
     test(&server, &mut open(&server)?)?;
-    check_peak(&server, 64)
+    server.check_peak(64)
 }
 
-fn open(server: &Server) -> Result<Session> {
+pub fn open(server: &Server) -> Result<Session> {
     Session::open(server.addr(), 40_000)
 }
 
@@ -54,6 +55,10 @@ fn check_listings(server: &Server, fits: bool) -> Result<()> {
         ensure!(text.ends_with("truncated at 4194304 bytes.\n") != fits, "{name}");
         ensure!(json.status == if fits { 200 } else { 500 }, "{name}");
     }
+    let arguments = ["4lw", "wchc", "--server", &server.addr().to_string()];
+    let output = Command::new(workspace::binary()).args(arguments).output()?;
+    ensure!(output.status.code() == Some((!fits).into()), "{}", output.status);
+    ensure!(output.stdout.len() > ANSWER_BYTES_MAX / 2 && output.stderr.is_empty() == fits);
     Ok(())
 }
 
@@ -95,7 +100,7 @@ fn unread_answers_share_a_budget() -> Result<()> {
     ensure!(command(&server, "wchc")?.status == 503 && command(&server, "ruok")?.status == 200);
     let words = (0..20).map(|_| ask(connect(server.addr())?, b"wchc"));
     let _unread = words.collect::<Result<Vec<_>>>()?;
-    check_peak(&server, 256)
+    server.check_peak(256)
 }
 
 #[test]
@@ -143,7 +148,7 @@ fn containers_with_long_paths_are_reaped_in_batches() -> Result<()> {
     wait_until("several batches are reaped", DEADLINE, || {
         Ok(session.children(&parent, false)?.len() < 1100)
     })?;
-    check_peak(&server, 64)
+    server.check_peak(64)
 }
 
 #[test]
@@ -161,7 +166,7 @@ fn metrics_leave_out_quotas_beyond_their_budget() -> Result<()> {
     })
 }
 
-fn add_megabytes(session: &mut Session, count: usize) -> Result<()> {
+pub fn add_megabytes(session: &mut Session, count: usize) -> Result<()> {
     let body = create_body("/n", Some(&vec![0; 128 << 10]), CreateMode::PersistentSequential);
     call_all(session, OpCode::Create, std::iter::repeat_n(body, 8 * count))
 }

@@ -6,11 +6,10 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use compat::client::{Session, create_body, encoded};
 use compat::ensemble::Ensemble;
 use compat::{Kind, Release, Server, Settings, class_path, ports, wait_until};
-use procfs::process::Process;
 use serde_json::Value;
 use tempfile::TempDir;
 use wire::{Acl, CreateMode, OpCode, SetAclRequest};
@@ -204,13 +203,4 @@ pub fn create_children(
     session.create(parent, b"", CreateMode::Persistent)?;
     let body = |n| create_body(&format!("{parent}/{n:0digits$}"), None, CreateMode::Persistent);
     call_all(session, OpCode::Create, (0..count).map(body))
-}
-
-/// Checks the peak of the server's memory, without the binary's pages, which can be reclaimed.
-pub fn check_peak(server: &Server, mib_max: u64) -> Result<()> {
-    let status = Process::new(server.pid().cast_signed())?.status()?;
-    let peak_mib = (status.vmhwm.context("no peak")? - status.rssfile.unwrap_or(0)) >> 10;
-    println!("peak of {peak_mib} MiB");
-    ensure!(peak_mib < mib_max, "the peak is {peak_mib} MiB");
-    Ok(())
 }

@@ -5,10 +5,9 @@ use std::io::{BufWriter, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::thread;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use compat::Server;
 use compat::bad_clients::raise_file_limit;
-use procfs::process::Process;
 use tls::Context;
 
 use crate::tls_support::{Pki, issue_and_revoke, metric, wait_for_log, wait_until, word};
@@ -18,15 +17,6 @@ const LIMIT_MIB: u64 = 64;
 
 fn serve(pki: &Pki, lines: &str) -> Result<(Server, SocketAddr)> {
     pki.serve(&format!("rookeeper.memoryLimit={LIMIT_MIB}m {lines}"))
-}
-
-fn check_peak(server: &Server) -> Result<()> {
-    // The kernel can reclaim the pages of the binary.
-    let status = Process::new(server.pid().cast_signed())?.status()?;
-    let peak_mib = (status.vmhwm.context("VmHWM")? - status.rssfile.context("RssFile")?) >> 10;
-    println!("peak: {peak_mib} MiB");
-    ensure!(peak_mib < LIMIT_MIB, "{peak_mib} MiB");
-    Ok(())
 }
 
 fn crl_point(pki: &Pki, file: &str) -> String {
@@ -58,7 +48,7 @@ fn tls_the_largest_crl_is_shared_by_all_handshakes() -> Result<()> {
     let (server, address) = serve(&pki, "ssl.crl=true nio.sessionlessCnxnTimeout=30000")?;
     let clients = [pki.client("good")?, pki.client("revoked")?];
     let admitted = connect_all(&clients, address);
-    check_peak(&server)?;
+    server.check_peak(LIMIT_MIB)?;
     ensure!(admitted == 16, "{}", server.log());
     wait_for_log(&server, "is revoked")?;
 
@@ -82,7 +72,7 @@ fn tls_large_crls_are_read_one_at_a_time() -> Result<()> {
     let (server, address) = serve(&pki, "ssl.crl=true")?;
     ensure!(connect_all(&clients, address) == 0);
     wait_for_log(&server, "malformed CRL")?;
-    check_peak(&server)
+    server.check_peak(LIMIT_MIB)
 }
 
 /// C-065
@@ -104,7 +94,7 @@ fn tls_large_unfinished_handshakes_fit_and_delay_no_small_one() -> Result<()> {
     ensure!(word(&pki.client("server")?, address, "ruok")? == "imok");
     drop(stalled);
     wait_until(|| Ok(metric(&server, "outstanding_tls_handshake")? == 0))?;
-    check_peak(&server)?;
+    server.check_peak(LIMIT_MIB)?;
 
     for (name, bytes, is_admitted) in [("large", 31_000, true), ("too-large", 33_000, false)] {
         pki.issue(name, "ca", &format!("nsComment={}", "a".repeat(bytes)))?;

@@ -1,5 +1,7 @@
 //! Routes a request to an asset or to the API, and adds the security headers.
 
+use std::sync::Once;
+
 use httpd::header::{HeaderName, HeaderValue};
 use httpd::{BodyError, Handler, Method, Request, Response, StatusCode, respond, respond_text};
 use serde_json::{Value, json};
@@ -22,6 +24,9 @@ const SMALL_BODY_BYTES: u64 = 256 << 10;
 /// The header with the key of a tab's session.
 const TAB: HeaderName = HeaderName::from_static("x-rookeeper-tab");
 
+const PROXY_WARNING: &str = "warning: the console is behind a proxy, whose visitors match the ip \
+                             ACLs of this host; set ROOKEEPER_CONSOLE_TOKEN";
+
 const SECURITY_HEADERS: [(&str, &str); 6] = [
     (
         "content-security-policy",
@@ -41,17 +46,25 @@ pub(crate) struct App {
     api: Api,
     large_request: Semaphore,
     upload_bytes_max: u64,
+    proxy_warning: Once,
 }
 
 impl App {
     pub(crate) fn new(options: Options, guard: Guard) -> App {
         let upload_bytes_max = options.limits().upload_bytes as u64;
-        App { upload_bytes_max, guard, api: Api::new(options), large_request: Semaphore::new(1) }
+        App {
+            upload_bytes_max,
+            guard,
+            api: Api::new(options),
+            large_request: Semaphore::new(1),
+            proxy_warning: Once::new(),
+        }
     }
 
     async fn route(&self, request: Request) -> Response {
         if !self.guard.allows_host(&request.head.headers) {
-            let text = "this host name is not allowed; run rookeeper console --allow-host NAME";
+            let text = "this host name is not allowed; run rookeeper console --allow-host NAME, \
+                        or set rookeeper.consoleAllowHosts in a server";
             return respond_text(StatusCode::FORBIDDEN, text);
         }
         let path = request.head.uri.path().to_owned();
@@ -72,7 +85,10 @@ impl App {
 
     async fn call(&self, operation: &str, mut request: Request) -> Result<Value, ApiError> {
         let headers = &request.head.headers;
-        self.guard.check_api(headers, request.head.version)?;
+        self.guard.check_api(headers)?;
+        if self.guard.lends_address_to_proxy(headers, request.head.version) {
+            self.proxy_warning.call_once(|| cli::shared::eprint_line(PROXY_WARNING));
+        }
         let tab = guard::text(headers, &TAB).to_owned();
         let length = guard::text(headers, &httpd::header::CONTENT_LENGTH).parse::<u64>();
         let bytes_max = match operation {

@@ -12,5 +12,5 @@ pub fn is_admitted(request: &Request, token: Option<&str>) -> bool {
     let options = Options::on_loopback(0, String::new(), 0);
     let guard = Guard::new(&Options { token: token.map(str::to_owned), ..options });
     let head = &request.head;
-    guard.allows_host(&head.headers) && guard.check_api(&head.headers, head.version).is_ok()
+    guard.allows_host(&head.headers) && guard.check_api(&head.headers).is_ok()
 }

@@ -38,7 +38,7 @@ impl Guard {
     }
 
     /// Checks that an API request comes from the console's own page, and has the access token.
-    pub(crate) fn check_api(&self, headers: &HeaderMap, version: Version) -> Result<(), ApiError> {
+    pub(crate) fn check_api(&self, headers: &HeaderMap) -> Result<(), ApiError> {
         if !self.is_own_origin(headers) {
             let message = "the request's Origin is not the console; a proxy must pass Host on \
                            unchanged, with its port";
@@ -49,13 +49,14 @@ impl Guard {
             Some(token) if !is_same_secret(token, given) => {
                 Err(ApiError::new("Token", "the access token is missing or wrong"))
             }
-            None if self.lends_address && is_proxied(headers, version) => {
-                let message = "behind a proxy, the console needs an access token; start it with \
-                               ROOKEEPER_CONSOLE_TOKEN";
-                Err(ApiError::new("Forbidden", message))
-            }
             _ => Ok(()),
         }
+    }
+
+    /// True if a proxy's visitor gets the console's address without a token. That is allowed,
+    /// because the proxy may have authenticated the visitor.
+    pub(crate) fn lends_address_to_proxy(&self, headers: &HeaderMap, version: Version) -> bool {
+        self.token.is_none() && self.lends_address && is_proxied(headers, version)
     }
 
     /// A proxy may add TLS, so the scheme is not compared. It may also drop the port from `Host`.
@@ -134,8 +135,7 @@ mod tests {
             ("http://localhost:1", "", Some("Token")),
         ] {
             let all = [(HOST, "localhost:1"), (ORIGIN, origin), (AUTHORIZATION, authorization)];
-            let refusal =
-                guard().check_api(&headers(&all), Version::HTTP_11).err().map(|error| error.kind);
+            let refusal = guard().check_api(&headers(&all)).err().map(|error| error.kind);
             assert_eq!(refusal, expected, "{origin} {authorization}");
         }
     }

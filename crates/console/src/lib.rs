@@ -23,6 +23,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::thread;
 
 use cli::{ClientSettings, Credentials};
+pub use httpd::is_host_name;
 use rookeeper_client::AddressError;
 
 use crate::app::App;
@@ -52,6 +53,8 @@ pub struct Options {
     pub has_own_servers: bool,
     /// The memory that the console may use. It determines the limits of requests.
     pub memory_bytes: usize,
+    /// Returns how much of `memory_bytes` is free now. A server's tree can take a part of it.
+    pub available_memory: fn(usize) -> usize,
 }
 
 impl Options {
@@ -68,6 +71,7 @@ impl Options {
             https: None,
             has_own_servers: false,
             memory_bytes,
+            available_memory: |bytes| bytes,
         }
     }
 

@@ -3,6 +3,7 @@
 
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
+const ZNODES_MAX: usize = 200_000;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
@@ -16,6 +17,10 @@ pub(crate) struct Limits {
     pub(crate) yaml_bytes: usize,
     /// A server's reply, unless `jute.maxbuffer` is set.
     pub(crate) reply_bytes: usize,
+    /// The children of one znode. Each takes about 100 bytes besides its name.
+    pub(crate) children: usize,
+    /// The paths in a sample of writes.
+    pub(crate) sample_bytes: usize,
     /// The requests in flight of an operation whose replies can be that large.
     pub(crate) reads_in_flight: usize,
     /// One member's response to a four-letter word.
@@ -31,19 +36,30 @@ pub(crate) struct Limits {
 impl Limits {
     pub(crate) fn new(memory_bytes: usize) -> Limits {
         let share = |divisor: usize, min, max| (memory_bytes / divisor).clamp(min, max);
-        let reply_bytes = share(64, 2 * MIB, 32 * MIB);
+        let reply_bytes = share(8, 2 * MIB, 32 * MIB);
         Limits {
             connections: share(2 * MIB, 32, 256),
             upload_bytes: share(16, 2 * MIB, 48 * MIB),
             unsent_bytes: share(4, 4 * MIB, 64 * MIB),
             yaml_bytes: share(512, 0, 2 * MIB),
             reply_bytes,
-            reads_in_flight: share(8 * reply_bytes, 1, 32),
+            children: memory_bytes / 256,
+            sample_bytes: share(64, 2 * MIB, 32 * MIB),
+            reads_in_flight: share(4 * reply_bytes, 1, 32),
             word_bytes: share(64, 256 * KIB, 8 * MIB),
             reports: share(128 * MIB, 4, 64),
-            subtree_znodes: share(4 * KIB, 0, 200_000),
+            subtree_znodes: share(4 * KIB, 0, ZNODES_MAX),
             subtree_data_bytes: share(16, MIB, 16 * MIB),
             subtree_name_bytes: share(16, MIB, 256 * MIB),
+        }
+    }
+
+    /// The limits of an operation that holds only the paths of a subtree.
+    pub(crate) fn for_paths(&self) -> Limits {
+        Limits {
+            subtree_znodes: self.children.min(ZNODES_MAX),
+            subtree_name_bytes: 4 * self.subtree_name_bytes,
+            ..*self
         }
     }
 }

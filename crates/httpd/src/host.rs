@@ -18,3 +18,9 @@ pub fn is_known_host(authority: &str, names: &[String]) -> bool {
     host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
         || names.any(|name| name.eq_ignore_ascii_case(host))
 }
+
+/// True if `name` is a host name, without a scheme or port.
+pub fn is_host_name(name: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+    !name.is_empty() && name.bytes().all(is_plain)
+}

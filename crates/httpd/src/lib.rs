@@ -15,7 +15,7 @@ pub use hyper::{Method, StatusCode, Version, header};
 
 pub use self::body::Body;
 pub use self::connection::Service;
-pub use self::host::{is_known_host, without_port};
+pub use self::host::{is_host_name, is_known_host, without_port};
 pub use self::request::{BodyError, Request};
 pub use self::stream::Connection;
 

@@ -1,6 +1,6 @@
 //! jemalloc and its options (decision 0005).
 
-use std::ffi::c_char;
+use std::ffi::{CStr, c_char};
 use std::ptr::null_mut;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
@@ -31,7 +31,7 @@ pub(crate) fn with_decay_thread<R>(every_second: fn(), work: impl FnOnce() -> R)
         let (_running, ended) = channel::<()>();
         let decay_loop = move || {
             while ended.recv_timeout(DECAY_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                decay_arenas();
+                control(c"arena.4096.decay");
                 every_second();
             }
         };
@@ -44,10 +44,14 @@ pub(crate) fn with_decay_thread<R>(every_second: fn(), work: impl FnOnce() -> R)
     })
 }
 
+/// Returns all freed memory to the system now.
+pub(crate) fn purge() {
+    control(c"arena.4096.purge");
+}
+
+/// Runs a control without arguments. Arena 4096 stands for all arenas (`MALLCTL_ARENAS_ALL`).
 #[allow(unsafe_code, reason = "no library has a safe wrapper")]
-fn decay_arenas() {
-    // 4096 selects all arenas (`MALLCTL_ARENAS_ALL`).
-    let name = c"arena.4096.decay";
-    // SAFETY: the name is zero-terminated, and this control neither reads nor writes a value.
+fn control(name: &CStr) {
+    // SAFETY: the name is zero-terminated, and with null pointers no value is read or written.
     unsafe { tikv_jemalloc_sys::mallctl(name.as_ptr(), null_mut(), null_mut(), null_mut(), 0) };
 }

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use server::config::{CommandLine, ConfigError, ServerConfig, Severity, SystemEnv};
 use server::{ExitReason, Server, ServerError, Signals};
 
-use crate::allocator::with_decay_thread;
+use crate::allocator::{purge, with_decay_thread};
 use crate::{logging, web_console};
 
 /// The data directory of a server that is started without a configuration.
@@ -158,6 +158,7 @@ fn start(words: &[String]) -> Result<Server, Failure> {
             Severity::Warning => tracing::warn!("{}", notice.text),
         }
     }
+    server::set_memory_purge(purge);
     let server = Server::start(&config).map_err(|error| Failure::from_server(&error))?;
     let (version, address) = (server::version::full_version(), server.address());
     let data_dir = config.dirs.data_dir.display();

@@ -54,9 +54,9 @@ pub(crate) struct Arguments {
 }
 
 fn parse_host(name: &str) -> Result<String, &'static str> {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
-    let is_name = !name.is_empty() && name.bytes().all(is_plain);
-    is_name.then(|| name.to_owned()).ok_or("expected a host name, without a scheme or port")
+    console::is_host_name(name)
+        .then(|| name.to_owned())
+        .ok_or("expected a host name, without a scheme or port")
 }
 
 pub(crate) fn run(arguments: Arguments, settings: ClientSettings) -> u8 {
@@ -77,6 +77,7 @@ fn serve(arguments: Arguments, settings: ClientSettings) -> Result<(), (u8, Stri
         https: arguments.https.map(load_https).transpose().map_err(usage)?,
         has_own_servers: false,
         memory_bytes: memory_limit_bytes() / 2,
+        available_memory: |bytes| bytes,
     };
     let is_exposed = !options.listen.ip().is_loopback() && options.https.is_none();
     let console = Console::bind(options).map_err(|error| match error {
@@ -115,6 +116,10 @@ fn bind_embedded(options: Options) -> Result<Console, String> {
     // A template that has no value for the variable leaves it empty.
     let is_empty = std::env::var_os(TOKEN).is_some_and(|token| token.is_empty());
     let token = if is_empty { None } else { read_token()? };
+    if token.is_none() && !options.allowed_hosts.is_empty() {
+        // A random token would have to be logged.
+        return Err(format!("rookeeper.consoleAllowHosts needs an access token in {TOKEN}"));
+    }
     Console::bind(Options { token, ..options }).map_err(|error| error.to_string())
 }
 
@@ -127,7 +132,9 @@ pub(crate) fn start_in_server(config: &WebConsole, mut address: SocketAddr) {
     let options = Options::on_loopback(config.port, address.to_string(), memory_limit_bytes() / 4);
     match bind_embedded(Options {
         is_read_only: config.is_read_only,
+        allowed_hosts: config.allowed_hosts.clone(),
         has_own_servers: true,
+        available_memory: server::available_memory,
         ..options
     }) {
         Ok(console) => {
@@ -135,7 +142,7 @@ pub(crate) fn start_in_server(config: &WebConsole, mut address: SocketAddr) {
             console.spawn(|error| tracing::warn!(%error, "failed to start the console"));
         }
         Err(error) => {
-            tracing::warn!(%error, "failed to start the console; set rookeeper.consolePort");
+            tracing::warn!(%error, "failed to start the console; check the rookeeper.console* keys");
         }
     }
 }

@@ -36,6 +36,7 @@ pub use engine::set_ensemble_id;
 pub use lifecycle::doctor::DoctorReport;
 pub use lifecycle::signals::{Signals, is_not_ignored};
 pub use lifecycle::{ExitReason, Server, ServerError};
+pub use memory::headroom::{available_memory, set_memory_purge};
 pub use memory::memory_limit_bytes;
 pub use node::zab::EnsembleId;
 pub use quorum::has_quorum_without_me;

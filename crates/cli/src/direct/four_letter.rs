@@ -23,6 +23,7 @@ const WORDS: [&str; 18] = [
 pub(super) const RESPONSE_BYTES_MAX: u64 = 1 << 30;
 
 const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests";
+const TRUNCATED: &str = "The response is truncated at ";
 const NOT_ALLOWED: &str = "is not executed because it is not in the whitelist.";
 
 #[derive(clap::Args)]
@@ -82,6 +83,11 @@ impl FourLetterWord {
             join_all(servers.iter().map(|server| send(server, &request, timeout, security))).await;
         let mut exit_code = 0;
         for (server, response) in servers.iter().zip(responses) {
+            let last_line = response.as_ref().ok().and_then(|text| text.lines().next_back());
+            if last_line.is_some_and(|line| line.starts_with(TRUNCATED)) {
+                eprint_line(&format!("rookeeper: {server}: the server truncated its response"));
+                exit_code = exit_code.max(REJECTED);
+            }
             match response {
                 Ok(text) if self.json => {
                     CommandOutput::json_only(json!({ "server": server.to_string(), "text": text }))

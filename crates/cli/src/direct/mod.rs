@@ -98,8 +98,8 @@ pub enum Command {
 
     /// Send a four-letter word, such as ruok, srvr or mntr, to each server.
     ///
-    /// The exit code is 1 if a server rejects the word or is not serving, and 125 if a server does
-    /// not respond.
+    /// The exit code is 1 if a server rejects the word, truncates its response or is not serving,
+    /// and 125 if a server does not respond.
     #[command(
         name = "4lw",
         after_help = "Examples:\n  rookeeper 4lw ruok\n  rookeeper 4lw mntr --server zoo1,zoo2,zoo3"

@@ -3,7 +3,7 @@
 use cli::shared::PathContext;
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt};
-use rookeeper_client::{Acl, Client, ReadError};
+use rookeeper_client::{Acl, Client, ErrorCode, ReadError, RequestError};
 
 use crate::error::ApiError;
 use crate::limits::Limits;
@@ -31,6 +31,7 @@ pub(super) async fn measure(
         for listed in join_all(batch.map(|path| client.children(path))).await {
             let parent = extent.paths[next].clone();
             next += 1;
+            check_listing(client, &parent, listed.as_ref().err())?;
             let children = match listed {
                 Err(ReadError::NoNode) if parent != root => continue,
                 Err(ReadError::NoAuth) => {
@@ -48,6 +49,31 @@ pub(super) async fn measure(
         }
     }
     Ok(extent)
+}
+
+/// Fails with the cause if the children of `path` were not listed because of their size.
+pub(super) fn check_listing(
+    client: &Client,
+    path: &str,
+    error: Option<&ReadError>,
+) -> Result<(), ApiError> {
+    let Some(error) = error else { return Ok(()) };
+    let subject = format!("the list of children of {path}");
+    if *error == RequestError::TooLong.into() {
+        let limit = format!("{} bytes, the console's limit", client.response_bytes_max());
+        return Err(ApiError::too_large(&subject, &limit));
+    }
+    match error.code() {
+        Some(ErrorCode::MarshallingError) => Err(ApiError::new(
+            "TooLarge",
+            format!("{subject} is too long for the server's memory limit"),
+        )),
+        Some(ErrorCode::ThrottledOp) => Err(ApiError::new(
+            "Busy",
+            format!("the server is overloaded, or lacks the memory for {subject}"),
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// Checks that a subtree fits in memory with its data and ACLs.

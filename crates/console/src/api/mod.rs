@@ -33,7 +33,6 @@ const ZNODE_REQUESTS_MAX: usize = 4;
 
 pub(crate) struct Api {
     options: Options,
-    limits: Limits,
     tabs: Tabs,
     cluster: Cluster,
     /// Subtree operations hold the subtree in memory, so one runs at a time.
@@ -41,6 +40,7 @@ pub(crate) struct Api {
     /// Reads of many znodes have several large replies in flight, so one runs at a time.
     batch_turn: Semaphore,
     znode_turn: Semaphore,
+    list_turn: Semaphore,
     report_turn: Semaphore,
 }
 
@@ -49,12 +49,12 @@ impl Api {
         let (cluster, limits) = (Cluster::new(&options), options.limits());
         Api {
             options,
-            limits,
             tabs: Tabs::default(),
             cluster,
             subtree_turn: Semaphore::new(1),
             batch_turn: Semaphore::new(1),
             znode_turn: Semaphore::new(ZNODE_REQUESTS_MAX),
+            list_turn: Semaphore::new((limits.reads_in_flight / 2).clamp(1, ZNODE_REQUESTS_MAX)),
             report_turn: Semaphore::new(limits.reports),
         }
     }
@@ -90,18 +90,22 @@ impl Api {
         arguments: &Arguments,
     ) -> Reply {
         let _turn = match operation {
-            "children" | "get" | "set" | "set-acl" => Some(take_turn(&self.znode_turn).await?),
+            "get" | "set" | "set-acl" => Some(take_turn(&self.znode_turn).await?),
             "scan" | "previews" => Some(take_turn(&self.batch_turn).await?),
             "word" | "sample" => Some(take_turn(&self.report_turn).await?),
             _ => None,
         };
-        let limits = &self.limits;
+        let _list_turn = match operation {
+            "children" | "scan" => Some(take_turn(&self.list_turn).await?),
+            _ => None,
+        };
+        let limits = &self.limits();
         match operation {
             "check-yaml" => helpers::check_yaml(arguments, limits.yaml_bytes),
             "identities" => session::identities(client).await,
             "word" => self.cluster.word(client, arguments).await,
             "stats" => tree::stats(client, arguments).await,
-            "children" => tree::children(client, arguments).await,
+            "children" => tree::children(client, arguments, limits).await,
             "scan" => tree::scan(client, arguments, limits).await,
             "previews" => tree::previews(client, arguments, limits).await,
             "sample" => tree::sample_writes(client, limits).await,
@@ -119,7 +123,7 @@ impl Api {
         client: &Client,
         arguments: &Arguments,
     ) -> Reply {
-        let (_turn, limits) = (take_turn(&self.subtree_turn).await?, &self.limits);
+        let (_turn, limits) = (take_turn(&self.subtree_turn).await?, &self.limits());
         match operation {
             "count" => subtree::count(client, arguments, limits).await,
             "export" => subtree::export(client, arguments, limits).await,
@@ -130,6 +134,11 @@ impl Api {
             "delete" => subtree::delete(self.writable(client)?, arguments, limits).await,
             _ => Err(ApiError::invalid("unknown operation")),
         }
+    }
+
+    /// The limits of an operation that starts now.
+    fn limits(&self) -> Limits {
+        Limits::new((self.options.available_memory)(self.options.memory_bytes))
     }
 
     /// Returns the client for an operation that writes.

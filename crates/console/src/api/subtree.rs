@@ -36,7 +36,7 @@ async fn read(
 }
 
 pub(super) async fn count(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
-    let extent = measure(client, arguments.path("path")?, limits).await?;
+    let extent = measure(client, arguments.path("path")?, &limits.for_paths()).await?;
     Ok(json!({
         "znodes": extent.paths.len(),
         "bytes": extent.data_bytes,
@@ -50,7 +50,7 @@ pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limi
     let root = arguments.path("path")?;
     shared::check_removable(root).map_err(|error| ApiError::invalid(error.text))?;
     client.sync(root).await?;
-    let paths = measure(client, root, limits).await?.paths;
+    let paths = measure(client, root, &limits.for_paths()).await?.paths;
     if paths.len() > arguments.number("znodes")? {
         let message = format!("{root} now has {} znodes; nothing was deleted", paths.len());
         return Err(ApiError::new("BadVersion", message));

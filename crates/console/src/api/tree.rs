@@ -11,6 +11,7 @@ use futures_util::stream::{self, StreamExt};
 use rookeeper_client::{Client, EventKind, Node, ReadError};
 use serde_json::{Value, json};
 
+use super::extent::check_listing;
 use super::{Arguments, Reply};
 use crate::error::ApiError;
 use crate::limits::Limits;
@@ -64,12 +65,17 @@ pub(super) async fn stats(client: &Client, arguments: &Arguments) -> Reply {
     read_each(arguments, STATS_IN_FLIGHT, &|path| Box::pin(read(path))).await
 }
 
-pub(super) async fn children(client: &Client, arguments: &Arguments) -> Reply {
-    list(client, arguments.path("path")?).await
+pub(super) async fn children(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
+    list(client, arguments.path("path")?, limits).await
 }
 
-async fn list(client: &Client, path: &str) -> Reply {
-    let mut children = client.children(path).await?;
+async fn list(client: &Client, path: &str, limits: &Limits) -> Reply {
+    let listed = client.children(path).await;
+    check_listing(client, path, listed.as_ref().err())?;
+    let mut children = listed?;
+    if children.names.len() > limits.children {
+        return Err(ApiError::too_large(path, &format!("{} children", limits.children)));
+    }
     children.names.sort_unstable();
     let mut value = json!({ "stat": stat_json(&children.stat) });
     value["names"] = children.names.into();
@@ -81,7 +87,7 @@ pub(super) async fn scan(client: &Client, arguments: &Arguments, limits: &Limits
     let wanted = |name| arguments.text(name).ok().map(str::to_lowercase);
     let (pattern, text) = (&wanted("name"), &wanted("value"));
     let read = async |path: &str| {
-        let mut value = list(client, path).await?;
+        let mut value = list(client, path, limits).await?;
         let name = path.rsplit('/').next().unwrap_or_default().to_lowercase();
         value["hasName"] = pattern.as_ref().is_some_and(|it| matches_pattern(&name, it)).into();
         if let Some(text) = text
@@ -123,7 +129,7 @@ pub(super) async fn sample_writes(client: &Client, limits: &Limits) -> Reply {
     for _ in 0..SAMPLE_EVENTS_MAX {
         match tokio::time::timeout_at(started + SAMPLE_DURATION, watch.next()).await {
             Ok(Some(event)) if event.kind == EventKind::Missed => {}
-            Ok(Some(event)) if bytes + event.path.len() <= limits.reply_bytes => {
+            Ok(Some(event)) if bytes + event.path.len() <= limits.sample_bytes => {
                 bytes += event.path.len();
                 *counts.entry(event.path).or_default() += 1;
             }

@@ -347,7 +347,7 @@ impl ClientConnection {
             return false;
         }
         let (state, mut spent) = (&self.state, 0);
-        let context = ReadContext::new(&self.settings, state.id, state.session(), &self.identities);
+        let context = ReadContext::new(&self.settings, state, state.session(), &self.identities);
         let Some(reads) = DirectReads::take(frames, context, received_ms, &mut spent) else {
             return false;
         };

@@ -1,5 +1,6 @@
 //! Read requests, which are answered from the local replica.
 
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use base::{SessionId, Zxid, mutant};
@@ -10,6 +11,7 @@ use wire::{
     SetWatchesRequest, Text, WatcherEvent, WriteRequest, write_reply,
 };
 
+use super::state::ConnectionState;
 use crate::replica::Replica;
 use crate::settings::Settings;
 
@@ -27,11 +29,15 @@ const TOO_LONG: ErrorCode = ErrorCode::MarshallingError;
 /// After a refused reply of this size, the output buffer is shrunk.
 const LONG_REPLY_BYTES: usize = 1 << 20;
 
+/// A list up to this fraction of its limit, or up to [`LONG_REPLY_BYTES`], is written in one pass.
+/// A longer one is measured first, and its memory is reserved.
+const UNRESERVED_DIVISOR: usize = 32;
+
 /// The identity of a reader, and the rules that apply to its reads.
 #[derive(Clone, Copy)]
 pub struct ReadContext<'a> {
     /// The connection, which owns the watches that the read sets.
-    conn: ConnId,
+    conn: &'a ConnectionState,
     session: SessionId,
     identities: &'a [Id<'static>],
     /// Cached ACL decisions, for a request that reads many nodes.
@@ -40,6 +46,8 @@ pub struct ReadContext<'a> {
     skip_acl: bool,
     pub(super) limits: Limits,
     list_bytes_max: usize,
+    /// True once the memory for a long list is reserved.
+    is_reserved: bool,
 }
 
 impl<'a> ReadContext<'a> {
@@ -47,7 +55,7 @@ impl<'a> ReadContext<'a> {
     #[must_use]
     pub fn new(
         settings: &'a Settings,
-        conn: ConnId,
+        conn: &'a ConnectionState,
         session: SessionId,
         identities: &'a [Id<'static>],
     ) -> ReadContext<'a> {
@@ -62,7 +70,26 @@ impl<'a> ReadContext<'a> {
             skip_acl,
             limits,
             list_bytes_max,
+            is_reserved: false,
         }
+    }
+
+    /// The size of the longest list that may be written now.
+    fn list_bytes(&self) -> usize {
+        if self.is_reserved {
+            return self.list_bytes_max;
+        }
+        (self.list_bytes_max / UNRESERVED_DIVISOR).max(LONG_REPLY_BYTES).min(self.list_bytes_max)
+    }
+
+    fn write_children(
+        &self,
+        node: NodeRef<'_>,
+        bytes_max: usize,
+        out: &mut Vec<u8>,
+    ) -> Result<usize, ErrorCode> {
+        let may_cache = !self.conn.backpressure.is_memory_short();
+        node.write_children(out, bytes_max, may_cache).ok_or(TOO_LONG)
     }
 
     fn check_acl(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {
@@ -115,7 +142,11 @@ pub fn read(
         Ok(request) => {
             let reply = wire::begin_frame(out);
             ReplyHeader { xid, zxid, err: 0 }.write(out);
-            let outcome = respond(replica, context, &request, out);
+            let body_start = out.len();
+            let outcome = match respond(replica, context, &request, out) {
+                Err(TOO_LONG) => respond_long(replica, context, &request, body_start, out),
+                outcome => outcome,
+            };
             if out.len() - start <= REPLY_BYTES_MAX {
                 wire::end_frame(out, reply);
                 outcome
@@ -143,6 +174,62 @@ pub fn read(
     outcome.ok().flatten()
 }
 
+/// Writes a long list again from `body_start`, into memory that is reserved for it. A buffer that
+/// grows step by step can take twice its size, and no budget counts it until it is complete.
+#[cold]
+fn respond_long(
+    replica: &Replica,
+    context: &ReadContext<'_>,
+    request: &ReadRequest<'_>,
+    body_start: usize,
+    out: &mut Vec<u8>,
+) -> Result<Option<usize>, ErrorCode> {
+    let acl_cache = AclCache::default();
+    let context = ReadContext { acl_cache: Some(&acl_cache), is_reserved: true, ..*context };
+    let bytes = measure_list(&replica.tree, &context, request).ok_or(TOO_LONG)?;
+    out.truncate(body_start);
+    if !(context.conn.reserve_reply)(out, bytes) {
+        out.shrink_to_fit();
+        return Err(ErrorCode::ThrottledOp);
+    }
+    respond(replica, &context, request, out)
+}
+
+/// The size of the list in a reply. `None` if it exceeds its limit, or the reply has no list.
+fn measure_list(
+    tree: &Tree,
+    context: &ReadContext<'_>,
+    request: &ReadRequest<'_>,
+) -> Option<usize> {
+    const INT_BYTES: usize = size_of::<i32>();
+    const PART_HEADER_BYTES: usize = 9;
+    const STAT_BYTES: usize = 68;
+    let add = |sum: usize, bytes| Some(sum + bytes).filter(|sum| *sum <= context.list_bytes_max);
+    let part_bytes = |part: &MultiReadPart<'_>| {
+        let (MultiReadPart::GetChildren(args) | MultiReadPart::GetData(args)) = part;
+        readable(tree, context, &args.path).map_or(INT_BYTES, |node| match part {
+            MultiReadPart::GetChildren(_) => node.children_bytes(),
+            MultiReadPart::GetData(_) => {
+                INT_BYTES + node.data().map_or(0, <[u8]>::len) + STAT_BYTES
+            }
+        })
+    };
+    match request {
+        ReadRequest::GetChildren(args) | ReadRequest::GetChildren2(args) => {
+            add(0, tree.node(&args.path)?.children_bytes())
+        }
+        ReadRequest::GetEphemerals(prefix) => {
+            ephemeral_paths(tree, context.session, prefix.as_deref())
+                .try_fold(INT_BYTES, |sum, path| add(sum, INT_BYTES + path.len()))
+        }
+        ReadRequest::MultiRead(parts) => parts.iter().try_fold(0, |sum, part| {
+            add(sum, PART_HEADER_BYTES + part_bytes(part))
+                .filter(|sum| *sum <= MULTI_READ_BYTES_MAX)
+        }),
+        _ => None,
+    }
+}
+
 /// Appends the reply body, and returns the result of [`read`].
 fn respond(
     replica: &Replica,
@@ -154,7 +241,7 @@ fn respond(
     let mut bytes_read = None;
     let watch = |path: &str, wanted: bool, add: fn(&mut Watches, &Tree, ConnId, &str)| {
         if wanted {
-            replica.watches.with(|watches| add(watches, tree, context.conn, path));
+            replica.watches.with(|watches| add(watches, tree, context.conn.id, path));
         }
     };
     match request {
@@ -177,12 +264,12 @@ fn respond(
         ReadRequest::GetAcl(args) => acl(tree, context, &args.path, out)?,
         ReadRequest::GetChildren(args) => {
             let node = readable(tree, context, &args.path)?;
-            bytes_read = Some(node.write_children(out, context.list_bytes_max).ok_or(TOO_LONG)?);
+            bytes_read = Some(context.write_children(node, context.list_bytes(), out)?);
             watch(&args.path, args.watch, Watches::watch_children);
         }
         ReadRequest::GetChildren2(args) => {
             let node = readable(tree, context, &args.path)?;
-            bytes_read = Some(node.write_children(out, context.list_bytes_max).ok_or(TOO_LONG)?);
+            bytes_read = Some(context.write_children(node, context.list_bytes(), out)?);
             watch(&args.path, args.watch, Watches::watch_children);
             node.stat().write(out);
         }
@@ -195,7 +282,7 @@ fn respond(
         }
         ReadRequest::GetEphemerals(prefix) => ephemerals(tree, context, prefix.as_deref(), out)?,
         ReadRequest::MultiRead(parts) => {
-            let end = out.len() + MULTI_READ_BYTES_MAX.min(context.list_bytes_max);
+            let end = out.len() + MULTI_READ_BYTES_MAX.min(context.list_bytes());
             let acl_cache = AclCache::default();
             let context = ReadContext { acl_cache: Some(&acl_cache), ..*context };
             for part in parts {
@@ -210,7 +297,7 @@ fn respond(
         ReadRequest::RemoveWatches(args) => remove_watches(replica, context, args)?,
         ReadRequest::AddWatch(args) => {
             replica.watches.with(|watches| {
-                watches.watch_persistent(tree, context.conn, &args.path, args.mode);
+                watches.watch_persistent(tree, context.conn.id, &args.path, args.mode);
             });
             0i32.write(out);
         }
@@ -262,22 +349,29 @@ fn acl(
 
 /// Lists the session's ephemeral nodes. A prefix other than empty or `/` is matched as a string,
 /// not by path components.
+fn ephemeral_paths<'t>(
+    tree: &'t Tree,
+    session: SessionId,
+    prefix: Option<&'t str>,
+) -> impl Iterator<Item = String> + 't {
+    let prefix = prefix.unwrap_or_default();
+    // Java's `trim` also removes control characters.
+    let all = matches!(prefix.trim_matches(|c| c <= ' '), "" | "/");
+    tree.ephemerals(session).filter(move |path| all || path.starts_with(prefix))
+}
+
 fn ephemerals(
     tree: &Tree,
     context: &ReadContext<'_>,
     prefix: Option<&str>,
     out: &mut Vec<u8>,
 ) -> Result<(), ErrorCode> {
-    let prefix = prefix.unwrap_or_default();
-    // Java's `trim` also removes control characters.
-    let all = matches!(prefix.trim_matches(|c| c <= ' '), "" | "/");
-    let paths = tree.ephemerals(context.session).filter(|path| all || path.starts_with(prefix));
     let (start, mut count) = (out.len(), 0i32);
     count.write(out);
-    for path in paths {
+    for path in ephemeral_paths(tree, context.session, prefix) {
         Text::Owned(path).write(out);
         count += 1;
-        if out.len() - start > context.list_bytes_max {
+        if out.len() - start > context.list_bytes() {
             return Err(TOO_LONG);
         }
     }
@@ -301,7 +395,7 @@ fn write_part(
         }
         (Ok(node), MultiReadPart::GetChildren(_)) => {
             MultiHeader { op: OpCode::GetChildren.code(), done: false, err: 0 }.write(out);
-            node.write_children(out, free_bytes).ok_or(TOO_LONG)?;
+            context.write_children(node, free_bytes, out)?;
         }
     }
     Ok(())
@@ -314,7 +408,7 @@ fn check_watches(
 ) -> Result<(), ErrorCode> {
     let found = replica
         .watches
-        .with(|watches| watches.contains(&replica.tree, context.conn, &args.path, args.kind));
+        .with(|watches| watches.contains(&replica.tree, context.conn.id, &args.path, args.kind));
     found.then_some(()).ok_or(ErrorCode::NoWatcher)
 }
 
@@ -325,7 +419,7 @@ fn remove_watches(
 ) -> Result<(), ErrorCode> {
     let found = replica
         .watches
-        .with(|watches| watches.remove(&replica.tree, context.conn, &args.path, args.kind));
+        .with(|watches| watches.remove(&replica.tree, context.conn.id, &args.path, args.kind));
     found.then_some(()).ok_or(ErrorCode::NoWatcher)
 }
 
@@ -346,7 +440,7 @@ fn set_watches(
     set: &SetWatchesRequest<'_>,
     out: &mut Vec<u8>,
 ) {
-    let (tree, conn) = (&replica.tree, context.conn);
+    let (tree, conn) = (&replica.tree, context.conn.id);
     let acl_cache = AclCache::default();
     let context = ReadContext { acl_cache: Some(&acl_cache), ..*context };
     let mut notify = |event: EventType, path: &str| {

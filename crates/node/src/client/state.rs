@@ -1,6 +1,7 @@
 //! The state of a connection that its task and the core share.
 
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicUsize, Ordering};
 
 use base::{SessionId, mutant};
@@ -18,6 +19,8 @@ pub struct ConnectionState {
     pub id: ConnId,
     /// Counts the connection's requests in flight.
     pub gate: ReadGate,
+    /// Makes room for a long reply in a buffer. Returns false if the memory is not available.
+    pub reserve_reply: fn(&mut Vec<u8>, usize) -> bool,
     pub(crate) backpressure: Arc<Backpressure>,
     /// Zero until the handshake is complete.
     session: AtomicI64,
@@ -42,6 +45,7 @@ impl ConnectionState {
         ConnectionState {
             id,
             gate: ReadGate::default(),
+            reserve_reply: |_, _| true,
             backpressure,
             session: AtomicI64::new(SessionId::NONE.0),
             timeout_ms: AtomicI32::new(0),

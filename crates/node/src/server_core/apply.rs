@@ -193,7 +193,8 @@ impl ServerCore {
         let Some((connection, totals)) = self.connections.get_mut(conn) else { return };
         let (replica, session, zxid) =
             (cx.replica, connection.session, cx.replica.tree.last_zxid());
-        let context = ReadContext::new(&self.settings, conn, session, &connection.identities);
+        let context =
+            ReadContext::new(&self.settings, &connection.state, session, &connection.identities);
         for index in 0.. {
             if index % Tree::PREFETCH_MAX == 0 {
                 let next = connection.requests.ready_reads().take(Tree::PREFETCH_MAX);

@@ -197,8 +197,12 @@ impl Harness {
             let body = Bytes::copy_from_slice(body);
             return Some(ClientInput::Requested { conn, xid: *xid, op: *op, body, received_ms });
         }
-        let context =
-            ReadContext::new(&self.settings, conn, client.state.session(), &client.identities);
+        let context = ReadContext::new(
+            &self.settings,
+            &client.state,
+            client.state.session(),
+            &client.identities,
+        );
         read(&self.replica, &context, *xid, *op, body, &mut client.outbox);
         None
     }

@@ -124,15 +124,18 @@ impl StatusCollector {
     }
 
     /// All client connections. `requester` is the one that has sent a four-letter word.
-    pub(super) fn clients(&self, requester: Option<ConnId>) -> Vec<ClientView> {
+    pub(super) fn clients(
+        &self,
+        requester: Option<ConnId>,
+    ) -> impl Iterator<Item = ClientView> + use<> {
         let clients: Vec<_> =
             sorted_connections(&self.driver.lock()).into_iter().cloned().collect();
-        let view = |client: &Arc<ConnectionHandle>| {
+        let view = move |client: Arc<ConnectionHandle>| {
             let is_tls = client.outbox.lock().is_tls();
-            let connection = connection(client, Some(client.state.id) == requester);
+            let connection = connection(&client, Some(client.state.id) == requester);
             ClientView { connection, established_ms: client.opened_wall_ms, is_tls }
         };
-        clients.iter().map(view).collect()
+        clients.into_iter().map(view)
     }
 
     /// The `limit` busiest paths, client addresses and sessions.

@@ -23,6 +23,7 @@ use crate::client::connection::{Connection, ConnectionContext, WorkerContext};
 use crate::client::secure::SecurePort;
 use crate::client::startup_port::Waiting;
 use crate::config::Listen;
+use crate::memory::{guaranteed_connections, headroom};
 use crate::metrics::{Counter, Refusal};
 use crate::net::buffer_pool::BufferPool;
 use crate::net::connection_handle::ConnectionHandle;
@@ -36,6 +37,9 @@ use crate::runtime::{Stage, closing};
 /// File descriptors that clients cannot use up, so that the server can always write its log
 /// (C-030).
 const RESERVED_FDS: u64 = 64;
+
+/// Memory that stays free for each connection, because the next one may double their hash tables.
+const TABLE_GROWTH_BYTES: usize = 256;
 
 /// True if keeping this socket leaves enough file descriptors for the server. The kernel assigns
 /// the lowest free descriptor, so its number indicates how many are open.
@@ -86,6 +90,12 @@ pub(crate) struct ConnectionPermit {
 impl ConnectionLimiter {
     pub(crate) fn new(per_ip_max: u32, total_max: u32) -> Arc<ConnectionLimiter> {
         Arc::new(ConnectionLimiter { per_ip_max, total_max, counts: Mutex::default() })
+    }
+
+    /// True if the memory limit leaves room for another connection.
+    fn has_memory(&self) -> bool {
+        let total = self.counts.lock().total as usize;
+        total < guaranteed_connections() || headroom::has_room(total * TABLE_GROWTH_BYTES)
     }
 
     fn try_acquire(self: &Arc<ConnectionLimiter>, ip: IpAddr) -> Option<ConnectionPermit> {
@@ -150,6 +160,12 @@ pub(crate) async fn accept(
             if full.should_log() {
                 tracing::error!(%peer, "too many open files to accept clients; raise ulimit -n");
             }
+            continue;
+        }
+        if !limiter.has_memory() {
+            metrics.add(Counter::ConnectionRejected, 1);
+            metrics.refused(Refusal::Memory);
+            tracing::warn!(%peer, "too many connections for the memory limit");
             continue;
         }
         let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
@@ -227,8 +243,9 @@ fn init_connection(
     }
     let subject = transport.tls().and_then(|stream| stream.peer_subject());
     let outbox = Outbox::new(transport.clone(), &driver.memory.output, buffers);
-    let state =
+    let mut state =
         ConnectionState::new(conn, driver.shared.backpressure.clone(), driver.clock.mono_ms());
+    state.reserve_reply = headroom::reserve_reply;
     let client = ConnectionHandle::new(state, peer, outbox, driver.clock);
     let mut connection = Connection::new(context.clone(), Arc::new(client), transport);
     if let Some(subject) = subject

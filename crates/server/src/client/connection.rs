@@ -7,6 +7,7 @@ use std::cell::Cell;
 use std::future::Future;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::{Duration, Instant};
 
@@ -240,6 +241,15 @@ impl Connection {
         let host = &mut Host { context: &self.context, client: &self.client, worker };
         let has_progress = self.protocol.receive(&scratch[..len], host);
         worker.scratch = scratch;
+        if self.protocol.buffered_bytes() > 0
+            && self.permit.is_none()
+            && self.context.driver.memory.has_excess_connections.load(Ordering::Relaxed)
+        {
+            // No budget counts input without a permit, and thousands of connections can hold some.
+            tracing::warn!(peer = %self.client.peer, "closing client with buffered requests; memory is low");
+            worker.recorder.refused(Refusal::Memory);
+            return Poll::Ready(None);
+        }
         Poll::Ready(Some(has_progress))
     }
 

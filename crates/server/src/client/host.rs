@@ -164,6 +164,11 @@ impl ConnectionHost for Host<'_> {
         if driver.is_looking.load(Ordering::Relaxed) {
             recorder.add(Counter::CnxnClosedWithoutZkServerRunning, 1);
             recorder.refused(Refusal::NotServing);
+        } else if is_new && driver.memory.has_excess_sessions.load(Ordering::Relaxed) {
+            recorder.refused(Refusal::Memory);
+            recorder.add(Counter::ConnectionRejected, 1);
+            tracing::warn!(peer = %self.client.peer, "too many sessions for the memory limit");
+            return false;
         } else if !limiter.try_admit(kind, self.now_ms()) {
             recorder.refused(Refusal::ConnectionThrottle);
             recorder.add(Counter::ConnectionRejected, 1);

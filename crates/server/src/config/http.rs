@@ -31,6 +31,8 @@ pub struct WebConsole {
     pub port: u16,
     /// `rookeeper.consoleReadOnly`.
     pub is_read_only: bool,
+    /// `rookeeper.consoleAllowHosts`.
+    pub allowed_hosts: Vec<String>,
 }
 
 /// The admin server.
@@ -178,6 +180,8 @@ fn prometheus(settings: &mut Settings) -> Result<Option<Prometheus>, ConfigError
 fn console(settings: &mut Settings, listen: &Listen) -> Result<Option<WebConsole>, ConfigError> {
     let read_only = settings.property("zookeeper.rookeeper.consoleReadOnly");
     let is_read_only = strict_flag(read_only.clone())?;
+    let hosts = settings.property("zookeeper.rookeeper.consoleAllowHosts");
+    let allowed_hosts = hosts.as_ref().map(host_names).transpose()?.unwrap_or_default();
     let port = match settings.property("zookeeper.rookeeper.consolePort") {
         Some(setting) if setting.value == "off" => None,
         Some(setting) if !listen.has_plain_port => {
@@ -191,11 +195,20 @@ fn console(settings: &mut Settings, listen: &Listen) -> Result<Option<WebConsole
         None if listen.port == Listen::default().port => Some(CONSOLE_PORT),
         None => Some(0),
     };
-    if let (None, Some(setting)) = (port, read_only.filter(|_| is_read_only)) {
+    let options = [read_only.filter(|_| is_read_only), hosts];
+    for setting in options.into_iter().flatten().filter(|_| port.is_none()) {
         let text = format!("ignored: {} (the console is off)", setting.key);
         settings.add_notice(Notice::note(text));
     }
-    Ok(port.map(|port| WebConsole { port, is_read_only }))
+    Ok(port.map(|port| WebConsole { port, is_read_only, allowed_hosts }))
+}
+
+fn host_names(setting: &Setting) -> Result<Vec<String>, ConfigError> {
+    let names = setting.value.split(',').map(str::trim).filter(|name| !name.is_empty());
+    if !names.clone().all(httpd::is_host_name) {
+        return Err(setting.invalid("write host names without a scheme or port"));
+    }
+    Ok(names.map(str::to_owned).collect())
 }
 
 /// A misspelled value must not turn a protection off.
@@ -275,6 +288,7 @@ mod tests {
             ("admin.serverPort=80000", "write a port"),
             ("rookeeper.consolePort=on", "or off"),
             ("rookeeper.consoleReadOnly=yes", "write true or false"),
+            ("rookeeper.consoleAllowHosts=a,b:80", "without a scheme or port"),
             ("admin.commandURL=commands", "write a path"),
             ("admin.commandURL=/a\"b", "write a path"),
             ("admin.forceHttps=yes", "write true or false"),

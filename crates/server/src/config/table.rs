@@ -270,6 +270,7 @@ pub const TOPICS: &[(&str, &[Key])] = &[
     ]),
     ("Web console", &[
         property("rookeeper.consolePort", any("port, or `off`", "`off`; `8180` without a file", "Serve the [web console](../console.md) on this port of 127.0.0.1. 0 lets the system choose, which is the default with `rookeeper server PORT DATADIR` unless PORT is 2181.")),
+        property("rookeeper.consoleAllowHosts", any("comma-separated names", "none", "Host names of a reverse proxy under which browsers reach the console. It then needs `ROOKEEPER_CONSOLE_TOKEN`.")),
         property("rookeeper.consoleReadOnly", any("boolean", "`false`", "The console refuses every write.")),
     ]),
     ("Prometheus endpoint", &[

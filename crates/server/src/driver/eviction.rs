@@ -1,10 +1,12 @@
 //! Disconnects clients when a memory budget is exhausted.
 
+use std::sync::atomic::Ordering;
+
 use node::ServerMode;
 use tree::{ConnId, Watches};
 
 use crate::driver::Driver;
-use crate::memory::MemoryBudget;
+use crate::memory::{MemoryBudget, guaranteed_connections, guaranteed_sessions, headroom};
 use crate::metrics::Refusal;
 use crate::net::connection_handle::ConnectionHandle;
 
@@ -21,6 +23,10 @@ impl Driver {
             links.close_lagging();
         }
         self.enforce_output_limit();
+        let has_excess = is_critical && self.has_excess_connections();
+        self.memory.has_excess_connections.store(has_excess, Ordering::Relaxed);
+        let has_excess = is_critical && self.has_excess_sessions();
+        self.memory.has_excess_sessions.store(has_excess, Ordering::Relaxed);
         self.evict_watchers("closing client with too many watches on missing paths", |watches| {
             watches.largest_watchers(MemoryBudget::MISSING_PATH_WATCHES.bytes())
         });
@@ -29,6 +35,18 @@ impl Driver {
                 watches.most_watching(MemoryBudget::WATCHES_UNDER_PRESSURE.bytes() / WATCH_BYTES)
             });
         }
+    }
+
+    fn has_excess_connections(&self) -> bool {
+        let connections = self.lock().clients.len();
+        connections > guaranteed_connections() && headroom::is_exhausted()
+    }
+
+    fn has_excess_sessions(&self) -> bool {
+        let guaranteed = guaranteed_sessions();
+        let local = self.lock().engine.core.local_sessions().len();
+        let global = self.shared.replica.read().tree.sessions().take(guaranteed).count();
+        local + global >= guaranteed && !headroom::has_room(0)
     }
 
     fn evict_watchers(&self, reason: &str, select: fn(&Watches) -> Vec<ConnId>) {
@@ -43,11 +61,16 @@ impl Driver {
         }
     }
 
-    /// If the total unsent output exceeds its budget, disconnects the clients that have lagged
-    /// longest; a client that reads its replies has caught up more recently. No lock may be held.
+    /// If the total unsent output exceeds its budget or exhausts the memory, disconnects the clients
+    /// that have lagged longest; a client that reads its replies has caught up more recently. No
+    /// lock may be held.
     pub(crate) fn enforce_output_limit(&self) {
-        let (output, bytes_max) = (&self.memory.output, MemoryBudget::TOTAL_OUTPUT.bytes());
-        if output.bytes() <= bytes_max {
+        let (output, bytes) = (&self.memory.output, self.memory.output.bytes());
+        if bytes <= MemoryBudget::OUTPUT_UNDER_PRESSURE.bytes() {
+            return;
+        }
+        let bytes_max = MemoryBudget::TOTAL_OUTPUT.bytes().min(bytes);
+        if bytes == bytes_max && !headroom::is_exhausted() {
             return;
         }
         let clients: Vec<_> = self.lock().clients.values().cloned().collect();

@@ -22,6 +22,8 @@ impl MemoryBudget {
     /// All unsent replies and events. Beyond it, the clients that have lagged longest are
     /// disconnected, however little they lag.
     pub(crate) const TOTAL_OUTPUT: MemoryBudget = MemoryBudget(4, UNLIMITED);
+    /// All unsent replies and events, while the memory is exhausted.
+    pub(crate) const OUTPUT_UNDER_PRESSURE: MemoryBudget = MemoryBudget(64, UNLIMITED);
     /// Watches on paths that have no znode.
     pub(crate) const MISSING_PATH_WATCHES: MemoryBudget = MemoryBudget(8, UNLIMITED);
     /// Watches on znodes, while the memory limit is almost reached.

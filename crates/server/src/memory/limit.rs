@@ -11,6 +11,8 @@ use rustix::process::{Resource, getrlimit};
 /// configured limit.
 pub(super) static LIMIT_BYTES: LazyLock<usize> = LazyLock::new(process_limit);
 
+pub(super) static GAUGE: LazyLock<RssGauge> = LazyLock::new(RssGauge::open);
+
 /// `rookeeper.memoryLimit`, in bytes.
 static CONFIGURED_BYTES: OnceLock<usize> = OnceLock::new();
 
@@ -72,7 +74,7 @@ fn size(table: &str, name: &str) -> Option<usize> {
 pub(super) struct RssGauge(Option<File>);
 
 impl RssGauge {
-    pub(super) fn open() -> RssGauge {
+    fn open() -> RssGauge {
         RssGauge(File::open("/proc/self/statm").ok())
     }
 

@@ -7,17 +7,19 @@
 //! would end this process, and every other member because of the same znodes.
 
 mod budget;
+pub(crate) mod headroom;
 mod input;
 mod limit;
 mod output;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use node::Backpressure;
 
 pub(crate) use self::budget::MemoryBudget;
 pub(crate) use self::input::{InputBudget, InputPermit};
-use self::limit::{LIMIT_BYTES, RssGauge};
+use self::limit::{GAUGE, LIMIT_BYTES, RssGauge};
 pub(crate) use self::limit::{configure, is_limited};
 pub(crate) use self::output::{OutputBudget, OutputUsage};
 
@@ -42,13 +44,27 @@ pub fn memory_limit_bytes() -> usize {
     *LIMIT_BYTES
 }
 
+/// The connections that are accepted however full the memory is. An idle one takes about 2 KiB.
+pub(crate) fn guaranteed_connections() -> usize {
+    *LIMIT_BYTES / (256 << 10)
+}
+
+/// The sessions that are created however full the memory is.
+pub(crate) fn guaranteed_sessions() -> usize {
+    *LIMIT_BYTES / (16 << 10)
+}
+
 /// The server's memory limit, usage and budgets.
 #[derive(Debug)]
 pub(crate) struct Memory {
     limit_bytes: usize,
-    gauge: RssGauge,
+    gauge: &'static RssGauge,
     /// Holds the flag that memory is short.
     backpressure: Arc<Backpressure>,
+    /// True while memory is exhausted and the connections exceed their guaranteed number.
+    pub(crate) has_excess_connections: AtomicBool,
+    /// True while memory is full and the sessions have reached their guaranteed number.
+    pub(crate) has_excess_sessions: AtomicBool,
     pub(crate) output: OutputBudget,
     pub(crate) input: InputBudget,
 }
@@ -62,7 +78,9 @@ impl Memory {
     fn with_limit(limit_bytes: usize, backpressure: Arc<Backpressure>) -> Memory {
         Memory {
             limit_bytes,
-            gauge: RssGauge::open(),
+            gauge: &GAUGE,
+            has_excess_connections: false.into(),
+            has_excess_sessions: false.into(),
             backpressure,
             output: OutputBudget::new(MemoryBudget::SLOW_CLIENT_OUTPUT.bytes()),
             input: InputBudget::new(MemoryBudget::PARTIAL_REQUESTS.bytes()),

@@ -186,7 +186,7 @@ metrics! {
         /// A connection whose request exceeded `largeRequestMaxBytes`, or stalled while others
         /// waited for memory.
         LargeRequest = "large_request",
-        /// A request that was throttled while memory was short.
+        /// A write, connection or session that was refused while memory was short.
         Memory = "memory",
         /// A request that waited longer than `throttled_op_wait_time`.
         QueueTimeout = "queue_timeout",

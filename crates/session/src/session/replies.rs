@@ -11,6 +11,9 @@ use crate::effect::{Effect, SaslEvent, State, WatchEvent};
 use crate::request::{Outcome, OversizedReply, Reply, Watching};
 use crate::watches::{Watch, WatchKind};
 
+/// A larger input buffer is freed once it is empty, so that one long reply does not stay in memory.
+const KEPT_INPUT_BYTES_MAX: usize = 1 << 20;
+
 impl Session {
     pub(super) fn receive(&mut self, now_ms: i64, bytes: &[u8]) {
         if !self.is_receiving() {
@@ -40,7 +43,9 @@ impl Session {
         }
         let consumed = frames.consumed();
         input.drain(..consumed);
-        self.input = input;
+        if !input.is_empty() || input.capacity() <= KEPT_INPUT_BYTES_MAX {
+            self.input = input;
+        }
         if self.move_by_ms.is_some() && self.sent.is_empty() {
             self.disconnect(now_ms);
         }

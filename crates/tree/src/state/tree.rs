@@ -497,14 +497,28 @@ impl<'t> NodeRef<'t> {
         self.tree.store.children(self.id).map(Node::name)
     }
 
+    /// The number of bytes that [`NodeRef::write_children`] appends.
+    #[must_use]
+    pub fn children_bytes(&self) -> usize {
+        let store = &self.tree.store;
+        let names = store.children(self.id).map(|it| size_of::<i32>() + it.name_bytes().len());
+        let cached = store.child_lists.find(self.id);
+        cached.map_or_else(|| size_of::<i32>() + names.sum::<usize>(), <[u8]>::len)
+    }
+
     /// Appends the names of the children in wire format. Returns the total length of the names in
     /// bytes.
     /// Returns `None`, with a part of the list in `out`, if the list exceeds `bytes_max`.
-    pub fn write_children(&self, out: &mut Vec<u8>, bytes_max: usize) -> Option<usize> {
+    pub fn write_children(
+        &self,
+        out: &mut Vec<u8>,
+        bytes_max: usize,
+        may_cache: bool,
+    ) -> Option<usize> {
         const LENGTH_BYTES: usize = size_of::<i32>();
         let (store, begin) = (&self.tree.store, out.len());
         if let Some(encoded) = store.child_lists.find(self.id) {
-            out.extend_from_slice(encoded);
+            (encoded.len() <= bytes_max).then(|| out.extend_from_slice(encoded))?;
         } else {
             self.child_count().write(out);
             // There may be millions of names, so write each as a buffer, without UTF-8 validation.
@@ -512,7 +526,9 @@ impl<'t> NodeRef<'t> {
                 Some(child.name_bytes()).write(out);
                 (out.len() - begin <= bytes_max).then_some(())
             })?;
-            store.child_lists.insert(self.id, &out[begin..]);
+            if may_cache {
+                store.child_lists.insert(self.id, &out[begin..]);
+            }
         }
         Some(out.len() - begin - LENGTH_BYTES * (1 + self.node.links().children as usize))
     }

@@ -14,10 +14,10 @@ use crate::admin::status::StatusCollector;
 use crate::admin::views::{ClientView, DumpView, Sessions};
 use crate::memory::MemoryBudget;
 
-#[derive(Default, Serialize)]
+#[derive(Serialize)]
 pub(super) struct Connections {
-    connections: Vec<Connection>,
-    secure_connections: Vec<Connection>,
+    connections: LazyList<Box<dyn Iterator<Item = Connection>>>,
+    secure_connections: LazyList<Box<dyn Iterator<Item = Connection>>>,
 }
 
 #[derive(Serialize)]
@@ -47,20 +47,23 @@ struct Details {
 }
 
 pub(super) fn connections(status: &StatusCollector, has_details: bool) -> Connections {
-    let mut all = Connections::default();
-    for client in status.clients(None) {
-        let list = if client.is_tls { &mut all.secure_connections } else { &mut all.connections };
+    let idle_timeout_ms = status.idle_bucket_ms;
+    let describe = move |client: ClientView| {
         let view = &client.connection;
-        list.push(Connection {
+        Connection {
             remote_socket_address: JavaAddress(view.remote).to_string().split_off(1),
             interest_ops: view.interest_ops,
             outstanding_requests: view.queued,
             packets_received: view.received,
             packets_sent: view.sent,
-            details: has_details.then(|| details(&client, status.idle_bucket_ms)),
-        });
-    }
-    all
+            details: has_details.then(|| details(&client, idle_timeout_ms)),
+        }
+    };
+    let list = |is_tls| -> LazyList<Box<dyn Iterator<Item = Connection>>> {
+        let clients = status.clients(None).filter(move |client| client.is_tls == is_tls);
+        LazyList(RefCell::new(Box::new(clients.map(describe))))
+    };
+    Connections { connections: list(false), secure_connections: list(true) }
 }
 
 fn details(client: &ClientView, idle_timeout_ms: i64) -> Details {

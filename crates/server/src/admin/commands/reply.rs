@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::ser::{Formatter, Serializer};
 
 use crate::http::{BodyError, Response, StatusCode, respond};
-use crate::memory::MemoryBudget;
+use crate::memory::headroom;
 use crate::metrics::JavaDouble;
 
 /// Why a command was not executed. Unlike in Java, a refusal always has a text (C-110).
@@ -65,7 +65,7 @@ impl Reply<'_> {
 }
 
 pub(super) fn to_json(view: &impl Serialize) -> serde_json::Result<Vec<u8>> {
-    let mut out = Bounded { json: Vec::new(), bytes_max: MemoryBudget::ANSWER.bytes() };
+    let mut out = Bounded { json: Vec::new(), bytes_max: headroom::answer_bytes_max() };
     view.serialize(&mut Serializer::with_formatter(&mut out, Jackson::default()))?;
     Ok(out.json)
 }

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::admin::status::StatusCollector;
 use crate::admin::views::{DumpView, Mode, MonitorView};
-use crate::memory::MemoryBudget;
+use crate::memory::headroom;
 use crate::metrics::Counter;
 
 /// Returns the response to a word. `after` holds the bytes that followed the word.
@@ -24,7 +24,7 @@ pub(crate) fn answer_word(
     if !status.whitelist.allows(word) {
         return word.not_in_whitelist();
     }
-    let bytes_max = MemoryBudget::ANSWER.bytes();
+    let bytes_max = headroom::answer_bytes_max();
     match (word, status.mode()) {
         (Word::Ruok, _) => IMOK.into(),
         (Word::Isro, mode) => isro(mode).into(),
@@ -69,7 +69,7 @@ fn write(
     word: Word,
     out: &mut BoundedText,
 ) -> fmt::Result {
-    let connections = || status.clients(Some(requester)).into_iter().map(|it| it.connection);
+    let connections = || status.clients(Some(requester)).map(|it| it.connection);
     match word {
         Word::Srvr => srvr(out, &status.server(mode)),
         Word::Stat => stat(out, &status.server(mode), connections()),
