@@ -341,19 +341,23 @@ impl OnlineChecker {
         let created_us = self.created.get(&session).map_or(0, |it| it.0);
         self.contacts.get(&session).map_or(created_us, Contacts::last_us).max(self.started_us)
     }
-}
 
-/// Checks that the TTL nodes that expired several scans ago are deleted.
-pub(crate) fn check_reaped(tree: &Tree, now: Now) -> Result<(), Violation> {
-    let lately_ms = now.wall_ms - 3 * REAP_INTERVAL_MS;
-    let has_ttl = |path: &String| {
-        tree.node(path).is_some_and(|node| {
-            let owner = node.stat_persisted().ephemeral_owner;
-            matches!(Owner::read(owner, tree.options().types), Owner::Ttl(_))
-        })
-    };
-    match tree.reap_candidates(lately_ms, 0).find(has_ttl) {
-        Some(path) => Err(Violation::new("reaper", format!("{path} was not deleted"))),
-        None => Ok(()),
+    /// Checks that no TTL node has been both expired and childless for several scans.
+    pub(crate) fn check_reaped(&self, tree: &Tree, now: Now) -> Result<(), Violation> {
+        let lately_ms = now.wall_ms - 3 * REAP_INTERVAL_MS;
+        let is_recent = |zxid| {
+            let entry = self.log.get(&zxid).map(|it| LogEntry::decode(it, Limits::default()));
+            matches!(entry, Some(Ok(entry)) if entry.header.time_ms > lately_ms)
+        };
+        let is_overdue = |path: &String| {
+            tree.node(path).map(|node| node.stat_persisted()).is_some_and(|stat| {
+                let owner = Owner::read(stat.ephemeral_owner, tree.options().types);
+                matches!(owner, Owner::Ttl(_)) && !is_recent(stat.pzxid)
+            })
+        };
+        match tree.reap_candidates(lately_ms, 0).find(is_overdue) {
+            Some(path) => Err(Violation::new("reaper", format!("{path} was not deleted"))),
+            None => Ok(()),
+        }
     }
 }

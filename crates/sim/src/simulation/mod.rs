@@ -31,7 +31,7 @@ use std::sync::Arc;
 use base::{Now, Prng, Zxid, mutant};
 use node::{LocalSessions, ServerMode};
 
-use crate::checkers::online::{self, LIVENESS_TIMEOUT_US, OnlineChecker};
+use crate::checkers::online::{LIVENESS_TIMEOUT_US, OnlineChecker};
 use crate::checkers::progress::ProgressChecker;
 use crate::checkers::{self, Violation};
 use crate::history::reconfig::Reconfig;
@@ -547,7 +547,7 @@ impl Simulation {
         if let Some(oracle) = &self.oracle {
             oracle.check(&process.tree())?;
         }
-        online::check_reaped(&process.replica().tree, self.now(server))
+        self.checker.check_reaped(&process.replica().tree, self.now(server))
     }
 
     /// The leader or the standalone server.

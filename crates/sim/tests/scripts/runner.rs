@@ -67,6 +67,7 @@ impl ScriptRunner {
             ["start", list, settings @ ..] => self.start(list, settings),
             ["clone", from, to] => self.clone_host(host(from), host(to)),
             ["tick", ms] => self.cluster().run_for(ms.parse::<u64>().unwrap() * 1000),
+            ["reaped"] => assert_eq!(self.cluster().reaper_violation(), None),
             ["unchecked"] => self.cluster().stop_checking(),
             ["transfer", from, to] => self.cluster().transfer_leadership(host(from), host(to)),
             ["partition" | "hold" | "heal" | "deliver", ..] => self.network(words),

@@ -328,6 +328,14 @@ impl ScriptedCluster {
         self.simulation.checker.violation.as_ref().filter(|_| self.is_checked)
     }
 
+    /// The result of the reaper's check, which a random run makes at its end.
+    #[must_use]
+    pub fn reaper_violation(&self) -> Option<Violation> {
+        let (server, process) = self.simulation.primary()?;
+        let now = self.simulation.now(server);
+        self.simulation.checker.check_reaped(&process.replica().tree, now).err()
+    }
+
     /// Turns the online checkers off. They know one history, so a script that creates a second one
     /// must state its expectations itself.
     pub fn stop_checking(&mut self) {
