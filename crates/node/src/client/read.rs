@@ -226,7 +226,17 @@ fn measure_list(
             add(sum, PART_HEADER_BYTES + part_bytes(part))
                 .filter(|sum| *sum <= MULTI_READ_BYTES_MAX)
         }),
-        _ => None,
+        ReadRequest::Ping
+        | ReadRequest::Exists(_)
+        | ReadRequest::GetData(_)
+        | ReadRequest::GetAcl(_)
+        | ReadRequest::GetAllChildrenNumber(_)
+        | ReadRequest::Sync(_)
+        | ReadRequest::CheckWatches(_)
+        | ReadRequest::RemoveWatches(_)
+        | ReadRequest::SetWatches(_)
+        | ReadRequest::AddWatch(_)
+        | ReadRequest::WhoAmI => None,
     }
 }
 

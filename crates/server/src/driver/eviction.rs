@@ -61,7 +61,7 @@ impl Driver {
         }
     }
 
-    /// If the total unsent output exceeds its budget or exhausts the memory, disconnects the clients
+    /// If the unsent output exceeds its budget or exhausts the memory, disconnects the clients
     /// that have lagged longest; a client that reads its replies has caught up more recently. No
     /// lock may be held.
     pub(crate) fn enforce_output_limit(&self) {
