@@ -51,7 +51,7 @@ pub enum Effect {
     Notify(ServerId, Notification),
     /// The election has chosen this candidate, which may be this server.
     Elected(Vote),
-    /// The elected leader cannot establish an epoch: it is looking again, or too many voters are.
+    /// The elected leader cannot establish an epoch: it has moved on, or too many voters have.
     Abandoned,
 }
 
@@ -90,8 +90,8 @@ enum Stage {
 struct Found {
     /// The reply to servers that are still looking.
     notification: Notification,
-    /// Voters that have since started another round; `None` once the epoch is established. Before
-    /// that, no other server can direct them to this leader.
+    /// Voters that have since started another round, or ended this one with a better candidate;
+    /// `None` once the epoch is established. Before that, no server can direct them to this leader.
     defectors: Option<BTreeSet<ServerId>>,
 }
 
@@ -401,7 +401,12 @@ impl Election {
             self.effects.push_back(Effect::Notify(from, found.notification));
         }
         let Some(defectors) = &mut found.defectors else { return };
-        match is_looking && notification.round != found.notification.round {
+        let (own, other) = (found.notification.vote, notification.vote);
+        let has_moved_on = match notification.round == found.notification.round {
+            true => !is_looking && other.leader != own.leader && other > own,
+            false => is_looking,
+        };
+        match has_moved_on {
             true if ctx.config.is_voter(from) => drop(defectors.insert(from)),
             true => {}
             false => drop(defectors.remove(&from)),
@@ -416,7 +421,7 @@ impl Election {
         }
     }
 
-    /// Abandons the result if the elected leader is looking again, or if this server was elected
+    /// Abandons the result if the elected leader has moved on, or if this server was elected
     /// and can no longer get a quorum.
     fn check_viability(&mut self, ctx: ElectionContext<'_>) {
         let Stage::Found(Found { notification, defectors: Some(defectors) }) = &self.stage else {

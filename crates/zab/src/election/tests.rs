@@ -254,3 +254,23 @@ fn non_voters_are_ignored() {
     }
     assert_eq!(election, before);
 }
+
+/// Server 3 is unreachable when 2 wins, and returns before the other voter has counted the votes.
+#[test]
+fn a_result_is_abandoned_if_the_others_end_the_round_with_a_better_candidate() {
+    let config = ensemble(3, 0);
+    let ctx = at(0, &config);
+    let report = |state, leader| Notification { state, vote: vote(1, 0, leader), round: 1 };
+    for (me, other) in [(1, 2), (2, 1)] {
+        let mut election = Election::new(ServerId(me), ElectionTimeouts::default());
+        election.start(vote(1, 0, me), ctx);
+        election.handle_unreachable(ServerId(3), ctx);
+        let mut receive = |from, notification| {
+            election.receive(ServerId(from), notification, ctx);
+            core::iter::from_fn(|| election.poll_effect()).last()
+        };
+        assert_eq!(receive(other, report(State::Looking, 2)), Some(Effect::Elected(vote(1, 0, 2))));
+        assert_eq!(receive(3, report(State::Leading, 3)), None);
+        assert_eq!(receive(other, report(State::Following, 3)), Some(Effect::Abandoned));
+    }
+}
