@@ -27,7 +27,7 @@ const WORKERS: u64 = 4;
 /// Writes that are acknowledged before each server is replaced, and once it is back.
 const ACKNOWLEDGED: usize = 500;
 
-/// End-of-life releases that are still widely used. CI runs the oldest; `ROOKEEPER_LINES` selects
+/// End-of-life releases that are still widely used. CI runs the oldest; `ROOKEEPER_RELEASES` selects
 /// more.
 const OLDER: [Release; 4] = [Release::V3_5, Release::V3_6, Release::V3_7, Release::V3_8];
 
@@ -40,7 +40,7 @@ fn rolling_migration_and_rollback() -> Result<()> {
 
 #[test]
 fn rolling_migration_and_rollback_from_older_releases() -> Result<()> {
-    let count = std::env::var("ROOKEEPER_LINES").map_or(Ok(1), |count| count.parse())?;
+    let count = std::env::var("ROOKEEPER_RELEASES").map_or(Ok(1), |count| count.parse())?;
     let round_trip = |line| replace_all(line, &[Kind::under_test(), Kind::Java(line)]);
     let mut failures = Failures::default();
     for release in OLDER.into_iter().take(count) {

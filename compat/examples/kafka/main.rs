@@ -1,7 +1,7 @@
 //! Runs three Kafka brokers on three members through a leader kill and a controller failover.
 //!
 //! `cargo run -p compat --example kafka` fetches Kafka and builds the release binary, unless
-//! `ROOKEEPER_BIN` names one. With `ROOKEEPER_JUDGE=java`, the members are Apache ZooKeeper's.
+//! `ROOKEEPER_BIN` names one. With `ROOKEEPER_UNDER_TEST=java`, the members are Apache ZooKeeper's.
 
 mod broker;
 

@@ -73,10 +73,10 @@ impl Kind {
         Self::Rookeeper(workspace::binary())
     }
 
-    /// Returns the server under test: Rookeeper, or Apache ZooKeeper if `ROOKEEPER_JUDGE=java`. The
+    /// Returns the server under test: Rookeeper, or Apache ZooKeeper if `ROOKEEPER_UNDER_TEST=java`. The
     /// latter validates a suite's expectations.
     pub fn under_test() -> Self {
-        match std::env::var("ROOKEEPER_JUDGE") {
+        match std::env::var("ROOKEEPER_UNDER_TEST") {
             Ok(name) if name == "java" => Self::Java(Release::V3_9),
             _ => Self::rookeeper(),
         }

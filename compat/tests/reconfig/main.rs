@@ -1,6 +1,6 @@
 //! Dynamic reconfiguration of ensembles of real processes.
 //!
-//! A scenario takes its servers from `Kind::under_test`, so `ROOKEEPER_JUDGE=java` checks its
+//! A scenario takes its servers from `Kind::under_test`, so `ROOKEEPER_UNDER_TEST=java` checks its
 //! expectations against Apache ZooKeeper.
 
 mod admission;

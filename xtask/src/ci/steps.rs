@@ -323,8 +323,8 @@ fn simulator(job: &mut Job) -> Result<()> {
     };
     let others = format!("({SIMULATOR_TESTS}) - binary(=programs) - package(=rookeeper-fuzz)");
     let runs = [
-        run(&others, "ROOKEEPER_WORLDS", "500"),
-        run("binary_id(=rookeeper-sim::programs)", "ROOKEEPER_WORLDS", "200"),
+        run(&others, "ROOKEEPER_RUNS", "500"),
+        run("binary_id(=rookeeper-sim::programs)", "ROOKEEPER_RUNS", "200"),
         run("package(=rookeeper-fuzz)", "ROOKEEPER_CASES", "30000"),
     ];
     nextest::run(job, &runs)?;

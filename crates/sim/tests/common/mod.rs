@@ -4,7 +4,7 @@ use sim::{Plan, Summary, run, run_many};
 
 /// Simulator runs per test. `cargo xtask ci` asks for more than the default.
 pub(crate) fn run_count(default: u64) -> u64 {
-    std::env::var("ROOKEEPER_WORLDS").map_or(default, |text| text.parse().expect("a number"))
+    std::env::var("ROOKEEPER_RUNS").map_or(default, |text| text.parse().expect("a number"))
 }
 
 /// Consecutive seeds from `ROOKEEPER_SEED`, wrapping on overflow.

@@ -191,7 +191,7 @@ fn a_partly_replicated_proposal_is_safe_in_every_order() {
 
 /// Injects writes, crashes and losses at every step and server, from the first start on. All orders
 /// would be too many, so in-flight events run out of turn only a few times (Emmi, Qadeer and
-/// Rakamaric, "Delay-Bounded Scheduling", POPL 2011). `ROOKEEPER_ORDERS` widens the bound, one
+/// Rakamaric, "Delay-Bounded Scheduling", POPL 2011). `ROOKEEPER_WIDE_CHECK` widens the bound, one
 /// dimension at a time.
 #[test]
 fn writes_crashes_and_losses_are_safe_at_every_step() {
@@ -203,7 +203,7 @@ fn writes_crashes_and_losses_are_safe_at_every_step() {
         Budget { reorderings: Some(2), ..one },
     ];
     let budgets: &[Budget] =
-        if std::env::var("ROOKEEPER_ORDERS").is_ok() { &wider } else { &[one] };
+        if std::env::var("ROOKEEPER_WIDE_CHECK").is_ok() { &wider } else { &[one] };
     for budget in budgets {
         let states = explore(started(3), *budget);
         std::println!("{budget:?}: {states} states");
@@ -218,7 +218,7 @@ const STALLED: ElectionCause = ElectionCause::SteppedDown(StepDownReason::DiskSt
 const IN_ORDER: Budget = Budget { reorderings: Some(0), ..Budget::NOTHING };
 
 /// Explores three voters with fast failover and one commit, after these faults. Server 3 leads.
-/// Some path must end a role for each of the `expected` causes. `ROOKEEPER_ORDERS` allows one more
+/// Some path must end a role for each of the `expected` causes. `ROOKEEPER_WIDE_CHECK` allows one more
 /// leap of a clock.
 fn explore_failover(faults: &[(i64, GrayFault)], mut budget: Budget, expected: &[ElectionCause]) {
     let (mut cluster, leader) = (Cluster::new(3, 0, FAST), ServerId(3));
@@ -228,7 +228,7 @@ fn explore_failover(faults: &[(i64, GrayFault)], mut budget: Budget, expected: &
     settle(&mut cluster);
     assert_eq!(cluster.committed.len(), 1);
     faults.iter().for_each(|(id, fault)| cluster.inject(ServerId(*id), *fault));
-    budget.leaps += u8::from(std::env::var("ROOKEEPER_ORDERS").is_ok());
+    budget.leaps += u8::from(std::env::var("ROOKEEPER_WIDE_CHECK").is_ok());
     let (states, causes) = explore_causes(cluster, budget);
     std::println!("{faults:?}, {budget:?}: {states} states");
     assert!(expected.iter().all(|cause| causes.contains(cause)), "{causes:?}");

@@ -122,7 +122,7 @@ fn assert_recovers(run: &mut Run, seed: u64) {
 #[test]
 fn fast_failover_is_safe_under_gray_faults() {
     let (mut committed, mut causes) = (0, Vec::new());
-    let seeds = if std::env::var("ROOKEEPER_ORDERS").is_ok() { 3000 } else { 100 };
+    let seeds = if std::env::var("ROOKEEPER_WIDE_CHECK").is_ok() { 3000 } else { 100 };
     for seed in 0..seeds {
         let mut run = Run::new(seed);
         run.cluster = Cluster::new(run.voters, i64::from(seed % 2 == 0), FAST);
