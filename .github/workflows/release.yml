@@ -53,7 +53,7 @@ jobs:
       - name: Check the memory of an idle server
         run: |
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-          xtask/link/idle-memory.sh target/x86_64-unknown-linux-gnu/release/rookeeper
+          xtask/idle-memory.sh target/x86_64-unknown-linux-gnu/release/rookeeper
       - name: Collect the files that SHA256SUMS lists
         working-directory: target/dist
         run: |

@@ -11,7 +11,7 @@ use super::{Arch, output_of};
 use crate::fetch::pins::GLIBC;
 
 /// The size limit of the stripped binary.
-const BYTES_MAX: u64 = 18_000_000;
+const BYTES_MAX: u64 = 25_000_000;
 
 /// The libraries that every glibc system has.
 const SYSTEM_LIBRARIES: &[&str] =

@@ -4,7 +4,6 @@
 //! would exclude every older distribution.
 
 use std::fs;
-use std::hash::{DefaultHasher, Hasher};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -62,17 +61,6 @@ pub(super) fn run_command(arch: Arch, binary: &Path) -> Result<Command> {
     Ok(qemu)
 }
 
-/// The linker script that keeps an idle server small. The copy is named after its content, because
-/// Cargo links again only if an argument changes.
-fn function_order() -> Result<PathBuf> {
-    let script = fs::read(root().join("xtask/link/order.ld"))?;
-    let mut hasher = DefaultHasher::new();
-    hasher.write(&script);
-    let copy = linker_folder()?.join(format!("order-{:016x}.ld", hasher.finish()));
-    fs::write(&copy, script)?;
-    Ok(copy)
-}
-
 fn linker_folder() -> Result<PathBuf> {
     let folder = output_folder().join("link");
     fs::create_dir_all(&folder)?;
@@ -124,7 +112,6 @@ impl Toolchain {
         let mut build = cargo::command("rustc --locked --release --bin rookeeper --target");
         build.args([&triple, "--"]).arg(format!("-Clinker={}", self.tool("gcc").display()));
         build.arg(format!("-Clink-arg=-specs={}", specs.display()));
-        build.arg(format!("-Clink-arg=-T{}", function_order()?.display()));
         if let Some(flag) = rustflag {
             cargo::add_rustflag(&mut build, flag);
         }

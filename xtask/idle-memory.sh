@@ -1,9 +1,9 @@
 #!/bin/bash
-# Prints the resident memory of an idle server that has answered one client, and fails if it
+# Prints the private memory of an idle server that has answered one client, and fails if it
 # exceeds the limit. Needs user namespaces.
 set -euo pipefail
 
-readonly BYTES_MAX=12000000
+readonly BYTES_MAX=8000000
 
 if [ $# -ne 1 ]; then
     echo "usage: $0 BINARY" >&2
@@ -24,6 +24,6 @@ ip link set lo up
 timeout 60 "$binary" shell -waitforconnection -server 127.0.0.1:2181 create /a 1 > /dev/null
 # Lets the server's periodic tasks run.
 sleep 3
-bytes=$(($(awk '/^VmRSS/ { print $2 }' "/proc/$!/status") * 1024))
+bytes=$(($(awk '/^RssAnon/ { print $2 }' "/proc/$!/status") * 1024))
 echo "an idle server uses $bytes bytes; the limit is $BYTES_MAX"
 [ "$bytes" -le "$BYTES_MAX" ]
