@@ -27,7 +27,7 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use clap::{ArgGroup, Parser};
+use clap::Parser;
 use compat::{process, workspace};
 
 use crate::plan::Plan;
@@ -41,7 +41,6 @@ const FETCH_DEADLINE: Duration = Duration::from_secs(3600);
 /// Benchmark Rookeeper against Apache ZooKeeper and a null server.
 #[derive(Parser)]
 #[command(bin_name = "cargo xtask bench")]
-#[command(group = ArgGroup::new("section").conflicts_with_all(["rows", "list", "clients"]))]
 #[command(after_help = "ROOKEEPER_BIN names a binary to measure in place of a new release build.")]
 struct Arguments {
     /// Ids of the rows to measure. Without any, measure all, and publish them.
@@ -67,46 +66,15 @@ struct Arguments {
     /// Measure the rows that have a performance target, compare them with it, and publish nothing.
     #[arg(long, conflicts_with_all = ["rows", "list", "clients", "page", "section"])]
     targets: bool,
-    /// Measure only the Kafka-style and ClickHouse-style loads, and publish only their section.
-    #[arg(long, group = "section")]
-    applications: bool,
-    /// Measure only gets and sets beside etcd, and publish only that section.
-    #[arg(long, group = "section")]
-    etcd: bool,
-    /// Measure only the TLS rows, and publish only their section.
-    #[arg(long, group = "section")]
-    tls: bool,
-    /// Measure only the cost of monitoring and backups, and publish only that section.
-    #[arg(long, group = "section")]
-    operations: bool,
-    /// Measure only leader faults, beside etcd, and publish only that section. Its long rows run
-    /// only when they are named.
-    #[arg(long, group = "section")]
-    failover: bool,
-    /// Measure only partial faults of processes, disks and links, and publish only that section.
-    /// With ids, measure only those faults, and publish nothing.
-    #[arg(long, group = "section", num_args = 0.., value_name = "ID")]
-    gray_failures: Option<Vec<String>>,
+    /// Measure and publish only this section. Its long rows run only when they are named.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["list", "clients"])]
+    section: Option<Section>,
     /// Run one gray failure as the router of a new network. The program passes this to itself.
     #[arg(long, hide = true, exclusive = true)]
     gray_trial: Option<String>,
     /// Run one trial as the router of a new network. The program passes this to itself.
     #[arg(long, hide = true, exclusive = true)]
     isolated: Option<String>,
-}
-
-impl Arguments {
-    fn section(&self) -> Option<Section> {
-        let flags = [
-            (self.applications, Section::Applications),
-            (self.etcd, Section::Etcd),
-            (self.tls, Section::Tls),
-            (self.operations, Section::Operations),
-            (self.failover, Section::Failover),
-            (self.gray_failures.is_some(), Section::GrayFailures),
-        ];
-        flags.into_iter().find_map(|(is_set, section)| is_set.then_some(section))
-    }
 }
 
 fn main() -> ExitCode {
@@ -132,7 +100,12 @@ fn run() -> Result<()> {
         list_rows();
         return Ok(());
     }
-    let section = arguments.section();
+    let section = arguments.section;
+    let is_gray = section == Some(Section::GrayFailures);
+    ensure!(
+        section.is_none() || is_gray || arguments.rows.is_empty(),
+        "name rows without --section; only gray failures take both"
+    );
     if arguments.page {
         return publish(section);
     }
@@ -142,7 +115,8 @@ fn run() -> Result<()> {
         return clients::compare();
     }
     let gray_rounds = arguments.rounds.unwrap_or(1);
-    if let Some(ids) = &arguments.gray_failures {
+    if is_gray {
+        let ids = &arguments.rows;
         let scenarios = gray::select(ids)?;
         fetch()?;
         build()?;
@@ -187,7 +161,7 @@ fn list_rows() {
         println!("{:<16} {} ({}; {} rounds)", row.id, row.title, row.setup.name, row.setup.rounds);
     }
     for scenario in gray::SCENARIOS {
-        println!("--gray-failures {:<20} {}", scenario.id, scenario.title);
+        println!("--section gray-failures {:<20} {}", scenario.id, scenario.title);
     }
 }
 

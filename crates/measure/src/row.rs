@@ -45,21 +45,28 @@ pub struct Setup {
 }
 
 /// A part of the benchmark page.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Section {
     /// The first table and the plots.
+    #[value(skip)]
     Main,
     /// Loads that imitate Kafka and ClickHouse.
     Applications,
-    /// Gets and sets beside etcd. Each of its rows is a [`Work::LoadWithCpu`].
+    /// Gets and sets beside etcd.
+    ///
+    /// Each of its rows is a [`Work::LoadWithCpu`].
     Etcd,
     /// Loads over TLS.
     Tls,
     /// The cost of monitoring and backups. Its servers open their HTTP ports.
     Operations,
-    /// Leader faults, beside etcd. Each of its rows is a [`Trial`].
+    /// Leader faults, beside etcd.
+    ///
+    /// Each of its rows is a [`Trial`].
     Failover,
-    /// Partial faults. Its rows are the scenarios of [`crate::gray`].
+    /// Partial faults.
+    ///
+    /// Its rows are the scenarios of [`crate::gray`].
     GrayFailures,
 }
 

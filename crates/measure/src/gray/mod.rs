@@ -100,7 +100,7 @@ pub fn recorded_tables(store: &RecordStore) -> Result<(String, Vec<&Record>)> {
         records.truncate(records.iter().position(|it| it.round == 0).map_or(0, |first| first + 1));
         ensure!(
             !records.is_empty() && records.iter().all(|it| it.failure.is_none()),
-            "the page is unchanged, because a row has no result; run `cargo xtask bench --gray-failures {id}`"
+            "the page is unchanged, because a row has no result; run `cargo xtask bench --section gray-failures {id}`"
         );
         let outcome = |it: &&Record| Outcome { scenario: id, subject, figures: it.figures.clone() };
         outcomes.extend(records.iter().map(outcome));
