@@ -1,4 +1,4 @@
-//! Implements each benchmark workload.
+//! Starts the servers of a setup, and dispatches each workload to its module.
 
 pub mod etcd;
 mod running;
@@ -7,22 +7,23 @@ mod tool;
 
 mod console;
 mod failover;
+mod loads;
 mod overhead;
 mod prepared;
 mod recipes;
+mod restarts;
+mod sessions;
 pub mod trials;
 
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::harness::usage::Usage;
-use compat::workspace;
-use compat::{ForeignClient, Kind, Server, bad_clients};
+use compat::{ForeignClient, Kind, workspace};
 use serde_json::Value;
 
 use self::etcd::EtcdFixture;
@@ -30,11 +31,8 @@ use self::running::RunningServer;
 use self::secure_port::SecurePort;
 use self::tool::{RunLength, Tool};
 use self::trials::TrialSite;
-use crate::machine;
 use crate::record::Measurements;
-use crate::row::{
-    FailoverCause, Section, Setup, StartData, Task, Traffic, TreeSpec, WatchLayout, Work,
-};
+use crate::row::{Section, Setup, Traffic, TreeSpec, Work};
 use crate::subject::Subject;
 
 /// The duration and size of the workloads.
@@ -262,24 +260,6 @@ impl<'a> Fixture<'a> {
         Ok(())
     }
 
-    fn application(&self, name: &str, (option, size): (&str, u32)) -> Result<Measurements> {
-        let arguments = [
-            format!("{option}={}", self.scale.count(size)),
-            format!("--seconds={}", self.scale.measured.as_secs_f64()),
-            // The server is new, and an application has more paths for a JIT compiler than a get.
-            format!("--warm-up={}", 3.0 * self.scale.warm_up.as_secs_f64()),
-        ];
-        load_figures(&self.tool().run(name, &arguments.each_ref().map(String::as_str))?)
-    }
-
-    fn overhead(&self, traffic: &Traffic, task: Task) -> Result<Measurements> {
-        let RunningServer::Standalone(server) = &self.running else {
-            anyhow::bail!("an overhead is measured on a standalone server");
-        };
-        let load = self.tool().start_load(traffic, self.path())?;
-        overhead::compare(server, load, task, self.scale)
-    }
-
     fn address(&self) -> SocketAddr {
         self.running.address()
     }
@@ -290,343 +270,6 @@ impl<'a> Fixture<'a> {
         (self.subject == Subject::Java)
             .then(|| ForeignClient::on_curator(&servers, &self.folder))
             .transpose()
-    }
-
-    /// Runs a load while a low-rate client measures its own latency.
-    fn interference(&self, traffic: &Traffic) -> Result<Measurements> {
-        let tool = self.tool();
-        let whole = self.scale.measured + self.scale.warm_up;
-        let (load, others) = thread::scope(|scope| {
-            let others = scope.spawn(|| tool.low_rate_client(200, whole));
-            let load = tool.load(traffic, self.length(), self.path());
-            (load, others.join())
-        });
-        let others = others.ok().context("the low-rate client panicked")??;
-        let mut figures = load_figures(&load?)?;
-        figures.insert("others_p99_us".into(), number(&others, &["latency_us", "p99"])?);
-        figures.insert("others_max_us".into(), number(&others, &["latency_us", "max"])?);
-        Ok(figures)
-    }
-
-    fn cpu_s_per_million(&self, traffic: &Traffic, operations: u64) -> Result<f64> {
-        let operations = self.scale.operations(operations);
-        let before = self.running.usage()?.cpu;
-        self.tool().load(traffic, RunLength::Operations(operations), self.path())?;
-        let spent = self.running.usage()?.cpu.saturating_sub(before);
-        Ok(spent.as_secs_f64() * 1e6 / operations as f64)
-    }
-
-    /// Measures servers with 1, 2 and 4 I/O threads, one at a time.
-    fn cpu_by_threads(&self, traffic: &Traffic, operations: u64) -> Result<Measurements> {
-        let mut found = Measurements::new();
-        for threads in [1, 2, 4] {
-            let folder = self.folder.join(format!("threads-{threads}"));
-            let settings = running::settings(self.setup, &folder)
-                .property(format!("zookeeper.nio.numSelectorThreads={threads}"));
-            let kind = self.subject.kind().context("the null server has one thread")?;
-            let running = RunningServer::Standalone(Server::start(kind, &settings)?);
-            let mut fixture = Fixture { running, folder, secure: None, filled: None, ..*self };
-            let tree = TreeSpec { keys: 100_000, shape: "flat", value_bytes: Some(100) };
-            fixture.filled = Some(fixture.fill(tree)?);
-            let seconds = fixture.cpu_s_per_million(traffic, operations)?;
-            found.insert(format!("threads_{threads}"), seconds);
-        }
-        Ok(found)
-    }
-
-    /// Compares the first and last tenth of the run, which works for any duration.
-    fn steady(&self, traffic: &Traffic, seconds: u32) -> Result<Measurements> {
-        let measured = Duration::from_secs(seconds.into()) / self.scale.divisor;
-        let tool = self.tool();
-        let length = RunLength::Time { measured, warm_up: self.scale.warm_up };
-        let (report, begin) = thread::scope(|scope| {
-            let load = scope.spawn(|| tool.load(traffic, length, self.path()));
-            thread::sleep(self.scale.warm_up + measured / 10);
-            let begin = self.running.usage();
-            (load.join(), begin)
-        });
-        let report = report.ok().context("the load panicked")??;
-        let mut found = load_figures(&report)?;
-        let end = self.running.usage()?;
-        found.insert("memory_growth".into(), end.rss_bytes as f64 / begin?.rss_bytes as f64);
-        let timeline = report["timeline"].as_array().context("timeline")?;
-        let per_second: Vec<f64> =
-            timeline.iter().map(|second| number(second, &["operations"])).collect::<Result<_>>()?;
-        // The last entry covers only part of a second.
-        let whole = per_second.split_last().map_or(&per_second[..], |(_, whole)| whole);
-        let tenth = (whole.len() / 10).max(1);
-        let first: f64 = whole.iter().take(tenth).sum();
-        let last: f64 = whole.iter().rev().take(tenth).sum();
-        found.insert("last_to_first".into(), if first > 0.0 { last / first } else { 1.0 });
-        for (second, operations) in whole.iter().enumerate().step_by(5) {
-            found.insert(format!("timeline/{second:04}"), *operations);
-        }
-        Ok(found)
-    }
-
-    /// Measures the memory per idle session, after a warm-up that excludes one-time allocations.
-    fn idle_sessions(&self, count: u32) -> Result<Measurements> {
-        let tool = self.tool();
-        tool.run("sessions", &["--count", "100"])?;
-        let before = self.running.usage()?.rss_bytes;
-        // Each TLS handshake in progress takes more memory than the session that it opens.
-        let limit = if self.setup.uses_tls { &["--in-flight", "16"][..] } else { &[] };
-        let held = tool.hold("sessions", &[&["--count", &count.to_string()], limit].concat())?;
-        let after = self.running.usage()?.rss_bytes;
-        let refused = number(&held.release()?, &["refused"])?;
-        ensure!(refused == 0.0, "{refused} of {count} sessions were refused");
-        Ok(figures([("bytes_each", bytes_each(before, after, count))]))
-    }
-
-    fn watches(&self, watched: WatchLayout) -> Result<Measurements> {
-        let tool = self.tool();
-        tool.run("watches", &["--missing", "--count", "1000"])?;
-        match watched {
-            WatchLayout::Missing(count) => {
-                let count = self.scale.count(count);
-                let before = self.running.usage()?.rss_bytes;
-                let many = self.held(&["--missing", "--count", &count.to_string()])?;
-                Ok(figures([("bytes_each", bytes_each(before, many, count))]))
-            }
-            WatchLayout::Sparse(count) => {
-                let tree = TreeSpec { keys: count, shape: "flat", value_bytes: Some(0) };
-                let (path, _) = self.fill(tree)?;
-                let count = self.scale.count(count);
-                let (one, all) = ("1", count.to_string());
-                let few = self.held(&["--spread", "--at", &path, "--count", one])?;
-                let many = self.held(&["--spread", "--at", &path, "--count", &all])?;
-                Ok(figures([("bytes_each", bytes_each(few, many, count - 1))]))
-            }
-            WatchLayout::Shared { sessions, paths } => {
-                let sessions = self.scale.count(sessions);
-                // Compare one watch per session with one on every path, so that only the watches
-                // differ.
-                let few = self.shared(sessions, 1)?;
-                let many = self.shared(sessions, paths)?;
-                Ok(figures([("bytes_each", bytes_each(few, many, sessions * (paths - 1)))]))
-            }
-        }
-    }
-
-    /// Returns the server's RSS while each of `sessions` watches each of `paths`.
-    fn shared(&self, sessions: u32, paths: u32) -> Result<u64> {
-        let (sessions, paths) = (sessions.to_string(), paths.to_string());
-        self.held(&["--shared", "--sessions", &sessions, "--count", &paths])
-    }
-
-    /// Returns the server's RSS while the watches described by `arguments` are set.
-    fn held(&self, arguments: &[&str]) -> Result<u64> {
-        let held = self.tool().hold("watches", arguments)?;
-        let rss_bytes = self.running.usage()?.rss_bytes;
-        held.release()?;
-        Ok(rss_bytes)
-    }
-
-    fn fan_out(&self, watchers: u32) -> Result<Measurements> {
-        let watchers = watchers.to_string();
-        let report = self.tool().run("fan-out", &["--watchers", &watchers, "--events", "11"])?;
-        Ok(figures([
-            ("last_us", number(&report, &["last_us", "median"])?),
-            ("ping_late_us", number(&report, &["ping_late_us_max"])?),
-        ]))
-    }
-
-    fn with_bad_clients(&self, count: u32) -> Result<Measurements> {
-        let count = bad_clients::raise_file_limit(usize::try_from(count)?)?;
-        let (tool, whole) = (self.tool(), self.scale.measured + self.scale.warm_up);
-        let p99_us = |report: &Value| number(report, &["latency_us", "p99"]);
-        let baseline_us = p99_us(&tool.low_rate_client(200, whole)?)?;
-        let (connected, client) = thread::scope(|scope| {
-            let connecting =
-                scope.spawn(|| bad_clients::connect_bad_clients(tool.address, count, whole));
-            let client = tool.low_rate_client(200, whole);
-            (connecting.join(), client)
-        });
-        connected.ok().context("the misbehaving clients panicked")??;
-        let disturbed_us = p99_us(&client?)?;
-        Ok(figures([("baseline_p99_us", baseline_us), ("p99_us", disturbed_us)]))
-    }
-
-    fn burst(&self, count: u32) -> Result<Measurements> {
-        let before = machine::listen_drops()?;
-        let report = self.tool().run("sessions", &["--count", &count.to_string()])?;
-        let drops = machine::listen_drops()?.saturating_sub(before);
-        Ok(figures([
-            ("elapsed_s", number(&report, &["elapsed_s"])?),
-            ("p99_us", number(&report, &["latency_us", "p99"])?),
-            ("listen_drops", drops as f64),
-        ]))
-    }
-
-    /// Measures the write unavailability during a failover, and the time that the old leader takes
-    /// to rejoin.
-    fn failover(&mut self, cause: FailoverCause) -> Result<Measurements> {
-        let RunningServer::Replicated(ensemble, leader) = &mut self.running else {
-            anyhow::bail!("a failover needs an ensemble");
-        };
-        let pause = failover::longest_pause(ensemble, *leader, cause)?;
-        let back = ensemble.servers[*leader].respawn_timed()?;
-        ensemble.wait_until_serving()?;
-        *leader = ensemble.leader()?;
-        Ok(figures([("pause_s", pause.as_secs_f64()), ("back_s", back.as_secs_f64())]))
-    }
-
-    /// Measures the time that a killed follower takes to rejoin, and the leader's latency
-    /// meanwhile.
-    fn rejoin(&mut self, traffic: &Traffic, missed: u64) -> Result<Measurements> {
-        let (tool, whole) = (self.tool(), self.scale.measured + self.scale.warm_up);
-        let baseline_us = number(&tool.low_rate_client(200, whole)?, &["latency_us", "p99"])?;
-        let missed = RunLength::Operations(self.scale.operations(missed));
-        let path = self.path().map(str::to_owned);
-        let RunningServer::Replicated(ensemble, leader) = &mut self.running else {
-            anyhow::bail!("a rejoin needs an ensemble");
-        };
-        let follower = (*leader + 1) % ensemble.servers.len();
-        ensemble.servers[follower].kill9()?;
-        tool.load(traffic, missed, path.as_deref())?;
-        let (client, back) = thread::scope(|scope| {
-            let client = scope.spawn(|| tool.low_rate_client(200, whole));
-            let back = ensemble.servers[follower].respawn_timed();
-            (client.join(), back)
-        });
-        let client = client.ok().context("the low-rate client panicked")??;
-        let p99_us = number(&client, &["latency_us", "p99"])?;
-        Ok(figures([
-            ("back_s", back?.as_secs_f64()),
-            ("baseline_p99_us", baseline_us),
-            ("p99_us", p99_us),
-        ]))
-    }
-
-    /// Runs the same load on the same data, first without snapshots and then with continuous ones.
-    fn snapshots(&mut self, traffic: &Traffic) -> Result<Measurements> {
-        let length =
-            RunLength::Time { measured: self.scale.measured * 2, warm_up: self.scale.warm_up };
-        let quiet = load_figures(&self.tool().load(traffic, length, self.path())?)?;
-        // The null server takes no snapshots, so it shows the machine's own noise.
-        if self.subject != Subject::Null {
-            self.restart(&["snapCount=1000"])?;
-        }
-        let busy = load_figures(&self.tool().load(traffic, length, self.path())?)?;
-        let mut found = busy.clone();
-        found.insert("loss".into(), 1.0 - busy["ops_per_s"] / quiet["ops_per_s"]);
-        for (key, figure) in quiet {
-            found.insert(format!("quiet_{key}"), figure);
-        }
-        Ok(found)
-    }
-
-    /// Stops the server with SIGTERM and restarts it on the same data with extra configuration
-    /// lines. Returns the startup time.
-    fn restart(&mut self, lines: &[&str]) -> Result<Duration> {
-        let RunningServer::Standalone(server) = &mut self.running else {
-            anyhow::bail!("the null server has no data to start on");
-        };
-        let (kind, mut settings) = (server.kind().clone(), server.settings().clone());
-        server.terminate()?;
-        settings.lines.extend(lines.iter().map(|&line| line.to_owned()));
-        let (server, took) = Server::start_timed(kind, &settings)?;
-        self.running = RunningServer::Standalone(server);
-        Ok(took)
-    }
-
-    fn start(&self, data: StartData) -> Result<Measurements> {
-        let kind = self.subject.kind().context("the null server has no data to start on")?;
-        let folder = self.folder.join("timed");
-        let settings = running::settings(self.setup, &folder);
-        match data {
-            StartData::Nothing => {}
-            StartData::Snapshot(count) => {
-                prepared::snapshot(self.scale.count(count), &settings.data_dir)?;
-            }
-            StartData::Log(count) => prepared::log(self.scale.count(count), &settings.data_dir)?,
-        }
-        let (server, took) = Server::start_timed(kind, &settings)?;
-        let usage = Usage::of(server.pid())?;
-        Ok(figures([
-            ("start_s", took.as_secs_f64()),
-            ("rss_bytes", usage.rss_bytes as f64),
-            ("cpu_s", usage.cpu.as_secs_f64()),
-        ]))
-    }
-
-    fn start_per_znode(&self, small: u32, large: u32) -> Result<Measurements> {
-        let (small_s, large_s) = (self.snapshot_start_s(small)?, self.snapshot_start_s(large)?);
-        let ratio = (large_s / f64::from(large)) / (small_s / f64::from(small));
-        Ok(figures([("small_s", small_s), ("large_s", large_s), ("large_to_small", ratio)]))
-    }
-
-    /// Fills a new server with a production-like tree and lets it take a snapshot. Returns the
-    /// median of three startup times, in seconds.
-    fn snapshot_start_s(&self, keys: u32) -> Result<f64> {
-        let folder = tempfile::tempdir_in(&self.folder)?;
-        let mut fixture = Fixture::set_up(self.setup, self.subject, self.scale, folder.path())?;
-        let tree = TreeSpec { keys, shape: "production", value_bytes: None };
-        fixture.filled = Some(fixture.fill(tree)?);
-        fixture.wait_until_idle()?;
-        fixture.restart(&["snapCount=1000"])?;
-        fixture.one_snapshot()?;
-        let mut times = Vec::new();
-        for _ in 0..3 {
-            fixture.wait_until_idle()?;
-            times.push(fixture.restart(&[])?);
-        }
-        times.sort_unstable();
-        Ok(times[1].as_secs_f64())
-    }
-
-    fn growth(&mut self) -> Result<Measurements> {
-        let (_, filled) = self.filled.as_ref().context("the null server holds no tree")?;
-        let mut found =
-            figures([("fill_per_s", filled["ops_per_s"]), ("rss_bytes", filled["rss_bytes"])]);
-        self.wait_until_idle()?;
-        for (mix, name) in [("get=100", "get"), ("set=100", "set")] {
-            let traffic = Traffic { mix, connections: 32, outstanding: 16, multi_size: 1 };
-            let report = load_figures(&self.tool().load(&traffic, self.length(), self.path())?)?;
-            found.insert(format!("{name}_per_s"), report["ops_per_s"]);
-            found.insert(format!("{name}_p99_us"), report["p99_us"]);
-        }
-        found.insert("start_s".into(), self.restart(&["snapCount=1000"])?.as_secs_f64());
-        if self.subject == Subject::Rookeeper {
-            let (bytes, seconds) = self.one_snapshot()?;
-            found.insert("snapshot_bytes".into(), bytes);
-            found.insert("snapshot_s".into(), seconds);
-        }
-        Ok(found)
-    }
-
-    /// Waits for the snapshots and garbage collection that follow the fill. A server that never
-    /// becomes idle is measured anyway.
-    fn wait_until_idle(&self) -> Result<()> {
-        const POLLS_MAX: u32 = 20;
-        let interval = self.scale.warm_up;
-        for _ in 0..self.scale.count(POLLS_MAX) {
-            let before = self.running.usage()?.cpu;
-            thread::sleep(interval);
-            if self.running.usage()?.cpu.saturating_sub(before) < interval / 50 {
-                break;
-            }
-        }
-        Ok(())
-    }
-
-    /// Triggers a snapshot on an otherwise idle server. Returns its size in bytes and its duration
-    /// in seconds, from the log.
-    fn one_snapshot(&self) -> Result<(f64, f64)> {
-        const ENOUGH: RunLength = RunLength::Operations(1500);
-        const DEADLINE: Duration = Duration::from_secs(300);
-        let log = self.folder.join("server.log");
-        let before = logged_snapshots(&log)?.len();
-        let one = Traffic { mix: "set=100", connections: 1, outstanding: 16, multi_size: 1 };
-        self.tool().load(&one, ENOUGH, self.path())?;
-        let end = Instant::now() + DEADLINE;
-        while Instant::now() < end {
-            if let Some(&logged) = logged_snapshots(&log)?.get(before) {
-                return Ok(logged);
-            }
-            thread::sleep(Duration::from_millis(100));
-        }
-        anyhow::bail!("no snapshot was written within {} s", DEADLINE.as_secs())
     }
 }
 
@@ -664,21 +307,6 @@ fn installed_bytes(kind: &Kind, scratch: &Path) -> Result<u64> {
     }
 }
 
-/// Parses the size in bytes and duration in seconds of each snapshot from a Rookeeper log.
-fn logged_snapshots(log: &Path) -> Result<Vec<(f64, f64)>> {
-    let text = fs::read_to_string(log)?;
-    let field = |line: &str, name: &str| -> Option<f64> {
-        line.split_once(name)?.1.split_whitespace().next()?.parse().ok()
-    };
-    let lines = text.lines().filter(|line| line.contains("snapshot written"));
-    lines
-        .map(|line| {
-            let (bytes, ms) = (field(line, "bytes="), field(line, "took_ms="));
-            Ok((bytes.context(line.to_owned())?, ms.context(line.to_owned())?.max(1.0) / 1000.0))
-        })
-        .collect()
-}
-
 /// Extracts the measurements from a load report.
 fn load_figures(report: &Value) -> Result<Measurements> {
     ensure!(number(report, &["operations"])? > 0.0, "nothing was measured: {report}");
@@ -699,9 +327,4 @@ fn figures<const N: usize>(of: [(&str, f64); N]) -> Measurements {
 fn number(report: &Value, path: &[&str]) -> Result<f64> {
     let found = path.iter().fold(report, |value, key| &value[*key]);
     found.as_f64().with_context(|| format!("no number {} in {report}", path.join(".")))
-}
-
-/// Returns the memory growth per item, in bytes.
-fn bytes_each(before: u64, after: u64, count: u32) -> f64 {
-    after.saturating_sub(before) as f64 / f64::from(count)
 }
