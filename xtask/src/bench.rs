@@ -17,9 +17,9 @@ const DEADLINE: Duration = Duration::from_secs(12 * 3600);
 pub fn run_bench(arguments: &[String]) -> Result<()> {
     // Optimized, because some rows run our client library in this process.
     let build = cargo::command(
-        "build --quiet --profile simulation --package rookeeper-measure --bin measure",
+        "build --quiet --profile simulation --package rookeeper-measure --example measure",
     );
-    build_and_run(build, &target().join("simulation/measure"), arguments)
+    build_and_run(build, &target().join("simulation/examples/measure"), arguments)
 }
 
 /// Runs the simulator with these arguments.

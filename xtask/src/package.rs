@@ -24,8 +24,7 @@ const FLAGS: &[&str] = &["-C overflow-checks=on", "-C panic=abort"];
 /// Our crates that the release profile optimizes for size. The others are optimized for speed.
 const SMALL_CRATES: &[&str] = &["cli", "console", "rookeeper_recipes", "sasl", "tools"];
 
-/// Cargo also packages unpublished crates, and fails on one that depends on another.
-const PACKAGE: &str = "package --workspace --exclude rookeeper-measure --allow-dirty";
+const PACKAGE: &str = "package --workspace --allow-dirty";
 
 /// Packages the published crates without compiling them.
 pub(crate) fn command_without_build() -> Command {

@@ -31,7 +31,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("console", &["cli", "httpd", "client", "tls"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
     ("fuzz", &[]),
-    ("measure", &["recipes", "client", "wire"]),
+    ("measure", &[]),
     ("rookeeper", &["server", "cli", "bench", "tools", "console", "client", "tls"]),
 ];
 
@@ -39,7 +39,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 ///
 /// The recipes use tokio's channels and the simulator its I/O traits. Neither uses its runtime.
 const CONFINED: &[(&str, &[&str])] =
-    &[("tokio", &["server", "httpd", "client", "recipes", "cli", "console", "sim", "measure"])];
+    &[("tokio", &["server", "httpd", "client", "recipes", "cli", "console", "sim"])];
 
 /// A crate and its direct dependencies, without dev-dependencies. Workspace crates are named by
 /// folder, and others by package.
