@@ -100,12 +100,11 @@ pub fn seed() -> Result<u64> {
             .parse()
             .with_context(|| format!("{SEED}={given} is not a decimal number below 2^64"));
     }
-    tree_seed()
+    parse_seed(&git(&["rev-parse", "HEAD^{tree}"])?)
 }
 
-/// The leading 64 bits of the hash of the tree at `HEAD`.
-fn tree_seed() -> Result<u64> {
-    let hash = git(&["rev-parse", "HEAD^{tree}"])?;
+/// The leading 64 bits of a git hash.
+fn parse_seed(hash: &str) -> Result<u64> {
     let head = hash.get(..16).context("git did not report a tree hash")?;
     Ok(u64::from_str_radix(head, 16)?)
 }
@@ -115,8 +114,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_tree_gives_one_seed() {
-        assert_eq!(tree_seed().unwrap(), tree_seed().unwrap());
+    fn the_seed_is_the_start_of_the_hash() {
+        let seed = parse_seed("fb825dc642cb6eb9a060e54bf8d69288fbee4904");
+        assert_eq!(seed.unwrap(), 0xfb82_5dc6_42cb_6eb9);
+        assert!(parse_seed("fb825dc").is_err());
     }
 
     #[test]

@@ -8,20 +8,6 @@ use sim::{Plan, Summary};
 
 const RUNS: u64 = 20;
 
-/// Seeds that once failed. A change to the simulator changes their runs, so each bug also has a
-/// script (docs/internals/simulator.md).
-const REGRESSION_SEEDS: &[u64] = &[
-    8_837_833_445_885_771_330,
-    1656,
-    14_820_279_215_330_809_266,
-    3_523_926_065_845_652_034,
-    6_628_526_021_383_848_464,
-    4_452_335_644_507_193_254,
-    1_554_045_354,
-    3_596_369_310_060_566,
-    8_985_370_024_453_063_608,
-];
-
 /// Runs seeds with this lowest bit: 1 for a standalone server, 0 for an ensemble. Asserts that the
 /// runs have enough load and faults.
 fn run_under_load(lowest_bit: u64) {
@@ -112,11 +98,6 @@ fn clients_are_served_only_as_the_users_that_they_have_authenticated_as() {
     let summary = run_seeds(Plan::for_sasl, " --sasl", seeds(count));
     assert!(summary.checked as u64 > 500 * count, "only {} replies were checked", summary.checked);
     assert_deterministic(Plan::for_sasl, 1);
-}
-
-#[test]
-fn regression_seeds_pass() {
-    run_seeds(Plan::from_seed, "", REGRESSION_SEEDS.iter().copied());
 }
 
 #[test]
