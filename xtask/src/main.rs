@@ -15,7 +15,7 @@ enum Command {
     Ci(ci::Options),
     /// Fetch Apache ZooKeeper and the clients that the suites use.
     Fetch,
-    /// Check crate dependencies, file sizes, the architecture map and the compatibility ledger.
+    /// Check crate dependencies, file sizes, the architecture map, the compatibility ledger and links.
     Tidy,
     /// Enable each known bug and check that its test fails. Short for `ci --only scenarios`.
     Scenarios,

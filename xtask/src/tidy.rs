@@ -3,6 +3,7 @@
 mod arrows;
 mod cycles;
 mod ledger;
+mod links;
 mod map;
 mod sources;
 
@@ -28,6 +29,7 @@ pub fn run() -> Result<()> {
         map::check()?,
         sources::check()?,
         ledger::check()?,
+        links::check()?,
     ]
     .concat();
     for problem in &problems {

@@ -75,7 +75,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "tidy",
-        description: "crate dependencies, file sizes, the architecture map, the ledger",
+        description: "crate dependencies, file sizes, the architecture map, the ledger, links",
         run: |_| tidy::run(),
         ..CHECK
     },

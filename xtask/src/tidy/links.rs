@@ -1,0 +1,81 @@
+//! Checks that each relative link in a Markdown file names an existing file and heading.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use anyhow::Result;
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
+
+use crate::workspace::{files, root};
+
+pub(super) fn check() -> Result<Vec<String>> {
+    let mut problems = Vec::new();
+    // The links of the benchmark's templates are checked in the page that is made of them.
+    for page in files(&["*.md", ":!crates/measure/src/page"])? {
+        for link in broken_links(&root().join(&page))? {
+            problems.push(format!("{} links to {link}, which does not exist", page.display()));
+        }
+    }
+    Ok(problems)
+}
+
+fn broken_links(page: &Path) -> Result<Vec<String>> {
+    let mut broken = Vec::new();
+    for event in Parser::new_ext(&fs::read_to_string(page)?, Options::ENABLE_TABLES) {
+        if let Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) = event
+            && !dest_url.contains(':')
+            && !exists(page, &dest_url)
+        {
+            broken.push(dest_url.into_string());
+        }
+    }
+    Ok(broken)
+}
+
+fn exists(page: &Path, link: &str) -> bool {
+    let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+    let target = if file.is_empty() { page.to_path_buf() } else { page.with_file_name(file) };
+    if anchor.is_empty() {
+        return target.exists();
+    }
+    fs::read_to_string(target).is_ok_and(|text| anchors(&text).contains(anchor))
+}
+
+/// The anchors that GitHub gives to the headings. It numbers those that repeat.
+fn anchors(markdown: &str) -> BTreeSet<String> {
+    let (mut anchors, mut heading) = (BTreeSet::new(), String::new());
+    for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
+        if let Event::Start(Tag::Heading { .. }) = event {
+            heading.clear();
+        } else if let Event::Text(text) | Event::Code(text) = event {
+            heading.push_str(&text);
+        } else if let Event::End(TagEnd::Heading(_)) = event {
+            let mut plain = heading.to_lowercase().replace(' ', "-");
+            plain.retain(|c| c.is_alphanumeric() || c == '-' || c == '_');
+            let (mut anchor, mut number) = (plain.clone(), 0);
+            while !anchors.insert(anchor) {
+                number += 1;
+                anchor = format!("{plain}-{number}");
+            }
+        }
+    }
+    anchors
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_files_and_headings_are_found() {
+        let folder = tempfile::tempdir().unwrap();
+        let other = "# The `zoo.cfg` file\n## Keys\n## Keys\n```\n# comment\n```";
+        fs::write(folder.path().join("b.md"), other).unwrap();
+        let page = folder.path().join("a.md");
+        let text = "# 安装\n[x](#安装) [x](b.md#the-zoocfg-file) [x](b.md#keys-1) `[x](code.md)` \
+            [x](https://example.org) [x](b.md#comment) [x](#keys) ![x](gone.png)";
+        fs::write(&page, text).unwrap();
+        assert_eq!(broken_links(&page).unwrap(), ["b.md#comment", "#keys", "gone.png"]);
+    }
+}
