@@ -483,6 +483,12 @@ impl Simulation {
                 self.fire_reconfig_triggers(server, ReconfigStep::JoinerSync);
             }
         }
+        if let PeerEvent::Vote(from, _, vote) = &event {
+            self.trace.line(self.now_us, || {
+                let vote = node::decode_notification(vote);
+                format!("  server {server} receives from {from}: {vote:?}")
+            });
+        }
         if let Some(input) = self.translate(server, event)
             && let Some(process) = &mut self.hosts[server].process
         {
