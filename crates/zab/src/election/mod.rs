@@ -585,8 +585,17 @@ impl Election {
     /// Decides if a quorum agrees with this server's vote and no reachable voter could still bring
     /// a better candidate. Otherwise keeps looking, and starts the final wait if a quorum agrees.
     fn try_decide(&mut self, mut search: Search, ctx: ElectionContext<'_>) {
-        let mine = (search.vote, self.round);
-        let agrees = |notification: &Notification| (notification.vote, notification.round) == mine;
+        let mine = search.vote;
+        // Once the candidate has established its epoch, a follower's vote carries that epoch.
+        let has_joined = |other: &Notification| {
+            other.state == State::Following
+                && mine.leader != self.me
+                && other.vote.epoch > mine.epoch
+                && Vote { epoch: mine.epoch, ..other.vote } == mine
+        };
+        let agrees = |other: &Notification| {
+            other.round == self.round && (other.vote == mine || has_joined(other))
+        };
         let has_agreed = |voter| search.received.get(&voter).is_some_and(agrees);
         if search.vote != Vote::NONE && ctx.config.is_election_quorum(has_agreed) {
             let mut voters = ctx.config.voters();

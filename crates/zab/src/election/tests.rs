@@ -274,3 +274,18 @@ fn a_result_is_abandoned_if_the_others_end_the_round_with_a_better_candidate() {
         assert_eq!(receive(other, report(State::Following, 3)), Some(Effect::Abandoned));
     }
 }
+
+/// The leader has seen this server agree, so it sends it no further notification.
+#[test]
+fn a_vote_still_counts_after_its_voter_has_joined_the_new_epoch() {
+    let config = ensemble(5, 0);
+    let report = |state, epoch| Notification { state, vote: vote(epoch, 0, 5), round: 1 };
+    let mut election = Election::new(ServerId(1), ElectionTimeouts::default());
+    election.start(vote(1, 0, 1), at(0, &config));
+    election.receive(ServerId(5), report(State::Looking, 1), at(0, &config));
+    election.receive(ServerId(4), report(State::Looking, 1), at(0, &config));
+    election.receive(ServerId(4), report(State::Following, 2), at(10, &config));
+    election.tick(at(200, &config));
+    let last = core::iter::from_fn(|| election.poll_effect()).last();
+    assert_eq!(last, Some(Effect::Elected(vote(1, 0, 5))));
+}
