@@ -89,9 +89,9 @@ impl Shell {
         let servers = shell.servers().to_owned();
         shell.event_printer.set_enabled(!shell.invocation.is_brief());
         shell.print_banner(&format!("Connecting to {servers}"));
-        if let Err(complaint) = shell.connect(&servers) {
-            eprint_line(&complaint.text);
-            return complaint.exit_code;
+        if let Err(error) = shell.connect(&servers) {
+            eprint_line(&error.text);
+            return error.exit_code;
         }
         if command.is_empty() {
             shell.run_repl();

@@ -1,9 +1,9 @@
 //! `rookeeper bench`.
 
 mod application;
-mod crowd;
 mod load;
 mod output;
+mod sessions;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -50,13 +50,13 @@ pub(crate) enum Command {
     },
     /// Change a znode that many sessions watch, and report the notification latency.
     #[command(after_help = "Example:\n  rookeeper bench fan-out --watchers 1000")]
-    FanOut(crowd::FanOut),
+    FanOut(sessions::FanOut),
     /// Open sessions as fast as possible.
     #[command(after_help = "Example:\n  rookeeper bench sessions --count 1000")]
-    Sessions(crowd::Sessions),
+    Sessions(sessions::Sessions),
     /// Register watches as fast as possible.
     #[command(after_help = "Example:\n  rookeeper bench watches --count 10000")]
-    Watches(crowd::Watches),
+    Watches(sessions::Watches),
     /// Run a stateless stub server, to measure the upper bound for a real one.
     ///
     /// It decodes requests, answers reads with a constant, and appends each write to a file and
@@ -150,9 +150,9 @@ pub(crate) fn run(command: Command) -> ExitCode {
         Command::Clickhouse { parts, options } => {
             application::run(Application::ClickHouse { parts }, &options, &mut progress)
         }
-        Command::FanOut(arguments) => crowd::fan_out(&arguments, &mut progress),
-        Command::Sessions(arguments) => crowd::sessions(&arguments, &mut progress),
-        Command::Watches(arguments) => crowd::watches(&arguments, &mut progress),
+        Command::FanOut(arguments) => sessions::fan_out(&arguments, &mut progress),
+        Command::Sessions(arguments) => sessions::sessions(&arguments, &mut progress),
+        Command::Watches(arguments) => sessions::watches(&arguments, &mut progress),
         Command::Null(arguments) => null(arguments),
     };
     progress.end();

@@ -69,8 +69,8 @@ pub(super) async fn run_subcommand(
     subcommand: &impl RecipeCommand,
     options: RunOptions,
 ) -> Outcome {
-    if let Err(complaint) = subcommand.check() {
-        report(&complaint);
+    if let Err(error) = subcommand.check() {
+        report(&error);
         return Ok(USAGE);
     }
     let mut signals = Signals::listen(options.handles_sighup)?;

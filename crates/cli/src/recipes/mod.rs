@@ -207,8 +207,8 @@ pub fn run(command: &Command, options: RunOptions) -> u8 {
         }),
         Err(error) => Err(format!("cannot start the event loop: {error}")),
     };
-    outcome.unwrap_or_else(|complaint| {
-        report(&complaint);
+    outcome.unwrap_or_else(|error| {
+        report(&error);
         FAILED
     })
 }

@@ -68,18 +68,18 @@ pub(super) fn sessions(arguments: &Sessions, progress: &mut Progress) -> Result<
         count: arguments.count,
         in_flight: arguments.in_flight,
     };
-    let (mut crowd, report) =
+    let (mut pool, report) =
         bench::open_sessions(&sessions, &mut |sample| progress.update(sample))?;
     progress.end();
     if arguments.hold {
-        hold(&mut crowd)?;
+        hold(&mut pool)?;
     }
     if arguments.json {
         outln!("{}", report.json());
     } else {
         outln!("{}", report.table().trim_end());
     }
-    Ok(crowd.close()?)
+    Ok(pool.close()?)
 }
 
 #[derive(clap::Args)]
@@ -151,7 +151,7 @@ pub(super) fn watches(arguments: &Watches, progress: &mut Progress) -> Result<()
 }
 
 /// Prints `ready`, and keeps the sessions alive until stdin closes.
-fn hold(crowd: &mut SessionPool) -> Result<(), Failure> {
+fn hold(pool: &mut SessionPool) -> Result<(), Failure> {
     outln!("ready");
     let closed = Arc::new(AtomicBool::new(false));
     let noticed = Arc::clone(&closed);
@@ -160,5 +160,5 @@ fn hold(crowd: &mut SessionPool) -> Result<(), Failure> {
         let _ = std::io::copy(&mut std::io::stdin().lock(), &mut std::io::sink());
         noticed.store(true, Ordering::Release);
     });
-    Ok(crowd.hold(&mut || closed.load(Ordering::Acquire))?)
+    Ok(pool.hold(&mut || closed.load(Ordering::Acquire))?)
 }
