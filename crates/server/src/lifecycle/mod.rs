@@ -155,10 +155,14 @@ impl Server {
     /// Returns a [`ServerError`] if any step fails. Files that recovery does not understand are
     /// left unchanged.
     pub fn start(config: &ServerConfig) -> Result<Server, ServerError> {
-        config.memory_limit_bytes.into_iter().for_each(crate::memory::configure);
+        if let Some(limit_bytes) = config.memory_limit_bytes {
+            crate::memory::configure(limit_bytes);
+        }
         let audit = audit::start_audit(config)?;
         let started = Server::start_parts(config, audit.as_ref());
-        audit.iter().for_each(|audit| audit.record_start(started.is_ok()));
+        if let Some(audit) = &audit {
+            audit.record_start(started.is_ok());
+        }
         started.map(|server| Server { audit, ..server })
     }
 
@@ -243,7 +247,7 @@ impl Server {
             }
         };
         signals.wait_for(failure, || log_status(&self.driver)).unwrap_or_else(|end| {
-            self.systemd.iter().for_each(|systemd| systemd.report_stopping());
+            if let Some(systemd) = &self.systemd { systemd.report_stopping(); }
             let signal = match end {
                 ExitReason::Interrupted => "SIGINT",
                 ExitReason::HungUp => "SIGHUP",
@@ -259,7 +263,9 @@ impl Server {
     /// Stops accepting connections, persists and answers the requests in flight, and joins the
     /// threads.
     pub fn stop(self) {
-        self.audit.iter().for_each(AuditLog::record_stop);
+        if let Some(audit) = &self.audit {
+            audit.record_stop();
+        }
         let voters = self.driver.lock().engine.core.voters();
         if let Some(links) = self.driver.links.as_ref().filter(|_| voters > Some(1)) {
             // A leader hands over first, so that the others elect at once and clients reconnect
@@ -268,7 +274,9 @@ impl Server {
             links.wait_until_left(LEAVE_TIMEOUT);
             close_connections(&self.driver);
         }
-        self.driver.links.iter().for_each(|links| links.wait_for_lingering(LEAVE_TIMEOUT));
+        if let Some(links) = &self.driver.links {
+            links.wait_for_lingering(LEAVE_TIMEOUT);
+        }
         self.stages.send_replace(Stage::Closing);
         self.driver.log.update(DiskQueue::close);
         join(self.disk);
