@@ -10,6 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::security::{ClientSettings, SecurityOptions};
+use crate::tls_port::find_tls_ports;
 
 /// Delay before the servers are probed. A healthy server grants a session sooner, so it is never
 /// probed.
@@ -95,23 +96,44 @@ pub(crate) enum ConnectProblem {
     /// A server does not respond, or accepts connections but grants no session, as during an
     /// election.
     NoSession(String),
+    /// The client has no TLS, and every server that accepts a connection expects it.
+    NeedsTls(String),
+}
+
+impl ConnectProblem {
+    pub(crate) fn reason(&self) -> &str {
+        let (Self::Unreachable(reason) | Self::NoSession(reason) | Self::NeedsTls(reason)) = self;
+        reason
+    }
 }
 
 /// Waits for the client's first session, but returns early with the reason if there is none.
 pub(crate) async fn diagnose_connection(
     client: &Client,
     servers: &[Server],
+    settings: &ClientSettings,
 ) -> Option<ConnectProblem> {
     let diagnosis = async {
         tokio::time::sleep(PROBE_DELAY).await;
         let errors = join_all(servers.iter().map(connect_error)).await;
-        if let Some(errors) = errors.into_iter().collect::<Option<Vec<_>>>() {
+        let errors: Vec<String> = errors.into_iter().flatten().collect();
+        if errors.len() == servers.len() {
             return ConnectProblem::Unreachable(format!("cannot connect to {}", errors.join("; ")));
         }
         for _ in 0..RESPONSE_TIMEOUT.as_millis() / PROBE_DELAY.as_millis() {
             if client.last_connect_error().is_none() {
                 tokio::time::sleep(PROBE_DELAY).await;
             }
+        }
+        if settings.security.tls().is_none()
+            && client.last_connect_error().is_some()
+            && let Some((count, reason)) = find_tls_ports(servers).await
+        {
+            return if count + errors.len() < servers.len() {
+                ConnectProblem::NoSession(format!("{reason}; the others grant no session"))
+            } else {
+                ConnectProblem::NeedsTls(reason)
+            };
         }
         let names = servers.iter().map(Server::to_string).collect::<Vec<_>>().join(",");
         ConnectProblem::NoSession(match client.last_connect_error() {

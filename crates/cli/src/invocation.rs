@@ -53,6 +53,10 @@ pub struct Invocation {
     #[arg(long, hide = true, value_name = "MILLISECONDS", overrides_with = "timeout")]
     timeout_ms: Option<u64>,
 
+    /// True if the command runs as a subcommand of its own, such as `rookeeper cp`.
+    #[arg(skip)]
+    pub(crate) is_subcommand: bool,
+
     /// A command and its arguments. Without one, commands are read from standard input.
     #[arg(trailing_var_arg = true)]
     pub(crate) command: Vec<String>,
@@ -63,6 +67,23 @@ pub struct Invocation {
 }
 
 impl Invocation {
+    pub(crate) fn for_subcommand(
+        command: Vec<String>,
+        connection: ConnectionOptions,
+        prints_json: bool,
+    ) -> Invocation {
+        Invocation {
+            prints_json,
+            stops_on_error: true,
+            may_be_read_only: false,
+            waits_for_connection: false,
+            timeout_ms: None,
+            is_subcommand: true,
+            command,
+            connection,
+        }
+    }
+
     pub(crate) fn session_timeout(&self) -> Duration {
         let timeout = self.connection.timeout_or(SESSION_TIMEOUT);
         self.timeout_ms.map_or(timeout, Duration::from_millis)

@@ -25,6 +25,7 @@ mod script;
 mod security;
 pub mod shared;
 mod shell;
+mod tls_port;
 mod walk;
 mod words;
 
@@ -33,6 +34,7 @@ pub use connection::{ConnectionOptions, Credentials};
 pub use invocation::{Invocation, translate_shell_arguments};
 pub use security::{ClientSettings, SecurityOptions};
 use shell::Shell;
+pub use tls_port::explain_tls_ports;
 
 /// Runs the shell and returns its exit code.
 #[must_use]

@@ -8,11 +8,11 @@ use std::future::Future;
 use std::io::{self, IsTerminal, Read};
 use std::time::Duration;
 
-use rookeeper_client::{Client, Server, State, Watch};
+use rookeeper_client::{Client, ClientBuilder, State, Watch};
 use tokio::runtime::Runtime;
 
 use crate::commands;
-use crate::connection::{ConnectProblem, diagnose_connection, explain_oversized_reply};
+use crate::connection::{diagnose_connection, explain_oversized_reply};
 use crate::editor::Editor;
 use crate::error::ShellError;
 use crate::events::EventPrinter;
@@ -56,19 +56,13 @@ pub(crate) struct Shell {
 }
 
 impl Shell {
-    pub(crate) fn run(invocation: Invocation, version: &str) -> i32 {
-        let is_strict = invocation.is_strict();
-        on_closed_output(if is_strict { ClosedOutput::Fail } else { ClosedOutput::Continue });
+    /// Creates a shell without a session.
+    pub(crate) fn new(invocation: Invocation, version: &str) -> Result<Shell, ShellError> {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
-        let runtime = match runtime {
-            Ok(runtime) => runtime,
-            Err(error) => {
-                eprint_line(&format!("cannot spawn a thread: {error}"));
-                return 1;
-            }
-        };
-        let mut shell = Shell {
+        let runtime =
+            runtime.map_err(|error| ShellError::new(format!("cannot spawn a thread: {error}")))?;
+        Ok(Shell {
             runtime,
             client: None,
             version: version.to_owned(),
@@ -80,6 +74,28 @@ impl Shell {
             is_interactive: false,
             exit_code: 0,
             invocation,
+        })
+    }
+
+    /// Sets a session that the caller opens and closes.
+    pub(crate) fn use_session(&mut self, client: Client) {
+        self.client = Some(client);
+    }
+
+    /// Ends the shell without waiting for a name lookup that timed out.
+    pub(crate) fn shut_down(self) {
+        self.runtime.shutdown_background();
+    }
+
+    pub(crate) fn run(invocation: Invocation, version: &str) -> i32 {
+        let is_strict = invocation.is_strict();
+        on_closed_output(if is_strict { ClosedOutput::Fail } else { ClosedOutput::Continue });
+        let mut shell = match Shell::new(invocation, version) {
+            Ok(shell) => shell,
+            Err(error) => {
+                eprint_line(&error.text);
+                return error.exit_code;
+            }
         };
         let command = shell.invocation.command.clone();
         if commands::is_help_request(&command) {
@@ -114,14 +130,7 @@ impl Shell {
         if may_be_read_only {
             connect = connect.allow_read_only();
         }
-        let _entered = self.runtime.enter();
-        let addresses = connect.servers().map_err(|error| ShellError::new(error.to_string()))?;
-        let client = connect.start().map_err(|error| ShellError::new(error.to_string()))?;
-        self.runtime.spawn(report_connect_problem(
-            client.clone(),
-            addresses,
-            self.event_printer.clone(),
-        ));
+        let client = self.start_client(connect)?;
         self.runtime.spawn(self.event_printer.clone().print_session_events(client.clone()));
         self.runtime.spawn(self.event_printer.clone().print_watch_events(client.clone()));
         servers.clone_into(&mut self.invocation.connection.server);
@@ -131,6 +140,23 @@ impl Shell {
             connected.map_err(|error| ShellError::new(error.to_string()))?;
         }
         Ok(())
+    }
+
+    /// Starts a client, and reports at once why it has no session. The client keeps trying, since a
+    /// server may be starting.
+    fn start_client(&self, connect: ClientBuilder) -> Result<Client, ShellError> {
+        let _entered = self.runtime.enter();
+        let servers = connect.servers().map_err(|error| ShellError::new(error.to_string()))?;
+        let client = connect.start().map_err(|error| ShellError::new(error.to_string()))?;
+        let (watched, settings) = (client.clone(), self.invocation.connection.settings.clone());
+        let pending_input = self.event_printer.pending_input.clone();
+        self.runtime.spawn(async move {
+            if let Some(problem) = diagnose_connection(&watched, &servers, &settings).await {
+                eprint_colored(Color::Yellow, &format!("{}; retrying", problem.reason()));
+                pending_input.redraw();
+            }
+        });
+        Ok(client)
     }
 
     /// Closes the session, if there is one.
@@ -161,13 +187,9 @@ impl Shell {
 
     /// Opens an additional session on `servers`, with the same credentials.
     pub(crate) fn connect_secondary(&self, servers: &str) -> Result<Client, ShellError> {
-        let _entered = self.runtime.enter();
         let connect = self.invocation.connection.connect_to(servers);
-        let client = connect
-            .session_timeout(self.invocation.session_timeout())
-            .connect_timeout(CONNECT_TIMEOUT)
-            .start();
-        let client = client.map_err(|error| ShellError::new(error.to_string()))?;
+        let connect = connect.session_timeout(self.invocation.session_timeout());
+        let client = self.start_client(connect.connect_timeout(CONNECT_TIMEOUT))?;
         for (scheme, credentials) in &self.credentials {
             client.authenticate(scheme, credentials.as_bytes());
         }
@@ -177,6 +199,13 @@ impl Shell {
     /// Prints a command's result, as text or JSON.
     pub(crate) fn print_output(&self, answer: CommandOutput) {
         answer.print(self.invocation.prints_json);
+    }
+
+    /// Prints the result of a copy for a subcommand with `--json`. Scripts for the shell expect none.
+    pub(crate) fn print_summary(&self, summary: serde_json::Value) {
+        if self.invocation.is_subcommand {
+            self.print_output(CommandOutput::json_only(summary));
+        }
     }
 
     /// Prints a notice on stdout, or on stderr in JSON mode.
@@ -351,16 +380,5 @@ impl Shell {
         eprint_colored(Color::Red, &error.text);
         self.exit_code = error.exit_code;
         self.wants_to_quit |= self.invocation.stops_on_error;
-    }
-}
-
-/// Reports at once why there is no session. The client keeps trying, since a server may be
-/// starting.
-async fn report_connect_problem(client: Client, servers: Vec<Server>, event_printer: EventPrinter) {
-    if let Some(ConnectProblem::Unreachable(reason) | ConnectProblem::NoSession(reason)) =
-        diagnose_connection(&client, &servers).await
-    {
-        eprint_colored(Color::Yellow, &format!("{reason}; retrying"));
-        event_printer.pending_input.redraw();
     }
 }

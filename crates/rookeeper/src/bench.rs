@@ -65,7 +65,7 @@ pub(crate) enum Command {
     Null(Null),
 }
 
-#[derive(clap::Args)]
+#[derive(Clone, clap::Args)]
 pub(crate) struct Servers {
     /// Servers: a:2181,b:2181. Connections are distributed round-robin.
     #[arg(
@@ -89,7 +89,8 @@ pub(crate) struct Servers {
 }
 
 impl Servers {
-    pub(crate) fn target(&self) -> Result<Target, Failure> {
+    /// Runs a benchmark against these servers.
+    fn run(&self, benchmark: impl FnOnce(Target) -> Result<(), Failure>) -> Result<(), Failure> {
         let servers = parse_servers(&self.server).map_err(Failure::Usage)?;
         let credentials = self.auth.clone().map(|Credentials { scheme, id }| (scheme, id));
         let settings = crate::client_properties::load(&self.security).map_err(Failure::Usage)?;
@@ -103,7 +104,21 @@ impl Servers {
             sasl: settings.security.sasl().map(|it| it.login_for(&name.host, Some(address.ip()))),
         });
         let security = security.collect();
-        Ok(Target { servers, timeout: self.timeout, credentials, security })
+        let target = Target { servers, timeout: self.timeout, credentials, security };
+        match benchmark(target.clone()) {
+            Err(Failure::Bench(error @ (BenchError::Io(_) | BenchError::Closed { .. }))) => {
+                Err(self.explain_tls_ports(&target).map_or(error, BenchError::Security).into())
+            }
+            result => result,
+        }
+    }
+
+    /// Names the TLS ports to which `target` sends plaintext.
+    fn explain_tls_ports(&self, target: &Target) -> Option<String> {
+        if target.security.iter().any(|it| it.tls.is_some()) {
+            return None;
+        }
+        cli::explain_tls_ports(&Client::connect(&self.server).servers().ok()?)
     }
 }
 
@@ -139,20 +154,20 @@ pub(crate) fn seconds(text: &str) -> Result<Duration, String> {
 }
 
 pub(crate) fn run(command: Command) -> ExitCode {
-    let mut progress = Progress::new();
+    let progress = &mut Progress::new();
     let done = match command {
-        Command::Load(arguments) => load::load(arguments, &mut progress),
-        Command::Fill(arguments) => load::fill(&arguments, &mut progress),
-        Command::Clear(arguments) => load::clear(&arguments, &mut progress),
-        Command::Kafka { partitions, options } => {
-            application::run(Application::Kafka { partitions }, &options, &mut progress)
-        }
-        Command::Clickhouse { parts, options } => {
-            application::run(Application::ClickHouse { parts }, &options, &mut progress)
-        }
-        Command::FanOut(arguments) => sessions::fan_out(&arguments, &mut progress),
-        Command::Sessions(arguments) => sessions::sessions(&arguments, &mut progress),
-        Command::Watches(arguments) => sessions::watches(&arguments, &mut progress),
+        Command::Load(it) => it.servers.clone().run(|target| load::load(it, target, progress)),
+        Command::Fill(it) => it.servers.run(|target| load::fill(&it, target, progress)),
+        Command::Clear(it) => it.servers.run(|target| load::clear(&it, &target, progress)),
+        Command::Kafka { partitions, options } => options.servers.run(|target| {
+            application::run(Application::Kafka { partitions }, &options, target, progress)
+        }),
+        Command::Clickhouse { parts, options } => options.servers.run(|target| {
+            application::run(Application::ClickHouse { parts }, &options, target, progress)
+        }),
+        Command::FanOut(it) => it.servers.run(|target| sessions::fan_out(&it, target, progress)),
+        Command::Sessions(it) => it.servers.run(|target| sessions::sessions(&it, target, progress)),
+        Command::Watches(it) => it.servers.run(|target| sessions::watches(&it, target, progress)),
         Command::Null(arguments) => null(arguments),
     };
     progress.end();

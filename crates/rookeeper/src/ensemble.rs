@@ -1,18 +1,20 @@
 //! `rookeeper ensemble`: runs several servers on one machine, for experiments.
 
+mod config_file;
 mod control;
 mod member;
 mod supervisor;
 
 use std::ffi::OsString;
 use std::fs;
-use std::io;
+use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use tools::{eprint_line, outln};
+use tools::{DigestScheme, eprint_line, outln};
 
+use config_file::ConfigFile;
 use control::Control;
 use member::Member;
 
@@ -30,7 +32,8 @@ const ELECTION_PORT_OFFSET: u16 = 1707;
   rookeeper ensemble --servers 5 --observers 1 --port 12181 --dir /tmp/trial
 
 While it runs, type `kill 2`, `stop 2`, `start 2` or `restart 2`. From another terminal:
-  echo start 2 > rookeeper-ensemble/control")]
+  echo start 2 > rookeeper-ensemble/control
+  rookeeper cluster transfer-leader")]
 pub(crate) struct Arguments {
     /// Number of voting servers.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=100))]
@@ -66,17 +69,21 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
 fn serve(arguments: &Arguments) -> io::Result<()> {
     let ids = 1..=arguments.servers + arguments.observers;
     ids.clone().try_for_each(|id| check_ports(arguments, id))?;
-    let lines: String = ids.clone().map(|id| server_line(arguments, id)).collect();
+    let super_user = random_super_user()?;
+    let digest = DigestScheme::default().identity(&super_user);
+    let mut lines =
+        format!("reconfigEnabled=true\nDigestAuthenticationProvider.superDigest={digest}\n");
+    lines.extend(ids.clone().map(|id| server_line(arguments, id)));
     let binary = std::env::current_exe()?;
     let in_dir = |error| io::Error::other(format!("{}: {error}", arguments.dir.display()));
     let mut members = Vec::new();
     for id in ids.clone() {
         let config = configure(arguments, id, &lines).map_err(in_dir)?;
         let command = match arguments.java.as_deref().filter(|_| id == arguments.servers) {
-            Some(home) => java(home, &config),
-            None => vec![binary.clone().into(), "server".into(), config.into()],
+            Some(home) => java(home, &config.path),
+            None => vec![binary.clone().into(), "server".into(), config.path.clone().into()],
         };
-        members.push(Member::new(id, &binary, &command));
+        members.push(Member::new(id, &binary, &command, config));
     }
     let control = Control::open(&arguments.dir.join("control"))?;
     let addresses: Vec<String> =
@@ -89,7 +96,24 @@ fn serve(arguments: &Arguments) -> io::Result<()> {
         arguments.java.is_some(),
     );
     outln!("{}", control::USAGE);
+    std::thread::spawn(move || allow_cluster_commands(&addresses.join(","), &super_user));
     supervisor::supervise(&mut members, &control)
+}
+
+/// Returns a `user:password` that only this process knows. A fixed one, or `skipACL`, would void
+/// all ACLs, also for other machines.
+fn random_super_user() -> io::Result<String> {
+    let mut bytes = [0; 16];
+    fs::File::open("/dev/urandom")?.read_exact(&mut bytes)?;
+    Ok(format!("super:{:032x}", u128::from_le_bytes(bytes)))
+}
+
+fn allow_cluster_commands(servers: &str, super_user: &str) {
+    if let Err(error) = cli::direct::allow_local_reconfig(servers, super_user) {
+        return eprint_line(&format!("cannot allow `rookeeper cluster`: {error}"));
+    }
+    // A closed stdout must not end the servers.
+    let _ = writeln!(io::stdout(), "`rookeeper cluster` is allowed from this machine");
 }
 
 /// Fails if a port of this server is taken, before any file is written.
@@ -114,11 +138,11 @@ fn server_line(arguments: &Arguments, id: u16) -> String {
     let first = arguments.port + id - 1;
     let (quorum, election) = (first + QUORUM_PORT_OFFSET, first + ELECTION_PORT_OFFSET);
     let role = if id > arguments.servers { ":observer" } else { "" };
-    format!("server.{id}=127.0.0.1:{quorum}:{election}{role}\n")
+    format!("server.{id}=127.0.0.1:{quorum}:{election}{role};{first}\n")
 }
 
-/// Writes the server's `zoo.cfg` and `myid`. Returns the path of `zoo.cfg`.
-fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<PathBuf> {
+/// Writes the server's `zoo.cfg` and `myid`.
+fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFile> {
     fs::create_dir_all(&arguments.dir)?;
     let folder = arguments.dir.canonicalize()?.join(format!("server-{id}"));
     let data = folder.join("data");
@@ -132,8 +156,8 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<PathBuf>
          4lw.commands.whitelist=*\nstandaloneEnabled=false\n{role}{lines}",
         data.display(),
     );
-    let config = folder.join("zoo.cfg");
-    fs::write(&config, text)?;
+    let config = ConfigFile { path: folder.join("zoo.cfg"), initial: text };
+    config.reset()?;
     Ok(config)
 }
 

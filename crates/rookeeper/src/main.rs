@@ -7,6 +7,7 @@ mod certs;
 mod client_properties;
 mod doctor;
 mod ensemble;
+mod help;
 mod logging;
 mod quorum_dump;
 mod recover;
@@ -28,7 +29,7 @@ const USAGE: u8 = 2;
 
 /// A ZooKeeper-compatible server, client, tools and benchmark in one binary.
 #[derive(Parser)]
-#[command(name = "rookeeper", version = server::version::full_version(), max_term_width = 100)]
+#[command(name = "rookeeper", version = server::version::full_version(), max_term_width = help::COLUMNS_MAX)]
 #[command(
     after_help = "Examples:\n  rookeeper server\n  rookeeper create /greeting hello\n  rookeeper get /greeting\n  rookeeper status"
 )]
@@ -47,6 +48,8 @@ enum Command {
     /// Run an ensemble on this machine, for experiments.
     ///
     /// By default, starts three servers with client ports 2181 to 2183. Kill one to see a failover.
+    /// Clients on this machine may change the members with `rookeeper cluster`. Each run starts
+    /// with the members that its options name.
     Ensemble(ensemble::Arguments),
 
     /// Serve the web console for any ZooKeeper ensemble.
@@ -92,7 +95,10 @@ enum Command {
     #[command(flatten)]
     Direct(cli::direct::Command),
 
-    /// Run the commands of ZooKeeper's zkCli.sh, and more: tree, find, grep, du, cp, diff, export.
+    #[command(flatten)]
+    Subtree(cli::direct::SubtreeCommand),
+
+    /// Run the commands of ZooKeeper's zkCli.sh, and more, at a prompt or from a script.
     Shell(cli::Invocation),
 
     #[command(flatten)]
@@ -199,6 +205,14 @@ fn command_line() -> Vec<OsString> {
     line
 }
 
+fn parse_command_line() -> ArgMatches {
+    let (binary, line) = (Arguments::command(), command_line());
+    // A subcommand never prints the main help, so it does not pay for rendering it.
+    let has_subcommand = line.get(1).is_some_and(|name| binary.find_subcommand(name).is_some());
+    let binary = if has_subcommand { binary } else { help::group_commands(binary) };
+    binary.get_matches_from(line)
+}
+
 /// True if the subcommand was given `--json`.
 fn prints_json(matches: &ArgMatches) -> bool {
     matches!(matches.try_get_one("json"), Ok(Some(true)))
@@ -222,7 +236,7 @@ fn main() -> ExitCode {
     let seconds = env!("ROOKEEPER_COMMIT_SECONDS").parse().unwrap_or(0);
     server::version::set_build(env!("ROOKEEPER_COMMIT"), seconds);
     raise_file_limit();
-    let matches = Arguments::command().get_matches_from(command_line());
+    let matches = parse_command_line();
     if prints_json(&matches) {
         tools::on_closed_output(ClosedOutput::Fail);
     }
@@ -254,6 +268,7 @@ fn main() -> ExitCode {
         Command::Direct(command) => {
             run_client(&matches, |settings| cli::direct::run(command, settings))
         }
+        Command::Subtree(command) => run_client(&matches, |settings| command.run(settings)),
         Command::Recipe(command) => run_client(&matches, |settings| {
             let handles_sighup = server::is_not_ignored(Signal::HUP.as_raw());
             cli::recipes::run(&command, cli::recipes::RunOptions { handles_sighup, settings })

@@ -26,4 +26,5 @@ pub use terminal::{
     ClosedOutput, Failure, eprint_colored, eprint_if_terminal, eprint_line, is_output_closed,
     on_closed_output, paint, print_line, write_output,
 };
+pub use tree::DigestScheme;
 pub use txnlog::{OPTIONS as TXNLOG_OPTIONS, run as txnlog};

@@ -68,7 +68,9 @@ fn notify(notice: &str) {
 }
 
 fn copy(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
-    copied(shell, args).map(drop)
+    let (copied, _) = copied(shell, args)?;
+    shell.print_summary(json!({ "path": args.word(2), "copied": copied.len() }));
+    Ok(())
 }
 
 /// Copies a subtree. Returns the source paths with their versions, parents first, and the number of
@@ -147,6 +149,7 @@ fn rename(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     }
     shell.wait(delete_copied(&client, source, &copied))??;
     eprint_if_terminal(&format!("deleted {} znodes in subtree {source}", copied.len()));
+    shell.print_summary(json!({ "path": args.word(2), "moved": copied.len() }));
     Ok(())
 }
 
@@ -206,6 +209,7 @@ fn export(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
             let saved = export_file::save(Path::new(file), &text);
             saved.map_err(|error| ShellError::new(format!("{file}: {error}")))?;
             eprint_line(&format!("exported {} znodes to {file}", nodes.len()));
+            shell.print_summary(json!({ "path": args.word(1), "exported": nodes.len() }));
         }
     }
     if let Some(notice) = notice {
@@ -224,5 +228,6 @@ fn import(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     }
     let (count, _) = write(shell, target, znodes, args)?;
     eprint_line(&format!("imported {count} znodes under {target}"));
+    shell.print_summary(json!({ "path": target, "imported": count }));
     Ok(())
 }

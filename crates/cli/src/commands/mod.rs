@@ -26,7 +26,7 @@ pub struct Command {
     /// The accepted options.
     pub options: Options,
     /// The minimum number of arguments.
-    words_min: usize,
+    pub(crate) words_min: usize,
     /// The maximum number of arguments. Further ones are ignored with a warning.
     words_max: usize,
     /// True if the command needs no session.
@@ -92,6 +92,10 @@ impl Command {
         help::topic(self).0
     }
 
+    pub(crate) fn example(&self) -> &'static str {
+        help::topic(self).1
+    }
+
     /// Returns the name, followed by the options and arguments.
     #[must_use]
     pub fn usage(&self) -> String {
@@ -116,7 +120,7 @@ pub fn all() -> impl Iterator<Item = &'static Command> {
     all.into_iter()
 }
 
-fn find(name: &str) -> Option<&'static Command> {
+pub(crate) fn find(name: &str) -> Option<&'static Command> {
     all().find(|command| command.name == name)
 }
 

@@ -59,6 +59,9 @@ impl From<AddressError> for Error {
 
 impl From<ShellError> for Error {
     fn from(error: ShellError) -> Error {
+        if error.exit_code == ShellError::USAGE {
+            return Error::usage(error.text);
+        }
         Error { text: error.text, exit_code: exit_code(error.code) }
     }
 }

@@ -1,5 +1,6 @@
 //! `rookeeper 4lw`, and the exchange of a four-letter word with a server.
 
+use std::io;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -7,12 +8,14 @@ use rookeeper_client::{Client, Security, Server, Transport};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::time::{Instant, sleep, timeout_at};
 use tools::{eprint_line, print_line};
 
 use super::error::{Error, REJECTED, UNAVAILABLE};
 use crate::connection::Credentials;
 use crate::output::CommandOutput;
 use crate::security::SecurityOptions;
+use crate::tls_port::{NEEDS_TLS, is_tls_port};
 
 const WORDS: [&str; 18] = [
     "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok", "srst",
@@ -21,6 +24,10 @@ const WORDS: [&str; 18] = [
 
 /// The size limit of a response. `dump` and `wchp` grow with the ephemeral znodes and watches.
 pub(super) const RESPONSE_BYTES_MAX: u64 = 1 << 30;
+
+/// How long a server may be silent before it is probed for TLS. Java's TLS port does not reject a
+/// four-letter word, but waits for more bytes.
+const TLS_PROBE_DELAY: Duration = Duration::from_millis(500);
 
 const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests";
 const TRUNCATED: &str = "The response is truncated at ";
@@ -165,9 +172,25 @@ pub(super) async fn send_limited(
         stream.flush().await?;
         let mut response = Vec::new();
         stream.take(bytes_max).read_to_end(&mut response).await?;
-        std::io::Result::Ok(response)
+        io::Result::Ok(response)
     };
-    let response = tokio::time::timeout(timeout, exchange).await;
+    let deadline = Instant::now() + timeout;
+    let needs_tls = || async {
+        security.tls().is_none() && timeout_at(deadline, is_tls_port(server)).await == Ok(true)
+    };
+    let response = tokio::select! {
+        response = timeout_at(deadline, exchange) => response,
+        true = async { sleep(TLS_PROBE_DELAY).await; needs_tls().await } => {
+            return Err(WordError::Unreachable(NEEDS_TLS.to_owned()));
+        }
+    };
+    let was_closed = response.as_ref().is_ok_and(|response| match response {
+        Ok(bytes) => bytes.is_empty(),
+        Err(error) => error.kind() == io::ErrorKind::ConnectionReset,
+    });
+    if was_closed && needs_tls().await {
+        return Err(WordError::Unreachable(NEEDS_TLS.to_owned()));
+    }
     let response = response
         .map_err(|_| WordError::Unreachable(format!("no response within {} s", timeout.as_secs())))?
         .map_err(|error| WordError::Unreachable(error.to_string()))?;

@@ -10,6 +10,7 @@ pub(crate) mod inspect;
 mod membership;
 mod read;
 mod status;
+mod subtree;
 mod sync;
 mod write;
 
@@ -22,7 +23,9 @@ use crate::connection::{
     ConnectProblem, ConnectionOptions, diagnose_connection, explain_oversized_reply,
 };
 use crate::security::ClientSettings;
+pub use cluster::allow_local_reconfig;
 use error::Error;
+pub use subtree::SubtreeCommand;
 pub use sync::while_synced;
 
 /// The session timeout, and the time to wait for a server, unless `--timeout` is given.
@@ -57,6 +60,7 @@ pub enum Command {
 
     /// Delete a znode or a subtree.
     #[command(after_help = "Examples:\n  rookeeper delete /app/db\n  rookeeper delete -r /app")]
+    #[command(visible_alias = "rm")]
     Delete(write::Delete),
 
     /// List the children of a znode, one per line.
@@ -157,10 +161,13 @@ pub fn run(command: Command, settings: ClientSettings) -> u8 {
         }
         Err(error) => Err(Error::unavailable(format!("cannot start the event loop: {error}"))),
     };
-    result.unwrap_or_else(|error| {
-        eprint_colored(Color::Red, &format!("rookeeper: {}", error.text));
-        error.exit_code
-    })
+    result.unwrap_or_else(|error| report(&error))
+}
+
+/// Prints an error and returns its exit code.
+fn report(error: &Error) -> u8 {
+    eprint_colored(Color::Red, &format!("rookeeper: {}", error.text));
+    error.exit_code
 }
 
 async fn run_operation(
@@ -194,8 +201,10 @@ async fn open_session(options: &ConnectionOptions) -> Result<Client, Error> {
     let servers = connect.servers()?;
     let client = connect.start()?;
     let opening = async {
-        match diagnose_connection(&client, &servers).await {
-            Some(ConnectProblem::Unreachable(reason)) => return Err(Error::unavailable(reason)),
+        match diagnose_connection(&client, &servers, &options.settings).await {
+            Some(ConnectProblem::Unreachable(reason) | ConnectProblem::NeedsTls(reason)) => {
+                return Err(Error::unavailable(reason));
+            }
             Some(ConnectProblem::NoSession(reason)) => {
                 eprint_line(&format!("rookeeper: {reason}; retrying"))
             }

@@ -3,7 +3,7 @@
 use rookeeper_client::{Client, Delete};
 
 use super::znode::{Znodes, join};
-use crate::error::ShellError;
+use crate::error::{ShellError, is_connection_error};
 use crate::walk::{DELETE_BATCH, batch_length};
 
 fn is_inside(path: &str, root: &str) -> bool {
@@ -61,9 +61,11 @@ pub async fn delete_copied(
             multi.delete(Delete::new(path).version(*version))
         });
         deletes.await.map_err(|error| {
-            ShellError::new(format!(
+            let text = format!(
                 "failed to delete {source} after copying; some or all of it remains: {error}"
-            ))
+            );
+            let code = error.code().filter(|code| is_connection_error(Some(*code)));
+            ShellError { code, ..ShellError::new(text) }
         })?;
         copied = rest;
     }

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use super::child::{NOT_FOUND, NOT_STARTED};
 use super::output::report;
 use super::{Connection, FAILED, Outcome, RunOptions, USAGE, to_message};
-use crate::connection::explain_oversized_reply;
+use crate::connection::{ConnectProblem, diagnose_connection, explain_oversized_reply};
 
 /// The initial and the maximum backoff after a failure.
 const BACKOFF_RANGE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(30)];
@@ -79,12 +79,22 @@ pub(super) async fn run_subcommand(
         .connect_timeout_secs()
         .map_or(CONNECT_TIMEOUT, |it| Duration::from_secs(it.max(1)));
     let builder = connection.connect(&options.settings).connect_timeout(timeout);
-    let sessions = Sessions::start(builder);
-    let sessions = sessions.map_err(|error| format!("{}: {error}", connection.server))?;
-    if !subcommand.can_start_offline() {
+    let invalid = |error| format!("{}: {error}", connection.server);
+    let servers = builder.servers().map_err(invalid)?;
+    let sessions = Sessions::start(builder).map_err(invalid)?;
+    let client = sessions.client();
+    let diagnosis = async move { diagnose_connection(&client, &servers, &options.settings).await };
+    if subcommand.can_start_offline() {
+        tokio::spawn(async {
+            if let Some(ConnectProblem::NeedsTls(reason)) = diagnosis.await {
+                report(&reason);
+            }
+        });
+    } else {
         let client = sessions.client();
         tokio::select! {
             connected = wait_until_connected(&client, &connection.server, timeout) => connected?,
+            Some(ConnectProblem::NeedsTls(reason)) = diagnosis => return Err(reason),
             signal = signals.next() => return Ok(signal_exit_code(signal)),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bench::{Application, ApplicationLoad};
+use bench::{Application, ApplicationLoad, Target};
 use tools::outln;
 
 use super::output::Progress;
@@ -11,7 +11,7 @@ use super::{Failure, Servers, seconds};
 #[derive(clap::Args)]
 pub(crate) struct Options {
     #[command(flatten)]
-    servers: Servers,
+    pub(super) servers: Servers,
     /// Number of sessions, each on its own connection.
     #[arg(short, long, default_value_t = 32)]
     connections: usize,
@@ -32,10 +32,11 @@ pub(crate) struct Options {
 pub(super) fn run(
     application: Application,
     options: &Options,
+    target: Target,
     progress: &mut Progress,
 ) -> Result<(), Failure> {
     let load = ApplicationLoad {
-        target: options.servers.target()?,
+        target,
         application,
         connections: options.connections,
         outstanding: options.outstanding,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use bench::{Keys, Limit, Mix, Pace, TreeShape};
+use bench::{Keys, Limit, Mix, Pace, Target, TreeShape};
 use tools::outln;
 
 use super::output::Progress;
@@ -34,7 +34,7 @@ impl Tree {
 #[derive(clap::Args)]
 pub(crate) struct Load {
     #[command(flatten)]
-    servers: Servers,
+    pub(super) servers: Servers,
     #[command(flatten)]
     tree: Tree,
 
@@ -85,7 +85,7 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    fn into_load(self) -> Result<bench::Load, Failure> {
+    fn into_load(self, target: Target) -> bench::Load {
         let (limit, warm_up) = match self.operations {
             Some(count) => (Limit::Operations(count), Duration::ZERO),
             None => (Limit::Time(self.seconds), Duration::from_secs(1)),
@@ -94,8 +94,8 @@ impl Load {
             Some(per_second) => (Pace::Open { per_second }, OPEN_LOOP_OUTSTANDING),
             None => (Pace::Closed, 1),
         };
-        Ok(bench::Load {
-            target: self.servers.target()?,
+        bench::Load {
+            target,
             mix: self.mix,
             connections: self.connections,
             outstanding: self.outstanding.unwrap_or(outstanding),
@@ -108,13 +108,17 @@ impl Load {
             at: self.at,
             keep: self.keep,
             unchecked_values: self.unchecked_values,
-        })
+        }
     }
 }
 
-pub(super) fn load(arguments: Load, progress: &mut Progress) -> Result<(), Failure> {
+pub(super) fn load(
+    arguments: Load,
+    target: Target,
+    progress: &mut Progress,
+) -> Result<(), Failure> {
     let (json, kept) = (arguments.json, arguments.keep || arguments.at.is_some());
-    let load = arguments.into_load()?;
+    let load = arguments.into_load(target);
     let report = bench::run_with_progress(&load, &mut |sample| progress.update(sample))?;
     progress.end();
     if json {
@@ -131,7 +135,7 @@ pub(super) fn load(arguments: Load, progress: &mut Progress) -> Result<(), Failu
 #[derive(clap::Args)]
 pub(crate) struct Fill {
     #[command(flatten)]
-    servers: Servers,
+    pub(super) servers: Servers,
     #[command(flatten)]
     tree: Tree,
     /// Number of sessions, each on its own connection.
@@ -145,9 +149,13 @@ pub(crate) struct Fill {
     json: bool,
 }
 
-pub(super) fn fill(arguments: &Fill, progress: &mut Progress) -> Result<(), Failure> {
+pub(super) fn fill(
+    arguments: &Fill,
+    target: Target,
+    progress: &mut Progress,
+) -> Result<(), Failure> {
     let fill = bench::Fill {
-        target: arguments.servers.target()?,
+        target,
         keys: arguments.tree.keys(),
         connections: arguments.connections,
         outstanding: arguments.outstanding,
@@ -166,14 +174,17 @@ pub(super) fn fill(arguments: &Fill, progress: &mut Progress) -> Result<(), Fail
 #[derive(clap::Args)]
 pub(crate) struct Clear {
     #[command(flatten)]
-    servers: Servers,
+    pub(super) servers: Servers,
     /// Root path of the subtree to delete.
     path: String,
 }
 
-pub(super) fn clear(arguments: &Clear, progress: &mut Progress) -> Result<(), Failure> {
-    let target = arguments.servers.target()?;
-    let cleared = bench::clear(&target, &arguments.path, &mut |sample| progress.update(sample))?;
+pub(super) fn clear(
+    arguments: &Clear,
+    target: &Target,
+    progress: &mut Progress,
+) -> Result<(), Failure> {
+    let cleared = bench::clear(target, &arguments.path, &mut |sample| progress.update(sample))?;
     progress.end();
     outln!("{} znodes deleted in {:.3} s", cleared.znodes, cleared.elapsed.as_secs_f64());
     Ok(())

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use bench::{SessionPool, WatchDistribution};
-use tools::outln;
+use bench::{SessionPool, Target, WatchDistribution};
+use tools::{eprint_line, outln};
 
 use super::output::Progress;
 use super::{Failure, Servers};
@@ -12,7 +12,7 @@ use super::{Failure, Servers};
 #[derive(clap::Args)]
 pub(crate) struct FanOut {
     #[command(flatten)]
-    servers: Servers,
+    pub(super) servers: Servers,
     /// Number of sessions that watch the znode.
     #[arg(long, default_value_t = 1000)]
     watchers: usize,
@@ -27,9 +27,13 @@ pub(crate) struct FanOut {
     json: bool,
 }
 
-pub(super) fn fan_out(arguments: &FanOut, progress: &mut Progress) -> Result<(), Failure> {
+pub(super) fn fan_out(
+    arguments: &FanOut,
+    target: Target,
+    progress: &mut Progress,
+) -> Result<(), Failure> {
     let fan_out = bench::FanOut {
-        target: arguments.servers.target()?,
+        target,
         watchers: arguments.watchers,
         events: arguments.events,
         persistent: arguments.persistent,
@@ -47,7 +51,7 @@ pub(super) fn fan_out(arguments: &FanOut, progress: &mut Progress) -> Result<(),
 #[derive(clap::Args)]
 pub(crate) struct Sessions {
     #[command(flatten)]
-    servers: Servers,
+    pub(super) servers: Servers,
     /// Number of sessions to open.
     #[arg(long, default_value_t = 1000)]
     count: usize,
@@ -62,15 +66,21 @@ pub(crate) struct Sessions {
     json: bool,
 }
 
-pub(super) fn sessions(arguments: &Sessions, progress: &mut Progress) -> Result<(), Failure> {
-    let sessions = bench::Sessions {
-        target: arguments.servers.target()?,
-        count: arguments.count,
-        in_flight: arguments.in_flight,
-    };
+pub(super) fn sessions(
+    arguments: &Sessions,
+    target: Target,
+    progress: &mut Progress,
+) -> Result<(), Failure> {
+    let sessions =
+        bench::Sessions { target, count: arguments.count, in_flight: arguments.in_flight };
     let (mut pool, report) =
         bench::open_sessions(&sessions, &mut |sample| progress.update(sample))?;
     progress.end();
+    if report.refused > 0
+        && let Some(cause) = arguments.servers.explain_tls_ports(&sessions.target)
+    {
+        eprint_line(&format!("warning: {cause}"));
+    }
     if arguments.hold {
         hold(&mut pool)?;
     }
@@ -109,7 +119,7 @@ impl WatchPlacement {
 #[derive(clap::Args)]
 pub(crate) struct Watches {
     #[command(flatten)]
-    servers: Servers,
+    pub(super) servers: Servers,
     #[command(flatten)]
     place: WatchPlacement,
     /// Number of paths to watch.
@@ -129,9 +139,13 @@ pub(crate) struct Watches {
     json: bool,
 }
 
-pub(super) fn watches(arguments: &Watches, progress: &mut Progress) -> Result<(), Failure> {
+pub(super) fn watches(
+    arguments: &Watches,
+    target: Target,
+    progress: &mut Progress,
+) -> Result<(), Failure> {
     let watches = bench::Watches {
-        target: arguments.servers.target()?,
+        target,
         count: arguments.count,
         at: arguments.at.clone(),
         distribution: arguments.place.place(),

@@ -12,6 +12,8 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use tools::outln;
 
+use super::config_file::ConfigFile;
+
 /// How long a server may take to exit after SIGTERM before it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -26,6 +28,7 @@ pub(super) struct Member {
     /// True if it is to start again as soon as it has exited.
     pub(super) is_restarting: bool,
     command: Command,
+    config: ConfigFile,
     process: Option<Process>,
 }
 
@@ -39,14 +42,19 @@ struct Process {
 impl Member {
     /// Prepares `command` to run under `rookeeper guarded`, so that the kernel kills the server
     /// even if this program is killed with SIGKILL.
-    pub(super) fn new(id: u16, rookeeper: &Path, command: &[OsString]) -> Member {
+    pub(super) fn new(
+        id: u16,
+        rookeeper: &Path,
+        command: &[OsString],
+        config: ConfigFile,
+    ) -> Member {
         let mut guarded = Command::new(rookeeper);
         guarded.args(["guarded", &std::process::id().to_string(), "--"]).args(command);
         // In its own process group, the server gets Ctrl-C only through this program.
         guarded.stdin(Stdio::null()).process_group(0);
         // A member that stops must not tell systemd that the whole service is stopping.
         guarded.env_remove("NOTIFY_SOCKET");
-        Member { id, starts: 0, is_restarting: false, command: guarded, process: None }
+        Member { id, starts: 0, is_restarting: false, command: guarded, config, process: None }
     }
 
     pub(super) fn is_running(&self) -> bool {
@@ -59,6 +67,7 @@ impl Member {
 
     /// Call this on the main thread only: the server dies with the thread that started it.
     pub(super) fn start(&mut self) -> io::Result<()> {
+        self.config.reset_if_removed(self.id)?;
         let (output, input) = io::pipe()?;
         let spawned = self.command.stdout(input.try_clone()?).stderr(input).spawn();
         // The pipe reaches its end only when no copy of the write end is left here.

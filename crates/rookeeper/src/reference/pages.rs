@@ -159,17 +159,25 @@ fn the_cli_page_is_current() {
         families.dedup();
         shared += &format!("{row} `{}` |\n", families.join("`, `"));
     }
-    let index = binary.get_subcommands().filter(|command| is_listed(command)).map(|command| {
-        let (name, about) = (name(command), command.get_about().unwrap().to_string());
-        format!("| [`{name}`](#{name}) | {} |\n", escape(&about))
+    let index = crate::help::GROUPS.map(|(task, names)| {
+        let listed =
+            names.iter().map(|it| binary.find_subcommand(it).unwrap()).filter(|it| is_listed(it));
+        let rows: String = listed.map(index_row).collect();
+        format!("| {task} | |\n|---|---|\n{rows}")
     });
-    let index = format!("| command | purpose |\n|---|---|\n{}", index.collect::<String>());
+    let index = index.join("\n");
     let is_shared = |arg: &Arg| users.contains_key(&argument_row(arg));
     let sections = commands.iter().map(|command| command_section(command, is_shared)).collect();
     check_page(
         "cli",
         [("index", index), ("shared", shared), ("commands", sections), ("shell", shell_table())],
     );
+}
+
+fn index_row(command: &Command) -> String {
+    let names = command.get_name_and_visible_aliases().join("`, `");
+    let about = escape(&command.get_about().unwrap().to_string());
+    format!("| [`{names}`](#{}) | {about} |\n", name(command))
 }
 
 fn is_listed(command: &Command) -> bool {

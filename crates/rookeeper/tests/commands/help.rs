@@ -9,8 +9,9 @@ fn check_help(workspace: &Workspace, command: &str, missing: &mut Vec<String>) -
     if !help.lines().any(is_example) {
         missing.push(command.to_owned());
     }
-    let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let rows = listed.map_while(|line| line.strip_prefix("  "));
+    let listed = help.lines().skip_while(|line| !["Commands:", "Run servers:"].contains(line));
+    let listed = listed.take_while(|line| !["Arguments:", "Options:"].contains(line));
+    let rows = listed.filter_map(|line| line.strip_prefix("  "));
     let names =
         rows.filter_map(|row| row.split(' ').next()).filter(|name| !["", "help"].contains(name));
     1 + names
@@ -24,6 +25,16 @@ fn every_subcommand_has_help_with_an_example() {
     let count = check_help(&Workspace::without_server(), "rookeeper", &mut missing);
     assert!(count > 60, "only {count} commands were found");
     assert!(missing.is_empty(), "no example in the help of {missing:?}");
+}
+
+#[test]
+fn each_way_to_the_main_help_shows_the_groups() {
+    let workspace = Workspace::without_server();
+    for (arguments, exit_code) in [("--help", 0), ("-h", 0), ("help", 0), ("2>&1", 2)] {
+        let help = workspace.run(&format!("rookeeper {arguments}"), exit_code).stdout;
+        assert!(help.contains("\n\nWork with subtrees:\n  tree "), "{help}");
+    }
+    assert!(workspace.stdout("rookeeper help export").contains("Usage: rookeeper export"));
 }
 
 #[test]
@@ -48,6 +59,7 @@ fn bash_completes_subcommands_and_options() {
         ))
     };
     assert_eq!(complete("rookeeper statu"), "status\n");
+    assert_eq!(complete("rookeeper export --no"), "--no-counters\n");
     assert_eq!(complete("rookeeper shell --sto"), "--stop-on-error\n");
 }
 

@@ -14,9 +14,12 @@ mod help;
 mod import;
 mod interruptions;
 mod large_trees;
+mod local_cluster;
 mod scripts;
 mod silent_changes;
 mod status;
+mod subtrees;
+mod tls_ports;
 mod znodes;
 
 use std::fs;

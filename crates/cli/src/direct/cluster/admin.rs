@@ -15,7 +15,7 @@ use crate::direct::error::Error;
 use crate::direct::{TIMEOUT, close_session, explain_session_error, open_session};
 use crate::security::ClientSettings;
 
-const CONFIG: &str = "/zookeeper/config";
+pub(super) const CONFIG: &str = "/zookeeper/config";
 
 /// The delay between two looks at a state that is waited for.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);

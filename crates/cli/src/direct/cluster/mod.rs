@@ -9,6 +9,7 @@
 mod admin;
 mod change;
 mod list;
+mod local_access;
 mod rules;
 mod survey;
 mod transfer;
@@ -23,6 +24,7 @@ use super::error::Error;
 use crate::security::ClientSettings;
 use admin::Admin;
 use change::Change;
+pub use local_access::allow_local_reconfig;
 
 #[derive(clap::Subcommand)]
 pub enum Cluster {

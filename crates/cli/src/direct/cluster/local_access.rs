@@ -1,0 +1,60 @@
+//! Lets clients on this machine use the `cluster` commands, for `rookeeper ensemble`.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use rookeeper_client::{Acl, Client, Id, Perms, RequestError, Security, Server, SetAclError};
+
+use super::admin::CONFIG;
+use crate::direct::close_session;
+use crate::direct::four_letter::send;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const SRVR_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Grants the loopback addresses the right to write `/zookeeper/config`, with the super user's
+/// `user:password`. Blocks until the ensemble has a quorum.
+///
+/// # Errors
+/// Returns the reason if `servers` is invalid, or if they reject a request.
+pub fn allow_local_reconfig(servers: &str, super_user: &str) -> Result<(), String> {
+    let servers = Client::connect(servers).servers().map_err(|error| error.to_string())?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.map_err(|error| error.to_string())?.block_on(async {
+        loop {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            let Some(server) = find_serving(&servers).await else { continue };
+            let connect = Client::connect(&server.to_string());
+            let client = connect.credentials("digest", super_user.as_bytes()).start();
+            let client = client.map_err(|error| error.to_string())?;
+            let result = grant(&client).await;
+            close_session(&client).await;
+            if !result.as_ref().is_err_and(RequestError::is_transient) {
+                return result.map_err(|error| error.to_string());
+            }
+        }
+    })
+}
+
+/// Uses `srvr`, because a client that is refused during an election backs off.
+async fn find_serving(servers: &[Server]) -> Option<&Server> {
+    let plaintext = Security::default();
+    let words = servers.iter().map(|server| send(server, b"srvr", SRVR_TIMEOUT, &plaintext));
+    servers.get(join_all(words).await.iter().position(Result::is_ok)?)
+}
+
+async fn grant(client: &Client) -> Result<(), RequestError> {
+    let (mut acl, _) = client.acl(CONFIG).await?;
+    let [ipv4, ipv6] =
+        ["127.0.0.1", "::1"].map(|ip| Acl { perms: Perms::WRITE, id: Id::new("ip", ip) });
+    if acl.contains(&ipv4) {
+        return Ok(());
+    }
+    acl.extend([ipv4, ipv6]);
+    match client.set_acl(CONFIG, &acl).await {
+        // An older Java leader has no IPv6 in ACLs.
+        Err(SetAclError::InvalidAcl) => client.set_acl(CONFIG, &acl[..acl.len() - 1]).await?,
+        result => result?,
+    };
+    Ok(())
+}

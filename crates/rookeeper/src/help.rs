@@ -1,0 +1,63 @@
+//! The text of `rookeeper --help`, which groups the commands by task.
+
+use clap::Command;
+
+/// The heading and the commands of each group.
+pub(crate) const GROUPS: [(&str, &[&str]); 8] = [
+    ("Run servers", &["server", "ensemble", "doctor", "certs"]),
+    ("Read and write znodes", &["get", "set", "create", "delete", "ls", "stat", "watch", "shell"]),
+    ("Work with subtrees", &["tree", "find", "cp", "mv", "diff", "export", "import"]),
+    (
+        "Coordinate applications",
+        &[
+            "lock", "elect", "service", "config", "queue", "job", "member", "barrier", "name",
+            "count",
+        ],
+    ),
+    ("Operate an ensemble", &["status", "cluster", "console", "4lw", "bench"]),
+    ("Back up and maintain data", &["backup", "restore", "recover", "purge"]),
+    ("Inspect files", &["txnlog", "snapshot", "snapshot-diff", "snapshot-sum", "quorum-dump"]),
+    ("Get help", &["help", "man", "completions"]),
+];
+
+/// The limit on the width of a line of help.
+pub(crate) const COLUMNS_MAX: usize = 100;
+
+/// Replaces the flat list of commands in the help. Clap has headings only for options.
+pub(crate) fn group_commands(mut binary: Command) -> Command {
+    // This adds the command `help`.
+    binary.build();
+    let style = *binary.get_styles().get_header();
+    let groups = GROUPS.map(|(heading, names)| {
+        let commands = names.iter().filter_map(|name| binary.find_subcommand(name));
+        let mut group = Command::new(heading)
+            .subcommands(commands.enumerate().map(|(index, it)| it.clone().display_order(index)))
+            .disable_help_subcommand(true)
+            .max_term_width(COLUMNS_MAX)
+            .help_template(format!("{style}{heading}:{style:#}\n{{subcommands}}"));
+        group.render_help().ansi().to_string()
+    });
+    binary.help_template(format!(
+        "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{}\n{style}Options:{style:#}\n{{options}}{{after-help}}",
+        groups.join("\n")
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn every_visible_command_is_in_exactly_one_group() {
+        let mut binary = crate::Arguments::command();
+        binary.build();
+        let visible = binary.get_subcommands().filter(|command| !command.is_hide_set());
+        let mut visible: Vec<&str> = visible.map(Command::get_name).collect();
+        let mut grouped = GROUPS.map(|(_, names)| names).concat();
+        visible.sort_unstable();
+        grouped.sort_unstable();
+        assert_eq!(grouped, visible);
+    }
+}

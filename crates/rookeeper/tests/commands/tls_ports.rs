@@ -1,0 +1,76 @@
+//! Plaintext that is sent to a TLS port.
+
+use compat::{ChildProcess, Kind, Release, Server, Settings, ports};
+
+use crate::Workspace;
+
+const MESSAGE: &str = "the port expects TLS, but this client sent plaintext";
+
+/// Creates certificates, and returns the lines of `zoo.cfg` that use them.
+fn create_stores(workspace: &Workspace) -> String {
+    workspace.stdout("rookeeper certs --member 127.0.0.1 --client app");
+    format!(
+        "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory\n\
+         ssl.keyStore.location={0}/member-127.0.0.1.pem\nssl.trustStore.location={0}/client-ca.pem\n",
+        workspace.folder.path().join("certs").display()
+    )
+}
+
+fn check_commands(kind: Kind) {
+    let (mut workspace, port) = (Workspace::without_server(), ports::free(1));
+    workspace.address = format!("127.0.0.1:{port}");
+    let settings = Settings::new(workspace.folder.path())
+        .line(create_stores(&workspace))
+        .line(format!("secureClientPort={port}\nsecureClientPortAddress=127.0.0.1"));
+    let server = Server::start(kind, &settings).unwrap();
+    workspace.stdout("rookeeper ls --trust-store certs/ca.pem --key-store certs/client-app.pem");
+    for (command, exit_code) in [
+        ("get / --timeout 600", 125),
+        ("ls --timeout 600 --server $CLOSED,$ROOKEEPER_SERVER", 125),
+        ("export /", 125),
+        ("cluster list", 125),
+        ("status --timeout 600 >&2", 125),
+        ("4lw ruok --timeout 600", 125),
+        ("4lw hash", 125),
+        ("lock /lock -- true", 125),
+        ("bench sessions --count 1", 0),
+        ("bench fill --keys 1 -c 1", 1),
+        ("bench load -c 1", 1),
+        ("bench fan-out --watchers 1", 1),
+    ] {
+        workspace.expect(&format!("rookeeper {command}"), exit_code, MESSAGE);
+    }
+    let diff = format!("diff / / --server {} --right-server $ROOKEEPER_SERVER", server.addr());
+    for command in ["shell ls /", &diff] {
+        let mut command = workspace.command(&format!("exec rookeeper {command}"));
+        ChildProcess::start(&mut command).unwrap().wait_for_line(MESSAGE).unwrap();
+    }
+    workspace.stdout(&format!("rookeeper ls --server $ROOKEEPER_SERVER,{}", server.addr()));
+}
+
+#[test]
+fn every_command_recognizes_our_tls_port() {
+    check_commands(Kind::rookeeper());
+}
+
+#[test]
+fn every_command_recognizes_the_tls_port_of_java() {
+    check_commands(Kind::Java(Release::V3_9));
+}
+
+#[test]
+fn a_unified_port_without_a_quorum_is_not_taken_for_a_tls_port() {
+    let workspace = Workspace::without_server();
+    let [port, a, b, c, d] = [(); 5].map(|()| ports::free(1));
+    let config = format!(
+        "dataDir=.\ninitLimit=5\nsyncLimit=2\nadmin.enableServer=false\nclient.portUnification=true\n\
+         server.1=127.0.0.1:{a}:{b};127.0.0.1:{port}\nserver.2=127.0.0.1:{c}:{d}\n"
+    );
+    workspace.write("zoo.cfg", config + &create_stores(&workspace));
+    workspace.write("myid", "1");
+    let start = |script: &str| ChildProcess::start(&mut workspace.command(script)).unwrap();
+    let mut server = start("exec rookeeper server zoo.cfg");
+    server.wait_for_line("is server 1").unwrap();
+    let mut client = start(&format!("exec rookeeper ls --server 127.0.0.1:{port}"));
+    client.wait_for_line("may have no quorum").unwrap();
+}
