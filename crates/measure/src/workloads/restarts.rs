@@ -189,7 +189,7 @@ impl Fixture<'_> {
 }
 
 /// Parses the size in bytes and duration in seconds of each snapshot from a Rookeeper log.
-fn logged_snapshots(log: &Path) -> Result<Vec<(f64, f64)>> {
+pub(super) fn logged_snapshots(log: &Path) -> Result<Vec<(f64, f64)>> {
     let text = fs::read_to_string(log)?;
     let field = |line: &str, name: &str| -> Option<f64> {
         line.split_once(name)?.1.split_whitespace().next()?.parse().ok()

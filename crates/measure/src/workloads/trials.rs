@@ -17,8 +17,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 
 use super::etcd::EtcdCluster;
+use super::restarts::logged_snapshots;
 use super::tool::{RunLength, Tool};
-use super::{Scale, figures, logged_snapshots, number, running};
+use super::{Scale, figures, number, running};
 use crate::record::Measurements;
 use crate::row::{LeaderFault, Setup, Traffic, Trial};
 use crate::rows::ROWS;
