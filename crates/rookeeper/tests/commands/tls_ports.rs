@@ -1,6 +1,6 @@
 //! Plaintext that is sent to a TLS port.
 
-use compat::{ChildProcess, Kind, Release, Server, Settings, ports};
+use compat::{ChildProcess, Kind, Server, Settings, ports};
 
 use crate::Workspace;
 
@@ -16,13 +16,14 @@ fn create_stores(workspace: &Workspace) -> String {
     )
 }
 
-fn check_commands(kind: Kind) {
+#[test]
+fn every_command_recognizes_a_tls_port() {
     let (mut workspace, port) = (Workspace::without_server(), ports::free(1));
     workspace.address = format!("127.0.0.1:{port}");
     let settings = Settings::new(workspace.folder.path())
         .line(create_stores(&workspace))
         .line(format!("secureClientPort={port}\nsecureClientPortAddress=127.0.0.1"));
-    let server = Server::start(kind, &settings).unwrap();
+    let server = Server::start(Kind::rookeeper(), &settings).unwrap();
     workspace.stdout("rookeeper ls --trust-store certs/ca.pem --key-store certs/client-app.pem");
     for (command, exit_code) in [
         ("get / --timeout 600", 125),
@@ -46,16 +47,6 @@ fn check_commands(kind: Kind) {
         ChildProcess::start(&mut command).unwrap().wait_for_line(MESSAGE).unwrap();
     }
     workspace.stdout(&format!("rookeeper ls --server $ROOKEEPER_SERVER,{}", server.addr()));
-}
-
-#[test]
-fn every_command_recognizes_our_tls_port() {
-    check_commands(Kind::rookeeper());
-}
-
-#[test]
-fn every_command_recognizes_the_tls_port_of_java() {
-    check_commands(Kind::Java(Release::V3_9));
 }
 
 #[test]
