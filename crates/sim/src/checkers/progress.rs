@@ -66,6 +66,8 @@ struct Service {
     /// When the last successful write was sent, and when it was answered.
     sent_us: u64,
     written_us: u64,
+    /// When the server last applied a transaction.
+    applied_us: u64,
     watch: Option<Watch>,
 }
 
@@ -119,6 +121,10 @@ impl ProgressChecker {
 
     pub(crate) fn on_leader(&mut self, server: usize, now_us: u64) {
         self.leader = Some((server, now_us));
+    }
+
+    pub(crate) fn on_applied(&mut self, server: usize, now_us: u64) {
+        self.services[server].applied_us = now_us;
     }
 
     pub(crate) fn on_contact(&mut self, session: SessionId, now_us: u64) {
@@ -220,7 +226,13 @@ impl ProgressChecker {
         let is_late = |server: &usize| is_old(self.services[*server].written_us);
         let is_settled = self.leader.is_some_and(|(_, since_us)| is_old(since_us));
         let mut late = (0..self.services.len()).filter(is_late);
-        let who = if let Some(quorum) = self.quorums.iter().find(|it| it.iter().all(is_late)) {
+        // A detector that has backed off keeps a leader that commits through a slow disk, as
+        // ZooKeeper always does. A probe's write may then take longer than the probe waits.
+        let may_be_slow = self.backoff_us > 0 && !self.health.bad_disks.is_empty();
+        let is_stuck = |server: &usize| {
+            is_late(server) && (!may_be_slow || is_old(self.services[*server].applied_us))
+        };
+        let who = if let Some(quorum) = self.quorums.iter().find(|it| it.iter().all(is_stuck)) {
             format!("the quorum {quorum:?}")
         } else if let Some(server) = late.find(|it| is_settled && self.must_serve(*it)) {
             format!("server {server}")
