@@ -184,8 +184,8 @@ fn tls_commands_report_plaintext_to_the_secure_port_of_java() -> Result<()> {
     let settings =
         settings.line("serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory");
     let _server = Server::start(Kind::Java(Release::V3_9), &settings)?;
-    // A cold JVM may be too slow for the commands' probe.
-    connect(&pki.client("server")?, address)?;
+    // A cold JVM may be too slow for the commands' probe. The write completes a handshake.
+    connect(&pki.client("server")?, address)?.write_all(b"srvr")?;
     let script = "rookeeper get / => 125 the port expects TLS
                   rookeeper 4lw ruok => 125 the port expects TLS";
     crate::our_client::check(pki.folder(), &address.to_string(), script).map(drop)
