@@ -44,7 +44,7 @@ impl Simulation {
         {
             self.peers.election_links.insert((from.min(to), from.max(to)));
             self.send_vote(from, to);
-            self.send_vote(to, from);
+            self.resend_vote(to, from);
         } else {
             self.schedule_unreachable(to, from);
         }
@@ -61,11 +61,18 @@ impl Simulation {
         }
     }
 
+    /// Repeats the last vote on a new connection. A paused process only answers when it resumes.
+    fn resend_vote(&mut self, from: usize, to: usize) {
+        if self.hosts[from].paused_until_us <= self.now_us {
+            self.send_vote(from, to);
+        }
+    }
+
     /// Resends the peers' current votes to a server that has just started. With addresses, that
     /// happens when a connection is made.
     pub(super) fn resend_votes(&mut self, server: usize) {
         if self.mode == MembershipMode::Fixed {
-            (0..self.hosts.len()).for_each(|from| self.send_vote(from, server));
+            (0..self.hosts.len()).for_each(|from| self.resend_vote(from, server));
         }
     }
 
