@@ -87,6 +87,8 @@ fn check_tls(kind: Kind) -> Result<()> {
         rookeeper shell -client-configuration client.cfg create /a tls => 0 Created /a
         CLIENT_JVMFLAGS=$(sed s/^/-D/ client.cfg) rookeeper get /a => 0 tls
         rookeeper shell $(sed s/^/-D/ client.cfg) -Dzookeeper.fips-mode=false get /a => 0 tls
+        rookeeper get /a => 125 the port expects TLS
+        rookeeper 4lw ruok => 125 the port expects TLS
         ROOKEEPER_CLIENT_CONFIGURATION=client.cfg rookeeper count /count 41 => 0 41
         rookeeper 4lw ruok TRUST KEY => 0 imok
         rookeeper status --timeout 20 TRUST KEY => 0 standalone

@@ -178,20 +178,6 @@ fn tls_the_status_script_reaches_a_server_with_only_a_secure_port() -> Result<()
 }
 
 #[test]
-fn tls_commands_report_plaintext_to_the_secure_port_of_java() -> Result<()> {
-    let pki = Pki::new()?;
-    let (settings, address) = pki.settings("")?;
-    let settings =
-        settings.line("serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory");
-    let _server = Server::start(Kind::Java(Release::V3_9), &settings)?;
-    // A cold JVM may be too slow for the commands' probe. The write completes a handshake.
-    connect(&pki.client("server")?, address)?.write_all(b"srvr")?;
-    let script = "rookeeper get / => 125 the port expects TLS
-                  rookeeper 4lw ruok => 125 the port expects TLS";
-    crate::our_client::check(pki.folder(), &address.to_string(), script).map(drop)
-}
-
-#[test]
 fn tls_the_java_3_8_client_connects_with_its_defaults() -> Result<()> {
     let pki = Pki::new()?;
     let (server, address) = pki.serve("")?;
