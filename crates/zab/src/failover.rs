@@ -144,8 +144,10 @@ pub(crate) struct FailoverState {
     /// The timeout of the last role that had a leader, if it had fast failover. Unlike
     /// `previous_timeout_ms`, it outlasts failed attempts to connect.
     pub(crate) served_timeout_ms: Option<i64>,
-    /// When that role has ended.
-    pub(crate) served_until_ms: i64,
+    /// When this server has last begun to connect to a leader.
+    pub(crate) join_started_ms: i64,
+    /// For `syncLimit` from this time, a joining voter runs the `join_timer`.
+    pub(crate) watches_joins_from_ms: Option<i64>,
     pub(crate) join_timer: Option<JoinTimer>,
     /// Before this time, a short disk stall starts no hand-over.
     pub(crate) stall_backoff_until_ms: i64,
@@ -164,7 +166,7 @@ impl FailoverState {
         (self.suspects_since_ms, self.previous_timeout_ms) = (None, timeout_ms);
         if had_leader {
             (self.served_timeout_ms, self.yielded_at_ms) = (timeout_ms, None);
-            self.served_until_ms = timeout_ms.map_or(0, |_| now_ms);
+            self.watches_joins_from_ms = timeout_ms.map(|_| now_ms);
         }
     }
 

@@ -19,7 +19,7 @@ use crate::process::Ticks;
 /// The longest time without a write, counted from the last one or from the last change of health.
 const WRITE_GAP_US: u64 = 3_000_000;
 
-/// The most that the failure detector's backoff may add to that.
+/// The most that the failure detector's backoff may add to its timeout.
 const BACKOFF_US_MAX: u64 = 2_400_000;
 
 /// The longest time from the reply to a write until its event.
@@ -36,6 +36,8 @@ pub enum Observation {
         session: SessionId,
         /// The negotiated timeout.
         timeout_ms: i32,
+        /// When the probe began to connect.
+        sent_us: u64,
     },
     /// A write to the root has succeeded.
     Written {
@@ -75,6 +77,8 @@ struct Service {
 struct ProbeSession {
     server: usize,
     timeout_us: u64,
+    /// When the handshake began, and when it was answered.
+    sent_us: u64,
     connected_us: u64,
     /// When its server last read from it.
     heard_us: u64,
@@ -157,10 +161,15 @@ impl ProgressChecker {
     ) -> Result<(), Violation> {
         let service = &mut self.services[server];
         match observation {
-            Observation::Connected { session, timeout_ms } => {
+            Observation::Connected { session, timeout_ms, sent_us } => {
                 let timeout_us = u64::from(timeout_ms.unsigned_abs()) * 1000;
-                let new =
-                    ProbeSession { server, timeout_us, connected_us: now_us, heard_us: now_us };
+                let new = ProbeSession {
+                    server,
+                    timeout_us,
+                    sent_us,
+                    connected_us: now_us,
+                    heard_us: now_us,
+                };
                 self.sessions.insert(session, new);
             }
             Observation::Written { sent_us, zxid } => {
@@ -221,7 +230,8 @@ impl ProgressChecker {
     }
 
     fn check_writes(&self, now_us: u64) -> Result<(), Violation> {
-        let gap_us = WRITE_GAP_US + self.backoff_us;
+        // An isolated leader is detected after nine heartbeats, which is 1.5 timeouts.
+        let gap_us = WRITE_GAP_US + self.backoff_us * 3 / 2;
         let is_old = |at_us: u64| at_us.max(self.changed_us) + gap_us < now_us;
         let is_late = |server: &usize| is_old(self.services[*server].written_us);
         let is_settled = self.leader.is_some_and(|(_, since_us)| is_old(since_us));
@@ -261,7 +271,7 @@ impl ProgressChecker {
     fn expiry_deadline_us(&self, session: &ProbeSession) -> u64 {
         let us = |ms: i64| ms.unsigned_abs() * 1000;
         let is_affected =
-            |at_us: &u64| session.connected_us <= *at_us || !self.must_serve(session.server);
+            |at_us: &u64| session.sent_us <= *at_us || !self.must_serve(session.server);
         let from_us = match self.disrupted_us.filter(is_affected) {
             Some(at_us) => at_us.max(session.heard_us) + us(self.ticks.sync_ms),
             None => session.heard_us,
@@ -288,6 +298,26 @@ impl ProgressChecker {
                 Err(Violation::new("late-expiry", what))
             }
             None => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A leader that was cut off answers the handshake from old ACKs, just before it steps down.
+    #[test]
+    fn an_outage_extends_a_session_whose_handshake_began_in_it() {
+        for (sent_us, deadline_us) in [(6_000_000, 31_013_000), (7_001_000, 21_013_000)] {
+            let mut checker = ProgressChecker::new(MemberList::new(3, 0, &[]), Ticks::USUAL, false);
+            checker.on_leader(1, 3_000_000);
+            checker.on_health(Health { paused: [2].into(), ..Health::default() }, 0, 3_000_000);
+            checker.on_health(Health::default(), 0, 7_000_000);
+            let session = SessionId(1);
+            let connected = Observation::Connected { session, timeout_ms: 10_000, sent_us };
+            assert!(checker.observe(2, connected, 7_013_000).is_ok());
+            assert_eq!(checker.expiry_deadline_us(&checker.sessions[&session]), deadline_us);
         }
     }
 }

@@ -177,7 +177,8 @@ impl Probe {
         }
         self.connection.session = session;
         self.connection.is_read_only = read_only == Some(true);
-        self.observations.push_back(Observation::Connected { session, timeout_ms });
+        let sent_us = self.connection.sent_us;
+        self.observations.push_back(Observation::Connected { session, timeout_ms, sent_us });
         if self.role == ProbeRole::Watcher {
             self.send_request(now_us, &Operation::AddWatch { path: "/".into(), recursive: false });
         } else {

@@ -15,6 +15,7 @@
 mod tests;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use core::cmp::Ordering;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
@@ -110,7 +111,8 @@ struct Search {
     /// The latest notification of each server that has a leader, in any round (Java's
     /// `outofelection`).
     out_of_election: BTreeMap<ServerId, Notification>,
-    /// A candidate that too few voters hear. It gets no vote until the next resend.
+    /// A candidate that too few voters hear, or that has just failed to establish its epoch. It gets
+    /// no vote until the next resend.
     shunned: Option<ServerId>,
     /// When the election is decided, unless a better candidate appears.
     decide_at_ms: Option<i64>,
@@ -181,9 +183,19 @@ impl Election {
         let is_joiner = !ctx.config.committed().is_voter(self.me) && !has_no_database(own);
         let reserve = Some(own).filter(|_| is_joiner && own.zxid >= ctx.config.latest_version());
         let own = if is_joiner { Vote::NONE } else { own };
-        let mut search = Search { reserve, ..Search::new(own, ctx.now_ms, &self.timeouts) };
+        let shunned = self.unestablished_leader().filter(|_| self.ignores_relayed_votes);
+        let mut search =
+            Search { reserve, shunned, ..Search::new(own, ctx.now_ms, &self.timeouts) };
         self.propose(&mut search, own, ctx);
         self.try_decide(search, ctx);
+    }
+
+    /// The other server that was elected, until this one has joined its epoch.
+    fn unestablished_leader(&self) -> Option<ServerId> {
+        let Stage::Found(found @ Found { defectors: Some(_), .. }) = &self.stage else {
+            return None;
+        };
+        Some(found.notification.vote.leader).filter(|leader| *leader != self.me)
     }
 
     /// Takes a leader without an election, because a reconfiguration has named it.
@@ -331,7 +343,7 @@ impl Election {
         }
         if search.resend_at_ms <= ctx.now_ms {
             let is_overdue = search.wait_ms > self.timeouts.resend_ms_min;
-            search.shunned = None;
+            search.shunned.take_if(|_| search.decide_at_ms.is_none());
             search.wait_ms = (search.wait_ms * 2).min(self.timeouts.resend_ms_max);
             search.resend_at_ms = ctx.now_ms + search.wait_ms;
             if self.ignores_relayed_votes && is_overdue && search.is_split(self.me, ctx) {
@@ -402,9 +414,11 @@ impl Election {
         }
         let Some(defectors) = &mut found.defectors else { return };
         let (own, other) = (found.notification.vote, notification.vote);
-        let has_moved_on = match notification.round == found.notification.round {
-            true => !is_looking && other.leader != own.leader && other > own,
-            false => is_looking,
+        let has_other_leader = !is_looking && other.leader != own.leader;
+        let has_moved_on = match notification.round.cmp(&found.notification.round) {
+            Ordering::Less => is_looking,
+            Ordering::Equal => has_other_leader && other > own,
+            Ordering::Greater => is_looking || has_other_leader,
         };
         match has_moved_on {
             true if ctx.config.is_voter(from) => drop(defectors.insert(from)),
@@ -450,6 +464,13 @@ impl Election {
             notification.state == State::Looking && notification.vote.leader == Vote::NONE.leader;
         let counts = ctx.config.is_voter(from)
             && (is_empty || ctx.config.is_voter(notification.vote.leader));
+        // A voter in a later round has withdrawn its vote.
+        if counts && search.decide_at_ms.is_some() && notification.round > self.round {
+            search.received.remove(&from);
+            if from == search.vote.leader || !self.has_quorum(&search, ctx) {
+                search.decide_at_ms = None;
+            }
+        }
         // During the final wait, only a better candidate opens another round.
         let is_late = search.decide_at_ms.is_some()
             && !ctx.config.is_oracle_active()
@@ -582,24 +603,28 @@ impl Election {
         self.effects.extend(others.map(|voter| Effect::Notify(voter, mine)));
     }
 
+    /// True if the voter has cast this server's vote in the current round.
+    fn has_agreed(&self, search: &Search, voter: ServerId) -> bool {
+        let (mine, Some(other)) = (search.vote, search.received.get(&voter)) else { return false };
+        // Once the candidate has established its epoch, a follower's vote carries that epoch.
+        let has_joined = other.state == State::Following
+            && mine.leader != self.me
+            && other.vote.epoch > mine.epoch
+            && Vote { epoch: mine.epoch, ..other.vote } == mine;
+        other.round == self.round && (other.vote == mine || has_joined)
+    }
+
+    fn has_quorum(&self, search: &Search, ctx: ElectionContext<'_>) -> bool {
+        search.vote != Vote::NONE
+            && ctx.config.is_election_quorum(|voter| self.has_agreed(search, voter))
+    }
+
     /// Decides if a quorum agrees with this server's vote and no reachable voter could still bring
     /// a better candidate. Otherwise keeps looking, and starts the final wait if a quorum agrees.
     fn try_decide(&mut self, mut search: Search, ctx: ElectionContext<'_>) {
-        let mine = search.vote;
-        // Once the candidate has established its epoch, a follower's vote carries that epoch.
-        let has_joined = |other: &Notification| {
-            other.state == State::Following
-                && mine.leader != self.me
-                && other.vote.epoch > mine.epoch
-                && Vote { epoch: mine.epoch, ..other.vote } == mine
-        };
-        let agrees = |other: &Notification| {
-            other.round == self.round && (other.vote == mine || has_joined(other))
-        };
-        let has_agreed = |voter| search.received.get(&voter).is_some_and(agrees);
-        if search.vote != Vote::NONE && ctx.config.is_election_quorum(has_agreed) {
+        if self.has_quorum(&search, ctx) {
             let mut voters = ctx.config.voters();
-            if voters.all(|voter| has_agreed(voter) || self.lost.contains(&voter)) {
+            if voters.all(|voter| self.has_agreed(&search, voter) || self.lost.contains(&voter)) {
                 return self.decide(&search, search.vote, self.round, ctx);
             }
             let factor = if ctx.config.is_oracle_active() { ORACLE_SETTLE_FACTOR } else { 1 };

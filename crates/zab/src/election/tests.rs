@@ -289,3 +289,23 @@ fn a_vote_still_counts_after_its_voter_has_joined_the_new_epoch() {
     let last = core::iter::from_fn(|| election.poll_effect()).last();
     assert_eq!(last, Some(Effect::Elected(vote(1, 0, 5))));
 }
+
+/// A healed link delivers a vote for server 3, and then the voter's result of a later round.
+#[test]
+fn a_vote_no_longer_counts_once_its_voter_is_in_a_later_round() {
+    let config = ensemble(3, 0);
+    let report = |state, leader, round| Notification { state, vote: vote(1, 0, leader), round };
+    let won = Effect::Elected(vote(1, 0, 3));
+    for (arrival_ms, expected) in [(100, &[][..]), (300, &[won, Effect::Abandoned])] {
+        let mut election = Election::new(ServerId(3), ElectionTimeouts::default());
+        election.start(vote(1, 0, 3), at(0, &config));
+        election.receive(ServerId(2), report(State::Looking, 3, 1), at(0, &config));
+        election.tick(at(arrival_ms, &config));
+        election.receive(ServerId(2), report(State::Following, 1, 2), at(arrival_ms, &config));
+        election.receive(ServerId(1), report(State::Looking, 1, 2), at(arrival_ms, &config));
+        election.tick(at(400, &config));
+        let effects = core::iter::from_fn(|| election.poll_effect());
+        let results: Vec<_> = effects.filter(|it| !matches!(it, Effect::Notify(..))).collect();
+        assert_eq!(results, expected);
+    }
+}

@@ -1,8 +1,9 @@
 //! Detects an elected leader that falls silent before this server has joined its epoch.
 //!
 //! The quorum link is idle while either side waits for its disk, so the learner asks on the election
-//! link, with a pre-vote. It does so only for `syncLimit` after it has served with fast failover:
-//! ZooKeeper may have had no election in that time, and a later synchronization may be a long one.
+//! link, with a pre-vote. It does so for `syncLimit` after it has served with fast failover, since
+//! ZooKeeper may have had no election in that time. If a voter suspects the leader, it also does so
+//! for the first `syncLimit` of the join. A longer synchronization is too costly to give up.
 
 use base::ServerId;
 
@@ -28,13 +29,21 @@ impl<P: Clone> Peer<P> {
     pub(super) fn watch_join(&mut self, now_ms: i64) {
         let is_joining = matches!(self.role, Role::Learning(_))
             && self.config.is_voter(self.me)
-            && now_ms < self.failover.served_until_ms + self.timing.sync_ms;
-        let timeout_ms = self.failover.served_timeout_ms.filter(|_| is_joining);
+            && self.failover.watches_joins_from_ms > Some(now_ms - self.timing.sync_ms);
+        let timeout_ms =
+            self.failover.served_timeout_ms.or(self.timing.failover_ms).filter(|_| is_joining);
         self.failover.join_timer = timeout_ms.map(|timeout_ms| {
             let interval_ms = (timeout_ms / 2).max(1);
             let new = JoinTimer { due_ms: now_ms + interval_ms, interval_ms, ticks: 0 };
             self.failover.join_timer.unwrap_or(new)
         });
+    }
+
+    /// Handles another voter's pre-vote against `leader`, whose quorum may need this server.
+    pub(super) fn watch_suspected_leader(&mut self, leader: ServerId) {
+        if matches!(&self.role, Role::Learning(learner) if learner.link.elected == leader) {
+            self.failover.watches_joins_from_ms = Some(self.failover.join_started_ms);
+        }
     }
 
     /// Records a packet or a notification.

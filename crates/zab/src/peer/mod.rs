@@ -382,11 +382,10 @@ impl<P: Clone> Peer<P> {
         // Replies to looking servers carry the established epoch.
         if let Some(epoch) = self.role.epoch()
             && let Some(result) = self.election.handle_established(epoch)
-            && self.role.failover_timeout_ms().is_some()
+            && self.timing.failover_ms.is_some()
             && self.config.is_voter(self.me)
         {
-            // Observers hold their clients, and would otherwise learn this only at their next
-            // resend.
+            // Observers would otherwise learn this only at their next resend.
             let observers = self.config.committed().observers.iter();
             self.effects.extend(observers.map(|observer| Effect::Notify(*observer, result)));
         }

@@ -92,6 +92,9 @@ impl<P: Clone> Peer<P> {
         if report.is_abstention() {
             self.failover.abstentions.insert(from, now_ms);
         }
+        if report.state == State::Suspecting {
+            self.watch_suspected_leader(report.vote.leader);
+        }
         // A server that has restarted begins with round 1.
         if report.state == State::Looking
             && let Some((_, heard_ms)) = self.failover.deposed.take_if(|(old, _)| *old == from)
@@ -118,7 +121,8 @@ impl<P: Clone> Peer<P> {
         let Some(since_ms) = self.failover.suspects_since_ms else { return now_ms };
         let last = self.failover.reports.get(&voter).filter(|last| last.at_ms >= since_ms);
         let gap_ms = now_ms - last.map_or(since_ms, |last| last.at_ms);
-        let delay_ms = if gap_ms > timeout_ms / 2 { gap_ms + 2 * timeout_ms } else { 0 };
+        let (outage_ms, margin_ms) = (timeout_ms + gap_ms, self.timing.failover_ms.unwrap_or(0));
+        let delay_ms = if gap_ms > timeout_ms / 2 { outage_ms + margin_ms } else { 0 };
         (now_ms + delay_ms).max(last.map_or(now_ms, |last| last.counts_from_ms))
     }
 

@@ -148,6 +148,7 @@ impl<P: Clone> Peer<P> {
 
     /// Connects to `leader`, which is the `elected` leader or an observer master.
     fn connect(&mut self, now_ms: i64, leader: ServerId, elected: ServerId) {
+        self.failover.join_started_ms = now_ms;
         if leader != elected {
             // Any master may hang, the old leader above all.
             self.failover.previous_timeout_ms = self.failover.served_timeout_ms;
