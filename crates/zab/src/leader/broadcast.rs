@@ -131,21 +131,27 @@ impl Leader {
         history: &History<P>,
         ctx: &Context<'_, P>,
     ) -> bool {
-        let is_durable = history.persisted() >= zxid;
-        mutant!(LeaderCountsEarly, let is_durable = true);
-        mutant!(
-            LeaderCommitsAlone,
-            if is_durable {
-                return true;
-            }
-        );
-        let awaited = zxid;
-        mutant!(AnyAckCounts, let awaited = Zxid::ZERO);
-        let has_acked = self.learners.select(|learner| learner.has_acked(awaited));
-        let has_logged = with_leader(is_durable, has_acked, ctx);
+        let has_logged = |server| self.has_logged(server, zxid, history, ctx.me);
         let can_log = with_leader(true, self.learners.select(LearnerProgress::can_ack), ctx);
-        ctx.config.is_commit_quorum(zxid, &has_logged)
+        ctx.config.is_commit_quorum(zxid, has_logged)
             && ctx.config.is_logged_in_foreign_lists(has_logged, can_log)
+    }
+
+    /// True if the server's log is known to be durable up to `zxid`.
+    fn has_logged<P: Clone>(
+        &self,
+        server: ServerId,
+        zxid: Zxid,
+        history: &History<P>,
+        me: ServerId,
+    ) -> bool {
+        mutant!(LeaderCommitsAlone, return history.persisted() >= zxid);
+        if server == me {
+            mutant!(LeaderCountsEarly, return true);
+            return history.persisted() >= zxid;
+        }
+        mutant!(AnyAckCounts, let zxid = Zxid::ZERO);
+        self.learners.select(|learner| learner.has_acked(zxid))(server)
     }
 
     /// Starts a hand-over, unless one is in progress.
