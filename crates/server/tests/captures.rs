@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use base::{Epoch, ServerId, Zxid};
 use node::zab::{
-    Effect, ElectionTimeouts, Epochs, History, Input, Notification, Packet, Peer, QuorumConfig,
-    Retention, State, Timing, Vote,
+    Effect, ElectionTimeouts, Epochs, History, InitialState, Input, Notification, Packet, Peer,
+    QuorumConfig, Retention, State, Timing, Vote,
 };
 use node::{Entry, PeerMessage};
 use server::capture::{Chunk, Message, MessageBody, messages};
@@ -86,7 +86,7 @@ impl Member {
         let base = Zxid(last.0 - i64::from(last.counter().min(3)));
         let kept = (base.0 + 1..=last.0).map(|zxid| (Zxid(zxid), Entry::new()));
         let history = History::recovered(base, kept, Zxid::ZERO, RETENTION);
-        Member(Peer::new(me, ensemble, timing, epochs, history, 0))
+        Member(Peer::new(me, ensemble, timing, InitialState::new(epochs, history), 0))
     }
 
     /// Handles an input and returns the packets sent in response.

@@ -50,6 +50,6 @@ pub use identity::{
 pub use leader::{LearnerStatus, StepDownReason, TransferError};
 pub use link::LeaderLostReason;
 pub use packet::{LearnerInfo, Packet, PingSeq, TreeCheck, TreeDigest};
-pub use peer::{Effect, ElectionCause, Epochs, Input, Peer, PeerFault, Timing};
+pub use peer::{Effect, ElectionCause, Epochs, InitialState, Input, Peer, PeerFault, Timing};
 pub use quorum::{Quorum, WeightedVoter};
 pub use vote::{Notification, State, Vote};

@@ -15,13 +15,44 @@ use alloc::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid};
 
+use super::Epochs;
 use crate::config::{Membership, QuorumConfig};
-use crate::history::LogPosition;
+use crate::history::{History, LogPosition};
 use crate::identity::{EnsembleId, ForeignServer, IdentityReport, StoredIdentity};
 use crate::leader::StepDownReason;
 use crate::link::LeaderLostReason;
 use crate::packet::{Packet, PingSeq};
 use crate::vote::Notification;
+
+/// What a peer starts from.
+#[derive(Debug)]
+pub struct InitialState<P> {
+    /// The contents of the epoch files.
+    pub epochs: Epochs,
+    /// The end of the recovered log.
+    pub history: History<P>,
+    /// True if a quarantine was recorded before the start.
+    pub is_quarantined: bool,
+    /// The stored identity, and a random id for an ensemble that has none. With `None`, the server
+    /// treats ids as a Java server does.
+    pub identity: Option<(Option<StoredIdentity>, EnsembleId)>,
+    /// If set, followers serve observers. The seed decides the order in which an observer tries them.
+    pub observer_master_seed: Option<u64>,
+}
+
+impl<P> InitialState<P> {
+    /// The state of a server without quarantine, ensemble id or observer masters.
+    #[must_use]
+    pub fn new(epochs: Epochs, history: History<P>) -> InitialState<P> {
+        InitialState {
+            epochs,
+            history,
+            is_quarantined: false,
+            identity: None,
+            observer_master_seed: None,
+        }
+    }
+}
 
 /// An event for a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -12,19 +12,12 @@ use base::{ServerId, Zxid};
 use super::{Effect, Peer};
 use crate::config::Membership;
 use crate::election::ElectionContext;
-use crate::identity::{EnsembleId, IdentityReport, IdentityState, Roster, StoredIdentity};
+use crate::identity::{EnsembleId, IdentityReport, Roster};
 use crate::packet::Packet;
 use crate::role::Role;
 use crate::vote::{Notification, State, Vote};
 
 impl<P: Clone> Peer<P> {
-    /// Makes this server keep an [`Identity`](crate::Identity), beginning with the stored one.
-    /// `spare` is a random id, for an ensemble that has none. Without this call, the server treats
-    /// ids as a Java server does.
-    pub fn enable_identity(&mut self, stored: Option<StoredIdentity>, spare: EnsembleId) {
-        self.identity = Some(IdentityState::new(stored, spare, self.epochs.current));
-    }
-
     /// The report to send with this server's notifications.
     #[must_use]
     pub fn identity_report(&self) -> Option<IdentityReport> {

@@ -28,7 +28,7 @@ use base::{Epoch, ServerId, Zxid};
 
 pub(crate) use self::context::Context;
 pub use self::context::{Epochs, Timing};
-pub use self::contract::{Effect, ElectionCause, Input, PeerFault};
+pub use self::contract::{Effect, ElectionCause, InitialState, Input, PeerFault};
 pub(crate) use self::joining::JoinTimer;
 use self::restore::Restore;
 use crate::config::{ConfigState, Membership, QuorumConfig};
@@ -73,7 +73,7 @@ pub struct Peer<P> {
     authorized_until_ms: Option<i64>,
     restore: Option<Restore>,
     failover: FailoverState,
-    /// `None` unless [`Peer::enable_identity`] was called.
+    /// `None` if this server keeps no ensemble id.
     identity: Option<IdentityState>,
     disk: DiskMonitor,
     is_shutting_down: bool,
@@ -89,10 +89,11 @@ impl<P: Clone> Peer<P> {
         me: ServerId,
         config: impl Into<ConfigState>,
         timing: Timing,
-        epochs: Epochs,
-        history: History<P>,
+        initial: InitialState<P>,
         now_ms: i64,
     ) -> Peer<P> {
+        let InitialState { epochs, history, is_quarantined, identity, observer_master_seed } =
+            initial;
         // If the epoch files are lost, the log still gives a lower bound.
         let least = if history.is_lost() { Epoch::ZERO } else { history.last().epoch() };
         let current = epochs.current.max(least);
@@ -110,33 +111,18 @@ impl<P: Clone> Peer<P> {
             early_learners: BTreeMap::new(),
             failures: 0,
             needs_snapshot_in: None,
-            masters: None,
+            masters: observer_master_seed.map(MasterRotation::new),
             authorized_until_ms: None,
             restore: None,
             failover: FailoverState::default(),
-            identity: None,
+            identity: identity.map(|(stored, spare)| IdentityState::new(stored, spare, current)),
             disk: DiskMonitor::default(),
             is_shutting_down: false,
-            is_quarantined: false,
+            is_quarantined,
             effects: VecDeque::new(),
         };
         peer.start_election(now_ms, None);
         peer
-    }
-
-    /// Restores a quarantine that was recorded before the start. Call it before the first
-    /// [`Peer::poll_effect`]: it withdraws the vote that [`Peer::new`] has queued.
-    pub fn restore_quarantine(&mut self, now_ms: i64) {
-        self.is_quarantined = true;
-        self.effects.clear();
-        self.election = Election::new(self.me, self.timing.election);
-        self.start_election(now_ms, None);
-    }
-
-    /// Makes this server serve observers while it follows, and connect to a follower while it is an
-    /// observer. `seed` decides the order in which it tries them.
-    pub fn enable_observer_masters(&mut self, seed: u64) {
-        self.masters = Some(MasterRotation::new(seed));
     }
 
     /// True if this server follows, and serves the observers that connect to it.

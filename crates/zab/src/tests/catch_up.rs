@@ -13,8 +13,8 @@ fn leader() -> Peer<u32> {
     let config = QuorumConfig::new(Quorum::Majority([FOLLOWER, me].into()), [].into());
     let last = Zxid(1 << 32 | 9);
     let history = History::recovered(last, [], Zxid::ZERO, Retention { count: 9, bytes: 99 });
-    let mut peer =
-        Peer::new(me, config, TIMING, Epochs { accepted: Epoch(1), current: Epoch(1) }, history, 0);
+    let initial = InitialState::new(Epochs { accepted: Epoch(1), current: Epoch(1) }, history);
+    let mut peer = Peer::new(me, config, TIMING, initial, 0);
     let vote = Vote { epoch: Epoch(1), zxid: last, leader: me };
     let received = |packet| Input::Received(FOLLOWER, packet);
     for input in [

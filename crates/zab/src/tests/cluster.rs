@@ -310,18 +310,17 @@ impl Cluster {
         };
         let config = server.config.clone().unwrap_or_else(|| ensemble.into());
         let config = if self.has_oracle { config.with_oracle() } else { config };
-        let mut peer = Peer::new(id, config, timing, server.epochs, history, now_ms);
-        if let Some(seed) = self.observer_masters {
-            peer.enable_observer_masters(seed + id.0.cast_unsigned());
-        }
         if server.knows_ids {
             self.starts += 1;
-            peer.enable_identity(server.identity.clone(), EnsembleId(self.starts));
         }
-        if server.is_quarantined {
-            peer.restore_quarantine(now_ms);
-        }
-        server.peer = Some(peer);
+        let initial = InitialState {
+            epochs: server.epochs,
+            history,
+            is_quarantined: server.is_quarantined,
+            identity: server.knows_ids.then(|| (server.identity.clone(), EnsembleId(self.starts))),
+            observer_master_seed: self.observer_masters.map(|seed| seed + id.0.cast_unsigned()),
+        };
+        server.peer = Some(Peer::new(id, config, timing, initial, now_ms));
         self.notified.extend(self.last_sent.iter().filter(|((_, to), _)| *to == id));
         self.drain_effects(id);
     }

@@ -82,13 +82,12 @@ fn no_input_from_the_network_causes_a_panic() {
         let history =
             History::recovered(Zxid::ZERO, [], Zxid::ZERO, Retention { count: 3, bytes: 9 });
         let timing = Timing { failover_ms: (seed % 3 > 0).then_some(60), ..TIMING };
-        let mut peer = Peer::new(ServerId(1), config, timing, Epochs::default(), history, 0);
-        if seed % 5 < 2 {
-            peer.enable_identity(None, EnsembleId(0));
-        }
-        if seed % 2 == 0 {
-            peer.enable_observer_masters(seed);
-        }
+        let initial = InitialState {
+            identity: (seed % 5 < 2).then_some((None, EnsembleId(0))),
+            observer_master_seed: (seed % 2 == 0).then_some(seed),
+            ..InitialState::new(Epochs::default(), history)
+        };
+        let mut peer = Peer::new(ServerId(1), config, timing, initial, 0);
         let (mut epoch, mut completions) = (Epoch::ZERO, VecDeque::new());
         let vote = Vote { epoch, zxid: Zxid::ZERO, leader: ServerId(pick(&mut prng, &[1, 2])) };
         peer.handle(

@@ -15,7 +15,7 @@ fn learner(last: Zxid) -> Peer<u32> {
     let ensemble = QuorumConfig::new(Quorum::Majority((1..=3).map(ServerId).collect()), [].into());
     let history = History::recovered(last, [], Zxid::ZERO, Retention { count: 9, bytes: 99 });
     let epochs = Epochs { accepted: Epoch(5), current: Epoch(5) };
-    let mut peer = Peer::new(ServerId(1), ensemble, TIMING, epochs, history, 0);
+    let mut peer = Peer::new(ServerId(1), ensemble, TIMING, InitialState::new(epochs, history), 0);
     join(&mut peer);
     peer
 }
@@ -176,7 +176,13 @@ fn with_pending_change(last: Zxid) -> Peer<u32> {
     let membership = Membership { committed: config(3, Zxid(1)), pending: Some(config(4, last)) };
     let history = History::recovered(last, [], Zxid::ZERO, Retention { count: 9, bytes: 99 });
     let epochs = Epochs { accepted: last.epoch(), current: last.epoch() };
-    Peer::new(ServerId(1), ConfigState::dynamic(membership), TIMING, epochs, history, 0)
+    Peer::new(
+        ServerId(1),
+        ConfigState::dynamic(membership),
+        TIMING,
+        InitialState::new(epochs, history),
+        0,
+    )
 }
 
 /// Until the snapshot is installed, a restart finds the change in the old log.

@@ -19,8 +19,8 @@ use alloc::vec::Vec;
 use base::{Epoch, Now, ServerId, Zxid, mutant};
 use tree::Tree;
 use zab::{
-    ConfigState, Input, LogPosition, Membership, Packet, Peer, QuorumConfig, ReconfigRules,
-    TreeDigest,
+    ConfigState, InitialState, Input, LogPosition, Membership, Packet, Peer, QuorumConfig,
+    ReconfigRules, TreeDigest,
 };
 
 pub(crate) use self::inputs::SessionMessage;
@@ -123,8 +123,15 @@ impl QuorumMember {
             }),
         };
         let config = if settings.has_oracle { config.with_oracle() } else { config };
+        let initial = InitialState {
+            epochs: state.epochs,
+            history: state.history,
+            is_quarantined: state.is_quarantined,
+            identity: Some((state.identity, state.spare_id)),
+            observer_master_seed: settings.observer_master_seed,
+        };
         let mut member = QuorumMember {
-            peer: Peer::new(me, config, timing, state.epochs, state.history, now.mono_ms),
+            peer: Peer::new(me, config, timing, initial, now.mono_ms),
             queue: VecDeque::new(),
             effects: VecDeque::new(),
             activation,
@@ -143,13 +150,6 @@ impl QuorumMember {
             reconfig,
             read_only_after_ms: settings.read_only_after_ms,
         };
-        member.peer.enable_identity(state.identity, state.spare_id);
-        if let Some(seed) = settings.observer_master_seed {
-            member.peer.enable_observer_masters(seed);
-        }
-        if state.is_quarantined {
-            member.peer.restore_quarantine(now.mono_ms);
-        }
         member.collect_effects(&mut Role::Looking { since_ms: now.mono_ms }, now);
         member
     }
@@ -468,8 +468,8 @@ impl QuorumMember {
 #[cfg(test)]
 mod tests {
     use zab::{
-        ElectionTimeouts, Epochs, History, LearnerInfo, Notification, Quorum, Retention, State,
-        Timing, Vote,
+        ElectionTimeouts, Epochs, History, InitialState, LearnerInfo, Notification, Quorum,
+        Retention, State, Timing, Vote,
     };
 
     use super::*;
