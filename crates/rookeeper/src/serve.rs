@@ -121,10 +121,12 @@ pub(crate) fn configure(words: &[String]) -> Result<ServerConfig, ConfigError> {
     let machine = SystemEnv::current().map_err(|error| {
         ConfigError::Usage(format!("the working directory cannot be used: {error}"))
     })?;
-    if line.operands.is_empty() {
-        return ServerConfig::default_for(Path::new(DEFAULT_DATA_DIR), &line, &machine);
-    }
-    ServerConfig::from_args(&line, &machine)
+    let mut config = match line.operands.is_empty() {
+        true => ServerConfig::default_for(Path::new(DEFAULT_DATA_DIR), &line, &machine)?,
+        false => ServerConfig::from_args(&line, &machine)?,
+    };
+    config.notices.extend(config.heap_limit_warning(&line, server::has_memory_limit));
+    Ok(config)
 }
 
 fn serve(

@@ -1,4 +1,4 @@
-//! The shell around the `engine`: configuration, sockets, the disk thread, four-letter words,
+//! The shell around the `engine`: sockets, the disk thread, four-letter words,
 //! the admin server and metrics.
 //!
 //! One or more I/O threads, each a single-threaded runtime, serve the sockets, and one disk thread
@@ -20,8 +20,6 @@ mod http;
 mod audit;
 mod net;
 
-pub mod config;
-
 pub mod capture;
 mod clock;
 mod memory;
@@ -32,12 +30,13 @@ pub mod version;
 pub use admin::commands::fuzz_admission;
 pub use admin::four_letter;
 pub use audit::AUDIT_TARGET;
+pub use config;
 pub use engine::set_ensemble_id;
 pub use lifecycle::doctor::DoctorReport;
 pub use lifecycle::signals::{Signals, is_not_ignored};
 pub use lifecycle::{ExitReason, Server, ServerError};
 pub use memory::headroom::{available_memory, set_memory_purge};
-pub use memory::memory_limit_bytes;
+pub use memory::{is_limited as has_memory_limit, memory_limit_bytes};
 pub use node::zab::EnsembleId;
 pub use quorum::has_quorum_without_me;
 pub use storage::{DataDirectory, Origin, Progress};

@@ -4,7 +4,6 @@
 
 pub mod backup;
 pub mod dates;
-mod encoding;
 mod escape;
 mod new_file;
 pub mod options;
@@ -16,7 +15,7 @@ mod terminal;
 mod txnlog;
 
 pub use anstyle::AnsiColor as Color;
-pub use encoding::{decode_text, is_utf16};
+pub use formats::text::{decode_text, is_utf16};
 pub use escape::{escape_bytes, escape_field, escape_json, escape_lines, escape_on_terminal};
 pub use new_file::NewFile;
 pub use progress::Progress;

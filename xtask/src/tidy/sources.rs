@@ -10,7 +10,7 @@ use super::{SOURCES, crates, files, text};
 const LINES_MAX: usize = 1000;
 
 /// The crates that do no I/O and read no clock. `no_std` enforces this.
-const PURE: &[&str] = &["base", "wire", "tree", "node", "zab", "session"];
+const PURE: &[&str] = &["base", "formats", "wire", "tree", "node", "zab", "session"];
 
 /// The folders whose code may ask for a mutant directly, as tests may. Others use `base::mutant!`.
 const MAY_QUERY_MUTANTS: &[&str] = &["crates/base", "xtask"];

@@ -4,6 +4,8 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use formats::server_line::{Error, parse_peer, parse_port, split_client};
+
 use super::ParseConfigError;
 use crate::address::Server;
 
@@ -114,53 +116,34 @@ fn parse(line: &str) -> Result<Member, &'static str> {
     }
     let (peers, client) = value.split_once(';').unwrap_or((value, ""));
     let (client, extension) = client.split_at(client.find(';').unwrap_or(client.len()));
-    let (mut role, mut peer_addresses) = (None, Vec::new());
+    let (mut is_observer, mut peer_addresses) = (None, Vec::new());
     for peer in peers.split('|') {
-        let (address, named) = parse_peer(peer)?;
-        if role.is_some() && named.is_some() && role != named {
+        let (host, [quorum_port, election_port], named) = parse_peer(peer, |host| !host.is_empty()).map_err(describe)?;
+        if is_observer.is_some() && named.is_some() && is_observer != named {
             return Err("the addresses name different roles");
         }
-        role = role.or(named);
-        peer_addresses.push(address);
+        is_observer = is_observer.or(named);
+        peer_addresses.push(PeerAddress { host: host.to_owned(), quorum_port, election_port });
     }
     Ok(Member {
         id,
-        role: role.unwrap_or(Role::Participant),
+        role: if is_observer == Some(true) { Role::Observer } else { Role::Participant },
         peer_addresses,
         client_bind_address: (!client.is_empty()).then(|| parse_client(client)).transpose()?,
         extension: extension.to_owned(),
     })
 }
 
-fn parse_peer(text: &str) -> Result<(PeerAddress, Option<Role>), &'static str> {
-    let (host, rest) = split_host(text)?;
-    let fields: Vec<&str> = rest.split(':').collect();
-    let role = match fields[..] {
-        [_, _] => None,
-        [_, _, role] if role.eq_ignore_ascii_case("participant") => Some(Role::Participant),
-        [_, _, role] if role.eq_ignore_ascii_case("observer") => Some(Role::Observer),
-        _ => return Err(FORM),
-    };
-    let (quorum_port, election_port) = (parse_port(fields[0])?, parse_port(fields[1])?);
-    Ok((PeerAddress { host: host.to_owned(), quorum_port, election_port }, role))
-}
-
 fn parse_client(text: &str) -> Result<Server, &'static str> {
-    let (host, port) = if text.contains(':') { split_host(text)? } else { ("0.0.0.0", text) };
-    Ok(Server { host: host.to_owned(), port: parse_port(port)? })
+    let (host, port) = split_client(text, |host| !host.is_empty()).map_err(describe)?;
+    Ok(Server { host: host.to_owned(), port: parse_port(port).map_err(describe)? })
 }
 
-/// Splits at the colon after the host. An IPv6 address is in brackets.
-fn split_host(text: &str) -> Result<(&str, &str), &'static str> {
-    let parts = match text.strip_prefix('[') {
-        Some(rest) => rest.split_once("]:"),
-        None => text.split_once(':'),
-    };
-    parts.filter(|(host, _)| !host.is_empty() && !host.contains(['[', ']'])).ok_or(FORM)
-}
-
-fn parse_port(text: &str) -> Result<u16, &'static str> {
-    text.parse().map_err(|_| "a port is not a number up to 65535")
+fn describe(error: Error) -> &'static str {
+    match error {
+        Error::Form | Error::Role => FORM,
+        Error::Port | Error::PortRange => "a port is not a number up to 65535",
+    }
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ pub(crate) fn configure(limit_bytes: usize) {
 }
 
 /// True if the system limits this process to less than the machine's memory.
-pub(crate) fn is_limited() -> bool {
+pub fn is_limited() -> bool {
     process_limit() < machine_bytes().unwrap_or(usize::MAX)
 }
 

@@ -9,6 +9,8 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::net::{IpAddr, Ipv6Addr};
 
+use formats::server_line::{self, Error, parse_port, split_client};
+
 use super::parse::ConfigError;
 
 /// The address at which other members connect to a server.
@@ -99,46 +101,23 @@ impl fmt::Display for ClientAddress {
 
 /// Parses one peer address and its role, if it has one: true for an observer.
 fn parse_peer(address: &str) -> Result<(PeerAddress, Option<bool>), ConfigError> {
-    let (host, fields) = split_host(address.trim_end_matches(':'))?;
-    let (quorum, election, is_observer) = match fields[..] {
-        [quorum, election] => (quorum, election, None),
-        [quorum, election, role] if role.eq_ignore_ascii_case("participant") => {
-            (quorum, election, Some(false))
-        }
-        [quorum, election, role] if role.eq_ignore_ascii_case("observer") => {
-            (quorum, election, Some(true))
-        }
-        [_, _, _] => return Err(ConfigError::Role),
-        _ => return Err(ConfigError::Address),
-    };
-    let (quorum_port, election_port) = (parse_port(quorum)?, parse_port(election)?);
+    let (host, [quorum_port, election_port], is_observer) = server_line::parse_peer(address.trim_end_matches(':'), is_host)?;
     if quorum_port == election_port {
         return Err(ConfigError::EqualPorts);
     }
-    Ok((PeerAddress { host, quorum_port, election_port }, is_observer))
+    Ok((PeerAddress { host: canonical_host(host), quorum_port, election_port }, is_observer))
 }
 
 fn parse_client(address: &str) -> Result<ClientAddress, ConfigError> {
-    if !address.contains(':') {
-        return Ok(ClientAddress { host: "0.0.0.0".into(), port: parse_port(address)? });
+    match split_client(address, is_host)? {
+        (_, port) if port.contains(':') => Err(ConfigError::Address),
+        (host, port) => Ok(ClientAddress { host: canonical_host(host), port: parse_port(port)? }),
     }
-    let (host, fields) = split_host(address)?;
-    let [port] = fields[..] else { return Err(ConfigError::Address) };
-    Ok(ClientAddress { host, port: parse_port(port)? })
 }
 
-/// Splits an address into its host and the remaining colon-separated fields.
-fn split_host(address: &str) -> Result<(String, Vec<&str>), ConfigError> {
-    let (host, rest) = match address.strip_prefix('[') {
-        Some(rest) => rest.split_once("]:"),
-        None => address.split_once(':'),
-    }
-    .ok_or(ConfigError::Address)?;
-    // The host is written to configuration files, where these would change the line's meaning.
-    if host.contains(|c: char| c.is_whitespace() || c.is_control() || "\\,=[]".contains(c)) {
-        return Err(ConfigError::Address);
-    }
-    Ok((canonical_host(host), rest.split(':').collect()))
+/// The host is written to configuration files, where these would change the line's meaning.
+fn is_host(host: &str) -> bool {
+    !host.contains(|c: char| c.is_whitespace() || c.is_control() || "\\,=".contains(c))
 }
 
 /// Spells a host as Java does: an IPv6 address in brackets, with all eight groups.
@@ -151,7 +130,13 @@ fn canonical_host(host: &str) -> String {
     ip.to_ipv4_mapped().map_or_else(|| format!("[{groups}{scope}]"), |ip| ip.to_string())
 }
 
-fn parse_port(text: &str) -> Result<u16, ConfigError> {
-    let port: i32 = text.parse().map_err(|_| ConfigError::Port)?;
-    u16::try_from(port).map_err(|_| ConfigError::PortRange)
+impl From<Error> for ConfigError {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Form => Self::Address,
+            Error::Role => Self::Role,
+            Error::Port => Self::Port,
+            Error::PortRange => Self::PortRange,
+        }
+    }
 }

@@ -3,8 +3,7 @@
 /// Returns the text with `\n` line endings and without a byte order mark.
 pub(super) fn decode(bytes: &[u8], warnings: &mut Vec<String>) -> Result<String, String> {
     let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes)?,
-        [0xfe, 0xff, rest @ ..] => decode_utf16(rest, u16::from_be_bytes)?,
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => formats::text::decode_utf16(bytes).ok_or("the file is damaged UTF-16; save it as UTF-8")?,
         _ => match std::str::from_utf8(bytes) {
             Ok(text) => text.to_owned(),
             Err(error) => decode_latin1(bytes, error.valid_up_to(), warnings)?,
@@ -20,13 +19,6 @@ pub(super) fn decode(bytes: &[u8], warnings: &mut Vec<String>) -> Result<String,
     Ok(text.replace("\r\n", "\n").replace('\r', "\n").replace("\n\u{feff}", "\n"))
 }
 
-fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
-    let (pairs, rest) = bytes.as_chunks();
-    let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
-    let text = String::from_utf16(&units).ok().filter(|_| rest.is_empty());
-    text.ok_or_else(|| "the file is damaged UTF-16; save it as UTF-8".to_owned())
-}
-
 /// ISO-8859-1 is Java's traditional encoding for properties. Text that cannot plausibly be in it,
 /// such as GBK or the extra characters of Windows-1252, is refused.
 fn decode_latin1(
@@ -40,5 +32,5 @@ fn decode_latin1(
         return Err(format!("line {line} is neither UTF-8 nor ISO-8859-1; save the file as UTF-8"));
     }
     warnings.push(format!("line {line} is not UTF-8, so the file is read as ISO-8859-1"));
-    Ok(bytes.iter().copied().map(char::from).collect())
+    Ok(formats::text::decode_latin1(bytes))
 }

@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
+use formats::properties::{self, BLANKS, LogicalLine, find_unescaped, key_length, skip_separator};
+
 use super::super::output::unicode_escaped;
 use super::{SettingsFile, check_not_conditional};
-
-const BLANKS: [char; 3] = [' ', '\t', '\x0c'];
 
 const DROPPED_BACKSLASH: &str = "a single backslash is dropped; write \\\\ to keep it";
 
@@ -25,10 +25,10 @@ fn escape(text: &str) -> String {
 /// Adds the settings of `text`, whose lines end with `\n`, to `file`.
 pub(super) fn parse(text: &str, file: &mut SettingsFile) -> Result<(), String> {
     let lines = logical_lines(text, &mut file.warnings);
-    let all_have_equals = lines.iter().all(|(_, line)| find_unescaped(line, &['=']).is_some());
+    let all_have_equals = lines.iter().all(|line| find_unescaped(&line.text, "=").is_some());
     let has_documents = text.lines().any(|line| matches!(line.trim_end(), "#---" | "!---"));
     let mut seen = HashMap::new();
-    for (number, line) in &lines {
+    for LogicalLine { number, text: line, .. } in &lines {
         let mut warnings = Vec::new();
         let setting = parse_line(line, all_have_equals, &mut warnings);
         let (key, value) = setting.map_err(|error| format!("line {number}: {error}"))?;
@@ -45,28 +45,19 @@ pub(super) fn parse(text: &str, file: &mut SettingsFile) -> Result<(), String> {
     Ok(())
 }
 
-/// Joins continued lines and drops comments. Returns each line with the number of its start.
-fn logical_lines(text: &str, warnings: &mut Vec<String>) -> Vec<(usize, String)> {
-    let mut lines: Vec<(usize, String)> = Vec::new();
-    let mut is_continued = false;
-    for (number, line) in (1..).zip(text.split('\n').chain([""])) {
+/// Returns the lines that have settings, and warns of continuations that look unintended.
+fn logical_lines(text: &str, warnings: &mut Vec<String>) -> Vec<LogicalLine> {
+    // With the added empty line, a backslash at the very end continues too.
+    let text = format!("{text}\n\n");
+    let (natural, mut lines) = (Vec::from_iter(text.lines()), properties::logical_lines(&text));
+    lines.retain(|line| !natural[line.number - 1].trim().is_empty());
+    for number in lines.iter().flat_map(|line| line.number..line.last_number) {
         // `dir=C:\\data\` takes in the next setting, or loses its last character.
-        let is_new_setting = !line.starts_with(BLANKS) && line.contains('=');
-        if is_continued && (line.is_empty() || is_new_setting) {
+        let next = natural[number];
+        if next.is_empty() || (!next.starts_with(BLANKS) && next.contains('=')) {
             let advice = "a final backslash continues the line; write \\\\ to keep it";
-            warnings.push(format!("line {}: {advice}", number - 1));
+            warnings.push(format!("line {number}: {advice}"));
         }
-        let line = line.trim_start_matches(BLANKS);
-        if !is_continued && (line.trim().is_empty() || line.starts_with(['#', '!'])) {
-            continue;
-        }
-        let continues = (line.len() - line.trim_end_matches('\\').len()) % 2 == 1;
-        let line = &line[..line.len() - usize::from(continues)];
-        match lines.last_mut().filter(|_| is_continued) {
-            Some((_, start)) => start.push_str(line),
-            None => lines.push((number, line.to_owned())),
-        }
-        is_continued = continues;
     }
     lines
 }
@@ -82,7 +73,7 @@ fn parse_line(
     if line.starts_with(';') {
         warnings.push("; does not start a comment, and is part of the key".to_owned());
     }
-    let end = find_unescaped(line, &['=', ':', ' ', '\t', '\x0c']).unwrap_or(line.len());
+    let end = key_length(line);
     let end = match unescaped_key_end(line, end).filter(|_| all_have_equals) {
         Some(equals) => {
             warnings.push(format!(
@@ -99,7 +90,7 @@ fn parse_line(
     if key.is_empty() || rest.is_empty() {
         return Err("expected key=value; for an empty value, write key=".to_owned());
     }
-    let value = rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start_matches(BLANKS);
+    let value = skip_separator(rest);
     let is_quoted = value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
     if is_quoted.is_some_and(|inside| !inside.contains('"')) {
         warnings.push("the quotes are part of the value".to_owned());
@@ -123,50 +114,14 @@ fn is_windows_path(value: &str) -> bool {
 /// Earlier releases of `config get` printed spaces and colons in keys without escapes. Returns the
 /// end of such a key if the line may be one of theirs. Their keys never contain a slash.
 fn unescaped_key_end(line: &str, java_end: usize) -> Option<usize> {
-    let key = line[..find_unescaped(line, &['='])?].trim_end_matches(BLANKS);
+    let key = line[..find_unescaped(line, "=")?].trim_end_matches(BLANKS);
     (key.len() > java_end && !key.contains('/') && !key.contains(": ")).then_some(key.len())
 }
 
-fn find_unescaped(line: &str, wanted: &[char]) -> Option<usize> {
-    let mut characters = line.char_indices();
-    while let Some((index, character)) = characters.next() {
-        if character == '\\' {
-            characters.next();
-        } else if wanted.contains(&character) {
-            return Some(index);
-        }
-    }
-    None
-}
-
 fn unescape(text: &str, warnings: &mut Vec<String>) -> Result<String, String> {
-    let mut units: Vec<u16> = Vec::with_capacity(text.len());
-    let mut characters = text.chars();
-    while let Some(mut character) = characters.next() {
-        if character == '\\' {
-            character = match characters.next() {
-                Some('u') => {
-                    units.push(read_code_unit(&mut characters)?);
-                    continue;
-                }
-                Some('n') => '\n',
-                Some('r') => '\r',
-                Some('t') => '\t',
-                Some('f') => '\x0c',
-                Some(other) if !" =:#!\\".contains(other) => {
-                    warnings.push(DROPPED_BACKSLASH.to_owned());
-                    other
-                }
-                other => other.unwrap_or('\\'),
-            };
-        }
-        units.extend_from_slice(character.encode_utf16(&mut [0; 2]));
-    }
+    let units = properties::unescape(text, |escaped| {
+        warnings.extend((!" =:#!\\".contains(escaped)).then(|| DROPPED_BACKSLASH.to_owned()));
+    });
+    let units = units.ok_or("\\u needs four hexadecimal digits; write \\\\ for a backslash")?;
     String::from_utf16(&units).map_err(|_| "a \\u escape is half of a surrogate pair".to_owned())
-}
-
-fn read_code_unit(characters: &mut impl Iterator<Item = char>) -> Result<u16, String> {
-    let digits: String = characters.take(4).filter(char::is_ascii_hexdigit).collect();
-    let unit = u16::from_str_radix(&digits, 16).ok().filter(|_| digits.len() == 4);
-    unit.ok_or_else(|| "\\u needs four hexadecimal digits; write \\\\ for a backslash".to_owned())
 }

@@ -3,7 +3,7 @@
 use sasl::{ClientLogin, Jaas, Mechanism, Section, ServerLogin, Service};
 
 use super::error::ConfigError;
-use super::number::is_true;
+use formats::number::is_true;
 use super::settings::{Setting, Settings};
 
 const ENABLE: &str = "quorum.auth.enableSasl";
@@ -38,7 +38,7 @@ impl Eq for QuorumSasl {}
 impl QuorumSasl {
     /// Checks that the switches were turned on in the order of the rolling upgrade. As in Java, a
     /// standalone server checks that too.
-    pub(super) fn check_switches(settings: &Settings) -> Result<(), ConfigError> {
+    pub(crate) fn check_switches(settings: &Settings) -> Result<(), ConfigError> {
         let order = [
             (SERVER_REQUIRES, ENABLE),
             (LEARNER_REQUIRES, ENABLE),
@@ -54,7 +54,7 @@ impl QuorumSasl {
 
     /// Reads the JAAS file and the keytabs. Unlike Java it contacts no KDC, so a member starts
     /// while the KDC is down (C-070).
-    pub(super) fn read(settings: &Settings) -> Result<Option<Self>, ConfigError> {
+    pub(crate) fn read(settings: &Settings) -> Result<Option<Self>, ConfigError> {
         let Some(enabled) = switch(settings, ENABLE) else { return Ok(None) };
         let properties = |name: &str| settings.property(name).map(|setting| setting.value);
         let text = |key, default: &str| settings.in_file(key).map_or(default.into(), |it| it.value);
@@ -113,7 +113,7 @@ fn switch(settings: &Settings, key: &str) -> Option<Setting> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{CommandLine, ServerConfig, SystemEnv};
+    use crate::{CommandLine, ServerConfig, SystemEnv};
 
     const JAAS: &str = "QuorumServer { D required user_a=s3cret; };
         QuorumLearner { D required username=a password=s3cret; };";

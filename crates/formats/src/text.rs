@@ -1,5 +1,7 @@
 //! Decoding of text files as editors and Windows save them.
 
+use alloc::{borrow::ToOwned, format, string::String, vec::Vec};
+
 /// True if the bytes start like UTF-16: with its byte order mark, or with an ASCII character in it.
 #[must_use]
 pub fn is_utf16(bytes: &[u8]) -> bool {
@@ -11,24 +13,48 @@ pub fn is_utf16(bytes: &[u8]) -> bool {
 /// # Errors
 /// Names the first line that is in neither encoding.
 pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
-    let text = if is_utf16(bytes) { decode_utf16(bytes)? } else { decode_utf8(bytes)? };
+    let text = if is_utf16(bytes) { decode_utf16(bytes).ok_or("the text is not valid UTF-16; save the file as UTF-8")? } else { decode_utf8(bytes)? };
     Ok(text.trim_start_matches('\u{feff}').trim_end_matches('\x1a').to_owned())
 }
 
 fn decode_utf8(bytes: &[u8]) -> Result<String, String> {
-    std::str::from_utf8(bytes).map(str::to_owned).map_err(|error| {
+    core::str::from_utf8(bytes).map(str::to_owned).map_err(|error| {
         let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
         format!("line {line} is not valid UTF-8; save the file as UTF-8")
     })
 }
 
-fn decode_utf16(bytes: &[u8]) -> Result<String, String> {
+/// Decodes UTF-8, or UTF-16 with a byte order mark. Removes the mark, and replaces invalid text.
+#[must_use]
+pub fn decode_lossy(bytes: &[u8]) -> String {
+    match bytes {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => String::from_utf16_lossy(&utf16_units(bytes)[1..]),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8_lossy(rest).into_owned(),
+    }
+}
+
+/// Decodes bytes that [`is_utf16`] accepts, including the mark. Returns `None` if they are damaged.
+#[must_use]
+pub fn decode_utf16(bytes: &[u8]) -> Option<String> {
+    String::from_utf16(&utf16_units(bytes)).ok().filter(|_| bytes.len().is_multiple_of(2))
+}
+
+fn utf16_units(bytes: &[u8]) -> Vec<u16> {
     let is_big_endian = matches!(bytes, [0xfe | 0, ..]);
     let unit = if is_big_endian { u16::from_be_bytes } else { u16::from_le_bytes };
-    let (pairs, rest) = bytes.as_chunks();
-    let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
-    let text = String::from_utf16(&units).ok().filter(|_| rest.is_empty());
-    text.ok_or_else(|| "the text is not valid UTF-16; save the file as UTF-8".to_owned())
+    bytes.as_chunks().0.iter().copied().map(unit).collect()
+}
+
+/// Decodes ISO-8859-1.
+#[must_use]
+pub fn decode_latin1(bytes: &[u8]) -> String {
+    bytes.iter().copied().map(char::from).collect()
+}
+
+/// Reverses [`decode_latin1`]. Other characters become `?`, as in Java.
+#[must_use]
+pub fn encode_latin1(text: &str) -> Vec<u8> {
+    text.chars().map(|character| u8::try_from(character).unwrap_or(b'?')).collect()
 }
 
 #[cfg(test)]

@@ -451,7 +451,7 @@ const INACTIVE: &[Key] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{CommandLine, ServerConfig, SystemEnv};
+    use crate::{CommandLine, ServerConfig, SystemEnv};
 
     #[test]
     fn documented_defaults_are_the_real_ones() {

@@ -11,7 +11,7 @@ use node::zab::{ClientAddress, QuorumConfig};
 
 use super::error::ConfigError;
 use super::host_env::{HostEnv, read_file};
-use super::properties::{MalformedEscape, escape, remove_entries};
+use formats::properties::{MalformedEscape, escape, remove_entries};
 use super::settings::{Setting, Settings};
 use super::system::SystemProperties;
 
@@ -28,7 +28,7 @@ pub struct ConfigFiles {
 
 impl ConfigFiles {
     /// Returns `None` without `reconfigEnabled`.
-    pub(super) fn locate(settings: &Settings, env: &impl HostEnv) -> Option<ConfigFiles> {
+    pub(crate) fn locate(settings: &Settings, env: &impl HostEnv) -> Option<ConfigFiles> {
         let main = settings.path().filter(|_| settings.flag_in_file("reconfigEnabled", false))?;
         let main = env.working_dir().join(main).components().collect();
         Some(ConfigFiles { main, is_static: settings.in_file(DYNAMIC_FILE).is_none() })
@@ -54,20 +54,20 @@ impl ConfigFiles {
 }
 
 /// Appends to the file name of `path`.
-pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     name.into()
 }
 
 /// The `server`, `group` and `weight` lines of one file, and their version.
-pub(super) struct MemberLines {
-    pub(super) entries: Vec<Setting>,
-    pub(super) version: Zxid,
+pub(crate) struct MemberLines {
+    pub(crate) entries: Vec<Setting>,
+    pub(crate) version: Zxid,
 }
 
 /// Reads the committed configuration from `zoo.cfg`, or from its `dynamicConfigFile`.
-pub(super) fn read_committed(
+pub(crate) fn read_committed(
     settings: &Settings,
     env: &impl HostEnv,
 ) -> Result<MemberLines, ConfigError> {
@@ -86,7 +86,7 @@ pub(super) fn read_committed(
 }
 
 /// Reads the pending configuration. Returns `None` if there is none that is newer than `committed`.
-pub(super) fn read_pending(
+pub(crate) fn read_pending(
     files: &ConfigFiles,
     committed: Zxid,
     env: &impl HostEnv,
@@ -134,7 +134,7 @@ fn is_membership_key(key: &str) -> bool {
 
 /// The content of a dynamic file: sorted lines without a final newline. The version of a committed
 /// configuration is in the name of its file instead.
-pub(crate) fn format_dynamic(config: &QuorumConfig, has_version: bool) -> String {
+pub fn format_dynamic(config: &QuorumConfig, has_version: bool) -> String {
     let text = config.to_text();
     let lines = text.lines().filter(|line| has_version || !line.starts_with("version="));
     let mut lines: Vec<String> = lines.map(escape).collect();
@@ -144,7 +144,8 @@ pub(crate) fn format_dynamic(config: &QuorumConfig, has_version: bool) -> String
 
 /// What becomes of `clientPort` and `clientPortAddress` when `zoo.cfg` is rewritten.
 #[derive(Clone, Copy)]
-pub(crate) enum ClientKeys<'a> {
+pub enum ClientKeys<'a> {
+    /// The keys stay as they are.
     Keep,
     /// This server's line has a client address, with which the keys could conflict.
     Remove,
@@ -154,7 +155,7 @@ pub(crate) enum ClientKeys<'a> {
 
 /// Returns `zoo.cfg` without its membership, and with `dynamic_file` named in the last line. All
 /// other lines keep their bytes, comments too (C-096).
-pub(crate) fn rewrite_main(
+pub fn rewrite_main(
     old: &[u8],
     dynamic_file: &str,
     client_keys: ClientKeys<'_>,
@@ -173,7 +174,7 @@ pub(crate) fn rewrite_main(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Properties;
+    use crate::Properties;
 
     fn rewrite(old: &str, client_keys: ClientKeys<'_>) -> String {
         String::from_utf8(rewrite_main(old.as_bytes(), "/d", client_keys).unwrap()).unwrap()

@@ -1,9 +1,16 @@
-//! Parses `zoo.cfg` as `java.util.Properties` does, and records the line of every key.
+//! Parses a file as `java.util.Properties` does, and records the line of every key.
 //!
 //! The encoding is ISO-8859-1. `#` and `!` start a comment line. `=`, `:` or white space ends a
 //! key. A trailing backslash continues the line. `\uXXXX` is a UTF-16 unit; `\t`, `\n`, `\r` and
 //! `\f` are control characters; before any other character, the backslash is dropped. If a key
 //! appears twice, the last value wins.
+
+use alloc::{borrow::ToOwned, format, string::String, vec::Vec};
+
+use crate::text::{decode_latin1, encode_latin1};
+
+/// The white space of the format.
+pub const BLANKS: [char; 3] = [' ', '\t', '\x0c'];
 
 /// A key, its value and its line.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -12,8 +19,8 @@ pub struct Entry {
     pub key: String,
     /// The value without the white space around it.
     pub value: String,
-    /// The bytes of the value as written, before escapes are resolved.
-    pub raw_value: Vec<u8>,
+    /// The value as written, before escapes are resolved.
+    pub raw_value: String,
     /// The number of the line on which the entry begins, from 1.
     pub line: usize,
 }
@@ -38,11 +45,7 @@ impl Properties {
     /// # Errors
     /// [`MalformedEscape`] with the line of the entry. Java also rejects such a file.
     pub fn parse(bytes: &[u8]) -> Result<Self, MalformedEscape> {
-        let mut properties = Self::default();
-        for line in logical_lines(bytes) {
-            properties.put(line.entry()?);
-        }
-        Ok(properties)
+        Self::parse_unicode(&decode_latin1(bytes))
     }
 
     /// Parses text that is not limited to ISO-8859-1, so that paths and passwords keep their
@@ -51,11 +54,11 @@ impl Properties {
     /// # Errors
     /// Those of [`Self::parse`].
     pub fn parse_unicode(text: &str) -> Result<Self, MalformedEscape> {
-        let escape = |unit: u16| match u8::try_from(unit) {
-            Ok(byte @ ..0x80) => vec![byte],
-            _ => format!("\\u{unit:04x}").into_bytes(),
-        };
-        Self::parse(&text.encode_utf16().flat_map(escape).collect::<Vec<_>>())
+        let mut properties = Self::default();
+        for line in logical_lines(text).iter().filter(|line| !line.text.is_empty()) {
+            properties.put(line.entry()?);
+        }
+        Ok(properties)
     }
 
     /// The effective entries, in line order.
@@ -85,52 +88,61 @@ impl Properties {
 }
 
 /// A non-comment line with its continuations joined. Escapes are not yet resolved.
-struct LogicalLine {
-    number: usize,
+pub struct LogicalLine {
+    /// The number of its first line, from 1.
+    pub number: usize,
     /// The number of the last line that continues it.
-    last_number: usize,
-    bytes: Vec<u8>,
+    pub last_number: usize,
+    /// The text. It is empty if the lines have only the backslashes that continue them.
+    pub text: String,
 }
 
 impl LogicalLine {
-    fn entry(&self) -> Result<Entry, MalformedEscape> {
-        let (key, value) = split_key(&self.bytes);
-        let text = |raw| unescape(raw).ok_or(MalformedEscape { line: self.number });
-        Ok(Entry {
-            key: trimmed(&text(key)?),
-            value: trimmed(&text(value)?),
-            raw_value: value.to_vec(),
-            line: self.number,
-        })
+    /// Splits the line and resolves its escapes. ZooKeeper then applies Java's `String.trim`.
+    pub fn entry(&self) -> Result<Entry, MalformedEscape> {
+        let (key, rest) = self.text.split_at(key_length(&self.text));
+        let (value, line) = (skip_separator(rest), self.number);
+        let text = |raw| {
+            let units = unescape(raw, |_| {}).ok_or(MalformedEscape { line })?;
+            Ok(String::from_utf16_lossy(&units).trim_matches(|c| c <= ' ').to_owned())
+        };
+        Ok(Entry { key: text(key)?, value: text(value)?, raw_value: value.to_owned(), line })
     }
 }
 
 /// Returns the file without the entries whose key `is_removed` selects. All other lines keep their
 /// bytes, and a line that is appended to the result begins a new entry.
-pub(super) fn remove_entries(
+pub fn remove_entries(
     bytes: &[u8],
     is_removed: impl Fn(&str) -> bool,
 ) -> Result<Vec<u8>, MalformedEscape> {
-    let mut lines = natural_lines(bytes);
-    for line in logical_lines(bytes) {
+    let text = decode_latin1(bytes);
+    let mut lines = natural_lines(&text);
+    for line in logical_lines(&text) {
         if is_removed(&line.entry()?.key) {
-            lines[line.number - 1..line.last_number].fill(b"");
+            lines[line.number - 1..line.last_number].fill("");
         }
     }
     let mut text = lines.concat();
-    if text.last().is_some_and(|last| *last != b'\n') {
-        text.push(b'\n');
+    if text.ends_with(|last| last != '\n') {
+        text.push('\n');
     }
-    if strip_continuation(strip_line_end(&text)).1 {
-        text.push(b'\n');
+    if strip_line_end(&text).1 {
+        text.push('\n');
     }
-    Ok(text)
+    Ok(encode_latin1(&text))
 }
 
 /// Writes text so that it is read back unchanged as a value.
-pub(super) fn escape(text: &str) -> String {
+#[must_use]
+pub fn escape(text: &str) -> String {
+    escape_unicode(&text.replace('\\', r"\\"))
+}
+
+/// Writes all but printable ASCII as `\uXXXX`.
+#[must_use]
+pub fn escape_unicode(text: &str) -> String {
     let escape_unit = |unit: u16| match u8::try_from(unit) {
-        Ok(b'\\') => r"\\".to_owned(),
         Ok(byte @ b' '..=b'~') => char::from(byte).into(),
         _ => format!("\\u{unit:04x}"),
     };
@@ -138,134 +150,91 @@ pub(super) fn escape(text: &str) -> String {
 }
 
 /// Splits after each `\n`, `\r` or `\r\n`.
-fn natural_lines(bytes: &[u8]) -> Vec<&[u8]> {
+fn natural_lines(mut rest: &str) -> Vec<&str> {
     let mut lines = Vec::new();
-    let mut rest = bytes;
     while !rest.is_empty() {
-        let end = rest.iter().position(|byte| matches!(byte, b'\n' | b'\r'));
-        let end =
-            end.map_or(rest.len(), |at| at + 1 + usize::from(rest[at..].starts_with(b"\r\n")));
-        let (line, tail) = rest.split_at(end);
+        let after = |at: usize| at + 1 + usize::from(rest[at..].starts_with("\r\n"));
+        let (line, tail) = rest.split_at(rest.find(['\n', '\r']).map_or(rest.len(), after));
         lines.push(line);
         rest = tail;
     }
     lines
 }
 
-fn strip_line_end(line: &[u8]) -> &[u8] {
-    let line = line.strip_suffix(b"\n").unwrap_or(line);
-    line.strip_suffix(b"\r").unwrap_or(line)
-}
-
-fn logical_lines(bytes: &[u8]) -> Vec<LogicalLine> {
-    let mut logical = Vec::new();
-    let mut open: Option<LogicalLine> = None;
-    for (index, natural) in natural_lines(bytes).into_iter().enumerate() {
-        let text = skip_blanks(strip_line_end(natural));
-        if open.is_none() && (text.is_empty() || matches!(text[0], b'#' | b'!')) {
-            continue;
-        }
-        let (text, continues) = strip_continuation(text);
-        let number = index + 1;
-        let mut line =
-            open.take().unwrap_or(LogicalLine { number, last_number: number, bytes: Vec::new() });
-        line.last_number = number;
-        line.bytes.extend_from_slice(text);
-        if continues {
-            open = Some(line);
-        } else {
-            logical.push(line);
-        }
-    }
-    logical.extend(open);
-    logical.retain(|line| !line.bytes.is_empty());
-    logical
-}
-
-/// An odd number of trailing backslashes continues the line. The last backslash is removed.
-fn strip_continuation(line: &[u8]) -> (&[u8], bool) {
-    let backslashes = line.iter().rev().take_while(|byte| **byte == b'\\').count();
-    let continues = backslashes % 2 == 1;
+/// Removes the line ending. An odd number of backslashes before it continues the line: then the
+/// last of them is removed too, and the flag is true.
+fn strip_line_end(line: &str) -> (&str, bool) {
+    let line = line.strip_suffix('\n').unwrap_or(line);
+    let line = line.strip_suffix('\r').unwrap_or(line);
+    let continues = (line.len() - line.trim_end_matches('\\').len()) % 2 == 1;
     (&line[..line.len() - usize::from(continues)], continues)
 }
 
-/// Splits the raw key from the raw value at the first unescaped separator.
-fn split_key(line: &[u8]) -> (&[u8], &[u8]) {
-    let end = key_length(line);
-    let (key, rest) = line.split_at(end);
-    let rest = skip_blanks(rest);
-    let value = match rest.first() {
-        Some(b'=' | b':') => skip_blanks(&rest[1..]),
-        _ => rest,
-    };
-    (key, value)
-}
-
-fn key_length(line: &[u8]) -> usize {
-    let mut escaped = false;
-    for (index, byte) in line.iter().enumerate() {
-        if !escaped && (matches!(byte, b'=' | b':') || is_blank(*byte)) {
-            return index;
+/// Joins continued lines, and drops comments and blank lines.
+#[must_use]
+pub fn logical_lines(text: &str) -> Vec<LogicalLine> {
+    let (mut lines, mut is_continued) = (Vec::<LogicalLine>::new(), false);
+    for (number, natural) in (1..).zip(natural_lines(text)) {
+        let (text, continues) = strip_line_end(natural.trim_start_matches(BLANKS));
+        match lines.last_mut().filter(|_| is_continued) {
+            Some(line) => {
+                line.text.push_str(text);
+                line.last_number = number;
+            }
+            None if text.starts_with(['#', '!']) || (text.is_empty() && !continues) => continue,
+            None => lines.push(LogicalLine { number, last_number: number, text: text.to_owned() }),
         }
-        escaped = !escaped && *byte == b'\\';
+        is_continued = continues;
     }
-    line.len()
+    lines
 }
 
-/// Resolves escapes. Returns `None` if a `\u` lacks its four digits.
-fn unescape(raw: &[u8]) -> Option<String> {
-    let mut units: Vec<u16> = Vec::with_capacity(raw.len());
-    let mut rest = raw;
-    while let Some((&byte, tail)) = rest.split_first() {
-        rest = tail;
-        if byte != b'\\' {
-            units.push(u16::from(byte));
-            continue;
-        }
-        let Some((&escaped, tail)) = rest.split_first() else {
-            break;
-        };
-        rest = tail;
-        if escaped == b'u' {
-            let (digits, tail) = rest.split_at_checked(4)?;
-            units.push(hex_unit(digits)?);
-            rest = tail;
-        } else {
-            units.push(u16::from(control(escaped)));
-        }
-    }
-    Some(String::from_utf16_lossy(&units))
+/// The length of the key that begins a logical line, in bytes.
+#[must_use]
+pub fn key_length(line: &str) -> usize {
+    find_unescaped(line, "=: \t\x0c").unwrap_or(line.len())
 }
 
-fn control(escaped: u8) -> u8 {
-    match escaped {
-        b't' => b'\t',
-        b'n' => b'\n',
-        b'r' => b'\r',
-        b'f' => 0x0c,
-        other => other,
-    }
+/// Returns the value in the text that follows a key.
+#[must_use]
+pub fn skip_separator(rest: &str) -> &str {
+    let rest = rest.trim_start_matches(BLANKS);
+    rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start_matches(BLANKS)
 }
 
-fn hex_unit(digits: &[u8]) -> Option<u16> {
-    digits.iter().try_fold(0, |unit: u16, digit| {
-        let value = char::from(*digit).to_digit(16)?;
-        Some(unit << 4 | u16::try_from(value).ok()?)
+/// The position of the first of the `wanted` characters that no backslash escapes.
+#[must_use]
+pub fn find_unescaped(line: &str, wanted: &str) -> Option<usize> {
+    let mut is_escaped = false;
+    line.find(|character| {
+        let is_found = !is_escaped && wanted.contains(character);
+        is_escaped = !is_escaped && character == '\\';
+        is_found
     })
 }
 
-fn is_blank(byte: u8) -> bool {
-    matches!(byte, b' ' | b'\t' | 0x0c)
-}
-
-fn skip_blanks(line: &[u8]) -> &[u8] {
-    let blanks = line.iter().take_while(|byte| is_blank(**byte)).count();
-    &line[blanks..]
-}
-
-/// Java's `String.trim`: strips characters up to U+0020 from both ends.
-fn trimmed(text: &str) -> String {
-    text.trim_matches(|c| c <= ' ').to_owned()
+/// Resolves escapes into UTF-16 units, and calls `on_literal` with each escaped character that
+/// stands for itself. Returns `None` if a `\u` lacks its four digits.
+pub fn unescape(text: &str, mut on_literal: impl FnMut(char)) -> Option<Vec<u16>> {
+    let (mut units, mut characters) = (Vec::with_capacity(text.len()), text.chars());
+    while let Some(mut character) = characters.next() {
+        if character == '\\' {
+            character = match characters.next() {
+                Some('u') => {
+                    let add = |unit: u32, _| Some(unit << 4 | characters.next()?.to_digit(16)?);
+                    units.push((0..4).try_fold(0, add)?.try_into().ok()?);
+                    continue;
+                }
+                Some('n') => '\n',
+                Some('r') => '\r',
+                Some('t') => '\t',
+                Some('f') => '\x0c',
+                other => other.inspect(|other| on_literal(*other)).unwrap_or('\\'),
+            };
+        }
+        units.extend_from_slice(character.encode_utf16(&mut [0; 2]));
+    }
+    Some(units)
 }
 
 #[cfg(test)]
@@ -314,6 +283,7 @@ mod tests {
     fn escapes() {
         check(br"a\=\:\ b=c\d\\e", &[("a=: b", "cd\\e", 1)]);
         check(br"a=\u0041\u00e9\ud83d\ude00x\tx", &[("a", "Aé😀x\tx", 1)]);
+        assert_eq!(Properties::parse_unicode(r"a=数\é").unwrap().entries()[0].value, "数é");
         check(b"a=caf\xe9", &[("a", "café", 1)]);
         assert_eq!(Properties::parse(b"\n\na=\\u00g1"), Err(MalformedEscape { line: 3 }));
         assert_eq!(Properties::parse(b"a=\\u00"), Err(MalformedEscape { line: 1 }));

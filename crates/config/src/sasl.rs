@@ -6,12 +6,12 @@ use tree::SaslScheme;
 
 use super::error::ConfigError;
 use super::notice::Notice;
-use super::number::{is_boolean, is_true};
+use formats::number::{is_boolean, is_true};
 use super::server_config::{Access, ServerConfig};
 use super::settings::{Setting, Settings};
 
 /// The package of Apache's providers.
-pub(super) const PROVIDER_PACKAGE: &str = "org.apache.zookeeper.server.auth.";
+pub(crate) const PROVIDER_PACKAGE: &str = "org.apache.zookeeper.server.auth.";
 
 /// SASL on the client port.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -28,7 +28,8 @@ pub struct ClientSasl {
 #[derive(Debug, Clone)]
 pub struct SaslLogin {
     section: Section,
-    pub(crate) server: ServerLogin,
+    /// The credentials with which clients are accepted.
+    pub server: ServerLogin,
 }
 
 impl PartialEq for SaslLogin {
@@ -41,7 +42,7 @@ impl Eq for SaslLogin {}
 
 impl SaslLogin {
     /// The server's Kerberos principal, if it has one.
-    pub(crate) fn principal(&self) -> Option<&str> {
+    pub fn principal(&self) -> Option<&str> {
         self.section.principal()
     }
 
@@ -54,7 +55,7 @@ impl SaslLogin {
 
 impl Access {
     /// Registers the classes in `authProvider.*`.
-    pub(super) fn apply_providers(&mut self, settings: &Settings) {
+    pub(crate) fn apply_providers(&mut self, settings: &Settings) {
         let value = |name| settings.property(name).map(|setting| setting.value);
         self.ensemble_names = value("zookeeper.ensembleAuthName")
             .map(|names| names.split(',').map(|name| name.trim().to_owned()).collect());
@@ -103,7 +104,7 @@ fn check_unknown_providers(
 
 impl ServerConfig {
     /// Reads the SASL login and the enforcement. The providers and TLS must have been applied.
-    pub(super) fn apply_client_auth(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
+    pub(crate) fn apply_client_auth(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
         let super_users = settings.property("zookeeper.superUser").into_iter();
         let super_users = super_users.chain(with_prefix(settings, "zookeeper.superUser."));
         self.access.sasl.super_users = super_users.map(|setting| setting.value).collect();
@@ -202,7 +203,7 @@ fn login(settings: &mut Settings) -> Result<Option<SaslLogin>, ConfigError> {
 
 #[cfg(test)]
 mod tests {
-    use crate::config::{CommandLine, ServerConfig, SystemEnv};
+    use crate::{CommandLine, ServerConfig, SystemEnv};
 
     const PROVIDER: &str =
         "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n";

@@ -2,11 +2,10 @@
 //!
 //! The values stay as Java reads them, so both servers use the same directories and settings.
 
-use std::fmt::Write;
-
 use super::error::redact;
 use super::notice::Notice;
-use super::properties::Entry;
+use formats::properties::{Entry, escape_unicode};
+use formats::text::encode_latin1;
 use super::settings::Setting;
 use super::word::Word;
 
@@ -46,12 +45,12 @@ fn inline_comment(entry: &Entry) -> Option<String> {
 
 fn wrong_encoding(entry: &Entry) -> Option<String> {
     const RULE: &str = "the file is read as ISO-8859-1, as in Java";
-    let raw = &entry.raw_value;
+    let raw = &encode_latin1(&entry.raw_value);
     match std::str::from_utf8(raw) {
         Ok(text) if text.is_ascii() => None,
         Ok(text) if redact(&entry.key, text) == text => Some(format!(
             "{RULE}, so the UTF-8 text {text:?} is garbled; write {}",
-            unicode_escapes(text.trim_end_matches([' ', '\t']))
+            escape_unicode(text.trim_end_matches([' ', '\t']))
         )),
         // One accented letter is ISO-8859-1. A run of such bytes is an encoding such as GBK.
         Err(_) if !raw.windows(3).any(|run| run.iter().all(|byte| !byte.is_ascii())) => None,
@@ -59,21 +58,10 @@ fn wrong_encoding(entry: &Entry) -> Option<String> {
     }
 }
 
-fn unicode_escapes(text: &str) -> String {
-    text.encode_utf16().fold(String::new(), |mut escaped, unit| {
-        match u8::try_from(unit) {
-            Ok(byte @ b' '..=b'~') => escaped.push(byte.into()),
-            // Writing to a string cannot fail.
-            _ => drop(write!(escaped, "\\u{unit:04x}")),
-        }
-        escaped
-    })
-}
-
 fn lost_backslash(entry: &Entry) -> Option<String> {
-    let mut bytes = entry.raw_value.iter();
-    while bytes.any(|byte| *byte == b'\\') {
-        if bytes.next().is_some_and(|escaped| !b"\\u:=#! ".contains(escaped)) {
+    let mut bytes = entry.raw_value.bytes();
+    while bytes.any(|byte| byte == b'\\') {
+        if bytes.next().is_some_and(|escaped| !b"\\u:=#! ".contains(&escaped)) {
             return Some("a single backslash starts an escape and is lost; write \\\\ or /".into());
         }
     }
@@ -95,8 +83,8 @@ fn shell_syntax(entry: &Entry) -> Option<String> {
 mod tests {
     use std::path::Path;
 
-    use crate::config::host_env::FakeEnv;
-    use crate::config::{CommandLine, ServerConfig, Severity};
+    use crate::host_env::FakeEnv;
+    use crate::{CommandLine, ServerConfig, Severity};
 
     /// Returns the configuration and its warnings.
     fn read(lines: &str) -> (ServerConfig, String) {

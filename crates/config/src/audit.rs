@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::error::ConfigError;
-use super::number::{is_boolean, is_true};
+use formats::number::{is_boolean, is_true};
 use super::settings::Settings;
 
 /// Java's own loggers, of 3.7 and later and of 3.6. Both write the format that this server writes.
@@ -19,7 +19,7 @@ pub struct Audit {
 
 impl Audit {
     /// Returns `None` unless `audit.enable` is true.
-    pub(super) fn from_settings(settings: &mut Settings) -> Result<Option<Audit>, ConfigError> {
+    pub(crate) fn from_settings(settings: &mut Settings) -> Result<Option<Audit>, ConfigError> {
         let file = settings.property("zookeeper.rookeeper.audit.file");
         let file = file.filter(|file| !file.value.trim().is_empty());
         match settings.property("zookeeper.audit.enable") {

@@ -73,7 +73,7 @@ impl ServerConfig {
     ///
     /// # Errors
     /// Returns an error if a port that uses TLS has an invalid or incomplete setting.
-    pub(super) fn apply_tls(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
+    pub(crate) fn apply_tls(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
         let mut reader = Reader { settings, used: RefCell::default() };
         self.tls.client = self.client_tls(&mut reader)?;
         self.tls.quorum = if self.ensemble.is_some() { reader.quorum_tls()? } else { None };

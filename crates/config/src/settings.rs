@@ -7,10 +7,10 @@ use std::path::Path;
 
 use super::error::{ConfigError, redact};
 use super::notice::Notice;
-use super::number::{decode, is_boolean, is_true};
+use formats::number::{decode, is_boolean, is_true};
 use super::origin::Origin;
 use super::pitfalls;
-use super::properties::{Entry, Properties};
+use formats::properties::{Entry, Properties};
 use super::system::SystemProperties;
 use super::table::{self, Kind, Scope};
 

@@ -4,7 +4,7 @@
 use super::disclosed::Disclosed;
 use super::error::ConfigError;
 use super::notice::Notice;
-use super::number::{is_boolean, is_true};
+use formats::number::{is_boolean, is_true};
 use super::server_config::Listen;
 use super::settings::{Setting, Settings};
 
@@ -87,7 +87,7 @@ pub struct Prometheus {
 }
 
 impl Http {
-    pub(super) fn from_settings(
+    pub(crate) fn from_settings(
         settings: &mut Settings,
         listen: &Listen,
     ) -> Result<Http, ConfigError> {
@@ -236,7 +236,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::config::SystemProperties;
+    use crate::SystemProperties;
 
     fn read(text: &str) -> Result<Http, String> {
         let (path, properties) = (Path::new("zoo.cfg"), SystemProperties::default());

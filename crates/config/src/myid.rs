@@ -27,7 +27,8 @@ pub fn read_myid(
         Err(error) if is_absent(error.kind()) => return Ok(None),
         Err(error) => return Err(ConfigError::Unreadable { path, error }),
     };
-    let text = decode(&bytes);
+    // Windows PowerShell writes UTF-16 for `echo 1 > myid`.
+    let text = formats::text::decode_lossy(&bytes);
     let lines = (1..).zip(text.split(['\n', '\r']).map(str::trim));
     let mut lines = lines.filter(|(_, line)| !line.is_empty());
     let Some((line, value)) = lines.next() else { return Err(ConfigError::EmptyMyid { path }) };
@@ -51,23 +52,10 @@ fn is_absent(kind: ErrorKind) -> bool {
     matches!(kind, ErrorKind::NotFound | ErrorKind::IsADirectory | ErrorKind::NotADirectory)
 }
 
-/// Windows PowerShell writes UTF-16 for `echo 1 > myid`.
-fn decode(bytes: &[u8]) -> String {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes.as_chunks().0.iter().copied().map(unit).collect();
-        String::from_utf16_lossy(&units)
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8_lossy(rest).into_owned(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::SystemEnv;
+    use crate::SystemEnv;
 
     /// Returns the id and the warnings, or the error.
     fn read(bytes: &[u8]) -> Result<(Option<i64>, String), String> {

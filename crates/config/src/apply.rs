@@ -21,7 +21,7 @@ impl ServerConfig {
     ///
     /// # Errors
     /// [`ConfigError::Invalid`] for values that also stop ZooKeeper from starting.
-    pub(super) fn apply_properties(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
+    pub(crate) fn apply_properties(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
         self.dirs.autocreate = settings.flag("zookeeper.datadir.autocreate", true);
         self.listen.apply(settings);
         self.limits.apply(settings)?;
@@ -404,9 +404,9 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::config::origin::Origin;
-    use crate::config::system::SystemProperties;
-    use crate::config::word::Word;
+    use crate::origin::Origin;
+    use crate::system::SystemProperties;
+    use crate::word::Word;
 
     /// Applies a `zoo.cfg` and system properties to the default configuration.
     fn apply(text: &str, defined: &[(&str, &str)]) -> Result<ServerConfig, ConfigError> {

@@ -70,6 +70,17 @@ impl ServerConfig {
         config.purge.interval_hours = Some(DEFAULT_PURGE_INTERVAL_HOURS);
         finish(config, Settings::without_file(line.properties.clone()), line)
     }
+
+/// Warns an operator who relies on `-Xmx`, unless a key or the system limits the memory.
+pub fn heap_limit_warning(&self,
+    line: &CommandLine,
+    has_system_limit: impl FnOnce() -> bool,
+) -> Option<Notice> {
+    const TEXT: &str =
+        "-Xmx does not limit this server, and no other limit is set; set rookeeper.memoryLimit";
+    (line.has_heap_limit && self.memory_limit_bytes.is_none() && !has_system_limit())
+        .then(|| Notice::warning(TEXT))
+}
 }
 
 /// The last step of every constructor: applies the system properties and collects the notices.
@@ -86,21 +97,8 @@ fn finish(
     notices.extend(settings.into_notices());
     notices.extend(line.notices.iter().cloned());
     notices.extend(diagnostics);
-    notices.extend(heap_limit_warning(line, &config, crate::memory::is_limited));
     config.notices = notices;
     Ok(config)
-}
-
-/// Warns an operator who relies on `-Xmx`, unless a key or the system limits the memory.
-fn heap_limit_warning(
-    line: &CommandLine,
-    config: &ServerConfig,
-    has_system_limit: impl FnOnce() -> bool,
-) -> Option<Notice> {
-    const TEXT: &str =
-        "-Xmx does not limit this server, and no other limit is set; set rookeeper.memoryLimit";
-    (line.has_heap_limit && config.memory_limit_bytes.is_none() && !has_system_limit())
-        .then(|| Notice::warning(TEXT))
 }
 
 fn from_operands(
@@ -340,7 +338,7 @@ mod tests {
             let variable = |name: &str| (name == "JVMFLAGS").then(|| flags.to_owned());
             let line = CommandLine::read(&[], variable).expect("known flags");
             let config = ServerConfig::default_for(Path::new("data"), &line, &FakeEnv(""));
-            heap_limit_warning(&line, &config.expect("good"), || has_system_limit).is_some()
+            config.expect("good").heap_limit_warning(&line, || has_system_limit).is_some()
         };
         assert!(warns("-Xmx1g", false));
         assert!(!warns("-Xmx1g", true));

@@ -3,7 +3,7 @@
 //!
 //! [`CommandLine::read`] parses the arguments and the environment. [`ServerConfig::from_args`],
 //! [`ServerConfig::from_file`] and [`ServerConfig::default_for`] build the configuration. This
-//! module opens no socket and writes no file; it reads files and resolves hosts through
+//! crate opens no socket and writes no file; it reads files and resolves hosts through
 //! [`HostEnv`].
 
 mod address;
@@ -12,7 +12,7 @@ mod audit;
 mod command_line;
 mod diagnostics;
 mod disclosed;
-pub(crate) mod dynamic;
+pub mod dynamic;
 mod ensemble;
 mod error;
 mod host_env;
@@ -22,10 +22,8 @@ mod lost_settings;
 mod members;
 mod myid;
 mod notice;
-mod number;
 mod origin;
 mod pitfalls;
-mod properties;
 mod quorum_sasl;
 mod read;
 mod sasl;
@@ -52,7 +50,7 @@ pub use jvm_options::read_options_file;
 pub use lost_settings::{JavaComparison, LostSetting};
 pub use notice::{Notice, Severity};
 pub use origin::Origin;
-pub use properties::{Entry, MalformedEscape, Properties};
+pub use formats::properties::{Entry, MalformedEscape, Properties};
 pub use quorum_sasl::QuorumSasl;
 pub use server_config::{
     Access, ConnectionThrottle, ConnectionWeights, Dirs, Features, Limits, Listen, Purge, Reaper,

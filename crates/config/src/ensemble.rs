@@ -9,7 +9,7 @@ use node::zab::{MemberAddress, Membership};
 
 use super::dynamic::ConfigFiles;
 use super::error::ConfigError;
-use super::number::is_true;
+use formats::number::is_true;
 use super::quorum_sasl::QuorumSasl;
 use super::settings::{Setting, Settings};
 

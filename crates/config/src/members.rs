@@ -9,7 +9,7 @@ use node::zab::{self, MemberAddress, Quorum, QuorumConfig, WeightedVoter};
 
 use super::dynamic::MemberLines;
 use super::error::ConfigError;
-use super::number::is_true;
+use formats::number::is_true;
 use super::settings::{Setting, Settings};
 
 /// A line `server.N=host:port:port[:role][|...][;[host:]port]`.
@@ -150,7 +150,7 @@ fn find_bad_port(value: &str) -> &str {
 }
 
 /// Builds the configuration of `members`, which are the server lines among `lines`.
-pub(super) fn quorum_config(
+pub(crate) fn quorum_config(
     members: &[Member],
     lines: &MemberLines,
 ) -> Result<QuorumConfig, ConfigError> {
@@ -207,7 +207,7 @@ fn number(setting: &Setting, prefix: &str) -> Result<i64, ConfigError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::origin::Origin;
+    use crate::origin::Origin;
 
     fn line(key: &str, value: &str) -> Setting {
         Setting { key: key.into(), value: value.into(), origin: Origin::CommandLine }

@@ -99,7 +99,7 @@ fn load(
 }
 
 /// Warns of the settings in `KAFKA_OPTS` and the like, and of Java's own file of security settings.
-pub(super) fn unread_settings(line: &CommandLine, own: &Settings) -> Vec<Notice> {
+pub(crate) fn unread_settings(line: &CommandLine, own: &Settings) -> Vec<Notice> {
     let foreign = compare(&Settings::without_file(line.foreign.clone()), own);
     let remedy = "this variable is not read, so put the server's settings into SERVER_JVMFLAGS";
     let foreign = foreign.iter().map(|lost| Notice::warning(format!("{}; {remedy}", lost.text)));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::notice::Notice;
-use super::number::{is_boolean, is_true};
+use formats::number::{is_boolean, is_true};
 use super::origin::Origin;
 use super::settings::{BYTE_ORDER_MARK, Settings};
 use super::system::is_jvm_property;
@@ -131,7 +131,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::config::system::SystemProperties;
+    use crate::system::SystemProperties;
 
     fn check(text: &str, defined: &[(&str, &str)], expect: &[&str]) {
         let mut properties = SystemProperties::default();

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::str::Chars;
 
 /// The quotes of the JVM's own variables and files.
-pub(super) const QUOTES: &str = "'\"";
+pub(crate) const QUOTES: &str = "'\"";
 
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
@@ -27,7 +27,7 @@ pub fn read_options_file(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 /// Splits `text` at whitespace outside `quotes`, and removes those. The JVM has no escapes here.
-pub(super) fn split_words(text: &str, quotes: &str) -> Vec<String> {
+pub(crate) fn split_words(text: &str, quotes: &str) -> Vec<String> {
     let (mut words, mut word, mut open) = (Vec::new(), String::new(), None);
     for c in text.chars() {
         match open {
@@ -43,7 +43,7 @@ pub(super) fn split_words(text: &str, quotes: &str) -> Vec<String> {
 }
 
 /// Splits an `@` file of the `java` launcher, which has comments, and escapes within quotes.
-pub(super) fn split_argument_file(text: &str) -> Vec<String> {
+pub(crate) fn split_argument_file(text: &str) -> Vec<String> {
     let (mut words, mut word) = (Vec::new(), String::new());
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {

@@ -1,6 +1,6 @@
 //! Keys whose effect has changed since early 0.1.0. `doctor` lists those in use.
 
-use super::number::is_true;
+use formats::number::is_true;
 use super::origin::Origin;
 use super::sasl::PROVIDER_PACKAGE;
 use super::server_config::ServerConfig;
@@ -130,7 +130,7 @@ fn describe_change(key: &str, setting: &Setting, config: &ServerConfig) -> Optio
 mod tests {
     use std::path::Path;
 
-    use crate::config::{CommandLine, ServerConfig, SystemEnv};
+    use crate::{CommandLine, ServerConfig, SystemEnv};
 
     /// Reads the configuration of server `id` among four voters and the observer 5.
     fn read_member(id: u8, lines: &str) -> ServerConfig {

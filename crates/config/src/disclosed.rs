@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::error::redact;
-use super::properties::escape;
+use formats::properties::escape;
 use super::settings::Settings;
 use super::table;
 
@@ -20,7 +20,7 @@ pub struct Disclosed {
 }
 
 impl Disclosed {
-    pub(super) fn from_settings(settings: &Settings) -> Disclosed {
+    pub(crate) fn from_settings(settings: &Settings) -> Disclosed {
         let lines = settings.file_entries().map(|entry| {
             let value = disclose(&entry.key, &entry.value, table::find(&entry.key).is_some());
             format!("{}={}\n", escape(&entry.key), escape(value))
@@ -37,7 +37,7 @@ impl Disclosed {
 }
 
 /// An unknown key may be a misspelled password key, or belong to another program.
-pub(super) fn disclose<'v>(key: &str, value: &'v str, is_known: bool) -> &'v str {
+pub(crate) fn disclose<'v>(key: &str, value: &'v str, is_known: bool) -> &'v str {
     let is_public = [".location", ".type", ".passwordPath"].iter().any(|it| key.ends_with(it));
     let is_store_secret = key.to_ascii_lowercase().contains("store.") && !is_public;
     if is_known && !is_store_secret { redact(key, value) } else { HIDDEN }
@@ -48,7 +48,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::config::{Origin, SystemProperties};
+    use crate::{Origin, SystemProperties};
 
     /// C-105
     #[test]
