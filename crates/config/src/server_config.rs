@@ -1,25 +1,13 @@
-//! The typed server configuration, with one small struct per concern.
-//!
-//! Every `Default` is the value that applies when the key is absent, and follows ZooKeeper unless
-//! the field says otherwise. The constructors supply what has no default: the directories and the
-//! client port.
+//! The complete configuration, with one small struct per concern.
 
-use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use storage::Compression;
-use tree::DigestAlgorithm;
-
-pub use node::RequestThrottle;
-
-use super::audit::Audit;
-use super::ensemble::Ensemble;
-use super::http::Http;
-use super::notice::Notice;
-use super::sasl::ClientSasl;
-use super::tls::Tls;
-use super::whitelist::Whitelist;
+use crate::reports::pitfalls::check_whitelist;
+use crate::settings::{Setting, Settings};
+use crate::topics::connections::WHITELIST;
+use crate::topics::{admin, console, limits, prometheus, request_throttle, sessions};
+use crate::{Access, Admin, Audit, ConfigError, ConnectionThrottle, Dirs, Ensemble, Features, Limits, Listen, Notice, Prometheus, Purge, Reaper, RequestThrottle, Sessions, Snapshots, Tls, TxnLog, WebConsole, Whitelist};
 
 /// The complete configuration of a server.
 #[derive(Debug, Clone, PartialEq)]
@@ -67,391 +55,273 @@ pub struct ServerConfig {
     pub upgrade_notes: Vec<String>,
 }
 
+/// The HTTP ports. All are closed by default.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Http {
+    /// The admin server, if it is on.
+    pub admin: Option<Admin>,
+    /// The Prometheus endpoint, if it is on.
+    pub prometheus: Option<Prometheus>,
+    /// The web console, if it is on. The binary runs it.
+    pub console: Option<WebConsole>,
+}
+
 impl ServerConfig {
     /// Returns the default configuration with the given address, and `data_dir` for both snapshots
     /// and logs.
     #[must_use]
     pub fn with_defaults(ip: Option<IpAddr>, port: u16, data_dir: PathBuf) -> Self {
-        let data_log_dir = data_dir.clone();
-        Self {
-            listen: Listen { ip, port, ..Listen::default() },
-            ensemble: None,
-            sessions: Sessions::default(),
-            limits: Limits::default(),
-            memory_limit_bytes: None,
-            request_throttle: RequestThrottle::default(),
-            connection_throttle: ConnectionThrottle::default(),
-            dirs: Dirs { data_dir, data_log_dir, autocreate: true },
-            txn_log: TxnLog::default(),
-            snapshots: Snapshots::default(),
-            purge: Purge::default(),
-            access: Access::default(),
-            audit: None,
-            tls: Tls::default(),
-            features: Features::default(),
-            reaper: Reaper::default(),
-            whitelist: Whitelist::parse(None, false),
-            http: Http::default(),
-            notices: Vec::new(),
-            upgrade_notes: Vec::new(),
+let settings = Settings::without_file(Default::default());
+        let config = Self::standalone(&settings, ip, port, data_dir, None);
+        Self { http: Http::default(), ..config.expect("the defaults are valid") }
+    }
+
+    /// Builds the configuration of a server whose address, directory and tick are not in a file.
+    pub(crate) fn standalone(settings: &Settings, ip: Option<IpAddr>, port: u16, data_dir: PathBuf, tick: Option<(i32, Setting)>) -> Result<Self, ConfigError> {
+        let (dirs, sessions) = (Dirs::at(data_dir, settings), sessions::read(settings, tick)?);
+        Self::read(settings, dirs, sessions, Listen::read(settings, ip, port), None, Vec::new())
+    }
+
+    /// Reads the topics that every form of the command line has in common.
+    pub(crate) fn read(settings: &Settings, dirs: Dirs, sessions: Sessions, mut listen: Listen, ensemble: Option<Ensemble>, mut notices: Vec<Notice>) -> Result<Self, ConfigError> {
+        let admin = admin::is_on(settings).then(|| admin::read(settings, &listen)).transpose()?;
+        let (prometheus, console) = (prometheus::read(settings)?, console::read(settings, &listen)?);
+        let tls = Tls::read(settings, &mut listen, ensemble.is_some(), admin.as_ref())?;
+        let features = Features::read(settings);
+        Ok(Self {
+            limits: Limits::read(settings, ensemble.as_ref())?,
+            request_throttle: request_throttle::read(settings),
+            connection_throttle: ConnectionThrottle::read(settings)?,
+            memory_limit_bytes: limits::memory_limit(settings)?,
+            txn_log: TxnLog::read(settings), snapshots: Snapshots::read(settings), purge: Purge::read(settings, &mut notices),
+            access: Access::read(settings, tls.has_x509_scheme)?, audit: Audit::read(settings)?, reaper: Reaper::read(settings),
+            whitelist: whitelist(settings, features.read_only_mode),
+            http: Http { admin, prometheus, console }, listen, ensemble, sessions, dirs, tls, features, notices, upgrade_notes: Vec::new(),
+        })
+    }
+}
+
+fn whitelist(settings: &Settings, read_only_mode: bool) -> Whitelist {
+    let setting = settings.get(&WHITELIST);
+    for warning in setting.iter().flat_map(check_whitelist) {
+        settings.add_notice(warning);
+    }
+    Whitelist::parse(setting.as_ref().map(|setting| setting.value.as_str()), read_only_mode)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+use storage::Compression;
+use tree::DigestAlgorithm;
+
+use super::*;
+use crate::topics::prometheus::PROMETHEUS;
+use crate::{ConnectionWeights, Origin, Secret, SystemProperties, Word};
+
+    /// Applies a `zoo.cfg` and system properties to the default configuration.
+    fn apply(text: &str, defined: &[(&str, &str)]) -> Result<ServerConfig, ConfigError> {
+        let mut properties = SystemProperties::default();
+        for (name, value) in defined {
+            properties.set(*name, *value, Origin::CommandLine);
+        }
+        let settings = Settings::from_file(Path::new("zoo.cfg"), text.as_bytes(), properties)?;
+        ServerConfig::standalone(&settings, None, 2181, "/data".into(), None)
+    }
+
+    #[test]
+    fn no_settings_keep_the_defaults() {
+        let config = apply("", &[]).expect("good");
+        assert_eq!(config, ServerConfig::with_defaults(None, 2181, "/data".into()));
+    }
+
+    #[test]
+    fn applies_log_and_snapshot_keys() {
+        let config = apply(
+            "snapCount=1\nsnapSizeLimitInKb=0x400\ntxnLogSizeLimitInKb=010\npreAllocSize=1024\nforceSync=no\n\
+             snapshot.compression.method=GZ\nsnapshot.trust.empty=true",
+            &[("fsync.warningthresholdms", "20")],
+        )
+        .expect("good");
+        assert_eq!(
+            (config.snapshots.snap_count, config.snapshots.size_limit_kb),
+            (Some(2), Some(1_024))
+        );
+        assert_eq!((config.txn_log.size_limit_kb, config.txn_log.pre_alloc_kb), (Some(8), 1_024));
+        assert_eq!(
+            (config.txn_log.force_sync, config.txn_log.fsync_warning_threshold_ms),
+            (false, 20)
+        );
+        assert_eq!(
+            (config.snapshots.compression, config.snapshots.trust_empty),
+            (Compression::Gzip, true)
+        );
+        let off = apply("snapSizeLimitInKb=0\nforceSync=false", &[]).expect("good");
+        assert_eq!((off.snapshots.size_limit_kb, off.txn_log.force_sync), (None, true));
+    }
+
+    #[test]
+    fn the_memory_limit_is_a_size_as_for_xmx() {
+        let limit = |size: &str| {
+            let config = apply(&format!("rookeeper.memoryLimit={size}"), &[]);
+            config.map(|config| config.memory_limit_bytes).map_err(|error| error.to_string())
+        };
+        for (size, bytes) in
+            [("2G", 2 << 30), ("512m", 512 << 20), ("65536k", 64 << 20), ("33554432", 32 << 20)]
+        {
+            assert_eq!(limit(size), Ok(Some(bytes)), "{size}");
+        }
+        for size in ["31m", "512", "", "lots", "1.5g", "-1g", "99999999999999g"] {
+            assert!(limit(size).is_err_and(|error| error.contains("at least 32m")), "{size}");
         }
     }
-}
 
-/// Where clients connect, and how their sockets are set up.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Listen {
-    /// `clientPortAddress`. `None` binds all IPv6 and IPv4 addresses.
-    pub ip: Option<IpAddr>,
-    /// The interface of a link-local IPv6 address; 0 if none is named.
-    pub scope_id: u32,
-    /// `clientPort`; 0 (only by `0 <dataDir>` on the command line) lets the system choose.
-    pub port: u16,
-    /// False if only `secureClientPort` is set. The three fields above then have no meaning.
-    pub has_plain_port: bool,
-    /// `secureClientPort` and `secureClientPortAddress`.
-    pub secure: Option<SecureAddress>,
-    /// `clientPortListenBacklog`. With `None` (`-1`), the server uses 4,096; Java's default is 50.
-    pub backlog: Option<u32>,
-    /// `clientTcpKeepAlive`: SO_KEEPALIVE on client sockets.
-    pub tcp_keep_alive: bool,
-    /// `nio.sessionlessCnxnTimeout`: a connection that completes no handshake is closed after this.
-    pub sessionless_cnxn_timeout_ms: u32,
-    /// `nio.numSelectorThreads`: number of I/O threads. `None` means one per two cores, at most 8.
-    pub io_threads: Option<u32>,
-}
+    #[test]
+    fn applies_jute_maxbuffer() {
+        let limits = |define: &[(&str, &str)]| apply("", define).map(|config| config.limits);
+        let both =
+            |limits: Limits| (limits.jute_max_buffer_bytes, limits.jute_max_buffer_extra_bytes);
+        assert_eq!(both(limits(&[]).expect("good")), (1_048_575, 1_048_575));
+        assert_eq!(
+            both(limits(&[("jute.maxbuffer", "0x400000")]).expect("good")),
+            (4_194_304, 4_194_304)
+        );
+        assert_eq!(
+            both(limits(&[("zookeeper.jute.maxbuffer.extrasize", "5")]).expect("good")),
+            (1_048_575, 1_024)
+        );
+        assert_eq!(
+            both(limits(&[("jute.maxbuffer", "4m")]).expect("good")),
+            (1_048_575, 1_048_575)
+        );
+        assert!(limits(&[("jute.maxbuffer", "0")]).is_err());
+    }
 
-/// The address of the port that serves only TLS.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SecureAddress {
-    /// `None` binds all IPv6 and IPv4 addresses.
-    pub ip: Option<IpAddr>,
-    /// The interface of a link-local IPv6 address; 0 if none is named.
-    pub scope_id: u32,
-    /// The port.
-    pub port: u16,
-}
+    #[test]
+    fn zero_or_negative_disables_limits() {
+        let limits = apply("maxCnxns=-1\nlargeRequestThreshold=0\nglobalOutstandingLimit=5", &[])
+            .expect("good")
+            .limits;
+        assert_eq!((limits.max_cnxns, limits.large_request_threshold_bytes), (0, None));
+        assert_eq!(limits.global_outstanding_limit, 5);
+        let throttle =
+            apply("connection_throttle_tokens=10\nconnection_throttle_freeze_time=-1", &[])
+                .expect("good");
+        assert_eq!(
+            (throttle.connection_throttle.tokens, throttle.connection_throttle.freeze_time_ms),
+            (10, None)
+        );
+    }
 
-impl Default for Listen {
-    fn default() -> Self {
-        Self {
-            ip: None,
-            scope_id: 0,
-            port: 2181,
-            has_plain_port: true,
-            secure: None,
-            backlog: None,
-            tcp_keep_alive: false,
-            sessionless_cnxn_timeout_ms: 10_000,
-            io_threads: None,
+    #[test]
+    fn connection_weights_count_only_when_enabled() {
+        let setting = "connection_throttle_global_session_weight=9\n";
+        assert_eq!(apply(setting, &[]).expect("good").connection_throttle.weights, None);
+        let enabled = [("zookeeper.connection_throttle_weight_enabled", "true")];
+        let weights = apply(setting, &enabled).expect("good").connection_throttle.weights;
+        assert_eq!(
+            weights,
+            Some(ConnectionWeights { global_session: 9, ..ConnectionWeights::default() })
+        );
+    }
+
+    #[test]
+    fn applies_access_keys() {
+        let config = apply(
+            "skipACL=yes\nDigestAuthenticationProvider.digestAlg=sha256\n\
+             DigestAuthenticationProvider.superDigest=super:abc=\nenforceQuota=TRUE",
+            &[],
+        )
+        .expect("good");
+        assert_eq!(
+            (config.access.skip_acl, config.access.digest_alg),
+            (true, DigestAlgorithm::Sha256)
+        );
+        assert_eq!(config.access.super_digest, Some(Secret::new("super:abc=")));
+        assert!(config.features.enforce_quota);
+        assert!(!format!("{config:?}").contains("abc"));
+    }
+
+    #[test]
+    fn whitelist() {
+        let allowed = |text: &str, defined: &[(&str, &str)]| {
+            let whitelist = apply(text, defined).expect("good").whitelist;
+            [Word::Srvr, Word::Ruok, Word::Isro, Word::Mntr].map(|word| whitelist.allows(word))
+        };
+        assert_eq!(allowed("", &[]), [true, false, false, false]);
+        assert_eq!(allowed("4lw.commands.whitelist=*", &[]), [true; 4]);
+        assert_eq!(allowed("4lw.commands.whitelist=ruok,*", &[]), [true; 4]);
+        assert_eq!(allowed("4lw.commands.whitelist= ruok , mntr", &[]), [true, true, false, true]);
+        assert_eq!(allowed("", &[("readonlymode.enabled", "true")]), [true, false, true, false]);
+        assert_eq!(allowed("readonlymode.enabled=true", &[]), [true, false, false, false]);
+    }
+
+    #[test]
+    fn reaper_is_configured_only_by_system_properties() {
+        let defined =
+            [("znode.container.checkIntervalMs", "100"), ("znode.container.maxPerMinute", "0")];
+        let reaper = apply("znode.container.checkIntervalMs=7", &defined).expect("good").reaper;
+        assert_eq!((reaper.check_interval_ms, reaper.max_per_minute), (100, 1));
+        assert_eq!(reaper.max_never_used_interval_ms, None);
+    }
+
+fn read(text: &str) -> Result<Http, String> { apply(text, &[]).map(|config| config.http).map_err(|error| error.to_string()) }
+
+fn without_file(port: u16) -> Http { let settings = Settings::without_file(SystemProperties::default());
+ServerConfig::standalone(&settings, None, port, "/data".into(), None).unwrap().http }
+
+    fn address(http: Http) -> Option<String> {
+        http.admin.map(|admin| format!("{}:{}", admin.host, admin.port))
+    }
+
+    /// C-104
+    #[test]
+    fn a_file_opens_the_admin_port_only_with_an_admin_key() {
+        for (text, expect) in [
+            ("", None),
+            ("admin.enableServer=false\nadmin.serverPort=9", None),
+            ("admin.enableServer=true", Some("0.0.0.0:8080")),
+            ("admin.serverPort=9", Some("0.0.0.0:9")),
+        ] {
+            assert_eq!(address(read(text).unwrap()).as_deref(), expect, "{text}");
         }
     }
-}
 
-/// The tick and the bounds of session timeouts. All three are at most `i32::MAX`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Sessions {
-    /// `tickTime`, more than 0.
-    pub tick_time_ms: u32,
-    /// `minSessionTimeout`, 2 ticks unless given.
-    pub min_session_timeout_ms: u32,
-    /// `maxSessionTimeout`, 20 ticks unless given; not below the minimum.
-    pub max_session_timeout_ms: u32,
-}
-
-impl Default for Sessions {
-    fn default() -> Self {
-        Self { tick_time_ms: 3_000, min_session_timeout_ms: 6_000, max_session_timeout_ms: 60_000 }
-    }
-}
-
-/// Caps on connections, frames and requests in flight.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
-    /// `maxClientCnxns`: connections per remote address; 0 means unlimited.
-    pub max_client_cnxns: u32,
-    /// `maxCnxns`: total connections; 0 means unlimited.
-    pub max_cnxns: u32,
-    /// `jute.maxbuffer`: the largest accepted frame or field, in bytes.
-    pub jute_max_buffer_bytes: u32,
-    /// `jute.maxbuffer.extrasize`: how far a field read from disk or from a peer may exceed
-    /// `jute.maxbuffer`.
-    pub jute_max_buffer_extra_bytes: u32,
-    /// `globalOutstandingLimit`: requests in flight before backpressure starts.
-    pub global_outstanding_limit: u32,
-    /// `largeRequestMaxBytes`: total size of large requests in flight.
-    pub large_request_max_bytes: u32,
-    /// `largeRequestThreshold`: the size that makes a request large. `None` disables the check.
-    pub large_request_threshold_bytes: Option<u32>,
-}
-
-impl Default for Limits {
-    fn default() -> Self {
-        Self {
-            max_client_cnxns: 60,
-            max_cnxns: 0,
-            jute_max_buffer_bytes: 0xf_ffff,
-            jute_max_buffer_extra_bytes: 0xf_ffff,
-            global_outstanding_limit: 1_000,
-            large_request_max_bytes: 100 * 1024 * 1024,
-            large_request_threshold_bytes: None,
+    #[test]
+    fn without_a_file_the_admin_port_is_on_loopback() {
+        for (port, expect) in [(2181, "127.0.0.1:8080"), (2182, "127.0.0.1:0")] {
+            assert_eq!(address(without_file(port)).unwrap(), expect);
         }
     }
-}
 
-/// The token bucket for new connections, and its drop probability (`connection_throttle_*`).
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub struct ConnectionThrottle {
-    /// `connection_throttle_tokens`: the size of the bucket; 0 disables the throttle.
-    pub tokens: u32,
-    /// `connection_throttle_fill_time`: the interval of refills.
-    pub fill_time_ms: u32,
-    /// `connection_throttle_fill_count`: tokens per refill.
-    pub fill_count: u32,
-    /// `connection_throttle_freeze_time`: minimum time between changes of the drop probability.
-    /// `None` disables random drops.
-    pub freeze_time_ms: Option<u32>,
-    /// `connection_throttle_drop_increase`.
-    pub drop_increase: f64,
-    /// `connection_throttle_drop_decrease`.
-    pub drop_decrease: f64,
-    /// `connection_throttle_decrease_ratio`.
-    pub decrease_ratio: f64,
-    /// Token cost per kind of connect. With `None` (`connection_throttle_weight_enabled=false`),
-    /// each costs 1.
-    pub weights: Option<ConnectionWeights>,
-}
+    /// C-124
+    #[test]
+    fn a_file_opens_the_console_only_with_its_key() {
+        let port = |http: Http| http.console.map(|console| console.port);
+        assert_eq!(port(read("rookeeper.consoleReadOnly=true").unwrap()), None);
+        assert_eq!(port(read("rookeeper.consolePort=off").unwrap()), None);
+        assert_eq!(port(read("rookeeper.consolePort=9").unwrap()), Some(9));
+        assert_eq!(port(without_file(2181)), Some(8180));
+    }
 
-impl Default for ConnectionThrottle {
-    fn default() -> Self {
-        Self {
-            tokens: 0,
-            fill_time_ms: 1,
-            fill_count: 1,
-            freeze_time_ms: None,
-            drop_increase: 0.02,
-            drop_decrease: 0.002,
-            decrease_ratio: 0.0,
-            weights: None,
+    #[test]
+    fn invalid_values_are_refused() {
+        for (text, remedy) in [
+            ("admin.serverPort=80000", "write a port"),
+            ("rookeeper.consolePort=on", "or off"),
+            ("rookeeper.consoleReadOnly=yes", "write true or false"),
+            ("rookeeper.consoleAllowHosts=a,b:80", "without a scheme or port"),
+            ("admin.commandURL=commands", "write a path"),
+            ("admin.commandURL=/a\"b", "write a path"),
+            ("admin.forceHttps=yes", "write true or false"),
+            ("admin.needClientAuth=true", "set admin.forceHttps=true"),
+            (
+                &format!("metricsProvider.className={PROMETHEUS}\nmetricsProvider.httpPort=x"),
+                "port",
+            ),
+        ] {
+            assert!(read(text).unwrap_err().contains(remedy), "{text}");
         }
-    }
-}
-
-/// Tokens that a connect costs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ConnectionWeights {
-    /// `connection_throttle_global_session_weight`: a new global session.
-    pub global_session: u32,
-    /// `connection_throttle_renew_session_weight`: a reconnect.
-    pub renew_session: u32,
-    /// `connection_throttle_local_session_weight`: a new local session.
-    pub local_session: u32,
-}
-
-impl Default for ConnectionWeights {
-    fn default() -> Self {
-        Self { global_session: 3, renew_session: 2, local_session: 1 }
-    }
-}
-
-/// The snapshot and log directories. Both paths are absolute.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Dirs {
-    /// `dataDir`: snapshots (in `version-2`), `myid`.
-    pub data_dir: PathBuf,
-    /// `dataLogDir`: transaction logs (in `version-2`); the data directory unless given.
-    pub data_log_dir: PathBuf,
-    /// `datadir.autocreate`: create missing directories.
-    pub autocreate: bool,
-}
-
-impl Dirs {
-    /// The options for opening these directories.
-    #[must_use]
-    pub fn options(&self) -> storage::DirectoryOptions {
-        let Dirs { data_dir, data_log_dir, autocreate } = self.clone();
-        storage::DirectoryOptions { data_dir, data_log_dir, autocreate }
-    }
-}
-
-/// The transaction log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TxnLog {
-    /// `preAllocSize`, in KB; 0 disables preallocation.
-    pub pre_alloc_kb: u64,
-    /// `txnLogSizeLimitInKb`: roll the log above this size. `None` means no limit.
-    pub size_limit_kb: Option<u64>,
-    /// `forceSync`: fsync before acknowledging. `no` gives up durability.
-    pub force_sync: bool,
-    /// `fsync.warningthresholdms`: a slower fsync is logged.
-    pub fsync_warning_threshold_ms: u64,
-}
-
-impl Default for TxnLog {
-    fn default() -> Self {
-        Self {
-            pre_alloc_kb: 65_536,
-            size_limit_kb: None,
-            force_sync: true,
-            fsync_warning_threshold_ms: 1_000,
-        }
-    }
-}
-
-/// Snapshot and recovery settings.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Snapshots {
-    /// `snapCount`: transactions between snapshots, at least 2, because half of it is randomized.
-    /// `None` means 100,000, or more for a large tree.
-    pub snap_count: Option<u32>,
-    /// `snapSizeLimitInKb`: log size between snapshots. `None` means no limit.
-    pub size_limit_kb: Option<u64>,
-    /// `snapshot.compression.method`.
-    pub compression: Compression,
-    /// `snapshot.trust.empty`: accept logs without a snapshot.
-    pub trust_empty: bool,
-    /// `serializeLastProcessedZxid.enabled`: write the last processed zxid at the end of a
-    /// snapshot.
-    pub serialize_last_processed_zxid: bool,
-    /// `db.autocreate`: treat an empty directory as a new database.
-    pub db_autocreate: bool,
-}
-
-impl Default for Snapshots {
-    fn default() -> Self {
-        Self {
-            snap_count: None,
-            size_limit_kb: Some(4_194_304),
-            compression: Compression::None,
-            trust_empty: false,
-            serialize_last_processed_zxid: true,
-            db_autocreate: true,
-        }
-    }
-}
-
-/// The removal of old snapshots and logs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Purge {
-    /// `autopurge.snapRetainCount`: snapshots to keep, at least 3.
-    pub snap_retain_count: u32,
-    /// `autopurge.purgeInterval`, in hours. `None` disables purging.
-    pub interval_hours: Option<u32>,
-}
-
-impl Default for Purge {
-    fn default() -> Self {
-        Self { snap_retain_count: 3, interval_hours: None }
-    }
-}
-
-/// ACL and authentication settings.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Access {
-    /// `skipACL=yes`: skip all ACL checks.
-    pub skip_acl: bool,
-    /// `DigestAuthenticationProvider.enabled`: enable the `digest` scheme.
-    pub digest_provider_enabled: bool,
-    /// `DigestAuthenticationProvider.digestAlg`.
-    pub digest_alg: DigestAlgorithm,
-    /// `DigestAuthenticationProvider.superDigest`: the superuser's `user:hash`.
-    pub super_digest: Option<Secret>,
-    /// `ensembleAuthName`: the names that clients may expect of this ensemble. `None` if the
-    /// `ensemble` scheme is off, and empty if it accepts every name.
-    pub ensemble_names: Option<Vec<String>>,
-    /// SASL on the client port.
-    pub sasl: ClientSasl,
-    /// `enforce.auth.*`, `sessionRequireClientSASLAuth` and `allowSaslFailedClients`.
-    pub policy: node::AuthPolicy,
-}
-
-impl Default for Access {
-    fn default() -> Self {
-        Self {
-            skip_acl: false,
-            digest_provider_enabled: true,
-            digest_alg: DigestAlgorithm::Sha1,
-            super_digest: None,
-            ensemble_names: None,
-            sasl: ClientSasl::default(),
-            policy: node::AuthPolicy::default(),
-        }
-    }
-}
-
-/// A value that must not be logged. `Debug` prints a placeholder.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Secret(String);
-
-impl Secret {
-    /// Wraps a value so that it cannot be printed by accident.
-    #[must_use]
-    pub fn new(value: impl Into<String>) -> Self {
-        Self(value.into())
-    }
-
-    /// Returns the secret, for comparing credentials.
-    #[must_use]
-    pub fn reveal(&self) -> &str {
-        &self.0
-    }
-}
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("(hidden)")
-    }
-}
-
-/// Feature flags for the tree and its transactions.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Features {
-    /// `digest.enabled`: maintain, log and check the tree digest.
-    pub digest: bool,
-    /// `closeSessionTxn.enabled`: list a session's ephemeral znodes in its `closeSession`
-    /// transaction.
-    pub close_session_txn: bool,
-    /// `extendedTypesEnabled`: TTL nodes may be created.
-    pub extended_types: bool,
-    /// `emulate353TTLNodes`: encode the owner of TTL nodes as 3.5.3 did.
-    pub emulate_353_ttl_nodes: bool,
-    /// `enforceQuota`: reject writes that exceed a hard quota.
-    pub enforce_quota: bool,
-    /// `reconfigEnabled`: an ensemble accepts `reconfig`. A standalone server always rejects it.
-    pub reconfig: bool,
-    /// `readonlymode.enabled` (`-D` only): enables read-only mode in an ensemble, and whitelists
-    /// `isro`.
-    pub read_only_mode: bool,
-}
-
-impl Default for Features {
-    fn default() -> Self {
-        Self {
-            digest: true,
-            close_session_txn: true,
-            extended_types: false,
-            emulate_353_ttl_nodes: false,
-            enforce_quota: false,
-            reconfig: false,
-            read_only_mode: false,
-        }
-    }
-}
-
-/// The reaper of containers and TTL nodes (`znode.container.*`, by `-D` only).
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Reaper {
-    /// `znode.container.checkIntervalMs`: interval between scans.
-    pub check_interval_ms: u32,
-    /// `znode.container.maxPerMinute`: deletions per minute, at least 1.
-    pub max_per_minute: u32,
-    /// `znode.container.maxNeverUsedIntervalMs`: age at which a container that never had children
-    /// is deleted. `None` means never.
-    pub max_never_used_interval_ms: Option<u64>,
-}
-
-impl Default for Reaper {
-    fn default() -> Self {
-        Self { check_interval_ms: 60_000, max_per_minute: 10_000, max_never_used_interval_ms: None }
     }
 }

@@ -1,18 +1,18 @@
 //! Typed lookup of `zoo.cfg` keys and system properties.
-//!
-//! A value that stops ZooKeeper from starting is an error here too. A value that ZooKeeper replaces
-//! with the default is replaced here too, with a warning.
 
+use std::cell::RefCell;
 use std::path::Path;
 
-use super::error::{ConfigError, redact};
-use super::notice::Notice;
 use formats::number::{decode, is_boolean, is_true};
-use super::origin::Origin;
-use super::pitfalls;
 use formats::properties::{Entry, Properties};
-use super::system::SystemProperties;
-use super::table::{self, Kind, Scope};
+
+use crate::error::{ConfigError, redact};
+use crate::notice::Notice;
+use crate::origin::Origin;
+use crate::reports::pitfalls;
+use crate::jvm::system::SystemProperties;
+use crate::table::{self, Key, Kind, Scope};
+use crate::typed::{Text, Typed};
 
 /// U+FEFF in UTF-8, read as ISO-8859-1.
 pub const BYTE_ORDER_MARK: &str = "\u{ef}\u{bb}\u{bf}";
@@ -54,7 +54,7 @@ pub struct Settings {
     origin: Origin,
     file: Properties,
     properties: SystemProperties,
-    notices: Vec<Notice>,
+    notices: RefCell<Vec<Notice>>,
 }
 
 impl Settings {
@@ -65,7 +65,7 @@ impl Settings {
             origin: Origin::CommandLine,
             file: Properties::default(),
             properties,
-            notices: Vec::new(),
+            notices: RefCell::default(),
         }
     }
 
@@ -99,7 +99,7 @@ impl Settings {
         let shadowed = file.shadowed().iter().map(|old| shadow_notice(&at(old.line), old));
         let check = |entry| pitfalls::check_entry(entry, &setting(entry, at(entry.line)));
         let notices = shadowed.chain(file.entries().iter().flat_map(check)).collect();
-        Ok(Self { origin: Origin::File(path.to_owned()), file, properties, notices })
+        Ok(Self { origin: Origin::File(path.to_owned()), file, properties, notices: RefCell::new(notices) })
     }
 
     /// Returns the error for a required key that the file lacks.
@@ -155,19 +155,6 @@ impl Settings {
         self.file.get(key).map(|entry| setting(entry, self.line(entry.line)))
     }
 
-    /// Looks up a file-only number, which [`Settings::from_file`] has already validated.
-    #[must_use]
-    pub fn number_in_file(&self, key: &str) -> Option<(i32, Setting)> {
-        let setting = self.in_file(key)?;
-        Some((setting.value.parse().ok()?, setting))
-    }
-
-    /// Looks up a file-only boolean.
-    #[must_use]
-    pub fn flag_in_file(&self, key: &str, default: bool) -> bool {
-        self.in_file(key).map_or(default, |setting| is_true(&setting.value))
-    }
-
     /// A system property by its full name.
     #[must_use]
     pub fn property(&self, name: &str) -> Option<Setting> {
@@ -179,83 +166,101 @@ impl Settings {
         Some(Setting { key, value: property.value.clone(), origin: property.origin.clone() })
     }
 
-    /// Reads a boolean property. As in Java, anything but `true` is false. Warns if the value is
-    /// not `false` either.
-    pub fn flag(&mut self, name: &str, default: bool) -> bool {
-        let Some(setting) = self.property(name) else {
-            return default;
-        };
-        if !is_boolean(&setting.value) {
-            self.add_notice(
-                setting.warning("read as false, as ZooKeeper does; write true or false"),
-            );
+    /// Reads a key by the rule of its type. Each call repeats the warning about a bad value.
+    pub fn get<T, D>(&self, key: &Typed<T, D>) -> T {
+        (key.read)(key, self)
+    }
+
+    /// Reads a key whose default depends on other settings.
+    pub fn get_or<T, D>(&self, key: &Typed<T, D>, default: T) -> T {
+        self.find(key).map_or(default, |_| self.get(key))
+    }
+
+    /// Looks up a key in its scope.
+    pub fn find(&self, key: &Key) -> Option<Setting> {
+        key.property_name().map_or_else(|| self.in_file(key.name), |name| self.property(&name))
+    }
+
+    /// The text of a key, if it is set.
+    pub fn value(&self, key: &Key) -> Option<String> {
+        self.find(key).map(|setting| setting.value)
+    }
+
+    /// Returns the setting if it is `true`.
+    pub fn enabled(&self, key: &Key) -> Option<Setting> {
+        self.find(key).filter(|setting| is_true(&setting.value))
+    }
+
+    /// The properties that match a key with a `*`, in name order.
+    pub fn matching(&self, key: &Key) -> impl Iterator<Item = Setting> {
+        self.properties.iter().filter_map(|(name, _)| {
+            key.matches_pattern(name.strip_prefix("zookeeper.")?).then(|| self.property(name))?
+        })
+    }
+
+    /// Reads a file-only key in decimal, and a property as `Integer.getInteger` does.
+    pub fn number(&self, key: &Key) -> Option<(i32, Setting)> {
+        let number = self.parse(key, "a number of at most 2147483647", |text| match key.scope {
+            Scope::File(_) => text.parse().ok(),
+            _ => decode(text)?.try_into().ok(),
+        });
+        number.zip(self.find(key))
+    }
+
+    /// Reads a number, and turns a negative one into 0, for which operators often write -1.
+    pub fn unsigned(&self, key: &Key) -> Option<u32> {
+        self.number(key).map(|(number, _)| number.max(0).unsigned_abs())
+    }
+
+    /// Reads a number, and raises it to the key's minimum with a warning.
+    pub fn bounded<T, D>(&self, key: &Typed<T, D>) -> Option<u32> {
+        let value = self.unsigned(key)?;
+        if value < key.min {
+            self.warn(key, format!("{} is used, which is the minimum", key.min));
         }
-        is_true(&setting.value)
+        Some(value.max(key.min))
     }
 
-    /// Reads a property as `Integer.getInteger` does. An invalid value gives `None` and a warning.
-    pub fn number(&mut self, name: &str) -> Option<i32> {
-        self.read(name, "a number of at most 2147483647", |text| decode(text)?.try_into().ok())
+    /// Reads a property as `Long.getLong` does.
+    pub fn long(&self, key: &Key) -> Option<i64> {
+        self.parse(key, "a number", decode)
     }
 
-    /// Reads a property as `Long.getLong` does. An invalid value gives `None` and a warning.
-    pub fn long(&mut self, name: &str) -> Option<i64> {
-        self.read(name, "a number", decode)
-    }
-
-    /// Parses a property with `read`. An invalid value gives `None` and a warning.
-    pub fn read<T>(
-        &mut self,
-        name: &str,
-        remedy: &str,
-        read: impl Fn(&str) -> Option<T>,
-    ) -> Option<T> {
-        let setting = self.property(name)?;
-        let value = read(&setting.value);
+    /// Parses a value with `read`. An invalid value gives `None` and a warning.
+    pub fn parse<T>(&self, key: &Key, remedy: &str, read: impl Fn(&str) -> Option<T>) -> Option<T> {
+        let value = read(&self.value(key)?);
         if value.is_none() {
-            self.add_notice(
-                setting.warning(format!("the default is used, as ZooKeeper does; write {remedy}")),
-            );
+            self.warn(key, format!("the default is used, as ZooKeeper does; write {remedy}"));
         }
         value
     }
 
-    /// Reads a number and raises it to `minimum`. Warns about that unless the minimum is 0, because
-    /// operators often write -1 for 0.
-    pub fn at_least(&mut self, minimum: u32, name: &str, default: u32) -> u32 {
-        let Some(number) = self.number(name) else {
-            return default;
-        };
-        let value = u32::try_from(number).unwrap_or(0);
-        if value < minimum
-            && let Some(setting) = self.property(name)
-        {
-            self.add_notice(setting.warning(format!("{minimum} is used, which is the minimum")));
+    /// Reads `yes` or `no`, and warns of `risk` if that is not the default.
+    pub fn yes_or_no(&self, key: &Text, risk: &str) -> bool {
+        let (value, default) = (self.get(key), key.default);
+        if value != "yes" && value != "no" {
+            self.warn(key, format!("read as {default}, as ZooKeeper does; write yes or no"));
+            return default == "yes";
+        } else if value != default {
+            self.warn(key, risk);
         }
-        value.max(minimum)
+        value == "yes"
     }
 
-    /// Reads a number for which zero or a negative value means disabled.
-    pub fn above_zero(&mut self, name: &str, default: Option<u32>) -> Option<u32> {
-        let number = self.number(name);
-        number.map_or(default, |number| u32::try_from(number).ok().filter(|value| *value > 0))
-    }
-
-    /// Reads a 64-bit number for which zero or a negative value means disabled.
-    pub fn long_above_zero(&mut self, name: &str, default: Option<u64>) -> Option<u64> {
-        let number = self.long(name);
-        number.map_or(default, |number| u64::try_from(number).ok().filter(|value| *value > 0))
+    /// Adds a warning about the value of a key, if it is set.
+    pub fn warn(&self, key: &Key, text: impl AsRef<str>) {
+        self.notices.borrow_mut().extend(self.find(key).map(|setting| setting.warning(text)));
     }
 
     /// Adds a notice to log at startup.
-    pub fn add_notice(&mut self, notice: Notice) {
-        self.notices.push(notice);
+    pub fn add_notice(&self, notice: Notice) {
+        self.notices.borrow_mut().push(notice);
     }
 
     /// Returns the notices to log at startup.
     #[must_use]
     pub fn into_notices(self) -> Vec<Notice> {
-        self.notices
+        self.notices.into_inner()
     }
 
     fn line(&self, line: usize) -> Origin {
@@ -298,6 +303,7 @@ fn comment_hint(value: &str) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::topics::{connections::MAX_CNXNS, ensemble::CNX_TIMEOUT, znodes::DIGEST};
 
     fn settings(text: &str) -> Settings {
         let mut defined = SystemProperties::default();
@@ -311,22 +317,22 @@ mod tests {
 
     #[test]
     fn the_file_overrides_the_command_line() {
-        assert_eq!(settings("").number("zookeeper.maxCnxns"), Some(9));
-        assert_eq!(settings("maxCnxns=0x5").number("zookeeper.maxCnxns"), Some(5));
+        assert_eq!(settings("").unsigned(&MAX_CNXNS), Some(9));
+        assert_eq!(settings("maxCnxns=0x5").unsigned(&MAX_CNXNS), Some(5));
     }
 
     #[test]
     fn invalid_values_fall_back_like_java_with_a_warning() {
-        let mut settings = settings("maxCnxns=lots\ndigest.enabled=yes\nmaxBatchSize=0");
-        assert_eq!(settings.number("zookeeper.maxCnxns"), None);
-        assert!(!settings.flag("zookeeper.digest.enabled", true));
-        assert_eq!(settings.at_least(1, "zookeeper.maxBatchSize", 1_000), 1);
+        let settings = settings("maxCnxns=lots\ndigest.enabled=yes\ncnxTimeout=0");
+        assert_eq!(settings.unsigned(&MAX_CNXNS), None);
+        assert!(!settings.get(&DIGEST));
+        assert_eq!(settings.get(&CNX_TIMEOUT), 1);
         assert_eq!(
             warnings(settings),
             [
                 "zoo.cfg, line 1: maxCnxns=lots: the default is used, as ZooKeeper does; write a number of at most 2147483647",
                 "zoo.cfg, line 2: digest.enabled=yes: read as false, as ZooKeeper does; write true or false",
-                "zoo.cfg, line 3: maxBatchSize=0: 1 is used, which is the minimum",
+                "zoo.cfg, line 3: cnxTimeout=0: 1 is used, which is the minimum",
             ]
         );
     }

@@ -3,7 +3,7 @@
 //! `BLESS=1 cargo test --bin rookeeper reference` rewrites the pages. Text outside the marker
 //! comments is written by hand.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::fs;
 use std::path::Path;
@@ -43,18 +43,24 @@ fn the_configuration_page_is_current() {
     );
 }
 
+#[test]
+fn the_migration_page_lists_the_prefix_of_every_flag() {
+    let names = table::TOPICS.iter().flat_map(|(_, keys)| *keys).filter_map(Key::property_name);
+    let prefixes = BTreeSet::from_iter(names.map(|name| {
+        let parts = if name.starts_with("java.") { 2 } else { 1 };
+        format!("`-D{}*`", name.split_inclusive('.').take(parts).collect::<String>())
+    }));
+    check_page("../migration", [("flags", format!("  {}\n  ", Vec::from_iter(prefixes).join(", ")))]);
+}
+
 fn key_row(key: &Key) -> String {
-    let (usage, audience) = match key.support {
-        Support::Implemented(usage) => (usage, ""),
-        Support::Ensemble(usage) => (usage, " Ensembles only."),
-        _ => panic!("{} has no effect, so it belongs to no topic", key.name),
-    };
+    let audience = if key.support == Support::Ensemble { " Ensembles only." } else { "" };
     let scope = match key.scope {
         Scope::File(_) => "file",
         Scope::Property => "both",
         Scope::Define => "`-D`",
     };
-    let table::Usage { unit, default, meaning } = usage;
+    let (Key { unit, meaning, .. }, default) = (key, key.describe_default());
     format!("| `{}` | {scope} | {unit} | {default} | {meaning}{audience} |\n", key.name)
 }
 

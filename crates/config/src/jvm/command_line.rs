@@ -3,11 +3,11 @@
 use std::io;
 use std::path::Path;
 
-use super::error::ConfigError;
-use super::jvm_options::{QUOTES, read_options_file, split_argument_file, split_words};
-use super::notice::{Notice, Severity};
-use super::origin::Origin;
-use super::system::{JvmArg, SystemProperties, is_jvm_property, parse_jvm_arg};
+use crate::{ConfigError, Origin};
+use crate::jvm::options::{QUOTES, read_options_file, split_argument_file, split_words};
+use crate::notice::{Notice, Severity};
+use crate::jvm::system::{JvmArg, SystemProperties, is_jvm_property, parse_jvm_arg};
+use crate::topics::directories::AUTOCREATE;
 
 /// ZooKeeper's main classes. They are accepted and skipped, so that existing scripts keep working.
 const MAIN_CLASSES: [&str; 2] = [
@@ -93,9 +93,8 @@ impl CommandLine {
             script_variables: &SERVER_VARIABLES,
         };
         let mut line = Self::read_from(arguments, sources)?;
-        let autocreate = "zookeeper.datadir.autocreate";
         if variable(NO_AUTOCREATE).is_some_and(|value| !value.is_empty())
-            && line.properties.get(autocreate).is_none()
+            && let Some(autocreate) = AUTOCREATE.property_name() && line.properties.get(&autocreate).is_none()
         {
             line.properties.set(autocreate, "false", Origin::Variable(NO_AUTOCREATE));
         }
@@ -216,7 +215,7 @@ impl CommandLine {
     /// Stores the property. A Java platform property is also listed as ignored, unless the key
     /// table knows it.
     fn define(&mut self, name: &str, value: &str, origin: &Origin, ignored: &mut IgnoredFlags) {
-        if is_jvm_property(name) && super::table::find_property(name).is_none() {
+        if is_jvm_property(name) && crate::table::find_property(name).is_none() {
             ignored.word(&format!("-D{name}"));
         }
         self.properties.set(name, value, origin.clone());

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::error::redact;
 use formats::properties::escape;
-use super::settings::Settings;
-use super::table;
+
+use crate::error::redact;
+use crate::settings::Settings;
+use crate::table;
 
 const HIDDEN: &str = "(hidden)";
 

@@ -5,14 +5,14 @@ use std::path::Path;
 
 use storage::JavaProcess;
 
-use super::command_line::{CommandLine, JvmSources};
-use super::disclosed::disclose;
-use super::error::ConfigError;
-use super::jvm_options::read_options_file;
-use super::notice::Notice;
-use super::settings::{Setting, Settings};
-use super::system::{JvmArg, parse_jvm_arg};
-use super::table::{self, Key, Scope, Support};
+use crate::jvm::command_line::{CommandLine, JvmSources};
+use crate::reports::disclosed::disclose;
+use crate::{ConfigError, Notice};
+use crate::jvm::options::read_options_file;
+use crate::settings::{Setting, Settings};
+use crate::jvm::system::{JvmArg, parse_jvm_arg};
+use crate::table::{self, Key, Scope, Support};
+use crate::topics::tls::{FIPS_MODE, SSL_QUORUM};
 
 /// Parts of the names of the settings that authenticate, encrypt, audit or confine the admin port.
 const PROTECTIONS: [&str; 8] =
@@ -123,9 +123,9 @@ fn compare(theirs: &Settings, own: &Settings) -> Vec<LostSetting> {
         let setting = theirs.property(name).filter(|_| is_relevant)?;
         let mut lost = describe(&setting, key, own.property(name))?;
         // Only without FIPS mode are the members' names enforced by default.
-        lost.is_protection |= name == "zookeeper.fips-mode"
+        lost.is_protection |= key.is_some_and(|key| key.name == FIPS_MODE.name)
             && setting.value.eq_ignore_ascii_case("false")
-            && own.in_file("sslQuorum").is_some_and(|it| it.value.eq_ignore_ascii_case("true"));
+            && own.get(&SSL_QUORUM);
         Some(lost)
     });
     in_file.chain(properties).collect()

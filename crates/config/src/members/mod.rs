@@ -1,16 +1,20 @@
 //! Parses the `server.N` lines and decides between standalone and ensemble mode. Rejects the same
 //! lines as ZooKeeper.
 
+pub mod dynamic;
+mod myid;
+pub mod role;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use base::ServerId;
 use node::zab::{self, MemberAddress, Quorum, QuorumConfig, WeightedVoter};
 
-use super::dynamic::MemberLines;
-use super::error::ConfigError;
-use formats::number::is_true;
-use super::settings::{Setting, Settings};
+use self::dynamic::MemberLines;
+use crate::{ConfigError};
+use crate::topics::membership::{GROUPS, SERVERS, STANDALONE};
+use crate::settings::{Setting, Settings};
 
 /// A line `server.N=host:port:port[:role][|...][;[host:]port]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,11 +37,11 @@ const FORM: &str =
 /// # Errors
 /// [`ConfigError::Invalid`] for the first malformed line.
 pub fn members(entries: &[Setting], multi_address: bool) -> Result<Vec<Member>, ConfigError> {
-    let servers = entries.iter().filter(|setting| setting.key.starts_with("server."));
+    let servers = entries.iter().filter(|setting| SERVERS.matches_pattern(&setting.key));
     let members = servers
         .map(|setting| Member::read(setting, multi_address))
         .collect::<Result<Vec<_>, _>>()?;
-    for group in entries.iter().filter(|setting| setting.key.starts_with("group")) {
+    for group in entries.iter().filter(|setting| GROUPS.matches_pattern(&setting.key)) {
         check_group(group, &members)?;
     }
     Ok(members)
@@ -58,7 +62,7 @@ pub enum Mode {
 /// # Errors
 /// [`ConfigError::Invalid`] for combinations that ZooKeeper rejects.
 pub fn mode(members: &[Member], settings: &Settings) -> Result<Mode, ConfigError> {
-    let standalone_enabled = settings.flag_in_file("standaloneEnabled", true);
+    let standalone_enabled = settings.get(&STANDALONE);
     let voters = members.iter().filter(|member| member.votes).count();
     let observer = members.iter().find(|member| !member.votes);
     match (voters, observer) {
@@ -75,17 +79,9 @@ pub fn mode(members: &[Member], settings: &Settings) -> Result<Mode, ConfigError
     }
 }
 
-/// Whether server lines may have several addresses. ZooKeeper reads only the system property.
-#[must_use]
-pub fn multi_address(settings: &Settings) -> bool {
-    settings
-        .property("zookeeper.multiAddress.enabled")
-        .is_some_and(|setting| is_true(&setting.value))
-}
-
 fn no_participant(settings: &Settings) -> ConfigError {
     let remedy = "it needs at least one server line with a participant; add one, or write true";
-    match settings.in_file("standaloneEnabled") {
+    match settings.find(&STANDALONE) {
         Some(setting) => setting.invalid(remedy),
         None => ConfigError::Missing {
             origin: settings.origin(),

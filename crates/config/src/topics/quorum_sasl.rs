@@ -2,13 +2,31 @@
 
 use sasl::{ClientLogin, Jaas, Mechanism, Section, ServerLogin, Service};
 
-use super::error::ConfigError;
-use formats::number::is_true;
-use super::settings::{Setting, Settings};
+use super::prelude::*;
+use super::inactive::CANONICALIZE_HOSTS;
 
-const ENABLE: &str = "quorum.auth.enableSasl";
-const LEARNER_REQUIRES: &str = "quorum.auth.learnerRequireSasl";
-const SERVER_REQUIRES: &str = "quorum.auth.serverRequireSasl";
+topic! { "SASL between servers";
+    /// Answer members that [authenticate](../operations/security.md#sasl-between-servers). The JAAS
+    /// file needs both sections below.
+    ENABLE: Flag = file("quorum.auth.enableSasl").flag(false).members();
+    /// Authenticate each connection to another member. It needs `enableSasl`.
+    LEARNER_REQUIRES: Flag = file("quorum.auth.learnerRequireSasl").flag(false).members();
+    /// Refuse members that do not authenticate. It needs `learnerRequireSasl`.
+    SERVER_REQUIRES: Flag = file("quorum.auth.serverRequireSasl").flag(false).members();
+    /// JAAS section for connections from other members.
+    SERVER_SECTION: Text = file("quorum.auth.server.saslLoginContext").text("name", "QuorumServer")
+        .members();
+    /// JAAS section for connections to other members.
+    LEARNER_SECTION: Text = file("quorum.auth.learner.saslLoginContext")
+        .text("name", "QuorumLearner").members();
+    /// Principal of the other members. `_HOST` stands for the host in a member's `server.N` line.
+    SERVICE_PRINCIPAL: Text = file("quorum.auth.kerberos.servicePrincipal")
+        .text("principal", "zkquorum/localhost").members();
+    /// Default realm, instead of that of krb5.conf. It needs `java.security.krb5.kdc`.
+    KRB5_REALM: Raw = define("java.security.krb5.realm").raw("realm", "none");
+    /// KDCs of that realm, separated by colons. They are tried before those of krb5.conf.
+    KRB5_KDC: Raw = define("java.security.krb5.kdc").raw("hosts", "none");
+}
 
 /// The settings of a member with `quorum.auth.enableSasl`.
 #[derive(Debug, Clone)]
@@ -45,8 +63,8 @@ impl QuorumSasl {
             (SERVER_REQUIRES, LEARNER_REQUIRES),
         ];
         for (key, needed) in order {
-            if let (Some(setting), None) = (switch(settings, key), switch(settings, needed)) {
-                return Err(setting.invalid(format!("it needs {needed}=true")));
+            if let (Some(setting), None) = (settings.enabled(&key), settings.enabled(&needed)) {
+                return Err(setting.invalid(format!("it needs {}=true", needed.name)));
             }
         }
         Ok(())
@@ -55,16 +73,15 @@ impl QuorumSasl {
     /// Reads the JAAS file and the keytabs. Unlike Java it contacts no KDC, so a member starts
     /// while the KDC is down (C-070).
     pub(crate) fn read(settings: &Settings) -> Result<Option<Self>, ConfigError> {
-        let Some(enabled) = switch(settings, ENABLE) else { return Ok(None) };
+        let Some(enabled) = settings.enabled(&ENABLE) else { return Ok(None) };
         let properties = |name: &str| settings.property(name).map(|setting| setting.value);
-        let text = |key, default: &str| settings.in_file(key).map_or(default.into(), |it| it.value);
         let jaas = Jaas::from_properties(&properties)
             .map_err(|error| enabled.invalid(error.to_string()))?;
         let jaas = jaas.ok_or_else(|| {
             enabled.invalid(format!("name a JAAS file with -D{}", Jaas::PROPERTY))
         })?;
-        let server_name = text("quorum.auth.server.saslLoginContext", "QuorumServer");
-        let learner_name = text("quorum.auth.learner.saslLoginContext", "QuorumLearner");
+        let server_name = settings.get(&SERVER_SECTION);
+        let learner_name = settings.get(&LEARNER_SECTION);
         let section = |name: &str| {
             let missing = || enabled.invalid(format!("the JAAS file has no section {name}"));
             jaas.section(name).cloned().ok_or_else(missing)
@@ -75,20 +92,18 @@ impl QuorumSasl {
             .map_err(|error| unusable(&server_name, error))?;
         // A learner uses DIGEST-MD5 unless `fips-mode` is set to true explicitly (C-071).
         let learner =
-            switch(settings, LEARNER_REQUIRES).map(|_| ClientLogin::new(&sections[1], &properties));
+            settings.enabled(&LEARNER_REQUIRES).map(|_| ClientLogin::new(&sections[1], &properties));
         let learner = learner.transpose().map_err(|error| unusable(&learner_name, error))?;
         if sections.iter().any(|section| section.mechanism() == Mechanism::Kerberos)
-            && let Some(setting) = settings.property("zookeeper.kerberos.canonicalizeHostNames")
-            && is_true(&setting.value)
-        {
+            && let Some(setting) = settings.enabled(&CANONICALIZE_HOSTS){
             let remedy = "it is not supported; write the canonical names in the server.N lines";
             return Err(setting.invalid(remedy));
         }
         Ok(Some(Self {
             server,
-            is_required: switch(settings, SERVER_REQUIRES).is_some(),
+            is_required: settings.get(&SERVER_REQUIRES),
             learner,
-            service_principal: text("quorum.auth.kerberos.servicePrincipal", "zkquorum/localhost"),
+            service_principal: settings.get(&SERVICE_PRINCIPAL),
             sections,
         }))
     }
@@ -105,15 +120,10 @@ impl QuorumSasl {
     }
 }
 
-/// Returns the setting if it is `true`.
-fn switch(settings: &Settings, key: &str) -> Option<Setting> {
-    settings.in_file(key).filter(|setting| is_true(&setting.value))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{CommandLine, ServerConfig, SystemEnv};
+    use crate::{CommandLine, SystemEnv};
 
     const JAAS: &str = "QuorumServer { D required user_a=s3cret; };
         QuorumLearner { D required username=a password=s3cret; };";
@@ -123,7 +133,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let [file, jaas_file, myid] = ["zoo.cfg", "jaas", "myid"].map(|it| folder.path().join(it));
         let switches =
-            [ENABLE, LEARNER_REQUIRES, SERVER_REQUIRES].map(|key| format!("{key}=true\n"));
+            [ENABLE, LEARNER_REQUIRES, SERVER_REQUIRES].map(|key| format!("{}=true\n", key.name));
         let text = format!(
             "dataDir={}\nclientPort=1\ninitLimit=1\nsyncLimit=1\nserver.1=a:2:3\nserver.2=b:2:3\n{}{lines}",
             folder.path().display(),

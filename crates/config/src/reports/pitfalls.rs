@@ -2,12 +2,12 @@
 //!
 //! The values stay as Java reads them, so both servers use the same directories and settings.
 
-use super::error::redact;
-use super::notice::Notice;
 use formats::properties::{Entry, escape_unicode};
 use formats::text::encode_latin1;
-use super::settings::Setting;
-use super::word::Word;
+
+use crate::error::redact;
+use crate::{Notice, Word};
+use crate::settings::Setting;
 
 /// Returns the warnings for one entry of the file.
 pub fn check_entry(entry: &Entry, setting: &Setting) -> Vec<Notice> {

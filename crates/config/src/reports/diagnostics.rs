@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::notice::Notice;
 use formats::number::{is_boolean, is_true};
-use super::origin::Origin;
-use super::settings::{BYTE_ORDER_MARK, Settings};
-use super::system::is_jvm_property;
-use super::table::{self, Key, Scope, Support};
+
+use crate::{Notice, Origin};
+use crate::settings::{BYTE_ORDER_MARK, Settings};
+use crate::jvm::system::is_jvm_property;
+use crate::table::{self, Key, Scope, Support};
 
 const ENSEMBLE: &str = "it applies only to ensemble members";
 const CLIENT: &str = "only clients and tools read it";
@@ -50,9 +50,9 @@ struct Diagnostics {
 impl Diagnostics {
     fn check_known(&mut self, key: &Key, written: &str, value: &str) {
         let reason = match key.support {
-            Support::Implemented(_) => return,
-            Support::Ensemble(_) if self.is_member => return,
-            Support::Ensemble(_) => ENSEMBLE,
+            Support::Implemented => return,
+            Support::Ensemble if self.is_member => return,
+            Support::Ensemble => ENSEMBLE,
             Support::Client => CLIENT,
             Support::Unsupported(reason) if !changes_nothing(key, value) => {
                 self.unsupported.entry(reason).or_default().push(written.to_owned());
@@ -131,7 +131,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::system::SystemProperties;
+    use crate::jvm::system::SystemProperties;
 
     fn check(text: &str, defined: &[(&str, &str)], expect: &[&str]) {
         let mut properties = SystemProperties::default();

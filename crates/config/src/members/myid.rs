@@ -3,11 +3,8 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use super::error::ConfigError;
-use super::host_env::HostEnv;
-use super::notice::Notice;
-use super::origin::Origin;
-use super::settings::Setting;
+use crate::{ConfigError, HostEnv, Notice, Origin};
+use crate::settings::Setting;
 
 /// Reads the server id. Returns `None` if there is no file, which is fine for a standalone server.
 ///

@@ -8,14 +8,13 @@ use std::path::{Path, PathBuf};
 
 use base::Zxid;
 use node::zab::{ClientAddress, QuorumConfig};
-
-use super::error::ConfigError;
-use super::host_env::{HostEnv, read_file};
 use formats::properties::{MalformedEscape, escape, remove_entries};
-use super::settings::{Setting, Settings};
-use super::system::SystemProperties;
 
-const DYNAMIC_FILE: &str = "dynamicConfigFile";
+use crate::{ConfigError, SystemProperties};
+use crate::host_env::{HostEnv, read_file};
+use crate::settings::{Setting, Settings};
+use crate::topics::connections::{CLIENT_PORT, CLIENT_PORT_ADDRESS};
+use crate::topics::membership::{DYNAMIC_FILE, GROUPS, PEER_TYPE, RECONFIG, SERVERS, WEIGHTS};
 
 /// The names of the files that a member with `reconfigEnabled` writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,9 +28,9 @@ pub struct ConfigFiles {
 impl ConfigFiles {
     /// Returns `None` without `reconfigEnabled`.
     pub(crate) fn locate(settings: &Settings, env: &impl HostEnv) -> Option<ConfigFiles> {
-        let main = settings.path().filter(|_| settings.flag_in_file("reconfigEnabled", false))?;
+        let main = settings.path().filter(|_| settings.get(&RECONFIG))?;
         let main = env.working_dir().join(main).components().collect();
-        Some(ConfigFiles { main, is_static: settings.in_file(DYNAMIC_FILE).is_none() })
+        Some(ConfigFiles { main, is_static: settings.get(&DYNAMIC_FILE).is_none() })
     }
 
     /// The copy of a static `zoo.cfg`.
@@ -73,11 +72,11 @@ pub(crate) fn read_committed(
 ) -> Result<MemberLines, ConfigError> {
     let mut entries: Vec<Setting> = settings.file_entries().collect();
     entries.retain(|setting| is_membership_key(&setting.key));
-    let Some(dynamic) = settings.in_file(DYNAMIC_FILE) else {
+    let Some(dynamic) = settings.get(&DYNAMIC_FILE) else {
         return Ok(MemberLines { entries, version: Zxid::ZERO });
     };
     if let Some(setting) = entries.first() {
-        return Err(setting.invalid(format!("it belongs in the {DYNAMIC_FILE} {}", dynamic.value)));
+        return Err(setting.invalid(format!("it belongs in the dynamicConfigFile {}", dynamic.value)));
     }
     let path = env.working_dir().join(&dynamic.value);
     let entries = parse_entries(&path, &read_file(env, &path)?)?;
@@ -129,7 +128,7 @@ fn parse_version(text: &str) -> Option<Zxid> {
 }
 
 fn is_membership_key(key: &str) -> bool {
-    key.starts_with("server.") || key.starts_with("group") || key.starts_with("weight")
+    [SERVERS, GROUPS, WEIGHTS].iter().any(|it| it.matches_pattern(key))
 }
 
 /// The content of a dynamic file: sorted lines without a final newline. The version of a committed
@@ -160,14 +159,13 @@ pub fn rewrite_main(
     dynamic_file: &str,
     client_keys: ClientKeys<'_>,
 ) -> Result<Vec<u8>, MalformedEscape> {
-    let mut text = remove_entries(old, |key| match key {
-        "clientPort" | "clientPortAddress" => !matches!(client_keys, ClientKeys::Keep),
-        _ => is_membership_key(key) || key == DYNAMIC_FILE || key == "peerType",
+    let mut text = remove_entries(old, |key| {
+(key == CLIENT_PORT.name || key == CLIENT_PORT_ADDRESS.name) && !matches!(client_keys, ClientKeys::Keep) || is_membership_key(key) || [DYNAMIC_FILE.name, PEER_TYPE.name].contains(&key)
     })?;
     if let ClientKeys::Set(ClientAddress { host, port }) = client_keys {
         text.extend(format!("clientPort={port}\nclientPortAddress={}\n", escape(host)).bytes());
     }
-    text.extend(format!("{DYNAMIC_FILE}={}\n", escape(dynamic_file)).bytes());
+    text.extend(format!("{}={}\n", DYNAMIC_FILE.name, escape(dynamic_file)).bytes());
     Ok(text)
 }
 

@@ -5,16 +5,41 @@ use std::collections::BTreeSet;
 
 use tls::{ClientAuth, NamePolicy, Purpose};
 
-use super::error::ConfigError;
-use super::http::{Admin, Scheme};
-use super::notice::Notice;
-use super::server_config::ServerConfig;
-use super::settings::Settings;
+use super::prelude::*;
+use super::access::is_registered;
+use crate::{Admin, Listen, Scheme};
 
-const X509_PROVIDER: &str = "org.apache.zookeeper.server.auth.X509AuthenticationProvider";
-
-/// Java has no limit unless one is set (C-065).
-const HANDSHAKES_MAX: u32 = 1000;
+topic! { "TLS";
+    /// Port for clients that serves only [TLS](../operations/tls.md).
+    SECURE_PORT: Int = file("secureClientPort").int("port", "none");
+    /// Address to bind for `secureClientPort`.
+    SECURE_PORT_ADDRESS: Raw = file("secureClientPortAddress").raw("host", "all addresses");
+    /// Serve both TLS and plaintext on `clientPort`.
+    CLIENT_UNIFICATION: Flag = property("client.portUnification").flag(false)
+        .new_effect("clientPort also serves TLS")
+        .when(|it| it.tls.client.as_ref().is_some_and(|client| client.is_unified));
+    /// Use TLS on the quorum and election ports.
+    SSL_QUORUM: Flag = file("sslQuorum").flag(false).members();
+    /// Accept both TLS and plaintext on those ports, for a [rolling
+    /// switch](../operations/tls.md#between-servers).
+    QUORUM_UNIFICATION: Flag = file("portUnification").flag(false).members();
+    /// Reload the stores of those ports when they change.
+    QUORUM_RELOAD: Flag = file("sslQuorumReloadCertFiles").flag(true).members();
+    /// Stores, protocols and checks: `ssl.NAME` for clients, `ssl.quorum.NAME` between servers.
+    /// [TLS](../operations/tls.md#settings) lists the names.
+    SSL: Raw = property("ssl.*").raw("various", "none").changed(describe_key_store);
+    /// Selects the [rule for names](../operations/tls.md#names) in certificates, as in Java. It
+    /// does not select FIPS cryptography.
+    FIPS_MODE: Flag = property("fips-mode").flag(true);
+    /// Certificate subject of the superuser, who passes every ACL check.
+    SUPER_USER: Raw = property("X509AuthenticationProvider.superUser").raw("subject", "none")
+        .new_effect("a client with this certificate passes every ACL check")
+        .when(|it| it.tls.client.is_some());
+    // Java has no limit unless one is set (C-065).
+    /// Limit on TLS handshakes with clients in progress. Further connections are closed.
+    HANDSHAKE_LIMIT: Typed<u32> = property("netty.server.outstandingHandshake.limit")
+        .custom("handshakes", 1000, handshakes_max);
+}
 
 /// The JVM's properties that restrict TLS, each with the `ssl.*` key that has the same effect here.
 const JVM_RESTRICTIONS: [(&str, &str); 3] = [
@@ -45,7 +70,6 @@ pub struct ClientTls {
     pub settings: tls::Settings,
     /// `client.portUnification`: `clientPort` serves both plaintext and TLS.
     pub is_unified: bool,
-    /// `netty.server.outstandingHandshake.limit`.
     pub handshakes_max: u32,
 }
 
@@ -64,69 +88,74 @@ pub struct QuorumTls {
 
 /// Reads the `ssl.*` properties, and remembers which of them have an effect.
 struct Reader<'s> {
-    settings: &'s mut Settings,
+    settings: &'s Settings,
     used: RefCell<BTreeSet<String>>,
 }
 
-impl ServerConfig {
-    /// Applies the TLS keys.
-    ///
-    /// # Errors
-    /// Returns an error if a port that uses TLS has an invalid or incomplete setting.
-    pub(crate) fn apply_tls(&mut self, settings: &mut Settings) -> Result<(), ConfigError> {
-        let mut reader = Reader { settings, used: RefCell::default() };
-        self.tls.client = self.client_tls(&mut reader)?;
-        self.tls.quorum = if self.ensemble.is_some() { reader.quorum_tls()? } else { None };
-        let https = self.http.admin.as_ref().filter(|admin| admin.scheme != Scheme::Http);
-        self.tls.admin = https.map(|admin| reader.admin_tls(admin)).transpose()?;
-        reader.report_unused(&self.tls);
-        let is_registered = settings.properties().iter().any(|(name, property)| {
-            name.starts_with("zookeeper.authProvider.") && property.value.trim() == X509_PROVIDER
-        });
-        self.tls.has_x509_scheme = is_registered || self.tls.client.is_some();
-        let super_user = settings.property("zookeeper.X509AuthenticationProvider.superUser");
-        // An empty value would match every certificate that has only alternative names.
-        self.tls.x509_super_user = super_user.map(|it| it.value).filter(|it| !it.is_empty());
-        Ok(())
+impl Tls {
+    /// Fails if a port that uses TLS has an invalid or incomplete setting.
+    pub(crate) fn read(settings: &Settings, listen: &mut Listen, is_member: bool, admin: Option<&Admin>) -> Result<Tls, ConfigError> {
+        let reader = Reader { settings, used: RefCell::default() };
+        let client = reader.client_tls(listen)?;
+        let https = admin.filter(|admin| admin.scheme != Scheme::Http);
+        let tls = Tls {
+            has_x509_scheme: client.is_some() || is_registered(settings, "X509"),
+            client,
+            quorum: if is_member { reader.quorum_tls()? } else { None },
+            admin: https.map(|admin| reader.admin_tls(admin)).transpose()?,
+            // An empty value would match every certificate that has only alternative names.
+            x509_super_user: settings.value(&SUPER_USER).filter(|it| !it.is_empty()),
+        };
+        reader.report_unused(&tls);
+        Ok(tls)
     }
+}
 
-    fn client_tls(&mut self, reader: &mut Reader<'_>) -> Result<Option<ClientTls>, ConfigError> {
-        let is_unified = reader.settings.flag("zookeeper.client.portUnification", false);
-        if !is_unified && self.listen.secure.is_none() {
+fn handshakes_max(key: &Number, settings: &Settings) -> u32 {
+    settings.unsigned(key).filter(|limit| *limit > 0).unwrap_or(key.default)
+}
+
+fn describe_key_store(setting: &Setting, config: &ServerConfig) -> Option<String> {
+    let who = match setting.key.trim_start_matches("-Dzookeeper.") {
+        "ssl.keyStore.location" if config.tls.client.is_some() => "clients",
+        "ssl.quorum.keyStore.location" if config.tls.quorum.is_some() => "members",
+        _ => return None,
+    };
+    Some(takes_effect(&format!("{who} can connect with TLS, and an unusable store stops the start")))
+}
+
+impl Reader<'_> {
+    /// Removes the secure port from `listen` if it cannot be served.
+    fn client_tls(&self, listen: &mut Listen) -> Result<Option<ClientTls>, ConfigError> {
+        let is_unified = self.settings.get(&CLIENT_UNIFICATION);
+        if !is_unified && listen.secure.is_none() {
             return Ok(None);
         }
         // Such a file started earlier releases. Java starts too, and serves no TLS client (C-060).
-        if self.listen.has_plain_port && reader.get("ssl.keyStore.location").is_none() {
+        if listen.has_plain_port && self.get("ssl.keyStore.location").is_none() {
             let key =
-                self.listen.secure.take().map_or("client.portUnification", |_| "secureClientPort");
-            reader.settings.add_notice(Notice::warning(format!(
+                listen.secure.take().map_or(CLIENT_UNIFICATION.name, |_| SECURE_PORT.name);
+            self.settings.add_notice(Notice::warning(format!(
                 "not supported, and ignored: {key} (without ssl.keyStore.location, no port serves TLS)"
             )));
             return Ok(None);
         }
-        if reader.get("ssl.authProvider").is_some_and(|scheme| scheme.trim() != "x509") {
+        if self.get("ssl.authProvider").is_some_and(|scheme| scheme.trim() != "x509") {
             let problem = "Java classes cannot be loaded, so only x509 is supported";
-            return Err(reader.error("ssl.authProvider", problem));
+            return Err(self.error("ssl.authProvider", problem));
         }
-        let limit =
-            reader.settings.above_zero("zookeeper.netty.server.outstandingHandshake.limit", None);
-        let settings = reader.parse(Purpose::ClientPort)?;
-        Ok(Some(ClientTls {
-            settings,
-            is_unified,
-            handshakes_max: limit.unwrap_or(HANDSHAKES_MAX),
-        }))
-    }
+let handshakes_max = self.settings.get(&HANDSHAKE_LIMIT);
+let settings = self.parse(Purpose::ClientPort)?;
+Ok(Some(ClientTls { settings, is_unified, handshakes_max }))
 }
 
-impl Reader<'_> {
-    fn quorum_tls(&mut self) -> Result<Option<QuorumTls>, ConfigError> {
-        let dials_tls = self.settings.flag_in_file("sslQuorum", false);
-        let is_unified = self.settings.flag_in_file("portUnification", false);
+    fn quorum_tls(&self) -> Result<Option<QuorumTls>, ConfigError> {
+        let dials_tls = self.settings.get(&SSL_QUORUM);
+        let is_unified = self.settings.get(&QUORUM_UNIFICATION);
         if !dials_tls && !is_unified {
             return Ok(None);
         }
-        let reloads = self.settings.flag_in_file("sslQuorumReloadCertFiles", true);
+        let reloads = self.settings.get(&QUORUM_RELOAD);
         Ok(Some(QuorumTls {
             settings: self.parse(Purpose::Quorum)?,
             dials_tls,
@@ -136,7 +165,7 @@ impl Reader<'_> {
     }
 
     /// As in Java, the admin server uses the stores of the quorum ports, and checks no host name.
-    fn admin_tls(&mut self, admin: &Admin) -> Result<tls::Settings, ConfigError> {
+    fn admin_tls(&self, admin: &Admin) -> Result<tls::Settings, ConfigError> {
         let client_auth = if admin.needs_client_auth { ClientAuth::Need } else { ClientAuth::None };
         let settings = self.parse(Purpose::Quorum)?;
         let (server_names, client_names) = (NamePolicy::Ignore, NamePolicy::Ignore);
@@ -170,7 +199,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn parse(&mut self, purpose: Purpose) -> Result<tls::Settings, ConfigError> {
+    fn parse(&self, purpose: Purpose) -> Result<tls::Settings, ConfigError> {
         self.check_jvm_restrictions(purpose)?;
         let parsed = tls::Settings::parse(purpose, &|key| self.get(key)).map_err(|error| {
             let (tls::Error::Setting { key, problem } | tls::Error::File { key, problem, .. }) =

@@ -1,0 +1,5 @@
+//! The arguments, variables and files from which a JVM takes its system properties.
+
+pub mod command_line;
+pub mod options;
+pub mod system;

@@ -1,0 +1,7 @@
+//! What the log, `doctor` and the admin server say about a configuration.
+
+pub mod diagnostics;
+pub mod disclosed;
+pub mod lost_settings;
+pub mod pitfalls;
+pub mod upgrade;

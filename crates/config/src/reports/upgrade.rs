@@ -1,0 +1,126 @@
+//! Keys whose effect has changed since early 0.1.0. `doctor` lists those in use.
+
+use crate::key::{Key, Scope, Support, Upgrade, takes_effect};
+use crate::settings::{Setting, Settings};
+use crate::{Origin, ServerConfig, table, topics::admin};
+
+/// Returns one line for each such key that is set.
+pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> {
+    let properties = settings.properties().iter().filter_map(|(name, _)| {
+        let (setting, key) = (settings.property(name)?, table::find_property(name));
+        let change = if is_new_source(&setting.origin) && key.is_some() {
+            "is now read from here; earlier releases ignored it".to_owned()
+        } else if name.starts_with(admin::PREFIX) && config.http.admin.is_some() {
+            takes_effect("the admin server opens an HTTP port, unless admin.enableServer=false")
+        } else {
+            describe_change(key?, &setting, config)?
+        };
+        Some((change, setting))
+    });
+    let in_file = table::all().filter_map(|key| {
+        let setting = settings.in_file(key.name).filter(|_| matches!(key.scope, Scope::File(_)))?;
+        Some((describe_change(key, &setting, config)?, setting))
+    });
+    let notes = properties.chain(in_file);
+    notes.map(|(change, Setting { origin, key, .. })| format!("{origin}: {key} {change}")).collect()
+}
+
+/// True for the files and variables with JVM options that earlier releases did not read.
+fn is_new_source(origin: &Origin) -> bool {
+    matches!(
+        origin,
+        Origin::File(_)
+            | Origin::Variable("_JAVA_OPTIONS" | "IBM_JAVA_OPTIONS" | "OPENJ9_JAVA_OPTIONS")
+    )
+}
+
+fn describe_change(key: &Key, setting: &Setting, config: &ServerConfig) -> Option<String> {
+    match key.upgrade.filter(|_| key.support != Support::Ensemble || config.ensemble.is_some())? {
+        Upgrade::NewEffect(effect, applies) => applies(config).then(|| takes_effect(effect)),
+        Upgrade::Changed(describe) => describe(setting, config),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use crate::{CommandLine, ServerConfig, SystemEnv};
+
+    /// Reads the configuration of server `id` among four voters and the observer 5.
+    fn read_member(id: u8, lines: &str) -> ServerConfig {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("zoo.cfg");
+        let voters: String = (1..=4).map(|n| format!("server.{n}=host{n}:2888:3888\n")).collect();
+        let text = format!(
+            "dataDir={}\nclientPort=2181\ninitLimit=5\nsyncLimit=2\n{voters}\
+             server.5=host5:2888:3888:observer\n{lines}",
+            folder.path().display()
+        );
+        std::fs::write(&file, text).unwrap();
+        std::fs::write(folder.path().join("myid"), id.to_string()).unwrap();
+        let machine = SystemEnv::current().unwrap();
+        ServerConfig::from_file(Path::new(&file), &CommandLine::default(), &machine).unwrap()
+    }
+
+    #[test]
+    fn each_key_with_a_new_effect_is_named() {
+        for line in [
+            "ensembleAuthName=production",
+            "authProvider.1=org.apache.zookeeper.server.auth.EnsembleAuthenticationProvider",
+            "authProvider.x=org.apache.zookeeper.server.auth.DigestAuthenticationProvider",
+            "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
+            "superUser.1=admin",
+            "allowSaslFailedClients=true",
+            "tcpKeepAlive=true",
+            "observerMasterPort=2191",
+            "oraclePath=/oracle",
+            "admin.serverPort=9090",
+            "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
+            "reconfigEnabled=true",
+            "multiAddress.enabled=true",
+            "rookeeper.memoryLimit=1g",
+            "rookeeper.consolePort=8180",
+            "rookeeper.strictMembership=true",
+            "globalOutstandingLimit=900",
+            "txnLogSizeLimitInKb=1024",
+        ] {
+            let (key, _) = line.split_once('=').unwrap();
+            let notes = read_member(1, line).upgrade_notes;
+            assert!(
+                notes.len() == 1 && notes[0].contains(&format!("line 10: {key} ")),
+                "{notes:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn other_keys_are_not_named() {
+        let lines =
+            "snapCount=5\nauthProvider.1=org.apache.zookeeper.server.auth.IPAuthenticationProvider";
+        assert_eq!(read_member(1, lines).upgrade_notes, [""; 0]);
+        let misplaced = "zookeeper.superUser=a\njava.security.auth.login.config=/jaas";
+        assert_eq!(read_member(1, misplaced).upgrade_notes, [""; 0]);
+    }
+
+    #[test]
+    fn a_wildcard_in_the_own_line_gets_a_warning_with_reconfig() {
+        let warns = |lines| {
+            let notices = read_member(6, lines).notices;
+            notices.iter().any(|notice| notice.text.contains("quorumListenOnAllIPs"))
+        };
+        assert!(warns("server.6=0.0.0.0:2888:3888\nreconfigEnabled=true"));
+        assert!(!warns("server.6=0.0.0.0:2888:3888"));
+        assert!(!warns("server.6=host6:2888:3888;0.0.0.0:2181\nreconfigEnabled=true"));
+    }
+
+    /// C-050
+    #[test]
+    fn a_set_outstanding_limit_is_divided_among_the_followers() {
+        let limit = |id, lines| read_member(id, lines).limits.global_outstanding_limit;
+        assert_eq!(limit(1, "globalOutstandingLimit=900"), 300);
+        assert_eq!(limit(1, "globalOutstandingLimit=2"), 1);
+        assert_eq!(limit(5, "globalOutstandingLimit=900"), 900, "observers keep the whole limit");
+        assert_eq!(limit(1, ""), 1000, "the default is not divided");
+    }
+}

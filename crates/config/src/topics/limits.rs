@@ -1,0 +1,81 @@
+//! Limits on memory, connections, frames and requests.
+
+use super::prelude::*;
+use super::connections::{MAX_CLIENT_CNXNS, MAX_CNXNS};
+use crate::Ensemble;
+
+topic! { "Memory and request limits";
+    // The server's own buffers do not fit in less than the minimum.
+    /// [Memory limit](limits.md#memory) of the process, at least 32m. A lower limit of the system
+    /// still applies.
+    MEMORY_LIMIT: Raw = property("rookeeper.memoryLimit")
+        .raw("bytes, or k, m, g", "the system's limit").min(32 << 20)
+        .new_effect("the server keeps within this much memory");
+    /// Largest request that the server accepts. Use the same value on all servers.
+    MAX_BUFFER: Number = define("jute.maxbuffer").number("bytes", 1_048_575);
+    // With less than the minimum, the server would reject records that it wrote itself.
+    /// How far a record from disk or from a peer may exceed `jute.maxbuffer`; at least 1024.
+    EXTRA_SIZE: Int = property("jute.maxbuffer.extrasize")
+        .int("bytes", "same as jute.maxbuffer (`1048575`)").min(1024);
+    /// Requests in flight before backpressure starts. On a voter, a value that you set is divided
+    /// by the number of followers.
+    OUTSTANDING_LIMIT: Number = property("globalOutstandingLimit").number("requests", 1000).min(1)
+        .changed(describe_division);
+    /// Size above which a request counts as large; 0 or less disables the check.
+    LARGE_THRESHOLD: Limit = property("largeRequestThreshold").limit("bytes", -1);
+    /// Total size of large requests in flight. A request that would exceed it closes its
+    /// connection.
+    LARGE_MAX_BYTES: Number = property("largeRequestMaxBytes").number("bytes", 100 << 20);
+}
+
+/// Caps on connections, frames and requests in flight.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Limits {
+    /// Per remote address; 0 means unlimited.
+    pub max_client_cnxns: u32,
+    /// 0 means unlimited.
+    pub max_cnxns: u32,
+    pub jute_max_buffer_bytes: u32,
+    pub jute_max_buffer_extra_bytes: u32,
+    pub global_outstanding_limit: u32,
+    pub large_request_max_bytes: u32,
+    /// `None` disables the check.
+    pub large_request_threshold_bytes: Option<u32>,
+}
+
+impl Limits {
+    pub(crate) fn read(settings: &Settings, ensemble: Option<&Ensemble>) -> Result<Self, ConfigError> {
+let (max_cnxns, buffer_bytes) = (settings.get(&MAX_CNXNS), settings.get(&MAX_BUFFER));
+if let Some(setting) = settings.find(&MAX_BUFFER).filter(|_| buffer_bytes == 0) { return Err(setting.invalid("write a number of bytes above 0")); }
+let extra_bytes = settings.unsigned(&EXTRA_SIZE).unwrap_or(buffer_bytes);
+Ok(Self { max_client_cnxns: settings.get(&MAX_CLIENT_CNXNS), max_cnxns, jute_max_buffer_bytes: buffer_bytes, jute_max_buffer_extra_bytes: extra_bytes.max(EXTRA_SIZE.min), global_outstanding_limit: outstanding_limit(settings, ensemble), large_request_max_bytes: settings.get(&LARGE_MAX_BYTES), large_request_threshold_bytes: settings.get(&LARGE_THRESHOLD) })
+    }
+}
+
+/// Each follower forwards to the leader, so Java divides a set limit among them (C-050).
+fn outstanding_limit(settings: &Settings, ensemble: Option<&Ensemble>) -> u32 {
+    let voter = ensemble.filter(|it| it.membership.committed.is_voter(it.me()));
+    let voter = settings.find(&OUTSTANDING_LIMIT).and(voter);
+    let followers = voter.map_or(1, |it| it.membership.committed.quorum.voters().count() - 1);
+    (settings.get(&OUTSTANDING_LIMIT) / u32::try_from(followers.max(1)).unwrap_or(u32::MAX)).max(1)
+}
+
+fn describe_division(_: &Setting, config: &ServerConfig) -> Option<String> {
+    let limit = config.ensemble.as_ref().map(|_| config.limits.global_outstanding_limit)?;
+    Some(format!("is now divided among the followers: this server allows {limit}"))
+}
+
+/// Parses a size in `-Xmx` syntax: bytes, or a number with k, m or g.
+pub(crate) fn memory_limit(settings: &Settings) -> Result<Option<usize>, ConfigError> {
+    let Some(setting) = settings.get(&MEMORY_LIMIT) else { return Ok(None) };
+    let text = setting.value.trim().to_ascii_lowercase();
+    let units = [("k", 1 << 10), ("m", 1 << 20), ("g", 1 << 30), ("", 1)];
+    let bytes = units.into_iter().find_map(|(suffix, unit)| {
+        text.strip_suffix(suffix)?.parse::<usize>().ok()?.checked_mul(unit)
+    });
+    let bytes = bytes.filter(|bytes| *bytes >= MEMORY_LIMIT.min as usize);
+    bytes
+        .map(Some)
+        .ok_or_else(|| setting.invalid("write a size of at least 32m, such as 512m or 4g"))
+}
+

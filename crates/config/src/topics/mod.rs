@@ -1,0 +1,34 @@
+//! The keys by topic, each beside the struct that it fills.
+
+#![expect(missing_docs, reason = "the key that fills a field describes it")]
+
+pub mod directories;
+pub mod connections;
+pub mod sessions;
+pub mod limits;
+pub mod request_throttle;
+pub mod connection_throttle;
+pub mod txn_log;
+pub mod snapshots;
+pub mod znodes;
+pub mod access;
+pub mod sasl;
+pub mod audit;
+pub mod tls;
+pub mod admin;
+pub mod console;
+pub mod prometheus;
+pub mod membership;
+pub mod ensemble;
+pub mod quorum_sasl;
+pub mod inactive;
+
+mod prelude {
+    pub(super) use crate::key::{Key, takes_effect};
+    pub(super) use crate::settings::{Setting, Settings};
+    pub(super) use crate::typed::*;
+    pub(super) use crate::{ConfigError, Notice, ServerConfig};
+}
+
+/// The keys that have an effect, by topic.
+pub const TOPICS: &[(&str, &[prelude::Key])] = &[directories::TOPIC,connections::TOPIC,sessions::TOPIC,limits::TOPIC,request_throttle::TOPIC,connection_throttle::TOPIC,txn_log::TOPIC,snapshots::TOPIC,znodes::TOPIC,access::TOPIC,sasl::TOPIC,audit::TOPIC,tls::TOPIC,admin::TOPIC,console::TOPIC,prometheus::TOPIC,membership::TOPIC,ensemble::TOPIC,quorum_sasl::TOPIC];

@@ -1,0 +1,79 @@
+//! When snapshots are written and purged.
+
+use storage::Compression;
+
+use super::prelude::*;
+use super::directories::DB_AUTOCREATE;
+
+topic! { "Snapshots and purging";
+    /// Take a snapshot after a random count between half of this and all of it; at least 2. If
+    /// unset, the log must also have grown in proportion to the last snapshot.
+    SNAP_COUNT: Int = property("snapCount").int("transactions", "100000, or more for a large tree")
+        .min(2);
+    /// Also take a snapshot after the log has grown by a random size between half of this and all
+    /// of it; 0 or less disables that.
+    SIZE_LIMIT: LongLimit = property("snapSizeLimitInKb").long_limit("KiB", 4_194_304);
+    /// Compression of new snapshots. All formats are always readable.
+    COMPRESSION: Raw = property("snapshot.compression.method").raw("gz, snappy", "none");
+    /// Start from logs without a snapshot, as ZooKeeper 3.4 can leave them.
+    TRUST_EMPTY: Flag = property("snapshot.trust.empty").flag(false);
+    /// Write the last zxid at the end of a snapshot.
+    SERIALIZE_LAST_ZXID: Flag = property("serializeLastProcessedZxid.enabled").flag(true);
+    /// Interval between purges of old snapshots and logs; 0 disables purging. With `rookeeper
+    /// server` and no operands, it is 24.
+    PURGE_INTERVAL: Limit = file("autopurge.purgeInterval").limit("hours", 0);
+    /// Snapshots that a purge keeps, with the logs that they need; at least 3.
+    RETAIN_COUNT: Number = file("autopurge.snapRetainCount").number("snapshots", 3).min(3);
+}
+
+/// Snapshot and recovery settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Snapshots {
+    /// `None` means 100,000, or more for a large tree.
+    pub snap_count: Option<u32>,
+    /// `None` means no limit.
+    pub size_limit_kb: Option<u64>,
+    pub compression: Compression,
+    pub trust_empty: bool,
+    pub serialize_last_processed_zxid: bool,
+    pub db_autocreate: bool,
+}
+
+impl Snapshots {
+    pub(crate) fn read(settings: &Settings) -> Self {
+let (count, min) = (settings.unsigned(&SNAP_COUNT), SNAP_COUNT.min);
+if count.is_some_and(|count| count < min) { settings.warn(&SNAP_COUNT, format!("the minimum, {min}, is used")); }
+Self { snap_count: count.map(|count| count.max(min)), size_limit_kb: settings.get(&SIZE_LIMIT), compression: compression(settings), trust_empty: settings.get(&TRUST_EMPTY), serialize_last_processed_zxid: settings.get(&SERIALIZE_LAST_ZXID), db_autocreate: settings.get(&DB_AUTOCREATE) }
+    }
+}
+
+fn compression(settings: &Settings) -> Compression {
+match settings.value(&COMPRESSION).unwrap_or_default().to_ascii_lowercase().as_str() {
+        "gz" => Compression::Gzip,
+        "snappy" => Compression::Snappy,
+        "" => Compression::None,
+        _ => {
+let text = "snapshots are not compressed, as ZooKeeper does; write gz or snappy";
+settings.warn(&COMPRESSION, text);
+            Compression::None
+        }
+    }
+}
+
+/// The removal of old snapshots and logs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Purge {
+    pub snap_retain_count: u32,
+    /// `None` disables purging.
+    pub interval_hours: Option<u32>,
+}
+
+impl Purge {
+    pub(crate) fn read(settings: &Settings, notices: &mut Vec<Notice>) -> Self {
+let Typed { key, default, min, .. } = RETAIN_COUNT;
+let count = settings.unsigned(&key).unwrap_or(default);
+if let Some(setting) = settings.find(&key).filter(|_| count < min) { notices.push(setting.warning(format!("{min} snapshots are kept, which is the minimum"))); }
+Self { snap_retain_count: count.max(min), interval_hours: settings.get(&PURGE_INTERVAL) }
+    }
+}
+
