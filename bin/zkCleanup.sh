@@ -4,7 +4,7 @@
 
 . "$(dirname "$(readlink -f "${BASH_SOURCE-$0}")")/zkEnv.sh"
 
-data_dir="$(setting dataDir "$ZOOCFG")"
+data_dir="$(setting dataDir "$ZOOCFG")" || exit
 log_dir="$(setting dataLogDir "$ZOOCFG")"
 
 if [ "$1" = -n ]; then

@@ -34,8 +34,7 @@ if [ ! -x "$ROOKEEPER" ]; then
     exit 1
 fi
 
-# The last value of a key in a configuration file.
+# setting KEY FILE [--raw]: prints the value that the server reads.
 setting() {
-    tr '\r' '\n' 2> /dev/null < "$2" |
-        sed -nE "s/^[[:space:]]*$1([[:space:]]*[=:]|[[:space:]])[[:space:]]*//p" | sed 's/[[:space:]]*$//' | tail -n 1
+    "$ROOKEEPER" read-setting "${@:3}" -- "$1" "$2"
 }

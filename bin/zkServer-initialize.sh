@@ -33,7 +33,7 @@ if [ ! -e "$ZOOCFG" ]; then
     echo "Unable to find config file at $ZOOCFG"
     exit 1
 fi
-data_dir="$(setting dataDir "$ZOOCFG")"
+data_dir="$(setting dataDir "$ZOOCFG")" || exit
 log_dir="$(setting dataLogDir "$ZOOCFG")"
 if [ -z "$data_dir" ]; then
     echo "Unable to determine dataDir from $ZOOCFG"

@@ -20,7 +20,7 @@ usage() {
 
 prepare() {
     echo "Using config: $ZOOCFG" >&2
-    data_dir="$(setting dataDir "$ZOOCFG")"
+    data_dir="$(setting dataDir "$ZOOCFG")" || exit
     log_dir="$(setting dataLogDir "$ZOOCFG")"
     if [ -n "$ZOO_DATADIR_AUTOCREATE_DISABLE" ]; then
         autocreate=-Dzookeeper.datadir.autocreate=false
@@ -33,7 +33,9 @@ prepare() {
             exit 1
         fi
     fi
-    ZOOPIDFILE="${ZOOPIDFILE:-${data_dir:-.}/zookeeper_server.pid}"
+    # Apache's script resolves no escapes, and both scripts must find the same pid file.
+    pid_dir="$(setting dataDir "$ZOOCFG" --raw)"
+    ZOOPIDFILE="${ZOOPIDFILE:-${pid_dir:-.}/zookeeper_server.pid}"
     mkdir -p "$(dirname "$ZOOPIDFILE")" "$ZOO_LOG_DIR"
     log="$ZOO_LOG_DIR/${ZOO_LOG_FILE:-zookeeper-$USER-server-$HOSTNAME.log}"
     out="$ZOO_LOG_DIR/zookeeper-$USER-server-$HOSTNAME.out"
@@ -54,7 +56,7 @@ is_running() {
         *org.apache.zookeeper.server.*) ;;
         *) return 1 ;;
     esac
-    [ "$ZOOPIDFILE" = "$data_dir/zookeeper_server.pid" ] || return 0
+    [ "$ZOOPIDFILE" = "$pid_dir/zookeeper_server.pid" ] || return 0
     config="${words##*$'\n'}"
     [[ "$config" = /* ]] || config="/proc/$pid/cwd/$config"
     [ "$config" -ef "$ZOOCFG" ] || [[ "$words" = *zkServer.sh*start-foreground* ]] && return 0
@@ -132,7 +134,7 @@ find_client_port() {
     port="$(setting clientPort "$ZOOCFG")"
     if [ -z "$port" ]; then
         # It may stand behind the server's own line: server.1=host:2888:3888;address:2181
-        line="server\\.$(tr -cd '0-9\n' 2> /dev/null < "$data_dir/myid" | grep -m 1 .)"
+        line="server.$(tr -cd '0-9\n' 2> /dev/null < "$data_dir/myid" | grep -m 1 .)"
         client="$(setting "$line" "$ZOOCFG")"
         if [ "${client#*;}" = "$client" ]; then
             echo "Client port not found in static config file. Looking in dynamic config file."

@@ -89,9 +89,10 @@ fn the_configuration_is_found_in_etc_zookeeper() -> Result<()> {
 #[test]
 fn the_scripts_read_every_separator_and_line_ending() -> Result<()> {
     let installation = Installation::new()?;
-    fs::write(installation.path().join("a.cfg"), "a: 1\r\nb 2\rc = 3\nab=4\n")?;
-    let read = ". bin/zkEnv.sh; for key in a b c; do setting $key a.cfg; done | xargs";
-    installation.expect_output(read, "1 2 3\n")
+    fs::write(installation.path().join("a.cfg"), "a: 1\r\nb 2\rc = 3\nab=4\nd=\\u0035\ne=\\u")?;
+    let read = ". bin/zkEnv.sh; for key in a b c d; do setting $key a.cfg; done | xargs";
+    installation.expect_output(read, "1 2 3 5\n")?;
+    installation.expect_output(". bin/zkEnv.sh; setting d a.cfg --raw", "\\u0035\n")
 }
 
 #[test]

@@ -10,6 +10,7 @@ mod ensemble;
 mod help;
 mod logging;
 mod quorum_dump;
+mod read_setting;
 mod recover;
 mod reference;
 mod restore;
@@ -106,6 +107,9 @@ enum Command {
 
     #[command(hide = true)]
     Guarded(cli::recipes::Guarded),
+
+    #[command(hide = true)]
+    ReadSetting(read_setting::Arguments),
 
     /// Print a transaction log, repair its checksums, or truncate it, as zkTxnLogToolkit.sh does.
     // The toolkit prints its own help, as Apache's does.
@@ -255,6 +259,7 @@ fn main() -> ExitCode {
         }
         Command::Restore(arguments) => restore::run(&arguments),
         Command::Recover(command) => recover::run(&command),
+        Command::ReadSetting(arguments) => read_setting::run(&arguments),
         Command::QuorumDump(arguments) => quorum_dump::run(&arguments),
         Command::Txnlog(tool_arguments) => run_tool(tools::txnlog, &tool_arguments),
         Command::Snapshot(tool_arguments) => run_tool(tools::show_snapshot, &tool_arguments),
