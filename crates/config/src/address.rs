@@ -30,7 +30,7 @@ pub fn listen(
         SecureAddress { ip, scope_id: scope_id.unwrap_or(0), port }
     });
     let (mine, ensemble) = read_server_lines(settings, dirs, env, notices)?;
-let by_line = mine.and_then(|member| client_address(member, env).transpose()).transpose()?;
+    let by_line = mine.and_then(|member| client_address(member, env).transpose()).transpose()?;
     let has_plain_port = by_keys.is_some() || by_line.is_some();
     let (ip, port) = match (by_keys, by_line) {
         (Some(keys), Some((line, setting))) if !addresses_match(keys, line) => {
@@ -44,10 +44,7 @@ let by_line = mine.and_then(|member| client_address(member, env).transpose()).tr
         (None, None) => return Err(missing_port_error(settings)),
     };
     let (ip, scope_id) = ip.map_or((None, 0), |(ip, scope_id)| (Some(ip), scope_id));
-    Ok((
-        Listen { scope_id, has_plain_port, secure, ..Listen::read(settings, ip, port) },
-        ensemble,
-    ))
+    Ok((Listen { scope_id, has_plain_port, secure, ..Listen::read(settings, ip, port) }, ensemble))
 }
 
 /// An IP address and, for a link-local one, the index of its interface.

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use crate::{Origin};
+use crate::Origin;
 
 /// A configuration error. The message names the origin, the key, the value (unless it is a secret)
 /// and the remedy.

@@ -4,7 +4,7 @@ use std::io;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 
-use crate::{ConfigError};
+use crate::ConfigError;
 
 /// Access to the host while reading a configuration. Tests supply a fake.
 pub trait HostEnv {

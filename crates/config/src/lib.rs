@@ -18,34 +18,38 @@ mod read;
 mod reports;
 mod server_config;
 mod settings;
+pub mod table;
 mod topics;
 mod typed;
 mod whitelist;
 mod word;
-pub mod table;
 
-pub use error::{ConfigError,USAGE};
-pub use formats::properties::{Entry,MalformedEscape,Properties};
-pub use host_env::{HostEnv,SystemEnv};
-pub use jvm::command_line::{CommandLine,JvmSources};
+pub use error::{ConfigError, USAGE};
+pub use formats::properties::{Entry, MalformedEscape, Properties};
+pub use host_env::{HostEnv, SystemEnv};
+pub use jvm::command_line::{CommandLine, JvmSources};
 pub use jvm::options::read_options_file;
-pub use jvm::system::{Property,SystemProperties};
-pub use members::dynamic::{self,ConfigFiles};
+pub use jvm::system::{Property, SystemProperties};
+pub use members::dynamic::{self, ConfigFiles};
 pub use node::RequestThrottle;
-pub use notice::{Notice,Severity};
+pub use notice::{Notice, Severity};
 pub use origin::Origin;
 pub use reports::disclosed::Disclosed;
-pub use reports::lost_settings::{JavaComparison,LostSetting};
-pub use server_config::{Http,ServerConfig};
+pub use reports::lost_settings::{JavaComparison, LostSetting};
+pub use server_config::{Http, ServerConfig};
 pub use storage::JavaProcess;
+pub use topics::access::{Access, Secret};
+pub use topics::admin::{Admin, Scheme};
+pub use topics::connection_throttle::{ConnectionThrottle, ConnectionWeights};
+pub use topics::connections::{Listen, SecureAddress};
+pub use topics::sasl::{ClientSasl, SaslLogin};
+pub use topics::snapshots::{Purge, Snapshots};
+pub use topics::tls::{ClientTls, QuorumTls, Tls};
+pub use topics::znodes::{Features, Reaper};
+pub use topics::{
+    audit::Audit, console::WebConsole, directories::Dirs, ensemble::Ensemble, limits::Limits,
+    membership::MultiAddress, prometheus::Prometheus, quorum_sasl::QuorumSasl, sessions::Sessions,
+    txn_log::TxnLog,
+};
 pub use whitelist::Whitelist;
 pub use word::Word;
-pub use topics::access::{Access,Secret};
-pub use topics::admin::{Admin,Scheme};
-pub use topics::connection_throttle::{ConnectionThrottle,ConnectionWeights};
-pub use topics::connections::{Listen,SecureAddress};
-pub use topics::sasl::{ClientSasl,SaslLogin};
-pub use topics::snapshots::{Purge,Snapshots};
-pub use topics::tls::{ClientTls,QuorumTls,Tls};
-pub use topics::znodes::{Features,Reaper};
-pub use topics::{audit::Audit,console::WebConsole,directories::Dirs,ensemble::Ensemble,limits::Limits,membership::MultiAddress,prometheus::Prometheus,quorum_sasl::QuorumSasl,sessions::Sessions,txn_log::TxnLog};

@@ -29,7 +29,9 @@ impl ServerConfig {
                 )))
             }
             [file] => Self::from_file(Path::new(file), line, env),
-            [port, data_dir, rest @ ..] if rest.len() <= 2 => from_operands(port, data_dir, rest, line, env),
+            [port, data_dir, rest @ ..] if rest.len() <= 2 => {
+                from_operands(port, data_dir, rest, line, env)
+            }
             words => {
                 Err(ConfigError::Usage(format!("Invalid number of arguments: {}", words.len())))
             }
@@ -47,12 +49,16 @@ impl ServerConfig {
     ) -> Result<Self, ConfigError> {
         let settings = Settings::from_file(path, &read_file(env, path)?, line.properties.clone())?;
         ensemble::check_quorum_keys(&settings)?;
-let mut notices = Vec::new();
-let dirs = Dirs::read(&settings, env, &mut notices)?;
-let sessions = sessions::read(&settings, settings.number(&TICK_TIME))?;
-prometheus::check_class(&settings)?;
-let (listen, ensemble) = listen(&settings, &dirs, env, &mut notices)?;
-Ok(finish(Self::read(&settings, dirs, sessions, listen, ensemble, notices)?, settings, line))
+        let mut notices = Vec::new();
+        let dirs = Dirs::read(&settings, env, &mut notices)?;
+        let sessions = sessions::read(&settings, settings.number(&TICK_TIME))?;
+        prometheus::check_class(&settings)?;
+        let (listen, ensemble) = listen(&settings, &dirs, env, &mut notices)?;
+        Ok(finish(
+            Self::read(&settings, dirs, sessions, listen, ensemble, notices)?,
+            settings,
+            line,
+        ))
     }
 
     /// Builds the configuration from system properties alone: port 2181 and a daily purge.
@@ -65,22 +71,23 @@ Ok(finish(Self::read(&settings, dirs, sessions, listen, ensemble, notices)?, set
         env: &impl HostEnv,
     ) -> Result<Self, ConfigError> {
         let settings = Settings::without_file(line.properties.clone());
-let data_dir = env.working_dir().join(data_dir);
-let mut config = Self::standalone(&settings, None, USUAL_PORT, data_dir, None)?;
+        let data_dir = env.working_dir().join(data_dir);
+        let mut config = Self::standalone(&settings, None, USUAL_PORT, data_dir, None)?;
         config.purge.interval_hours = Some(DEFAULT_PURGE_INTERVAL_HOURS);
         Ok(finish(config, settings, line))
     }
 
-/// Warns an operator who relies on `-Xmx`, unless a key or the system limits the memory.
-pub fn heap_limit_warning(&self,
-    line: &CommandLine,
-    has_system_limit: impl FnOnce() -> bool,
-) -> Option<Notice> {
-    const TEXT: &str =
-        "-Xmx does not limit this server, and no other limit is set; set rookeeper.memoryLimit";
-    (line.has_heap_limit && self.memory_limit_bytes.is_none() && !has_system_limit())
-        .then(|| Notice::warning(TEXT))
-}
+    /// Warns an operator who relies on `-Xmx`, unless a key or the system limits the memory.
+    pub fn heap_limit_warning(
+        &self,
+        line: &CommandLine,
+        has_system_limit: impl FnOnce() -> bool,
+    ) -> Option<Notice> {
+        const TEXT: &str =
+            "-Xmx does not limit this server, and no other limit is set; set rookeeper.memoryLimit";
+        (line.has_heap_limit && self.memory_limit_bytes.is_none() && !has_system_limit())
+            .then(|| Notice::warning(TEXT))
+    }
 }
 
 /// The last step of every constructor: collects the notices and the upgrade notes.
@@ -95,7 +102,8 @@ fn finish(mut config: ServerConfig, settings: Settings, line: &CommandLine) -> S
 fn from_operands(
     port: &str,
     data_dir: &str,
-    rest: &[String], line: &CommandLine,
+    rest: &[String],
+    line: &CommandLine,
     env: &impl HostEnv,
 ) -> Result<ServerConfig, ConfigError> {
     let word = |key: &str, value: &str| Setting {
@@ -114,18 +122,18 @@ fn from_operands(
         return Err(word(DATA_DIR.name, data_dir).invalid("it is empty; name the data directory"));
     }
     let tick = rest.first().map(|tick| number(TICK_TIME.name, tick)).transpose()?;
-let cnxns = rest.get(1).map(|cnxns| number(MAX_CLIENT_CNXNS.name, cnxns)).transpose()?;
-let settings = Settings::without_file(line.properties.clone());
-let data_dir = env.working_dir().join(data_dir);
-let mut config = ServerConfig::standalone(&settings, None, port, data_dir, tick)?;
-config.limits.max_client_cnxns = cnxns.map_or(0, |(cnxns, _)| cnxns.max(0).unsigned_abs());
-Ok(finish(config, settings, line))
+    let cnxns = rest.get(1).map(|cnxns| number(MAX_CLIENT_CNXNS.name, cnxns)).transpose()?;
+    let settings = Settings::without_file(line.properties.clone());
+    let data_dir = env.working_dir().join(data_dir);
+    let mut config = ServerConfig::standalone(&settings, None, port, data_dir, tick)?;
+    config.limits.max_client_cnxns = cnxns.map_or(0, |(cnxns, _)| cnxns.max(0).unsigned_abs());
+    Ok(finish(config, settings, line))
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::{Purge, Sessions, host_env::FakeEnv};
     use super::*;
+    use crate::{Purge, Sessions, host_env::FakeEnv};
 
     fn read(text: &'static str) -> ServerConfig {
         let line = CommandLine::default();

@@ -7,7 +7,11 @@ use crate::reports::pitfalls::check_whitelist;
 use crate::settings::{Setting, Settings};
 use crate::topics::connections::WHITELIST;
 use crate::topics::{admin, console, limits, prometheus, request_throttle, sessions};
-use crate::{Access, Admin, Audit, ConfigError, ConnectionThrottle, Dirs, Ensemble, Features, Limits, Listen, Notice, Prometheus, Purge, Reaper, RequestThrottle, Sessions, Snapshots, Tls, TxnLog, WebConsole, Whitelist};
+use crate::{
+    Access, Admin, Audit, ConfigError, ConnectionThrottle, Dirs, Ensemble, Features, Limits,
+    Listen, Notice, Prometheus, Purge, Reaper, RequestThrottle, Sessions, Snapshots, Tls, TxnLog,
+    WebConsole, Whitelist,
+};
 
 /// The complete configuration of a server.
 #[derive(Debug, Clone, PartialEq)]
@@ -71,21 +75,35 @@ impl ServerConfig {
     /// and logs.
     #[must_use]
     pub fn with_defaults(ip: Option<IpAddr>, port: u16, data_dir: PathBuf) -> Self {
-let settings = Settings::without_file(Default::default());
+        let settings = Settings::without_file(Default::default());
         let config = Self::standalone(&settings, ip, port, data_dir, None);
         Self { http: Http::default(), ..config.expect("the defaults are valid") }
     }
 
     /// Builds the configuration of a server whose address, directory and tick are not in a file.
-    pub(crate) fn standalone(settings: &Settings, ip: Option<IpAddr>, port: u16, data_dir: PathBuf, tick: Option<(i32, Setting)>) -> Result<Self, ConfigError> {
+    pub(crate) fn standalone(
+        settings: &Settings,
+        ip: Option<IpAddr>,
+        port: u16,
+        data_dir: PathBuf,
+        tick: Option<(i32, Setting)>,
+    ) -> Result<Self, ConfigError> {
         let (dirs, sessions) = (Dirs::at(data_dir, settings), sessions::read(settings, tick)?);
         Self::read(settings, dirs, sessions, Listen::read(settings, ip, port), None, Vec::new())
     }
 
     /// Reads the topics that every form of the command line has in common.
-    pub(crate) fn read(settings: &Settings, dirs: Dirs, sessions: Sessions, mut listen: Listen, ensemble: Option<Ensemble>, mut notices: Vec<Notice>) -> Result<Self, ConfigError> {
+    pub(crate) fn read(
+        settings: &Settings,
+        dirs: Dirs,
+        sessions: Sessions,
+        mut listen: Listen,
+        ensemble: Option<Ensemble>,
+        mut notices: Vec<Notice>,
+    ) -> Result<Self, ConfigError> {
         let admin = admin::is_on(settings).then(|| admin::read(settings, &listen)).transpose()?;
-        let (prometheus, console) = (prometheus::read(settings)?, console::read(settings, &listen)?);
+        let (prometheus, console) =
+            (prometheus::read(settings)?, console::read(settings, &listen)?);
         let tls = Tls::read(settings, &mut listen, ensemble.is_some(), admin.as_ref())?;
         let features = Features::read(settings);
         Ok(Self {
@@ -93,10 +111,22 @@ let settings = Settings::without_file(Default::default());
             request_throttle: request_throttle::read(settings),
             connection_throttle: ConnectionThrottle::read(settings)?,
             memory_limit_bytes: limits::memory_limit(settings)?,
-            txn_log: TxnLog::read(settings), snapshots: Snapshots::read(settings), purge: Purge::read(settings, &mut notices),
-            access: Access::read(settings, tls.has_x509_scheme)?, audit: Audit::read(settings)?, reaper: Reaper::read(settings),
+            txn_log: TxnLog::read(settings),
+            snapshots: Snapshots::read(settings),
+            purge: Purge::read(settings, &mut notices),
+            access: Access::read(settings, tls.has_x509_scheme)?,
+            audit: Audit::read(settings)?,
+            reaper: Reaper::read(settings),
             whitelist: whitelist(settings, features.read_only_mode),
-            http: Http { admin, prometheus, console }, listen, ensemble, sessions, dirs, tls, features, notices, upgrade_notes: Vec::new(),
+            http: Http { admin, prometheus, console },
+            listen,
+            ensemble,
+            sessions,
+            dirs,
+            tls,
+            features,
+            notices,
+            upgrade_notes: Vec::new(),
         })
     }
 }
@@ -113,12 +143,12 @@ fn whitelist(settings: &Settings, read_only_mode: bool) -> Whitelist {
 mod tests {
     use std::path::Path;
 
-use storage::Compression;
-use tree::DigestAlgorithm;
+    use storage::Compression;
+    use tree::DigestAlgorithm;
 
-use super::*;
-use crate::topics::prometheus::PROMETHEUS;
-use crate::{ConnectionWeights, Origin, Secret, SystemProperties, Word};
+    use super::*;
+    use crate::topics::prometheus::PROMETHEUS;
+    use crate::{ConnectionWeights, Origin, Secret, SystemProperties, Word};
 
     /// Applies a `zoo.cfg` and system properties to the default configuration.
     fn apply(text: &str, defined: &[(&str, &str)]) -> Result<ServerConfig, ConfigError> {
@@ -266,10 +296,14 @@ use crate::{ConnectionWeights, Origin, Secret, SystemProperties, Word};
         assert_eq!(reaper.max_never_used_interval_ms, None);
     }
 
-fn read(text: &str) -> Result<Http, String> { apply(text, &[]).map(|config| config.http).map_err(|error| error.to_string()) }
+    fn read(text: &str) -> Result<Http, String> {
+        apply(text, &[]).map(|config| config.http).map_err(|error| error.to_string())
+    }
 
-fn without_file(port: u16) -> Http { let settings = Settings::without_file(SystemProperties::default());
-ServerConfig::standalone(&settings, None, port, "/data".into(), None).unwrap().http }
+    fn without_file(port: u16) -> Http {
+        let settings = Settings::without_file(SystemProperties::default());
+        ServerConfig::standalone(&settings, None, port, "/data".into(), None).unwrap().http
+    }
 
     fn address(http: Http) -> Option<String> {
         http.admin.map(|admin| format!("{}:{}", admin.host, admin.port))

@@ -7,10 +7,10 @@ use formats::number::{decode, is_boolean, is_true};
 use formats::properties::{Entry, Properties};
 
 use crate::error::{ConfigError, redact};
+use crate::jvm::system::SystemProperties;
 use crate::notice::Notice;
 use crate::origin::Origin;
 use crate::reports::pitfalls;
-use crate::jvm::system::SystemProperties;
 use crate::table::{self, Key, Kind, Scope};
 use crate::typed::{Text, Typed};
 
@@ -99,7 +99,12 @@ impl Settings {
         let shadowed = file.shadowed().iter().map(|old| shadow_notice(&at(old.line), old));
         let check = |entry| pitfalls::check_entry(entry, &setting(entry, at(entry.line)));
         let notices = shadowed.chain(file.entries().iter().flat_map(check)).collect();
-        Ok(Self { origin: Origin::File(path.to_owned()), file, properties, notices: RefCell::new(notices) })
+        Ok(Self {
+            origin: Origin::File(path.to_owned()),
+            file,
+            properties,
+            notices: RefCell::new(notices),
+        })
     }
 
     /// Returns the error for a required key that the file lacks.

@@ -56,10 +56,14 @@ mod tests {
         for key @ Key { name, scope, support, .. } in all() {
             let base = match support {
                 _ if name.ends_with("_session_weight") => "connection_throttle_weight_enabled=true",
-                Implemented if name.starts_with("admin.") || name.contains("restore") => "admin.enableServer=true",
+                Implemented if name.starts_with("admin.") || name.contains("restore") => {
+                    "admin.enableServer=true"
+                }
                 Implemented if name.starts_with("metricsProvider.") => PROMETHEUS,
                 Implemented => "",
-                Ensemble if *name == "localSessionsUpgradingEnabled" => &format!("{ENSEMBLE}\nlocalSessionsEnabled=true"),
+                Ensemble if *name == "localSessionsUpgradingEnabled" => {
+                    &format!("{ENSEMBLE}\nlocalSessionsEnabled=true")
+                }
                 Ensemble => ENSEMBLE,
                 _ => continue,
             };

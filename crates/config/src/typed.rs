@@ -127,12 +127,21 @@ impl Key {
         self.kind(Kind::Int).custom(unit, default, |key, it| it.number(key)).default_text("{}")
     }
 
-    pub(crate) const fn custom<T, D>(self, unit: &'static str, default: D, read: Read<T, D>) -> Typed<T, D> {
+    pub(crate) const fn custom<T, D>(
+        self,
+        unit: &'static str,
+        default: D,
+        read: Read<T, D>,
+    ) -> Typed<T, D> {
         Typed { key: Key { unit, ..self }, default, min: 0, read }
     }
 
     const fn kind(self, kind: Kind) -> Key {
-        if let Scope::File(_) = self.scope { Key { scope: Scope::File(kind), ..self } } else { self }
+        if let Scope::File(_) = self.scope {
+            Key { scope: Scope::File(kind), ..self }
+        } else {
+            self
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The whitelist of four-letter words.
 
-use crate::{Word};
+use crate::Word;
 
 /// The set of enabled words (`4lw.commands.whitelist`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -13,7 +13,11 @@ pub fn is_utf16(bytes: &[u8]) -> bool {
 /// # Errors
 /// Names the first line that is in neither encoding.
 pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
-    let text = if is_utf16(bytes) { decode_utf16(bytes).ok_or("the text is not valid UTF-16; save the file as UTF-8")? } else { decode_utf8(bytes)? };
+    let text = if is_utf16(bytes) {
+        decode_utf16(bytes).ok_or("the text is not valid UTF-16; save the file as UTF-8")?
+    } else {
+        decode_utf8(bytes)?
+    };
     Ok(text.trim_start_matches('\u{feff}').trim_end_matches('\x1a').to_owned())
 }
 

@@ -15,8 +15,8 @@ mod terminal;
 mod txnlog;
 
 pub use anstyle::AnsiColor as Color;
-pub use formats::text::{decode_text, is_utf16};
 pub use escape::{escape_bytes, escape_field, escape_json, escape_lines, escape_on_terminal};
+pub use formats::text::{decode_text, is_utf16};
 pub use new_file::NewFile;
 pub use progress::Progress;
 pub use purge::purge;

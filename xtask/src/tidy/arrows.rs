@@ -23,7 +23,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("engine", &["node", "storage", "tree", "wire", "base"]),
     ("httpd", &[]),
     ("config", &["formats", "httpd", "node", "sasl", "storage", "tls", "tree", "base"]),
-    ("server", &["config", "engine", "httpd", "node", "sasl", "storage", "tls", "tree", "wire", "base"]),
+    (
+        "server",
+        &["config", "engine", "httpd", "node", "sasl", "storage", "tls", "tree", "wire", "base"],
+    ),
     ("session", &["wire", "base"]),
     ("client", &["formats", "session", "tls", "sasl", "wire", "base"]),
     ("recipes", &["client"]),

@@ -118,7 +118,8 @@ fn parse(line: &str) -> Result<Member, &'static str> {
     let (client, extension) = client.split_at(client.find(';').unwrap_or(client.len()));
     let (mut is_observer, mut peer_addresses) = (None, Vec::new());
     for peer in peers.split('|') {
-        let (host, [quorum_port, election_port], named) = parse_peer(peer, |host| !host.is_empty()).map_err(describe)?;
+        let (host, [quorum_port, election_port], named) =
+            parse_peer(peer, |host| !host.is_empty()).map_err(describe)?;
         if is_observer.is_some() && named.is_some() && is_observer != named {
             return Err("the addresses name different roles");
         }

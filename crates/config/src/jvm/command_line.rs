@@ -3,11 +3,11 @@
 use std::io;
 use std::path::Path;
 
-use crate::{ConfigError, Origin};
 use crate::jvm::options::{QUOTES, read_options_file, split_argument_file, split_words};
-use crate::notice::{Notice, Severity};
 use crate::jvm::system::{JvmArg, SystemProperties, is_jvm_property, parse_jvm_arg};
+use crate::notice::{Notice, Severity};
 use crate::topics::directories::AUTOCREATE;
+use crate::{ConfigError, Origin};
 
 /// ZooKeeper's main classes. They are accepted and skipped, so that existing scripts keep working.
 const MAIN_CLASSES: [&str; 2] = [
@@ -94,7 +94,8 @@ impl CommandLine {
         };
         let mut line = Self::read_from(arguments, sources)?;
         if variable(NO_AUTOCREATE).is_some_and(|value| !value.is_empty())
-            && let Some(autocreate) = AUTOCREATE.property_name() && line.properties.get(&autocreate).is_none()
+            && let Some(autocreate) = AUTOCREATE.property_name()
+            && line.properties.get(&autocreate).is_none()
         {
             line.properties.set(autocreate, "false", Origin::Variable(NO_AUTOCREATE));
         }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{Origin};
+use crate::Origin;
 
 /// A system property's value and origin.
 #[derive(Debug, Clone, PartialEq, Eq)]

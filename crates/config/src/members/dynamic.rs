@@ -7,14 +7,14 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use base::Zxid;
-use node::zab::{ClientAddress, QuorumConfig};
 use formats::properties::{MalformedEscape, escape, remove_entries};
+use node::zab::{ClientAddress, QuorumConfig};
 
-use crate::{ConfigError, SystemProperties};
 use crate::host_env::{HostEnv, read_file};
 use crate::settings::{Setting, Settings};
 use crate::topics::connections::{CLIENT_PORT, CLIENT_PORT_ADDRESS};
 use crate::topics::membership::{DYNAMIC_FILE, GROUPS, PEER_TYPE, RECONFIG, SERVERS, WEIGHTS};
+use crate::{ConfigError, SystemProperties};
 
 /// The names of the files that a member with `reconfigEnabled` writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,7 +76,9 @@ pub(crate) fn read_committed(
         return Ok(MemberLines { entries, version: Zxid::ZERO });
     };
     if let Some(setting) = entries.first() {
-        return Err(setting.invalid(format!("it belongs in the dynamicConfigFile {}", dynamic.value)));
+        return Err(
+            setting.invalid(format!("it belongs in the dynamicConfigFile {}", dynamic.value))
+        );
     }
     let path = env.working_dir().join(&dynamic.value);
     let entries = parse_entries(&path, &read_file(env, &path)?)?;
@@ -160,7 +162,10 @@ pub fn rewrite_main(
     client_keys: ClientKeys<'_>,
 ) -> Result<Vec<u8>, MalformedEscape> {
     let mut text = remove_entries(old, |key| {
-(key == CLIENT_PORT.name || key == CLIENT_PORT_ADDRESS.name) && !matches!(client_keys, ClientKeys::Keep) || is_membership_key(key) || [DYNAMIC_FILE.name, PEER_TYPE.name].contains(&key)
+        (key == CLIENT_PORT.name || key == CLIENT_PORT_ADDRESS.name)
+            && !matches!(client_keys, ClientKeys::Keep)
+            || is_membership_key(key)
+            || [DYNAMIC_FILE.name, PEER_TYPE.name].contains(&key)
     })?;
     if let ClientKeys::Set(ClientAddress { host, port }) = client_keys {
         text.extend(format!("clientPort={port}\nclientPortAddress={}\n", escape(host)).bytes());

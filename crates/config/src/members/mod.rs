@@ -12,9 +12,9 @@ use base::ServerId;
 use node::zab::{self, MemberAddress, Quorum, QuorumConfig, WeightedVoter};
 
 use self::dynamic::MemberLines;
-use crate::{ConfigError};
-use crate::topics::membership::{GROUPS, SERVERS, STANDALONE};
+use crate::ConfigError;
 use crate::settings::{Setting, Settings};
+use crate::topics::membership::{GROUPS, SERVERS, STANDALONE};
 
 /// A line `server.N=host:port:port[:role][|...][;[host:]port]`.
 #[derive(Debug, Clone, PartialEq, Eq)]

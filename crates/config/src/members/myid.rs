@@ -3,8 +3,8 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use crate::{ConfigError, HostEnv, Notice, Origin};
 use crate::settings::Setting;
+use crate::{ConfigError, HostEnv, Notice, Origin};
 
 /// Reads the server id. Returns `None` if there is no file, which is fine for a standalone server.
 ///

@@ -69,4 +69,3 @@ fn unlisted_error(settings: &Settings, id: i64, files: Option<&ConfigFiles>) -> 
         ),
     }
 }
-

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use formats::number::{is_boolean, is_true};
 
-use crate::{Notice, Origin};
-use crate::settings::{BYTE_ORDER_MARK, Settings};
 use crate::jvm::system::is_jvm_property;
+use crate::settings::{BYTE_ORDER_MARK, Settings};
 use crate::table::{self, Key, Scope, Support};
+use crate::{Notice, Origin};
 
 const ENSEMBLE: &str = "it applies only to ensemble members";
 const CLIENT: &str = "only clients and tools read it";

@@ -6,13 +6,13 @@ use std::path::Path;
 use storage::JavaProcess;
 
 use crate::jvm::command_line::{CommandLine, JvmSources};
-use crate::reports::disclosed::disclose;
-use crate::{ConfigError, Notice};
 use crate::jvm::options::read_options_file;
-use crate::settings::{Setting, Settings};
 use crate::jvm::system::{JvmArg, parse_jvm_arg};
+use crate::reports::disclosed::disclose;
+use crate::settings::{Setting, Settings};
 use crate::table::{self, Key, Scope, Support};
 use crate::topics::tls::{FIPS_MODE, SSL_QUORUM};
+use crate::{ConfigError, Notice};
 
 /// Parts of the names of the settings that authenticate, encrypt, audit or confine the admin port.
 const PROTECTIONS: [&str; 8] =

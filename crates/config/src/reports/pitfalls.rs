@@ -6,8 +6,8 @@ use formats::properties::{Entry, escape_unicode};
 use formats::text::encode_latin1;
 
 use crate::error::redact;
-use crate::{Notice, Word};
 use crate::settings::Setting;
+use crate::{Notice, Word};
 
 /// Returns the warnings for one entry of the file.
 pub fn check_entry(entry: &Entry, setting: &Setting) -> Vec<Notice> {

@@ -52,8 +52,10 @@ impl Access {
         let split = |it: Setting| it.value.split(',').map(|name| name.trim().to_owned()).collect();
         let names = settings.get(&ENSEMBLE_NAMES).map(split);
         let mut access = Self {
-            skip_acl: settings.yes_or_no(&SKIP_ACL, "ACL checks are disabled, so every client has full access"),
-            digest_provider_enabled: settings.get(&DIGEST_PROVIDER) || is_registered(settings, "Digest"),
+            skip_acl: settings
+                .yes_or_no(&SKIP_ACL, "ACL checks are disabled, so every client has full access"),
+            digest_provider_enabled: settings.get(&DIGEST_PROVIDER)
+                || is_registered(settings, "Digest"),
             digest_alg: digest_alg(settings)?,
             super_digest: settings.value(&SUPER_DIGEST).map(Secret::new),
             ensemble_names: names.or_else(|| is_registered(settings, "Ensemble").then(Vec::new)),
@@ -94,10 +96,7 @@ fn describe_provider(provider: &Setting, _: &ServerConfig) -> Option<String> {
 
 /// Warns of each class that is not Apache's. Its scheme has no provider, so it admits no client.
 /// But the class may have replaced a scheme whose own provider admits every client (C-075).
-fn check_unknown_providers(
-    settings: &Settings,
-    required: &[String],
-) -> Result<(), ConfigError> {
+fn check_unknown_providers(settings: &Settings, required: &[String]) -> Result<(), ConfigError> {
     for provider in settings.matching(&PROVIDERS).filter(|it| provider_name(it).is_none()) {
         if let Some(open) = required.iter().find(|it| matches!(it.as_str(), "digest" | "ip")) {
             return Err(provider.invalid(format!(
@@ -114,27 +113,30 @@ fn check_unknown_providers(
 }
 
 /// A typo in a switch is an error, because it would admit every client (C-076).
-fn required_schemes(settings: &Settings, has_provider: impl Fn(&str) -> bool) -> Result<Vec<String>, ConfigError> {
-        let switch = |key: &Strict| settings.get(key).map(|_| settings.enabled(key));
-let (setting, list) = match (switch(&REQUIRE_SASL)?, switch(&ENFORCE)?) {
-            (Some(setting), _) => (setting, "sasl".to_owned()),
-            (None, None) => return Ok(Vec::new()),
-            (None, Some(enabled)) => {
-                let remedy = "list the schemes in enforce.auth.schemes";
-                let list = settings.get(&ENFORCED_SCHEMES).ok_or_else(|| enabled.invalid(remedy))?;
-                (list.clone(), list.value)
-            }
-        };
-        // Java's `split` drops empty names at the end.
-        let schemes = list.trim_end_matches(',').split(',').map(|scheme| scheme.trim().to_owned());
-        let schemes: Vec<String> = schemes.collect();
-        match schemes.iter().find(|scheme| !has_provider(scheme)) {
-            Some(scheme) => Err(setting.invalid(format!(
-                "the scheme {scheme:?} has no provider; register one with authProvider.NAME"
-            ))),
-            None => Ok(schemes),
+fn required_schemes(
+    settings: &Settings,
+    has_provider: impl Fn(&str) -> bool,
+) -> Result<Vec<String>, ConfigError> {
+    let switch = |key: &Strict| settings.get(key).map(|_| settings.enabled(key));
+    let (setting, list) = match (switch(&REQUIRE_SASL)?, switch(&ENFORCE)?) {
+        (Some(setting), _) => (setting, "sasl".to_owned()),
+        (None, None) => return Ok(Vec::new()),
+        (None, Some(enabled)) => {
+            let remedy = "list the schemes in enforce.auth.schemes";
+            let list = settings.get(&ENFORCED_SCHEMES).ok_or_else(|| enabled.invalid(remedy))?;
+            (list.clone(), list.value)
         }
+    };
+    // Java's `split` drops empty names at the end.
+    let schemes = list.trim_end_matches(',').split(',').map(|scheme| scheme.trim().to_owned());
+    let schemes: Vec<String> = schemes.collect();
+    match schemes.iter().find(|scheme| !has_provider(scheme)) {
+        Some(scheme) => Err(setting.invalid(format!(
+            "the scheme {scheme:?} has no provider; register one with authProvider.NAME"
+        ))),
+        None => Ok(schemes),
     }
+}
 
 /// Java accepts the names with or without the dash, in any case.
 fn digest_alg(settings: &Settings) -> Result<DigestAlgorithm, ConfigError> {
@@ -176,4 +178,3 @@ impl fmt::Debug for Secret {
         f.write_str("(hidden)")
     }
 }
-

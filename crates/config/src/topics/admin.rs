@@ -2,8 +2,8 @@
 
 use formats::number::{is_boolean, is_true};
 
-use super::prelude::*;
 use super::connections::USUAL_PORT;
+use super::prelude::*;
 use crate::{Disclosed, Listen};
 
 topic! { "Admin server";
@@ -102,14 +102,21 @@ pub(crate) fn read(settings: &Settings, listen: &Listen) -> Result<Admin, Config
     if let Some(setting) = settings.enabled(&CLIENT_AUTH).filter(|_| scheme == Scheme::Http) {
         return Err(setting.invalid("the port has no TLS; set admin.forceHttps=true"));
     }
-    let is_default_port = settings.path().is_none() && scheme == Scheme::Http && settings.find(&ADDRESS).or(settings.find(&PORT)).is_none();
+    let is_default_port = settings.path().is_none()
+        && scheme == Scheme::Http
+        && settings.find(&ADDRESS).or(settings.find(&PORT)).is_none();
     Ok(Admin {
         needs_client_auth: settings.get(&CLIENT_AUTH)?,
         checks_host: settings.get_or(&CHECK_HOST, Ok(is_default_port))?,
         host: settings.get_or(&ADDRESS, host.into()),
         port: settings.get_or(&PORT, Ok(port))?,
         command_url: command_url(settings)?,
-        scheme, idle_timeout_ms: settings.get(&IDLE_TIMEOUT), rate_limit_ms: settings.get(&RATE_LIMIT), snapshot_enabled: settings.get(&SNAPSHOT), restore_enabled: settings.get(&RESTORE), restore_bytes_max: settings.get(&RESTORE_MAX_BYTES),
+        scheme,
+        idle_timeout_ms: settings.get(&IDLE_TIMEOUT),
+        rate_limit_ms: settings.get(&RATE_LIMIT),
+        snapshot_enabled: settings.get(&SNAPSHOT),
+        restore_enabled: settings.get(&RESTORE),
+        restore_bytes_max: settings.get(&RESTORE_MAX_BYTES),
         disclosed: Disclosed::from_settings(settings),
     })
 }
@@ -119,11 +126,10 @@ fn bytes(key: &Typed<u64>, settings: &Settings) -> u64 {
 }
 
 fn command_url(settings: &Settings) -> Result<String, ConfigError> {
-let Some(setting) = settings.find(&COMMAND_URL) else { return Ok(COMMAND_URL.default.into()) };
-let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
+    let Some(setting) = settings.find(&COMMAND_URL) else { return Ok(COMMAND_URL.default.into()) };
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
     if !setting.value.starts_with('/') || !setting.value.bytes().all(is_plain) {
         return Err(setting.invalid("write a path of letters, digits and -._~, such as /commands"));
     }
     Ok(setting.value.trim_end_matches('/').to_owned())
 }
-

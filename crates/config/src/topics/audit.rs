@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use super::prelude::*;
 
-
 topic! { "Audit log";
     /// Log each write of this server's clients in the [audit log](../operations/audit.md).
     ENABLE: Strict = property("audit.enable").strict()
@@ -31,11 +30,13 @@ impl Audit {
     /// Returns `None` unless `audit.enable` is true.
     pub(crate) fn read(settings: &Settings) -> Result<Option<Audit>, ConfigError> {
         let file = settings.get(&FILE).filter(|file| !file.value.trim().is_empty());
-if !settings.get(&ENABLE)? {
-    if let Some(file) = file { settings.add_notice(file.warning("has no effect without audit.enable=true")); }
-    return Ok(None);
-}
-match settings.get(&CLASS) {
+        if !settings.get(&ENABLE)? {
+            if let Some(file) = file {
+                settings.add_notice(file.warning("has no effect without audit.enable=true"));
+            }
+            return Ok(None);
+        }
+        match settings.get(&CLASS) {
             Some(class) if !LOGGERS.contains(&class.value.trim()) => Err(class.invalid(
                 "Java classes cannot be loaded; remove the key, and collect the lines from the \
                  log or from rookeeper.audit.file",

@@ -2,7 +2,6 @@
 
 use super::prelude::*;
 
-
 topic! { "Connection throttling";
     /// Size of the token bucket for handshakes; 0 disables the throttle.
     TOKENS: Number = property("connection_throttle_tokens").number("tokens", 0);
@@ -48,11 +47,24 @@ pub struct ConnectionThrottle {
 
 impl ConnectionThrottle {
     pub(crate) fn read(settings: &Settings) -> Result<Self, ConfigError> {
-Ok(Self { tokens: settings.get(&TOKENS), fill_time_ms: settings.get(&FILL_TIME), fill_count: settings.get(&FILL_COUNT), freeze_time_ms: settings.get(&FREEZE_TIME), drop_increase: settings.get(&DROP_INCREASE)?, drop_decrease: settings.get(&DROP_DECREASE)?, decrease_ratio: settings.get(&DECREASE_RATIO)?, weights: settings.get(&WEIGHTS_ENABLED).then(|| weights(|key| settings.get(&key))) })
+        Ok(Self {
+            tokens: settings.get(&TOKENS),
+            fill_time_ms: settings.get(&FILL_TIME),
+            fill_count: settings.get(&FILL_COUNT),
+            freeze_time_ms: settings.get(&FREEZE_TIME),
+            drop_increase: settings.get(&DROP_INCREASE)?,
+            drop_decrease: settings.get(&DROP_DECREASE)?,
+            decrease_ratio: settings.get(&DECREASE_RATIO)?,
+            weights: settings.get(&WEIGHTS_ENABLED).then(|| weights(|key| settings.get(&key))),
+        })
     }
 }
 
-impl Default for ConnectionThrottle { fn default() -> Self { Self::read(&Settings::without_file(Default::default())).expect("the defaults are valid") } }
+impl Default for ConnectionThrottle {
+    fn default() -> Self {
+        Self::read(&Settings::without_file(Default::default())).expect("the defaults are valid")
+    }
+}
 
 /// Tokens that a connect costs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,9 +74,14 @@ pub struct ConnectionWeights {
     pub local_session: u32,
 }
 
-impl Default for ConnectionWeights { fn default() -> Self { weights(|key| key.default) } }
+impl Default for ConnectionWeights {
+    fn default() -> Self {
+        weights(|key| key.default)
+    }
+}
 
 fn weights(get: impl Fn(Number) -> u32) -> ConnectionWeights {
-    let [global_session, renew_session, local_session] = [GLOBAL_WEIGHT, RENEW_WEIGHT, LOCAL_WEIGHT].map(get);
+    let [global_session, renew_session, local_session] =
+        [GLOBAL_WEIGHT, RENEW_WEIGHT, LOCAL_WEIGHT].map(get);
     ConnectionWeights { global_session, renew_session, local_session }
 }

@@ -4,7 +4,6 @@ use std::net::IpAddr;
 
 use super::prelude::*;
 
-
 topic! { "Client connections";
     /// Port for clients. It can be omitted if this server's `server.N` line has one, or if
     /// `secureClientPort` is set.
@@ -66,7 +65,16 @@ pub struct SecureAddress {
 
 impl Listen {
     pub(crate) fn read(settings: &Settings, ip: Option<IpAddr>, port: u16) -> Self {
-Self { ip, scope_id: 0, port, has_plain_port: true, secure: None, backlog: settings.get(&BACKLOG).and_then(|(backlog, _)| backlog.try_into().ok()), tcp_keep_alive: settings.get(&TCP_KEEP_ALIVE), sessionless_cnxn_timeout_ms: settings.get(&SESSIONLESS_TIMEOUT), io_threads: settings.bounded(&SELECTOR_THREADS) }
+        Self {
+            ip,
+            scope_id: 0,
+            port,
+            has_plain_port: true,
+            secure: None,
+            backlog: settings.get(&BACKLOG).and_then(|(backlog, _)| backlog.try_into().ok()),
+            tcp_keep_alive: settings.get(&TCP_KEEP_ALIVE),
+            sessionless_cnxn_timeout_ms: settings.get(&SESSIONLESS_TIMEOUT),
+            io_threads: settings.bounded(&SELECTOR_THREADS),
+        }
     }
 }
-

@@ -1,7 +1,7 @@
 //! The web console inside a server.
 
-use super::prelude::*;
 use super::connections::{Listen, USUAL_PORT};
+use super::prelude::*;
 
 topic! { "Web console";
     /// Serve the [web console](../console.md) on this port of 127.0.0.1. 0 lets the system choose,
@@ -26,7 +26,10 @@ pub struct WebConsole {
 }
 
 /// With a `zoo.cfg`, the console is on only if its port is set (C-124).
-pub(crate) fn read(settings: &Settings, listen: &Listen) -> Result<Option<WebConsole>, ConfigError> {
+pub(crate) fn read(
+    settings: &Settings,
+    listen: &Listen,
+) -> Result<Option<WebConsole>, ConfigError> {
     let (is_read_only, hosts) = (settings.get(&READ_ONLY)?, settings.get(&ALLOW_HOSTS));
     let allowed_hosts = hosts.as_ref().map(host_names).transpose()?.unwrap_or_default();
     let port = match settings.find(&PORT) {
@@ -57,4 +60,3 @@ fn host_names(setting: &Setting) -> Result<Vec<String>, ConfigError> {
     }
     Ok(names.map(str::to_owned).collect())
 }
-

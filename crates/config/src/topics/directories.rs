@@ -26,9 +26,17 @@ pub struct Dirs {
 }
 
 impl Dirs {
-    pub(crate) fn read(settings: &Settings, env: &impl HostEnv, notices: &mut Vec<Notice>) -> Result<Dirs, ConfigError> {
-        let missing = || settings.missing(DATA_DIR.name, "write dataDir=/a/directory/for/snapshots");
-        let dirs = Dirs::at(directory(settings.get(&DATA_DIR).ok_or_else(missing)?, env, notices)?, settings);
+    pub(crate) fn read(
+        settings: &Settings,
+        env: &impl HostEnv,
+        notices: &mut Vec<Notice>,
+    ) -> Result<Dirs, ConfigError> {
+        let missing =
+            || settings.missing(DATA_DIR.name, "write dataDir=/a/directory/for/snapshots");
+        let dirs = Dirs::at(
+            directory(settings.get(&DATA_DIR).ok_or_else(missing)?, env, notices)?,
+            settings,
+        );
         let Some(logs) = settings.get(&DATA_LOG_DIR) else { return Ok(dirs) };
         Ok(Dirs { data_log_dir: directory(logs, env, notices)?, ..dirs })
     }
@@ -47,7 +55,8 @@ impl Dirs {
 }
 
 fn directory(
-setting: Setting,    env: &impl HostEnv,
+    setting: Setting,
+    env: &impl HostEnv,
     notices: &mut Vec<Notice>,
 ) -> Result<PathBuf, ConfigError> {
     if setting.value.is_empty() {
@@ -63,4 +72,3 @@ setting: Setting,    env: &impl HostEnv,
     }
     Ok(absolute)
 }
-

@@ -7,8 +7,8 @@ use base::ServerId;
 use node::LocalSessions;
 use node::zab::{MemberAddress, Membership};
 
-use super::prelude::*;
 use super::membership::{FAILOVER_TIMEOUT, PEER_TYPE, STANDALONE, STRICT_MEMBERSHIP};
+use super::prelude::*;
 use super::{sessions::local_sessions, znodes::EXTENDED_TYPES};
 use crate::{ConfigFiles, MultiAddress, QuorumSasl};
 
@@ -123,10 +123,26 @@ impl Ensemble {
             membership,
             address,
             files,
-            standalone_enabled: settings.get(&STANDALONE), init_limit: limit(&INIT_LIMIT)?, sync_limit: limit(&SYNC_LIMIT)?, bind_attempts: settings.get(&BIND_RETRY), connect_timeout_ms: settings.get(&CNX_TIMEOUT), multi_address: MultiAddress::read(settings), strict_membership: settings.get(&STRICT_MEMBERSHIP), failover_timeout_ms: Some(settings.get(&FAILOVER_TIMEOUT)).filter(|ms| *ms > 0), leader_serves: settings.get(&LEADER_SERVES) != "no",
+            standalone_enabled: settings.get(&STANDALONE),
+            init_limit: limit(&INIT_LIMIT)?,
+            sync_limit: limit(&SYNC_LIMIT)?,
+            bind_attempts: settings.get(&BIND_RETRY),
+            connect_timeout_ms: settings.get(&CNX_TIMEOUT),
+            multi_address: MultiAddress::read(settings),
+            strict_membership: settings.get(&STRICT_MEMBERSHIP),
+            failover_timeout_ms: Some(settings.get(&FAILOVER_TIMEOUT)).filter(|ms| *ms > 0),
+            leader_serves: settings.get(&LEADER_SERVES) != "no",
             // Java starts the zxid counter at this value. Rookeeper treats a gap in zxids as lost
             // data, so it ends the epoch that much earlier instead.
-epoch_txns_max: u32::MAX - settings.get(&INITIAL_ZXID).and_then(|it| u32::try_from(it).ok()).unwrap_or(0), commit_log_count: settings.get(&COMMIT_LOG_COUNT), diff_limit_permille: to_permille(settings.get(&SIZE_FACTOR)), sasl: QuorumSasl::read(settings)?, local_sessions: local_sessions(settings), listen_on_all_ips: settings.get(&LISTEN_ON_ALL_IPS), observer_master_port: observer_master_port(settings)?, oracle_path: settings.value(&ORACLE_PATH).map(PathBuf::from),
+            epoch_txns_max: u32::MAX
+                - settings.get(&INITIAL_ZXID).and_then(|it| u32::try_from(it).ok()).unwrap_or(0),
+            commit_log_count: settings.get(&COMMIT_LOG_COUNT),
+            diff_limit_permille: to_permille(settings.get(&SIZE_FACTOR)),
+            sasl: QuorumSasl::read(settings)?,
+            local_sessions: local_sessions(settings),
+            listen_on_all_ips: settings.get(&LISTEN_ON_ALL_IPS),
+            observer_master_port: observer_master_port(settings)?,
+            oracle_path: settings.value(&ORACLE_PATH).map(PathBuf::from),
         })
     }
 
@@ -193,4 +209,3 @@ pub(crate) fn check_quorum_keys(settings: &Settings) -> Result<(), ConfigError> 
     }
     Ok(())
 }
-

@@ -28,10 +28,13 @@ const GROUP_COMMIT: Support = Ignored("group commit tunes its batch size and del
 const TESTS: Support = Ignored("only ZooKeeper's own tests use it");
 
 pub const CANONICALIZE_HOSTS: Key = property(
-        "kerberos.canonicalizeHostNames",
-        Unsupported("hosts are compared as the server.N lines write them"),
-    );
-const KEEP_ALIVE: Upgrade = Upgrade::NewEffect("links between members use keepalive, whatever the value", |it| it.ensemble.is_some());
+    "kerberos.canonicalizeHostNames",
+    Unsupported("hosts are compared as the server.N lines write them"),
+);
+const KEEP_ALIVE: Upgrade =
+    Upgrade::NewEffect("links between members use keepalive, whatever the value", |it| {
+        it.ensemble.is_some()
+    });
 
 pub const INACTIVE: &[Key] = &[
     // Keys that only zoo.cfg can set.
@@ -77,7 +80,10 @@ pub const INACTIVE: &[Key] = &[
     property("nio.numWorkerThreads", JAVA_INTERNAL),
     property("nio.directBufferBytes", JAVA_INTERNAL),
     property("nio.shutdownTimeout", JAVA_INTERNAL),
-    Key { upgrade: Some(KEEP_ALIVE), ..property("tcpKeepAlive", Ignored("links between members always use TCP keepalive")) },
+    Key {
+        upgrade: Some(KEEP_ALIVE),
+        ..property("tcpKeepAlive", Ignored("links between members always use TCP keepalive"))
+    },
     property("netty.advancedFlowControl.enabled", JAVA_INTERNAL),
     property("netty.server.earlyDropSecureConnectionHandshakes", JAVA_INTERNAL),
     property("client.certReload", Ignored("the stores of the client ports are always reloaded")),
@@ -153,4 +159,3 @@ pub const INACTIVE: &[Key] = &[
     property("disableAutoWatchReset", Client),
     property("request.timeout", Client),
 ];
-

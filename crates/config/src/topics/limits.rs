@@ -1,7 +1,7 @@
 //! Limits on memory, connections, frames and requests.
 
-use super::prelude::*;
 use super::connections::{MAX_CLIENT_CNXNS, MAX_CNXNS};
+use super::prelude::*;
 use crate::Ensemble;
 
 topic! { "Memory and request limits";
@@ -44,11 +44,24 @@ pub struct Limits {
 }
 
 impl Limits {
-    pub(crate) fn read(settings: &Settings, ensemble: Option<&Ensemble>) -> Result<Self, ConfigError> {
-let (max_cnxns, buffer_bytes) = (settings.get(&MAX_CNXNS), settings.get(&MAX_BUFFER));
-if let Some(setting) = settings.find(&MAX_BUFFER).filter(|_| buffer_bytes == 0) { return Err(setting.invalid("write a number of bytes above 0")); }
-let extra_bytes = settings.unsigned(&EXTRA_SIZE).unwrap_or(buffer_bytes);
-Ok(Self { max_client_cnxns: settings.get(&MAX_CLIENT_CNXNS), max_cnxns, jute_max_buffer_bytes: buffer_bytes, jute_max_buffer_extra_bytes: extra_bytes.max(EXTRA_SIZE.min), global_outstanding_limit: outstanding_limit(settings, ensemble), large_request_max_bytes: settings.get(&LARGE_MAX_BYTES), large_request_threshold_bytes: settings.get(&LARGE_THRESHOLD) })
+    pub(crate) fn read(
+        settings: &Settings,
+        ensemble: Option<&Ensemble>,
+    ) -> Result<Self, ConfigError> {
+        let (max_cnxns, buffer_bytes) = (settings.get(&MAX_CNXNS), settings.get(&MAX_BUFFER));
+        if let Some(setting) = settings.find(&MAX_BUFFER).filter(|_| buffer_bytes == 0) {
+            return Err(setting.invalid("write a number of bytes above 0"));
+        }
+        let extra_bytes = settings.unsigned(&EXTRA_SIZE).unwrap_or(buffer_bytes);
+        Ok(Self {
+            max_client_cnxns: settings.get(&MAX_CLIENT_CNXNS),
+            max_cnxns,
+            jute_max_buffer_bytes: buffer_bytes,
+            jute_max_buffer_extra_bytes: extra_bytes.max(EXTRA_SIZE.min),
+            global_outstanding_limit: outstanding_limit(settings, ensemble),
+            large_request_max_bytes: settings.get(&LARGE_MAX_BYTES),
+            large_request_threshold_bytes: settings.get(&LARGE_THRESHOLD),
+        })
     }
 }
 
@@ -78,4 +91,3 @@ pub(crate) fn memory_limit(settings: &Settings) -> Result<Option<usize>, ConfigE
         .map(Some)
         .ok_or_else(|| setting.invalid("write a size of at least 32m, such as 512m or 4g"))
 }
-

@@ -4,7 +4,6 @@ use formats::number::is_true;
 
 use super::prelude::*;
 
-
 topic! { "Ensemble membership";
     /// One line per member:
     /// `server.N=host:quorumPort:electionPort[:observer][;[clientHost:]clientPort]`.
@@ -72,11 +71,11 @@ pub struct MultiAddress {
 
 impl MultiAddress {
     pub(crate) fn read(settings: &Settings) -> Self {
-let allows_lines = settings.get(&MULTI_ADDRESS);
-let is_enabled = settings.get_or(&MULTI_ADDRESS_IN_FILE, allows_lines);
-let checks = settings.get_or(&CHECK_IN_FILE, settings.get(&CHECK));
-let timeout_ms = settings.get_or(&CHECK_TIMEOUT_IN_FILE, settings.get(&CHECK_TIMEOUT));
-Self { is_enabled, allows_lines, check_timeout_ms: checks.then_some(timeout_ms) }
+        let allows_lines = settings.get(&MULTI_ADDRESS);
+        let is_enabled = settings.get_or(&MULTI_ADDRESS_IN_FILE, allows_lines);
+        let checks = settings.get_or(&CHECK_IN_FILE, settings.get(&CHECK));
+        let timeout_ms = settings.get_or(&CHECK_TIMEOUT_IN_FILE, settings.get(&CHECK_TIMEOUT));
+        Self { is_enabled, allows_lines, check_timeout_ms: checks.then_some(timeout_ms) }
     }
 }
 

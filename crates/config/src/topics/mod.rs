@@ -2,26 +2,26 @@
 
 #![expect(missing_docs, reason = "the key that fills a field describes it")]
 
-pub mod directories;
-pub mod connections;
-pub mod sessions;
-pub mod limits;
-pub mod request_throttle;
-pub mod connection_throttle;
-pub mod txn_log;
-pub mod snapshots;
-pub mod znodes;
 pub mod access;
-pub mod sasl;
-pub mod audit;
-pub mod tls;
 pub mod admin;
+pub mod audit;
+pub mod connection_throttle;
+pub mod connections;
 pub mod console;
-pub mod prometheus;
-pub mod membership;
+pub mod directories;
 pub mod ensemble;
-pub mod quorum_sasl;
 pub mod inactive;
+pub mod limits;
+pub mod membership;
+pub mod prometheus;
+pub mod quorum_sasl;
+pub mod request_throttle;
+pub mod sasl;
+pub mod sessions;
+pub mod snapshots;
+pub mod tls;
+pub mod txn_log;
+pub mod znodes;
 
 mod prelude {
     pub(super) use crate::key::{Key, takes_effect};
@@ -31,4 +31,24 @@ mod prelude {
 }
 
 /// The keys that have an effect, by topic.
-pub const TOPICS: &[(&str, &[prelude::Key])] = &[directories::TOPIC,connections::TOPIC,sessions::TOPIC,limits::TOPIC,request_throttle::TOPIC,connection_throttle::TOPIC,txn_log::TOPIC,snapshots::TOPIC,znodes::TOPIC,access::TOPIC,sasl::TOPIC,audit::TOPIC,tls::TOPIC,admin::TOPIC,console::TOPIC,prometheus::TOPIC,membership::TOPIC,ensemble::TOPIC,quorum_sasl::TOPIC];
+pub const TOPICS: &[(&str, &[prelude::Key])] = &[
+    directories::TOPIC,
+    connections::TOPIC,
+    sessions::TOPIC,
+    limits::TOPIC,
+    request_throttle::TOPIC,
+    connection_throttle::TOPIC,
+    txn_log::TOPIC,
+    snapshots::TOPIC,
+    znodes::TOPIC,
+    access::TOPIC,
+    sasl::TOPIC,
+    audit::TOPIC,
+    tls::TOPIC,
+    admin::TOPIC,
+    console::TOPIC,
+    prometheus::TOPIC,
+    membership::TOPIC,
+    ensemble::TOPIC,
+    quorum_sasl::TOPIC,
+];

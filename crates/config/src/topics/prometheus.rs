@@ -4,7 +4,6 @@ use formats::number::is_true;
 
 use super::prelude::*;
 
-
 topic! { "Prometheus endpoint";
     /// `org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider` opens the
     /// [endpoint](../operations/monitoring.md#prometheus).
@@ -47,8 +46,14 @@ pub(crate) fn check_class(settings: &Settings) -> Result<(), ConfigError> {
 
 pub(crate) fn read(settings: &Settings) -> Result<Option<Prometheus>, ConfigError> {
     let class = settings.value(&CLASS).unwrap_or_default();
-if class == PROMETHEUS { return Ok(Some(Prometheus { host: settings.get(&HOST), port: settings.get(&PORT)?, exports_process: is_true(&settings.get(&EXPORT_JVM_INFO)) })); }
-let unused = [*HOST, *PORT, *EXPORT_JVM_INFO].into_iter().filter_map(|key| settings.find(&key));
+    if class == PROMETHEUS {
+        return Ok(Some(Prometheus {
+            host: settings.get(&HOST),
+            port: settings.get(&PORT)?,
+            exports_process: is_true(&settings.get(&EXPORT_JVM_INFO)),
+        }));
+    }
+    let unused = [*HOST, *PORT, *EXPORT_JVM_INFO].into_iter().filter_map(|key| settings.find(&key));
     let unused = unused.map(|setting| setting.key).collect::<Vec<_>>().join(", ");
     if !unused.is_empty() {
         let text = format!("ignored: {unused} (metricsProvider.className is not {PROMETHEUS})");
@@ -60,4 +65,3 @@ let unused = [*HOST, *PORT, *EXPORT_JVM_INFO].into_iter().filter_map(|key| setti
     }
     Ok(None)
 }
-

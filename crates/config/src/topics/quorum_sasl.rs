@@ -2,8 +2,8 @@
 
 use sasl::{ClientLogin, Jaas, Mechanism, Section, ServerLogin, Service};
 
-use super::prelude::*;
 use super::inactive::CANONICALIZE_HOSTS;
+use super::prelude::*;
 
 topic! { "SASL between servers";
     /// Answer members that [authenticate](../operations/security.md#sasl-between-servers). The JAAS
@@ -91,11 +91,13 @@ impl QuorumSasl {
         let server = ServerLogin::new(&sections[0], Service::Quorum, &properties)
             .map_err(|error| unusable(&server_name, error))?;
         // A learner uses DIGEST-MD5 unless `fips-mode` is set to true explicitly (C-071).
-        let learner =
-            settings.enabled(&LEARNER_REQUIRES).map(|_| ClientLogin::new(&sections[1], &properties));
+        let learner = settings
+            .enabled(&LEARNER_REQUIRES)
+            .map(|_| ClientLogin::new(&sections[1], &properties));
         let learner = learner.transpose().map_err(|error| unusable(&learner_name, error))?;
         if sections.iter().any(|section| section.mechanism() == Mechanism::Kerberos)
-            && let Some(setting) = settings.enabled(&CANONICALIZE_HOSTS){
+            && let Some(setting) = settings.enabled(&CANONICALIZE_HOSTS)
+        {
             let remedy = "it is not supported; write the canonical names in the server.N lines";
             return Err(setting.invalid(remedy));
         }

@@ -2,7 +2,6 @@
 
 use super::prelude::*;
 
-
 topic! { "Request throttling";
     /// Requests that are processed at once, while the others wait; 0 is unlimited.
     MAX_REQUESTS: Number = property("request_throttle_max_requests").number("requests", 0);
@@ -16,4 +15,12 @@ topic! { "Request throttling";
     WAIT_TIME: Number = property("throttled_op_wait_time").number("ms", 0);
 }
 
-pub(crate) fn read(settings: &Settings) -> node::RequestThrottle { node::RequestThrottle { max_requests: settings.get(&MAX_REQUESTS), drop_stale: settings.get(&DROP_STALE), stale_latency_check: settings.get(&LATENCY_CHECK), stale_connection_check: settings.get(&CONNECTION_CHECK), throttled_op_wait_time_ms: settings.get(&WAIT_TIME) } }
+pub(crate) fn read(settings: &Settings) -> node::RequestThrottle {
+    node::RequestThrottle {
+        max_requests: settings.get(&MAX_REQUESTS),
+        drop_stale: settings.get(&DROP_STALE),
+        stale_latency_check: settings.get(&LATENCY_CHECK),
+        stale_connection_check: settings.get(&CONNECTION_CHECK),
+        throttled_op_wait_time_ms: settings.get(&WAIT_TIME),
+    }
+}

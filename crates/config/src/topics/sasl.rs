@@ -5,7 +5,6 @@ use tree::SaslScheme;
 
 use super::prelude::*;
 
-
 topic! { "SASL for clients";
     /// JAAS file. [SASL](../operations/security.md#sasl-for-clients) is on if it has the server's
     /// section.
@@ -89,11 +88,15 @@ impl SaslLogin {
 
 impl ClientSasl {
     pub(crate) fn read(settings: &Settings, has_provider: bool) -> Result<Self, ConfigError> {
-let users = settings.get(&SUPER_USER).into_iter().chain(settings.matching(&SUPER_USERS));
-Ok(Self { login: login(settings)?, scheme: has_provider.then(|| SaslScheme { any_user_id: settings.value(&ANY_USER_ID) }), super_users: users.map(|setting| setting.value).collect() })
+        let users = settings.get(&SUPER_USER).into_iter().chain(settings.matching(&SUPER_USERS));
+        Ok(Self {
+            login: login(settings)?,
+            scheme: has_provider.then(|| SaslScheme { any_user_id: settings.value(&ANY_USER_ID) }),
+            super_users: users.map(|setting| setting.value).collect(),
+        })
     }
 
-pub(crate) fn warn_if_unusable(&self, settings: &Settings, is_required: bool) {
+    pub(crate) fn warn_if_unusable(&self, settings: &Settings, is_required: bool) {
         let warning = match &self.login {
             None if is_required => {
                 "SASL is required, but no client can authenticate with it; set \
@@ -110,7 +113,7 @@ pub(crate) fn warn_if_unusable(&self, settings: &Settings, is_required: bool) {
             _ => return,
         };
         settings.add_notice(Notice::warning(warning));
-}
+    }
 }
 
 /// Reads the JAAS file and the keytab. Unlike Java, the server asks no KDC for a ticket, because

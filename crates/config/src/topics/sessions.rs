@@ -4,7 +4,6 @@ use node::LocalSessions;
 
 use super::prelude::*;
 
-
 topic! { "Sessions";
     /// Base unit for session timeouts, `initLimit` and `syncLimit`.
     TICK_TIME: Number = file("tickTime").number("ms", 3000);
@@ -30,7 +29,10 @@ pub struct Sessions {
 }
 
 /// `tick` comes from the file or from the operands.
-pub(crate) fn read(settings: &Settings, tick: Option<(i32, Setting)>) -> Result<Sessions, ConfigError> {
+pub(crate) fn read(
+    settings: &Settings,
+    tick: Option<(i32, Setting)>,
+) -> Result<Sessions, ConfigError> {
     let tick_time_ms = match &tick {
         None => TICK_TIME.default,
         Some((ticks, setting)) => u32::try_from(*ticks)
@@ -59,10 +61,9 @@ pub(crate) fn read(settings: &Settings, tick: Option<(i32, Setting)>) -> Result<
 }
 
 pub(crate) fn local_sessions(settings: &Settings) -> LocalSessions {
-match (settings.get(&LOCAL_SESSIONS), settings.get(&LOCAL_SESSIONS_UPGRADING)) {
+    match (settings.get(&LOCAL_SESSIONS), settings.get(&LOCAL_SESSIONS_UPGRADING)) {
         (false, _) => LocalSessions::Disabled,
         (true, false) => LocalSessions::Enabled,
         (true, true) => LocalSessions::Upgradable,
     }
 }
-

@@ -2,8 +2,8 @@
 
 use storage::Compression;
 
-use super::prelude::*;
 use super::directories::DB_AUTOCREATE;
+use super::prelude::*;
 
 topic! { "Snapshots and purging";
     /// Take a snapshot after a random count between half of this and all of it; at least 2. If
@@ -41,20 +41,29 @@ pub struct Snapshots {
 
 impl Snapshots {
     pub(crate) fn read(settings: &Settings) -> Self {
-let (count, min) = (settings.unsigned(&SNAP_COUNT), SNAP_COUNT.min);
-if count.is_some_and(|count| count < min) { settings.warn(&SNAP_COUNT, format!("the minimum, {min}, is used")); }
-Self { snap_count: count.map(|count| count.max(min)), size_limit_kb: settings.get(&SIZE_LIMIT), compression: compression(settings), trust_empty: settings.get(&TRUST_EMPTY), serialize_last_processed_zxid: settings.get(&SERIALIZE_LAST_ZXID), db_autocreate: settings.get(&DB_AUTOCREATE) }
+        let (count, min) = (settings.unsigned(&SNAP_COUNT), SNAP_COUNT.min);
+        if count.is_some_and(|count| count < min) {
+            settings.warn(&SNAP_COUNT, format!("the minimum, {min}, is used"));
+        }
+        Self {
+            snap_count: count.map(|count| count.max(min)),
+            size_limit_kb: settings.get(&SIZE_LIMIT),
+            compression: compression(settings),
+            trust_empty: settings.get(&TRUST_EMPTY),
+            serialize_last_processed_zxid: settings.get(&SERIALIZE_LAST_ZXID),
+            db_autocreate: settings.get(&DB_AUTOCREATE),
+        }
     }
 }
 
 fn compression(settings: &Settings) -> Compression {
-match settings.value(&COMPRESSION).unwrap_or_default().to_ascii_lowercase().as_str() {
+    match settings.value(&COMPRESSION).unwrap_or_default().to_ascii_lowercase().as_str() {
         "gz" => Compression::Gzip,
         "snappy" => Compression::Snappy,
         "" => Compression::None,
         _ => {
-let text = "snapshots are not compressed, as ZooKeeper does; write gz or snappy";
-settings.warn(&COMPRESSION, text);
+            let text = "snapshots are not compressed, as ZooKeeper does; write gz or snappy";
+            settings.warn(&COMPRESSION, text);
             Compression::None
         }
     }
@@ -70,10 +79,12 @@ pub struct Purge {
 
 impl Purge {
     pub(crate) fn read(settings: &Settings, notices: &mut Vec<Notice>) -> Self {
-let Typed { key, default, min, .. } = RETAIN_COUNT;
-let count = settings.unsigned(&key).unwrap_or(default);
-if let Some(setting) = settings.find(&key).filter(|_| count < min) { notices.push(setting.warning(format!("{min} snapshots are kept, which is the minimum"))); }
-Self { snap_retain_count: count.max(min), interval_hours: settings.get(&PURGE_INTERVAL) }
+        let Typed { key, default, min, .. } = RETAIN_COUNT;
+        let count = settings.unsigned(&key).unwrap_or(default);
+        if let Some(setting) = settings.find(&key).filter(|_| count < min) {
+            notices
+                .push(setting.warning(format!("{min} snapshots are kept, which is the minimum")));
+        }
+        Self { snap_retain_count: count.max(min), interval_hours: settings.get(&PURGE_INTERVAL) }
     }
 }
-

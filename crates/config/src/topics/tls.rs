@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use tls::{ClientAuth, NamePolicy, Purpose};
 
-use super::prelude::*;
 use super::access::is_registered;
+use super::prelude::*;
 use crate::{Admin, Listen, Scheme};
 
 topic! { "TLS";
@@ -94,7 +94,12 @@ struct Reader<'s> {
 
 impl Tls {
     /// Fails if a port that uses TLS has an invalid or incomplete setting.
-    pub(crate) fn read(settings: &Settings, listen: &mut Listen, is_member: bool, admin: Option<&Admin>) -> Result<Tls, ConfigError> {
+    pub(crate) fn read(
+        settings: &Settings,
+        listen: &mut Listen,
+        is_member: bool,
+        admin: Option<&Admin>,
+    ) -> Result<Tls, ConfigError> {
         let reader = Reader { settings, used: RefCell::default() };
         let client = reader.client_tls(listen)?;
         let https = admin.filter(|admin| admin.scheme != Scheme::Http);
@@ -121,7 +126,9 @@ fn describe_key_store(setting: &Setting, config: &ServerConfig) -> Option<String
         "ssl.quorum.keyStore.location" if config.tls.quorum.is_some() => "members",
         _ => return None,
     };
-    Some(takes_effect(&format!("{who} can connect with TLS, and an unusable store stops the start")))
+    Some(takes_effect(&format!(
+        "{who} can connect with TLS, and an unusable store stops the start"
+    )))
 }
 
 impl Reader<'_> {
@@ -133,8 +140,7 @@ impl Reader<'_> {
         }
         // Such a file started earlier releases. Java starts too, and serves no TLS client (C-060).
         if listen.has_plain_port && self.get("ssl.keyStore.location").is_none() {
-            let key =
-                listen.secure.take().map_or(CLIENT_UNIFICATION.name, |_| SECURE_PORT.name);
+            let key = listen.secure.take().map_or(CLIENT_UNIFICATION.name, |_| SECURE_PORT.name);
             self.settings.add_notice(Notice::warning(format!(
                 "not supported, and ignored: {key} (without ssl.keyStore.location, no port serves TLS)"
             )));
@@ -144,10 +150,10 @@ impl Reader<'_> {
             let problem = "Java classes cannot be loaded, so only x509 is supported";
             return Err(self.error("ssl.authProvider", problem));
         }
-let handshakes_max = self.settings.get(&HANDSHAKE_LIMIT);
-let settings = self.parse(Purpose::ClientPort)?;
-Ok(Some(ClientTls { settings, is_unified, handshakes_max }))
-}
+        let handshakes_max = self.settings.get(&HANDSHAKE_LIMIT);
+        let settings = self.parse(Purpose::ClientPort)?;
+        Ok(Some(ClientTls { settings, is_unified, handshakes_max }))
+    }
 
     fn quorum_tls(&self) -> Result<Option<QuorumTls>, ConfigError> {
         let dials_tls = self.settings.get(&SSL_QUORUM);

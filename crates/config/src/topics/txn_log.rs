@@ -2,7 +2,6 @@
 
 use super::prelude::*;
 
-
 topic! { "Transaction log";
     /// Fsync the log before acknowledging a write. With `no`, a power loss can lose acknowledged
     /// writes.
@@ -32,7 +31,13 @@ pub struct TxnLog {
 
 impl TxnLog {
     pub(crate) fn read(settings: &Settings) -> Self {
-Self { pre_alloc_kb: settings.get(&PRE_ALLOC_SIZE), size_limit_kb: settings.get(&SIZE_LIMIT), fsync_warning_threshold_ms: settings.get(&FSYNC_WARNING), force_sync: settings.yes_or_no(&FORCE_SYNC, "acknowledged writes can be lost when the machine stops") }
+        Self {
+            pre_alloc_kb: settings.get(&PRE_ALLOC_SIZE),
+            size_limit_kb: settings.get(&SIZE_LIMIT),
+            fsync_warning_threshold_ms: settings.get(&FSYNC_WARNING),
+            force_sync: settings
+                .yes_or_no(&FORCE_SYNC, "acknowledged writes can be lost when the machine stops"),
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Optional features of the tree, and the removal of containers and TTL znodes.
 
-use super::prelude::*;
 use super::membership::{READ_ONLY_MODE, RECONFIG};
+use super::prelude::*;
 
 topic! { "Znodes and transactions";
     /// Allow TTL znodes. Server ids must then be at most 254.
@@ -38,7 +38,15 @@ pub struct Features {
 
 impl Features {
     pub(crate) fn read(settings: &Settings) -> Self {
-Self { digest: settings.get(&DIGEST), close_session_txn: settings.get(&CLOSE_SESSION_TXN), extended_types: settings.get(&EXTENDED_TYPES), emulate_353_ttl_nodes: settings.get(&EMULATE_353_TTL), enforce_quota: settings.get(&ENFORCE_QUOTA), reconfig: settings.get(&RECONFIG), read_only_mode: settings.get(&READ_ONLY_MODE) }
+        Self {
+            digest: settings.get(&DIGEST),
+            close_session_txn: settings.get(&CLOSE_SESSION_TXN),
+            extended_types: settings.get(&EXTENDED_TYPES),
+            emulate_353_ttl_nodes: settings.get(&EMULATE_353_TTL),
+            enforce_quota: settings.get(&ENFORCE_QUOTA),
+            reconfig: settings.get(&RECONFIG),
+            read_only_mode: settings.get(&READ_ONLY_MODE),
+        }
     }
 }
 
@@ -53,7 +61,10 @@ pub struct Reaper {
 
 impl Reaper {
     pub(crate) fn read(settings: &Settings) -> Self {
-Self { check_interval_ms: settings.get(&CHECK_INTERVAL), max_per_minute: settings.get(&MAX_PER_MINUTE), max_never_used_interval_ms: settings.get(&NEVER_USED_INTERVAL) }
+        Self {
+            check_interval_ms: settings.get(&CHECK_INTERVAL),
+            max_per_minute: settings.get(&MAX_PER_MINUTE),
+            max_never_used_interval_ms: settings.get(&NEVER_USED_INTERVAL),
+        }
     }
 }
-

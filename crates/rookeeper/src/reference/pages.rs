@@ -50,7 +50,10 @@ fn the_migration_page_lists_the_prefix_of_every_flag() {
         let parts = if name.starts_with("java.") { 2 } else { 1 };
         format!("`-D{}*`", name.split_inclusive('.').take(parts).collect::<String>())
     }));
-    check_page("../migration", [("flags", format!("  {}\n  ", Vec::from_iter(prefixes).join(", ")))]);
+    check_page(
+        "../migration",
+        [("flags", format!("  {}\n  ", Vec::from_iter(prefixes).join(", ")))],
+    );
 }
 
 fn key_row(key: &Key) -> String {

@@ -19,9 +19,9 @@ use node::Backpressure;
 
 pub(crate) use self::budget::MemoryBudget;
 pub(crate) use self::input::{InputBudget, InputPermit};
-use self::limit::{GAUGE, LIMIT_BYTES, RssGauge};
 pub(crate) use self::limit::configure;
 pub use self::limit::is_limited;
+use self::limit::{GAUGE, LIMIT_BYTES, RssGauge};
 pub(crate) use self::output::{OutputBudget, OutputUsage};
 
 const MIB: usize = 1 << 20;

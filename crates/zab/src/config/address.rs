@@ -101,7 +101,8 @@ impl fmt::Display for ClientAddress {
 
 /// Parses one peer address and its role, if it has one: true for an observer.
 fn parse_peer(address: &str) -> Result<(PeerAddress, Option<bool>), ConfigError> {
-    let (host, [quorum_port, election_port], is_observer) = server_line::parse_peer(address.trim_end_matches(':'), is_host)?;
+    let (host, [quorum_port, election_port], is_observer) =
+        server_line::parse_peer(address.trim_end_matches(':'), is_host)?;
     if quorum_port == election_port {
         return Err(ConfigError::EqualPorts);
     }

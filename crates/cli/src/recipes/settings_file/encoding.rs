@@ -3,7 +3,8 @@
 /// Returns the text with `\n` line endings and without a byte order mark.
 pub(super) fn decode(bytes: &[u8], warnings: &mut Vec<String>) -> Result<String, String> {
     let text = match bytes {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => formats::text::decode_utf16(bytes).ok_or("the file is damaged UTF-16; save it as UTF-8")?,
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => formats::text::decode_utf16(bytes)
+            .ok_or("the file is damaged UTF-16; save it as UTF-8")?,
         _ => match std::str::from_utf8(bytes) {
             Ok(text) => text.to_owned(),
             Err(error) => decode_latin1(bytes, error.valid_up_to(), warnings)?,
