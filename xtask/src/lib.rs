@@ -8,7 +8,7 @@ pub mod dist;
 pub mod fetch;
 pub mod fuzz;
 pub mod package;
-pub mod process;
 pub mod release;
 pub mod tidy;
-pub mod workspace;
+
+pub use devtools::{process, workspace};

@@ -38,10 +38,15 @@ fn folder() -> PathBuf {
     target().join("packages")
 }
 
-/// The names of the crates without `publish = false`.
+/// The manifest of `rookeeper-devtools` says why it has no `publish = false`.
+fn is_published(package: &&serde_json::Value) -> bool {
+    package["publish"].is_null() && package["name"] != "rookeeper-devtools"
+}
+
+/// The names of the published crates.
 fn published() -> Result<Vec<String>> {
     let all = packages()?;
-    let published = all.iter().filter(|package| package["publish"].is_null());
+    let published = all.iter().filter(is_published);
     Ok(published.filter_map(|package| Some(package["name"].as_str()?.to_owned())).collect())
 }
 
@@ -120,7 +125,7 @@ fn check_installed(install: &mut Command, prefix: &Path) -> Result<()> {
         }
     })?;
     ensure!(status.success(), "`{}` failed with {status}", name(install));
-    for package in packages()?.iter().filter(|package| package["publish"].is_null()) {
+    for package in packages()?.iter().filter(is_published) {
         let name = package["targets"][0]["name"].as_str().context("a package has no target")?;
         let rustc = compiled.iter().find(|line| line.contains(&format!("--crate-name {name} ")));
         let rustc = rustc.with_context(|| format!("{name} was not compiled"))?;

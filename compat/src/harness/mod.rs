@@ -1,9 +1,6 @@
 //! Starts servers and client programs as processes, connects to them and observes them.
 
-// These two are links to the files of `xtask`. Cargo cannot package a crate that depends on an
-// unpublished one.
-pub mod process;
-pub mod workspace;
+pub use devtools::{process, workspace};
 
 pub mod wait;
 

@@ -35,6 +35,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("cli", &["config", "formats", "recipes", "tools", "client", "base"]),
     ("console", &["cli", "httpd", "client", "tls"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
+    ("devtools", &[]),
     ("fuzz", &[]),
     ("measure", &[]),
     ("rookeeper", &["formats", "server", "cli", "bench", "tools", "console", "client", "tls"]),

@@ -1,1 +1,0 @@
-../../../xtask/src/workspace.rs
