@@ -6,9 +6,10 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use compat::Server;
 
+use super::report::{load_figures, number};
 use super::running::RunningServer;
 use super::tool::RunLength;
-use super::{Fixture, load_figures, number, overhead, running};
+use super::{Fixture, overhead, running};
 use crate::record::Measurements;
 use crate::row::{Task, Traffic, TreeSpec};
 

@@ -13,7 +13,7 @@ use rookeeper_recipes::{
 };
 use tokio::task::JoinSet;
 
-use super::figures;
+use super::report::figures;
 use crate::record::Measurements;
 
 const LOCK: &str = "/lock";

@@ -8,9 +8,10 @@ use anyhow::{Context, Result};
 use compat::Server;
 use compat::harness::usage::Usage;
 
+use super::report::{figures, load_figures, number};
 use super::running::RunningServer;
 use super::tool::RunLength;
-use super::{Fixture, failover, figures, load_figures, number, prepared, running};
+use super::{Fixture, failover, prepared, running};
 use crate::record::Measurements;
 use crate::row::{FailoverCause, StartData, Traffic, TreeSpec};
 use crate::subject::Subject;

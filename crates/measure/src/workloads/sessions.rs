@@ -6,7 +6,8 @@ use anyhow::{Context, Result, ensure};
 use compat::bad_clients;
 use serde_json::Value;
 
-use super::{Fixture, figures, number};
+use super::Fixture;
+use super::report::{figures, number};
 use crate::machine;
 use crate::record::Measurements;
 use crate::row::{TreeSpec, WatchLayout};

@@ -17,9 +17,10 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 
 use super::etcd::EtcdCluster;
+use super::report::{figures, number};
 use super::restarts::logged_snapshots;
 use super::tool::{RunLength, Tool};
-use super::{Scale, figures, number, running};
+use super::{Scale, running};
 use crate::record::Measurements;
 use crate::row::{LeaderFault, Setup, Traffic, Trial};
 use crate::rows::ROWS;
