@@ -36,6 +36,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("console", &["cli", "httpd", "client", "tls"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
     ("devtools", &[]),
+    ("scripts", &["tree", "wire", "base"]),
     ("fuzz", &[]),
     ("measure", &[]),
     ("rookeeper", &["formats", "server", "cli", "bench", "tools", "console", "client", "tls"]),

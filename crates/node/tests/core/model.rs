@@ -4,10 +4,11 @@
 use std::collections::BTreeMap;
 
 use base::Zxid;
+use rookeeper_scripts::reply;
 use wire::{ErrorCode, Stat};
 
-use crate::reply;
 use crate::request::{Access, Caller, ModelRequest};
+use crate::world::printed_time;
 
 #[derive(Clone, Debug)]
 struct Node {
@@ -49,7 +50,7 @@ fn name(session: i64) -> String {
 
 fn stat_text(stat: &Stat) -> String {
     let mut text = String::new();
-    reply::show_stat_of(stat, &name, &mut text);
+    reply::show_stat_of(stat, reply::Style { name: &name, time: printed_time }, &mut text);
     text
 }
 

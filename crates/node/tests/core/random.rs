@@ -15,14 +15,13 @@ use std::collections::{BTreeMap, VecDeque};
 
 use base::{Prng, SessionId, Zxid};
 use node::{ClientInput, Handshake};
+use rookeeper_scripts::{command, reply};
 use tree::{ConnId, Options, Replayed, Tree};
 use wire::{ConnectResponse, Limits, LogEntry};
 
-use crate::command;
 use crate::model::{Model, Watcher};
-use crate::reply;
 use crate::request::{Caller, ModelRequest, RequestGenerator};
-use crate::world::{Harness, Request, TICK_MS, WALL_START_MS, settings};
+use crate::world::{Harness, Request, TICK_MS, WALL_START_MS, printed_time, settings};
 
 const CLIENTS: usize = 5;
 const WAITING_MAX: usize = 8;
@@ -420,7 +419,8 @@ impl Run {
         let connection = self.connections.get_mut(&conn).unwrap();
         let sent = connection.waiting.pop_front().unwrap();
         let op = request(&sent).op;
-        let line = reply::reply(payload, op, &|id| format!("{id:#x}"));
+        let style = reply::Style { name: &|id| format!("{id:#x}"), time: printed_time };
+        let line = reply::reply(payload, op, style);
         let (head, answer) = line.split_at(line.match_indices(' ').nth(1).unwrap().0);
         let (xid, zxid) = head.split_once(" @").unwrap();
         let (zxid, answer): (i64, _) = (zxid.parse().unwrap(), &answer[1..]);

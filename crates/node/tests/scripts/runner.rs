@@ -20,13 +20,13 @@ use std::net::IpAddr;
 
 use base::{SessionId, Zxid};
 use node::{AppendBatch, ClientInput, Handshake, Input, Settings};
+use rookeeper_scripts::command::{self, Words};
+use rookeeper_scripts::golden::Runner;
+use rookeeper_scripts::reply;
 use tree::{ConnId, DigestScheme, ExtendedTypes, Options};
 use wire::{ErrorCode, Limits, LogEntry, OpCode, Txn, password_matches, session_password};
 
-use crate::command::{self, Words};
-use crate::golden::Runner;
-use crate::reply;
-use crate::world::{Harness, Request, THROTTLED_AFTER_MS, settings};
+use crate::world::{Harness, Request, THROTTLED_AFTER_MS, printed_time, settings};
 
 /// A named client of a script.
 struct ScriptClient {
@@ -277,7 +277,8 @@ impl ScriptClient {
             return event;
         }
         let (xid, op) = self.waiting.pop_front().unwrap();
-        let line = reply::reply(payload, op, &|id| named(sessions, id));
+        let style = reply::Style { name: &|id| named(sessions, id), time: printed_time };
+        let line = reply::reply(payload, op, style);
         assert!(line.starts_with(&format!("#{xid} ")), "{line} answers out of order: {xid} is due");
         line
     }

@@ -6,6 +6,8 @@ use std::collections::{HashMap, VecDeque};
 use std::rc::Rc;
 
 use base::{SessionId, Zxid};
+use rookeeper_scripts::command::{self, Words};
+use rookeeper_scripts::reply;
 use sim::history::SessionHistory;
 use sim::{ClientAction, ClientEvent, LinkId, ServerConfig, SimClient};
 use wire::{
@@ -13,8 +15,7 @@ use wire::{
     Record, ReplyHeader, RequestHeader, Text, begin_frame, end_frame, session_password,
 };
 
-use crate::command::{self, Words};
-use crate::{reply, syntax};
+use crate::syntax;
 
 /// The default session timeout.
 const TIMEOUT_MS: i32 = 6000;
@@ -210,7 +211,9 @@ impl State {
         assert_eq!(header.xid, xid, "{} is answered out of order", self.name);
         // The command `members` shows a configuration.
         let shown = if op == OpCode::Reconfig { &payload[..REPLY_HEADER_BYTES] } else { payload };
-        Some(reply::reply(shown, op, &|id| self.session_name(id)))
+        // Times are not printed, because they depend on the number of packets before them.
+        let style = reply::Style { name: &|id| self.session_name(id), time: |_| 0 };
+        Some(reply::reply(shown, op, style))
     }
 
     /// When the client pings, and when it gives up.

@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use node::zab::EnsembleId;
+use rookeeper_scripts::command::Words;
 use sim::volume::{self, name_of};
 use sim::{ScriptedCluster, open_directory};
 use storage::{Disk, FakeDisk};
 use tree::Tree;
 
-use crate::command::Words;
 use crate::syntax::{check_options, host, hosts};
 
 #[derive(Default)]

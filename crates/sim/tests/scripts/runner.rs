@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use rookeeper_scripts::command::Words;
+use rookeeper_scripts::golden::Runner;
 use sim::{Block, Fault, ScriptedCluster, volume};
 use storage::SilentFault;
 
 use crate::client::{ScriptClient, SessionNames};
-use crate::command::Words;
 use crate::files::Files;
-use crate::golden::Runner;
 use crate::log::Log;
 use crate::syntax::{self, directions, host, hosts};
 

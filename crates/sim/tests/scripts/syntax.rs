@@ -2,9 +2,8 @@
 //! from 0.
 
 use node::LocalSessions;
+use rookeeper_scripts::command::Words;
 use sim::{ScriptedCluster, ServerConfig};
-
-use crate::command::Words;
 
 const SETTINGS: [&str; 13] = [
     "smallQueues",

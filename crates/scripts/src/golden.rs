@@ -1,5 +1,4 @@
-//! Golden tests: each `.txt` file in a folder is one test of the same name. The simulator's scripts
-//! use this too.
+//! Golden tests: each `.txt` file in a folder is one test of the same name.
 //!
 //! An unindented line is a command, the indented lines below it are its expected output, and `#`
 //! starts a comment. With `BLESS=1`, the expected output is rewritten; review the diff before you
@@ -18,9 +17,9 @@ pub trait Runner: Default {
     fn run_line(&mut self, line: &str) -> Vec<String>;
 }
 
-/// Runs the scripts in `tests/scripts` of the package.
-pub fn main<R: Runner>() -> ExitCode {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts");
+/// Runs the scripts in `tests/scripts` of the package in this folder.
+pub fn main<R: Runner>(package: &str) -> ExitCode {
+    let folder = Path::new(package).join("tests/scripts");
     let mut scripts: Vec<_> = fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
     scripts.retain(|path| path.extension().is_none_or(|extension| extension != "rs"));
     scripts.sort();

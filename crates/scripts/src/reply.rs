@@ -8,10 +8,16 @@ use wire::{
     Stat, Text, WatcherEvent, read_results, session_password,
 };
 
-use crate::world::printed_time;
-
 /// Maps a session id to its name in a script.
 pub type SessionName<'n> = &'n dyn Fn(i64) -> String;
+
+/// How the values that differ between runs are printed.
+#[derive(Clone, Copy)]
+pub struct Style<'n> {
+    pub name: SessionName<'n>,
+    /// Maps a wall-clock time to the printed one. 0 is not printed.
+    pub time: fn(i64) -> i64,
+}
 
 /// Formats a connect response.
 pub fn handshake(payload: &[u8], name: SessionName<'_>) -> String {
@@ -42,17 +48,17 @@ pub fn event(payload: &[u8]) -> Option<String> {
 }
 
 /// Formats the reply to `op` as `#xid @zxid` followed by the result.
-pub fn reply(payload: &[u8], op: OpCode, name: SessionName<'_>) -> String {
+pub fn reply(payload: &[u8], op: OpCode, style: Style<'_>) -> String {
     let mut input = Reader::new(payload, Limits::default());
     let header: ReplyHeader = input.read().unwrap();
     let mut line = format!("#{} @{} ", header.xid, zxid(header.zxid));
     if header.err == 0 {
         line += "ok";
-        show_body(&mut input, op, name, &mut line);
+        show_body(&mut input, op, style, &mut line);
     } else {
         line += error(header.err);
         if op == OpCode::MultiRead && !input.rest().is_empty() {
-            show_results(&mut input, name, &mut line);
+            show_results(&mut input, style, &mut line);
         }
     }
     assert!(input.rest().is_empty(), "bytes are left behind {line}");
@@ -74,27 +80,27 @@ pub fn error(code: i32) -> &'static str {
     }
 }
 
-fn show_body(input: &mut Reader<'_>, op: OpCode, name: SessionName<'_>, line: &mut String) {
+fn show_body(input: &mut Reader<'_>, op: OpCode, style: Style<'_>, line: &mut String) {
     match op {
         OpCode::Create => show_path(input, line),
         OpCode::Create2 | OpCode::CreateContainer | OpCode::CreateTtl => {
             show_path(input, line);
-            show_stat(input, name, line);
+            show_stat(input, style, line);
         }
         OpCode::Sync => show_path(input, line),
-        OpCode::Exists | OpCode::SetData | OpCode::SetAcl => show_stat(input, name, line),
+        OpCode::Exists | OpCode::SetData | OpCode::SetAcl => show_stat(input, style, line),
         OpCode::GetData => {
             show_data(input.buffer().unwrap(), line);
-            show_stat(input, name, line);
+            show_stat(input, style, line);
         }
         OpCode::GetAcl => {
             show_acl(&input.read::<Vec<Acl<'_>>>().unwrap(), line);
-            show_stat(input, name, line);
+            show_stat(input, style, line);
         }
         OpCode::GetChildren | OpCode::GetEphemerals => show_names(input.read().unwrap(), line),
         OpCode::GetChildren2 => {
             show_names(input.read().unwrap(), line);
-            show_stat(input, name, line);
+            show_stat(input, style, line);
         }
         OpCode::GetAllChildrenNumber => write!(line, " {}", input.read::<i32>().unwrap()).unwrap(),
         OpCode::AddWatch => assert_eq!(input.read::<i32>().unwrap(), 0),
@@ -103,7 +109,7 @@ fn show_body(input: &mut Reader<'_>, op: OpCode, name: SessionName<'_>, line: &m
                 write!(line, " {}:{}", who.auth_scheme, who.user).unwrap();
             }
         }
-        OpCode::Multi | OpCode::MultiRead => show_results(input, name, line),
+        OpCode::Multi | OpCode::MultiRead => show_results(input, style, line),
         _ => {}
     }
 }
@@ -134,19 +140,19 @@ fn show_acl(list: &[Acl<'_>], line: &mut String) {
     }
 }
 
-fn show_stat(input: &mut Reader<'_>, name: SessionName<'_>, line: &mut String) {
+fn show_stat(input: &mut Reader<'_>, style: Style<'_>, line: &mut String) {
     let stat: Stat = input.read().unwrap();
-    show_stat_of(&stat, name, line);
+    show_stat_of(&stat, style, line);
 }
 
-/// Prints only nonzero fields, and times relative to the start.
-pub fn show_stat_of(stat: &Stat, name: SessionName<'_>, line: &mut String) {
+/// Prints only nonzero fields.
+pub fn show_stat_of(stat: &Stat, style: Style<'_>, line: &mut String) {
     let fields = [
         ("czxid", zxid(stat.czxid)),
         ("mzxid", zxid(stat.mzxid)),
         ("pzxid", zxid(stat.pzxid)),
-        ("ctime", printed_time(stat.ctime).to_string()),
-        ("mtime", printed_time(stat.mtime).to_string()),
+        ("ctime", (style.time)(stat.ctime).to_string()),
+        ("mtime", (style.time)(stat.mtime).to_string()),
         ("version", stat.version.to_string()),
         ("cversion", stat.cversion.to_string()),
         ("aversion", stat.aversion.to_string()),
@@ -156,12 +162,12 @@ pub fn show_stat_of(stat: &Stat, name: SessionName<'_>, line: &mut String) {
     let shown = fields.iter().filter(|(_, value)| value != "0");
     let mut shown: Vec<String> = shown.map(|(key, value)| format!("{key}={value}")).collect();
     if stat.ephemeral_owner != 0 {
-        shown.push(format!("owner={}", name(stat.ephemeral_owner)));
+        shown.push(format!("owner={}", (style.name)(stat.ephemeral_owner)));
     }
     write!(line, " {{{}}}", shown.join(" ")).unwrap();
 }
 
-fn show_results(input: &mut Reader<'_>, name: SessionName<'_>, line: &mut String) {
+fn show_results(input: &mut Reader<'_>, style: Style<'_>, line: &mut String) {
     let results = read_results(input).unwrap();
     if results.is_empty() {
         line.push_str("; no results");
@@ -172,12 +178,12 @@ fn show_results(input: &mut Reader<'_>, name: SessionName<'_>, line: &mut String
             MultiResult::Create(path) => write!(line, "create {path}").unwrap(),
             MultiResult::Create2(path, stat) => {
                 write!(line, "create2 {path}").unwrap();
-                show_stat_of(&stat, name, line);
+                show_stat_of(&stat, style, line);
             }
             MultiResult::Delete => line.push_str("delete"),
             MultiResult::SetData(stat) => {
                 line.push_str("setData");
-                show_stat_of(&stat, name, line);
+                show_stat_of(&stat, style, line);
             }
             MultiResult::Check => line.push_str("check"),
             MultiResult::Children(names) => {
@@ -187,7 +193,7 @@ fn show_results(input: &mut Reader<'_>, name: SessionName<'_>, line: &mut String
             MultiResult::Data(data, stat) => {
                 line.push_str("getData");
                 show_data(data, line);
-                show_stat_of(&stat, name, line);
+                show_stat_of(&stat, style, line);
             }
             MultiResult::Error(0) => line.push_str("undone"),
             MultiResult::Error(code) => line.push_str(error(code)),
