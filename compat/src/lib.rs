@@ -9,13 +9,13 @@ pub mod faults;
 
 pub mod load;
 
-pub mod dynamic;
 pub mod ensemble;
 
 pub mod acknowledgement;
 pub mod configuration;
 pub mod container;
 pub mod differential;
+pub mod library;
 pub mod release;
 pub mod script;
 
@@ -24,11 +24,13 @@ pub use faults::{
     small_disk, strace,
 };
 pub use harness::child_process::{self, ChildProcess};
+pub use harness::failures::Failures;
 pub use harness::foreign_client::{self, ForeignClient};
 pub use harness::kdc::{self, Kdc};
-pub use harness::kind::{self, Kind, Release, class_path, java};
-pub use harness::server::{self, Server, Settings, StartFailure, four_letter_word};
-pub use harness::wait::wait_until;
+pub use harness::kind::{self, JAVA, Kind, Release, class_path, java, ours};
+pub use harness::server::{self, Server, Settings, StartFailure};
+pub use harness::status::{Status, four_letter_word};
+pub use harness::wait::{assert_soon, retry, wait_for, wait_until};
 pub use harness::{
-    availability_probe, client, curator_load, dir_checksum, javac, ports, process, workspace,
+    availability_probe, client, curator_load, dir_checksum, http, javac, ports, process, workspace,
 };

@@ -42,14 +42,14 @@ impl Target for Server {
 
 impl Target for Ensemble {
     fn restart(&mut self) -> Result<()> {
-        for server in &mut self.servers {
+        for server in self.servers.values_mut() {
             if !server.is_running() {
                 server.respawn()?;
             }
         }
-        self.wait_until_serving()?;
+        self.wait_until_ready()?;
         let member = self.member_with_clients()?;
-        self.servers[member].kill9()
+        self[member].kill9()
     }
 
     fn log_excerpt(&self) -> String {

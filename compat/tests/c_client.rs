@@ -5,8 +5,7 @@ use std::process::Command;
 use anyhow::Result;
 use compat::ensemble::Ensemble;
 use compat::script::Target;
-use compat::workspace;
-use compat::{ChildProcess, Kind, Server, Settings};
+use compat::{ChildProcess, Kind, Server, Settings, ours, workspace};
 
 /// Commands and the text that their output must contain, which is empty if the shell prints
 /// nothing. `ZNONODE` is -101, `ZNOCHILDRENFOREPHEMERALS` -108, `ZNODEEXISTS` -110, `ZNOTEMPTY`
@@ -81,9 +80,8 @@ fn c_client_reconnects_to_its_session() -> Result<()> {
 /// The client fails over when its server is killed.
 #[test]
 fn the_c_client_moves_to_another_server() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&vec![Kind::under_test(); 3], folder.path())?;
-    check_session_survives(&ensemble.addrs(), |_| ensemble.restart())
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    check_session_survives(&ensemble.connect_string(), |_| ensemble.restart())
 }
 
 /// Checks that the client still has its ephemeral and its watch after `restart`.

@@ -58,9 +58,8 @@ impl Target for Mocks {
 }
 
 fn check_pages(kind: Kind) -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start(&vec![kind; 3], folder.path())?;
-    run("pages.js", &[ensemble.addrs()], &mut LeaderKiller(ensemble), 18)
+    let ensemble = Ensemble::of(&vec![kind; 3]).start()?;
+    run("pages.js", &[ensemble.connect_string()], &mut LeaderKiller(ensemble), 18)
 }
 
 fn run(
@@ -82,7 +81,7 @@ struct LeaderKiller(Ensemble);
 impl Target for LeaderKiller {
     fn restart(&mut self) -> Result<()> {
         let leader = self.0.leader()?;
-        self.0.servers[leader].kill9()
+        self.0[leader].kill9()
     }
 
     fn log_excerpt(&self) -> String {

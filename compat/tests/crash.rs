@@ -6,17 +6,15 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use base::Prng;
 use compat::acknowledgement::{self, AckRecipient, TraceReport};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::load::{self, BurstEnd, Load, observed};
-use compat::workspace;
-use compat::{Kind, Server, Settings, strace};
+use compat::{Kind, Server, Settings, strace, wait_for, workspace};
 use wire::CreateMode;
 
 /// Default number of kills. `ROOKEEPER_KILLS` overrides it.
@@ -133,13 +131,13 @@ fn a_follower_without_force_sync_acknowledges_before_fsync() -> Result<()> {
 }
 
 fn check_follower_acks(force_sync: &str) -> Result<()> {
-    let folder = tempfile::tempdir()?;
     // In an ensemble of two, every commit needs the follower's ACK.
     let kinds = vec![Kind::rookeeper(); 2];
-    let mut both = Ensemble::start_with(&kinds, folder.path(), |it| traced(it, force_sync))?;
+    let mut both = Ensemble::of(&kinds).settings(|it| traced(it, force_sync)).start()?;
     let leader = both.leader()?;
     write(both.addr(leader), 20, 300)?;
-    let findings = findings(&mut both.servers[1 - leader], AckRecipient::Leader)?;
+    let follower = both.next(leader);
+    let findings = findings(&mut both[follower], AckRecipient::Leader)?;
     assert!(findings.frames >= 320, "the trace misses frames: {findings:?}");
     let early = if force_sync == "yes" { 0 } else { findings.frames };
     assert_eq!(findings.early.len(), early, "forceSync={force_sync}: {findings:?}");
@@ -186,13 +184,8 @@ fn whole_trace(file: &Path, pid: u32) -> Result<String> {
         let (thread, what) = line.split_once(' ').unwrap_or_default();
         thread == pid.to_string() && what.trim_start().starts_with("+++")
     };
-    let end = Instant::now() + TIMEOUT;
-    while Instant::now() < end {
+    wait_for("the trace is complete", TIMEOUT, || {
         let trace = fs::read_to_string(file)?;
-        if trace.ends_with('\n') && trace.lines().rev().any(is_last) {
-            return Ok(trace);
-        }
-        thread::sleep(Duration::from_millis(10));
-    }
-    bail!("the trace is incomplete")
+        Ok((trace.ends_with('\n') && trace.lines().rev().any(is_last)).then_some(trace))
+    })
 }

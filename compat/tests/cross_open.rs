@@ -8,8 +8,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use compat::load::{self, Burst, BurstEnd, Load, ObservedTree, observed};
-use compat::workspace;
-use compat::{Kind, Release, Server, Settings};
+use compat::{Kind, Release, Server, Settings, workspace};
 use tempfile::TempDir;
 
 /// Default number of rounds. `ROOKEEPER_ROUNDS` overrides it.
@@ -214,10 +213,7 @@ impl Directory {
     /// Checks the server's digests against those of earlier servers and those in the log. Returns
     /// the number that were already known.
     fn compare_digests(&mut self, server: &Server) -> Result<usize> {
-        let mntr = server.four_letter("mntr")?;
-        let mismatches =
-            mntr.lines().find_map(|line| line.strip_prefix("zk_digest_mismatches_count\t"));
-        ensure!(mismatches == Some("0"), "digest mismatches: {mismatches:?}");
+        ensure!(server.metric("zk_digest_mismatches_count")? == 0);
         let before = self.digests.len();
         let answer = server.four_letter("hash")?;
         for line in answer.lines() {

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use compat::ensemble::Ensemble;
-use compat::{Kind, Server, Settings, class_path, java, javac, script};
+use compat::{Kind, Server, Settings, class_path, java, javac, ours, script};
 
 /// A program's name and the number of behaviors that it checks.
 type Program = (&'static str, usize);
@@ -80,10 +80,10 @@ fn programs_on_curator() -> Result<()> {
 /// The client fails over when its server is killed.
 #[test]
 fn a_program_moves_to_another_server() -> Result<()> {
-    let (classes, folder) = (compile("3.9")?, tempfile::tempdir()?);
-    let mut ensemble = Ensemble::start(&vec![Kind::under_test(); 3], folder.path())?;
+    let classes = compile("3.9")?;
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
     let mut java = java(&classes, "Reconnect");
-    let passed = script::run(java.arg(ensemble.addrs()), &mut ensemble)?;
+    let passed = script::run(java.arg(ensemble.connect_string()), &mut ensemble)?;
     ensure!(passed.len() == 7, "{passed:#?}");
     Ok(())
 }

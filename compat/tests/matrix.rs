@@ -4,8 +4,6 @@
 //! By default the test runs two ensembles, chosen by the seed. `ROOKEEPER_MATRIX=all` runs them all
 //! and writes the results to a document.
 
-mod parts;
-
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
@@ -14,18 +12,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use compat::client::{Session, create_body};
-use compat::ensemble::Ensemble;
-use compat::load::{self, ObservedTree};
+use compat::ensemble::{Ensemble, Id};
+use compat::load;
 use compat::quorum_proxy::Link;
-use compat::workspace;
-use compat::{Kind, Release, Server, Settings, wait_until};
+use compat::{Failures, Kind, Release, Server, Settings, wait_until, workspace};
 use tree::DigestScheme;
 use wire::{
-    Acl, CheckVersionRequest, CreateMode, CreateRequest, DeleteRequest, ErrorCode, Id, OpCode,
-    Perms, SetAclRequest, SetDataRequest, WriteRequest,
+    Acl, CheckVersionRequest, CreateMode, CreateRequest, DeleteRequest, ErrorCode, OpCode, Perms,
+    SetAclRequest, SetDataRequest, WriteRequest,
 };
-
-use crate::parts::Failures;
 
 const DOCUMENT: &str = "docs/reference/compatibility-matrix.md";
 
@@ -40,9 +35,9 @@ struct Topology {
     what: &'static str,
     kinds: fn(Kind) -> Vec<Kind>,
     observers: u16,
-    /// The index of a Rookeeper member. `theirs` is that of an Apache member.
-    ours: usize,
-    theirs: usize,
+    /// The id of a Rookeeper member. `theirs` is that of an Apache member.
+    ours: Id,
+    theirs: Id,
 }
 
 const TOPOLOGIES: &[Topology] = &[
@@ -50,29 +45,29 @@ const TOPOLOGIES: &[Topology] = &[
         what: "A Rookeeper leader and two Java followers",
         kinds: |java| vec![java.clone(), java, Kind::rookeeper()],
         observers: 0,
-        ours: 2,
-        theirs: 0,
+        ours: 3,
+        theirs: 1,
     },
     Topology {
         what: "A Rookeeper follower and two Java servers",
         kinds: |java| vec![Kind::rookeeper(), java.clone(), java],
         observers: 0,
-        ours: 0,
-        theirs: 1,
+        ours: 1,
+        theirs: 2,
     },
     Topology {
         what: "A Rookeeper observer and three Java servers",
         kinds: |java| vec![java.clone(), java.clone(), java, Kind::rookeeper()],
         observers: 1,
-        ours: 3,
-        theirs: 0,
+        ours: 4,
+        theirs: 1,
     },
     Topology {
         what: "Two Rookeeper servers and one Java server",
         kinds: |java| vec![Kind::rookeeper(), Kind::rookeeper(), java],
         observers: 0,
-        ours: 0,
-        theirs: 2,
+        ours: 1,
+        theirs: 3,
     },
     Topology {
         what: "Three Rookeeper servers and two Java servers",
@@ -81,8 +76,8 @@ const TOPOLOGIES: &[Topology] = &[
             vec![ours(), java.clone(), ours(), java, ours()]
         },
         observers: 0,
-        ours: 0,
-        theirs: 1,
+        ours: 1,
+        theirs: 2,
     },
 ];
 
@@ -92,8 +87,8 @@ const RELEASES: [Release; 5] =
 /// A running mixed ensemble.
 struct Fixture {
     ensemble: Ensemble,
-    ours: usize,
-    theirs: usize,
+    ours: Id,
+    theirs: Id,
 }
 
 /// A scenario's name and function. Each scenario works below its own path.
@@ -160,35 +155,16 @@ fn create<'p>(op: OpCode, path: &'p str, mode: CreateMode) -> CreateRequest<'p> 
 }
 
 impl Fixture {
-    fn open(&self, member: usize) -> Result<Session> {
+    fn open(&self, member: Id) -> Result<Session> {
         Session::open(self.ensemble.addr(member), 30_000)
-            .with_context(|| format!("server {}", member + 1))
+            .with_context(|| format!("server {member}"))
     }
 
-    /// Checks that all members have the same tree, except for `/zookeeper/config`, which each
-    /// writes itself.
     fn assert_converged(&mut self) -> Result<()> {
-        let members = self.ensemble.servers.len();
-        let mut read = |member| -> Result<ObservedTree> {
-            let mut tree = self.ensemble.read(member)?;
-            tree.remove("/zookeeper/config");
-            Ok(tree)
-        };
-        let first = read(0)?;
-        for member in 1..members {
-            let other = read(member)?;
-            let differs = first.iter().find(|(path, seen)| other.get(*path) != Some(seen));
-            ensure!(
-                other.len() == first.len() && differs.is_none(),
-                "server {} has {:?}, but the first has {differs:?}",
-                member + 1,
-                differs.and_then(|(path, _)| other.get(path))
-            );
-        }
-        Ok(())
+        self.ensemble.assert_same_tree(&self.ensemble.ids())
     }
 
-    fn write_everything(&mut self, at: usize, path: &str) -> Result<()> {
+    fn write_everything(&mut self, at: Id, path: &str) -> Result<()> {
         let mut session = self.open(at)?;
         let below = |name: &str| format!("{path}/{name}");
         let names = ["a", "b", "container", "ttl", "n-", "gone"].map(below);
@@ -227,12 +203,12 @@ impl Fixture {
         self.assert_converged()
     }
 
-    fn move_session(&mut self, from: usize, to: usize, path: &str) -> Result<()> {
+    fn move_session(&mut self, from: Id, to: Id, path: &str) -> Result<()> {
         let mut session = self.open(from)?;
         session.create(path, b"", CreateMode::Ephemeral)?;
         for member in [to, from] {
             session = session.reconnect_with_retry(self.ensemble.addr(member))?;
-            ensure!(session.exists(path, false)?.is_some(), "missing on server {}", member + 1);
+            ensure!(session.exists(path, false)?.is_some(), "missing on server {member}");
             session.set_data(path, b"moved")?;
         }
         session.close()?;
@@ -241,32 +217,26 @@ impl Fixture {
 
     /// Checks that `path` is absent on every member after a `sync`.
     fn assert_deleted(&self, path: &str) -> Result<()> {
-        for member in 0..self.ensemble.servers.len() {
+        for member in self.ensemble.ids() {
             let mut session = self.open(member)?;
             session.sync("/")?;
-            ensure!(
-                session.exists(path, false)?.is_none(),
-                "still exists on server {}",
-                member + 1
-            );
+            ensure!(session.exists(path, false)?.is_none(), "still exists on server {member}");
         }
         Ok(())
     }
 
-    fn watch(&mut self, watched: usize, written: usize, path: &str) -> Result<()> {
+    fn watch(&mut self, watched: Id, written: Id, path: &str) -> Result<()> {
         let mut watcher = self.open(watched)?;
         watcher.exists(path, true)?;
         self.open(written)?.create(path, b"", CreateMode::Persistent)?;
-        let end = Instant::now() + TIMEOUT;
-        while watcher.events.is_empty() {
-            ensure!(Instant::now() < end, "no watch event arrived");
-            watcher.ping()?;
-        }
+        wait_until("the event arrives", TIMEOUT, || {
+            watcher.ping().map(|_| !watcher.events.is_empty())
+        })?;
         ensure!(watcher.exists(path, false)?.is_some(), "the znode is missing after its event");
         Ok(())
     }
 
-    fn expire(&mut self, at: usize, seen: usize, path: &str) -> Result<()> {
+    fn expire(&mut self, at: Id, seen: Id, path: &str) -> Result<()> {
         let mut silent = Session::open(self.ensemble.addr(at), 3000)?;
         silent.create(path, b"", CreateMode::Ephemeral)?;
         drop(silent);
@@ -275,12 +245,12 @@ impl Fixture {
         self.assert_deleted(path)
     }
 
-    fn sync(&mut self, written: usize, read: usize, path: &str) -> Result<()> {
+    fn sync(&mut self, written: Id, read: Id, path: &str) -> Result<()> {
         let (mut writer, mut reader) = (self.open(written)?, self.open(read)?);
         writer.create(path, b"", CreateMode::Persistent)?;
         // An Apache leader answers a `sync` like any read, possibly before it has applied what it
         // told the followers to commit.
-        let is_theirs = matches!(self.ensemble.servers[read].kind(), Kind::Java(_));
+        let is_theirs = matches!(self.ensemble[read].kind(), Kind::Java(_));
         let may_lag = is_theirs && self.ensemble.leader()? == read;
         for _ in 0..50 {
             let stat = writer.set_data(path, b"")?;
@@ -300,7 +270,7 @@ impl Fixture {
         const CREDENTIALS: &str = "user:password";
         let (mut owner, mut other) = (self.open(self.ours)?, self.open(self.theirs)?);
         owner.auth_digest(CREDENTIALS)?;
-        let id = Id::new("digest", DigestScheme::default().identity(CREDENTIALS));
+        let id = wire::Id::new("digest", DigestScheme::default().identity(CREDENTIALS));
         let acl = Some(vec![Acl { perms: Perms::ALL, id }]);
         let request = CreateRequest { acl, ..create(OpCode::Create, path, CreateMode::Persistent) };
         owner.write(&WriteRequest::Create(request))?.into_body()?;
@@ -336,10 +306,10 @@ impl Fixture {
     }
 
     /// Kills a member, writes while it is down, and lets it rejoin.
-    fn rejoin(&mut self, member: usize, has_lost_all: bool, path: &str) -> Result<()> {
-        self.ensemble.servers[member].kill9()?;
+    fn rejoin(&mut self, member: Id, has_lost_all: bool, path: &str) -> Result<()> {
+        self.ensemble[member].kill9()?;
         if has_lost_all {
-            fs::remove_dir_all(self.ensemble.servers[member].data_dir().join("version-2"))?;
+            fs::remove_dir_all(self.ensemble[member].files())?;
         }
         // The remaining members may have to elect a new leader.
         let other = self.ensemble.leader()?;
@@ -348,8 +318,8 @@ impl Fixture {
         for _ in 0..20 {
             session.set_data(path, b"2")?;
         }
-        self.ensemble.servers[member].respawn()?;
-        self.ensemble.wait_until_serving()?;
+        self.ensemble[member].respawn()?;
+        self.ensemble.wait_until_ready()?;
         session.close()?;
         self.assert_converged()
     }
@@ -357,10 +327,8 @@ impl Fixture {
 
 /// Runs all scenarios on one ensemble. Returns the duration of each, in milliseconds.
 fn run_scenarios(release: Release, topology: &Topology) -> Result<Vec<u128>> {
-    let folder = tempfile::tempdir()?;
     let kinds = (topology.kinds)(Kind::Java(release));
-    let ensemble =
-        Ensemble::start_with_observers(&kinds, folder.path(), settings, topology.observers)?;
+    let ensemble = Ensemble::of(&kinds).settings(settings).observers(topology.observers).start()?;
     let Topology { ours, theirs, .. } = *topology;
     let mut fixture = Fixture { ensemble, ours, theirs };
     let mut took_ms = Vec::new();
@@ -374,7 +342,7 @@ fn run_scenarios(release: Release, topology: &Topology) -> Result<Vec<u128>> {
         }
         // Without servers, every remaining scenario would only wait for its timeout.
         let check = "ensemble is down; skipping the remaining scenarios";
-        if failures.run(check, || fixture.ensemble.wait_until_serving()).is_none() {
+        if failures.run(check, || fixture.ensemble.wait_until_ready()).is_none() {
             break;
         }
     }
@@ -386,10 +354,9 @@ fn run_scenarios(release: Release, topology: &Topology) -> Result<Vec<u128>> {
 fn check_digests(ensemble: &Ensemble) -> Result<()> {
     // Digests were introduced in 3.6.
     let compares = |server: &&Server| *server.kind() != Kind::Java(Release::V3_5);
-    for server in ensemble.servers.iter().filter(compares) {
-        let metrics = server.four_letter("mntr")?;
-        let has_none = metrics.lines().any(|line| line == "zk_digest_mismatches_count\t0");
-        ensure!(has_none, "digest mismatch on {}\n{metrics}", server.kind());
+    for server in ensemble.servers.values().filter(compares) {
+        let mismatches = server.metric("zk_digest_mismatches_count")?;
+        ensure!(mismatches == 0, "{mismatches} digest mismatches on {}", server.kind());
     }
     Ok(())
 }
@@ -441,57 +408,40 @@ fn apache_truncates_for_a_rookeeper_leader() -> Result<()> {
 /// The leader logs a proposal that no follower receives, and is killed. Its successor, of the other
 /// implementation, must make it truncate.
 fn check_truncation(old: &Kind, new: &Kind, expected_log: &str) -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let kinds = [new.clone(), new.clone(), old.clone()];
-    let ensemble = Ensemble::start_proxied(&kinds, folder.path(), settings, false)?;
-    let mut fixture = Fixture { ensemble, ours: 0, theirs: 2 };
+    let ensemble = Ensemble::of(&kinds).settings(settings).proxied().start()?;
+    let mut fixture = Fixture { ensemble, ours: 1, theirs: 3 };
     let first = fixture.ensemble.leader()?;
-    if first != 2 {
+    if first != 3 {
         // With equal zxids, the higher id wins.
-        fixture.ensemble.servers[first].kill9()?;
+        fixture.ensemble[first].kill9()?;
         fixture.ensemble.leader()?;
-        fixture.ensemble.servers[first].respawn()?;
-        fixture.ensemble.wait_until_serving()?;
+        fixture.ensemble[first].respawn()?;
+        fixture.ensemble.wait_until_ready()?;
     }
     let leader = fixture.ensemble.leader()?;
-    ensure!(leader == 2, "server {} leads", leader + 1);
+    ensure!(leader == 3, "server {leader} leads");
     let mut session = fixture.open(leader)?;
     session.create("/known", b"", CreateMode::Persistent)?;
     let hold = |fixture: &Fixture, links: &[Link]| {
         fixture.ensemble.proxy.iter().for_each(|wires| wires.hold(links));
     };
-    hold(&fixture, &[(leader, 0), (leader, 1)]);
+    hold(&fixture, &[(leader, 1), (leader, 2)]);
     session
         .queue(OpCode::Create, &create_body("/known-to-one", Some(b"1"), CreateMode::Persistent));
     session.connection.flush()?;
-    wait_for_txn_log(&fixture.ensemble.servers[leader], b"/known-to-one")?;
-    fixture.ensemble.servers[leader].kill9()?;
+    fixture.ensemble[leader].wait_for_txn("/known-to-one")?;
+    fixture.ensemble[leader].kill9()?;
     fixture.ensemble.leader()?;
     // The held proposal now arrives too late.
     hold(&fixture, &[]);
-    fixture.ensemble.servers[leader].respawn()?;
-    fixture.ensemble.wait_until_serving()?;
+    fixture.ensemble[leader].respawn()?;
+    fixture.ensemble.wait_until_ready()?;
     fixture.assert_converged()?;
-    let all = fixture.ensemble.servers.iter().map(Server::log).collect::<String>();
+    let all = fixture.ensemble.servers.values().map(Server::log).collect::<String>();
     ensure!(all.contains(expected_log), "no log was truncated:\n{}", fixture.ensemble.logs());
     ensure!(!fixture.ensemble.read(leader)?.contains_key("/known-to-one"), "the write survived");
     Ok(())
-}
-
-/// Waits until a server's transaction log contains these bytes, committed or not.
-fn wait_for_txn_log(server: &Server, words: &[u8]) -> Result<()> {
-    let end = Instant::now() + TIMEOUT;
-    loop {
-        for file in fs::read_dir(server.data_dir().join("version-2"))? {
-            let path = file?.path();
-            let is_log =
-                path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"log."));
-            if is_log && fs::read(&path)?.windows(words.len()).any(|window| window == words) {
-                return Ok(());
-            }
-        }
-        ensure!(Instant::now() < end, "the proposal was not logged\n{}", server.log_tail());
-    }
 }
 
 /// The Apache servers compress snapshots, disable digests and accept larger requests than
@@ -501,15 +451,14 @@ fn members_with_different_settings_interoperate() -> Result<()> {
     const THEIRS: [&str; 3] =
         ["zookeeper.digest.enabled=false", "zookeeper.snapshot.compression.method=gz", LARGER];
     const LARGER: &str = "jute.maxbuffer=4194304";
-    let folder = tempfile::tempdir()?;
     let own = |folder: &Path| match folder.ends_with("1") {
         true => settings(folder),
         false => THEIRS.iter().fold(settings(folder), |settings, it| settings.property(*it)),
     };
     let java = Kind::Java(Release::V3_9);
     let kinds = [Kind::rookeeper(), java.clone(), java];
-    let ensemble = Ensemble::start_with(&kinds, folder.path(), own)?;
-    let mut fixture = Fixture { ensemble, ours: 0, theirs: 2 };
+    let ensemble = Ensemble::of(&kinds).settings(own).start()?;
+    let mut fixture = Fixture { ensemble, ours: 1, theirs: 3 };
     let leader = fixture.ensemble.leader()?;
     ensure!(leader != fixture.ours, "Rookeeper must follow");
     fixture.rejoin(fixture.ours, true, "/taken-from-theirs")?;
@@ -517,11 +466,11 @@ fn members_with_different_settings_interoperate() -> Result<()> {
     // Rookeeper cannot accept this proposal. It logs the reason and does not block the ensemble.
     let large = vec![b'x'; 2 << 20];
     fixture.open(leader)?.create("/large", &large, CreateMode::Persistent)?;
-    fixture.ensemble.servers[0].wait_for_log("jute.maxbuffer must be the same")?;
+    fixture.ensemble[1].wait_for_log("jute.maxbuffer must be the same")?;
     fixture.open(leader)?.create("/next", b"", CreateMode::Persistent)?;
     ensure!(fixture.ensemble.leader()? == leader, "the leader changed");
-    respawn_with(&mut fixture.ensemble.servers[0], |settings| settings.property(LARGER))?;
-    fixture.ensemble.wait_until_serving()?;
+    fixture.ensemble[1].respawn_with(|settings| settings.property(LARGER))?;
+    fixture.ensemble.wait_until_ready()?;
     fixture.assert_converged()
 }
 
@@ -530,7 +479,6 @@ fn members_with_different_settings_interoperate() -> Result<()> {
 #[test]
 fn zxid_rollover_works_with_an_apache_follower() -> Result<()> {
     const LEFT: u32 = 20;
-    let folder = tempfile::tempdir()?;
     // With this property, an Apache server would start its own epochs at that counter, leaving a
     // gap.
     let soon = |folder: &Path| match folder.ends_with("1") {
@@ -539,8 +487,8 @@ fn zxid_rollover_works_with_an_apache_follower() -> Result<()> {
             .property(format!("zookeeper.testingonly.initialZxid={}", u32::MAX - LEFT)),
     };
     let kinds = [Kind::Java(Release::V3_9), Kind::rookeeper(), Kind::rookeeper()];
-    let ensemble = Ensemble::start_with(&kinds, folder.path(), soon)?;
-    let mut fixture = Fixture { ensemble, ours: 2, theirs: 0 };
+    let ensemble = Ensemble::of(&kinds).settings(soon).start()?;
+    let mut fixture = Fixture { ensemble, ours: 3, theirs: 1 };
     ensure!(fixture.ensemble.leader()? != fixture.theirs, "Rookeeper must lead");
     let mut session = fixture.open(fixture.theirs)?;
     let begun_in = session.last_zxid.epoch();
@@ -557,7 +505,7 @@ fn zxid_rollover_works_with_an_apache_follower() -> Result<()> {
     ensure!(session.last_zxid.epoch() > begun_in, "still in epoch {begun_in:?}");
     let count = session.children("/", false)?.len();
     ensure!(count == 2 * LEFT as usize + 1, "unexpected count: {count}");
-    fixture.ensemble.wait_until_serving()?;
+    fixture.ensemble.wait_until_ready()?;
     fixture.assert_converged().with_context(|| fixture.ensemble.logs())
 }
 
@@ -567,7 +515,7 @@ fn zxid_rollover_works_with_an_apache_follower() -> Result<()> {
 fn tls_peer_is_reported() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let kinds = [Kind::rookeeper(), Kind::Java(Release::V3_9), Kind::rookeeper()];
-    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings)?;
+    let mut ensemble = Ensemble::of(&kinds).folder(&folder).settings(settings).start()?;
     for command in [
         "-genkeypair -keyalg EC -dname CN=localhost -keystore keyStore",
         "-exportcert -file certificate -keystore keyStore",
@@ -578,7 +526,7 @@ fn tls_peer_is_reported() -> Result<()> {
         let made = keytool.current_dir(folder.path()).output()?;
         ensure!(made.status.success(), "{}", String::from_utf8_lossy(&made.stdout));
     }
-    respawn_with(&mut ensemble.servers[1], |settings| {
+    ensemble[2].respawn_with(|settings| {
         let stores = ["keyStore", "trustStore"].iter().fold(settings, |settings, which| {
             settings
                 .line(format!("ssl.quorum.{which}.location={}/{which}", folder.path().display()))
@@ -587,17 +535,11 @@ fn tls_peer_is_reported() -> Result<()> {
         });
         stores.line("sslQuorum=true").line("ssl.quorum.hostnameVerification=false")
     })?;
-    for member in [0, 2] {
-        ensemble.servers[member].wait_for_log("it speaks TLS").with_context(|| ensemble.logs())?;
+    for member in [1, 3] {
+        ensemble[member].wait_for_log("it speaks TLS").with_context(|| ensemble.logs())?;
     }
     let leader = ensemble.leader()?;
     Session::open(ensemble.addr(leader), 30_000)?.create("/next", b"", CreateMode::Persistent)?;
-    Ok(())
-}
-
-fn respawn_with(server: &mut Server, change: impl Fn(Settings) -> Settings) -> Result<()> {
-    server.kill9()?;
-    *server = Server::spawn(server.kind().clone(), &change(server.settings().clone()))?;
     Ok(())
 }
 

@@ -1,8 +1,6 @@
 //! Migrates an Apache ZooKeeper ensemble to Rookeeper and back: one server at a time, under load,
 //! on the existing files.
 
-mod parts;
-
 use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -14,13 +12,10 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use compat::availability_probe::AvailabilityProbe;
 use compat::client::Session;
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, Id};
 use compat::load::{self, BurstEnd, Load};
-use compat::workspace;
-use compat::{Kind, Release, Server, java};
+use compat::{Failures, Kind, Release, Server, java, workspace};
 use wire::CreateMode;
-
-use crate::parts::Failures;
 
 const WORKERS: u64 = 4;
 
@@ -51,7 +46,6 @@ fn rolling_migration_and_rollback_from_older_releases() -> Result<()> {
 
 /// Starts three servers of `release`, and replaces them with each kind in `steps`, under load.
 fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let settings = |folder: &Path| {
         let mut settings = load::settings(folder);
         // Avoid snapshots: Apache's servers can lose znodes when they load one written under load
@@ -60,17 +54,17 @@ fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
         settings
     };
     let kinds = vec![Kind::Java(release); 3];
-    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings)?;
-    let mut load = Load::new(ensemble.addr(0), WORKERS, workspace::seed()?)?.led_by(&kinds);
-    let probe = AvailabilityProbe::start((0..3).map(|member| ensemble.addr(member)).collect());
+    let mut ensemble = Ensemble::of(&kinds).settings(settings).start()?;
+    let mut load = Load::new(ensemble.addr(1), WORKERS, workspace::seed()?)?.led_by(&kinds);
+    let probe = AvailabilityProbe::start(ensemble.socket_addrs(&ensemble.ids()));
     for kind in steps {
         // Replace the leader last, as operators do, so that leadership changes only once.
         let leader = ensemble.leader()?;
-        for member in [(leader + 1) % 3, (leader + 2) % 3, leader] {
+        for member in [ensemble.next(leader), ensemble.previous(leader), leader] {
             replace(&mut ensemble, &mut load, member, kind)
-                .with_context(|| format!("server {} becomes {kind}", member + 1))?;
+                .with_context(|| format!("server {member} becomes {kind}"))?;
         }
-        let kinds = ensemble.servers.iter().map(|server| server.kind());
+        let kinds = ensemble.servers.values().map(|server| server.kind());
         ensure!(kinds.into_iter().all(|now| now == kind), "not all members run {kind}");
         let pause = probe.longest_pause(Instant::now())?;
         println!("migrated to {kind}: longest pause in writes {} ms", pause.as_millis());
@@ -78,20 +72,12 @@ fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
     Ok(())
 }
 
-fn replace(ensemble: &mut Ensemble, load: &mut Load, member: usize, kind: &Kind) -> Result<()> {
+fn replace(ensemble: &mut Ensemble, load: &mut Load, member: Id, kind: &Kind) -> Result<()> {
     let leader = ensemble.leader()?;
-    // Clients of the leader are unaffected when a follower stops.
-    let (at, burst_end) = match member == leader {
-        true => ((member + 1) % 3, BurstEnd::LeaderLost),
-        false => (leader, BurstEnd::Drained),
-    };
-    load.resume(ensemble.addr(at))?;
-    let address = ensemble.addr(at);
-    let servers = &mut ensemble.servers;
-    load.burst(address, ACKNOWLEDGED, burst_end, || servers[member].terminate().map(drop))?;
-    let server = &mut ensemble.servers[member];
+    ensemble.terminate_under_load(member, load, ACKNOWLEDGED)?;
+    let server = &mut ensemble[member];
     if member == leader && *server.kind() == Kind::under_test() {
-        assert_apache_tools_can_read(&server.data_dir().join("version-2"))?;
+        assert_apache_tools_can_read(&server.files())?;
     }
     server.restart_as(kind.clone())?;
     ensemble.assert_converged(load)?;
@@ -199,7 +185,7 @@ fn the_doctor_reads_the_data_of_a_running_server() -> Result<()> {
     Session::open(server.addr(), 30_000)?.create("/a", b"", CreateMode::Persistent)?;
     let Kind::Rookeeper(binary) = Kind::rookeeper() else { unreachable!("not a Rookeeper binary") };
     let names = || -> Result<BTreeSet<_>> {
-        let files = fs::read_dir(server.data_dir().join("version-2"))?;
+        let files = fs::read_dir(server.files())?;
         Ok(files.map(|file| file.map(|file| file.file_name())).collect::<Result<_, _>>()?)
     };
     let before = names()?;

@@ -6,8 +6,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 use compat::ensemble::Ensemble;
 use compat::script::{self, Target};
-use compat::workspace;
-use compat::{Kind, Server, Settings};
+use compat::{Kind, Server, Settings, ours, workspace};
 
 /// Number of behaviors that the program checks.
 const BEHAVIORS: usize = 30;
@@ -22,9 +21,8 @@ fn javascript_client_works_with_one_server() -> Result<()> {
 /// The client fails over when its server is killed.
 #[test]
 fn javascript_client_works_with_three_servers() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&vec![Kind::under_test(); 3], folder.path())?;
-    check(&ensemble.addrs(), &mut ensemble)
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    check(&ensemble.connect_string(), &mut ensemble)
 }
 
 fn check(servers: &str, target: &mut (impl Target + Send)) -> Result<()> {

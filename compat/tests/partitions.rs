@@ -7,14 +7,12 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::Settings;
 use compat::ensemble::Ensemble;
-use compat::kind::Kind;
 use compat::load::{self, BurstEnd, Load};
 use compat::network::Network;
 use compat::partitions::{OF_FIVE, OF_THREE, PAUSE_MAX, Partition};
 use compat::quorum_proxy::Link;
-use compat::workspace;
+use compat::{Settings, ours, workspace};
 
 /// Default number of passes over all partitions. `ROOKEEPER_PARTITIONS` overrides it.
 const ROUNDS: usize = 1;
@@ -52,8 +50,7 @@ fn five_survive_one_way_partitions() -> Result<()> {
 /// Dropping packets in one direction soon stalls TCP in both. With the proxy, the reverse direction
 /// keeps working.
 fn check_with_proxy(servers: usize, partitions: &[Partition]) -> Result<()> {
-    let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::under_test(); servers]);
-    let mut ensemble = Ensemble::start_proxied(&kinds, folder.path(), settings, false)?;
+    let mut ensemble = Ensemble::of(&ours(servers)).settings(settings).proxied().start()?;
     let proxy = ensemble.proxy.take().context("the ensemble has no proxy")?;
     check_partitions(
         ensemble,
@@ -67,11 +64,8 @@ fn check_with_proxy(servers: usize, partitions: &[Partition]) -> Result<()> {
 
 fn check_on_hosts(test: &str, servers: usize, partitions: &[Partition]) -> Result<()> {
     Network::run_isolated(test, servers, |network| {
-        let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::under_test(); servers]);
-        let ensemble = Ensemble::start_on(network, &kinds, folder.path(), settings)?;
-        check_partitions(ensemble, partitions.iter().collect(), &|links| {
-            network.drop_packets(links)
-        })
+        let ensemble = Ensemble::of(&ours(servers)).settings(settings).network(network).start()?;
+        check_partitions(ensemble, partitions.iter().collect(), &|links| network.block(links))
     })
 }
 
@@ -87,7 +81,7 @@ fn check_partitions(
         Ok(given) => given.parse()?,
         Err(_) => ROUNDS,
     };
-    let mut load = Load::new(ensemble.addr(0), WORKERS, workspace::seed()?)?;
+    let mut load = Load::new(ensemble.addr(1), WORKERS, workspace::seed()?)?;
     let (begun, mut longest) = (Instant::now(), Duration::ZERO);
     for (round, partition) in
         (0..rounds).flat_map(|round| partitions.iter().map(move |it| (round, it)))
@@ -132,7 +126,7 @@ fn run_partition(
     ensemble.wait_until_not_serving(&partition.excluded_members(&members))?;
     load.burst(majority, ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
     block_links(&[])?;
-    ensemble.wait_until_serving()?;
+    ensemble.wait_until_ready()?;
     if partition.leader_stays {
         // The connections must have survived: a rejoining member must not depose the leader.
         load.burst(majority, ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;

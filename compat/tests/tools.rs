@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
-use compat::workspace;
-use compat::{Kind, Release, Server, Settings, java};
+use compat::{Kind, Release, Server, Settings, java, workspace};
 use serde_json::Value;
 
 /// These shell commands produce transactions of every type.
@@ -31,7 +30,7 @@ fn files(kind: &Kind, folder: &Path) -> Result<PathBuf> {
         "the shell failed"
     );
     server.terminate()?;
-    Ok(server.data_dir().join("version-2"))
+    Ok(server.files())
 }
 
 /// Returns the files whose names start with `prefix`, in zxid order.

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::{ChildProcess, Kind, Settings, javac, process, wait_until, workspace};
+use compat::ensemble::{Ensemble, Id};
+use compat::{ChildProcess, Settings, javac, ours, process, wait_for, wait_until, workspace};
 use serde_json::Value;
 
 use crate::broker::{Broker, SESSION_TIMEOUT};
@@ -49,9 +49,11 @@ fn main() -> Result<()> {
 }
 
 fn run(class_path: &str, folder: &Path) -> Result<()> {
-    let kinds = vec![Kind::under_test(); MEMBERS];
-    let mut ensemble = Ensemble::start_with(&kinds, folder, |folder| Settings::new(folder))?;
-    let zookeeper = ensemble.addrs() + CHROOT;
+    let mut ensemble = Ensemble::of(&ours(MEMBERS))
+        .folder(folder)
+        .settings(|folder| Settings::new(folder))
+        .start()?;
+    let zookeeper = ensemble.connect_string() + CHROOT;
     let spawn = |id| Ok((id, Broker::spawn(class_path, folder, id, &zookeeper)?));
     let mut brokers = (1..=BROKERS).map(spawn).collect::<Result<BTreeMap<_, _>>>()?;
     for broker in brokers.values_mut() {
@@ -83,8 +85,8 @@ fn kill_leader(
     let leader = ensemble.leader()?;
     move_session(ensemble, before.brokers[&before.controller], leader)?;
     wait_for_progress(load, "controller connected to the leader")?;
-    ensemble.servers[leader].kill9()?;
-    println!("killed the leader, server {}", leader + 1);
+    ensemble[leader].kill9()?;
+    println!("killed the leader, server {leader}");
     wait_for_progress(load, "new leader")?;
     // A lost session shows only once it has expired.
     thread::sleep(EXPIRY);
@@ -95,36 +97,34 @@ fn kill_leader(
         "all brokers kept their sessions, and broker {} is still controller",
         after.controller
     );
-    ensemble.servers[leader].respawn()?;
-    ensemble.wait_until_serving()
+    ensemble[leader].respawn()?;
+    ensemble.wait_until_ready()
 }
 
 /// Restarts the followers that `session` connects to until it reaches `leader`. The kill then costs
 /// the session both its connection and the leader.
-fn move_session(ensemble: &mut Ensemble, session: i64, leader: usize) -> Result<()> {
+fn move_session(ensemble: &mut Ensemble, session: i64, leader: Id) -> Result<()> {
     // The Java client tries the members in a fixed cyclic order.
     for _ in 0..MEMBERS {
         let member = member_with(ensemble, session)?;
         if member == leader {
             return Ok(());
         }
-        ensemble.servers[member].terminate()?;
+        ensemble[member].terminate()?;
         member_with(ensemble, session)?;
-        ensemble.servers[member].respawn()?;
-        ensemble.wait_until_serving()?;
+        ensemble[member].respawn()?;
+        ensemble.wait_until_ready()?;
     }
     anyhow::bail!("the controller did not connect to the leader")
 }
 
 /// Waits until `session` is connected, and returns its member.
-fn member_with(ensemble: &Ensemble, session: i64) -> Result<usize> {
-    let (field, mut found) = (format!("sid={session:#x},"), None);
-    wait_until("the controller is connected", DEADLINE, || {
-        let mut lists = ensemble.servers.iter().map(|server| server.four_letter("cons"));
-        found = lists.position(|list| list.is_ok_and(|list| list.contains(&field)));
-        Ok(found.is_some())
-    })?;
-    found.context("no member has the session")
+fn member_with(ensemble: &Ensemble, session: i64) -> Result<Id> {
+    let field = format!("sid={session:#x},");
+    let has_it = |id: &Id| ensemble[*id].four_letter("cons").is_ok_and(|it| it.contains(&field));
+    wait_for("the controller is connected", DEADLINE, || {
+        Ok(ensemble.ids().into_iter().find(has_it))
+    })
 }
 
 /// Waits until the killed controller's session has expired and one election has replaced it.

@@ -15,8 +15,7 @@ pub fn record(recorder: &Recorder) -> Result<()> {
     let archive = fixture.join("backup.tar");
     let source = tempfile::tempdir()?;
     let settings = release::single_member(settings(source.path()));
-    fs::create_dir(&settings.data_dir)?;
-    fs::write(settings.data_dir.join("myid"), "1\n")?;
+    settings.write_myid(1)?;
     let server = Server::start(recorder.kind(), &settings)?;
     content::write(&server)?;
     let status = Command::new(&recorder.binary)

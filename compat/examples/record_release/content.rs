@@ -93,7 +93,7 @@ fn wait_for_snapshot(server: &Server) -> Result<()> {
     };
     let first = session.last_zxid.0;
     for _ in 0..200 {
-        let names = release::file_names(&server.data_dir().join("version-2"))?;
+        let names = release::file_names(&server.files())?;
         if names.iter().filter_map(zxid).any(|zxid| zxid >= first) {
             return session.close();
         }

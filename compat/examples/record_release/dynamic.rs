@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::Result;
-use compat::dynamic::Change;
+use compat::ensemble::Change;
 use compat::release::{self, Expected, FOLDER, tree};
 
 use crate::{Recorder, content};
@@ -15,7 +15,7 @@ pub fn record(recorder: &Recorder) -> Result<()> {
     ensemble.join(&[2], &recorder.kind())?;
     let config = ensemble.reconfig(1, &Change::add(&[ensemble.voter(2)]))?;
     ensemble.wait_until_active(&[1, 2], &config)?;
-    content::write(ensemble.server(1)?)?;
+    content::write(&ensemble[1])?;
     let tree = tree::read(ensemble.addr(1))?;
     ensemble.kill(&[1, 2])?;
 

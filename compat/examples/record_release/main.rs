@@ -97,9 +97,8 @@ impl Recorder {
     }
 
     fn member(&self, name: &str, shutdown: Shutdown) -> Result<()> {
-        let folder = tempfile::tempdir()?;
-        let mut ensemble = Ensemble::start_with(&vec![self.kind(); 3], folder.path(), settings)?;
-        let server = &mut ensemble.servers[0];
+        let mut ensemble = Ensemble::of(&vec![self.kind(); 3]).settings(settings).start()?;
+        let server = &mut ensemble[1];
         content::write(server)?;
         let live = tree::read(server.addr())?;
         shutdown.apply(server)?;

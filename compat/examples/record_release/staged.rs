@@ -30,11 +30,12 @@ const WRITES_IN_FLIGHT: usize = 8;
 pub fn record(recorder: &Recorder) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = |folder: &Path| crate::settings(folder).line("snapshotSizeFactor=-1");
-    let mut ensemble = Ensemble::start_with(&vec![recorder.kind(); 3], folder.path(), settings)?;
-    content::write(&ensemble.servers[0])?;
-    let old_tree = tree::read(ensemble.addr(0))?;
-    ensemble.servers[0].terminate()?;
-    let settings = ensemble.servers[0].settings().clone();
+    let mut ensemble =
+        Ensemble::of(&vec![recorder.kind(); 3]).folder(&folder).settings(settings).start()?;
+    content::write(&ensemble[1])?;
+    let old_tree = tree::read(ensemble.addr(1))?;
+    ensemble[1].terminate()?;
+    let settings = ensemble[1].settings().clone();
     let behind = folder.path().join("behind");
     release::copy_dir(&settings.data_dir, &behind)?;
 
@@ -59,9 +60,8 @@ pub fn record(recorder: &Recorder) -> Result<()> {
 
 /// Moves the other two members to a new epoch, far ahead. Returns their leader's address.
 fn advance(ensemble: &mut Ensemble) -> Result<SocketAddr> {
-    ensemble.servers[1..].iter_mut().try_for_each(Server::kill9)?;
-    ensemble.servers[1..].iter_mut().try_for_each(Server::respawn)?;
-    ensemble.servers[1..].iter_mut().try_for_each(Server::wait_until_ready)?;
+    ensemble.respawn(&[2, 3])?;
+    ensemble.wait_until_serving(&[2, 3])?;
     let leader = ensemble.addr(ensemble.leader()?);
     let mut session = Session::open(leader, SESSION_TIMEOUT_MS)?;
     session.create("/from-leader", b"", CreateMode::Persistent)?;

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, Id};
 use compat::load::{BurstEnd, Load};
 use rustix::process::Signal;
 
@@ -34,8 +34,8 @@ impl Fault {
         self,
         ensemble: &mut Ensemble,
         load: &mut Load,
-        leader: usize,
-        follower: usize,
+        leader: Id,
+        follower: Id,
     ) -> Result<()> {
         elect(ensemble, leader)?;
         let (victim, end) = match self {
@@ -45,18 +45,18 @@ impl Fault {
         let address = ensemble.addr(follower);
         load.resume(address)?;
         load.burst(address, WRITES_PER_PHASE, end, || match self {
-            Self::KillFollower | Self::KillLeader => ensemble.servers[victim].kill9(),
-            Self::PauseLeaderUntilReplaced => ensemble.servers[victim].signal(Signal::STOP),
+            Self::KillFollower | Self::KillLeader => ensemble[victim].kill9(),
+            Self::PauseLeaderUntilReplaced => ensemble[victim].signal(Signal::STOP),
             Self::PauseLeaderBriefly => {
-                ensemble.servers[victim].signal(Signal::STOP)?;
+                ensemble[victim].signal(Signal::STOP)?;
                 thread::sleep(SHORT_PAUSE);
-                ensemble.servers[victim].signal(Signal::CONT)
+                ensemble[victim].signal(Signal::CONT)
             }
         })?;
-        ensemble.wait_for_write((victim + 1) % MEMBERS)?;
+        ensemble.wait_for_write(ensemble.next(victim))?;
         match self {
-            Self::KillFollower | Self::KillLeader => ensemble.servers[victim].restart()?,
-            Self::PauseLeaderUntilReplaced => ensemble.servers[victim].signal(Signal::CONT)?,
+            Self::KillFollower | Self::KillLeader => ensemble[victim].restart()?,
+            Self::PauseLeaderUntilReplaced => ensemble[victim].signal(Signal::CONT)?,
             Self::PauseLeaderBriefly => {}
         }
         ensemble.assert_converged(load)
@@ -65,17 +65,17 @@ impl Fault {
 
 /// Makes `member` the leader in a way that every release supports: it gets the longest history of
 /// the only quorum.
-fn elect(ensemble: &mut Ensemble, member: usize) -> Result<()> {
+fn elect(ensemble: &mut Ensemble, member: Id) -> Result<()> {
     let leader = ensemble.leader()?;
     if leader == member {
         return Ok(());
     }
-    let third = (0..MEMBERS).sum::<usize>() - leader - member;
-    ensemble.servers[third].kill9()?;
+    let third = (1..=MEMBERS).sum::<Id>() - leader - member;
+    ensemble[third].kill9()?;
     ensemble.wait_for_write(member)?;
-    ensemble.servers[leader].kill9()?;
-    ensemble.servers[third].restart()?;
-    ensemble.servers[leader].restart()?;
-    ensure!(ensemble.leader()? == member, "server {} did not become the leader", member + 1);
+    ensemble[leader].kill9()?;
+    ensemble[third].restart()?;
+    ensemble[leader].restart()?;
+    ensure!(ensemble.leader()? == member, "server {member} did not become the leader");
     Ok(())
 }

@@ -11,16 +11,15 @@ use std::time::Instant;
 
 use anyhow::{Context, Result};
 use clap::Parser;
-use compat::Kind;
 use compat::availability_probe::AvailabilityProbe;
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, Id};
 use compat::load::{BurstEnd, Load};
-use compat::workspace;
+use compat::{Kind, workspace};
 
 use crate::faults::Fault;
 use crate::sessions::IdleSessions;
 
-const MEMBERS: usize = 3;
+const MEMBERS: Id = 3;
 const WORKERS: u64 = 4;
 
 /// Writes that are acknowledged before a member stops, while it is down, and after it is back.
@@ -40,18 +39,16 @@ fn main() -> Result<()> {
     let (old, new) = (Kind::Rookeeper(old.canonicalize()?), Kind::Rookeeper(new.canonicalize()?));
     let seed = workspace::seed()?;
     println!("{}={seed}", workspace::SEED);
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&vec![old.clone(); MEMBERS], folder.path())?;
-    let mut load = Load::new(ensemble.addr(0), WORKERS, seed)?;
-    let sessions = IdleSessions::open(&ensemble.addrs())?;
+    let mut ensemble = Ensemble::of(&vec![old.clone(); MEMBERS.into()]).start()?;
+    let mut load = Load::new(ensemble.addr(1), WORKERS, seed)?;
+    let sessions = IdleSessions::open(&ensemble.connect_string())?;
     let steps = [("upgrade", &new), ("downgrade", &old)];
-    let probe =
-        AvailabilityProbe::start((0..MEMBERS).map(|member| ensemble.addr(member)).collect());
+    let probe = AvailabilityProbe::start(ensemble.socket_addrs(&ensemble.ids()));
     for (step, kind) in steps {
         // Followers go first, as in production, so that the leader changes only once.
         for member in ensemble.leader_first()?.into_iter().rev() {
             replace(&mut ensemble, &mut load, member, kind)
-                .with_context(|| format!("{step} of server {} to {kind}", member + 1))?;
+                .with_context(|| format!("{step} of server {member} to {kind}"))?;
         }
         sessions.assert_alive()?;
         let pause_ms = probe.longest_pause(Instant::now())?.as_millis();
@@ -75,13 +72,13 @@ fn replace_all_under_faults(
     sessions: &IdleSessions,
     kind: &Kind,
 ) -> Result<()> {
-    let last = MEMBERS - 1;
-    for member in 0..last {
+    let last = MEMBERS;
+    for member in 1..last {
         replace(ensemble, load, member, kind)?;
         for (leader, follower) in [(member, last), (last, member)] {
             for fault in Fault::ALL {
-                let version = ensemble.servers[leader].kind();
-                println!("{} of {MEMBERS} replaced, led by {version}: {fault:?}", member + 1);
+                let version = ensemble[leader].kind();
+                println!("{member} of {MEMBERS} replaced, led by {version}: {fault:?}");
                 fault.inject(ensemble, load, leader, follower)?;
                 sessions.assert_alive()?;
             }
@@ -92,22 +89,14 @@ fn replace_all_under_faults(
 }
 
 /// Restarts one member as `kind`, and checks that all members hold every acknowledged write.
-fn replace(ensemble: &mut Ensemble, load: &mut Load, member: usize, kind: &Kind) -> Result<()> {
-    let leader = ensemble.leader()?;
-    // When the leader stops, clients keep their connections only with fast failover.
-    let (other, end) = if member == leader {
-        ((member + 1) % MEMBERS, BurstEnd::LeaderLost)
-    } else {
-        (leader, BurstEnd::Drained)
-    };
+fn replace(ensemble: &mut Ensemble, load: &mut Load, member: Id, kind: &Kind) -> Result<()> {
+    let other = ensemble.terminate_under_load(member, load, WRITES_PER_PHASE)?;
     let address = ensemble.addr(other);
-    load.resume(address)?;
-    load.burst(address, WRITES_PER_PHASE, end, || ensemble.servers[member].terminate().map(drop))?;
 
     load.verify(&ensemble.read(other)?)?;
     load.resume(address)?;
     load.burst(address, WRITES_PER_PHASE, BurstEnd::Drained, || {
-        ensemble.servers[member].restart_as(kind.clone())
+        ensemble[member].restart_as(kind.clone())
     })?;
     ensemble.assert_converged(load)?;
 

@@ -15,6 +15,7 @@ use std::process::{Child, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::harness::status::four_letter_word;
 use crate::harness::workspace;
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
@@ -22,7 +23,6 @@ use server::config::{CommandLine, ConfigError, HostEnv, ServerConfig};
 
 use crate::harness::kind::Kind;
 use crate::harness::ports;
-use crate::harness::server::four_letter_word;
 
 /// How long to observe a server that neither serves nor exits.
 const OBSERVE_TIMEOUT: Duration = Duration::from_secs(20);

@@ -9,7 +9,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 
 use super::tree;
-use crate::{Kind, Server};
+use crate::{Kind, Server, Status};
 
 /// The result of opening the other implementation's data directory.
 #[derive(Debug)]
@@ -49,9 +49,7 @@ pub fn cross_open(server: &mut Server, kind: Kind) -> Result<CrossOpenReport> {
 
 /// Returns the number of digest mismatches since the server started.
 fn mismatches(server: &Server) -> Result<usize> {
-    let mntr = server.four_letter("mntr")?;
-    let count = mntr.lines().find_map(|line| line.strip_prefix("zk_digest_mismatches_count\t"));
-    Ok(count.context("mntr lacks the digest mismatch count")?.parse()?)
+    Status::mntr(server.addr())?.get("zk_digest_mismatches_count")
 }
 
 /// Parses the reply to `hash`: one `zxid: digest` line per recent digest.

@@ -12,6 +12,7 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context, Result, ensure};
 
 use crate::faults::quorum_proxy::Link;
+use crate::harness::server::Id;
 
 /// Set in the process that acts as the router.
 const IS_ROUTER: &str = "ROOKEEPER_ROUTER";
@@ -124,11 +125,23 @@ impl Network {
         vec!["nsenter".into(), format!("--net=/proc/{}/ns/net", self.holders[host].id())]
     }
 
-    /// Silently drops all packets on `links`, and restores all other links.
+    /// Returns the host of an ensemble's member.
+    #[must_use]
+    pub fn host_of(id: Id) -> usize {
+        usize::from(id) - 1
+    }
+
+    /// Like [`Network::drop_packets`], for links between an ensemble's members.
+    pub fn block(&self, links: &[Link]) -> Result<()> {
+        let hosts = links.iter().map(|&(from, to)| (Network::host_of(from), Network::host_of(to)));
+        self.drop_packets(&Vec::from_iter(hosts))
+    }
+
+    /// Silently drops all packets on these links between hosts, and restores all other links.
     ///
     /// # Errors
     /// Returns an error if `ip` fails.
-    pub fn drop_packets(&self, links: &[Link]) -> Result<()> {
+    pub fn drop_packets(&self, links: &[(usize, usize)]) -> Result<()> {
         let rules = links.iter().map(|&link| {
             let [from, to] = <[usize; 2]>::from(link).map(Network::address);
             format!("rule add priority 1 from {from} to {to} blackhole")

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::faults::quorum_proxy::Link;
+use crate::harness::server::Id;
 
 /// Limit on write unavailability with a 500 ms tick: twice the sum of `syncLimit` (to detect the
 /// fault) and `initLimit` (to elect and sync with a new leader).
@@ -37,7 +38,7 @@ impl Partition {
 
     /// Returns the blocked links, given the members in leader-first order.
     #[must_use]
-    pub fn blocked_links(&self, members: &[usize]) -> Vec<Link> {
+    pub fn blocked_links(&self, members: &[Id]) -> Vec<Link> {
         let [some, others] = self.parts;
         let links =
             some.iter().flat_map(|from| others.iter().map(|to| (members[*from], members[*to])));
@@ -49,7 +50,7 @@ impl Partition {
 
     /// Returns the members that stop serving until the partition heals.
     #[must_use]
-    pub fn excluded_members(&self, members: &[usize]) -> Vec<usize> {
+    pub fn excluded_members(&self, members: &[Id]) -> Vec<Id> {
         let (leaders, other) = match self.parts {
             [leaders @ [0, ..], other] | [other, leaders @ [0, ..]] => (leaders, other),
             _ => return Vec::new(),

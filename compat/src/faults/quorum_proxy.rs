@@ -14,8 +14,10 @@ use std::time::{Duration, Instant};
 
 use server::capture::{Chunk, Port};
 
-/// A directed link `(from, to)` between members, counted from 0.
-pub type Link = (usize, usize);
+use crate::harness::server::Id;
+
+/// A directed link `(from, to)` between members.
+pub type Link = (Id, Id);
 
 /// Size of the forwarding buffer, in bytes.
 const BATCH: usize = 64 << 10;
@@ -61,8 +63,8 @@ struct Connection {
 }
 
 impl QuorumProxy {
-    /// Creates a proxy for all links, given each member's quorum and election ports. If
-    /// `is_recorded`, all traffic is captured.
+    /// Creates a proxy for all links, given the quorum and election ports of members 1, 2 and so
+    /// on. If `is_recorded`, all traffic is captured.
     ///
     /// # Errors
     /// Returns an error if no port can be bound.
@@ -81,10 +83,10 @@ impl QuorumProxy {
         };
         let mut proxy =
             QuorumProxy { state: Arc::new(state), ports: BTreeMap::new(), listeners: Vec::new() };
-        for from in 0..members.len() {
-            for to in (0..members.len()).filter(|to| *to != from) {
+        for from in (1..).take(members.len()) {
+            for (to, targets) in (1..).zip(members).filter(|(to, _)| *to != from) {
                 let mut ports = [0; 2];
-                let planes = [Port::Quorum, Port::Election].into_iter().zip(members[to]);
+                let planes = [Port::Quorum, Port::Election].into_iter().zip(*targets);
                 for (port, (plane, target)) in ports.iter_mut().zip(planes) {
                     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
                     *port = listener.local_addr()?.port();
@@ -169,14 +171,13 @@ impl Capture {
 
     fn append(&self, (from, to): Link, connection: Connection, bytes: &[u8]) {
         let Some(chunks) = &self.chunks else { return };
-        let id = |member: usize| i64::try_from(member).unwrap_or(i64::MAX) + 1;
         let mut chunks = lock(chunks);
         chunks.push(Chunk {
             at_ms: u64::try_from(self.begun.elapsed().as_millis()).unwrap_or(u64::MAX),
             port: connection.plane,
             connection: connection.number,
-            from: id(from),
-            to: id(to),
+            from: from.into(),
+            to: to.into(),
             bytes: bytes.to_vec(),
         });
     }
@@ -291,7 +292,7 @@ mod tests {
         let port = listener.local_addr().unwrap().port();
         let proxy = QuorumProxy::new(&[[0; 2], [port; 2]], false).unwrap();
         proxy.delay_new_connections(DELAY);
-        let ([link, _], begun) = (proxy.ports((0, 1)).unwrap(), Instant::now());
+        let ([link, _], begun) = (proxy.ports((1, 2)).unwrap(), Instant::now());
         TcpStream::connect((Ipv4Addr::LOCALHOST, link)).unwrap().write_all(b"late").unwrap();
         assert_eq!(io::read_to_string(listener.accept().unwrap().0).unwrap(), "late");
         assert!(begun.elapsed() >= DELAY);
@@ -302,10 +303,10 @@ mod tests {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let port = listener.local_addr().unwrap().port();
         let proxy = QuorumProxy::new(&[[0; 2], [port; 2]], false).unwrap();
-        let [link, _] = proxy.ports((0, 1)).unwrap();
+        let [link, _] = proxy.ports((1, 2)).unwrap();
         let mut inbound = TcpStream::connect((Ipv4Addr::LOCALHOST, link)).unwrap();
         let (mut outbound, _) = listener.accept().unwrap();
-        proxy.hold(&[(0, 1)]);
+        proxy.hold(&[(1, 2)]);
         inbound.write_all(b"a").unwrap();
         // The reverse direction is not held.
         outbound.write_all(b"b").unwrap();

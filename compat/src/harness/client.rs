@@ -6,7 +6,6 @@
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -17,6 +16,8 @@ use wire::{
     ReplyHeader, RequestHeader, SetDataRequest, Stat, Text, WatchRequest, WatcherEvent,
     WriteRequest, begin_frame, end_frame,
 };
+
+use crate::harness::wait::retry;
 
 /// Default time limit for a connect, a read or a write.
 pub const IO_TIMEOUT: Duration = Duration::from_secs(30);
@@ -333,14 +334,7 @@ impl Session {
     /// # Errors
     /// Returns an error if the server still rejects the session after [`IO_TIMEOUT`].
     pub fn reconnect_with_retry(&self, address: SocketAddr) -> Result<Session> {
-        let end = Instant::now() + IO_TIMEOUT;
-        loop {
-            match self.reconnect(address) {
-                // Poll: the server does not signal that it has caught up.
-                Err(_) if Instant::now() < end => thread::sleep(Duration::from_millis(5)),
-                renewed => return renewed,
-            }
-        }
+        retry("the server resumes the session", IO_TIMEOUT, || self.reconnect(address))
     }
 
     /// Resumes a session given only its id, from which the password is derived.

@@ -3,8 +3,7 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
@@ -12,6 +11,7 @@ use tempfile::TempDir;
 use super::ports;
 use super::process::run_quiet;
 use super::workspace::cache;
+use crate::harness::wait::wait_until;
 
 /// The realm of every test KDC.
 pub const REALM: &str = "ROOKEEPER.TEST";
@@ -79,12 +79,8 @@ impl Kdc {
         let mut command = self.command("sbin/krb5kdc")?;
         command.arg("-n").stdout(output.try_clone()?).stderr(output);
         let pid = self.process.insert(command.spawn()?).id();
-        let end = Instant::now() + DEADLINE;
-        while !ports::listens(pid, self.port) {
-            ensure!(Instant::now() < end, "the KDC did not start:\n{}", self.log());
-            thread::sleep(Duration::from_millis(10));
-        }
-        Ok(())
+        wait_until("the KDC listens", DEADLINE, || Ok(ports::listens(pid, self.port)))
+            .with_context(|| self.log())
     }
 
     /// The clients' settings, for `java.security.krb5.conf` or `KRB5_CONFIG`. The file ends in

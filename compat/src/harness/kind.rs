@@ -67,6 +67,14 @@ pub enum Kind {
     Java(Release),
 }
 
+/// The reference release of Apache ZooKeeper.
+pub const JAVA: Kind = Kind::Java(Release::V3_9);
+
+/// Returns `count` servers of the kind under test.
+pub fn ours(count: usize) -> Vec<Kind> {
+    vec![Kind::under_test(); count]
+}
+
 impl Kind {
     /// The binary under test.
     pub fn rookeeper() -> Self {

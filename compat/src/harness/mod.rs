@@ -2,6 +2,7 @@
 
 pub use devtools::{process, workspace};
 
+pub mod failures;
 pub mod wait;
 
 // Servers.
@@ -10,11 +11,13 @@ pub mod kdc;
 pub mod kind;
 pub mod ports;
 pub mod server;
+pub mod status;
 pub mod usage;
 
 // Clients in this process.
 pub mod availability_probe;
 pub mod client;
+pub mod http;
 
 // Clients in other processes.
 pub mod browser;

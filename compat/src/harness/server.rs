@@ -1,8 +1,7 @@
 //! Starts, kills and restarts a Rookeeper or Apache ZooKeeper server process.
 
 use std::fs::{self, File};
-use std::io::{Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus, Stdio};
 use std::thread;
@@ -13,8 +12,9 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use crate::harness::kind::Kind;
 use crate::harness::ports;
+use crate::harness::status::{Status, WORD_DEADLINE, four_letter_word, send_word};
 use crate::harness::usage::Usage;
-use crate::harness::wait::wait_until;
+use crate::harness::wait::{wait_for, wait_until};
 
 /// Time limit for a server to start serving, including log replay.
 const START_DEADLINE: Duration = Duration::from_secs(60);
@@ -24,8 +24,6 @@ const START_DEADLINE: Duration = Duration::from_secs(60);
 const KNOWN_JAVA_CRASH: &str = "Committed proposal cached out of order";
 /// Time limit for a shutdown.
 const STOP_DEADLINE: Duration = Duration::from_secs(30);
-/// Time limit for the reply to a four-letter word.
-const WORD_DEADLINE: Duration = Duration::from_secs(10);
 /// Time limit for an expected log message.
 const LOG_DEADLINE: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -35,6 +33,9 @@ const FAST_PROBE: Probe =
     Probe { interval: Duration::from_micros(500), timeout: Duration::from_millis(100) };
 /// Number of ports to try if other processes bind them first.
 const ATTEMPTS: usize = 5;
+
+/// A server's `myid`.
+pub type Id = u16;
 
 /// How a starting server is polled with `srvr`.
 #[derive(Clone, Copy)]
@@ -118,6 +119,12 @@ impl Settings {
         self.properties.push(property.into());
         self
     }
+
+    /// Creates `dataDir`, with the file `myid`.
+    pub fn write_myid(&self, id: Id) -> Result<()> {
+        fs::create_dir_all(&self.data_dir)?;
+        Ok(fs::write(self.data_dir.join("myid"), format!("{id}\n"))?)
+    }
 }
 
 /// The result of a failed start.
@@ -174,8 +181,13 @@ impl Server {
 
     /// Kills the server if it is running, and starts it again without waiting.
     pub fn respawn(&mut self) -> Result<()> {
+        self.respawn_with(|settings| settings)
+    }
+
+    /// Like [`Server::respawn`], with changed settings.
+    pub fn respawn_with(&mut self, change: impl FnOnce(Settings) -> Settings) -> Result<()> {
         self.kill9()?;
-        *self = Self::launch(&self.kind, &self.settings, self.port)?;
+        *self = Self::launch(&self.kind, &change(self.settings.clone()), self.port)?;
         Ok(())
     }
 
@@ -253,14 +265,8 @@ impl Server {
 
     /// Waits up to `deadline` for the process to exit.
     pub fn wait(&mut self, deadline: Duration) -> Result<ExitStatus> {
-        let end = Instant::now() + deadline;
-        while Instant::now() < end {
-            if let Some(status) = self.child.try_wait()? {
-                return Ok(status);
-            }
-            thread::sleep(POLL_INTERVAL);
-        }
-        bail!("{} is still running after {} s\n{}", self.kind, deadline.as_secs(), self.log_tail())
+        wait_for(&format!("{} exits", self.kind), deadline, || Ok(self.child.try_wait()?))
+            .with_context(|| self.log_tail())
     }
 
     /// Returns true if the process has not exited.
@@ -311,6 +317,11 @@ impl Server {
         &self.settings.data_dir
     }
 
+    /// The `version-2` directory in `dataDir`.
+    pub fn files(&self) -> PathBuf {
+        self.settings.data_dir.join("version-2")
+    }
+
     /// Returns the file that receives the process's output. Each start appends to it.
     pub fn log_path(&self) -> PathBuf {
         log_path(&self.settings)
@@ -332,6 +343,28 @@ impl Server {
         let what = format!("the log contains {pattern:?}");
         wait_until(&what, LOG_DEADLINE, || Ok(self.log().contains(pattern)))
             .with_context(|| self.log_tail())
+    }
+
+    /// Waits until a transaction log in `dataDir` contains `text`, committed or not.
+    pub fn wait_for_txn(&self, text: &str) -> Result<()> {
+        let has_text = |bytes: Vec<u8>| bytes.windows(text.len()).any(|it| it == text.as_bytes());
+        let is_logged = || {
+            let files = fs::read_dir(self.files())?.flatten();
+            let mut logs = files.filter(|it| it.file_name().to_string_lossy().starts_with("log."));
+            Ok(logs.any(|log| fs::read(log.path()).is_ok_and(has_text)))
+        };
+        wait_until(&format!("{text} is logged"), LOG_DEADLINE, is_logged)
+            .with_context(|| self.log_tail())
+    }
+
+    /// Returns the reply to `srvr`.
+    pub fn status(&self) -> Result<Status> {
+        Status::srvr(self.addr())
+    }
+
+    /// Returns a number of `mntr`, such as `zk_learners`.
+    pub fn metric(&self, name: &str) -> Result<i64> {
+        Status::mntr(self.addr())?.get(name)
     }
 
     /// Sends a four-letter word and returns the reply.
@@ -378,7 +411,7 @@ impl Server {
                 bail!("{} exited during startup with {status}\n{}", self.kind, self.log_tail());
             }
             let answer = send_word(self.addr(), "srvr", probe.timeout);
-            if answer.is_ok_and(|answer| answer.contains("Mode: ")) {
+            if answer.is_ok_and(|answer| Status(answer).mode().is_some()) {
                 let answered = Instant::now();
                 // Finding the port's owner takes many milliseconds, so the time is taken first.
                 if ports::listens(self.pid(), self.port) {
@@ -401,20 +434,6 @@ impl Drop for Server {
         // The process may have exited already.
         let _ = self.kill9();
     }
-}
-
-/// Sends a four-letter word to the server at `addr` and returns the reply.
-pub fn four_letter_word(addr: SocketAddr, word: &str) -> Result<String> {
-    send_word(addr, word, WORD_DEADLINE)
-}
-
-fn send_word(addr: SocketAddr, word: &str, timeout: Duration) -> Result<String> {
-    let mut stream = TcpStream::connect_timeout(&addr, timeout)?;
-    stream.set_read_timeout(Some(timeout))?;
-    stream.write_all(word.as_bytes())?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).with_context(|| format!("no reply to {word}"))?;
-    Ok(answer)
 }
 
 /// Writes `zoo.cfg`, unless the settings keep the existing file, and returns its path.

@@ -10,7 +10,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 
-use crate::dynamic::DynamicEnsemble;
+use crate::ensemble::Ensemble;
 use crate::harness::client::Session;
 use crate::{Kind, Server, Settings, ports};
 use tree::Tree;
@@ -92,14 +92,15 @@ pub fn open(kind: &Kind, fixture: &Path, folder: &Path) -> Result<Server> {
 }
 
 /// Returns an ensemble without servers, for small files and znodes that do not change on their own.
-pub fn dynamic_ensemble() -> Result<DynamicEnsemble> {
-    DynamicEnsemble::new(|_, settings| {
+pub fn dynamic_ensemble() -> Result<Ensemble> {
+    let customize = |_, settings: Settings| {
         settings
             .line("preAllocSize=1")
             .line("snapCount=48")
             .line("extendedTypesEnabled=true")
             .property("znode.container.checkIntervalMs=100000000")
-    })
+    };
+    Ensemble::dynamic(&[]).customize(customize).start()
 }
 
 /// Restores `archive` with `binary`, as a fixture in `folder` for [`open`].

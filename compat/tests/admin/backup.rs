@@ -6,11 +6,12 @@ use std::io::Write;
 use anyhow::{Context, Result, ensure};
 use compat::client::{Session, encoded};
 use compat::ensemble::Ensemble;
-use compat::{Kind, Server, Settings, wait_until};
+use compat::http::Reply;
+use compat::{JAVA, Kind, Server, Settings, wait_until};
 use wire::{Acl, CreateMode, Id, OpCode, Perms, SetAclRequest};
 
 use crate::support::{
-    DEADLINE, JAVA, Reply, SUPER, command, connect_admin, request, settings, start, start_ensemble,
+    DEADLINE, SUPER, command, connect_admin, request, settings, start, start_ensemble,
 };
 
 const UNLIMITED: &str = "admin.rateLimiterIntervalInMS=0";
@@ -197,34 +198,34 @@ fn a_standalone_restore_is_durable_and_a_damaged_one_changes_nothing() -> Result
 /// C-108
 #[test]
 fn any_voter_restores_the_whole_ensemble_and_an_absent_member_resyncs() -> Result<()> {
-    let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::rookeeper(); 3]);
-    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), |it| settings(it, UNLIMITED))?;
+    let kinds = vec![Kind::rookeeper(); 3];
+    let mut ensemble = Ensemble::of(&kinds).settings(|it| settings(it, UNLIMITED)).start()?;
     let leader = ensemble.leader()?;
-    let (follower, absent) = ((leader + 1) % 3, (leader + 2) % 3);
-    let file = snapshot_before_a_write(&ensemble.servers[leader])?;
-    wait_for_children(&ensemble.servers[absent], &["ephemeral", "kept", "later", "zookeeper"])?;
-    ensemble.servers[absent].kill9()?;
+    let (follower, absent) = (ensemble.next(leader), ensemble.previous(leader));
+    let file = snapshot_before_a_write(&ensemble[leader])?;
+    wait_for_children(&ensemble[absent], &["ephemeral", "kept", "later", "zookeeper"])?;
+    ensemble[absent].kill9()?;
     let mut last = 0;
     for member in [leader, follower] {
-        let reply = restore(&ensemble.servers[member], &file)?;
+        let reply = restore(&ensemble[member], &file)?;
         let zxid = reply.json()?["last_zxid"].as_i64().with_context(|| reply.text())?;
         ensure!(zxid > std::mem::replace(&mut last, zxid));
-        wait_for_children(&ensemble.servers[follower], &["kept", "zookeeper"])?;
+        wait_for_children(&ensemble[follower], &["kept", "zookeeper"])?;
     }
-    ensemble.servers[follower].kill9()?;
-    ensemble.servers[absent].respawn()?;
-    [leader, absent].iter().try_for_each(|member| {
-        wait_for_children(&ensemble.servers[*member], &["kept", "zookeeper"])
-    })
+    ensemble[follower].kill9()?;
+    ensemble[absent].respawn()?;
+    [leader, absent]
+        .iter()
+        .try_for_each(|member| wait_for_children(&ensemble[*member], &["kept", "zookeeper"]))
 }
 
 /// Only the leader is connected to the Java observer, so the follower must ask the leader (C-108).
 #[test]
 fn restore_is_refused_beside_a_java_member() -> Result<()> {
-    let (folder, kinds) = (tempfile::tempdir()?, [Kind::rookeeper(), Kind::rookeeper(), JAVA]);
-    let ensemble = Ensemble::start_with_observers(&kinds, folder.path(), |it| settings(it, ""), 1)?;
+    let kinds = [Kind::rookeeper(), Kind::rookeeper(), JAVA];
+    let ensemble = Ensemble::of(&kinds).settings(|it| settings(it, "")).observers(1).start()?;
     let leader = ensemble.leader()?;
-    let (leader, follower) = (&ensemble.servers[leader], &ensemble.servers[1 - leader]);
+    let (leader, follower) = (&ensemble[leader], &ensemble[ensemble.next(leader)]);
     let file = snapshot_before_a_write(leader)?;
     let mut session = Session::open(follower.addr(), 30_000)?;
     for (server, expected) in [(leader, &[409][..]), (leader, &[409]), (follower, &[100, 409])] {

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
 use compat::client::Session;
-use compat::{Kind, Server, wait_until};
+use compat::{JAVA, Kind, Server, wait_until};
 use serde_json::{Value, json};
 use wire::CreateMode;
 
-use crate::support::{DEADLINE, JAVA, SUPER, command, request, start, start_ensemble};
+use crate::support::{DEADLINE, SUPER, command, request, start, start_ensemble};
 
 /// The names and aliases of the commands that need no authentication, and some mistakes. The resets
 /// come last.

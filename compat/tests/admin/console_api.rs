@@ -4,11 +4,12 @@ use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 
 use anyhow::{Context, Result};
+use compat::http::{self, Reply};
 use compat::{Kind, Server, ports};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::support::{Reply, connect, settings};
+use crate::support::{DEADLINE, connect, settings};
 
 /// Starts a server with its console, and returns the console's address.
 pub fn start_embedded(lines: &str, token: Option<&str>) -> Result<(TempDir, Server, SocketAddr)> {
@@ -42,8 +43,8 @@ impl Tab {
     }
 
     pub fn call(&self, operation: &str, body: &Value) -> Result<Value> {
-        let body = body.to_string();
-        self.send(operation, body.len(), &body)?.json()
+        let (line, body) = (format!("POST /api/{operation}"), body.to_string());
+        http::send(self.address, &line, &self.headers, body.as_bytes(), DEADLINE)?.json()
     }
 
     /// Sends a request that announces `length` bytes.

@@ -7,11 +7,12 @@ use anyhow::{Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use compat::client::{Session, watch_body};
+use compat::http::Reply;
 use serde_json::{Value, json};
 use wire::{Acl, CreateMode, Id, OpCode, Perms};
 
 use crate::console_api::{Tab, start_embedded};
-use crate::support::{DEADLINE, Reply, call_all, create_children, set_acl};
+use crate::support::{DEADLINE, call_all, create_children, set_acl};
 
 const MIB: usize = 1 << 20;
 const ZNODES_MAX: usize = 16_384;

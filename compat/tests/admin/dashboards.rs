@@ -10,11 +10,11 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
-use compat::{ChildProcess, Kind, Server, ports, process, wait_until, workspace};
+use compat::{ChildProcess, Kind, ports, process, wait_until, workspace};
 use serde_json::Value;
 
 use crate::http::{CA, KEY};
-use crate::support::{DEADLINE, address, connect, prometheus_lines, send, settings};
+use crate::support::{DEADLINE, address, connect, get, prometheus_lines, settings};
 
 fn shipped(name: &str) -> Result<String> {
     Ok(fs::read_to_string(workspace::root().join("deploy/monitoring").join(name))?)
@@ -27,9 +27,9 @@ struct Prometheus {
 
 impl Prometheus {
     /// Runs a copy of the shipped files, with these targets and shorter times.
-    fn start(folder: &Path, members: &[Server]) -> Result<Prometheus> {
+    fn start(folder: &Path, ensemble: &Ensemble) -> Result<Prometheus> {
         let mut config = shipped("prometheus.yml")?.replace("15s", "1s");
-        for (member, id) in members.iter().zip(1..) {
+        for (id, member) in &ensemble.servers {
             let target = address(member, "metricsProvider.httpPort")?.to_string();
             config = config.replace(&format!("zoo{id}:7000"), &target);
         }
@@ -51,8 +51,7 @@ impl Prometheus {
     }
 
     fn get(&self, path: &str) -> Result<Value> {
-        let mut reply =
-            send(connect(self.address)?, &format!("GET /api/v1/{path}"), "", b"")?.json()?;
+        let mut reply = get(self.address, &format!("/api/v1/{path}"), "")?.json()?;
         ensure!(reply["status"] == "success", "{reply}");
         Ok(reply["data"].take())
     }
@@ -116,21 +115,22 @@ fn start_members(folder: &Path) -> Result<Ensemble> {
     let mut certs = Command::new(workspace::binary());
     certs.args(["certs", "--member", "localhost"]).current_dir(folder);
     process::run_quiet(&mut certs, DEADLINE)?;
-    Ensemble::start_with(&vec![Kind::rookeeper(); 3], folder, |member| {
+    let of_member = |member: &Path| {
         let tls = format!(
             "secureClientPortAddress=127.0.0.1 secureClientPort={} ssl.keyStore.location=../{KEY} \
              ssl.trustStore.location=../{CA}",
             ports::free(1)
         );
         settings(member, &format!("{tls} {}", prometheus_lines()))
-    })
+    };
+    Ensemble::of(&vec![Kind::rookeeper(); 3]).folder(folder).settings(of_member).start()
 }
 
 #[test]
 fn every_query_returns_data_and_killing_members_fires_the_alerts() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = start_members(folder.path())?;
-    let prometheus = Prometheus::start(folder.path(), &ensemble.servers)?;
+    let prometheus = Prometheus::start(folder.path(), &ensemble)?;
     let rules = prometheus.rules()?;
     let manual = fs::read_to_string(workspace::root().join("docs/operations/monitoring.md"))?;
     for name in rules.iter().filter_map(|rule| rule["name"].as_str()) {
@@ -155,10 +155,10 @@ fn every_query_returns_data_and_killing_members_fires_the_alerts() -> Result<()>
     }
     prometheus.wait_for_alerts(&[])?;
 
-    ensemble.servers[order[2]].kill9()?;
+    ensemble[order[2]].kill9()?;
     prometheus.wait_for_alerts(&["MemberDown", "VoterMissing"])?;
-    ensemble.servers[order[0]].kill9()?;
+    ensemble[order[0]].kill9()?;
     prometheus.wait_for_alerts(&["MemberDown", "NoLeader", "NotServing"])?;
-    ensemble.servers[order[1]].kill9()?;
+    ensemble[order[1]].kill9()?;
     prometheus.wait_for_alerts(&["MemberDown", "NoLeader"])
 }

@@ -7,11 +7,9 @@ use std::process::{Command, Stdio};
 use anyhow::{Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
-use compat::{Kind, Release, Server, Settings, workspace};
+use compat::{JAVA, Kind, Server, Settings, workspace};
 use serde_json::Value;
 use wire::CreateMode;
-
-const JAVA: Kind = Kind::Java(Release::V3_9);
 
 fn rookeeper(folder: &Path, words: &str) -> Command {
     let mut command = Command::new(workspace::binary());
@@ -20,13 +18,13 @@ fn rookeeper(folder: &Path, words: &str) -> Command {
 }
 
 fn status(folder: &Path, ensemble: &Ensemble) -> Result<(Option<i32>, Value)> {
-    let words = format!("status --json --timeout 30 --server {}", ensemble.addrs());
+    let words = format!("status --json --timeout 30 --server {}", ensemble.connect_string());
     let output = rookeeper(folder, &words).output()?;
     Ok((output.status.code(), serde_json::from_slice(&output.stdout)?))
 }
 
-fn with_whitelist(folder: &Path, whitelist: &str) -> Settings {
-    Settings::new(folder).line(format!("4lw.commands.whitelist={whitelist}"))
+fn with_whitelist(settings: Settings, whitelist: &str) -> Settings {
+    settings.line(format!("4lw.commands.whitelist={whitelist}"))
 }
 
 /// Restores each Java member from its own archive. Members 1 and 2 are one `write` apart, and
@@ -37,13 +35,11 @@ fn diverge(whitelist: &str, write: fn(&mut Session) -> Result<()>) -> Result<Str
     let source = Server::start(Kind::rookeeper(), &Settings::new(folder.join("source")))?;
     let mut session = Session::open(source.addr(), 30_000)?;
     session.create("/value", b"a", CreateMode::Persistent)?;
-    let mut members = Vec::new();
     for id in 1..=3 {
         if id == 2 {
             write(&mut session)?;
         }
-        let settings = with_whitelist(&folder.join(id.to_string()), whitelist);
-        fs::create_dir_all(&settings.data_dir)?;
+        fs::create_dir_all(folder.join(format!("{id}/data")))?;
         for words in [
             format!("backup --config source/zoo.cfg {id}.tar"),
             format!("restore --data-dir {id}/data {id}.tar"),
@@ -51,10 +47,10 @@ fn diverge(whitelist: &str, write: fn(&mut Session) -> Result<()>) -> Result<Str
             let output = rookeeper(folder, &words).output()?;
             ensure!(output.status.success(), "{output:?}");
         }
-        members.push(settings);
     }
     // Between equal zxids the higher id wins, so member 1 does not lead.
-    let ensemble = Ensemble::start_with_settings(&[JAVA; 3], members)?;
+    let settings = |folder: &Path| with_whitelist(Settings::new(folder), whitelist);
+    let ensemble = Ensemble::of(&[JAVA; 3]).folder(folder).settings(settings).start()?;
     let (code, report) = status(folder, &ensemble)?;
     ensure!(code == Some(1) && report["health"] == "diverged", "{report}");
     ensure!((1..3).all(|n| report["members"][n]["divergence"].is_null()), "{report}");
@@ -82,9 +78,9 @@ fn equal_members_are_healthy_under_load_and_at_rest() -> Result<()> {
     let folder = temporary.path();
     // Each kind of evidence is in use: digests, mismatches, znode counts and `hash`.
     let kinds = [Kind::under_test(), JAVA, JAVA, Kind::under_test()];
-    let whitelists = ["srvr,hash", "*", "srvr,hash", "*"].into_iter().enumerate();
-    let members = whitelists.map(|(n, it)| with_whitelist(&folder.join(n.to_string()), it));
-    let ensemble = Ensemble::start_with_settings(&kinds, members.collect())?;
+    let restrict = |id, it| with_whitelist(it, if id % 2 == 1 { "srvr,hash" } else { "*" });
+    let ensemble =
+        Ensemble::of(&kinds).settings(|it| Settings::new(it)).customize(restrict).start()?;
     let check = || {
         let (code, report) = status(folder, &ensemble)?;
         ensure!(code == Some(0) && report["health"] == "healthy", "{report}");
@@ -92,7 +88,7 @@ fn equal_members_are_healthy_under_load_and_at_rest() -> Result<()> {
     };
     check()?;
     let load = "bench load --mix create=40,delete=40,set=20 --keys 100 --seconds 120 --server";
-    let mut load = rookeeper(folder, &format!("{load} {}", ensemble.addr(0)));
+    let mut load = rookeeper(folder, &format!("{load} {}", ensemble.addr(1)));
     let mut load = load.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
     let checked = (0..15).try_for_each(|_| check());
     let was_loaded = load.try_wait()?.is_none();

@@ -5,17 +5,22 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 use compat::client::Session;
+use compat::http::Reply;
 use compat::{Kind, Server, process, wait_until, workspace};
 use tls::rustls::StreamOwned;
 use tls::{Context, Purpose};
 use wire::CreateMode;
 
-use crate::support::{
-    DEADLINE, Reply, SUPER, command, connect_admin, request, send, settings, start,
-};
+use crate::support::{DEADLINE, SUPER, command, connect_admin, settings, start};
 
 pub const CA: &str = "certs/ca.pem";
 pub const KEY: &str = "certs/member-localhost.pem";
+
+/// Sends a request in HTTP/1.0, so that the reply has every byte after its head, even for `HEAD`.
+fn send_raw(mut stream: impl Read + Write, line: &str, headers: &str) -> Result<Reply> {
+    stream.write_all(format!("{line} HTTP/1.0\r\n{headers}\r\n").as_bytes())?;
+    Reply::read(&mut stream)
+}
 
 #[test]
 fn a_connection_is_kept_alive_and_bad_requests_are_refused() -> Result<()> {
@@ -29,10 +34,10 @@ fn a_connection_is_kept_alive_and_bad_requests_are_refused() -> Result<()> {
     ensure!(Reply::read(&mut socket)?.status == 405);
     socket.write_all(b"no\0request\r\n\r\n")?;
     ensure!(Reply::read(&mut socket)?.status == 400);
-    let head = request(&server, "HEAD /commands/ruok", "", b"")?;
+    let head = send_raw(connect_admin(&server)?, "HEAD /commands/ruok", "")?;
     ensure!(head.status == 200 && head.body.is_empty());
     let large = format!("X: {}\r\n", "x".repeat(20_000));
-    ensure!(request(&server, "GET /commands/ruok", &large, b"")?.status == 431);
+    ensure!(send_raw(connect_admin(&server)?, "GET /commands/ruok", &large)?.status == 431);
     Ok(())
 }
 
@@ -93,7 +98,7 @@ fn https_uses_the_quorum_stores_and_can_require_a_certificate() -> Result<()> {
         };
         let client = Context::load(tls::Settings::parse(Purpose::Client, &property)?)?;
         let connection = client.connect("localhost", [127, 0, 0, 1].into())?;
-        send(StreamOwned::new(connection, connect_admin(server)?), line, headers, b"")
+        send_raw(StreamOwned::new(connection, connect_admin(server)?), line, headers)
     };
     let serve = |lines: &str| {
         let stores =

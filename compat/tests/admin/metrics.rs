@@ -17,7 +17,7 @@ use wire::{AuthPacket, CreateMode, OpCode, ReplyHeader, RequestHeader};
 
 use crate::support::{
     DEADLINE, SUPER, command, connect, name_of, prometheus_lines, request, sample, samples,
-    settings, start,
+    settings, start, start_with_observer,
 };
 
 /// The metrics that need TLS or a damaged server, each with the test that moves it.
@@ -73,10 +73,8 @@ fn start_with_observer_master(folder: &Path) -> Result<[Server; 3]> {
         settings
     };
     let kinds = vec![Kind::rookeeper(); 3];
-    let mut ensemble = Ensemble::start_with_observers(&kinds, folder, of_member, 1)?;
-    let leader = ensemble.leader()?;
-    ensemble.servers.swap(0, leader);
-    ensemble.servers.try_into().ok().context("three members")
+    let members = start_with_observer(Ensemble::of(&kinds).folder(folder).settings(of_member))?;
+    members.try_into().ok().context("three members")
 }
 
 /// Writes, reads that wait for a write, watches, a quota, and sessions that move, close and expire.
@@ -259,25 +257,25 @@ fn requests_are_counted_timed_and_attributed() -> Result<()> {
 
 #[test]
 fn the_leader_shows_the_lag_of_a_paused_follower() -> Result<()> {
-    let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::rookeeper(); 3]);
+    let kinds = vec![Kind::rookeeper(); 3];
     let of_member = |folder: &Path| settings(folder, &(prometheus_lines() + " syncLimit=30"));
-    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), of_member)?;
+    let mut ensemble = Ensemble::of(&kinds).settings(of_member).start()?;
     let leader = ensemble.leader()?;
-    let follower = (leader + 1) % 3;
-    let series = |unit| format!("rookeeper_follower_lag_{unit}{{server=\"{}\"}}", follower + 1);
+    let follower = ensemble.next(leader);
+    let series = |unit| format!("rookeeper_follower_lag_{unit}{{server=\"{follower}\"}}");
     let wait_for_lag = |ensemble: &Ensemble, txns: f64| {
-        let has_lag = || Ok(sample(&ensemble.servers[leader], &series("transactions"))? == txns);
+        let has_lag = || Ok(sample(&ensemble[leader], &series("transactions"))? == txns);
         wait_until(&format!("the lag is {txns}"), DEADLINE, has_lag)
     };
     let mut session = Session::open(ensemble.addr(leader), 30_000)?;
     wait_for_lag(&ensemble, 0.0)?;
-    ensemble.servers[follower].signal(Signal::STOP)?;
+    ensemble[follower].signal(Signal::STOP)?;
     (0..5).try_for_each(|_| session.set_data("/", b"").map(drop))?;
     wait_for_lag(&ensemble, 5.0)?;
-    wait_for_positive(&ensemble.servers[leader], &series("seconds"))?;
-    ensemble.servers[follower].signal(Signal::CONT)?;
+    wait_for_positive(&ensemble[leader], &series("seconds"))?;
+    ensemble[follower].signal(Signal::CONT)?;
     wait_for_lag(&ensemble, 0.0)?;
     // A follower that rejoins an idle leader acknowledges only NEWLEADER.
-    ensemble.servers[follower].restart()?;
+    ensemble[follower].restart()?;
     wait_for_lag(&ensemble, 0.0)
 }

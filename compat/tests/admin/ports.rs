@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use compat::{ChildProcess, Kind, Server, ports, wait_until, workspace};
 
-use crate::support::{DEADLINE, address, command, connect, prometheus_lines, send, settings};
+use crate::support::{DEADLINE, address, command, connect, get, prometheus_lines, settings};
 
 /// C-107
 #[test]
@@ -34,15 +34,14 @@ fn a_busy_port_gets_a_warning_and_is_opened_once_it_is_free() -> Result<()> {
 fn status_under_other_name(process: &mut ChildProcess) -> Result<u16> {
     let line = process.wait_for_line("admin server is at http://127.0.0.1:")?;
     let address = line.split('/').find_map(|part| part.parse().ok()).context(line)?;
-    let is_ready = || Ok(send(connect(address)?, "GET /health/ready", "", b"")?.status == 200);
+    let is_ready = || Ok(get(address, "/health/ready", "")?.status == 200);
     wait_until("the server is ready", DEADLINE, is_ready)?;
     for host in ["localhost:1", "127.0.0.1", "[::1]:8080"] {
-        let reply =
-            send(connect(address)?, "GET /commands/ruok", &format!("Host: {host}\r\n"), b"")?;
+        let reply = get(address, "/commands/ruok", &format!("Host: {host}\r\n"))?;
         ensure!(reply.status == 200, "{host}");
     }
     let headers = "Host: other.test\r\nAuthorization: ip\r\n";
-    Ok(send(connect(address)?, "GET /commands/snapshot", headers, b"")?.status)
+    Ok(get(address, "/commands/snapshot", headers)?.status)
 }
 
 /// C-104

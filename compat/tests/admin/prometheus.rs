@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
 use compat::client::Session;
-use compat::{Kind, Server, wait_until};
+use compat::{JAVA, Kind, Server, wait_until};
 use wire::CreateMode;
 
-use crate::support::{DEADLINE, JAVA, command, prometheus_lines, scrape, start, start_ensemble};
+use crate::support::{DEADLINE, command, prometheus_lines, scrape, start, start_ensemble};
 
 /// Each series as `TYPE NAME{LABELS}`. Left out are those of the JVM, Rookeeper's own, those per
 /// learner (C-043), and those of the system's own namespace, which Java counts from the start.
@@ -94,7 +94,7 @@ fn values_follow_the_server_and_names_select_them() -> Result<()> {
     let query = "name%5B%5D=znode_count&name[]=write_per_namespace_sum&name[]=process_open_fds";
     let expect = ["write_per_namespace_sum{key=\"a\"} 5", "znode_count 6"];
     ensure!(samples(query)? == expect, "{:?}", samples(query)?);
-    ensure!(server.four_letter("mntr")?.contains("\nzk_sum_a_write_per_namespace\t5\n"));
+    ensure!(server.metric("zk_sum_a_write_per_namespace")? == 5);
     command(&server, "srst")?;
     ensure!(samples("name[]=fsynctime_count")? == ["fsynctime_count 0"]);
     Ok(())

@@ -1,21 +1,19 @@
-//! Servers with HTTP ports, and a small HTTP client.
+//! Servers with HTTP ports, and requests to them.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use compat::client::{Session, create_body, encoded};
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, EnsembleBuilder};
+use compat::http::{self, Reply};
 use compat::{Kind, Release, Server, Settings, class_path, ports, wait_until};
-use serde_json::Value;
 use tempfile::TempDir;
 use wire::{Acl, CreateMode, OpCode, SetAclRequest};
 
 pub const DEADLINE: Duration = Duration::from_secs(30);
-pub const JAVA: Kind = Kind::Java(Release::V3_9);
 
 /// `super:secret` is the superuser of every server here.
 pub const SUPER: &str = "Authorization: digest super:secret\r\n";
@@ -53,15 +51,21 @@ pub fn start(kind: Kind, lines: &str) -> Result<(TempDir, Server)> {
     Ok((folder, server))
 }
 
-/// Starts two voters and an observer. Returns them as leader, follower and observer.
+/// Starts a leader, a follower and an observer, and waits for their admin servers.
 pub fn start_ensemble(kind: &Kind, lines: fn() -> String) -> Result<(TempDir, Vec<Server>)> {
     let (folder, kinds) = (tempfile::tempdir()?, vec![kind.clone(); 3]);
     let of_member = |folder: &Path| settings(folder, &lines());
-    let mut ensemble = Ensemble::start_with_observers(&kinds, folder.path(), of_member, 1)?;
+    let members = start_with_observer(Ensemble::of(&kinds).folder(&folder).settings(of_member))?;
+    members.iter().try_for_each(wait_for_admin)?;
+    Ok((folder, members))
+}
+
+/// Starts two voters and an observer. Returns them as leader, follower and observer.
+pub fn start_with_observer(builder: EnsembleBuilder<'_>) -> Result<Vec<Server>> {
+    let mut ensemble = builder.observers(1).start()?;
     let leader = ensemble.leader()?;
-    ensemble.servers.swap(0, leader);
-    ensemble.servers.iter().try_for_each(wait_for_admin)?;
-    Ok((folder, ensemble.servers))
+    let ids = [leader, ensemble.next(leader), 3];
+    Ok(ids.iter().filter_map(|id| ensemble.servers.remove(id)).collect())
 }
 
 /// Java opens the port before it hands the server to the commands.
@@ -88,56 +92,12 @@ pub fn connect_admin(server: &Server) -> Result<TcpStream> {
     connect(address(server, "admin.serverPort")?)
 }
 
-#[derive(Debug)]
-pub struct Reply {
-    pub status: u16,
-    headers: Vec<String>,
-    pub body: Vec<u8>,
-}
-
-impl Reply {
-    /// Reads one response. Without a length, the body of a final response ends with the stream.
-    pub fn read(stream: &mut impl Read) -> Result<Reply> {
-        let mut stream = BufReader::with_capacity(1, stream);
-        let head =
-            stream.by_ref().lines().take_while(|line| !line.as_ref().is_ok_and(String::is_empty));
-        let headers: Vec<String> = head.collect::<Result<_, _>>()?;
-        let status = headers.first().and_then(|line| line.split(' ').nth(1)?.parse().ok());
-        let mut reply = Reply { status: status.context("no response")?, headers, body: Vec::new() };
-        let unknown = if reply.status == 100 { 0 } else { u64::MAX };
-        let len = reply.header("content-length").map_or(Ok(unknown), str::parse)?;
-        stream.into_inner().take(len).read_to_end(&mut reply.body)?;
-        Ok(reply)
-    }
-
-    pub fn header(&self, name: &str) -> Option<&str> {
-        let mut pairs = self.headers.iter().filter_map(|line| line.split_once(": "));
-        pairs.find(|pair| pair.0.eq_ignore_ascii_case(name)).map(|pair| pair.1)
-    }
-
-    pub fn text(&self) -> String {
-        String::from_utf8_lossy(&self.body).into_owned()
-    }
-
-    pub fn json(&self) -> Result<Value> {
-        serde_json::from_slice(&self.body).with_context(|| self.text())
-    }
-}
-
-/// Sends a request in HTTP/1.0, to which no server answers in chunks. `line` is `METHOD PATH`.
-pub fn send(
-    mut stream: impl Read + Write,
-    line: &str,
-    headers: &str,
-    body: &[u8],
-) -> Result<Reply> {
-    let head = format!("{line} HTTP/1.0\r\n{headers}Content-Length: {}\r\n\r\n", body.len());
-    stream.write_all(&[head.as_bytes(), body].concat())?;
-    Reply::read(&mut stream)
+pub fn get(address: SocketAddr, path: &str, headers: &str) -> Result<Reply> {
+    http::send(address, &format!("GET {path}"), headers, b"", DEADLINE)
 }
 
 pub fn request(server: &Server, line: &str, headers: &str, body: &[u8]) -> Result<Reply> {
-    send(connect_admin(server)?, line, headers, body)
+    http::send(address(server, "admin.serverPort")?, line, headers, body, DEADLINE)
 }
 
 pub fn command(server: &Server, name: &str) -> Result<Reply> {
@@ -146,7 +106,7 @@ pub fn command(server: &Server, name: &str) -> Result<Reply> {
 
 /// Sends a request to the Prometheus endpoint.
 pub fn scrape(server: &Server, line: &str) -> Result<Reply> {
-    send(connect(address(server, "metricsProvider.httpPort")?)?, line, "", b"")
+    http::send(address(server, "metricsProvider.httpPort")?, line, "", b"", DEADLINE)
 }
 
 /// The value of each series on the metrics page, by `NAME{LABELS}`.

@@ -4,44 +4,42 @@
 //! This suite runs them against one of five other configurations, chosen by the seed.
 //! `ROOKEEPER_CLIENT=all` runs all five.
 
-#[path = "../../../crates/rookeeper/tests/library/client/cases/mod.rs"]
-mod cases;
-#[path = "../parts/mod.rs"]
-mod parts;
+mod examples;
 
 use anyhow::Result;
-use compat::workspace;
-use compat::{Kind, Release};
-
-use crate::cases::{Case, Fixture, is_full_run};
-use crate::parts::Failures;
+use compat::library::client::{self, Case, Fixture, is_full_run};
+use compat::{Failures, Kind, Release, ours, workspace};
 
 macro_rules! define_table {
     ($($root:literal => $module:ident::$name:ident,)*) => {
         /// The name, chroot and function of each case.
         const CASES: &[(&str, &str, Case)] =
-            &[$((stringify!($name), $root, cases::$module::$name)),*];
+            &[$((stringify!($name), $root, client::$module::$name)),*];
     };
 }
 
-cases::with_cases!(define_table);
+compat::with_client_cases!(define_table);
 
-/// Runs all cases against one ensemble, because Java servers are slow to start.
-fn run_cases(kinds: &[Kind]) -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut fixture = Fixture::start(kinds, folder.path())?;
+/// Runs cases against one ensemble, because Java servers are slow to start.
+fn run_cases(kinds: &[Kind], cases: &[(&str, &'static str, Case)]) -> Result<()> {
+    let mut fixture = Fixture::start(kinds)?;
     let mut failures = Failures::default();
-    for &(name, root, case) in CASES {
+    for &(name, root, case) in cases {
         if failures.run(name, || fixture.run(root, case)).is_some() {
             continue;
         }
         // Without servers, every remaining case would only wait for its timeout.
         let check = "ensemble is down; skipping the remaining cases";
-        if failures.run(check, || fixture.ensemble.wait_until_serving()).is_none() {
+        if failures.run(check, || fixture.ensemble.wait_until_ready()).is_none() {
             break;
         }
     }
     failures.finish()
+}
+
+#[test]
+fn examples_run_on_one_server() -> Result<()> {
+    run_cases(&ours(1), examples::CASES)
 }
 
 #[test]
@@ -51,14 +49,14 @@ fn client_cases_pass_on_ensembles_and_apache() -> Result<()> {
         .iter()
         .flat_map(|count| kinds.iter().map(|kind| vec![kind.clone(); *count]))
         .collect();
-    let others = &all[1..];
+    let (others, cases) = (&all[1..], [examples::CASES, CASES].concat());
     let first = usize::try_from(workspace::seed()? % others.len() as u64)?;
     let mut failures = Failures::default();
     for number in 0..if is_full_run() { others.len() } else { 1 } {
         let kinds = &others[(first + number) % others.len()];
         let what = format!("{} x {}", kinds.len(), kinds[0]);
-        failures.run(&what, || run_cases(kinds));
-        println!("{what}: {} cases", CASES.len());
+        failures.run(&what, || run_cases(kinds, &cases));
+        println!("{what}: {} cases", cases.len());
     }
     failures.finish()
 }

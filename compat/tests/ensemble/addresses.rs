@@ -9,21 +9,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use compat::client::Session;
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, Id};
 use compat::network::Network;
-use compat::{Kind, Release, Server, Settings, load, ports};
+use compat::{Kind, Release, load, ours, ports};
 
-use crate::ours;
-use crate::restores::{assert_same_tree, create};
-
-/// Starts server `id` with these `server.N` lines, and does not wait for it.
-fn spawn_member(kind: Kind, mut settings: Settings, id: usize, lines: &[String]) -> Result<Server> {
-    settings.lines.extend(["initLimit=10".into(), "syncLimit=5".into()]);
-    settings.lines.extend_from_slice(lines);
-    fs::create_dir_all(&settings.data_dir)?;
-    fs::write(settings.data_dir.join("myid"), id.to_string())?;
-    Server::spawn(kind, &settings)
-}
+use crate::restores::create;
 
 fn shell(script: &str) -> Result<()> {
     ensure!(Command::new("sh").args(["-ec", script]).status()?.success(), "{script}");
@@ -35,14 +25,14 @@ fn start_named(folder: &Path) -> Result<Ensemble> {
     let first = ports::free(2);
     let lines = [1, 2, 3].map(|id| format!("server.{id}=zoo{id}:{first}:{}", first + 1));
     let script = format!("mount --bind {}/hosts /etc/hosts && exec \"$@\"", folder.display());
-    let servers = (1..=3).map(|id| {
-        let mut settings = load::settings(&folder.join(id.to_string()));
+    let mut ensemble = Ensemble::of(&[]).start()?;
+    for id in 1..=3 {
+        let mut settings = load::settings(&ensemble.folder(id));
         settings.wrapper =
             ["unshare", "--mount", "sh", "-c", &script, "sh"].map(String::from).into();
-        spawn_member(Kind::under_test(), settings, id, &lines)
-    });
-    let mut ensemble = Ensemble { servers: servers.collect::<Result<_>>()?, proxy: None };
-    (0..3).try_for_each(|member| ensemble.wait_for_write(member))?;
+        ensemble.add(id, Kind::under_test(), settings, &lines)?;
+    }
+    (1..=3).try_for_each(|member| ensemble.wait_for_write(member))?;
     Ok(ensemble)
 }
 
@@ -57,7 +47,7 @@ fn a_leader_is_elected_while_names_do_not_resolve() -> Result<()> {
         let mut ensemble = start_named(folder.path())?;
         fs::write(folder.path().join("hosts"), "")?;
         let members = ensemble.leader_first()?;
-        ensemble.servers[members[0]].kill9()?;
+        ensemble[members[0]].kill9()?;
         ensemble.wait_for_write(members[1])
     })
 }
@@ -90,10 +80,10 @@ fn ipv6_addresses_are_read_and_written_as_java_does() -> Result<()> {
             "ip link set lo up; ip address add fe80::2/64 dev lo nodad
              echo 1 > /proc/sys/net/ipv6/bindv6only",
         )?;
-        let (folder, first) = (tempfile::tempdir()?, ports::free(9));
+        let (mut ensemble, first) = (Ensemble::of(&[]).start()?, ports::free(9));
         let hosts =
             [("0:0:0:0:0:0:0:1%lo", "::"), ("fe80::2%lo", "::ffff:127.0.0.1"), ("::1", "0::0")];
-        let port = |id: usize, n: u16| first + 3 * u16::try_from(id - 1).unwrap_or(0) + n;
+        let port = |id: Id, n: u16| first + 3 * (id - 1) + n;
         let lines: Vec<String> = (1..)
             .zip(hosts)
             .map(|(id, (peer, client))| {
@@ -106,14 +96,13 @@ fn ipv6_addresses_are_read_and_written_as_java_does() -> Result<()> {
             })
             .collect();
         let kinds = [Kind::under_test(), Kind::under_test(), Kind::Java(Release::V3_9)];
-        let servers = (1..).zip(kinds).map(|(id, kind)| {
-            let mut settings = load::settings(&folder.path().join(id.to_string()));
+        for (id, kind) in (1..).zip(kinds) {
+            let mut settings = load::settings(&ensemble.folder(id));
             settings.port = Some(port(id, 0));
-            spawn_member(kind, settings.line("clientPortAddress=0.0.0.0"), id, &lines)
-        });
-        let mut ensemble = Ensemble { servers: servers.collect::<Result<_>>()?, proxy: None };
+            ensemble.add(id, kind, settings.line("clientPortAddress=0.0.0.0"), &lines)?;
+        }
         let mut lists = Vec::new();
-        for member in 0..3 {
+        for member in 1..=3 {
             ensemble.wait_for_write(member)?;
             let mut session = Session::open(ensemble.addr(member), 30_000)?;
             lists.push(String::from_utf8(
@@ -127,13 +116,12 @@ fn ipv6_addresses_are_read_and_written_as_java_does() -> Result<()> {
 
 #[test]
 fn a_proxy_in_front_of_a_dead_member_is_dialed_with_a_backoff() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
-    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
-    let proxy = TcpListener::bind(ensemble.peer_addrs(0)[1])?;
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    ensemble.kill_all()?;
+    let proxy = TcpListener::bind(ensemble.peer_addrs(1)[1])?;
     proxy.set_nonblocking(true)?;
-    ensemble.servers[1..].iter_mut().try_for_each(Server::respawn)?;
-    ensemble.wait_for_write(1)?;
+    ensemble.respawn(&[2, 3])?;
+    ensemble.wait_for_write(2)?;
     let (end, mut dialed) = (Instant::now() + Duration::from_secs(5), 0);
     while Instant::now() < end {
         match proxy.accept() {
@@ -148,29 +136,28 @@ fn a_proxy_in_front_of_a_dead_member_is_dialed_with_a_backoff() -> Result<()> {
 
 /// Servers 2 to 4 form an ensemble. Server `id` joins, although only its own configuration lists
 /// it.
-fn assert_unlisted_server_follows(kind: Kind, id: usize, role: &str) -> Result<()> {
-    let (folder, first) = (tempfile::tempdir()?, ports::free(12));
-    let line = |id: usize, role: &str| {
-        let port = usize::from(first) + 2 * id;
+fn assert_unlisted_server_follows(kind: Kind, id: Id, role: &str) -> Result<()> {
+    let (mut ensemble, first) = (Ensemble::of(&[]).start()?, ports::free(12));
+    let line = |id: Id, role: &str| {
+        let port = first + 2 * id;
         format!("server.{id}=127.0.0.1:{port}:{}:{role}", port + 1)
     };
-    let settings = |id: usize| load::settings(&folder.path().join(id.to_string()));
     let mut lines: Vec<String> = (2..=4).map(|id| line(id, "participant")).collect();
-    let servers = (2..=4).map(|id| spawn_member(Kind::under_test(), settings(id), id, &lines));
-    let mut ensemble = Ensemble { servers: servers.collect::<Result<_>>()?, proxy: None };
-    create(&mut ensemble, 0, "/before")?;
+    for id in 2..=4 {
+        ensemble.add(id, Kind::under_test(), load::settings(&ensemble.folder(id)), &lines)?;
+    }
+    create(&mut ensemble, 2, "/before")?;
     lines.extend([line(id, role), format!("peerType={role}")]);
-    ensemble.servers.push(spawn_member(kind, settings(id), id, &lines)?);
-    create(&mut ensemble, 3, "/after")?;
-    assert_same_tree(&mut ensemble, 3)?;
+    ensemble.add(id, kind, load::settings(&ensemble.folder(id)), &lines)?;
+    create(&mut ensemble, id, "/after")?;
+    ensemble.assert_same_tree(&[2, id])?;
 
     // The unlisted server has no vote, so it forms no quorum with the leader.
     let leader = ensemble.leader()?;
     let kind = if role == "observer" { "observers" } else { "non_voting_followers" };
-    let rows = ensemble.servers[leader].four_letter("mntr")?;
-    ensure!(rows.contains(&format!("zk_synced_{kind}\t1\n")), "{rows}");
-    for follower in (0..3).filter(|member| *member != leader) {
-        ensemble.servers[follower].kill9()?;
+    ensure!(ensemble[leader].metric(&format!("zk_synced_{kind}"))? == 1);
+    for follower in (2..=4).filter(|member| *member != leader) {
+        ensemble[follower].kill9()?;
     }
     ensemble.wait_until_not_serving(&[leader])
 }

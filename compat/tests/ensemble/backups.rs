@@ -9,13 +9,13 @@ use std::thread;
 use anyhow::{Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
-use compat::{Kind, Release, Server, Settings, class_path, ports, wait_until, workspace};
+use compat::{
+    JAVA, Kind, Release, Server, Settings, class_path, ours, ports, wait_until, workspace,
+};
 use wire::CreateMode;
 
-use crate::restores::{assert_same_tree, create};
-use crate::{TIMEOUT, ours};
-
-const JAVA: Kind = Kind::Java(Release::V3_9);
+use crate::TIMEOUT;
+use crate::restores::create;
 
 /// Runs `rookeeper` in `folder`, and returns its stderr.
 fn run(folder: &Path, words: &str) -> Result<String> {
@@ -39,7 +39,7 @@ fn settings(folder: &Path) -> Settings {
 /// the number of writes that were acknowledged before the backup began.
 fn back_up_under_load(ensemble: &mut Ensemble, folder: &Path) -> Result<usize> {
     let members = ensemble.leader_first()?;
-    let (mut session, id) = (Session::open(ensemble.addr(members[0]), 600_000)?, members[1] + 1);
+    let (mut session, id) = (Session::open(ensemble.addr(members[0]), 600_000)?, members[1]);
     session.create("/ephemeral", b"", CreateMode::Ephemeral)?;
     let (acknowledged, is_done) = (AtomicUsize::new(0), AtomicBool::new(false));
     let repeat = |step: &mut dyn FnMut() -> Result<()>| -> Result<()> {
@@ -75,16 +75,15 @@ fn back_up_under_load(ensemble: &mut Ensemble, folder: &Path) -> Result<usize> {
 /// as `old` with its old data (C-113).
 fn check_disaster(leader: Kind, old: Kind) -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let mut ensemble = Ensemble::of(&ours(3)).folder(&folder).settings(settings).start()?;
     let acknowledged = back_up_under_load(&mut ensemble, folder.path())?;
     for round in 0..3 {
         let leader = ensemble.leader()?;
-        ensemble.servers[leader].kill9()?;
-        ensemble.servers[leader].respawn()?;
+        ensemble[leader].respawn()?;
         ensemble.wait_for_write(leader)?;
-        create(&mut ensemble, 2, &format!("/later-{round}"))?;
+        create(&mut ensemble, 3, &format!("/later-{round}"))?;
     }
-    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
+    ensemble.kill_all()?;
     for id in [1, 2] {
         let restore = format!("restore --config {id}/zoo.cfg backup.tar");
         let refused = run(folder.path(), &restore);
@@ -94,21 +93,21 @@ fn check_disaster(leader: Kind, old: Kind) -> Result<()> {
         }
         run(folder.path(), &restore)?;
     }
-    ensemble.servers[0].respawn()?;
-    ensemble.servers[1].restart_as(leader)?;
-    ensure!(ensemble.leader()? == 1, "the highest id wins between equal logs");
-    let tree = ensemble.read(0)?;
+    ensemble[1].respawn()?;
+    ensemble[2].restart_as(leader)?;
+    ensure!(ensemble.leader()? == 2, "the highest id wins between equal logs");
+    let tree = ensemble.read(1)?;
     let lost = (0..acknowledged).find(|n| !tree.contains_key(&format!("/n{n}")));
     ensure!(lost.is_none(), "write {lost:?} of {acknowledged} is lost");
     ensure!(!tree.contains_key("/ephemeral") && !tree.contains_key("/later-0"));
-    ensemble.servers[2].restart_as(old)?;
-    create(&mut ensemble, 2, "/new")?;
-    (1..3).try_for_each(|member| assert_same_tree(&mut ensemble, member))?;
+    ensemble[3].restart_as(old)?;
+    create(&mut ensemble, 3, "/new")?;
+    ensemble.assert_same_tree(&[1, 2, 3])?;
     // The old files must not come back at the next start.
-    ensemble.servers[2].kill9()?;
-    ensemble.servers[2].restart_as(Kind::under_test())?;
-    assert_same_tree(&mut ensemble, 2)?;
-    let logs = ensemble.servers.iter().map(Server::log).collect::<String>().to_lowercase();
+    ensemble[3].kill9()?;
+    ensemble[3].restart_as(Kind::under_test())?;
+    ensemble.assert_same_tree(&[1, 3])?;
+    let logs = ensemble.servers.values().map(Server::log).collect::<String>().to_lowercase();
     ensure!(!logs.contains("quarantined") && !logs.contains("digest mismatch"), "{logs}");
     Ok(())
 }
@@ -210,17 +209,17 @@ fn a_sync_with_another_ensemble_fails_and_one_with_local_sessions_does_not() -> 
     let temporary = tempfile::tempdir()?;
     let folder = temporary.path();
     let local = |folder: &Path| Settings::new(folder).line("localSessionsEnabled=true");
-    let mut own = Ensemble::start_with(&ours(3), &folder.join("own"), local)?;
-    create(&mut own, 0, "/kept")?;
-    let other = Ensemble::start(&ours(3), &folder.join("other"))?;
+    let mut own = Ensemble::of(&ours(3)).folder(folder.join("own")).settings(local).start()?;
+    create(&mut own, 1, "/kept")?;
+    let other = Ensemble::of(&ours(3)).folder(folder.join("other")).start()?;
     let backup = |server| format!("backup --config own/1/zoo.cfg --server {server} backup.tar");
-    let refused = run(folder, &backup(other.addr(0))).map_err(|error| error.to_string());
+    let refused = run(folder, &backup(other.addr(1))).map_err(|error| error.to_string());
     ensure!(
         refused.as_ref().is_err_and(|it| it.contains("to another installation")),
         "{refused:?}"
     );
-    let members = format!("server.3={}:", own.peer_addrs(2)[0]);
-    let report = run(folder, &backup(own.addr(1)))?;
+    let members = format!("server.3={}:", own.peer_addrs(3)[0]);
+    let report = run(folder, &backup(own.addr(2)))?;
     ensure!(report.contains(&members) && !report.contains("warning"), "{report}");
     drop((own, other));
     for (member, is_foreign) in [("own/2", false), ("other/1", true)] {

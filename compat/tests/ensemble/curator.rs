@@ -45,12 +45,12 @@ fn clients_at_the_followers_do_not_notice_a_paused_leader() -> Result<()> {
 /// The ensemble has `tickTime=2000` and `syncLimit=5`, so a member that waits for `syncLimit`
 /// outlasts the clients' read timeout.
 fn check_unnoticed(fault: fn(&mut Server) -> Result<()>) -> Result<()> {
-    let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::rookeeper(); 3]);
-    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), |it| Settings::new(it))?;
+    let kinds = vec![Kind::rookeeper(); 3];
+    let mut ensemble = Ensemble::of(&kinds).settings(|it| Settings::new(it)).start()?;
     let members = ensemble.leader_first()?;
     let load = CuratorLoad::start(&[ensemble.addr(members[1]), ensemble.addr(members[2])])?;
     ensure!(ensemble.leader()? == members[0], "the leader changed early\n{}", ensemble.logs());
-    fault(&mut ensemble.servers[members[0]])?;
+    fault(&mut ensemble[members[0]])?;
     let report = load.finish().with_context(|| ensemble.logs())?;
     let noticed = report.connection_losses + report.suspensions + report.other_errors;
     ensure!((noticed, report.lost, report.doubled) == (0, 0, 0), "{report:?}\n{}", ensemble.logs());

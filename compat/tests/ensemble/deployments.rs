@@ -4,19 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, ChildStdout, Command, Stdio};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::load;
-use compat::workspace;
-use compat::{Kind, Release, four_letter_word, ports};
+use compat::ensemble::{Ensemble, Id};
+use compat::{Kind, Release, Status, four_letter_word, load, ours, ports, retry, workspace};
 use rustix::process::{Pid, Signal, kill_process};
 use wire::CreateMode;
 
-use crate::ours;
+use crate::TIMEOUT;
 
 /// The offsets of the quorum and election ports from the client port in `rookeeper ensemble`.
 const DISTANCES: [u16; 2] = [707, 1707];
@@ -71,19 +68,8 @@ fn one_command_starts_servers_that_elect_and_ctrl_c_ends_them() -> Result<()> {
         let addresses = addresses.split(',').map(str::parse).collect::<Result<Vec<_>, _>>()?;
         ensure!(addresses.len() == 4, "{line}");
 
-        let mut roles = Vec::new();
-        for address in &addresses {
-            let end = Instant::now() + Duration::from_secs(30);
-            let role = loop {
-                let served = four_letter_word(*address, "srvr").unwrap_or_default();
-                if let Some(role) = served.lines().find_map(|line| line.strip_prefix("Mode: ")) {
-                    break role.to_owned();
-                }
-                ensure!(Instant::now() < end, "{address} does not serve: {served}");
-                thread::sleep(Duration::from_millis(10));
-            };
-            roles.push(role);
-        }
+        let role = |it: &_| retry("a member serves", TIMEOUT, || Status::srvr(*it)?.get("Mode"));
+        let mut roles = addresses.iter().map(role).collect::<Result<Vec<String>>>()?;
         ensure!(roles.pop().as_deref() == Some("observer"), "the last server is not an observer");
         let third = four_letter_word(addresses[2], "srvr")?;
         ensure!(third.contains("rookeeper") == is_first, "{third}");
@@ -177,20 +163,18 @@ fn outline(text: &str) -> BTreeSet<String> {
 
 /// Returns the status of a leader, a follower and an observer after one write.
 fn words(kind: Kind) -> Result<[MemberStatus; 3]> {
-    let folder = tempfile::tempdir()?;
-    let all = Ensemble::start_with_observers(&vec![kind; 3], folder.path(), load::settings, 1)?;
+    let all = Ensemble::of(&vec![kind; 3]).observers(1).start()?;
     let leader = all.leader()?;
-    let mut session = Session::open(all.addr(1 - leader), 30_000)?;
+    let mut session = Session::open(all.addr(all.next(leader)), 30_000)?;
     session.create("/written", b"once", CreateMode::Persistent)?;
-    let status = |member: usize| {
-        let server = &all.servers[member];
-        let text = server.four_letter("mntr")?;
-        let rows = text.lines().filter_map(|line| line.split_once('\t'));
-        let rows = rows.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    let status = |member: Id| {
+        let server = &all[member];
+        let mntr = Status::mntr(server.addr())?;
+        let rows = mntr.rows().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         let outlines = ["stat", "cons", "dump"].map(|word| Ok(outline(&server.four_letter(word)?)));
         anyhow::Ok(MemberStatus { rows, outlines: outlines.into_iter().collect::<Result<_>>()? })
     };
-    Ok([status(leader)?, status(1 - leader)?, status(2)?])
+    Ok([status(leader)?, status(all.next(leader))?, status(3)?])
 }
 
 #[test]
@@ -205,13 +189,12 @@ fn leader_serves_false_accepts_clients() -> Result<()> {
 
 /// As in Java, only `leaderServes=no` stops the leader from serving clients.
 fn check_leader_serves(word: &str, serves: bool) -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let settings = |folder: &std::path::Path| {
         load::settings(folder).property(format!("zookeeper.leaderServes={word}"))
     };
-    let ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let ensemble = Ensemble::of(&ours(3)).settings(settings).start()?;
     let leader = ensemble.leader()?;
-    let mut session = Session::open(ensemble.addr((leader + 1) % 3), 30_000)?;
+    let mut session = Session::open(ensemble.addr(ensemble.next(leader)), 30_000)?;
     session.create("/through-another", b"", CreateMode::Persistent)?;
     let served = Session::open(ensemble.addr(leader), 30_000);
     ensure!(served.is_ok() == serves, "leaderServes={word}: {served:?}");
@@ -231,32 +214,27 @@ fn weights_decide_the_quorum_with_an_apache_member() -> Result<()> {
 /// The first server has more than half of the group's weight, so it is a quorum alone and is part
 /// of every quorum.
 fn check_weighted_quorum(first: Kind) -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let settings = |folder: &std::path::Path| {
         let settings = load::settings(folder).line("tickTime=500").line("group.1=1:2:3");
         settings.line("weight.1=3").line("weight.2=1").line("weight.3=1")
     };
     let kinds = [&[first][..], &ours(2)].concat();
-    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings)?;
-    for other in [1, 2] {
-        ensemble.servers[other].kill9()?;
-    }
-    ensemble.read(0)?;
-    Session::open(ensemble.addr(0), 30_000)?.create("/alone", b"", CreateMode::Persistent)?;
-    for other in [1, 2] {
-        ensemble.servers[other].respawn()?;
-    }
-    ensemble.wait_until_serving()?;
-    for other in [1, 2] {
+    let mut ensemble = Ensemble::of(&kinds).settings(settings).start()?;
+    ensemble.kill(&[2, 3])?;
+    ensemble.read(1)?;
+    Session::open(ensemble.addr(1), 30_000)?.create("/alone", b"", CreateMode::Persistent)?;
+    ensemble.respawn(&[2, 3])?;
+    ensemble.wait_until_ready()?;
+    for other in [2, 3] {
         let there = ensemble.read(other)?.contains_key("/alone");
-        ensure!(there, "server {} lacks the first server's commit", other + 1);
+        ensure!(there, "server {other} lacks the first server's commit");
     }
-    ensemble.servers[0].kill9()?;
-    ensemble.wait_until_not_serving(&[1, 2])?;
+    ensemble[1].kill9()?;
+    ensemble.wait_until_not_serving(&[2, 3])?;
     // Long enough for five elections.
     let end = Instant::now() + Duration::from_secs(1);
     while Instant::now() < end {
-        ensure!(Session::open(ensemble.addr(2), 30_000).is_err(), "a minority by weight serves");
+        ensure!(Session::open(ensemble.addr(3), 30_000).is_err(), "a minority by weight serves");
     }
     Ok(())
 }

@@ -2,25 +2,24 @@
 //! does not support that.
 
 use std::fs;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
-use compat::dynamic::{Change, DynamicEnsemble};
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Change, Ensemble, Id};
 use compat::slow_disk::{STALL_FILE, with_fsync_delay};
-use compat::{Kind, Release, Server, Settings, ports, process, wait_until, workspace};
+use compat::{Kind, Release, Server, Settings, ours, ports, process, wait_until, workspace};
 use rustix::process::Signal;
 use server::capture::{self, Message, MessageBody};
 use wire::CreateMode;
 
+use crate::TIMEOUT;
 use crate::pipelines::check_connections_survive;
-use crate::{TIMEOUT, ours};
 
 /// The member that observes three voters.
-const OBSERVER: usize = 3;
+const OBSERVER: Id = 4;
 
 /// `syncLimit` is longer than any deadline of these tests, so it detects none of their faults.
 pub fn settings(folder: &Path) -> Settings {
@@ -29,12 +28,11 @@ pub fn settings(folder: &Path) -> Settings {
         .line("maxSessionTimeout=60000\ncommitLogCount=100000\npreAllocSize=1024\nskipACL=yes")
 }
 
-/// Makes the voter at this index of `members` the leader.
-fn transfer_leader(members: &[SocketAddr], successor: usize) -> Result<()> {
-    let servers: Vec<String> = members.iter().map(SocketAddr::to_string).collect();
+/// Makes a voter the leader.
+fn transfer_leader(ensemble: &Ensemble, successor: Id) -> Result<()> {
     let mut command = Command::new(workspace::binary());
-    command.args(["cluster", "transfer-leader", &(successor + 1).to_string()]);
-    let status = process::run(command.args(["--server", &servers.join(",")]), TIMEOUT)?;
+    command.args(["cluster", "transfer-leader", &successor.to_string()]);
+    let status = process::run(command.args(["--server", &ensemble.connect_string()]), TIMEOUT)?;
     ensure!(status.success(), "transfer-leader: {status}");
     Ok(())
 }
@@ -43,25 +41,25 @@ fn transfer_leader(members: &[SocketAddr], successor: usize) -> Result<()> {
 ///
 /// The first epoch can begin before the last voter has connected. Members then start to hold their
 /// clients only a heartbeat after that voter has joined, and nothing shows when.
-fn begin_epoch_with_fast_failover(members: &[SocketAddr], leader: usize) -> Result<()> {
-    let write = |member: SocketAddr| -> Result<_> {
-        let mut session = Session::open(member, 30_000)?;
+fn begin_epoch_with_fast_failover(ensemble: &Ensemble) -> Result<()> {
+    let write = |member: Id| -> Result<_> {
+        let mut session = Session::open(ensemble.addr(member), 30_000)?;
         let epoch = session.set_data("/", b"")?.mzxid.epoch();
         session.close()?;
         Ok(epoch)
     };
-    let first = write(members[leader])?;
-    transfer_leader(members, (leader + 1) % 3)?;
+    let leader = ensemble.leader()?;
+    let first = write(leader)?;
+    transfer_leader(ensemble, ensemble.next(leader))?;
     wait_until("all members serve in the next epoch", TIMEOUT, || {
-        Ok(members.iter().all(|member| write(*member).is_ok_and(|epoch| epoch > first)))
+        Ok(ensemble.ids().iter().all(|member| write(*member).is_ok_and(|epoch| epoch > first)))
     })
 }
 
 /// Starts three voters and an observer that have fast failover.
-fn start(folder: &Path, settings: impl Fn(&Path) -> Settings) -> Result<Ensemble> {
-    let ensemble = Ensemble::start_with_observers(&ours(4), folder, settings, 1)?;
-    let all: Vec<_> = ensemble.servers.iter().map(Server::addr).collect();
-    begin_epoch_with_fast_failover(&all, ensemble.leader()?).with_context(|| ensemble.logs())?;
+fn start(settings: impl Fn(&Path) -> Settings) -> Result<Ensemble> {
+    let ensemble = Ensemble::of(&ours(4)).settings(settings).observers(1).start()?;
+    begin_epoch_with_fast_failover(&ensemble).with_context(|| ensemble.logs())?;
     Ok(ensemble)
 }
 
@@ -71,11 +69,10 @@ fn check_leader_fault(
     settings: impl Fn(&Path) -> Settings,
     fault: impl FnOnce(&mut Server) -> Result<()>,
 ) -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = start(folder.path(), settings)?;
+    let mut ensemble = start(settings)?;
     let members = ensemble.leader_first()?;
-    let others: Vec<_> = members[1..].iter().map(|member| ensemble.addr(*member)).collect();
-    check_connections_survive(&others, 1, || fault(&mut ensemble.servers[members[0]]))
+    let others = ensemble.socket_addrs(&members[1..]);
+    check_connections_survive(&others, 1, || fault(&mut ensemble[members[0]]))
         .with_context(|| ensemble.logs())
 }
 
@@ -113,16 +110,15 @@ fn connections_behind_an_observer_master_survive_a_paused_leader() -> Result<()>
 
 #[test]
 fn a_leader_whose_disk_stalls_hands_over_once_its_log_queue_is_full() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     // With this limit, backpressure begins at 1 MiB of unwritten proposals.
     let settings =
         |folder: &Path| with_fsync_delay(settings(folder).line("rookeeper.memoryLimit=64m"), 0);
-    let ensemble = start(folder.path(), settings)?;
+    let ensemble = start(settings)?;
     let members = ensemble.leader_first()?;
-    let others: Vec<_> = members[1..].iter().map(|member| ensemble.addr(*member)).collect();
+    let others = ensemble.socket_addrs(&members[1..]);
     let mut writer = Session::open(others[0], 30_000)?;
     check_connections_survive(&others, 1, || {
-        fs::write(ensemble.servers[members[0]].settings().folder.join(STALL_FILE), "")?;
+        fs::write(ensemble[members[0]].settings().folder.join(STALL_FILE), "")?;
         (0..12).try_for_each(|_| writer.set_data("/", &vec![7; 100_000]).map(drop))
     })
     .with_context(|| ensemble.logs())
@@ -131,11 +127,10 @@ fn a_leader_whose_disk_stalls_hands_over_once_its_log_queue_is_full() -> Result<
 /// The old leader keeps its clients too (C-126).
 #[test]
 fn all_connections_survive_a_transfer_of_the_leadership() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = start(folder.path(), settings)?;
-    let successor = (ensemble.leader()? + 1) % 3;
-    let all: Vec<_> = ensemble.servers.iter().map(Server::addr).collect();
-    let transfer = || transfer_leader(&all, successor);
+    let ensemble = start(settings)?;
+    let successor = ensemble.next(ensemble.leader()?);
+    let all: Vec<_> = ensemble.servers.values().map(Server::addr).collect();
+    let transfer = || transfer_leader(&ensemble, successor);
     check_connections_survive(&all, 1, transfer).with_context(|| ensemble.logs())?;
     ensure!(ensemble.leader()? == successor, "{}", ensemble.logs());
     Ok(())
@@ -144,30 +139,28 @@ fn all_connections_survive_a_transfer_of_the_leadership() -> Result<()> {
 /// The removed server keeps its clients too, and then follows without a vote.
 #[test]
 fn all_connections_survive_the_removal_of_the_leader() -> Result<()> {
-    let ensemble = DynamicEnsemble::start_with(&ours(3), |_, it| it.line("skipACL=yes"))?;
+    let ensemble = Ensemble::dynamic(&ours(3)).customize(|_, it| it.line("skipACL=yes")).start()?;
     let all = [1, 2, 3].map(|id| ensemble.addr(id));
-    begin_epoch_with_fast_failover(&all, usize::from(ensemble.leader()?) - 1)?;
+    begin_epoch_with_fast_failover(&ensemble)?;
     let leader = ensemble.leader()?;
-    let remove = || ensemble.reconfig(leader % 3 + 1, &Change::remove(&[leader])).map(drop);
+    let remove = || ensemble.reconfig(ensemble.next(leader), &Change::remove(&[leader])).map(drop);
     check_connections_survive(&all, 1, remove)
 }
 
 #[test]
 fn all_connections_survive_zxid_rollovers() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     // Each member must join each epoch, so an epoch lasts much longer than an election.
     let property = format!("zookeeper.testingonly.initialZxid={}", u32::MAX - 15_000);
     let short_epochs = |folder: &Path| settings(folder).property(&property);
-    let ensemble = Ensemble::start_with_observers(&ours(4), folder.path(), short_epochs, 1)?;
-    let all: Vec<_> = ensemble.servers.iter().map(Server::addr).collect();
+    let ensemble = Ensemble::of(&ours(4)).settings(short_epochs).observers(1).start()?;
+    let all: Vec<_> = ensemble.servers.values().map(Server::addr).collect();
     check_connections_survive(&all, 2, || Ok(())).with_context(|| ensemble.logs())
 }
 
 /// The follower asks for an election again and again. The other follower hears the leader.
 #[test]
 fn a_half_connected_follower_causes_no_election() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start_proxied(&ours(3), folder.path(), settings, true)?;
+    let ensemble = Ensemble::of(&ours(3)).settings(settings).recorded().start()?;
     let proxy = ensemble.proxy.as_ref().context("no proxy")?;
     let members = ensemble.leader_first()?;
     let (leader, cut_off) = (members[0], members[1]);
@@ -192,10 +185,8 @@ fn a_half_connected_follower_causes_no_election() -> Result<()> {
 /// The leader closes its own connection directly.
 #[test]
 fn a_move_from_a_followers_open_connection_is_logged_as_one_transaction() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
-    let all: Vec<SocketAddr> = (0..3).map(|member| ensemble.addr(member)).collect();
-    begin_epoch_with_fast_failover(&all, ensemble.leader()?)?;
+    let ensemble = Ensemble::of(&ours(3)).settings(settings).start()?;
+    begin_epoch_with_fast_failover(&ensemble)?;
     let members = ensemble.leader_first()?;
     let mut session = Session::open(ensemble.addr(members[0]), 60_000)?;
     session.create("/n", b"", CreateMode::Ephemeral)?;
@@ -203,7 +194,7 @@ fn a_move_from_a_followers_open_connection_is_logged_as_one_transaction() -> Res
         let before = session.set_data("/n", b"")?.mzxid;
         // The member must have caught up, or it refuses the session.
         wait_until("the member has the write", TIMEOUT, || {
-            Ok(ensemble.servers[member].four_letter("srvr")?.contains(&format!("Zxid: {before}")))
+            Ok(ensemble[member].status()?.get("Zxid").ok() == Some(before.to_string()))
         })?;
         let mut moved = session.reconnect(ensemble.addr(member))?;
         let after = moved.set_data("/n", b"")?.mzxid;
@@ -227,17 +218,16 @@ fn a_timeout_of_zero_on_one_voter_turns_fast_failover_off() -> Result<()> {
 /// The first member has `line`, and does not support fast failover. A paused leader is then
 /// replaced after `syncLimit`, and clients are disconnected.
 fn check_turned_off(kinds: &[Kind], line: &str) -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let settings = |folder: &Path| {
         settings(folder).line("syncLimit=15").line(if folder.ends_with("1") { line } else { "" })
     };
-    let mut ensemble = Ensemble::start_proxied(kinds, folder.path(), settings, true)?;
+    let mut ensemble = Ensemble::of(kinds).settings(settings).recorded().start()?;
     let leader = ensemble.leader()?;
-    ensure!(leader != 0, "the lowest id has won the first election");
-    let follower = 3 - leader;
+    ensure!(leader != 1, "the lowest id has won the first election");
+    let follower = if leader == 2 { 3 } else { 2 };
     let mut session = Session::open(ensemble.addr(follower), 30_000)?;
     session.create("/n", b"", CreateMode::Ephemeral)?;
-    ensemble.servers[leader].signal(Signal::STOP)?;
+    ensemble[leader].signal(Signal::STOP)?;
     ensure!(session.connection.next_frame()?.is_none(), "the connection was kept");
     let mut session = session.reconnect_with_retry(ensemble.addr(follower))?;
     session.set_data("/n", b"")?;
@@ -248,21 +238,19 @@ fn check_turned_off(kinds: &[Kind], line: &str) -> Result<()> {
 
 #[test]
 fn a_java_observer_leaves_fast_failover_on() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let kinds = [ours(3), vec![Kind::Java(Release::V3_9)]].concat();
-    let mut ensemble =
-        Ensemble::start_proxied_with_observers(&kinds, folder.path(), settings, true, 1)?;
+    let mut ensemble = Ensemble::of(&kinds).settings(settings).observers(1).recorded().start()?;
     let leader = ensemble.leader()?;
     let mut observed = Session::open(ensemble.addr(OBSERVER), 30_000)?;
     observed.create("/n", b"", CreateMode::Ephemeral)?;
-    let followers = [1, 2].map(|further| ensemble.addr((leader + further) % 3));
-    check_connections_survive(&followers, 1, || ensemble.servers[leader].kill9())
+    let followers = ensemble.socket_addrs(&[ensemble.next(leader), ensemble.previous(leader)]);
+    check_connections_survive(&followers, 1, || ensemble[leader].kill9())
         .with_context(|| ensemble.logs())?;
     ensemble.wait_for_write(OBSERVER)?;
     observed.reconnect_with_retry(ensemble.addr(OBSERVER))?.set_data("/n", b"")?;
     let new: Vec<Message> = recorded(&ensemble).into_iter().filter(is_extension).collect();
     ensure!(!new.is_empty(), "the capture shows no packet of fast failover");
-    let java = i64::try_from(OBSERVER + 1)?;
+    let java = i64::from(OBSERVER);
     let to_java = new.iter().find(|message| message.to == java);
     ensure!(to_java.is_none(), "{to_java:?}");
     Ok(())

@@ -8,21 +8,20 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, Id};
 use compat::quorum_proxy::QuorumProxy;
 use compat::slow_disk::{STALL_FILE, with_fsync_delay};
-use compat::{ports, wait_until};
+use compat::{ours, ports, wait_until};
 use wire::{CreateMode, ErrorCode};
 
+use crate::TIMEOUT;
 use crate::failover::settings;
-use crate::{TIMEOUT, ours};
 
 const SESSION_TIMEOUT_MS: u16 = 3000;
 
 #[test]
 fn a_follower_that_is_cut_off_stops_answering_before_its_locks_move() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start_proxied(&ours(3), folder.path(), settings, false)?;
+    let ensemble = Ensemble::of(&ours(3)).settings(settings).proxied().start()?;
     let members = ensemble.leader_first()?;
     check_locks(&ensemble, &members[1..2], &members[..1])
 }
@@ -30,8 +29,7 @@ fn a_follower_that_is_cut_off_stops_answering_before_its_locks_move() -> Result<
 /// A lease counts from when its renewal was sent, so a late acknowledgment grants nothing.
 #[test]
 fn a_follower_that_lags_stops_answering_before_its_locks_move() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start_proxied(&ours(3), folder.path(), settings, false)?;
+    let ensemble = Ensemble::of(&ours(3)).settings(settings).proxied().start()?;
     let members = ensemble.leader_first()?;
     let (leader, follower) = (members[0], members[1]);
     check_locks_under(&ensemble, &[follower], leader, |proxy| {
@@ -44,25 +42,22 @@ fn a_follower_that_lags_stops_answering_before_its_locks_move() -> Result<()> {
 /// The observer still hears its master, which is cut off from the other voters.
 #[test]
 fn an_observer_stops_answering_before_its_locks_move() -> Result<()> {
-    let (folder, port) = (tempfile::tempdir()?, ports::free(1));
+    let port = ports::free(1);
     // The lowest id does not win the first election.
     let settings = |folder: &Path| match folder.ends_with("1") || folder.ends_with("4") {
         true => settings(folder).line(format!("observerMasterPort={port}")),
         false => settings(folder),
     };
-    let ensemble =
-        Ensemble::start_proxied_with_observers(&ours(4), folder.path(), settings, false, 1)?;
-    let metrics = ensemble.servers[0].four_letter("mntr")?;
-    ensure!(metrics.contains("zk_synced_observers\t1"), "server 1 is no master:\n{metrics}");
-    check_locks(&ensemble, &[3, 0], &[1, 2])
+    let ensemble = Ensemble::of(&ours(4)).settings(settings).observers(1).proxied().start()?;
+    ensure!(ensemble[1].metric("zk_synced_observers")? == 1, "server 1 is no master");
+    check_locks(&ensemble, &[4, 1], &[2, 3])
 }
 
 #[test]
 fn a_leader_with_a_minority_stops_answering_before_its_locks_move() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     // After a silent leader, the timeouts of unclaimed sessions begin only at `syncLimit`.
     let settings = |folder: &Path| settings(folder).line("syncLimit=40");
-    let ensemble = Ensemble::start_proxied(&ours(5), folder.path(), settings, false)?;
+    let ensemble = Ensemble::of(&ours(5)).settings(settings).proxied().start()?;
     let members = ensemble.leader_first()?;
     check_locks(&ensemble, &members[..2], &members[2..])
 }
@@ -71,15 +66,14 @@ fn a_leader_with_a_minority_stops_answering_before_its_locks_move() -> Result<()
 /// are alive.
 #[test]
 fn a_follower_whose_disk_stalls_lets_its_clients_move_in_time() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     // With this limit, the follower stops reading at 1 MiB of unwritten proposals.
     let settings =
         |folder: &Path| with_fsync_delay(settings(folder).line("rookeeper.memoryLimit=64m"), 0);
-    let ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let ensemble = Ensemble::of(&ours(3)).settings(settings).start()?;
     let members = ensemble.leader_first()?;
     let Lock { path, mut holder, mut contender } =
         Lock::acquire(&ensemble, members[1], members[0])?;
-    fs::write(ensemble.servers[members[1]].settings().folder.join(STALL_FILE), "")?;
+    fs::write(ensemble[members[1]].settings().folder.join(STALL_FILE), "")?;
     let mut moved = thread::scope(|scope| {
         let mover = scope.spawn(|| {
             read_until_disconnected(&mut holder, &path)?;
@@ -95,7 +89,7 @@ fn a_follower_whose_disk_stalls_lets_its_clients_move_in_time() -> Result<()> {
 
 /// A client at each member of `cut_off` holds a lock, and keeps reading it. Those members lose
 /// their links to `others`, where another client takes the locks.
-fn check_locks(ensemble: &Ensemble, cut_off: &[usize], others: &[usize]) -> Result<()> {
+fn check_locks(ensemble: &Ensemble, cut_off: &[Id], others: &[Id]) -> Result<()> {
     let pairs = cut_off.iter().flat_map(|a| others.iter().flat_map(|b| [(*a, *b), (*b, *a)]));
     let links: Vec<_> = pairs.collect();
     check_locks_under(ensemble, cut_off, others[0], |proxy| proxy.hold(&links))
@@ -103,8 +97,8 @@ fn check_locks(ensemble: &Ensemble, cut_off: &[usize], others: &[usize]) -> Resu
 
 fn check_locks_under(
     ensemble: &Ensemble,
-    holders_at: &[usize],
-    contender_at: usize,
+    holders_at: &[Id],
+    contender_at: Id,
     fault: impl FnOnce(&QuorumProxy),
 ) -> Result<()> {
     let proxy = ensemble.proxy.as_ref().context("no proxy")?;
@@ -144,7 +138,7 @@ struct Lock {
 }
 
 impl Lock {
-    fn acquire(ensemble: &Ensemble, holder_at: usize, contender_at: usize) -> Result<Lock> {
+    fn acquire(ensemble: &Ensemble, holder_at: Id, contender_at: Id) -> Result<Lock> {
         let contender = Session::open(ensemble.addr(contender_at), 30_000)?;
         let mut holder = Session::open(ensemble.addr(holder_at), SESSION_TIMEOUT_MS.into())?;
         let path = holder.create(&format!("/lock{holder_at}"), b"", CreateMode::Ephemeral)?;

@@ -3,36 +3,27 @@
 use anyhow::{Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
-use compat::load;
-
-use crate::ours;
+use compat::{load, ours};
+use std::path::Path;
 
 #[test]
 fn state_changes_syncs_and_expiry_are_logged() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), |folder| {
+    let of_member = |folder: &Path| {
         let mut settings = load::settings(folder).line("tickTime=500");
         settings.env.push(("RUST_LOG".into(), "debug".into()));
         settings
-    })?;
+    };
+    let mut ensemble = Ensemble::of(&ours(3)).settings(of_member).start()?;
     let old = ensemble.leader()?;
-    ensemble.servers[old].kill9()?;
+    ensemble[old].kill9()?;
     let new = ensemble.leader()?;
-    let (leader, follower) = (&ensemble.servers[new], &ensemble.servers[3 - old - new]);
-    leader.wait_for_log(&format!(
-        "LEADING; this server serves clients myid={} from=LOOKING",
-        new + 1
-    ))?;
-    leader.wait_for_log(&format!(
-        "syncing learner myid={} server={} mode=",
-        new + 1,
-        4 - old - new
-    ))?;
+    let third = 1 + 2 + 3 - old - new;
+    let (leader, follower) = (&ensemble[new], &ensemble[third]);
+    leader.wait_for_log(&format!("LEADING; this server serves clients myid={new} from=LOOKING"))?;
+    leader.wait_for_log(&format!("syncing learner myid={new} server={third} mode="))?;
     let log = follower.log();
     let lost = log.lines().find(|line| line.contains("from=FOLLOWING")).unwrap_or_default();
-    for part in
-        ["state changed to LOOKING", &format!("leader={}", old + 1), "epoch=", "zxid=", "why="]
-    {
+    for part in ["state changed to LOOKING", &format!("leader={old}"), "epoch=", "zxid=", "why="] {
         ensure!(lost.contains(part), "no {part} in\n{log}");
     }
     let session = Session::open(leader.addr(), 1000)?;

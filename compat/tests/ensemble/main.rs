@@ -28,11 +28,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use base::{Prng, SessionId, Zxid};
 use compat::client::{Connection, Session, connect_request, encoded};
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, Id, TIMEOUT};
 use compat::load::{self, BurstEnd, Load};
 use compat::network::Network;
-use compat::workspace;
-use compat::{Kind, Release, Server, wait_until};
+use compat::{Kind, Release, Server, ours, wait_until, workspace};
 use rustix::process::Signal;
 use wire::{
     ConnectRequest, ConnectResponse, CreateMode, DeleteRequest, ErrorCode, OpCode, PathRequest,
@@ -45,17 +44,10 @@ const KILLS: usize = 12;
 /// Fewer kills, because Apache servers take seconds to start.
 const KILLS_BESIDE_JAVA: usize = 6;
 
-/// Time limit for an expected event.
-const TIMEOUT: Duration = Duration::from_secs(60);
-
 const WORKERS: u64 = 8;
 
 /// Writes that are acknowledged before each kill.
 const ACKNOWLEDGED: usize = 1000;
-
-fn ours(count: usize) -> Vec<Kind> {
-    vec![Kind::under_test(); count]
-}
 
 #[test]
 fn three_servers_keep_acknowledged_writes_through_kills() -> Result<()> {
@@ -69,12 +61,7 @@ fn five_servers_keep_acknowledged_writes_through_kills() -> Result<()> {
 
 fn check_kills_on_hosts(test: &str, kinds: &[Kind]) -> Result<()> {
     Network::run_isolated(test, kinds.len(), |network| {
-        let folder = tempfile::tempdir()?;
-        check_kills(
-            Ensemble::start_on(network, kinds, folder.path(), load::settings)?,
-            kinds,
-            kills(KILLS)?,
-        )
+        check_kills(Ensemble::of(kinds).network(network).start()?, kinds, kills(KILLS)?)
     })
 }
 
@@ -85,30 +72,29 @@ fn kills(usually: usize) -> Result<usize> {
 /// One member is an Apache server, which follows, leads and is killed like the others.
 #[test]
 fn mixed_ensemble_keeps_acknowledged_writes_through_kills() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let kinds = [Kind::rookeeper(), Kind::Java(Release::V3_9), Kind::rookeeper()];
-    check_kills(Ensemble::start(&kinds, folder.path())?, &kinds, kills(KILLS_BESIDE_JAVA)?)
+    check_kills(Ensemble::of(&kinds).start()?, &kinds, kills(KILLS_BESIDE_JAVA)?)
 }
 
 /// Runs `kills` rounds of kills under load. Each round kills either a minority, with or without the
 /// leader, or all members.
 fn check_kills(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<()> {
     let seed = workspace::seed()?;
-    let (mut prng, count) = (Prng::new(seed), kinds.len());
+    let (mut prng, count, ids) = (Prng::new(seed), kinds.len(), ensemble.ids());
     let mut any = |count: usize| usize::try_from(prng.below(count as u64)).unwrap_or(0);
     // The member that the clients connect to.
-    let mut at = any(count);
+    let mut at = ids[any(count)];
     let mut load = Load::new(ensemble.addr(at), WORKERS, seed)?.led_by(kinds);
     let (begun, mut acknowledged, mut outstanding) = (Instant::now(), 0, 0);
     for kill in 0..kills {
         let leader = ensemble.leader()?;
         let address = ensemble.addr(at);
         let goal = ACKNOWLEDGED + any(1000);
-        let others = (0..count).filter(|member| *member != leader && *member != at);
-        let victims: Vec<usize> = match kill % 4 {
+        let others = ids.iter().copied().filter(|member| *member != leader && *member != at);
+        let victims: Vec<Id> = match kill % 4 {
             0 | 1 => iter::once(leader).chain(others).take((count - 1) / 2).collect(),
             2 => others.take((count - 1) / 2).collect(),
-            _ => (0..count).collect(),
+            _ => ids.clone(),
         };
         // Clients notice nothing if their server and the leader both survive.
         let how = match (victims.contains(&at), victims.contains(&leader)) {
@@ -116,36 +102,33 @@ fn check_kills(mut ensemble: Ensemble, kinds: &[Kind], kills: usize) -> Result<(
             (false, true) => BurstEnd::LeaderLost,
             (false, false) => BurstEnd::Drained,
         };
-        let servers = &mut ensemble.servers;
-        let burst = load.burst(address, goal, how, || {
-            victims.iter().try_for_each(|victim| servers[*victim].kill9())
-        });
+        let burst = load.burst(address, goal, how, || ensemble.kill(&victims));
         let burst = burst.with_context(|| {
             format!("seed {seed}, kill {kill}: {victims:?} of leader {leader}\n{}", ensemble.logs())
         })?;
-        victims.iter().try_for_each(|victim| ensemble.servers[*victim].respawn())?;
+        ensemble.respawn(&victims)?;
         if how == BurstEnd::Drained {
             // The killed members rejoin under load.
             load.burst(address, goal, how, || Ok(())).with_context(|| ensemble.logs())?;
         }
-        ensemble.wait_until_serving()?;
+        ensemble.wait_until_ready()?;
         ensemble
             .assert_converged(&mut load)
             .with_context(|| format!("seed {seed}, kill {kill}"))?;
         if how != BurstEnd::Drained {
-            at = any(count);
+            at = ids[any(count)];
             load.resume(ensemble.addr(at))
                 .with_context(|| format!("seed {seed}, kill {kill}\n{}", ensemble.logs()))?;
         }
         acknowledged += burst.acknowledged;
         outstanding += burst.outstanding;
     }
-    let lists = (0..count).map(|at| {
+    let lists = ids.iter().copied().map(|at| {
         let mut session = Session::open(ensemble.addr(at), 30_000)?;
         Ok(session.get_data("/zookeeper/config", false)?.0.unwrap_or_default())
     });
     let lists: Vec<Vec<u8>> = lists.collect::<Result<_>>()?;
-    let first = format!("server.1={}:", ensemble.addr(0).ip());
+    let first = format!("server.1={}:", ensemble.addr(1).ip());
     ensure!(lists[0].starts_with(first.as_bytes()), "{lists:?}");
     ensure!(lists.iter().all(|list| *list == lists[0]), "the member lists differ: {lists:?}");
     println!(
@@ -171,15 +154,13 @@ fn a_sync_waits_until_a_majority_has_confirmed_the_leader() -> Result<()> {
 /// Checks that a `sync` at member `at` blocks while the `paused` members are stopped. Members are
 /// counted from the leader.
 fn check_sync_blocks(at: usize, paused: &[usize]) -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
-    let leader = ensemble.leader()?;
-    let address = ensemble.addr((leader + at) % 3);
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    let members = ensemble.leader_first()?;
+    let address = ensemble.addr(members[at]);
     let (mut reader, mut other) =
         (Session::open(address, 30_000)?, Session::open(address, 30_000)?);
-    let mut signal = |signal| {
-        paused.iter().try_for_each(|it| ensemble.servers[(leader + it) % 3].signal(signal))
-    };
+    let mut signal =
+        |signal| paused.iter().try_for_each(|it| ensemble[members[*it]].signal(signal));
     signal(Signal::STOP)?;
     reader.queue(OpCode::Sync, &encoded(&PathRequest { path: "/".into() }));
     reader.connection.flush()?;
@@ -196,14 +177,13 @@ fn check_sync_blocks(at: usize, paused: &[usize]) -> Result<()> {
 /// With `readonlymode.enabled`, a server without a leader serves read-only clients.
 #[test]
 fn read_only_mode_serves_reads_without_a_leader() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let read_only_settings =
         |folder: &Path| load::settings(folder).property("readonlymode.enabled=true");
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), read_only_settings)?;
-    let alone = ensemble.addr(0);
+    let mut ensemble = Ensemble::of(&ours(3)).settings(read_only_settings).start()?;
+    let alone = ensemble.addr(1);
     Session::open(alone, 30_000)?.create("/a", b"1", CreateMode::Persistent)?;
-    ensemble.servers[1..].iter_mut().try_for_each(Server::kill9)?;
-    wait_for_four_letter_reply(&ensemble.servers[0], "isro", "ro")?;
+    ensemble.kill(&[2, 3])?;
+    wait_for_four_letter_reply(&ensemble[1], "isro", "ro")?;
     let mut reader = Session::open_read_only(alone, 30_000)?;
     ensure!(reader.is_read_only);
     ensure!(reader.get_data("/a", false)?.0 == Some(b"1".to_vec()));
@@ -225,8 +205,8 @@ fn read_only_mode_serves_reads_without_a_leader() -> Result<()> {
         reconnect_unknown_session(alone, Zxid(i64::MAX))?.is_none(),
         "a possibly live session was reported as expired"
     );
-    ensemble.servers[1..].iter_mut().try_for_each(Server::respawn)?;
-    wait_for_four_letter_reply(&ensemble.servers[0], "isro", "rw")?;
+    ensemble.respawn(&[2, 3])?;
+    wait_for_four_letter_reply(&ensemble[1], "isro", "rw")?;
     let mut writer = Session::open_read_only(alone, 30_000)?;
     ensure!(!writer.is_read_only);
     writer.delete("/a")
@@ -256,16 +236,15 @@ fn wait_for_four_letter_reply(server: &Server, word: &str, answer: &str) -> Resu
 /// first.
 #[test]
 fn an_election_takes_no_snapshot() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
-    Session::open(ensemble.addr(0), 30_000)?.create("/n", b"", CreateMode::Persistent)?;
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    Session::open(ensemble.addr(1), 30_000)?.create("/n", b"", CreateMode::Persistent)?;
     let old = ensemble.leader()?;
-    let others = [(old + 1) % 3, (old + 2) % 3];
-    let folders = others.map(|other| ensemble.servers[other].data_dir().join("version-2"));
+    let others = [ensemble.next(old), ensemble.previous(old)];
+    let folders = others.map(|other| ensemble[other].files());
     let snapshots =
         || folders.iter().map(|files| names(files, "snapshot.")).collect::<Result<Vec<_>>>();
     let before = snapshots()?;
-    ensemble.servers[old].kill9()?;
+    ensemble[old].kill9()?;
     let new = ensemble.leader()?;
     Session::open(ensemble.addr(new), 30_000)?.set_data("/n", b"more")?;
     ensure!(snapshots()? == before, "the snapshots changed from {before:?} to {:?}", snapshots()?);

@@ -1,6 +1,7 @@
 //! Members that are paused, or whose disks are full or slow. The rest of the ensemble must keep
 //! working.
 
+use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
@@ -10,18 +11,17 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use base::{ServerId, Zxid};
 use compat::client::{Session, encoded};
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, Id};
 use compat::load::{self, BurstEnd, Load};
 use compat::partitions::PAUSE_MAX;
 use compat::slow_disk::with_fsync_delay;
 use compat::small_disk::SmallDisk;
-use compat::workspace;
-use compat::{Kind, Release, Server, Settings};
+use compat::{Kind, Release, Server, Settings, Status, ours, wait_until, workspace};
 use procfs::process::Process;
 use rustix::process::Signal;
 use wire::{CreateMode, LearnerInfo, PacketKind, QuorumPacket};
 
-use crate::{ACKNOWLEDGED, WORKERS, names, ours};
+use crate::{ACKNOWLEDGED, TIMEOUT, WORKERS, names};
 
 /// Disables syncing from the log, so a learner that is behind the in-memory history gets a
 /// snapshot.
@@ -36,11 +36,11 @@ fn settings(folder: &Path) -> Settings {
 /// under a new leader.
 fn replace_the_leader(
     ensemble: &mut Ensemble,
-    inject_fault: impl FnOnce(&mut Ensemble, usize) -> Result<()>,
-    repair: impl FnOnce(&mut Ensemble, usize) -> Result<()>,
+    inject_fault: impl FnOnce(&mut Ensemble, Id) -> Result<()>,
+    repair: impl FnOnce(&mut Ensemble, Id) -> Result<()>,
 ) -> Result<()> {
     let leader = ensemble.leader()?;
-    let other = (leader + 1) % ensemble.servers.len();
+    let other = ensemble.next(leader);
     let address = ensemble.addr(other);
     let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
     let mut injected_at = Instant::now();
@@ -59,25 +59,23 @@ fn replace_the_leader(
 /// The old leader's uncommitted proposals must have no effect when it resumes.
 #[test]
 fn paused_leader_is_replaced() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).start()?;
     replace_the_leader(
         &mut ensemble,
-        |ensemble, leader| ensemble.servers[leader].signal(Signal::STOP),
-        |ensemble, leader| ensemble.servers[leader].signal(Signal::CONT),
+        |ensemble, leader| ensemble[leader].signal(Signal::STOP),
+        |ensemble, leader| ensemble[leader].signal(Signal::CONT),
     )
 }
 
 #[test]
 fn terminated_leader_hands_over() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).start()?;
     replace_the_leader(
         &mut ensemble,
-        |ensemble, leader| ensemble.servers[leader].terminate().map(drop),
+        |ensemble, leader| ensemble[leader].terminate().map(drop),
         |ensemble, leader| {
-            ensemble.servers[leader].wait_for_log("this server has left the ensemble")?;
-            ensemble.servers[leader].respawn()
+            ensemble[leader].wait_for_log("this server has left the ensemble")?;
+            ensemble[leader].respawn()
         },
     )
 }
@@ -86,22 +84,18 @@ fn terminated_leader_hands_over() -> Result<()> {
 #[test]
 fn a_leader_whose_disk_is_full_is_replaced() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let disks: Vec<SmallDisk> = (1..=3)
-        .map(|n| SmallDisk::mount(&folder.path().join(format!("disk{n}")), 60))
-        .collect::<Result<_>>()?;
-    let on_disk = |folder: &Path| {
-        let number = folder.file_name().and_then(|name| name.to_str()?.parse::<usize>().ok());
-        settings(folder).data_dir(disks[number.unwrap_or(1) - 1].path().join("data"))
-    };
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), on_disk)?;
+    let mount = |id| Ok((id, SmallDisk::mount(&folder.path().join(format!("disk{id}")), 60)?));
+    let disks: BTreeMap<Id, SmallDisk> = (1..=3).map(mount).collect::<Result<_>>()?;
+    let on_disk = |id: Id, it: Settings| it.data_dir(disks[&id].path().join("data"));
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).customize(on_disk).start()?;
     replace_the_leader(
         &mut ensemble,
-        |_, leader| disks[leader].fill(0),
+        |_, leader| disks[&leader].fill(0),
         |ensemble, leader| {
-            let ended = ensemble.servers[leader].wait(Duration::from_secs(30))?;
+            let ended = ensemble[leader].wait(Duration::from_secs(30))?;
             ensure!(ended.code() == Some(10), "{ended}");
-            disks[leader].free_space()?;
-            ensemble.servers[leader].respawn()
+            disks[&leader].free_space()?;
+            ensemble[leader].respawn()
         },
     )
 }
@@ -117,16 +111,16 @@ fn followers_with_a_full_data_dir_wait_for_a_paused_leader() -> Result<()> {
             .line(format!("dataLogDir={}", folder.join("logs").display()))
             .line("tickTime=5000")
     };
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), on_disk)?;
+    let mut ensemble = Ensemble::of(&ours(3)).folder(&folder).settings(on_disk).start()?;
     let leader = ensemble.leader()?;
-    (0..3).try_for_each(|member| ensemble.wait_for_write(member).map(drop))?;
+    (1..=3).try_for_each(|member| ensemble.wait_for_write(member).map(drop))?;
     disk.fill(0)?;
-    ensemble.servers[leader].signal(Signal::STOP)?;
-    for follower in [(leader + 1) % 3, (leader + 2) % 3] {
-        ensemble.servers[follower].wait_for_log("disk probe failed")?;
+    ensemble[leader].signal(Signal::STOP)?;
+    for follower in [ensemble.next(leader), ensemble.previous(leader)] {
+        ensemble[follower].wait_for_log("disk probe failed")?;
     }
-    ensemble.servers[leader].signal(Signal::CONT)?;
-    (0..3).try_for_each(|member| ensemble.wait_for_write(member).map(drop))?;
+    ensemble[leader].signal(Signal::CONT)?;
+    (1..=3).try_for_each(|member| ensemble.wait_for_write(member).map(drop))?;
     ensure!(ensemble.leader()? == leader, "the leader was replaced");
     Ok(())
 }
@@ -134,54 +128,47 @@ fn followers_with_a_full_data_dir_wait_for_a_paused_leader() -> Result<()> {
 /// Neither the pause nor the follower's catch-up blocks the other members.
 #[test]
 fn paused_follower_does_not_block_writes() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).start()?;
     let leader = ensemble.leader()?;
-    let (address, follower) = (ensemble.addr(leader), (leader + 1) % 3);
+    let (address, follower) = (ensemble.addr(leader), ensemble.next(leader));
     let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
     load.burst(address, ACKNOWLEDGED, BurstEnd::Drained, || {
-        ensemble.servers[follower].signal(Signal::STOP)
+        ensemble[follower].signal(Signal::STOP)
     })?;
     load.burst(address, 10 * ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
-    ensemble.servers[follower].signal(Signal::CONT)?;
+    ensemble[follower].signal(Signal::CONT)?;
     ensemble.assert_converged(&mut load)
 }
 
 #[test]
 fn a_slow_follower_disk_does_not_delay_writes() -> Result<()> {
-    check_slow_disk(0, false)
+    check_slow_disk(1, false)
 }
 
 #[test]
 fn a_slow_leader_disk_does_not_delay_writes() -> Result<()> {
-    check_slow_disk(2, true)
+    check_slow_disk(3, true)
 }
 
 /// Each fsync of one server takes 200 ms. Whether it follows or leads, writes commit on the other
 /// two disks and the slow server stays in the ensemble.
-fn check_slow_disk(slow: usize, leads: bool) -> Result<()> {
+fn check_slow_disk(slow: Id, leads: bool) -> Result<()> {
     const WRITES: usize = 200;
-    let folder = tempfile::tempdir()?;
-    let settings = |folder: &Path| match folder.ends_with((slow + 1).to_string()) {
-        true => with_fsync_delay(load::settings(folder), 200_000),
-        false => load::settings(folder),
-    };
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let delay = |id, it| if id == slow { with_fsync_delay(it, 200_000) } else { it };
+    let mut ensemble = Ensemble::of(&ours(3)).customize(delay).start()?;
     let first = ensemble.leader()?;
     if (first == slow) != leads {
         // Of the two remaining members, the higher id wins.
-        ensemble.servers[first].kill9()?;
+        ensemble[first].kill9()?;
         ensemble.leader()?;
-        ensemble.servers[first].respawn()?;
-        ensemble.wait_until_serving()?;
+        ensemble[first].respawn()?;
+        ensemble.wait_until_ready()?;
     }
     let leader = ensemble.leader()?;
-    ensure!((leader == slow) == leads, "server {} leads", leader + 1);
+    ensure!((leader == slow) == leads, "server {leader} leads");
     let address = ensemble.addr(leader);
     (0..WRITES / 2).try_for_each(|_| Session::open(address, 30_000)?.close())?;
-    let rows = ensemble.servers[slow].four_letter("mntr")?;
-    let syncs = rows.lines().find_map(|row| row.strip_prefix("zk_cnt_fsynctime\t"));
-    let syncs: usize = syncs.context("mntr has no fsync count")?.parse()?;
+    let syncs: usize = Status::mntr(ensemble.addr(slow))?.get("zk_cnt_fsynctime")?;
     ensure!(syncs < WRITES / 2, "sequential writes waited for {syncs} slow fsyncs");
     let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
     load.burst(address, 5 * ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
@@ -192,18 +179,17 @@ fn check_slow_disk(slow: usize, leads: bool) -> Result<()> {
 /// Staging and installing the snapshot take several times `initLimit` (C-052).
 #[test]
 fn a_snapshot_sync_that_outlasts_init_limit_completes() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let settings = |folder: &Path| settings(folder).line("initLimit=4").line(FORCE_SNAP_SYNC);
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).start()?;
     let leader = ensemble.leader()?;
-    let (address, lost) = (ensemble.addr(leader), (leader + 1) % 3);
-    ensemble.servers[lost].kill9()?;
+    let (address, lost) = (ensemble.addr(leader), ensemble.next(leader));
+    ensemble[lost].kill9()?;
     let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
     load.burst(address, 3000, BurstEnd::Drained, || Ok(()))?;
-    let settings = with_fsync_delay(ensemble.servers[lost].settings().clone(), 1_100_000);
-    let mut slow = Server::spawn(ensemble.servers[lost].kind().clone(), &settings)?;
+    let settings = with_fsync_delay(ensemble[lost].settings().clone(), 1_100_000);
+    let mut slow = Server::spawn(ensemble[lost].kind().clone(), &settings)?;
     slow.wait_until_ready()?;
-    let sent = ensemble.servers[leader].log().matches("sent snapshot to learner").count();
+    let sent = ensemble[leader].log().matches("sent snapshot to learner").count();
     ensure!(sent == 1, "{sent} snapshots were sent\n{}", slow.log_tail());
     Ok(())
 }
@@ -212,7 +198,6 @@ fn a_snapshot_sync_that_outlasts_init_limit_completes() -> Result<()> {
 /// fast failover its leases end instead, which `leases` tests.
 #[test]
 fn a_follower_with_a_stalled_disk_keeps_its_sessions_alive() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     // With this limit, the follower stops reading at 1 MiB of unwritten proposals.
     let settings = |folder: &Path| {
         settings(folder)
@@ -220,12 +205,12 @@ fn a_follower_with_a_stalled_disk_keeps_its_sessions_alive() -> Result<()> {
             .line("rookeeper.memoryLimit=64m")
             .line("rookeeper.failoverTimeout=0")
     };
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).start()?;
     let leader = ensemble.leader()?;
-    let stalled = (leader + 1) % 3;
-    ensemble.servers[stalled].kill9()?;
-    let settings = with_fsync_delay(ensemble.servers[stalled].settings().clone(), 1_500_000);
-    let mut slow = Server::spawn(ensemble.servers[stalled].kind().clone(), &settings)?;
+    let stalled = ensemble.next(leader);
+    ensemble[stalled].kill9()?;
+    let settings = with_fsync_delay(ensemble[stalled].settings().clone(), 1_500_000);
+    let mut slow = Server::spawn(ensemble[stalled].kind().clone(), &settings)?;
     slow.wait_until_ready()?;
     let mut holder = Session::open(slow.addr(), 2000)?;
     holder.create("/lock", b"", CreateMode::Ephemeral)?;
@@ -246,28 +231,24 @@ fn a_follower_with_a_stalled_disk_keeps_its_sessions_alive() -> Result<()> {
 /// the snapshot that the previous one staged.
 #[test]
 fn aborted_snapshot_transfers_do_not_accumulate() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let settings =
         |folder: &Path| load::settings(folder).line("tickTime=400").line(FORCE_SNAP_SYNC);
     let kinds = vec![Kind::Java(Release::V3_9); 3];
-    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings)?;
+    let mut ensemble = Ensemble::of(&kinds).settings(settings).start()?;
     let leader = ensemble.leader()?;
     let address = ensemble.addr(leader);
-    let lost = (leader + 1) % 3;
-    ensemble.servers[lost].kill9()?;
+    let lost = ensemble.next(leader);
+    ensemble[lost].kill9()?;
     let mut load = Load::new(address, WORKERS, workspace::seed()?)?;
     // Write more transactions than the leader keeps for learners.
     load.burst(address, 3000, BurstEnd::Drained, || Ok(()))?;
-    let settings = with_fsync_delay(ensemble.servers[lost].settings().clone(), 5_000_000);
+    let settings = with_fsync_delay(ensemble[lost].settings().clone(), 5_000_000);
     let mut slow = Server::spawn(Kind::under_test(), &settings)?;
     let deadline = Instant::now() + Duration::from_secs(240);
     let mut overlapping_polls = 0;
-    while ensemble.servers[leader].log().matches("Sending snapshot").count() < 3 {
+    while ensemble[leader].log().matches("Sending snapshot").count() < 3 {
         ensure!(slow.is_running() && Instant::now() < deadline, "{}", slow.log_tail());
-        let (threads, files) = (
-            snapshot_receiver_threads(&slow)?,
-            names(&slow.data_dir().join("version-2"), "taken.")?,
-        );
+        let (threads, files) = (snapshot_receiver_threads(&slow)?, names(&slow.files(), "taken.")?);
         // An aborted receiver thread needs a moment to exit.
         overlapping_polls = if threads > 1 { overlapping_polls + 1 } else { 0 };
         ensure!(
@@ -277,8 +258,8 @@ fn aborted_snapshot_transfers_do_not_accumulate() -> Result<()> {
         thread::sleep(Duration::from_millis(20));
     }
     slow.kill9()?;
-    ensemble.servers[lost].respawn()?;
-    ensemble.wait_until_serving()?;
+    ensemble[lost].respawn()?;
+    ensemble.wait_until_ready()?;
     ensemble.assert_converged(&mut load)
 }
 
@@ -286,39 +267,26 @@ fn aborted_snapshot_transfers_do_not_accumulate() -> Result<()> {
 /// must form a quorum with the third member.
 #[test]
 fn learner_abandons_a_stalled_snapshot_transfer() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let snap_settings = |folder: &Path| settings(folder).line(FORCE_SNAP_SYNC);
-    let mut ensemble = Ensemble::start_proxied(&ours(3), folder.path(), snap_settings, false)?;
+    let mut ensemble = Ensemble::of(&ours(3)).settings(snap_settings).proxied().start()?;
     let old = ensemble.leader()?;
-    let (lost, other) = ((old + 1) % 3, (old + 2) % 3);
-    ensemble.servers[lost].kill9()?;
+    let (lost, other) = (ensemble.next(old), ensemble.previous(old));
+    ensemble[lost].kill9()?;
     write_much(&mut Session::open(ensemble.addr(old), 30_000)?)?;
     let proxy = ensemble.proxy.take().context("the ensemble has no proxy")?;
     proxy.hold_after(5 << 20, &[(old, lost)]);
-    ensemble.servers[lost].respawn()?;
-    let end = Instant::now() + Duration::from_secs(60);
-    while snapshot_receiver_threads(&ensemble.servers[lost])? == 0 {
-        let may_come = ensemble.servers[lost].is_running() && Instant::now() < end;
-        ensure!(may_come, "no snapshot transfer started\n{}", ensemble.logs());
-        thread::sleep(Duration::from_millis(5));
-    }
-    ensemble.servers[old].signal(Signal::STOP)?;
+    ensemble[lost].respawn()?;
+    let has_begun = || Ok(snapshot_receiver_threads(&ensemble[lost])? > 0);
+    wait_until("a snapshot transfer begins", TIMEOUT, has_begun)
+        .with_context(|| ensemble.logs())?;
+    ensemble[old].signal(Signal::STOP)?;
     ensemble.read(other).context("without the old leader")?;
     Session::open(ensemble.addr(other), 30_000)?.create("/on", b"", CreateMode::Persistent)?;
     proxy.hold(&[]);
-    ensemble.servers[old].signal(Signal::CONT)?;
-    ensemble.wait_until_serving()?;
-    let mut trees = (0..3).map(|member| ensemble.read(member)).collect::<Result<Vec<_>>>()?;
-    for tree in &mut trees {
-        // With the proxy, each member's configuration has different peer ports.
-        tree.remove("/zookeeper/config");
-    }
-    for tree in &trees {
-        ensure!(tree.contains_key("/on"), "a write under the new leader was lost");
-        let other = tree.iter().find(|(path, seen)| trees[0].get(*path) != Some(seen));
-        ensure!(tree.len() == trees[0].len() && other.is_none(), "they differ: {other:?}");
-    }
-    Ok(())
+    ensemble[old].signal(Signal::CONT)?;
+    ensemble.wait_until_ready()?;
+    ensure!(ensemble.read(old)?.contains_key("/on"), "a write under the new leader was lost");
+    ensemble.assert_same_tree(&[old, lost, other])
 }
 
 /// Writes more transactions than the leader keeps for learners, and more bytes than a socket
@@ -342,15 +310,14 @@ fn snapshot_receiver_threads(server: &Server) -> Result<usize> {
 /// A fake learner requests a snapshot and never reads it, so its socket fills up.
 #[test]
 fn fault_21_2201_3531_a_learner_that_does_not_read_blocks_no_writes() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
     let leader = ensemble.leader()?;
-    let gone = (leader + 1) % 3;
+    let gone = ensemble.next(leader);
     let mut session = Session::open(ensemble.addr(leader), 30_000)?;
     write_much(&mut session)?;
-    ensemble.servers[gone].kill9()?;
+    ensemble[gone].kill9()?;
     let mut socket = TcpStream::connect(ensemble.peer_addrs(leader)[0])?;
-    let server = ServerId(i64::try_from(gone)? + 1);
+    let server = ServerId(gone.into());
     let info = LearnerInfo { server, protocol: LearnerInfo::PROTOCOL, config_version: 0 };
     let mut exchange = |kind: PacketKind, data: &[u8]| {
         let packet =
@@ -371,8 +338,8 @@ fn fault_21_2201_3531_a_learner_that_does_not_read_blocks_no_writes() -> Result<
     }
     ensure!(ensemble.leader()? == leader, "the leader changed");
     drop(socket);
-    ensemble.servers[gone].respawn()?;
-    ensemble.wait_until_serving()?;
+    ensemble[gone].respawn()?;
+    ensemble.wait_until_ready()?;
     let mut session = Session::open(ensemble.addr(gone), 30_000)?;
     ensure!(session.exists("/meanwhile999", false)?.is_some(), "the member did not catch up");
     Ok(())

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -13,24 +14,22 @@ use compat::ensemble::Ensemble;
 use compat::load::{self, BurstEnd, Load};
 use compat::network::Network;
 use compat::slow_disk::with_fsync_delay;
-use compat::workspace;
-use compat::{Kind, Server, ports, wait_until};
+use compat::{Kind, Server, Settings, ours, ports, wait_until, workspace};
 use wire::{CreateMode, ElectionGreeting, LearnerInfo, OpCode, PacketKind, QuorumPacket};
 
-use crate::{ACKNOWLEDGED, TIMEOUT, WORKERS, ours};
+use crate::{ACKNOWLEDGED, TIMEOUT, WORKERS};
 
 /// Sends garbage, nothing, and other protocols to the quorum and election ports.
 #[test]
 fn bad_clients_on_peer_ports_cause_no_election() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start(&ours(3), folder.path())?;
+    let ensemble = Ensemble::of(&ours(3)).start()?;
     let leader = ensemble.leader()?;
-    let elections = || ensemble.servers[leader].log().matches("looking for a leader").count();
+    let elections = || ensemble[leader].log().matches("looking for a leader").count();
     let before = elections();
     let mut load = Load::new(ensemble.addr(leader), WORKERS, workspace::seed()?)?;
     let mut bad_clients = Vec::new();
     load.burst(ensemble.addr(leader), ACKNOWLEDGED, BurstEnd::Drained, || {
-        for address in (0..3).flat_map(|member| ensemble.peer_addrs(member)) {
+        for address in (1..=3).flat_map(|member| ensemble.peer_addrs(member)) {
             bad_clients.extend(
                 (0..200).map(|n| connect_bad_client(address, n)).collect::<Result<Vec<_>, _>>()?,
             );
@@ -73,13 +72,12 @@ fn send_and_wait_for_close(address: SocketAddr, payload: &[u8]) -> Result<()> {
 #[test]
 fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
     use PacketKind::{Ack, FollowerInfo, ObserverInfo, Request};
-    let folder = tempfile::tempdir()?;
     let strict = |folder: &_| load::settings(folder).line("rookeeper.strictMembership=true");
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), strict)?;
-    ensemble.servers[2].kill9()?;
+    let mut ensemble = Ensemble::of(&ours(3)).settings(strict).start()?;
+    ensemble[3].kill9()?;
     let leader = ensemble.leader()?;
     let mut session = Session::open(ensemble.addr(leader), 40_000)?;
-    let ([quorum, election], own) = (ensemble.peer_addrs(leader), i64::try_from(leader)? + 1);
+    let ([quorum, election], own) = (ensemble.peer_addrs(leader), i64::from(leader));
     let close = [encoded(&session.id), encoded(&0), encoded(&OpCode::CloseSession.code())].concat();
     let out_of_order = [info(FollowerInfo, 3, 0), packet(Request, 0, &close), packet(Ack, 0, &[])];
     for (port, payload, reason) in [
@@ -96,7 +94,7 @@ fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
         (election, Vec::new(), "election port: handshake timed out"),
     ] {
         send_and_wait_for_close(port, &payload).context(reason)?;
-        ensemble.servers[leader].wait_for_log(reason)?;
+        ensemble[leader].wait_for_log(reason)?;
         session.create("/n", b"", CreateMode::PersistentSequential).context(reason)?;
     }
     Ok(())
@@ -108,24 +106,21 @@ fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
 fn a_member_comes_back_under_its_name_with_another_address() -> Result<()> {
     let (folder, first) = (tempfile::tempdir()?, ports::free(6));
     let hosts = folder.path().join("hosts");
-    let begin = |id: u16| {
-        let mut settings = load::settings(&folder.path().join(id.to_string()));
+    fs::write(&hosts, "127.0.0.11 zoo1\n127.0.0.12 zoo2\n")?;
+    let mut ensemble = Ensemble::of(&[]).start()?;
+    for id in [1, 2] {
+        let mut settings = load::settings(&ensemble.folder(id));
         let script = format!("mount --bind {} /etc/hosts && exec \"$@\"", hosts.display());
         let wrapper = ["unshare", "--mount", "--map-root-user", "sh", "-c", &script, "sh"];
         (settings.wrapper, settings.port) =
             (wrapper.map(String::from).into(), Some(first + id - 1));
         let line = |id| format!("server.{id}=zoo{id}:{}:{}", first + 1 + id, first + 3 + id);
-        settings.lines.extend([line(1), line(2), "initLimit=10".into(), "syncLimit=5".into()]);
-        fs::create_dir_all(&settings.data_dir)?;
-        fs::write(settings.data_dir.join("myid"), id.to_string())?;
-        Server::spawn(Kind::under_test(), &settings)
-    };
-    fs::write(&hosts, "127.0.0.11 zoo1\n127.0.0.12 zoo2\n")?;
-    let mut ensemble = Ensemble { servers: vec![begin(1)?, begin(2)?], proxy: None };
-    ensemble.wait_for_write(0)?;
+        ensemble.add(id, Kind::under_test(), settings, &[line(1), line(2)])?;
+    }
+    ensemble.wait_for_write(1)?;
     fs::write(&hosts, "127.0.0.13 zoo1\n127.0.0.12 zoo2\n")?;
-    ensemble.servers[0].respawn()?;
-    ensemble.wait_for_write(0)
+    ensemble[1].respawn()?;
+    ensemble.wait_for_write(1)
 }
 
 /// Two members connect to an unreachable host. If `cnxTimeout` were ignored, the first would also
@@ -134,46 +129,42 @@ fn a_member_comes_back_under_its_name_with_another_address() -> Result<()> {
 fn a_call_is_given_up_after_cnx_timeout() -> Result<()> {
     const GIVEN_UP: &str = "connect timed out";
     Network::run_isolated("peers::a_call_is_given_up_after_cnx_timeout", 3, |network| {
-        let folder = tempfile::tempdir()?;
-        let mut ensemble = Ensemble::start_on(network, &ours(3), folder.path(), |folder| {
-            let timeout_ms = if folder.ends_with("1") { 3_600_000 } else { 6000 };
-            load::settings(folder).line(format!("cnxTimeout={timeout_ms}"))
-        })?;
-        network.drop_packets(&[(0, 2), (1, 2)])?;
-        ensemble.servers[..2].iter_mut().try_for_each(Server::respawn)?;
-        ensemble.servers[1].wait_for_log(GIVEN_UP)?;
-        ensure!(!ensemble.servers[0].log().contains(GIVEN_UP), "{}", ensemble.logs());
-        ensemble.wait_for_write(0)
+        let limit = |id, it: Settings| {
+            it.line(if id == 1 { "cnxTimeout=3600000" } else { "cnxTimeout=6000" })
+        };
+        let mut ensemble = Ensemble::of(&ours(3)).network(network).customize(limit).start()?;
+        network.block(&[(1, 3), (2, 3)])?;
+        ensemble.respawn(&[1, 2])?;
+        ensemble[2].wait_for_log(GIVEN_UP)?;
+        ensure!(!ensemble[1].log().contains(GIVEN_UP), "{}", ensemble.logs());
+        ensemble.wait_for_write(1)
     })
 }
 
 #[test]
 fn a_peer_type_that_the_server_line_contradicts_is_warned_of() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start_with(&ours(2), folder.path(), |folder| {
-        load::settings(folder).line("peerType=observer")
-    })?;
-    ensemble.servers[0].wait_for_log("the line server.1 differs and takes precedence")
+    let of_member = |folder: &Path| load::settings(folder).line("peerType=observer");
+    let ensemble = Ensemble::of(&ours(2)).settings(of_member).start()?;
+    ensemble[1].wait_for_log("the line server.1 differs and takes precedence")
 }
 
 #[test]
 fn loading_member_rejects_peers_and_clients() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&ours(2), folder.path())?;
-    ensemble.servers[0].kill9()?;
-    let files = ensemble.servers[0].data_dir().join("version-2");
+    let mut ensemble = Ensemble::of(&ours(2)).start()?;
+    ensemble[1].kill9()?;
+    let files = ensemble[1].files();
     fs::remove_dir_all(&files)?;
     // The server blocks in its first fsync.
-    let settings = with_fsync_delay(ensemble.servers[0].settings().clone(), 100_000_000);
+    let settings = with_fsync_delay(ensemble[1].settings().clone(), 100_000_000);
     let mut loading = Server::spawn(Kind::under_test(), &settings)?;
     wait_until("version-2 exists", TIMEOUT, || Ok(files.exists()))
         .with_context(|| loading.log_tail())?;
-    for address in ensemble.peer_addrs(0) {
+    for address in ensemble.peer_addrs(1) {
         ensure!(TcpStream::connect(address).is_err(), "{address} accepts connections");
     }
     // A loading server answers four-letter words and closes client connections (C-045).
     ensure!(loading.four_letter("ruok")? == "imok");
-    ensure!(loading.four_letter("srvr")?.contains("not currently serving"));
+    ensure!(loading.status()?.is_not_serving());
     let mut client = TcpStream::connect(loading.addr())?;
     client.set_read_timeout(Some(Duration::from_secs(30)))?;
     client.write_all(&encoded(&45))?;

@@ -4,14 +4,13 @@
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicUsize, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
+use compat::{ours, wait_until};
 use wire::CreateMode;
-
-use crate::ours;
 
 /// Number of kills. Two of every three hit the leader, and the third hits a follower.
 const KILLS: usize = 9;
@@ -25,7 +24,7 @@ const PATH: &str = "/counted";
 /// Time to wait for a reply before trying the next server.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Delay before trying the next server, and between checks of the readers' progress.
+/// Delay before trying the next server.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// State shared by the writer and the readers.
@@ -40,14 +39,11 @@ struct Progress {
 impl Progress {
     /// Waits for `READS` more correct reads.
     fn wait_for_reads(&self) -> Result<()> {
-        let (goal, end) =
-            (self.reads.load(Ordering::SeqCst) + READS, Instant::now() + 20 * REQUEST_TIMEOUT);
-        while self.reads.load(Ordering::SeqCst) < goal {
+        let goal = self.reads.load(Ordering::SeqCst) + READS;
+        wait_until("the readers make progress", 20 * REQUEST_TIMEOUT, || {
             ensure!(!self.stop.load(Ordering::SeqCst), "a reader saw a stale version");
-            ensure!(Instant::now() < end, "the readers make no progress");
-            thread::sleep(POLL_INTERVAL);
-        }
-        Ok(())
+            Ok(self.reads.load(Ordering::SeqCst) >= goal)
+        })
     }
 
     /// Runs `work` in one session, moving from server to server, until `stop` is set or `work`
@@ -102,12 +98,10 @@ impl Progress {
 
 #[test]
 fn synced_reads_see_acknowledged_writes_through_kills() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
-    Session::open(ensemble.addr(0), 30_000)?.create(PATH, b"", CreateMode::Persistent)?;
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    Session::open(ensemble.addr(1), 30_000)?.create(PATH, b"", CreateMode::Persistent)?;
     let progress = Progress::default();
-    let from = |first: usize| (0..3).map(|n| ensemble.addr((first + n) % 3)).collect::<Vec<_>>();
-    let servers = [0, 1, 2].map(from);
+    let servers = [1, 2, 3].map(|first| ensemble.socket_addrs(&ensemble.ids_from(first)));
     thread::scope(|scope| {
         let (progress, at_first) = (&progress, &servers[0]);
         let write = |session: &mut Session| {
@@ -133,11 +127,11 @@ fn kill(ensemble: &mut Ensemble, progress: &Progress) -> Result<()> {
     for kill in 0..KILLS {
         progress.wait_for_reads()?;
         let leader = ensemble.leader()?;
-        let victim = if kill % 3 == 2 { (leader + 1) % 3 } else { leader };
-        ensemble.servers[victim].kill9()?;
+        let victim = if kill % 3 == 2 { ensemble.next(leader) } else { leader };
+        ensemble[victim].kill9()?;
         progress.wait_for_reads()?;
-        ensemble.servers[victim].respawn()?;
-        ensemble.wait_until_serving()?;
+        ensemble[victim].respawn()?;
+        ensemble.wait_until_ready()?;
     }
     Ok(())
 }

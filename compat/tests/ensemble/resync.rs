@@ -7,12 +7,11 @@ use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::load::{self, BurstEnd, Load};
-use compat::workspace;
-use compat::{Kind, Release, Server};
+use compat::{Kind, Release, Server, ours, workspace};
 use tempfile::TempDir;
 use wire::CreateMode;
 
-use crate::{WORKERS, names, ours};
+use crate::{WORKERS, names};
 
 /// Models a disk replacement.
 #[test]
@@ -47,7 +46,7 @@ fn former_standalone_server_keeps_its_old_files() -> Result<()> {
     let alone = tempfile::tempdir()?;
     let server = Server::start(Kind::under_test(), &load::settings(alone.path()))?;
     Session::open(server.addr(), 30_000)?.create("/mine", b"1", CreateMode::Persistent)?;
-    let written = server.data_dir().join("version-2");
+    let written = server.files();
     drop(server);
     let log = names(&written, "log.")?.pop().context("the standalone server wrote no log")?;
     let folder = check_resync(|files| {
@@ -69,24 +68,23 @@ fn former_standalone_server_keeps_its_old_files() -> Result<()> {
 fn check_resync(damage: impl FnOnce(&Path) -> Result<()>) -> Result<TempDir> {
     let seed = workspace::seed()?;
     let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
+    let mut ensemble = Ensemble::of(&ours(3)).folder(&folder).start()?;
     let leader = ensemble.leader()?;
     let mut load = Load::new(ensemble.addr(leader), WORKERS, seed)?;
-    let lost = (leader + 1) % 3;
+    let lost = ensemble.next(leader);
     // The read ensures that the member has received writes, so it has a log.
     ensemble.read(lost)?;
-    ensemble.servers[lost].kill9()?;
+    ensemble[lost].kill9()?;
     load.burst(ensemble.addr(leader), 3000, BurstEnd::Drained, || Ok(()))?;
-    damage(&ensemble.servers[lost].data_dir().join("version-2"))?;
-    ensemble.servers[lost].respawn()?;
-    ensemble.wait_until_serving()?;
+    damage(&ensemble[lost].files())?;
+    ensemble[lost].respawn()?;
+    ensemble.wait_until_ready()?;
     ensemble.assert_converged(&mut load)?;
-    let log_text = ensemble.servers[lost].log();
+    let log_text = ensemble[lost].log();
     ensure!(log_text.contains("received snapshot from leader"), "{log_text}");
     // The resynced state is durable and survives a restart of all members.
-    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
-    ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
-    ensemble.wait_until_serving()?;
+    ensemble.respawn_all()?;
+    ensemble.wait_until_ready()?;
     ensemble.assert_converged(&mut load)?;
     Ok(folder)
 }
@@ -100,27 +98,26 @@ fn server_with_corrupt_epoch_resyncs_by_snapshot() -> Result<()> {
 /// both other members.
 #[test]
 fn server_with_only_epoch_files_does_not_vote_until_synced() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let (emptied, stale, whole) = (0, 1, 2);
+    let (emptied, stale, whole) = (1, 2, 3);
     let kinds = [Kind::under_test(), Kind::under_test(), Kind::Java(Release::V3_9)];
-    let mut ensemble = Ensemble::start(&kinds, folder.path())?;
-    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
-    [emptied, whole].into_iter().try_for_each(|it| ensemble.servers[it].respawn())?;
+    let mut ensemble = Ensemble::of(&kinds).start()?;
+    ensemble.kill_all()?;
+    ensemble.respawn(&[emptied, whole])?;
     ensemble.wait_for_write(whole)?;
     Session::open(ensemble.addr(whole), 30_000)?.create("/new", b"", CreateMode::Persistent)?;
-    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
-    let files = ensemble.servers[emptied].data_dir().join("version-2");
+    ensemble.kill_all()?;
+    let files = ensemble[emptied].files();
     for name in names(&files, "")?.iter().filter(|name| !name.ends_with("Epoch")) {
         fs::remove_file(files.join(name))?;
     }
     // The Rookeeper servers form a majority long before the Java server starts, but must wait for
     // it.
-    ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
-    ensemble.wait_until_serving()?;
+    ensemble.respawn_all()?;
+    ensemble.wait_until_ready()?;
     ensure!(ensemble.leader()? == whole, "the wrong member leads\n{}", ensemble.logs());
-    ensemble.servers[emptied].wait_for_log("[only-epochs]")?;
+    ensemble[emptied].wait_for_log("[only-epochs]")?;
     // Now every quorum needs the resynced server.
-    ensemble.servers[whole].kill9()?;
+    ensemble[whole].kill9()?;
     for member in [emptied, stale] {
         ensemble.wait_for_write(member)?;
         ensure!(Session::open(ensemble.addr(member), 30_000)?.exists("/new", false)?.is_some());
@@ -141,20 +138,19 @@ fn a_former_leader_restarted_as_apache_syncs_from_the_log() -> Result<()> {
 /// The former leader has missed an election, and more transactions than the new leader keeps in
 /// memory.
 fn check_former_leader_syncs_from_log(kind: Kind) -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let settings = |folder: &Path| load::settings(folder).line("snapshotSizeFactor=0");
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).start()?;
     let old = ensemble.leader()?;
     ensemble.wait_for_write(old)?;
     // Stop it gracefully. After a kill its log might be empty, because the followers can form the
     // quorum without it.
-    ensemble.servers[old].terminate()?;
+    ensemble[old].terminate()?;
     let new = ensemble.leader()?;
     let mut session = Session::open(ensemble.addr(new), 30_000)?;
     session.create("/n", b"", CreateMode::Persistent)?;
     (0..1000).try_for_each(|_| session.set_data("/n", b"more").map(drop))?;
-    ensemble.servers[old].restart_as(kind)?;
-    ensemble.servers[new].wait_for_log("sent DIFF to learner from the transaction log")?;
+    ensemble[old].restart_as(kind)?;
+    ensemble[new].wait_for_log("sent DIFF to learner from the transaction log")?;
     let seen = Session::open(ensemble.addr(old), 30_000)?.exists("/n", false)?;
     ensure!(seen == session.exists("/n", false)?, "{seen:?}");
     Ok(())

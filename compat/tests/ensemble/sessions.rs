@@ -3,19 +3,18 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 use compat::client::{Session, create_body};
-use compat::ensemble::Ensemble;
-use compat::{Kind, Release, Settings, load};
+use compat::ensemble::{Ensemble, Id};
+use compat::{Kind, Release, Settings, load, ours, retry};
 use wire::{Acl, CreateMode, CreateRequest, OpCode, Perms, WriteRequest};
 
-use crate::ours;
+use crate::TIMEOUT;
 
 /// Returns the root's children at `member` after a `sync`.
-fn names(ensemble: &Ensemble, member: usize) -> Result<BTreeSet<String>> {
+fn names(ensemble: &Ensemble, member: Id) -> Result<BTreeSet<String>> {
     let mut session = Session::open(ensemble.addr(member), 30_000)?;
     session.sync("/")?;
     let names = session.children("/", false)?.into_iter().collect();
@@ -26,30 +25,28 @@ fn names(ensemble: &Ensemble, member: usize) -> Result<BTreeSet<String>> {
 /// Waits until the root has exactly the `expected` children on all members. A member that
 /// disconnects during an election is retried.
 fn wait_for_children(ensemble: &Ensemble, expected: &BTreeSet<String>) -> Result<()> {
-    let end = Instant::now() + Duration::from_secs(60);
-    loop {
-        let all = (0..3).map(|member| names(ensemble, member)).collect::<Vec<_>>();
-        if all.iter().all(|names| names.as_ref().is_ok_and(|names| names == expected)) {
-            return Ok(());
+    retry(&format!("all members have {expected:?}"), TIMEOUT, || {
+        for member in 1..=3 {
+            let found = names(ensemble, member)?;
+            ensure!(found == *expected, "server {member} has {found:?}");
         }
-        ensure!(Instant::now() < end, "expected {expected:?}, found {all:?}");
-        thread::sleep(Duration::from_millis(50));
-    }
+        Ok(())
+    })
 }
 
 /// Sessions are closed or expire while the leader is killed. No server may keep their ephemerals.
 #[test]
 fn fault_25_4541_4837_5010_dead_sessions_leave_nothing_anywhere() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let settings = |folder: &Path| load::settings(folder).line("tickTime=300");
-    let mut ensemble = Ensemble::start_with(&ours(3), folder.path(), settings)?;
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).start()?;
     let mut expected = BTreeSet::from(["zookeeper".to_owned()]);
     for round in 0..6 {
         let leader = ensemble.leader()?;
         let mut owners = Vec::new();
         for n in 0..12 {
             let timeout_ms = if n == 0 { 60_000 } else { 1_000 };
-            let mut owner = Session::open(ensemble.addr((leader + n) % 3), timeout_ms)?;
+            let mut owner =
+                Session::open(ensemble.addr(ensemble.ids_from(leader)[n % 3]), timeout_ms)?;
             owner.create(&format!("/{round}-{n}"), b"", CreateMode::Ephemeral)?;
             owners.push(owner);
         }
@@ -58,9 +55,8 @@ fn fault_25_4541_4837_5010_dead_sessions_leave_nothing_anywhere() -> Result<()> 
             owner.queue(OpCode::CloseSession, &[]);
             owner.connection.flush()?;
         }
-        ensemble.servers[leader].kill9()?;
-        ensemble.servers[leader].respawn()?;
-        ensemble.wait_until_serving()?;
+        ensemble[leader].respawn()?;
+        ensemble.wait_until_ready()?;
         wait_for_children(&ensemble, &expected)?;
     }
     Ok(())
@@ -69,12 +65,11 @@ fn fault_25_4541_4837_5010_dead_sessions_leave_nothing_anywhere() -> Result<()> 
 /// An ephemeral created in a revived session would never be deleted.
 #[test]
 fn fault_23_2355_no_server_accepts_a_closed_session() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start(&ours(3), folder.path())?;
-    let session = Session::open(ensemble.addr(0), 30_000)?;
+    let ensemble = Ensemble::of(&ours(3)).start()?;
+    let session = Session::open(ensemble.addr(1), 30_000)?;
     let id = session.id;
     session.close()?;
-    for member in 0..3 {
+    for member in 1..=3 {
         ensure!(
             Session::reconnect_by_id(ensemble.addr(member), id).is_err(),
             "member {member} resumed the closed session"
@@ -86,8 +81,7 @@ fn fault_23_2355_no_server_accepts_a_closed_session() -> Result<()> {
 /// A local session pipelines an ephemeral create, a multi with more ephemerals, and its close.
 #[test]
 fn fault_26_3471_2725_3113_a_session_becomes_global_while_it_writes_and_ends() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start_with(&ours(3), folder.path(), local_session_settings)?;
+    let ensemble = Ensemble::of(&ours(3)).settings(local_session_settings).start()?;
     let owned = |path: &'static str| {
         let acl = Some(vec![Acl::world(Perms::ALL)]);
         let (op, flags) = (OpCode::Create, CreateMode::Ephemeral as i32);
@@ -103,7 +97,7 @@ fn fault_26_3471_2725_3113_a_session_becomes_global_while_it_writes_and_ends() -
     let mut multi = Vec::new();
     WriteRequest::Multi(vec![owned("/second"), owned("/third")]).write(&mut multi);
     for round in 0..60 {
-        let mut session = Session::open(ensemble.addr(round % 3), 30_000)?;
+        let mut session = Session::open(ensemble.addr(ensemble.ids()[round % 3]), 30_000)?;
         let first = create_body("/first", None, CreateMode::Ephemeral);
         let requests = [(OpCode::Create, &first[..]), (OpCode::Multi, &multi)];
         // In every other round, the multi triggers the upgrade to a global session.
@@ -115,7 +109,7 @@ fn fault_26_3471_2725_3113_a_session_becomes_global_while_it_writes_and_ends() -
         for _ in 0..3 {
             session.reply()?.into_body()?;
         }
-        for member in 0..3 {
+        for member in 1..=3 {
             let names = names(&ensemble, member)?;
             ensure!(names.len() == 1, "round {round}: server {member} has {names:?}");
         }
@@ -126,27 +120,25 @@ fn fault_26_3471_2725_3113_a_session_becomes_global_while_it_writes_and_ends() -
 /// The bucket holds two global sessions, or six local ones, and is never refilled.
 #[test]
 fn the_connection_throttle_is_spent_only_on_sessions_and_by_their_weight() -> Result<()> {
-    let folder = tempfile::tempdir()?;
     let throttled = |folder: &Path| {
         let settings = local_session_settings(folder).line("connection_throttle_tokens=2");
         let settings = settings.line("connection_throttle_weight_enabled=true");
         settings.line("connection_throttle_fill_time=3600000")
     };
-    let mut ensemble = Ensemble::start_with(&ours(2), folder.path(), throttled)?;
-    ensemble.servers[1].kill9()?;
-    ensemble.servers[0].kill9()?;
-    ensemble.servers[0].respawn()?;
-    ensemble.servers[0].wait_for_log("looking for a leader")?;
+    let mut ensemble = Ensemble::of(&ours(2)).settings(throttled).start()?;
+    ensemble[2].kill9()?;
+    ensemble[1].respawn()?;
+    ensemble[1].wait_for_log("looking for a leader")?;
     for _ in 0..10 {
         ensure!(
-            Session::open(ensemble.addr(0), 30_000).is_err(),
+            Session::open(ensemble.addr(1), 30_000).is_err(),
             "the member serves without a quorum"
         );
     }
-    ensemble.servers[1].respawn()?;
+    ensemble[2].respawn()?;
     ensemble.leader()?;
-    ensemble.servers[0].wait_for_log("serves clients")?;
-    let admitted = (0..10).filter(|_| Session::open(ensemble.addr(0), 30_000).is_ok()).count();
+    ensemble[1].wait_for_log("serves clients")?;
+    let admitted = (0..10).filter(|_| Session::open(ensemble.addr(1), 30_000).is_ok()).count();
     ensure!(admitted == 6, "{admitted} sessions were admitted");
     Ok(())
 }
@@ -172,11 +164,10 @@ fn a_session_is_local_among_both_kinds() -> Result<()> {
 }
 
 fn check_session_upgrade(kinds: &[Kind]) -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start_with(kinds, folder.path(), local_session_settings)?;
+    let ensemble = Ensemble::of(kinds).settings(local_session_settings).start()?;
     // Connect through the leader and through each follower.
-    for at in 0..3 {
-        let (here, elsewhere) = (ensemble.addr(at), ensemble.addr((at + 1) % 3));
+    for at in 1..=3 {
+        let (here, elsewhere) = (ensemble.addr(at), ensemble.addr(ensemble.next(at)));
         let mut session = Session::open(here, 30_000)?;
         let (path, owned) = (format!("/{at}"), format!("/{at}/owned"));
         session.create(&path, b"", CreateMode::Persistent)?;
@@ -199,13 +190,11 @@ fn check_session_upgrade(kinds: &[Kind]) -> Result<()> {
 /// A client that moves to another server may leave a half-open connection behind.
 #[test]
 fn follower_closes_an_idle_connection() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let ensemble = Ensemble::start_with(&ours(3), folder.path(), |it| {
-        load::settings(it).line("tickTime=500")
-    })?;
+    let of_member = |it: &Path| load::settings(it).line("tickTime=500");
+    let ensemble = Ensemble::of(&ours(3)).settings(of_member).start()?;
     let leader = ensemble.leader()?;
-    let mut left = Session::open(ensemble.addr((leader + 1) % 3), 4000)?;
-    let mut session = left.reconnect_with_retry(ensemble.addr((leader + 2) % 3))?;
+    let mut left = Session::open(ensemble.addr(ensemble.next(leader)), 4000)?;
+    let mut session = left.reconnect_with_retry(ensemble.addr(ensemble.previous(leader)))?;
     left.connection.set_timeout(Duration::from_millis(50))?;
     let end = Instant::now() + Duration::from_secs(30);
     loop {
@@ -221,21 +210,20 @@ fn follower_closes_an_idle_connection() -> Result<()> {
 /// The session must end regardless of how much of the close the killed server had received.
 #[test]
 fn fault_23_2355_a_session_ends_on_a_server_that_dies_meanwhile() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start(&ours(3), folder.path())?;
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
     for round in 0..6 {
         let leader = ensemble.leader()?;
-        let (victim, other) = ((leader + 1) % 3, (leader + 2) % 3);
+        let (victim, other) = (ensemble.next(leader), ensemble.previous(leader));
         let mut owner = Session::open(ensemble.addr(other), 30_000)?;
         let owned = format!("/owned{round}");
         owner.create(&owned, b"", CreateMode::Ephemeral)?;
         owner.queue(OpCode::CloseSession, &[]);
         owner.connection.flush()?;
-        ensemble.servers[victim].kill9()?;
+        ensemble[victim].kill9()?;
         owner.reply()?.into_body()?;
-        ensemble.servers[victim].respawn()?;
-        ensemble.wait_until_serving()?;
-        for member in 0..3 {
+        ensemble[victim].respawn()?;
+        ensemble.wait_until_ready()?;
+        for member in 1..=3 {
             let mut session = Session::open(ensemble.addr(member), 30_000)?;
             session.sync("/")?;
             ensure!(session.exists(&owned, false)?.is_none(), "server {member} has {owned}");

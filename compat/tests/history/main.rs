@@ -17,8 +17,7 @@ use anyhow::{Result, anyhow, ensure};
 use base::{Prng, Zxid};
 use compat::client::Session;
 use compat::load::{self, observed};
-use compat::workspace;
-use compat::{Kind, Server, wait_until};
+use compat::{Kind, Server, wait_until, workspace};
 use sim::history::{History, SessionHistory};
 use socket_client::{SocketClient, Workload};
 use storage::{FileName, LogReader, LogStep, RealDisk};
@@ -122,7 +121,7 @@ fn read_history(server: &Server) -> Result<History> {
         {
             let tree =
                 tree.into_iter().map(|(path, it)| (path, (it.data.unwrap_or_default(), it.stat)));
-            let log = read_log(&server.data_dir().join("version-2"), before)?;
+            let log = read_log(&server.files(), before)?;
             if log.last().is_some_and(|(zxid, _)| *zxid == before) {
                 let log = log.into_iter().map(|(_, payload)| payload).collect();
                 return Ok(History { tree: tree.collect(), log, ..History::default() });

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 use compat::ensemble::Ensemble;
 use compat::network::Network;
 use compat::partitions::{OF_FIVE, OF_THREE, PAUSE_MAX, Partition};
-use compat::{Kind, Server, Settings, load};
+use compat::{Server, Settings, load, ours};
 use rustix::process::Signal;
 use sim::history::History;
 
@@ -53,24 +53,23 @@ fn rounds(network: &Network, servers: usize, partitions: &'static [Partition]) -
 }
 
 fn run_scenario(network: &Network, servers: usize, faults: &[Fault]) -> Result<()> {
-    let (folder, kinds) = (tempfile::tempdir()?, vec![Kind::under_test(); servers]);
-    let mut ensemble = Ensemble::start_on(network, &kinds, folder.path(), without_snapshots)?;
+    let kinds = ours(servers);
+    let mut ensemble = Ensemble::of(&kinds).settings(without_snapshots).network(network).start()?;
     let mut longest = Duration::ZERO;
-    let addresses = ensemble.servers.iter().map(Server::addr).collect();
+    let addresses = ensemble.servers.values().map(Server::addr).collect();
     let lives = run_clients(addresses, &kinds, |workload| {
         for fault in faults {
             let pause = inject_fault(&mut ensemble, network, workload, fault)
                 .context(format!("{fault:?}"))?;
             ensure!(pause < PAUSE_MAX, "{fault:?}: writes resumed after {pause:?}");
             longest = longest.max(pause);
-            ensemble.wait_until_serving()?;
+            ensemble.wait_until_ready()?;
             wait_until_all_served(workload)?;
         }
         Ok(())
     });
     let lives = lives.with_context(|| ensemble.logs())?;
-    let history =
-        History { sessions: lives, ..read_history(&ensemble.servers[ensemble.leader()?])? };
+    let history = History { sessions: lives, ..read_history(&ensemble[ensemble.leader()?])? };
     let (faults, answers) = (faults.len(), check_history(&history)?);
     println!(
         "{servers} servers, {faults} faults: {answers} replies verified, writes resumed within {longest:.1?}"
@@ -102,25 +101,24 @@ fn inject_fault(
     match fault {
         Fault::Kill(places) => {
             let victims = &members[places.clone()];
-            victims.iter().try_for_each(|victim| ensemble.servers[*victim].kill9())?;
+            ensemble.kill(victims)?;
             pause = wait_for_progress(ensemble, places.end)?;
-            victims.iter().try_for_each(|victim| ensemble.servers[*victim].respawn())?;
+            ensemble.respawn(victims)?;
         }
         Fault::KillAll => {
-            ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
-            ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
+            ensemble.respawn_all()?;
             pause = wait_for_progress(ensemble, 0)?;
         }
         Fault::StopLeader => {
-            ensemble.servers[members[0]].signal(Signal::STOP)?;
+            ensemble[members[0]].signal(Signal::STOP)?;
             pause = wait_for_progress(ensemble, 1)?;
-            ensemble.servers[members[0]].signal(Signal::CONT)?;
+            ensemble[members[0]].signal(Signal::CONT)?;
         }
         Fault::Partitioned(partition) => {
-            network.drop_packets(&partition.blocked_links(&members))?;
+            network.block(&partition.blocked_links(&members))?;
             pause = wait_for_progress(ensemble, 2)?;
             ensemble.wait_until_not_serving(&partition.excluded_members(&members))?;
-            network.drop_packets(&[])?;
+            network.block(&[])?;
         }
     }
     Ok(pause)

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, ensure};
 use base::{Prng, Zxid};
-use compat::dynamic::{Change, DynamicEnsemble, Id, TIMEOUT};
-use compat::{Kind, Release, wait_until, workspace};
+use compat::ensemble::{Change, Ensemble, Id, TIMEOUT};
+use compat::{Kind, Release, Settings, wait_until, workspace};
 use session::Outcome;
 use sim::history::{History, SessionEvent, SessionHistory};
 use wire::{ErrorCode, Limits, LogEntry, OpCode, Txn};
@@ -35,10 +35,11 @@ fn mixed(id: Id) -> Kind {
 }
 
 fn run_round(kinds: Kinds, prng: &mut Prng) -> Result<()> {
-    let mut ensemble = DynamicEnsemble::start_with(&[kinds(1)], |_, settings| {
+    let customize = |_, settings: Settings| {
         let settings = settings.property("zookeeper.extendedTypesEnabled=true");
         settings.line("snapCount=100000000").line("commitLogCount=100000000")
-    })?;
+    };
+    let mut ensemble = Ensemble::dynamic(&[kinds(1)]).customize(customize).start()?;
     let (addresses, all): (_, Vec<_>) = (1..=6).map(|id| (ensemble.addr(id), kinds(id))).unzip();
     let mut sessions = run_clients(addresses, &all, |workload| {
         for (old, new) in LISTS.iter().zip(&LISTS[1..]) {
@@ -49,7 +50,7 @@ fn run_round(kinds: Kinds, prng: &mut Prng) -> Result<()> {
         Ok(())
     })?;
     let leader = ensemble.leader()?;
-    let last = read_history(ensemble.server(leader)?)?;
+    let last = read_history(&ensemble[leader])?;
     let log = join_logs(&ensemble, last.log.last().context("the log is empty")?)?;
     if has_java(&ensemble) {
         hide_epoch_starts(&mut sessions, &log)?;
@@ -62,7 +63,7 @@ fn run_round(kinds: Kinds, prng: &mut Prng) -> Result<()> {
 /// Kills servers as soon as the leader has proposed the change, restarts them, and repeats the
 /// change if it was lost. Then stops the servers that it has removed.
 fn change_under_kills(
-    ensemble: &mut DynamicEnsemble,
+    ensemble: &mut Ensemble,
     kinds: Kinds,
     old: &[Id],
     new: &[Id],
@@ -102,23 +103,23 @@ fn change_under_kills(
 }
 
 /// Restarts a server from its own files, or as a joiner if they do not name it.
-fn restart(ensemble: &mut DynamicEnsemble, id: Id) -> Result<()> {
+fn restart(ensemble: &mut Ensemble, id: Id) -> Result<()> {
     let stored = ensemble.stored_config(id)?;
     if stored.servers.contains_key(&id) {
         return ensemble.respawn(&[id]);
     }
-    let kind = ensemble.server(id)?.kind().clone();
+    let kind = ensemble[id].kind().clone();
     ensemble.launch(id, &kind, &[stored.lines(), ensemble.voters(&[id])].concat())
 }
 
 /// Returns the history that ends with the entry `last`. No single log holds it, because a joiner
 /// starts from a snapshot. It is traced backwards, so uncommitted tails are left out.
-fn join_logs(ensemble: &DynamicEnsemble, last: &[u8]) -> Result<Vec<Vec<u8>>> {
+fn join_logs(ensemble: &Ensemble, last: &[u8]) -> Result<Vec<Vec<u8>>> {
     // The payload of each zxid, and the latest zxid that precedes it in any log.
     let mut entries: BTreeMap<Zxid, (Vec<u8>, Zxid)> = BTreeMap::new();
     for server in ensemble.servers.values() {
         let mut previous = Zxid::ZERO;
-        for (zxid, payload) in read_log(&server.data_dir().join("version-2"), Zxid(i64::MAX))? {
+        for (zxid, payload) in read_log(&server.files(), Zxid(i64::MAX))? {
             let entry = entries.entry(zxid).or_insert_with(|| (payload.clone(), previous));
             ensure!(is_same_txn(&entry.0, &payload)?, "two logs differ at {zxid}");
             (entry.1, previous) = (entry.1.max(previous), zxid);
@@ -141,7 +142,7 @@ fn join_logs(ensemble: &DynamicEnsemble, last: &[u8]) -> Result<Vec<Vec<u8>>> {
     Ok(log)
 }
 
-fn has_java(ensemble: &DynamicEnsemble) -> bool {
+fn has_java(ensemble: &Ensemble) -> bool {
     ensemble.servers.values().any(|server| matches!(server.kind(), Kind::Java(_)))
 }
 

@@ -4,11 +4,11 @@ use std::io::Write;
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
-use compat::Server;
 use compat::client::{Connection, Session, encoded, watch_body};
+use compat::{Server, assert_soon};
 use wire::{CreateMode, OpCode, SetDataRequest};
 
-use crate::{Fixture, open, wait_until};
+use crate::{Fixture, open};
 
 const MIB: usize = 1 << 20;
 
@@ -64,10 +64,10 @@ fn fault_34_3242_a_flood_of_connections_is_turned_away() {
     let mut inside = open(&server);
     let flood: Vec<TcpStream> =
         (0..1000).filter_map(|_| TcpStream::connect(server.addr()).ok()).collect();
-    wait_until("excess connections are closed", || descriptors(&server) < 60);
+    assert_soon("excess connections are closed", || descriptors(&server) < 60);
     inside.create("/served", b"", CreateMode::Ephemeral).unwrap();
     drop(flood);
-    wait_until("connections are accepted again", || Session::open(server.addr(), 30_000).is_ok());
+    assert_soon("connections are accepted again", || Session::open(server.addr(), 30_000).is_ok());
 }
 
 /// ZOOKEEPER-3243: a client that does not read its replies blocks only itself, and memory stays
@@ -140,7 +140,7 @@ fn fault_34_4736_3112_no_descriptor_is_left_behind() {
     let server = fixture.start();
     drop(open(&server));
     let mut steady = open(&server);
-    wait_until("the readiness probes have disconnected", || descriptors(&server) < 40);
+    assert_soon("the readiness probes have disconnected", || descriptors(&server) < 40);
     let before = descriptors(&server);
     let mut silent = Vec::new();
     for _ in 0..ROUNDS {
@@ -156,7 +156,7 @@ fn fault_34_4736_3112_no_descriptor_is_left_behind() {
         garbage.flush().unwrap();
         server.four_letter("ruok").unwrap();
     }
-    wait_until("all file descriptors are released", || descriptors(&server) <= before);
+    assert_soon("all file descriptors are released", || descriptors(&server) <= before);
     steady.ping().unwrap();
     assert_eq!(silent.len(), ROUNDS);
 }

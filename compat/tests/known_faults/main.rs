@@ -91,11 +91,6 @@ fn open(server: &Server) -> Session {
     Session::open(server.addr(), 30_000).expect("a session")
 }
 
-/// Polls until `condition` is true, and panics after `TIMEOUT`.
-fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
-    compat::wait_until(what, TIMEOUT, || Ok(condition())).unwrap();
-}
-
 /// Sends a write and returns its error code.
 fn write(session: &mut Session, request: &WriteRequest<'_>) -> i32 {
     session.write(request).expect("a reply").header.err

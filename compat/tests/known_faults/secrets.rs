@@ -25,7 +25,8 @@ fn cve_2026_24308_no_secret_is_logged_at_trace_level() {
     let acl = [digest(Perms::ALL, "user:5w9W4eL3797Y4Wq8AcKUPPk8ha4="), Acl::world(Perms::READ)];
     assert_eq!(write(&mut session, &create("/n", &acl, 0)), 0);
     let mut impostor = open(&server);
-    assert!(impostor.auth_digest("no-colon-hunter-six").is_err() || impostor.ping().is_ok());
+    impostor.auth_digest("no-colon-hunter-six").unwrap();
+    impostor.ping().unwrap();
     for word in ["conf", "envi", "cons", "dump", "mntr"] {
         let answer = server.four_letter(word).unwrap();
         assert!(!answer.contains("hunter") && !answer.contains(SUPER), "{word}: {answer}");

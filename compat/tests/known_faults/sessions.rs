@@ -6,11 +6,11 @@ use std::thread;
 use std::time::Duration;
 
 use base::{SessionId, Zxid};
-use compat::Server;
 use compat::client::{Connection, NEW_SESSION, Session, connect_request, create_body};
+use compat::{Server, assert_soon};
 use wire::{ConnectRequest, CreateMode, OpCode, PASSWORD_LEN};
 
-use crate::{Fixture, open, wait_until};
+use crate::{Fixture, open};
 
 /// Session ids are visible in every ephemeral's stat, so a client that knows an id but not its
 /// password must not disconnect the owner (C-002).
@@ -63,13 +63,13 @@ fn fault_25b_2738_a_burst_of_connects_does_not_overrun_the_limit() {
     assert!(connect().is_none());
     drop(taken);
     // Closed connections no longer count toward the limit.
-    wait_until("a connection slot is released", || connect().is_some());
+    assert_soon("a connection slot is released", || connect().is_some());
 }
 
 /// Waits until the only connection is that of the `srvr` request.
 fn wait_until_no_clients(server: &Server) {
-    wait_until("all connections are closed", || {
-        server.four_letter("srvr").unwrap().contains("Connections: 1\n")
+    assert_soon("all connections are closed", || {
+        server.status().unwrap().get("Connections").ok() == Some(1)
     });
 }
 
@@ -208,6 +208,5 @@ fn fault_3905_a_refused_handshake_leaves_no_session_behind() {
         assert_eq!(connection.handshake(&ahead).unwrap(), None);
         drop(TcpStream::connect(server.addr()).unwrap());
     }
-    let mntr = server.four_letter("mntr").unwrap();
-    assert!(mntr.contains("zk_global_sessions\t0"), "{mntr}");
+    assert_eq!(server.metric("zk_global_sessions").unwrap(), 0);
 }

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use compat::client::{encoded, watch_body};
-use compat::server::four_letter_word;
+use compat::four_letter_word;
 use wire::{AddWatchMode, AddWatchRequest, CreateMode, OpCode};
 
 use crate::{Fixture, open};

@@ -60,18 +60,17 @@ fn a_server_outlives_the_removal_of_its_open_log(kind: &Kind) -> Result<()> {
 }
 
 fn ensemble_keeps_its_data_through_restarts(kind: &Kind) -> Result<()> {
-    let (folder, mut written) = (tempfile::tempdir()?, Written::default());
-    let mut ensemble = Ensemble::start_with(&vec![kind.clone(); 3], folder.path(), settings)?;
+    let mut written = Written::default();
+    let mut ensemble = Ensemble::of(&vec![kind.clone(); 3]).settings(settings).start()?;
     for _ in 1..ROUNDS {
-        written.add(ensemble.addr(0), 10, 10)?;
-        ensemble.servers.iter().try_for_each(keep_newest_three)?;
-        ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
-        ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
-        ensemble.wait_until_serving()?;
+        written.add(ensemble.addr(1), 10, 10)?;
+        ensemble.servers.values().try_for_each(keep_newest_three)?;
+        ensemble.respawn_all()?;
+        ensemble.wait_until_ready()?;
     }
-    written.check(&ensemble.servers[ensemble.leader()?])?;
+    written.check(&ensemble[ensemble.leader()?])?;
     // A Java follower that is synchronized by DIFF writes no snapshot, so the job can harm it.
-    for server in ensemble.servers.iter().filter(|it| matches!(it.kind(), Kind::Rookeeper(_))) {
+    for server in ensemble.servers.values().filter(|it| matches!(it.kind(), Kind::Rookeeper(_))) {
         written.check(server)?;
         ensure!(!server.log().contains("recovery failed"), "{}", server.log());
     }
@@ -128,11 +127,10 @@ fn put_many_logs(settings: &Settings, epoch: i64) -> Result<Written> {
 
 #[test]
 fn member_without_a_quorum_secures_the_many_logs_of_an_older_version() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::start_with(&vec![Kind::rookeeper(); 3], folder.path(), settings)?;
-    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
+    let mut ensemble = Ensemble::of(&vec![Kind::rookeeper(); 3]).settings(settings).start()?;
+    ensemble.kill_all()?;
     let mut written = Written::default();
-    for server in &mut ensemble.servers {
+    for server in ensemble.servers.values_mut() {
         let [dir, _] = dirs(server);
         sh(r#"rm -f "$1"/log.* "$1"/rookeeper.synced"#, &[&dir])?;
         written = put_many_logs(server.settings(), 1)?;
@@ -141,7 +139,7 @@ fn member_without_a_quorum_secures_the_many_logs_of_an_older_version() -> Result
         server.kill9()?;
         keep_newest_three(server)?;
     }
-    ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
-    ensemble.wait_until_serving()?;
-    ensemble.servers.iter().try_for_each(|server| written.check(server))
+    ensemble.respawn_all()?;
+    ensemble.wait_until_ready()?;
+    ensemble.servers.values().try_for_each(|server| written.check(server))
 }

@@ -6,9 +6,9 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 use compat::client::Session;
 use compat::strace::traced;
-use compat::{Kind, Server, Settings};
+use compat::{JAVA, Kind, Server, Settings};
 
-use crate::support::{JAVA, Written, settings};
+use crate::support::{Written, settings};
 
 on_both!(runs_where_a_directory_cannot_be_fsynced, starts_beside_a_container_with_the_same_paths);
 

@@ -104,29 +104,29 @@ fn member_on_a_short_copy_has_no_vote_until_it_is_resynced_or_accepted() -> Resu
     for is_accepted in [false, true] {
         let (folder, mut written) = (tempfile::tempdir()?, Written::default());
         let kinds = vec![Kind::rookeeper(); 3];
-        let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings)?;
-        let (address, [dir, _]) = (ensemble.addr(0), dirs(&ensemble.servers[0]));
+        let mut ensemble = Ensemble::of(&kinds).folder(&folder).settings(settings).start()?;
+        let (address, [dir, _]) = (ensemble.addr(1), dirs(&ensemble[1]));
         let copy = folder.path().join("copy");
         written.add(address, 10, 10)?;
         // Member 1 must log each write itself, because member 2 is its only peer.
-        ensemble.servers[2].kill9()?;
-        ensemble.wait_for_write(0)?;
+        ensemble[3].kill9()?;
+        ensemble.wait_for_write(1)?;
         copy_dir((&dir, &copy), (CP, false), || written.add(address, 3, 10))?;
-        ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
+        ensemble.kill_all()?;
         sh(r#"rm -r "$1"; mv "$2" "$1""#, &[&dir, &copy])?;
 
-        [0, 1].into_iter().try_for_each(|member| ensemble.servers[member].respawn())?;
-        ensemble.servers[0].wait_for_log("this server does not vote")?;
-        ensemble.wait_until_not_serving(&[0, 1])?;
+        ensemble.respawn(&[1, 2])?;
+        ensemble[1].wait_for_log("this server does not vote")?;
+        ensemble.wait_until_not_serving(&[1, 2])?;
         if is_accepted {
-            ensemble.servers[0].kill9()?;
+            ensemble[1].kill9()?;
             let mut accept = Command::new(workspace::binary());
             accept.args(["recover", "accept-restored"]).arg(folder.path().join("1/zoo.cfg"));
             process::run_quiet(&mut accept, TIMEOUT)?;
         }
-        ensemble.servers[if is_accepted { 0 } else { 2 }].restart()?;
-        ensemble.servers[0].wait_until_ready()?;
-        written.check(&ensemble.servers[0])?;
+        ensemble[if is_accepted { 1 } else { 3 }].restart()?;
+        ensemble[1].wait_until_ready()?;
+        written.check(&ensemble[1])?;
     }
     Ok(())
 }

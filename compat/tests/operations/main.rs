@@ -7,7 +7,7 @@ macro_rules! on_both {
         mod $habit {
             #[test]
             fn java() -> anyhow::Result<()> {
-                super::$habit(&crate::support::JAVA)
+                super::$habit(&compat::JAVA)
             }
 
             #[test]

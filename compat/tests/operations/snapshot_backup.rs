@@ -46,10 +46,10 @@ fn stop_right_after_a_start_leaves_it_whole(kind: &Kind) -> Result<()> {
 
 #[test]
 fn every_member_has_such_a_snapshot_after_a_rolling_restart() -> Result<()> {
-    let (folder, mut written) = (tempfile::tempdir()?, Written::default());
-    let mut ensemble = Ensemble::start_with(&vec![Kind::rookeeper(); 3], folder.path(), settings)?;
-    written.add(ensemble.addr(0), 20, 10)?;
-    for server in &mut ensemble.servers {
+    let mut written = Written::default();
+    let mut ensemble = Ensemble::of(&vec![Kind::rookeeper(); 3]).settings(settings).start()?;
+    written.add(ensemble.addr(1), 20, 10)?;
+    for server in ensemble.servers.values_mut() {
         server.terminate()?;
         server.restart()?;
         let [dir, _] = dirs(server);
@@ -57,43 +57,43 @@ fn every_member_has_such_a_snapshot_after_a_rolling_restart() -> Result<()> {
             Ok(files(&dir, "snapshot.")?.iter().any(|(zxid, _)| *zxid >= written.zxid))
         })?;
     }
-    check_backup(&ensemble.servers[0], written)
+    check_backup(&ensemble[1], written)
 }
 
 #[test]
 fn member_takes_no_snapshot_of_an_uncommitted_write() -> Result<()> {
-    let (folder, mut written) = (tempfile::tempdir()?, Written::default());
+    let mut written = Written::default();
     // The leader must still propose while its followers are paused.
     let settings = |folder: &Path| settings(folder).line("rookeeper.failoverTimeout=0");
-    let mut ensemble = Ensemble::start_with(&vec![Kind::rookeeper(); 3], folder.path(), settings)?;
+    let mut ensemble = Ensemble::of(&vec![Kind::rookeeper(); 3]).settings(settings).start()?;
     let [old, one, other] = ensemble.leader_first()?[..] else { unreachable!("three members") };
     written.add(ensemble.addr(old), 5, 10)?;
     let mut session = Session::open(ensemble.addr(old), 30_000)?;
     for member in [one, other] {
-        ensemble.servers[member].signal(rustix::process::Signal::STOP)?;
+        ensemble[member].signal(rustix::process::Signal::STOP)?;
     }
     session.queue(OpCode::Create, &create_body("/uncommitted", None, CreateMode::Persistent));
     session.connection.flush()?;
-    let [dir, _] = dirs(&ensemble.servers[old]);
+    let [dir, _] = dirs(&ensemble[old]);
     let has_write = |prefix| -> Result<bool> {
         let contents = files(&dir, prefix)?.into_iter().map(|(_, path)| fs::read(path));
         let bytes = contents.collect::<Result<Vec<_>, _>>()?.concat();
         Ok(bytes.windows(12).any(|it| it == b"/uncommitted"))
     };
     wait_until("the leader has logged the write", TIMEOUT, || has_write("log."))?;
-    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
+    ensemble.kill_all()?;
 
     // A clean stop would let a snapshot finish.
-    ensemble.servers[old].respawn()?;
+    ensemble[old].respawn()?;
     ensemble.wait_until_not_serving(&[old])?;
-    ensemble.servers[old].terminate()?;
+    ensemble[old].terminate()?;
     ensure!(!has_write("snapshot.")?, "a snapshot has the write");
 
-    [one, other].into_iter().try_for_each(|member| ensemble.servers[member].respawn())?;
+    ensemble.respawn(&[one, other])?;
     ensemble.wait_for_write(one)?;
-    ensemble.servers[old].restart()?;
-    written.check(&ensemble.servers[old])?;
-    ensemble.servers[old].terminate()?;
+    ensemble[old].restart()?;
+    written.check(&ensemble[old])?;
+    ensemble[old].terminate()?;
     ensure!(!has_write("snapshot.")?, "a snapshot has the write after its truncation");
     Ok(())
 }

@@ -9,11 +9,9 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use base::Zxid;
 use compat::client::Session;
-use compat::{Kind, Release, Server, Settings, process};
+use compat::{Server, Settings, process};
 use storage::FileName;
 use wire::CreateMode;
-
-pub const JAVA: Kind = Kind::Java(Release::V3_9);
 
 /// A generous time limit for a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(60);

@@ -1,17 +1,18 @@
 //! The audit log, beside Apache ZooKeeper's.
 
 use std::fs;
+use std::path::Path;
 
 use compat::client::{Session, create_body};
 use compat::ensemble::Ensemble;
-use compat::{Kind, Release, Server, Settings};
+use compat::{Kind, Release, Server, Settings, assert_soon, ours};
 use rustix::process::Signal;
 use wire::{
     Acl, CheckVersionRequest, CreateMode, CreateRequest, DeleteRequest, Id, OpCode, Perms,
     ReconfigRequest, SetAclRequest, SetDataRequest, WriteRequest,
 };
 
-use crate::{folder, settings, start, wait_until};
+use crate::{folder, settings, start};
 
 /// The fields of each audit line, after its level. Session ids are masked, and users sorted.
 fn audit_lines(log: &str) -> Vec<String> {
@@ -125,13 +126,12 @@ fn audit_lines_equal_javas() {
 /// The log's filter and rate limit do not apply, and a client cannot hide by disconnecting.
 #[test]
 fn every_write_is_audited_once() {
-    let folder = folder();
-    let mut ensemble = Ensemble::start_with(&vec![Kind::under_test(); 3], folder.path(), |dir| {
+    let of_member = |dir: &Path| {
         let mut settings = Settings::new(dir).line("audit.enable=true");
         settings.env.push(("RUST_LOG".into(), "off".into()));
         settings
-    })
-    .unwrap();
+    };
+    let mut ensemble = Ensemble::of(&ours(3)).settings(of_member).start().unwrap();
     let members = ensemble.leader_first().unwrap();
     let (leader, follower) = (members[0], members[1]);
     let mut session = Session::open(ensemble.addr(follower), 30_000).unwrap();
@@ -139,18 +139,19 @@ fn every_write_is_audited_once() {
         session.create("/n", b"", CreateMode::PersistentSequential).unwrap();
     }
     // The last write commits only after its connection has closed.
-    ensemble.servers[leader].signal(Signal::STOP).unwrap();
+    ensemble[leader].signal(Signal::STOP).unwrap();
     session.queue(OpCode::Create, &create_body("/n", None, CreateMode::PersistentSequential));
     session.connection.flush().unwrap();
-    let ask = |word| ensemble.servers[follower].four_letter(word).unwrap();
-    wait_until("the write is in flight", || ask("srvr").contains("Outstanding: 1"));
+    let ask = |word| ensemble[follower].four_letter(word).unwrap();
+    assert_soon("the write is in flight", || {
+        ensemble[follower].status().unwrap().get("Outstanding").ok() == Some(1)
+    });
     drop(session);
-    wait_until("the connection has closed", || !ask("cons").contains("sid="));
-    ensemble.servers[leader].signal(Signal::CONT).unwrap();
-    let count = |member: usize| {
-        ensemble.servers[member].log().matches("=persistent_sequential\tresult=success").count()
-    };
-    wait_until("all writes are audited", || count(follower) == 301);
+    assert_soon("the connection has closed", || !ask("cons").contains("sid="));
+    ensemble[leader].signal(Signal::CONT).unwrap();
+    let count =
+        |member| ensemble[member].log().matches("=persistent_sequential\tresult=success").count();
+    assert_soon("all writes are audited", || count(follower) == 301);
     assert_eq!(count(leader), 0);
 }
 

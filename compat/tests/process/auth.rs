@@ -31,12 +31,9 @@ fn the_ensemble_scheme_closes_clients_that_expect_another_name() {
         let server = Server::start(kind.clone(), &settings).unwrap();
         let replies = ["green", "", "red"].map(|name| expect_ensemble(&server, name));
         assert_eq!(replies, [Some(0), Some(0), None], "{kind}");
-        let mntr = server.four_letter("mntr").unwrap();
         for outcome in ["success", "skip", "fail"] {
-            assert!(
-                mntr.contains(&format!("zk_ensemble_auth_{outcome}\t1\n")),
-                "{kind}: {outcome}"
-            );
+            let count = server.metric(&format!("zk_ensemble_auth_{outcome}")).unwrap();
+            assert_eq!(count, 1, "{kind}: {outcome}");
         }
     }
 }

@@ -5,12 +5,12 @@ use std::fs;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use compat::Server;
 use compat::bad_clients::{connect_bad_client, raise_file_limit};
 use compat::client::{Session, encoded, watch_body};
+use compat::{Server, assert_soon};
 use wire::{CreateMode, MultiHeader, OpCode};
 
-use crate::{folder, settings, start, wait_until};
+use crate::{folder, settings, start};
 
 fn files(server: &Server) -> usize {
     server.open_files().unwrap()
@@ -92,9 +92,9 @@ fn bad_clients_do_not_affect_a_healthy_client() {
         (0..2000).for_each(|_| drop(Session::open(server.addr(), 4000).unwrap()));
         let grown = resident_kb(&server).saturating_sub(kb_before);
         assert!(grown < 128 << 10, "{grown} kB");
-        wait_until("handshakes time out", || files(&server) < files_before + 600);
+        assert_soon("handshakes time out", || files(&server) < files_before + 600);
         drop((bad_clients, sessions));
-        wait_until("file descriptors are released", || files(&server) <= files_before);
+        assert_soon("file descriptors are released", || files(&server) <= files_before);
     });
 }
 
@@ -109,15 +109,15 @@ fn clients_cannot_take_the_last_file() {
     let mut client = Session::open(server.addr(), 30_000).unwrap();
     let crowd: Vec<TcpStream> =
         (0..400).map(|_| TcpStream::connect(server.addr()).unwrap()).collect();
-    wait_until("the limit is reached", || server.log().contains("open files"));
+    assert_soon("the limit is reached", || server.log().contains("open files"));
     for number in 0..200 {
         client.create(&format!("/n{number}"), b"", CreateMode::Persistent).unwrap();
     }
-    let logs = fs::read_dir(server.data_dir().join("version-2")).unwrap().count();
+    let logs = fs::read_dir(server.files()).unwrap().count();
     assert!(logs > 5, "the log rolled too rarely: {logs} files");
     assert_eq!(server.log().matches("open files").count(), 1, "{}", server.log());
     drop(crowd);
-    wait_until("connections are accepted again", || Session::open(server.addr(), 30_000).is_ok());
+    assert_soon("connections are accepted again", || Session::open(server.addr(), 30_000).is_ok());
 }
 
 /// Each client sends a small request with a huge reply, and never reads it.
@@ -138,7 +138,7 @@ fn slow_readers_are_disconnected_before_memory_fills() {
             session
         })
         .collect();
-    wait_until("slow clients are closed", || server.log().contains("closing slow client"));
+    assert_soon("slow clients are closed", || server.log().contains("closing slow client"));
     assert_eq!(client.get_data("/large", false).unwrap().0.map(|data| data.len()), Some(900_000));
     drop(slow_readers);
 }

@@ -9,14 +9,14 @@ use std::process::Command;
 
 use compat::client::Session;
 use compat::slow_disk::with_fsync_delay;
-use compat::{Kind, Server, Settings, ports};
+use compat::{Kind, Server, Settings, assert_soon, ports};
 use procfs::process::Process;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use wire::CreateMode;
 
 use crate::start_failures::without_privilege;
-use crate::{TIMEOUT, folder, settings, start, wait_until};
+use crate::{TIMEOUT, folder, settings, start};
 
 fn wrapped(settings: Settings, wrapper: &[&str]) -> Settings {
     Settings { wrapper: wrapper.iter().map(|word| (*word).to_owned()).collect(), ..settings }
@@ -31,13 +31,12 @@ fn waiting_member(folder: &TempDir) -> Settings {
     settings
         .lines
         .extend([1, 2].map(|id| format!("server.{id}=192.0.2.{id}:{first}:{}", first + 1)));
-    fs::create_dir_all(&settings.data_dir).unwrap();
-    fs::write(settings.data_dir.join("myid"), "1").unwrap();
+    settings.write_myid(1).unwrap();
     settings
 }
 
 fn wait_for_imok(server: &Server) {
-    wait_until("imok", || server.four_letter("ruok").is_ok_and(|answer| answer == "imok"));
+    assert_soon("imok", || server.four_letter("ruok").is_ok_and(|answer| answer == "imok"));
 }
 
 #[test]
@@ -47,12 +46,12 @@ fn process_1_answers_probes_and_signals_while_it_waits_for_its_address() {
     let mut outer =
         Server::spawn(Kind::under_test(), &wrapped(waiting_member(&folder), &wrapper)).unwrap();
     wait_for_imok(&outer);
-    assert!(outer.four_letter("srvr").unwrap().contains("not currently serving"));
+    assert!(outer.status().unwrap().is_not_serving());
     let unshare = Process::new(outer.pid().cast_signed()).unwrap();
     let children = unshare.task_main_thread().unwrap().children().unwrap();
     let server = Pid::from_raw(children[0].cast_signed()).unwrap();
     kill_process(server, Signal::QUIT).unwrap();
-    wait_until("the status is logged", || outer.log().contains("status mode=\"starting\""));
+    assert_soon("the status is logged", || outer.log().contains("status mode=\"starting\""));
     kill_process(server, Signal::TERM).unwrap();
     assert_eq!(outer.wait(TIMEOUT).unwrap().code(), Some(143));
 }
@@ -71,8 +70,8 @@ fn a_standalone_server_answers_ruok_and_keeps_clients_waiting_while_it_loads() {
 fn sigquit_logs_the_status() {
     let folder = folder();
     let mut server = start(&settings(&folder));
-    wait_until("the server serves", || server.log().contains("serves clients"));
-    wait_until("the status is logged", || {
+    assert_soon("the server serves", || server.log().contains("serves clients"));
+    assert_soon("the status is logged", || {
         server.signal(Signal::QUIT).unwrap();
         server.log().contains("status mode=\"standalone\" zxid=0x0")
     });

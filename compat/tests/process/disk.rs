@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use compat::client::{Session, create_body};
 use compat::small_disk::SmallDisk;
 use compat::strace::traced;
-use compat::{Kind, Server, Settings};
+use compat::{Kind, Server, Settings, assert_soon};
 use wire::{CreateMode, OpCode, ReplyHeader, RequestHeader};
 
-use crate::{TIMEOUT, folder, settings, start, wait_until};
+use crate::{TIMEOUT, folder, settings, start};
 
 /// The exit code after a disk failure (C-012).
 const DISK_FAILED: Option<i32> = Some(10);
@@ -117,10 +117,8 @@ fn a_snapshot_that_cannot_be_written_does_not_end_the_server() {
     for n in 0..30 {
         session.create(&format!("/n{n}"), b"x", CreateMode::Persistent).unwrap();
     }
-    wait_until("a failed snapshot is counted", || {
-        let mntr = server.four_letter("mntr").unwrap();
-        let count = mntr.lines().find_map(|line| line.strip_prefix("zk_snapshot_error_count\t"));
-        count.is_some_and(|count| count != "0")
+    assert_soon("a failed snapshot is counted", || {
+        server.metric("zk_snapshot_error_count").unwrap() > 0
     });
     session.create("/n30", b"x", CreateMode::Persistent).unwrap();
     assert!(server.log().contains("Input/output error"), "{}", server.log());

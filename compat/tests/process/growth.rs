@@ -2,11 +2,11 @@
 
 use compat::client::{Session, create_body, encoded};
 use compat::ensemble::Ensemble;
-use compat::{Kind, Server, Settings};
+use compat::{Server, Settings, assert_soon, ours};
 use procfs::process::Process;
 use wire::{CreateMode, DeleteRequest, OpCode, SetDataRequest};
 
-use crate::{folder, settings, start, wait_until};
+use crate::{folder, settings, start};
 
 const LIMIT_BYTES: u64 = 64 << 20;
 
@@ -65,7 +65,7 @@ fn check_deleting_ends_the_refusal(data_bytes: usize) {
     send_all(&mut session, OpCode::Delete, deletes);
     for _ in ["after the deletes", "after a restart"] {
         let mut session = open(&server);
-        wait_until("a create succeeds", || {
+        assert_soon("a create succeeds", || {
             session.create("/new", b"", CreateMode::PersistentSequential).is_ok()
         });
         assert_eq!(session.get_data("/5", false).unwrap().0, Some(vec![7; data_bytes]));
@@ -94,7 +94,7 @@ fn a_mass_expiry_stays_within_the_limit() {
     assert_eq!(create_all(&mut owner, 0..COUNT, 0, CreateMode::Ephemeral), COUNT);
     drop(owner);
     let (mut reader, mut has_read_meanwhile) = (open(&server), false);
-    wait_until("the ephemerals are gone", || {
+    assert_soon("the ephemerals are gone", || {
         let left = reader.exists("/", false).unwrap().unwrap().num_children - 1;
         has_read_meanwhile |= (1..COUNT).contains(&usize::try_from(left).unwrap());
         left == 0
@@ -105,43 +105,39 @@ fn a_mass_expiry_stays_within_the_limit() {
 
 #[test]
 fn a_member_that_receives_a_snapshot_stays_within_the_limit() {
-    let (folder, kinds) = (folder(), vec![Kind::under_test(); 3]);
     let settings =
         |folder: &std::path::Path| limited(Settings::new(folder)).line("snapshotSizeFactor=-1");
-    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings).unwrap();
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).start().unwrap();
     let leader = ensemble.leader().unwrap();
-    let (mut session, behind) = (open(&ensemble.servers[leader]), (leader + 1) % 3);
+    let (mut session, behind) = (open(&ensemble[leader]), ensemble.next(leader));
     assert_eq!(create_all(&mut session, 0..30_000, 1000, CreateMode::Persistent), 30_000);
     ensemble.read(behind).unwrap();
-    ensemble.servers[behind].terminate().unwrap();
+    ensemble[behind].terminate().unwrap();
     assert_eq!(create_all(&mut session, 30_000..31_000, 0, CreateMode::Persistent), 1000);
-    ensemble.servers[behind].respawn().unwrap();
+    ensemble[behind].respawn().unwrap();
     assert!(ensemble.read(behind).unwrap().contains_key("/30999"));
-    assert!(ensemble.servers[behind].log().contains("received snapshot from leader"));
-    assert_peak_within_limit(&ensemble.servers[behind]);
+    assert!(ensemble[behind].log().contains("received snapshot from leader"));
+    assert_peak_within_limit(&ensemble[behind]);
 }
 
 /// The transfer stalls while the znodes that it has yet to send are overwritten.
 #[test]
 fn a_leader_that_sends_a_snapshot_stays_within_the_limit() {
-    let (folder, kinds) = (folder(), vec![Kind::under_test(); 3]);
     let settings =
         |folder: &std::path::Path| limited(Settings::new(folder)).line("snapshotSizeFactor=-1");
-    let mut ensemble = Ensemble::start_proxied(&kinds, folder.path(), settings, false).unwrap();
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).proxied().start().unwrap();
     let leader = ensemble.leader().unwrap();
-    let (mut session, behind) = (open(&ensemble.servers[leader]), (leader + 1) % 3);
-    ensemble.servers[behind].kill9().unwrap();
+    let (mut session, behind) = (open(&ensemble[leader]), ensemble.next(leader));
+    ensemble[behind].kill9().unwrap();
     assert_eq!(create_all(&mut session, 0..30_000, 1000, CreateMode::Persistent), 30_000);
     let proxy = ensemble.proxy.take().unwrap();
     proxy.hold_after(1 << 20, &[(leader, behind)]);
-    ensemble.servers[behind].respawn().unwrap();
-    wait_until("the learner connects", || {
-        ensemble.servers[leader].four_letter("mntr").unwrap().contains("zk_learners\t2")
-    });
+    ensemble[behind].respawn().unwrap();
+    assert_soon("the learner connects", || ensemble[leader].metric("zk_learners").unwrap() == 2);
     let sets = (0..30_000).map(|number| {
         let path = format!("/{number}").into();
         encoded(&SetDataRequest { path, data: Some(&[8; 1000]), version: -1 })
     });
     assert_eq!(send_all(&mut session, OpCode::SetData, sets), 30_000);
-    assert_peak_within_limit(&ensemble.servers[leader]);
+    assert_peak_within_limit(&ensemble[leader]);
 }

@@ -9,12 +9,12 @@ use std::process::{Command, Output, Stdio};
 
 use compat::client::Session;
 use compat::dir_checksum::dir_checksum;
-use compat::{ports, strace, workspace};
+use compat::{assert_soon, ports, strace, workspace};
 use storage::{Case, Error, Layout, OverlayDisk, RecoveryOptions};
 use tempfile::TempDir;
 use wire::CreateMode;
 
-use crate::{folder, settings, start, wait_until};
+use crate::{folder, settings, start};
 
 /// The system calls that are steps. SIGKILL arrives before such a call, and the others after it.
 const STEPS: &str =
@@ -62,7 +62,7 @@ impl Template {
             .property("zookeeper.snapCount=2");
         let mut server = start(&settings);
         let mut session = Session::open(server.addr(), 30_000).unwrap();
-        wait_until("there are snapshots to purge", || {
+        assert_soon("there are snapshots to purge", || {
             session.create("/n", b"data", CreateMode::PersistentSequential).unwrap();
             template.names("data/version-2", "snapshot.").len() >= 5
         });

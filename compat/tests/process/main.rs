@@ -38,8 +38,3 @@ fn settings(folder: &TempDir) -> Settings {
 fn start(settings: &Settings) -> Server {
     Server::start(Kind::under_test(), settings).expect("the server starts")
 }
-
-/// Polls until `condition` is true, and panics after `TIMEOUT`.
-fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
-    compat::wait_until(what, TIMEOUT, || Ok(condition())).unwrap();
-}

@@ -7,13 +7,13 @@ use std::net::TcpStream;
 use compat::bad_clients::raise_file_limit;
 use compat::client::{Session, create_body, encoded, watch_body};
 use compat::ensemble::Ensemble;
-use compat::{Kind, Server, Settings};
+use compat::{Server, Settings, assert_soon, ours};
 use rustix::process::Signal;
 use tempfile::TempDir;
 use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, SetDataRequest};
 
 use crate::bad_clients::with_healthy_client;
-use crate::{folder, settings, start, wait_until};
+use crate::{folder, settings, start};
 
 const LIMIT_BYTES: u64 = 256 << 20;
 
@@ -41,7 +41,7 @@ fn open(server: &Server) -> Session {
 /// Asserts that memory is released and that the peak stayed below the limit, at which the OOM
 /// killer would act.
 fn assert_memory_released(server: &Server) {
-    wait_until("memory is released", || server.usage().unwrap().rss_bytes < LIMIT_BYTES / 4);
+    assert_soon("memory is released", || server.usage().unwrap().rss_bytes < LIMIT_BYTES / 4);
     let peak = server.usage().unwrap().peak_bytes;
     println!("peak of {} MiB, limit {}", peak >> 20, LIMIT_BYTES >> 20);
     assert!(peak < LIMIT_BYTES, "{peak} bytes");
@@ -84,7 +84,7 @@ fn clients_that_exceed_memory_budgets_are_disconnected() {
             "too many watches",
             "closing slow client",
         ] {
-            wait_until(words, || server.log().contains(words));
+            assert_soon(words, || server.log().contains(words));
         }
         drop((bad_clients, partial_senders, watchers, slow_readers));
     });
@@ -113,7 +113,7 @@ fn full_memory_rejects_creates_and_allows_deletes() {
         let mut operator = open(&server);
         assert!(operator.exists(&format!("/{}", refused[0].0), false).unwrap().is_none());
         created.iter().for_each(|(number, _)| operator.delete(&format!("/{number}")).unwrap());
-        wait_until("creates succeed again", || create(0).is_none());
+        assert_soon("creates succeed again", || create(0).is_none());
     });
     assert_memory_released(&server);
     // Memory that the allocator releases may end the shortage briefly.
@@ -170,17 +170,16 @@ fn large_bursts_are_delayed_not_disconnected() {
 
 #[test]
 fn peer_buffers_stay_within_the_memory_limit() {
-    let (folder, kinds) = (folder(), vec![Kind::under_test(); 3]);
     let settings = |folder: &std::path::Path| within_limit(Settings::new(folder));
-    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), settings).unwrap();
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).start().unwrap();
     let leader = ensemble.leader().unwrap();
-    let (mut writer, paused) = (open(&ensemble.servers[leader]), (leader + 1) % 3);
+    let (mut writer, paused) = (open(&ensemble[leader]), ensemble.next(leader));
     writer.create("/large", b"", CreateMode::Persistent).unwrap();
-    ensemble.servers[paused].signal(Signal::STOP).unwrap();
+    ensemble[paused].signal(Signal::STOP).unwrap();
     for _ in 0..300 {
         writer.set_data("/large", &large()).unwrap();
     }
-    ensemble.servers[paused].signal(Signal::CONT).unwrap();
+    ensemble[paused].signal(Signal::CONT).unwrap();
     assert_eq!(ensemble.read(paused).unwrap()["/large"].stat.version, 300);
-    ensemble.servers.iter().for_each(assert_memory_released);
+    ensemble.servers.values().for_each(assert_memory_released);
 }

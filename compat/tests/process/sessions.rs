@@ -7,14 +7,14 @@ use base::{SessionId, Zxid};
 use compat::client::{
     Connection, NEW_SESSION, Session, connect_request, create_body, encoded, event, watch_body,
 };
-use compat::{Server, Settings};
+use compat::{Server, Settings, assert_soon};
 use rustix::process::Signal;
 use wire::{
     ConnectRequest, CreateMode, EventType, OpCode, PASSWORD_LEN, ReplyHeader, RequestHeader,
     SetWatchesRequest,
 };
 
-use crate::{folder, settings, start, wait_until};
+use crate::{folder, settings, start};
 
 /// Allows short session timeouts.
 fn quick(settings: Settings) -> Settings {
@@ -69,7 +69,7 @@ fn server_pause_expires_no_session() {
         assert_eq!(session.connection.next_frame().unwrap().unwrap().header.xid, ping.xid);
     }
     assert!(session.exists("/mine", false).unwrap().is_some());
-    wait_until("the pause is logged", || server.log().contains("ms late"));
+    assert_soon("the pause is logged", || server.log().contains("ms late"));
 }
 
 /// Backpressure suspends expiry. Once all replies are sent, the idle session must expire normally.
@@ -87,7 +87,7 @@ fn idle_session_expires_after_backpressure_ends() {
         silent.reply().unwrap();
     }
     let mut other = Session::open(server.addr(), 40_000).unwrap();
-    wait_until("the ephemeral is deleted", || other.exists("/mine", false).unwrap().is_none());
+    assert_soon("the ephemeral is deleted", || other.exists("/mine", false).unwrap().is_none());
     drop(silent);
 }
 

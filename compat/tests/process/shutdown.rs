@@ -136,7 +136,7 @@ fn shutdown_aborts_a_snapshot_in_progress() {
     let slow = with_fsync_delay(settings.clone().property("zookeeper.snapCount=4"), 200_000);
     let mut server = Server::start(Kind::rookeeper(), &slow).unwrap();
     let mut session = Session::open(server.addr(), 30_000).unwrap();
-    let files = server.data_dir().join("version-2");
+    let files = server.files();
     let names = || {
         let entries = std::fs::read_dir(&files).unwrap();
         entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect::<Vec<_>>()

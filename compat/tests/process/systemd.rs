@@ -125,21 +125,17 @@ fn a_failed_start_is_not_reported_as_ready() {
 #[test]
 fn a_member_is_ready_and_alive_without_a_quorum() {
     let (folders, first) = ([folder(), folder()], ports::free(4));
-    let member = |index: usize| {
-        let settings = settings(&folders[index]).line("initLimit=10").line("syncLimit=5");
-        fs::create_dir_all(&settings.data_dir).unwrap();
-        fs::write(settings.data_dir.join("myid"), (index + 1).to_string()).unwrap();
-        settings.line(format!("server.1=127.0.0.1:{}:{}", first, first + 1)).line(format!(
-            "server.2=127.0.0.1:{}:{}",
-            first + 2,
-            first + 3
-        ))
+    let line = |id, port| format!("server.{id}=127.0.0.1:{port}:{}", port + 1);
+    let member = |id, folder| {
+        let settings = settings(folder).line("initLimit=10").line("syncLimit=5");
+        settings.write_myid(id).unwrap();
+        settings.line(line(1, first)).line(line(2, first + 2))
     };
     let manager = Manager::bind(folders[1].path());
-    let _server = spawn(&manager.supervise(member(1)));
+    let _server = spawn(&manager.supervise(member(2, &folders[1])));
     manager.expect(&format!("READY=1\n{LOOKING}"));
     manager.expect_pings();
-    let mut other = spawn(&member(0));
+    let mut other = spawn(&member(1, &folders[0]));
     manager.expect("STATUS=leader\n");
     other.kill9().unwrap();
     manager.expect(LOOKING);
@@ -157,7 +153,7 @@ fn pings_continue_while_the_disk_stalls() {
     session.queue(OpCode::Create, &create_body("/late", None, CreateMode::Persistent));
     session.connection.flush().unwrap();
     manager.expect_pings();
-    assert!(server.four_letter("mntr").unwrap().contains("zk_outstanding_requests\t1\n"));
+    assert!(server.metric("zk_outstanding_requests").unwrap() == 1);
     fs::remove_file(folder.path().join(STALL_FILE)).unwrap();
     session.reply().unwrap().into_body().unwrap();
 }

@@ -1,12 +1,11 @@
 //! The recipe subcommands of the command line.
 
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
-use compat::workspace;
-use compat::{ChildProcess, Server};
+use compat::{ChildProcess, Server, retry, wait_until, workspace};
 use rookeeper_recipes::{LeaderSelector, Queue, ServiceInstance, ServiceType, Services};
 use rustix::process::Signal;
 
@@ -31,14 +30,11 @@ fn wait_for_output(
     arguments: &[&str],
     is_right: impl Fn(&str) -> bool,
 ) -> Result<String> {
-    let end = Instant::now() + Duration::from_secs(30);
-    loop {
+    retry(&format!("`{}` is right", arguments.join(" ")), Duration::from_secs(30), || {
         let (output, _) = run(server, arguments)?;
-        if is_right(&output) {
-            return Ok(output);
-        }
-        ensure!(Instant::now() < end, "{}: {output}", arguments.join(" "));
-    }
+        ensure!(is_right(&output), "{output}");
+        Ok(output)
+    })
 }
 
 /// Checks that the command prints exactly `expected` and exits with 0.
@@ -459,10 +455,8 @@ fn out_of_service_status_survives_session_loss() -> Result<()> {
     // the first event.
     for _ in 0..2 {
         expect_output(&server, &["service", "status", "bank", "a", "OUT_OF_SERVICE"], "")?;
-        let end = Instant::now() + Duration::from_secs(30);
-        while !server.four_letter("wchp")?.contains("/services/bank/a\n") {
-            ensure!(Instant::now() < end, "the instance set no watch");
-        }
+        let is_watched = || Ok(server.four_letter("wchp")?.contains("/services/bank/a\n"));
+        wait_until("the instance sets a watch", Duration::from_secs(30), is_watched)?;
     }
     program.signal(Signal::STOP)?;
     wait_for_output(&server, &list, str::is_empty)?;

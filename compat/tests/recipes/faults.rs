@@ -7,8 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use compat::connection_cutter::{ConnectionCutter, Cut};
 use compat::ensemble::Ensemble;
-use compat::workspace;
-use compat::{Kind, Server, Settings};
+use compat::{Server, Settings, ours, workspace};
 use rookeeper_client::{Client, Retry};
 use rookeeper_recipes::{
     Error, Mutex as Lock, PersistentNode, Queue, ReadWriteLock, Semaphore, Sessions,
@@ -63,9 +62,8 @@ fn locks_exclude_and_queues_lose_nothing_under_faults() -> Result<()> {
     let settings = |folder: &std::path::Path| {
         Settings::new(folder).line("tickTime=500").line("minSessionTimeout=1000")
     };
-    let mut ensemble = Ensemble::start_with(&vec![Kind::under_test(); 3], folder.path(), settings)?;
-    let servers: Vec<String> = (0..3).map(|n| ensemble.addr(n).to_string()).collect();
-    let servers = servers.join(",");
+    let mut ensemble = Ensemble::of(&ours(3)).folder(&folder).settings(settings).start()?;
+    let servers = ensemble.connect_string();
     block_on(async {
         let sessions = Sessions::open(Client::connect(&servers)).await?;
         let queue = Queue::new(&sessions, QUEUE);
@@ -204,8 +202,7 @@ impl FaultInjector<'_> {
             6 => self.end_session(victim, sessions).await,
             7 => {
                 let leader = self.ensemble.leader()?;
-                self.ensemble.servers[leader].kill9()?;
-                self.ensemble.servers[leader].respawn()
+                self.ensemble[leader].respawn()
             }
             _ => {
                 let bytes = self.below(200);

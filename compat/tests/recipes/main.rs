@@ -9,8 +9,6 @@ mod kazoo;
 mod old_server;
 mod sharing;
 mod spring;
-#[path = "../../../crates/rookeeper/tests/library/recipes/support.rs"]
-mod support;
 mod usability;
 
-use support::{block_on, eventually, expect, sessions, start, within};
+use compat::library::recipes::{block_on, eventually, expect, sessions, start, within};

@@ -4,13 +4,13 @@ use std::net::TcpStream;
 
 use anyhow::{Result, ensure};
 use compat::client::Session;
-use compat::dynamic::{Change, Config, DynamicEnsemble, Id, Ports, TIMEOUT};
-use compat::{Kind, wait_until};
+use compat::ensemble::{Change, Config, Ensemble, Id, Ports, TIMEOUT};
+use compat::{Kind, ours, wait_until};
 use wire::{CreateMode, ErrorCode};
 
 use crate::support::{assert_present, assert_settled, epoch, refusal, three, write_through};
 
-fn sessions(ensemble: &DynamicEnsemble, ids: &[Id]) -> Result<Vec<Session>> {
+fn sessions(ensemble: &Ensemble, ids: &[Id]) -> Result<Vec<Session>> {
     ids.iter().map(|id| ensemble.session(*id)).collect()
 }
 
@@ -20,17 +20,12 @@ fn assert_connected(sessions: &mut [Session]) -> Result<()> {
     sessions.iter_mut().try_for_each(write)
 }
 
-fn wait_for_metric(ensemble: &DynamicEnsemble, id: Id, name: &str, value: &str) -> Result<()> {
-    let what = format!("{name} is {value}");
-    wait_until(&what, TIMEOUT, || Ok(ensemble.metric(id, name).as_deref() == Some(value)))
-}
-
 #[test]
 fn adding_and_removing_followers_disconnects_no_client() -> Result<()> {
     let mut ensemble = three()?;
     let (mut clients, before) = (sessions(&ensemble, &[1, 2, 3])?, epoch(&ensemble, 3)?);
     ensemble.join(&[4, 5], &Kind::under_test())?;
-    wait_for_metric(&ensemble, 3, "zk_synced_non_voting_followers", "2")?;
+    ensemble.wait_for_metric(3, "zk_synced_non_voting_followers", 2)?;
     clients.extend(sessions(&ensemble, &[4, 5])?);
     let all = [1, 2, 3, 4, 5];
     for (through, change, voters) in [
@@ -43,9 +38,9 @@ fn adding_and_removing_followers_disconnects_no_client() -> Result<()> {
         assert_eq!(config.lines(), ensemble.voters(voters));
         ensemble.wait_until_active(&all, &config)?;
         assert_connected(&mut clients)?;
-        let without_vote = (all.len() - voters.len()).to_string();
-        wait_for_metric(&ensemble, 3, "zk_synced_non_voting_followers", &without_vote)?;
-        assert_eq!(ensemble.metric(3, "zk_quorum_size"), Some(voters.len().to_string()));
+        let without_vote = i64::try_from(all.len() - voters.len())?;
+        ensemble.wait_for_metric(3, "zk_synced_non_voting_followers", without_vote)?;
+        assert_eq!(ensemble.metric(3, "zk_quorum_size")?, i64::try_from(voters.len())?);
     }
     // Two of the five original and added servers are now a quorum.
     ensemble.kill(&[1, 2, 4])?;
@@ -94,7 +89,7 @@ fn a_follower_becomes_an_observer_and_a_voter_again() -> Result<()> {
 
 #[test]
 fn an_observer_does_not_count_for_the_new_quorum() -> Result<()> {
-    let mut ensemble = DynamicEnsemble::start(&[Kind::under_test()])?;
+    let mut ensemble = Ensemble::dynamic(&ours(1)).start()?;
     let config = ensemble.reconfig(1, &Change::add(&[ensemble.observer(2)]))?;
     ensemble.launch(2, &Kind::under_test(), &config.lines())?;
     ensemble.wait_for_mode(2, "observer")?;
@@ -119,7 +114,7 @@ fn a_new_client_port_is_bound_and_established_connections_stay() -> Result<()> {
 }
 
 /// Gives a server new quorum and election ports, and returns the change that announces them.
-pub fn move_peer_ports(ensemble: &mut DynamicEnsemble, id: Id) -> Change {
+pub fn move_peer_ports(ensemble: &mut Ensemble, id: Id) -> Change {
     ensemble.ports.insert(id, Ports { client: ensemble.ports[&id].client, ..Ports::free() });
     Change::add(&[ensemble.voter(id)])
 }
@@ -156,7 +151,7 @@ fn the_leader_stays_if_only_its_election_port_changes() -> Result<()> {
 
 /// Sends a change that ends server 3's term. Checks that sessions and data survive, and that the
 /// next epoch follows directly. Returns the successor.
-fn hand_over(ensemble: &DynamicEnsemble, change: &Change, ids: &[Id]) -> Result<Id> {
+fn hand_over(ensemble: &Ensemble, change: &Change, ids: &[Id]) -> Result<Id> {
     let (written, before) = (write_through(ensemble, ids)?, epoch(ensemble, 3)?);
     let mut owner = ensemble.session(3)?;
     owner.create("/ephemeral", b"", CreateMode::Ephemeral)?;
@@ -173,7 +168,7 @@ fn a_removed_leader_hands_over_and_follows_without_a_vote() -> Result<()> {
     let ensemble = three()?;
     let successor = hand_over(&ensemble, &Change::remove(&[3]), &[1, 2, 3])?;
     assert_eq!(ensemble.mode(3).as_deref(), Some("follower"));
-    wait_for_metric(&ensemble, successor, "zk_synced_non_voting_followers", "1")
+    ensemble.wait_for_metric(successor, "zk_synced_non_voting_followers", 1)
 }
 
 #[test]

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::Result;
-use compat::Kind;
-use compat::dynamic::{Change, DynamicEnsemble, Id, SUPER_USER, TIMEOUT};
+use compat::ensemble::{Change, Ensemble, Id, SUPER_USER, TIMEOUT};
 use compat::harness::wait::wait_until;
+use compat::{Kind, ours};
 use rookeeper_client::{
     AddressError, BoxFuture, Client, ClientBuilder, EnsembleConfig, EventKind, ReconfigError,
     Server, Tokio, Transport,
@@ -20,11 +20,11 @@ fn builder(servers: &str) -> ClientBuilder {
     Client::connect(servers).session_timeout(Duration::from_secs(120)).connect_timeout(TIMEOUT)
 }
 
-fn is_on(client: &Client, ensemble: &DynamicEnsemble, id: Id) -> bool {
+fn is_on(client: &Client, ensemble: &Ensemble, id: Id) -> bool {
     client.connected_server().is_some_and(|it| it.to_string() == ensemble.addrs(&[id]))
 }
 
-fn wait_for_list(client: &Client, ensemble: &DynamicEnsemble, ids: &[Id]) -> Result<()> {
+fn wait_for_list(client: &Client, ensemble: &Ensemble, ids: &[Id]) -> Result<()> {
     let expected: BTreeSet<String> = ids.iter().map(|id| ensemble.addrs(&[*id])).collect();
     wait_until(&format!("the client lists {ids:?}"), TIMEOUT, || {
         Ok(client.servers().iter().map(ToString::to_string).collect::<BTreeSet<_>>() == expected)
@@ -33,7 +33,7 @@ fn wait_for_list(client: &Client, ensemble: &DynamicEnsemble, ids: &[Id]) -> Res
 
 #[test]
 fn reconfigure_is_incremental_bulk_and_conditional() -> Result<()> {
-    let ensemble = DynamicEnsemble::start(&[Kind::under_test()])?;
+    let ensemble = Ensemble::dynamic(&ours(1)).start()?;
     Runtime::new()?.block_on(async {
         let client = builder(&ensemble.addrs(&[1])).await?;
         let (first, line) =
@@ -53,7 +53,7 @@ fn reconfigure_is_incremental_bulk_and_conditional() -> Result<()> {
 
 #[test]
 fn longer_server_list_moves_some_clients_and_fails_no_request() -> Result<()> {
-    let ensemble = DynamicEnsemble::start(&[Kind::under_test(), Kind::under_test()])?;
+    let ensemble = Ensemble::dynamic(&ours(2)).start()?;
     let (one, both) = (ensemble.addrs(&[1]), ensemble.addrs(&[1, 2]));
     Runtime::new()?.block_on(async {
         let mut moved = 0;
@@ -84,7 +84,7 @@ fn longer_server_list_moves_some_clients_and_fails_no_request() -> Result<()> {
 
 #[test]
 fn following_client_outlives_every_server_of_its_connect_string() -> Result<()> {
-    let (mut ensemble, runtime) = (DynamicEnsemble::start(&[Kind::under_test()])?, Runtime::new()?);
+    let (mut ensemble, runtime) = (Ensemble::dynamic(&ours(1)).start()?, Runtime::new()?);
     let plain = runtime.block_on(builder(&ensemble.addrs(&[1])).into_future())?;
     runtime.block_on(plain.create("/app", b"").into_future())?;
     let following = builder(&format!("{}/app", ensemble.addr(1))).follow_config();
@@ -152,7 +152,7 @@ impl rookeeper_client::Runtime for Gateway {
 
 #[test]
 fn following_client_adopts_a_list_only_once_it_is_reachable() -> Result<()> {
-    let (ensemble, runtime) = (DynamicEnsemble::start(&[Kind::under_test()])?, Runtime::new()?);
+    let (ensemble, runtime) = (Ensemble::dynamic(&ours(1)).start()?, Runtime::new()?);
     let gateway = runtime.block_on(async { Arc::new(Gateway::default()) });
     let following = builder(&format!("localhost:{}", ensemble.addr(1).port())).follow_config();
     let client = runtime.block_on(following.runtime(gateway.clone()).into_future())?;

@@ -8,26 +8,25 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 use anyhow::{Result, ensure};
-use compat::Kind;
-use compat::dynamic::{Change, DynamicEnsemble, Id, SUPER_USER, TIMEOUT};
+use compat::ensemble::{Change, Ensemble, Id, SUPER_USER, TIMEOUT};
 use compat::harness::server::Settings;
 use compat::harness::{process, workspace};
+use compat::{JAVA, Kind};
 use serde_json::Value;
 use wire::OpCode;
 
 /// Returns an ensemble without servers that allows only `srvr`, as a default installation does.
-fn new_ensemble(line: &'static str) -> Result<DynamicEnsemble> {
-    DynamicEnsemble::new(move |_, settings: Settings| {
-        settings.line("4lw.commands.whitelist=srvr").line(line)
-    })
+fn new_ensemble(line: &'static str) -> Result<Ensemble> {
+    let customize = |_, settings: Settings| settings.line("4lw.commands.whitelist=srvr").line(line);
+    Ensemble::dynamic(&[]).customize(customize).start()
 }
 
-fn launch_all(ensemble: &mut DynamicEnsemble, ids: &[Id], lines: &[String]) -> Result<()> {
+fn launch_all(ensemble: &mut Ensemble, ids: &[Id], lines: &[String]) -> Result<()> {
     ids.iter().try_for_each(|id| ensemble.launch(*id, &Kind::under_test(), lines))?;
     ensemble.wait_until_serving(ids)
 }
 
-fn start(ids: &[Id]) -> Result<DynamicEnsemble> {
+fn start(ids: &[Id]) -> Result<Ensemble> {
     let mut ensemble = new_ensemble("")?;
     let lines = ensemble.voters(ids);
     launch_all(&mut ensemble, ids, &lines)?;
@@ -401,7 +400,7 @@ fn transfer_leader_explains_why_it_cannot_work() -> Result<()> {
     launch_all(&mut turned_off, &[1, 2], &lines)?;
     Operator::new(turned_off.addrs(&[1])).expect("transfer-leader", 1, "fast failover is off")?;
 
-    let java_leads = DynamicEnsemble::start(&[Kind::rookeeper(), crate::JAVA])?;
+    let java_leads = Ensemble::dynamic(&[Kind::rookeeper(), JAVA]).start()?;
     let before = java_leads.config(2)?;
     Operator::new(java_leads.addrs(&[1])).expect("transfer-leader", 1, "cannot hand over")?;
     assert_eq!((java_leads.leader()?, java_leads.config(2)?), (2, before));

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use anyhow::{Result, ensure};
-use compat::Kind;
-use compat::dynamic::{Change, Config, DynamicEnsemble, Id};
+use compat::ensemble::{Change, Config, Ensemble, Id};
+use compat::{JAVA, Kind};
 
-use crate::JAVA;
 use crate::support::{
     NEXT, assert_present, assert_settled, leave_pending, start_three, write_through,
 };
@@ -19,7 +18,7 @@ const ODD_LINES: [&str; 4] =
 /// Returns a server's configuration files by name, without what is particular to the server. The
 /// keys of `zoo.cfg` have no fixed order but for the last, so the others are sorted. Its comments
 /// are left out, because only Rookeeper keeps them (C-096).
-fn files(ensemble: &DynamicEnsemble, id: Id) -> Result<BTreeMap<String, String>> {
+fn files(ensemble: &Ensemble, id: Id) -> Result<BTreeMap<String, String>> {
     let mut files = BTreeMap::new();
     for entry in fs::read_dir(ensemble.folder(id))? {
         let (name, path) = entry.map(|it| (it.file_name().display().to_string(), it.path()))?;
@@ -42,7 +41,7 @@ fn files(ensemble: &DynamicEnsemble, id: Id) -> Result<BTreeMap<String, String>>
 }
 
 /// Checks that servers 1 and 2 have the same files, and returns their names.
-fn assert_same_files(ensemble: &DynamicEnsemble) -> Result<Vec<String>> {
+fn assert_same_files(ensemble: &Ensemble) -> Result<Vec<String>> {
     let (java, ours) = (files(ensemble, 1)?, files(ensemble, 2)?);
     ensure!(java == ours, "Java has {java:#?}\nours has {ours:#?}");
     Ok(ours.into_keys().collect())
@@ -57,7 +56,7 @@ fn dynamic_name(config: &Config) -> String {
 #[test]
 fn files_equal_javas_and_each_starts_from_the_others() -> Result<()> {
     let ours = Kind::under_test();
-    let mut ensemble = DynamicEnsemble::new(|_, settings| settings)?;
+    let mut ensemble = Ensemble::dynamic(&[]).start()?;
     let (ports, mut members) = (ensemble.ports.clone(), ensemble.voters(&[3, 1, 2]));
     members.push(ensemble.observer(9).replace("server.9", "server.10"));
     start_three(&mut ensemble, [&JAVA, &ours, &ours], |id| {
@@ -94,7 +93,7 @@ fn files_equal_javas_and_each_starts_from_the_others() -> Result<()> {
 
 #[test]
 fn new_dynamic_files_lie_beside_zoo_cfg() -> Result<()> {
-    let mut ensemble = DynamicEnsemble::new(|_, settings| settings)?;
+    let mut ensemble = Ensemble::dynamic(&[]).start()?;
     ensemble.configure_dynamic(1, "data/members", &ensemble.voters(&[1]))?;
     ensemble.spawn(1, &Kind::under_test())?;
     let config = ensemble.config(1)?;
@@ -110,7 +109,7 @@ fn new_dynamic_files_lie_beside_zoo_cfg() -> Result<()> {
 /// does.
 #[test]
 fn a_server_serves_on_if_it_cannot_rewrite_zoo_cfg() -> Result<()> {
-    let mut ensemble = DynamicEnsemble::new(|_, settings| settings)?;
+    let mut ensemble = Ensemble::dynamic(&[]).start()?;
     ensemble.configure(1, &ensemble.voters(&[1]))?;
     let path = ensemble.folder(1).join("zoo.cfg");
     let before = fs::read_to_string(&path)?;
@@ -118,7 +117,7 @@ fn a_server_serves_on_if_it_cannot_rewrite_zoo_cfg() -> Result<()> {
     ensemble.spawn(1, &Kind::under_test())?;
     let config = ensemble.reconfig(1, &Change::add(&[ensemble.observer(2)]))?;
     assert_eq!(ensemble.config(1)?, config);
-    ensemble.server(1)?.wait_for_log("zoo.cfg.tmp")?;
+    ensemble[1].wait_for_log("zoo.cfg.tmp")?;
     assert_eq!(fs::read_to_string(&path)?, before);
     Ok(())
 }

@@ -2,13 +2,13 @@
 
 use anyhow::{Result, ensure};
 use compat::Kind;
-use compat::dynamic::{Change, DynamicEnsemble};
+use compat::ensemble::{Change, Ensemble};
 
 /// The former leader connects to its successor at once, possibly before that has read the commit.
 #[test]
 fn the_successor_leads_without_an_election() -> Result<()> {
-    let mut ensemble = DynamicEnsemble::start(&[(); 4].map(|()| Kind::rookeeper()))?;
-    let lost_leaders = |ensemble: &DynamicEnsemble| -> usize {
+    let mut ensemble = Ensemble::dynamic(&[(); 4].map(|()| Kind::rookeeper())).start()?;
+    let lost_leaders = |ensemble: &Ensemble| -> usize {
         let logs = ensemble.servers.values().map(|server| server.log());
         logs.map(|log| log.matches("no connection to the leader").count()).sum()
     };
@@ -28,10 +28,10 @@ fn the_successor_leads_without_an_election() -> Result<()> {
 #[test]
 fn a_leader_that_is_stopped_right_after_its_removal_leaves_a_successor() -> Result<()> {
     for _ in 0..6 {
-        let mut ensemble = DynamicEnsemble::start(&[(); 2].map(|()| Kind::rookeeper()))?;
+        let mut ensemble = Ensemble::dynamic(&[(); 2].map(|()| Kind::rookeeper())).start()?;
         let leader = ensemble.leader()?;
         let config = ensemble.reconfig(leader, &Change::remove(&[leader]))?;
-        ensemble.server(leader)?.terminate()?;
+        ensemble[leader].terminate()?;
         ensemble.wait_until_active(&config.ids(), &config)?;
         ensemble.wait_until_serving(&config.ids())?;
     }

@@ -9,8 +9,8 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
-use compat::dynamic::{CONFIG_NODE, Change, Config, DynamicEnsemble, Id, Ports, TIMEOUT};
-use compat::{Kind, ports, slow_disk, wait_until};
+use compat::ensemble::{CONFIG_NODE, Change, Config, Ensemble, Id, Ports, TIMEOUT};
+use compat::{Kind, Settings, ours, ports, slow_disk, wait_until};
 use procfs::net::TcpState;
 use rustix::process::Signal;
 use wire::{Acl, CreateMode, ErrorCode, Perms, SetAclRequest, WriteRequest};
@@ -77,7 +77,7 @@ fn listeners(port: u16) -> Result<Vec<u64>> {
 
 #[test]
 fn fault_37_2366_2847_3540_naming_the_current_client_port_binds_nothing() -> Result<()> {
-    let mut ensemble = DynamicEnsemble::new(|_, settings| settings)?;
+    let mut ensemble = Ensemble::dynamic(&[]).start()?;
     let Ports { client, quorum, election } = ensemble.ports[&1];
     let line = format!("server.1=127.0.0.1:{quorum}:{election}:participant");
     let static_port = [format!("clientPort={client}"), "clientPortAddress=127.0.0.1".into()];
@@ -104,11 +104,11 @@ fn fault_37_2366_2847_3540_naming_the_current_client_port_binds_nothing() -> Res
 /// See C-098.
 #[test]
 fn fault_37_the_old_client_port_stays_until_the_new_one_is_free() -> Result<()> {
-    let mut ensemble = DynamicEnsemble::start(&[Kind::rookeeper()])?;
+    let mut ensemble = Ensemble::dynamic(&[Kind::rookeeper()]).start()?;
     let moved = Ports { client: ports::free(1), ..ensemble.ports[&1] };
     let occupant = TcpListener::bind((Ipv4Addr::LOCALHOST, moved.client))?;
     let config = ensemble.reconfig(1, &Change::add(&[moved.line(1, "participant")]))?;
-    ensemble.server(1)?.wait_for_log("Address already in use")?;
+    ensemble[1].wait_for_log("Address already in use")?;
     assert_settled(&ensemble, &[1], &config)?;
     drop(occupant);
     let old = ensemble.addr(1);
@@ -127,7 +127,7 @@ fn fault_37_a_server_that_its_own_files_do_not_name_says_what_to_do() -> Result<
     // Server 1 was removed, and server 4 was never added.
     for id in [1, 4] {
         ensemble.respawn(&[id])?;
-        let server = ensemble.server(id)?;
+        let server = &mut ensemble[id];
         assert_eq!(server.wait(TIMEOUT)?.code(), Some(1));
         let log = server.log();
         let message = log.lines().last().context("no output")?;
@@ -156,7 +156,7 @@ fn fault_37_the_old_quorum_waits_for_the_joiners_of_a_pending_change() -> Result
         Kind::Java(_) => "Notification time out: 1600",
         Kind::Rookeeper(_) => "waiting for a quorum of the pending configuration",
     };
-    ensemble.server(3)?.wait_for_log(waiting)?;
+    ensemble[3].wait_for_log(waiting)?;
     assert_eq!([1, 2, 3].map(|id| ensemble.mode(id)), [None, None, None]);
     ensemble.launch(4, &kind, &ensemble.voters(&[1, 2, 3, 4]))?;
     assert_settled(&ensemble, &[3, 4], &pending)?;
@@ -189,18 +189,19 @@ fn fault_37_2819_3829_3814_with_the_switch_off_only_the_own_file_counts() -> Res
 }
 
 /// Returns an ensemble whose servers see `hosts` as their `/etc/hosts`.
-fn with_hosts(hosts: &Path) -> Result<DynamicEnsemble> {
+fn with_hosts(hosts: &Path) -> Result<Ensemble> {
     let script = format!("mount --bind {} /etc/hosts && exec \"$@\"", hosts.display());
-    DynamicEnsemble::new(move |_, mut settings| {
+    let customize = |_, mut settings: Settings| {
         settings.wrapper =
             ["unshare", "--mount", "sh", "-c", &script, "sh"].map(String::from).into();
         settings.jvm.push("-Dsun.net.inetaddr.ttl=0".into());
         settings
-    })
+    };
+    Ensemble::dynamic(&[]).customize(customize).start()
 }
 
 /// Returns a voter's line with the host name `zooN`.
-fn named(ensemble: &DynamicEnsemble, id: Id) -> String {
+fn named(ensemble: &Ensemble, id: Id) -> String {
     ensemble.voter(id).replacen("127.0.0.1", &format!("zoo{id}"), 1)
 }
 
@@ -248,28 +249,25 @@ fn fault_37_a_joiner_is_added_before_its_name_resolves() -> Result<()> {
 #[test]
 fn fault_37_a_wildcard_in_the_own_line_is_warned_about() -> Result<()> {
     isolated("known_faults::fault_37_a_wildcard_in_the_own_line_is_warned_about", || {
-        let mut ensemble = DynamicEnsemble::new(|_, settings| settings)?;
+        let mut ensemble = Ensemble::dynamic(&[]).start()?;
         let mut lines = ensemble.voters(&[1, 2, 3]);
         lines[0] = lines[0].replacen("127.0.0.1", "0.0.0.0", 1);
         ensemble.launch(1, &Kind::rookeeper(), &lines)?;
-        ensemble.server(1)?.wait_for_log("quorumListenOnAllIPs")
+        ensemble[1].wait_for_log("quorumListenOnAllIPs")
     })
 }
 
 #[test]
 fn fault_37_2865_a_joiner_with_an_outdated_list_joins_with_a_newer_one() -> Result<()> {
     let kind = Kind::under_test();
-    let mut ensemble = DynamicEnsemble::start(std::slice::from_ref(&kind))?;
+    let mut ensemble = Ensemble::dynamic(std::slice::from_ref(&kind)).start()?;
     let outdated = ensemble.voters(&[1, 3]);
     ensemble.join(&[2], &kind)?;
     let written = write_through(&ensemble, &[1])?;
     ensemble.reconfig_with_handover(2, &Change::bulk(&ensemble.voters(&[2])))?;
     ensemble.kill(&[1])?;
     ensemble.launch(3, &kind, &outdated)?;
-    wait_until("the joiner reports that it does not serve", TIMEOUT, || {
-        let reply = ensemble.server(3)?.four_letter("srvr");
-        Ok(reply.is_ok_and(|it| it.contains("not currently serving")))
-    })?;
+    ensemble.wait_until_not_serving(&[3])?;
     let addition = Change::add(&[ensemble.voter(3)]);
     assert_eq!(refusal(ensemble.reconfig(2, &addition)), Some(ErrorCode::NewConfigNoQuorum));
     ensemble.join(&[3], &kind)?;
@@ -279,10 +277,11 @@ fn fault_37_2865_a_joiner_with_an_outdated_list_joins_with_a_newer_one() -> Resu
 
 #[test]
 fn fault_37_2014_reconfiguration_is_off_by_default() -> Result<()> {
-    let ensemble = DynamicEnsemble::start_with(&[Kind::under_test()], |_, mut settings| {
+    let customize = |_, mut settings: Settings| {
         settings.lines.retain(|line| !line.starts_with("reconfigEnabled"));
         settings
-    })?;
+    };
+    let ensemble = Ensemble::dynamic(&ours(1)).customize(customize).start()?;
     // This check precedes all others.
     let change = Change::add(&["nonsense".into()]).if_version(1);
     assert_eq!(refusal(ensemble.reconfig(1, &change)), Some(ErrorCode::ReconfigDisabled));
@@ -291,7 +290,7 @@ fn fault_37_2014_reconfiguration_is_off_by_default() -> Result<()> {
 
 #[test]
 fn fault_37_2014_reconfiguration_needs_the_right_to_write_the_znode() -> Result<()> {
-    let ensemble = DynamicEnsemble::start(&[Kind::under_test()])?;
+    let ensemble = Ensemble::dynamic(&ours(1)).start()?;
     let change = Change::add(&[ensemble.observer(2)]);
     let mut anonymous = Session::open(ensemble.addr(1), 600_000)?;
     assert_eq!(refusal(change.send(&mut anonymous)), Some(ErrorCode::NoAuth));

@@ -4,7 +4,7 @@ use std::fs;
 
 use anyhow::{Context, Result};
 use compat::client::Session;
-use compat::dynamic::{Change, DynamicEnsemble, Id, TIMEOUT};
+use compat::ensemble::{Change, Ensemble, Id, TIMEOUT};
 use compat::{Kind, wait_until};
 
 use crate::support::{assert_present, assert_settled, write_through};
@@ -13,17 +13,17 @@ use crate::support::{assert_present, assert_settled, write_through};
 const DYNAMIC_FILE: &str = "data/zoo.cfg.dynamic";
 
 /// Sends a change as the operator's tool does: without credentials, and without closing its session.
-fn run_tool(ensemble: &DynamicEnsemble, through: Id, change: &Change) -> Result<Vec<String>> {
+fn run_tool(ensemble: &Ensemble, through: Id, change: &Change) -> Result<Vec<String>> {
     Ok(change.send(&mut Session::open(ensemble.addr(through), 30_000)?)?.0.lines())
 }
 
-fn last_line_of_zoo_cfg(ensemble: &DynamicEnsemble, id: Id) -> Result<String> {
+fn last_line_of_zoo_cfg(ensemble: &Ensemble, id: Id) -> Result<String> {
     let text = fs::read_to_string(ensemble.folder(id).join("zoo.cfg"))?;
     Ok(text.lines().last().context("zoo.cfg is empty")?.to_owned())
 }
 
 /// A pod registers itself before its server runs.
-fn start_pod(ensemble: &mut DynamicEnsemble, id: Id) -> Result<()> {
+fn start_pod(ensemble: &mut Ensemble, id: Id) -> Result<()> {
     let lines = match id {
         1 => ensemble.voters(&[1]),
         _ => run_tool(ensemble, 1, &Change::add(&[ensemble.observer(id)]))?,
@@ -34,8 +34,8 @@ fn start_pod(ensemble: &mut DynamicEnsemble, id: Id) -> Result<()> {
 }
 
 /// The readiness probe promotes an observer. Returns true if the pod is a voter.
-fn probe(ensemble: &mut DynamicEnsemble, id: Id) -> Result<bool> {
-    assert_eq!(ensemble.server(id)?.four_letter("ruok")?, "imok");
+fn probe(ensemble: &mut Ensemble, id: Id) -> Result<bool> {
+    assert_eq!(ensemble[id].four_letter("ruok")?, "imok");
     if ensemble.stored_config(id)?.voters().contains(&id) {
         return Ok(true);
     }
@@ -51,7 +51,8 @@ fn probe(ensemble: &mut DynamicEnsemble, id: Id) -> Result<bool> {
 
 #[test]
 fn the_operator_scales_up_restarts_pods_and_scales_down() -> Result<()> {
-    let mut ensemble = DynamicEnsemble::new(|_, settings| settings.line("skipACL=yes"))?;
+    let mut ensemble =
+        Ensemble::dynamic(&[]).customize(|_, settings| settings.line("skipACL=yes")).start()?;
     let mut written = Vec::new();
     for id in 1..=3 {
         start_pod(&mut ensemble, id)?;
@@ -75,7 +76,7 @@ fn the_operator_scales_up_restarts_pods_and_scales_down() -> Result<()> {
     }
     for id in [3, 2] {
         let config = ensemble.reconfig_with_handover(1, &Change::remove(&[id]))?;
-        ensemble.server(id)?.terminate()?;
+        ensemble[id].terminate()?;
         assert_settled(&ensemble, &config.ids(), &config)?;
     }
     assert_eq!(ensemble.config(1)?.ids(), [1]);

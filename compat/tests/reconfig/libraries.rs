@@ -1,13 +1,13 @@
 //! Reconfiguration through Curator. kazoo's own tests for it are in `kazoo/ensemble.txt`.
 
 use anyhow::{Result, ensure};
-use compat::dynamic::{DynamicEnsemble, SUPER_USER};
-use compat::{ChildProcess, Kind, class_path, java, javac};
+use compat::ensemble::{Ensemble, SUPER_USER};
+use compat::{ChildProcess, Kind, class_path, java, javac, ours};
 
 /// Curator starts with server 1's address alone, and keeps its session after that server is gone.
 #[test]
 fn curator_reconfigures_and_tracks_the_ensemble() -> Result<()> {
-    let mut ensemble = DynamicEnsemble::start(&[Kind::under_test()])?;
+    let mut ensemble = Ensemble::dynamic(&ours(1)).start()?;
     ensemble.join(&[2, 3], &Kind::under_test())?;
     let mut program = java(&javac::compile(&class_path("curator"), &["Reconfig"])?, "Reconfig");
     program.env("JAVA_TOOL_OPTIONS", "-Dzookeeper.log.level=WARN");

@@ -20,7 +20,3 @@ mod recovery;
 mod requests;
 mod rolling;
 mod support;
-
-use compat::{Kind, Release};
-
-const JAVA: Kind = Kind::Java(Release::V3_9);

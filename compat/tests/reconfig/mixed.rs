@@ -1,12 +1,11 @@
 //! Ensembles of both implementations, with either one leading.
 
 use anyhow::Result;
-use compat::Kind;
-use compat::dynamic::{Change, DynamicEnsemble, Ports};
+use compat::ensemble::{Change, Ensemble, Ports};
+use compat::{JAVA, Kind};
 use rustix::process::Signal;
 use wire::CreateMode;
 
-use crate::JAVA;
 use crate::changes::move_peer_ports;
 use crate::support::{
     assert_present, assert_settled, leave_pending, signal, three_of, write_through,
@@ -41,7 +40,7 @@ fn run_changes(leading: &Kind, other: &Kind) -> Result<()> {
     let config = ensemble.reconfig_with_handover(1, &Change::remove(&[2, 3]))?;
     assert_settled(&ensemble, &all, &config)?;
     let successor = ensemble.leader()?;
-    assert_eq!(ensemble.server(successor)?.kind(), other);
+    assert_eq!(ensemble[successor].kind(), other);
     let config = ensemble.reconfig(3, &Change::add(&[ensemble.voter(3)]))?;
     assert_settled(&ensemble, &all, &config)?;
     bystander.reconnect_with_retry(ensemble.addr(3))?.set_data("/ephemeral", b"")?;
@@ -61,7 +60,7 @@ fn java_members_follow_the_changes_of_our_leader() -> Result<()> {
 /// The restarted voter begins with the first election round, and the joiners are in a later one.
 #[test]
 fn our_joiners_elect_with_a_java_voter_that_restarts_during_their_change() -> Result<()> {
-    let mut ensemble = DynamicEnsemble::start(&[JAVA])?;
+    let mut ensemble = Ensemble::dynamic(&[JAVA]).start()?;
     ensemble.join(&[2, 3], &Kind::rookeeper())?;
     let written = write_through(&ensemble, &[1, 2, 3])?;
     let change = Change::add(&ensemble.voters(&[2, 3]));

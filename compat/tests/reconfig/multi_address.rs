@@ -4,18 +4,16 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::Kind;
-use compat::dynamic::{Change, DynamicEnsemble, Id, Ports, TIMEOUT};
+use compat::ensemble::{Change, Ensemble, Id, Ports, TIMEOUT};
 use compat::faults::network::Network;
 use compat::harness::wait::wait_until;
-
-use crate::JAVA;
+use compat::{JAVA, Kind};
 
 const IDS: [Id; 3] = [1, 2, 3];
 const ENABLED: &str = "zookeeper.multiAddress.enabled=true";
 
 /// Returns a voter's line with the same ports on each of `hosts`.
-fn line(ensemble: &DynamicEnsemble, id: Id, hosts: [&str; 2]) -> String {
+fn line(ensemble: &Ensemble, id: Id, hosts: [&str; 2]) -> String {
     let Ports { client, quorum, election } = ensemble.ports[&id];
     let peers = hosts.map(|host| format!("{host}:{quorum}:{election}")).join("|");
     format!("server.{id}={peers}:participant;127.0.0.1:{client}")
@@ -24,7 +22,7 @@ fn line(ensemble: &DynamicEnsemble, id: Id, hosts: [&str; 2]) -> String {
 #[test]
 fn addresses_are_added_by_reconfig_beside_java() -> Result<()> {
     let kinds = [Kind::under_test(), JAVA, Kind::under_test()];
-    let mut ensemble = DynamicEnsemble::start_with(&kinds, |_, it| it.property(ENABLED))?;
+    let mut ensemble = Ensemble::dynamic(&kinds).customize(|_, it| it.property(ENABLED)).start()?;
     let lines = IDS.map(|id| line(&ensemble, id, ["127.0.0.1", "127.0.0.2"]));
     let config = ensemble.reconfig_with_handover(1, &Change::add(&lines))?;
     assert_eq!(config.lines(), lines);
@@ -47,7 +45,9 @@ fn ip(arguments: &str) -> Result<()> {
 fn members_move_to_the_address_that_works() -> Result<()> {
     Network::run_isolated("multi_address::members_move_to_the_address_that_works", 0, |_| {
         ip("link set lo up")?;
-        let mut ensemble = DynamicEnsemble::new(|_, it| it.property(ENABLED).line("syncLimit=10"))?;
+        let mut ensemble = Ensemble::dynamic(&[])
+            .customize(|_, it| it.property(ENABLED).line("syncLimit=10"))
+            .start()?;
         let lines = IDS.map(|id| line(&ensemble, id, ["10.0.0.1", "127.0.0.2"]));
         IDS.iter().try_for_each(|id| ensemble.launch(*id, &Kind::under_test(), &lines))?;
         ensemble.wait_until_serving(&IDS)?;

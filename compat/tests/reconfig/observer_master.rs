@@ -8,12 +8,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use compat::client::{Session, create_body, encoded, watch_body};
-use compat::dynamic::{Change, DynamicEnsemble, Id, TIMEOUT};
+use compat::ensemble::{Change, Ensemble, Id, TIMEOUT};
 use compat::faults::port_forwarder::PortForwarder;
-use compat::{Kind, ports, wait_until};
+use compat::{JAVA, Kind, Settings, ports, wait_until};
 use wire::{CreateMode, ErrorCode, OpCode};
-
-use crate::JAVA;
 
 /// A voter that only some tests start.
 const SPARE: Id = 1;
@@ -27,17 +25,18 @@ fn on_own_host(id: Id, line: &str) -> String {
     line.replacen("=127.0.0.1:", &format!("=127.0.0.{id}:"), 1)
 }
 
-fn lines(ensemble: &DynamicEnsemble) -> Vec<String> {
+fn lines(ensemble: &Ensemble) -> Vec<String> {
     let voters = [SPARE, MASTER, LEADER].map(|id| on_own_host(id, &ensemble.voter(id)));
     let observers = [OBSERVER, SECOND_OBSERVER].map(|id| on_own_host(id, &ensemble.observer(id)));
     [&voters[..], &observers].concat()
 }
 
 /// Starts [`LEADER`] and [`MASTER`].
-fn start_voters(leader: &Kind, master: &Kind, port: u16) -> Result<DynamicEnsemble> {
-    let mut ensemble = DynamicEnsemble::new(move |_, settings| {
+fn start_voters(leader: &Kind, master: &Kind, port: u16) -> Result<Ensemble> {
+    let customize = |_, settings: Settings| {
         settings.line(format!("observerMasterPort={port}")).property("zookeeper.commitLogCount=500")
-    })?;
+    };
+    let mut ensemble = Ensemble::dynamic(&[]).customize(customize).start()?;
     let lines = lines(&ensemble);
     ensemble.launch(LEADER, leader, &lines)?;
     ensemble.launch(MASTER, master, &lines)?;
@@ -46,25 +45,19 @@ fn start_voters(leader: &Kind, master: &Kind, port: u16) -> Result<DynamicEnsemb
     Ok(ensemble)
 }
 
-fn add(ensemble: &mut DynamicEnsemble, id: Id, kind: &Kind) -> Result<()> {
+fn add(ensemble: &mut Ensemble, id: Id, kind: &Kind) -> Result<()> {
     ensemble.launch(id, kind, &lines(ensemble))?;
     ensemble.wait_until_serving(&[id])
 }
 
-fn start(leader: &Kind, master: &Kind, observer: &Kind) -> Result<DynamicEnsemble> {
+fn start(leader: &Kind, master: &Kind, observer: &Kind) -> Result<Ensemble> {
     let mut ensemble = start_voters(leader, master, ports::free(1))?;
     add(&mut ensemble, OBSERVER, observer)?;
     Ok(ensemble)
 }
 
-fn wait_for_metric(ensemble: &DynamicEnsemble, id: Id, name: &str, value: Id) -> Result<()> {
-    wait_until(&format!("server {id} has {name} {value}"), TIMEOUT, || {
-        Ok(ensemble.metric(id, name) == Some(value.to_string()))
-    })
-}
-
-fn wait_for_master(ensemble: &DynamicEnsemble, master: Id) -> Result<()> {
-    wait_for_metric(ensemble, OBSERVER, "zk_observer_master_id", master)
+fn wait_for_master(ensemble: &Ensemble, master: Id) -> Result<()> {
+    ensemble.wait_for_metric(OBSERVER, "zk_observer_master_id", master.into())
 }
 
 /// Creates `count` sequential znodes, without waiting for each.
@@ -75,7 +68,7 @@ fn fill(session: &mut Session, count: usize) -> Result<()> {
     (0..count).try_for_each(|_| session.reply()?.into_body().map(drop))
 }
 
-fn assert_same_children(ensemble: &DynamicEnsemble, one: Id, other: Id) -> Result<()> {
+fn assert_same_children(ensemble: &Ensemble, one: Id, other: Id) -> Result<()> {
     let children = |id| {
         let mut children = ensemble.session(id)?.children("/", false)?;
         children.sort();
@@ -87,7 +80,7 @@ fn assert_same_children(ensemble: &DynamicEnsemble, one: Id, other: Id) -> Resul
 
 /// Pipelines writes, `sync` and reads at the master and at the observer, whose `sync` replies share
 /// the link from the leader.
-fn check_request_order(ensemble: &DynamicEnsemble) -> Result<()> {
+fn check_request_order(ensemble: &Ensemble) -> Result<()> {
     let mut sessions = [ensemble.session(OBSERVER)?, ensemble.session(MASTER)?];
     let mut direct = ensemble.session(LEADER)?;
     for round in 0..20 {
@@ -115,7 +108,7 @@ fn check_request_order(ensemble: &DynamicEnsemble) -> Result<()> {
 }
 
 /// A session moves to the observer, lives on its pings there, and expires without them.
-fn check_session_lifetime(ensemble: &DynamicEnsemble) -> Result<()> {
+fn check_session_lifetime(ensemble: &Ensemble) -> Result<()> {
     const TIMEOUT_MS: u16 = 2000;
     let mut direct = ensemble.session(LEADER)?;
     let mut session = Session::open(ensemble.addr(LEADER), TIMEOUT_MS.into())?;
@@ -144,19 +137,19 @@ fn observer_is_served(leader: &Kind, master: &Kind, observer: &Kind) -> Result<(
     ensemble.session(MASTER)?;
     add(&mut ensemble, OBSERVER, observer)?;
     wait_for_master(&ensemble, MASTER)?;
-    wait_for_metric(&ensemble, MASTER, "zk_synced_observers", 1)?;
-    wait_for_metric(&ensemble, MASTER, "zk_snap_count", 1)?;
-    assert_eq!(ensemble.metric(LEADER, "zk_synced_observers").as_deref(), Some("0"));
-    assert_eq!(ensemble.metric(LEADER, "zk_learners").as_deref(), Some("1"));
+    ensemble.wait_for_metric(MASTER, "zk_synced_observers", 1)?;
+    ensemble.wait_for_metric(MASTER, "zk_snap_count", 1)?;
+    assert_eq!(ensemble.metric(LEADER, "zk_synced_observers")?, 0);
+    assert_eq!(ensemble.metric(LEADER, "zk_learners")?, 1);
     check_request_order(&ensemble)?;
     check_session_lifetime(&ensemble)?;
 
     ensemble.kill(&[OBSERVER])?;
-    wait_for_metric(&ensemble, MASTER, "zk_synced_observers", 0)?;
+    ensemble.wait_for_metric(MASTER, "zk_synced_observers", 0)?;
     fill(&mut direct, 10)?;
     ensemble.respawn(&[OBSERVER])?;
     assert_same_children(&ensemble, OBSERVER, LEADER)?;
-    assert_eq!(ensemble.metric(MASTER, "zk_snap_count").as_deref(), Some("1"), "DIFF suffices");
+    assert_eq!(ensemble.metric(MASTER, "zk_snap_count")?, 1, "DIFF suffices");
     Ok(())
 }
 
@@ -224,7 +217,7 @@ fn observer_follows_reconfigurations(master: &Kind, observer: &Kind) -> Result<(
     // The observer turns into a follower without a vote, which needs the leader itself.
     ensemble.reconfig(LEADER, &Change::remove(&[OBSERVER]))?;
     ensemble.wait_for_mode(OBSERVER, "follower")?;
-    wait_for_metric(&ensemble, LEADER, "zk_synced_non_voting_followers", 1)?;
+    ensemble.wait_for_metric(LEADER, "zk_synced_non_voting_followers", 1)?;
     assert_same_children(&ensemble, OBSERVER, LEADER)
 }
 
@@ -275,7 +268,7 @@ fn a_follower_keeps_serving_while_its_port_is_taken() -> Result<()> {
     let taken = TcpListener::bind((format!("127.0.0.{MASTER}"), port))?;
     let mut ensemble = start_voters(&ours, &ours, port)?;
     let mut session = ensemble.session(MASTER)?;
-    ensemble.server(MASTER)?.wait_for_log("cannot bind observerMasterPort")?;
+    ensemble[MASTER].wait_for_log("cannot bind observerMasterPort")?;
     session.create("/before", b"", CreateMode::Persistent)?;
     drop(taken);
     add(&mut ensemble, OBSERVER, &ours)?;
@@ -287,10 +280,11 @@ fn a_follower_keeps_serving_while_its_port_is_taken() -> Result<()> {
 #[test]
 fn an_observer_connects_to_the_leader_if_no_follower_serves_it() -> Result<()> {
     let (ours, port) = (Kind::rookeeper(), ports::free(1));
-    let mut ensemble = DynamicEnsemble::new(move |id, settings| match id {
+    let customize = |id, settings: Settings| match id {
         OBSERVER => settings.line(format!("observerMasterPort={port}")).line("initLimit=10"),
         _ => settings,
-    })?;
+    };
+    let mut ensemble = Ensemble::dynamic(&[]).customize(customize).start()?;
     let lines = lines(&ensemble);
     [LEADER, MASTER, OBSERVER].iter().try_for_each(|id| ensemble.launch(*id, &ours, &lines))?;
     wait_for_master(&ensemble, LEADER)
@@ -301,15 +295,16 @@ fn an_observer_connects_to_the_leader_if_no_follower_serves_it() -> Result<()> {
 fn a_session_moves_to_an_observer_behind_a_port_forwarder() -> Result<()> {
     let (ours, port, forwarded) = (Kind::rookeeper(), ports::free(1), ports::free(1));
     let _forwarder = PortForwarder::start(forwarded, format!("127.0.0.{MASTER}:{port}").parse()?)?;
-    let mut ensemble = DynamicEnsemble::new(move |id, settings| {
+    let customize = |id, settings: Settings| {
         let port = if id == OBSERVER { forwarded } else { port };
         settings.line(format!("observerMasterPort={port}"))
-    })?;
+    };
+    let mut ensemble = Ensemble::dynamic(&[]).customize(customize).start()?;
     ensemble.launch(LEADER, &ours, &lines(&ensemble))?;
     // Fast failover is on only once every voter has joined.
     [MASTER, SPARE, OBSERVER].iter().try_for_each(|id| add(&mut ensemble, *id, &ours))?;
     wait_for_master(&ensemble, SPARE)?;
-    wait_for_metric(&ensemble, MASTER, "zk_synced_observers", 1)?;
+    ensemble.wait_for_metric(MASTER, "zk_synced_observers", 1)?;
 
     for from in [LEADER, SPARE, MASTER] {
         let session = ensemble.session(from)?;

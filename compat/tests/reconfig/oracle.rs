@@ -4,45 +4,44 @@ use std::fs;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::dynamic::{Change, DynamicEnsemble, Id, TIMEOUT};
-use compat::{Kind, wait_until};
+use compat::ensemble::{Change, Ensemble, Id, TIMEOUT};
+use compat::{JAVA, Kind, Settings, ours, wait_until};
 use rustix::process::Signal;
 use wire::CreateMode;
-
-use crate::JAVA;
 
 /// The roles after the first election.
 const FOLLOWER: Id = 1;
 const LEADER: Id = 2;
 
 /// Starts voters whose oracle files do not exist yet.
-fn start(kinds: &[Kind]) -> Result<DynamicEnsemble> {
-    DynamicEnsemble::start_with(kinds, |_, settings| {
+fn start(kinds: &[Kind]) -> Result<Ensemble> {
+    let customize = |_, settings: Settings| {
         let line = format!("oraclePath={}", settings.folder.join("oracle").display());
         // Java's pause between two attempts to be elected doubles up to this.
         settings.line(line).property("zookeeper.fastleader.maxNotificationInterval=800")
-    })
+    };
+    Ensemble::dynamic(kinds).customize(customize).start()
 }
 
 /// Replaces a server's oracle file atomically.
-fn set_oracle(ensemble: &DynamicEnsemble, id: Id, answer: &str) -> Result<()> {
+fn set_oracle(ensemble: &Ensemble, id: Id, answer: &str) -> Result<()> {
     let folder = ensemble.folder(id);
     fs::write(folder.join("oracle.tmp"), answer)?;
     Ok(fs::rename(folder.join("oracle.tmp"), folder.join("oracle"))?)
 }
 
-fn create(ensemble: &DynamicEnsemble, id: Id, path: &str) -> Result<()> {
+fn create(ensemble: &Ensemble, id: Id, path: &str) -> Result<()> {
     ensemble.session(id)?.create(path, b"", CreateMode::Persistent).map(drop)
 }
 
-fn names(ensemble: &DynamicEnsemble, id: Id) -> Result<Vec<String>> {
+fn names(ensemble: &Ensemble, id: Id) -> Result<Vec<String>> {
     let mut names = ensemble.session(id)?.children("/", false)?;
     names.retain(|name| name != "zookeeper");
     names.sort();
     Ok(names)
 }
 
-fn wait_until_looking(ensemble: &DynamicEnsemble, id: Id) -> Result<()> {
+fn wait_until_looking(ensemble: &Ensemble, id: Id) -> Result<()> {
     wait_until(&format!("server {id} stops serving"), TIMEOUT, || Ok(ensemble.mode(id).is_none()))
 }
 
@@ -87,13 +86,13 @@ fn the_authorized_voter_continues_alone_beside_a_java_follower() -> Result<()> {
 
 #[test]
 fn a_write_in_flight_commits_when_the_follower_dies() -> Result<()> {
-    let mut ensemble = start(&[Kind::under_test(), Kind::under_test()])?;
+    let mut ensemble = start(&ours(2))?;
     set_oracle(&ensemble, LEADER, "1")?;
     if let Kind::Rookeeper(_) = Kind::under_test() {
-        ensemble.server(LEADER)?.wait_for_log("oracle authorizes this server")?;
+        ensemble[LEADER].wait_for_log("oracle authorizes this server")?;
     }
     let mut session = ensemble.session(LEADER)?;
-    ensemble.server(FOLLOWER)?.signal(Signal::STOP)?;
+    ensemble[FOLLOWER].signal(Signal::STOP)?;
     let body = compat::client::create_body("/pending", None, CreateMode::Persistent);
     session.queue(wire::OpCode::Create, &body);
     session.connection.flush()?;
@@ -104,7 +103,7 @@ fn a_write_in_flight_commits_when_the_follower_dies() -> Result<()> {
 
 #[test]
 fn a_missing_or_unreadable_file_withdraws_the_authorization() -> Result<()> {
-    let mut ensemble = start(&[Kind::under_test(), Kind::under_test()])?;
+    let mut ensemble = start(&ours(2))?;
     let path = ensemble.folder(LEADER).join("oracle");
     ensemble.kill(&[FOLLOWER])?;
     wait_until_looking(&ensemble, LEADER)?;
@@ -130,9 +129,9 @@ fn a_read_that_hangs_withdraws_the_authorization() -> Result<()> {
     ensure!(Command::new("mkfifo").arg(folder.join("pipe")).status()?.success(), "mkfifo failed");
     fs::rename(folder.join("pipe"), folder.join("oracle"))?;
     wait_until_looking(&ensemble, LEADER)?;
-    ensemble.server(LEADER)?.wait_for_log("cannot read the oracle file")?;
+    ensemble[LEADER].wait_for_log("cannot read the oracle file")?;
     // The blocked thread does not keep the process alive.
-    ensemble.server(LEADER)?.terminate().map(drop)
+    ensemble[LEADER].terminate().map(drop)
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::fs;
 
 use anyhow::Result;
 use compat::Kind;
-use compat::dynamic::{Change, Config, DynamicEnsemble, Id, Ports};
+use compat::ensemble::{Change, Config, Ensemble, Id, Ports};
 use rustix::process::Signal;
 
 use crate::support::{
@@ -16,7 +16,7 @@ use crate::support::{
 
 /// Stopped servers that share one history. The tests write the files that a crash would leave.
 struct Stopped {
-    ensemble: DynamicEnsemble,
+    ensemble: Ensemble,
     old: Config,
     written: Vec<String>,
 }
@@ -25,7 +25,7 @@ impl Stopped {
     /// Servers 1 and 2 are the voters. `joiners` have followed without a vote.
     fn new(observers: &[Id], joiners: &[Id]) -> Result<Stopped> {
         let kind = Kind::under_test();
-        let mut ensemble = DynamicEnsemble::start(&[kind.clone(), kind.clone()])?;
+        let mut ensemble = Ensemble::dynamic(&[kind.clone(), kind.clone()]).start()?;
         let lines: Vec<String> = observers.iter().map(|id| ensemble.observer(*id)).collect();
         let old = ensemble.reconfig(1, &Change::add(&lines))?;
         observers.iter().try_for_each(|id| ensemble.launch(*id, &kind, &old.lines()))?;

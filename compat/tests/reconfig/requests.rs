@@ -1,17 +1,16 @@
 //! The checks of a `reconfig` request, their order and their error codes.
 
 use anyhow::{Result, ensure};
-use compat::Kind;
 use compat::client::{Session, create_body, event, reader};
-use compat::dynamic::{CONFIG_NODE, Change, Config, DynamicEnsemble};
+use compat::ensemble::{CONFIG_NODE, Change, Config, Ensemble};
+use compat::{JAVA, Kind, ours};
 use rustix::process::Signal;
 use wire::ErrorCode::{
     BadArguments, BadVersion, MarshallingError, NewConfigNoQuorum, NoAuth, ReconfigInProgress,
 };
 use wire::{CreateMode, ErrorCode, EventType, OpCode, Stat};
 
-use crate::JAVA;
-use crate::support::{isolated, leave_pending, refusal, signal, wait_until_logged};
+use crate::support::{isolated, leave_pending, refusal, signal};
 
 /// A request and its expected error. The request is `+joining`, `-leaving`, `=members` and
 /// `@version`, separated by ` & `. `{1}` and `{2}` stand for the lines of the running voters.
@@ -100,7 +99,7 @@ const AUTHORIZED: &[Case] = &[
     ("={1},{2}", None),
 ];
 
-fn parse_case(request: &str, ensemble: &DynamicEnsemble) -> Result<Change> {
+fn parse_case(request: &str, ensemble: &Ensemble) -> Result<Change> {
     let request = request.replace("{1}", &ensemble.voter(1)).replace("{2}", &ensemble.voter(2));
     let part = |sign| request.split(" & ").find_map(|it| it.strip_prefix(sign)).map(String::from);
     let version = part('@').map(|text| text.parse()).transpose()?;
@@ -108,7 +107,7 @@ fn parse_case(request: &str, ensemble: &DynamicEnsemble) -> Result<Change> {
 }
 
 /// Sends the cases, and describes each outcome without ports, times and absolute zxids.
-fn transcript(ensemble: &DynamicEnsemble, session: &mut Session, cases: &[Case]) -> Result<String> {
+fn transcript(ensemble: &Ensemble, session: &mut Session, cases: &[Case]) -> Result<String> {
     let mut text = String::new();
     for (request, expected) in cases {
         let before = session.ping()?.header.zxid.0;
@@ -135,7 +134,7 @@ fn transcript(ensemble: &DynamicEnsemble, session: &mut Session, cases: &[Case])
 
 /// The requests go to the follower, which forwards them.
 fn run_cases(kind: &Kind) -> Result<String> {
-    let ensemble = DynamicEnsemble::start(&[kind.clone(), kind.clone()])?;
+    let ensemble = Ensemble::dynamic(&[kind.clone(), kind.clone()]).start()?;
     let follower = 3 - ensemble.leader()?;
     let mut anonymous = Session::open(ensemble.addr(follower), 600_000)?;
     let refused = transcript(&ensemble, &mut anonymous, UNAUTHORIZED)?;
@@ -158,7 +157,7 @@ fn requests_are_answered_as_java_answers_them() -> Result<()> {
 /// The second request would also fail every later check.
 #[test]
 fn a_pending_change_refuses_the_next_one_and_holds_no_write_back() -> Result<()> {
-    let mut ensemble = DynamicEnsemble::start(&[Kind::under_test(), Kind::under_test()])?;
+    let mut ensemble = Ensemble::dynamic(&ours(2)).start()?;
     let leader = ensemble.leader()?;
     let mut second = Session::open(ensemble.addr(leader), 600_000)?;
     let change = Change::add(&[ensemble.observer(3)]);
@@ -166,7 +165,7 @@ fn a_pending_change_refuses_the_next_one_and_holds_no_write_back() -> Result<()>
     second.queue(OpCode::Reconfig, &Change::add(&["nonsense".into()]).if_version(1).body());
     second.queue(OpCode::Create, &create_body("/meanwhile", None, CreateMode::Persistent));
     second.connection.flush()?;
-    wait_until_logged(&ensemble, leader, "/meanwhile")?;
+    ensemble[leader].wait_for_txn("/meanwhile")?;
     signal(&mut ensemble, &[3 - leader], Signal::CONT)?;
     let (accepted, refused) = (first.reply()?.header, second.reply()?.header);
     assert_eq!((accepted.err, refused.err), (0, ReconfigInProgress.code()));
@@ -176,7 +175,7 @@ fn a_pending_change_refuses_the_next_one_and_holds_no_write_back() -> Result<()>
 
 #[test]
 fn a_conditional_change_needs_the_current_version_and_fires_the_watch() -> Result<()> {
-    let ensemble = DynamicEnsemble::start(&[Kind::under_test(), Kind::under_test()])?;
+    let ensemble = Ensemble::dynamic(&ours(2)).start()?;
     let first = ensemble.config(1)?;
     let mut watchers = [ensemble.session(1)?, ensemble.session(2)?];
     for watcher in &mut watchers {
@@ -199,7 +198,8 @@ fn a_conditional_change_needs_the_current_version_and_fires_the_watch() -> Resul
 #[test]
 fn two_voters_must_remain_if_standalone_is_enabled() -> Result<()> {
     let kinds = [Kind::under_test(), Kind::under_test()];
-    let ensemble = DynamicEnsemble::start_with(&kinds, |_, it| it.line("standaloneEnabled=true"))?;
+    let ensemble =
+        Ensemble::dynamic(&kinds).customize(|_, it| it.line("standaloneEnabled=true")).start()?;
     for change in [Change::remove(&[1]), Change::add(&[ensemble.observer(1)])] {
         assert_eq!(refusal(ensemble.reconfig(2, &change)), Some(BadArguments));
     }

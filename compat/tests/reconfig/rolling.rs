@@ -1,20 +1,20 @@
 //! Membership changes without `reconfig`: the operator edits the lists and restarts the servers.
 
 use anyhow::{Result, ensure};
-use compat::dynamic::{DynamicEnsemble, Id, TIMEOUT};
-use compat::{Kind, wait_until};
+use compat::ensemble::{Ensemble, Id, TIMEOUT};
+use compat::{Kind, Settings, ours, wait_until};
 use rustix::process::Signal;
 
 use crate::support::{assert_present, disabled, signal, three_of, write_through};
 
 const FIVE: [Id; 5] = [1, 2, 3, 4, 5];
 
-fn restart_with(ensemble: &mut DynamicEnsemble, id: Id, members: &[Id]) -> Result<()> {
+fn restart_with(ensemble: &mut Ensemble, id: Id, members: &[Id]) -> Result<()> {
     ensemble.launch(id, &Kind::under_test(), &ensemble.voters(members))
 }
 
 /// Servers 1 to 3 have the short list and server 3 leads. Servers 4 and 5 have the long list.
-fn three_and_two_new() -> Result<DynamicEnsemble> {
+fn three_and_two_new() -> Result<Ensemble> {
     let mut ensemble = three_of([&Kind::under_test(); 3], disabled)?;
     [4, 5].iter().try_for_each(|id| restart_with(&mut ensemble, *id, &FIVE))?;
     ensemble.wait_until_serving(&FIVE)?;
@@ -32,7 +32,7 @@ fn growth_with_the_leader_restarted_first_loses_nothing() -> Result<()> {
     written.extend(write_through(&ensemble, &[1, 2])?);
     restart_with(&mut ensemble, 3, &FIVE)?;
     wait_until("the servers with the long list wait or serve", TIMEOUT, || {
-        let has_waited = ensemble.server(3)?.log().contains("a quorum of another server's member");
+        let has_waited = ensemble[3].log().contains("a quorum of another server's member");
         Ok(has_waited || ensemble.mode(3).is_some())
     })?;
     let serving: Vec<Id> = FIVE.into_iter().filter(|id| ensemble.mode(*id).is_some()).collect();
@@ -77,7 +77,7 @@ fn growth_with_the_leader_restarted_last_keeps_serving() -> Result<()> {
 
 #[test]
 fn shrinking_by_rolling_restart_keeps_serving() -> Result<()> {
-    let mut ensemble = DynamicEnsemble::start_with(&vec![Kind::under_test(); 5], disabled)?;
+    let mut ensemble = Ensemble::dynamic(&ours(5)).customize(disabled).start()?;
     let mut written = write_through(&ensemble, &FIVE)?;
     ensemble.kill(&[4, 5])?;
     for id in [1, 2, 3] {
@@ -90,10 +90,9 @@ fn shrinking_by_rolling_restart_keeps_serving() -> Result<()> {
 
 /// Three of five servers are lost. The survivors restart one by one with a list of their own.
 fn shrink_to_survivors(is_enabled: bool) -> Result<()> {
-    let kinds = vec![Kind::under_test(); 5];
-    let mut ensemble = DynamicEnsemble::start_with(&kinds, move |_, settings| {
-        settings.line(format!("reconfigEnabled={is_enabled}"))
-    })?;
+    let kinds = ours(5);
+    let customize = |_, settings: Settings| settings.line(format!("reconfigEnabled={is_enabled}"));
+    let mut ensemble = Ensemble::dynamic(&kinds).customize(customize).start()?;
     let mut written = write_through(&ensemble, &FIVE)?;
     assert_present(&ensemble, &[1, 2], &written)?;
     ensemble.kill(&[3, 4, 5])?;

@@ -1,12 +1,10 @@
 //! Fixtures and assertions that the scenarios share.
 
-use std::fs;
-use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
-use compat::dynamic::{Change, Config, DynamicEnsemble, Id, TIMEOUT};
+use compat::ensemble::{Change, Config, Ensemble, Id, TIMEOUT};
 use compat::network::Network;
 use compat::{Kind, Settings, wait_until};
 use rustix::process::Signal;
@@ -16,7 +14,7 @@ use wire::{CreateMode, ErrorCode, OpCode};
 pub const NEXT: &str = "zoo.cfg.dynamic.next";
 
 /// Starts three voters of the kind under test. Server 3 leads.
-pub fn three() -> Result<DynamicEnsemble> {
+pub fn three() -> Result<Ensemble> {
     let kind = Kind::under_test();
     three_of([&kind; 3], |_, settings| settings)
 }
@@ -24,9 +22,9 @@ pub fn three() -> Result<DynamicEnsemble> {
 /// Starts three voters. Server 3 leads, because it wins the election before server 1 starts.
 pub fn three_of(
     kinds: [&Kind; 3],
-    customize: impl Fn(Id, Settings) -> Settings + Send + Sync + 'static,
-) -> Result<DynamicEnsemble> {
-    let mut ensemble = DynamicEnsemble::new(customize)?;
+    customize: impl Fn(Id, Settings) -> Settings,
+) -> Result<Ensemble> {
+    let mut ensemble = Ensemble::dynamic(&[]).customize(customize).start()?;
     let lines = ensemble.voters(&[1, 2, 3]);
     start_three(&mut ensemble, kinds, |_| lines.clone())?;
     Ok(ensemble)
@@ -34,7 +32,7 @@ pub fn three_of(
 
 /// Starts servers 1 to 3, each with its own `lines`, so that server 3 leads.
 pub fn start_three(
-    ensemble: &mut DynamicEnsemble,
+    ensemble: &mut Ensemble,
     kinds: [&Kind; 3],
     lines: impl Fn(Id) -> Vec<String>,
 ) -> Result<()> {
@@ -51,7 +49,7 @@ pub fn disabled(_: Id, settings: Settings) -> Settings {
 }
 
 /// Creates a znode through each server, and returns the paths.
-pub fn write_through(ensemble: &DynamicEnsemble, ids: &[Id]) -> Result<Vec<String>> {
+pub fn write_through(ensemble: &Ensemble, ids: &[Id]) -> Result<Vec<String>> {
     let write = |id: &Id| {
         let path = format!("/through-{id}-");
         let created = ensemble.session(*id)?.create(&path, b"", CreateMode::PersistentSequential);
@@ -61,7 +59,7 @@ pub fn write_through(ensemble: &DynamicEnsemble, ids: &[Id]) -> Result<Vec<Strin
 }
 
 /// Checks that each server has all of `paths`.
-pub fn assert_present(ensemble: &DynamicEnsemble, ids: &[Id], paths: &[String]) -> Result<()> {
+pub fn assert_present(ensemble: &Ensemble, ids: &[Id], paths: &[String]) -> Result<()> {
     for id in ids {
         let mut session = ensemble.session(*id)?;
         for path in paths {
@@ -72,7 +70,7 @@ pub fn assert_present(ensemble: &DynamicEnsemble, ids: &[Id], paths: &[String]) 
 }
 
 /// Waits until the servers have activated `config`, and checks that they share one history.
-pub fn assert_settled(ensemble: &DynamicEnsemble, ids: &[Id], config: &Config) -> Result<()> {
+pub fn assert_settled(ensemble: &Ensemble, ids: &[Id], config: &Config) -> Result<()> {
     ensemble.wait_until_active(ids, config)?;
     assert_present(ensemble, ids, &write_through(ensemble, ids)?)
 }
@@ -83,14 +81,14 @@ pub fn refusal<T>(outcome: Result<T>) -> Option<ErrorCode> {
 }
 
 /// Returns the epoch of the next write through a server.
-pub fn epoch(ensemble: &DynamicEnsemble, id: Id) -> Result<i64> {
+pub fn epoch(ensemble: &Ensemble, id: Id) -> Result<i64> {
     Ok(ensemble.session(id)?.ping()?.header.zxid.0 >> 32)
 }
 
 /// Pauses `paused`, whose acknowledgments the change needs, and sends it to the leader. Returns the
 /// session that waits for the reply, once `witnesses` have written their pending configuration.
 pub fn leave_pending(
-    ensemble: &mut DynamicEnsemble,
+    ensemble: &mut Ensemble,
     change: &Change,
     paused: &[Id],
     witnesses: &[Id],
@@ -106,20 +104,8 @@ pub fn leave_pending(
 }
 
 /// Sends a signal to servers.
-pub fn signal(ensemble: &mut DynamicEnsemble, ids: &[Id], signal: Signal) -> Result<()> {
-    ids.iter().try_for_each(|id| ensemble.server(*id)?.signal(signal))
-}
-
-/// Waits until a server has appended `marker` to its transaction log.
-pub fn wait_until_logged(ensemble: &DynamicEnsemble, id: Id, marker: &str) -> Result<()> {
-    let holds_marker = |path: &Path| {
-        let bytes = fs::read(path).unwrap_or_default();
-        bytes.windows(marker.len()).any(|window| window == marker.as_bytes())
-    };
-    wait_until(&format!("server {id} has logged {marker}"), TIMEOUT, || {
-        let files = fs::read_dir(ensemble.folder(id).join("data/version-2"))?;
-        Ok(files.flatten().any(|file| holds_marker(&file.path())))
-    })
+pub fn signal(ensemble: &mut Ensemble, ids: &[Id], signal: Signal) -> Result<()> {
+    ids.iter().try_for_each(|id| ensemble[*id].signal(signal))
 }
 
 /// Runs the test `name` in a network that has only the loopback device, so that no name lookup or

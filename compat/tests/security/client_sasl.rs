@@ -130,7 +130,7 @@ fn digest_users_get_their_identities() -> Result<()> {
     let garbage = encoded(&Some(&b"garbage"[..]));
     assert_eq!(refusal(&server, &[b""], OpCode::Sasl, &garbage)?, ErrorCode::AuthFailed.code());
     if matches!(server.kind(), Kind::Rookeeper(_)) {
-        assert!(server.four_letter("mntr")?.contains("zk_auth_failed_count\t3\n"));
+        assert!(server.metric("zk_auth_failed_count")? == 3);
         let log = server.log();
         assert_eq!(log.matches("SASL authentication failed").count(), 3, "{log}");
         assert!(log.contains("wrong password for user alice") && !log.contains("s3cret"), "{log}");
@@ -307,16 +307,16 @@ fn a_java_leader_checks_the_identities_that_we_forward() -> Result<()> {
 fn check_forwarded_identities(leader: &Kind, other: Kind) -> Result<()> {
     let folder = tempdir()?;
     let kinds = [other, leader.clone(), leader.clone()];
-    let mut ensemble = Ensemble::start_with(&kinds, folder.path(), digest_settings)?;
-    if ensemble.leader()? == 0 {
-        ensemble.servers[0].kill9()?;
-        ensemble.wait_for_write(1)?;
-        ensemble.servers[0].respawn()?;
-        ensemble.wait_until_serving()?;
+    let mut ensemble = Ensemble::of(&kinds).folder(&folder).settings(digest_settings).start()?;
+    if ensemble.leader()? == 1 {
+        ensemble[1].kill9()?;
+        ensemble.wait_for_write(2)?;
+        ensemble[1].respawn()?;
+        ensemble.wait_until_ready()?;
     }
-    assert_ne!(ensemble.leader()?, 0);
+    assert_ne!(ensemble.leader()?, 1);
     let mut client = JavaClient::with_passwords(folder.path())?;
-    for member in 0..kinds.len() {
+    for member in ensemble.ids() {
         let script = format!(
             "alice create /{member} auth: -> OK
              alice acl /{member} -> sasl:alice

@@ -10,7 +10,7 @@ use compat::ensemble::Ensemble;
 use compat::{Kind, Release, load, ports};
 use wire::{LearnerInfo, PacketKind, QuorumPacket, Record};
 
-use crate::tls_support::{Pki, metric, wait_for_log};
+use crate::tls_support::{Pki, wait_for_log};
 
 const JAAS: &str = r#"
     QuorumServer { org.apache.zookeeper.server.auth.DigestLoginModule required user_member="secret"; };
@@ -37,9 +37,9 @@ fn start(pki: &Pki, kinds: &[Kind], port: u16, lines: &str) -> Result<Ensemble> 
         settings.jvm.push("-Dzookeeper.fips-mode=false".into());
         settings
     };
-    let mut ensemble = Ensemble::start_with_observers(kinds, pki.folder(), settings, 1)?;
-    ensemble.wait_for_write(2)?;
-    assert_eq!(metric(&ensemble.servers[0], "synced_observers")?, 1);
+    let mut ensemble = Ensemble::of(kinds).settings(settings).observers(1).start()?;
+    ensemble.wait_for_write(3)?;
+    assert_eq!(ensemble[1].metric("zk_synced_observers")?, 1);
     Ok(ensemble)
 }
 
@@ -70,5 +70,5 @@ fn a_master_refuses_an_observer_without_sasl() -> Result<()> {
     let mut reply = Vec::new();
     stream.read_to_end(&mut reply)?;
     assert!(!reply.starts_with(&(PacketKind::LeaderInfo as i32).to_be_bytes()), "{reply:?}");
-    wait_for_log(&ensemble.servers[0], "refused on the observer master port").map(drop)
+    wait_for_log(&ensemble[1], "refused on the observer master port").map(drop)
 }

@@ -6,16 +6,15 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, Id};
 use compat::harness::kdc::{Kdc, REALM, jaas_section};
-use compat::{Kind, Release, Server, Settings, ports, workspace};
+use compat::{JAVA, Kind, Server, Settings, ports, workspace};
 use rookeeper_client::{Client, ClientBuilder, ConnectError, Sasl, Tls};
 use rustix::process::Signal;
 use tempfile::tempdir;
 
 use crate::tls_support::{LOCALHOST, Pki, issue_and_revoke};
 
-const JAVA: Kind = Kind::Java(Release::V3_9);
 const DIGEST: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 
 /// Runs each line `SCRIPT => EXIT_CODE TEXT` with bash. The output must contain the text.
@@ -122,13 +121,12 @@ fn the_printed_lines_secure_a_mixed_ensemble() -> Result<()> {
     let (folder, first) = (tempdir()?, ports::free(2));
     let lines =
         check(folder.path(), "", "rookeeper certs --member localhost,127.0.0.1 --client app => 0")?;
-    let member = |port: u16| {
-        Settings::new(folder.path().join(port.to_string()))
-            .line(lines.replace("Port=2281", &format!("Port={port}")))
+    let member = |id: Id, it: Settings| {
+        Settings::new(it.folder)
+            .line(lines.replace("Port=2281", &format!("Port={}", first + id - 1)))
             .line("secureClientPortAddress=127.0.0.1")
     };
-    let members = vec![member(first), member(first + 1)];
-    let _ensemble = Ensemble::start_with_settings(&[JAVA, Kind::rookeeper()], members)?;
+    let _ensemble = Ensemble::of(&[JAVA, Kind::rookeeper()]).customize(member).start()?;
     let stores = "--trust-store certs/ca.pem --key-store certs/client-app.pem";
     let script = format!(
         "rookeeper create /a {stores} => 0 /a
@@ -144,15 +142,14 @@ fn a_tls_connection_survives_the_loss_of_the_leader() -> Result<()> {
     let (folder, first) = (tempdir()?, ports::free(3));
     let lines = check(folder.path(), "", "rookeeper certs --member localhost --client app => 0")?;
     ensure!(lines.contains("sslQuorum=true"), "{lines}");
-    let member = |port: u16| {
-        Settings::new(folder.path().join(port.to_string()))
-            .line(lines.replace("Port=2281", &format!("Port={port}")))
+    let member = |id: Id, it: Settings| {
+        Settings::new(it.folder)
+            .line(lines.replace("Port=2281", &format!("Port={}", first + id - 1)))
             .line("secureClientPortAddress=127.0.0.1\nsyncLimit=150")
     };
-    let members = (first..first + 3).map(member).collect();
-    let mut ensemble = Ensemble::start_with_settings(&vec![Kind::rookeeper(); 3], members)?;
+    let mut ensemble = Ensemble::of(&vec![Kind::rookeeper(); 3]).customize(member).start()?;
     let leader = ensemble.leader()?;
-    let address = format!("localhost:{}", usize::from(first) + (leader + 1) % 3);
+    let address = format!("localhost:{}", first + ensemble.next(leader) - 1);
     let [ca, key] = ["certs/ca.pem", "certs/client-app.pem"].map(|name| folder.path().join(name));
     let tls = Tls::builder().trust_store(ca, "").key_store(key, "").load()?;
     let scenario = async {
@@ -162,7 +159,7 @@ fn a_tls_connection_survives_the_loss_of_the_leader() -> Result<()> {
         let mut watch = client.watch("/n").await?;
         for version in 1..=WRITES {
             if version == WRITES / 2 {
-                ensemble.servers[leader].signal(Signal::STOP)?;
+                ensemble[leader].signal(Signal::STOP)?;
             }
             ensure!(client.set("/n", &[7; 20_000]).await?.version == version);
             ensure!(watch.next().await.is_some_and(|event| event.path == "/n"));

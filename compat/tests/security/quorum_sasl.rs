@@ -4,17 +4,14 @@ use std::fs;
 use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::ensemble::Ensemble;
 use compat::kdc::{Kdc, jaas_section};
-use compat::load::{self, BurstEnd, Load};
-use compat::{Kind, Release, Server, Settings, workspace};
+use compat::load::{self, Load};
+use compat::{JAVA, Kind, Server, Settings, ours, wait_until, workspace};
 use wire::{QuorumAuthPacket, QuorumAuthStatus};
-
-const JAVA: Kind = Kind::Java(Release::V3_9);
 
 /// The switches, in the order of the rolling upgrade.
 const SWITCHES: [&str; 3] = ["enableSasl", "learnerRequireSasl", "serverRequireSasl"];
@@ -51,7 +48,7 @@ fn start(
         fs::create_dir(folder.join(id.to_string()))?;
         fs::write(folder.join(format!("{id}/jaas.conf")), jaas)?;
     }
-    Ensemble::start_with(kinds, folder, |folder| {
+    let of_member = |folder: &Path| {
         let mut settings = load::settings(folder)
             .line("quorum.auth.kerberos.servicePrincipal=zkquorum/_HOST")
             .property(format!(
@@ -67,7 +64,8 @@ fn start(
             ["-Dzookeeper.fips-mode=false", "-Dzookeeper.snapCount=1000000"].map(String::from),
         );
         with_switches(settings, steps)
-    })
+    };
+    Ensemble::of(kinds).folder(folder).settings(of_member).start()
 }
 
 fn with_switches(mut settings: Settings, steps: usize) -> Settings {
@@ -76,35 +74,13 @@ fn with_switches(mut settings: Settings, steps: usize) -> Settings {
     settings
 }
 
-/// Restarts a member with the first `steps` switches on, without waiting for it.
-fn respawn_with_switches(server: &mut Server, steps: usize) -> Result<()> {
-    server.kill9()?;
-    *server =
-        Server::spawn(server.kind().clone(), &with_switches(server.settings().clone(), steps))?;
-    Ok(())
-}
-
-fn wait_for(server: &Server, text: &str) -> Result<()> {
-    wait_until(|| server.log().contains(text))
-        .with_context(|| format!("no {text:?} in the log:\n{}", server.log_tail()))
-}
-
-fn wait_until(condition: impl Fn() -> bool) -> Result<()> {
-    let end = Instant::now() + DEADLINE;
-    while !condition() {
-        ensure!(Instant::now() < end, "timed out");
-        thread::sleep(Duration::from_millis(20));
-    }
-    Ok(())
-}
-
 /// Restarts the last member with other settings, and checks that the first one refuses it.
 fn assert_refused(ensemble: &mut Ensemble, steps: usize, jaas: &str, cause: &str) -> Result<()> {
-    fs::write(ensemble.servers[2].settings().folder.join("jaas.conf"), jaas)?;
-    respawn_with_switches(&mut ensemble.servers[2], steps)?;
-    wait_for(&ensemble.servers[0], &format!("refused on the election port: {cause}"))?;
-    ensemble.wait_for_write(0)?;
-    ensemble.wait_until_not_serving(&[2])
+    fs::write(ensemble[3].settings().folder.join("jaas.conf"), jaas)?;
+    ensemble[3].respawn_with(|it| with_switches(it, steps))?;
+    ensemble[1].wait_for_log(&format!("refused on the election port: {cause}"))?;
+    ensemble.wait_for_write(1)?;
+    ensemble.wait_until_not_serving(&[3])
 }
 
 #[test]
@@ -112,18 +88,11 @@ fn a_java_ensemble_with_digest_md5_migrates_and_rolls_back_under_load() -> Resul
     let folder = tempfile::tempdir()?;
     let kinds = [JAVA; 3];
     let mut ensemble = start(&kinds, folder.path(), 3, &digest_jaas("right-secret"), None)?;
-    let mut load = Load::new(ensemble.addr(0), 2, workspace::seed()?)?.led_by(&kinds);
+    let mut load = Load::new(ensemble.addr(1), 2, workspace::seed()?)?.led_by(&kinds);
     for kind in [Kind::under_test(), JAVA] {
         for member in ensemble.leader_first()?.into_iter().rev() {
-            let leader = ensemble.leader()?;
-            let (address, end) = match member == leader {
-                true => (ensemble.addr((member + 1) % 3), BurstEnd::LeaderLost),
-                false => (ensemble.addr(leader), BurstEnd::Drained),
-            };
-            load.resume(address)?;
-            let server = &mut ensemble.servers[member];
-            load.burst(address, ACKNOWLEDGED, end, || server.terminate().map(drop))?;
-            server.restart_as(kind.clone())?;
+            ensemble.terminate_under_load(member, &mut load, ACKNOWLEDGED)?;
+            ensemble[member].restart_as(kind.clone())?;
             ensemble.assert_converged(&mut load)?;
         }
     }
@@ -136,26 +105,26 @@ fn java_and_rookeeper_lead_each_other_with_kerberos() -> Result<()> {
     let jaas = kerberos_jaas(&kdc.add_principal(MEMBER)?);
     // With two voters, each needs the other. Of equal histories, the greater id leads.
     let mut ensemble = start(&[JAVA, Kind::under_test()], folder.path(), 3, &jaas, Some(&kdc))?;
-    ensure!(ensemble.leader()? == 1, "{}", ensemble.logs());
-    ensemble.wait_for_write(0)?;
-    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
-    for (server, kind) in ensemble.servers.iter_mut().zip([Kind::under_test(), JAVA]) {
+    ensure!(ensemble.leader()? == 2, "{}", ensemble.logs());
+    ensemble.wait_for_write(1)?;
+    ensemble.kill_all()?;
+    for (server, kind) in ensemble.servers.values_mut().zip([Kind::under_test(), JAVA]) {
         *server = Server::spawn(kind, server.settings())?;
     }
-    ensemble.wait_until_serving()?;
-    ensure!(ensemble.leader()? == 1, "{}", ensemble.logs());
-    ensemble.wait_for_write(0)
+    ensemble.wait_until_ready()?;
+    ensure!(ensemble.leader()? == 2, "{}", ensemble.logs());
+    ensemble.wait_for_write(1)
 }
 
 #[test]
 fn the_switches_are_turned_on_one_member_at_a_time() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let kinds = vec![Kind::under_test(); 3];
+    let kinds = ours(3);
     let mut ensemble = start(&kinds, folder.path(), 0, &digest_jaas("right-secret"), None)?;
     for steps in 1..=3 {
-        for member in 0..3 {
-            respawn_with_switches(&mut ensemble.servers[member], steps)?;
-            ensemble.wait_until_serving()?;
+        for member in 1..=3 {
+            ensemble[member].respawn_with(|it| with_switches(it, steps))?;
+            ensemble.wait_until_ready()?;
             ensemble.wait_for_write(member)?;
         }
     }
@@ -165,18 +134,18 @@ fn the_switches_are_turned_on_one_member_at_a_time() -> Result<()> {
 #[test]
 fn a_member_without_sasl_or_with_a_wrong_password_is_refused() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let (kinds, jaas) = (vec![Kind::under_test(); 3], digest_jaas("right-secret"));
+    let (kinds, jaas) = (ours(3), digest_jaas("right-secret"));
     let mut ensemble = start(&kinds, folder.path(), 3, &jaas, None)?;
     // The member with the smallest id only asks for callbacks.
-    respawn_with_switches(&mut ensemble.servers[0], 0)?;
-    wait_for(&ensemble.servers[1], "it disconnected without authenticating")?;
-    respawn_with_switches(&mut ensemble.servers[0], 3)?;
-    ensemble.wait_until_serving()?;
+    ensemble[1].respawn_with(|it| with_switches(it, 0))?;
+    ensemble[2].wait_for_log("it disconnected without authenticating")?;
+    ensemble[1].respawn_with(|it| with_switches(it, 3))?;
+    ensemble.wait_until_ready()?;
     assert_refused(&mut ensemble, 0, &jaas, "it did not authenticate")?;
     let cause = "SASL authentication failed: wrong password for user member";
     assert_refused(&mut ensemble, 3, &digest_jaas("wrong-secret"), cause)?;
-    wait_for(&ensemble.servers[2], "the peer refused the credentials")?;
-    ensure!(ensemble.servers.iter().all(|server| !server.log().contains("-secret")));
+    ensemble[3].wait_for_log("the peer refused the credentials")?;
+    ensure!(ensemble.servers.values().all(|server| !server.log().contains("-secret")));
 
     // The quorum port: FOLLOWERINFO of server 3, then an exchange with an empty response.
     let leader = ensemble.leader()?;
@@ -200,7 +169,7 @@ fn a_member_without_sasl_or_with_a_wrong_password_is_refused() -> Result<()> {
         socket.write_all(&sent)?;
         let closed = socket.read_to_end(&mut Vec::new()).err().map(|error| error.kind());
         ensure!(matches!(closed, None | Some(ErrorKind::ConnectionReset)), "{closed:?}");
-        wait_for(&ensemble.servers[leader], &format!("refused on the quorum port: {cause}"))?;
+        ensemble[leader].wait_for_log(&format!("refused on the quorum port: {cause}"))?;
     }
     Ok(())
 }
@@ -208,14 +177,15 @@ fn a_member_without_sasl_or_with_a_wrong_password_is_refused() -> Result<()> {
 #[test]
 fn a_member_that_keeps_trying_sasl_where_it_is_off_is_logged_once() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let kinds = vec![Kind::under_test(); 2];
+    let kinds = ours(2);
     let mut ensemble = start(&kinds, folder.path(), 0, &digest_jaas("right-secret"), None)?;
     // Each start connects at least once, and logs the failure after the other member has seen it.
     for starts in 1..=2 {
-        respawn_with_switches(&mut ensemble.servers[1], 2)?;
-        wait_until(|| ensemble.servers[1].log().matches("may lack quorum.auth").count() >= starts)?;
+        ensemble[2].respawn_with(|it| with_switches(it, 2))?;
+        let failures = || ensemble[2].log().matches("may lack quorum.auth").count();
+        wait_until("the failure is logged", DEADLINE, || Ok(failures() >= starts))?;
     }
-    ensure!(ensemble.servers[0].log().matches("it uses SASL").count() == 1, "{}", ensemble.logs());
+    ensure!(ensemble[1].log().matches("it uses SASL").count() == 1, "{}", ensemble.logs());
     Ok(())
 }
 
@@ -223,7 +193,7 @@ fn a_member_that_keeps_trying_sasl_where_it_is_off_is_logged_once() -> Result<()
 fn a_principal_of_another_host_or_of_none_is_refused() -> Result<()> {
     let (folder, kdc) = (tempfile::tempdir()?, Kdc::start()?);
     let keytab = kdc.add_principal(MEMBER)?;
-    let kinds = vec![Kind::under_test(); 3];
+    let kinds = ours(3);
     let mut ensemble = start(&kinds, folder.path(), 3, &kerberos_jaas(&keytab), Some(&kdc))?;
     for name in ["zkquorum/elsewhere", "zkquorum"] {
         let jaas = jaas_section("QuorumServer", MEMBER, &keytab)
@@ -243,13 +213,13 @@ fn a_ticket_for_a_key_that_the_peer_has_dropped_is_replaced() -> Result<()> {
     let (keytab, learner) = (kdc.add_principal(MEMBER)?, "learner/127.0.0.1");
     let jaas = jaas_section("QuorumServer", MEMBER, &keytab)
         + &jaas_section("QuorumLearner", learner, &kdc.add_principal(learner)?);
-    let mut ensemble = start(&vec![Kind::under_test(); 2], folder.path(), 3, &jaas, Some(&kdc))?;
+    let mut ensemble = start(&ours(2), folder.path(), 3, &jaas, Some(&kdc))?;
     kdc.rotate_keys(MEMBER, &kdc.file("renewed.keytab"))?;
     fs::rename(kdc.file("renewed.keytab"), &keytab)?;
     // The other member keeps its ticket, and must connect with it.
-    respawn_with_switches(&mut ensemble.servers[0], 3)?;
-    wait_for(&ensemble.servers[1], "the peer refused the credentials")?;
-    ensemble.wait_for_write(0)
+    ensemble[1].respawn_with(|it| with_switches(it, 3))?;
+    ensemble[2].wait_for_log("the peer refused the credentials")?;
+    ensemble.wait_for_write(1)
 }
 
 /// C-070
@@ -259,7 +229,7 @@ fn tickets_are_renewed_and_an_outage_of_the_kdc_is_survived() -> Result<()> {
     // Tickets last 3 seconds, and servers accept them for 2 more.
     fs::write(kdc.krb5_conf(), fs::read_to_string(kdc.krb5_conf())? + "clockskew = 2\n")?;
     let jaas = kerberos_jaas(&kdc.add_principal_with(MEMBER, &["-maxlife", "3s"])?);
-    let kinds = vec![Kind::under_test(); 3];
+    let kinds = ours(3);
     let mut ensemble = start(&kinds, folder.path(), 3, &jaas, Some(&kdc))?;
 
     // Without any new connection, each member renews until its first tickets are long expired.
@@ -267,14 +237,15 @@ fn tickets_are_renewed_and_an_outage_of_the_kdc_is_survived() -> Result<()> {
         kdc.log().lines().filter(|it| it.contains("TGS_REQ") && it.contains("ISSUE")).count()
     };
     let before = issued(&kdc);
-    wait_until(|| issued(&kdc) >= before + 3 * 3).with_context(|| kdc.log())?;
+    wait_until("the tickets are renewed", DEADLINE, || Ok(issued(&kdc) >= before + 3 * 3))
+        .with_context(|| kdc.log())?;
     let order = ensemble.leader_first()?;
-    ensemble.servers[order[0]].kill9()?;
+    ensemble[order[0]].kill9()?;
     ensemble.wait_for_write(order[1])?;
 
     kdc.stop();
-    ensemble.servers[order[0]].respawn()?;
-    wait_for(&ensemble.servers[order[0]], "cannot get Kerberos tickets")?;
+    ensemble[order[0]].respawn()?;
+    ensemble[order[0]].wait_for_log("cannot get Kerberos tickets")?;
     kdc.resume()?;
     ensemble.wait_for_write(order[0])
 }

@@ -10,11 +10,11 @@ use ::tls::Context;
 use anyhow::{Context as _, Result, ensure};
 use compat::bad_clients::raise_file_limit;
 use compat::client::{Session, create_body, watch_body};
-use compat::{Kind, Release, Server, four_letter_word, java, javac, process};
+use compat::{Kind, Release, Server, four_letter_word, java, javac, process, wait_until};
 use wire::{CreateMode, OpCode};
 
 use crate::tls_support::{
-    LOCALHOST, NEW_KEY, PASSWORD, Pki, Stream, connect, metric, wait_for_log, wait_until, word,
+    DEADLINE, LOCALHOST, NEW_KEY, PASSWORD, Pki, Stream, connect, wait_for_log, word,
 };
 
 fn send(stream: &mut Stream, payload: &[u8]) -> Result<()> {
@@ -105,8 +105,8 @@ fn tls_each_way_of_lacking_the_certificate_is_refused_and_logged_once() -> Resul
         "{}",
         server.log()
     );
-    ensure!(metric(&server, "unsuccessful_handshake")? == 8);
-    ensure!(metric(&server, "auth_failed_count")? == 6);
+    ensure!(server.metric("zk_unsuccessful_handshake")? == 8);
+    ensure!(server.metric("zk_auth_failed_count")? == 6);
     let conf = word(&pki.load(good)?, address, "conf")?;
     ensure!(conf.contains(&format!("secureClientPort={}\n", address.port())), "{conf}");
     Ok(())
@@ -124,7 +124,7 @@ fn tls_a_repeated_failure_is_logged_again_only_after_a_change_or_a_success() -> 
     ensure!(admitted == [false, false, false, true, false, false, false]);
     wait_for_log(&server, "sent no certificate")?;
     ensure!(wait_for_log(&server, "TLS handshake failed")? == 3, "{}", server.log());
-    ensure!(metric(&server, "unsuccessful_handshake")? == 6);
+    ensure!(server.metric("zk_unsuccessful_handshake")? == 6);
     Ok(())
 }
 
@@ -132,11 +132,11 @@ fn tls_a_repeated_failure_is_logged_again_only_after_a_change_or_a_success() -> 
 fn tls_and_plaintext_share_a_unified_port() -> Result<()> {
     let pki = Pki::new()?;
     let (server, _) = pki.serve("client.portUnification=true ssl.clientAuth=want")?;
-    let before = metric(&server, "non_mtls_local_conn_count")?;
+    let before = server.metric("zk_non_mtls_local_conn_count")?;
     open_session(&pki.load("trustStore.location=@ca.crt")?, server.addr())?;
     Session::open(server.addr(), 30_000)?.create("/a", b"", CreateMode::Persistent)?;
     // The plain session and `mntr` itself.
-    ensure!(metric(&server, "non_mtls_local_conn_count")? == before + 2);
+    ensure!(server.metric("zk_non_mtls_local_conn_count")? == before + 2);
     Ok(())
 }
 
@@ -150,7 +150,9 @@ fn tls_can_be_the_only_port() -> Result<()> {
     command.args(["server", "zoo.cfg"]);
     let _server = compat::ChildProcess::start(command.current_dir(pki.folder()))?;
     let client = pki.load("trustStore.location=@ca.crt")?;
-    wait_until(|| Ok(word(&client, address, "conf").is_ok_and(|it| it.contains("clientPort=-1\n"))))
+    wait_until("the server serves", DEADLINE, || {
+        Ok(word(&client, address, "conf").is_ok_and(|it| it.contains("clientPort=-1\n")))
+    })
 }
 
 #[test]
@@ -229,7 +231,7 @@ fn tls_stores_are_reloaded_after_a_symlink_swap() -> Result<()> {
     pki.run("ln -s ..data/keys ..data/trust .")?;
     let (server, address) =
         pki.serve("ssl.keyStore.location=keys ssl.trustStore.location=trust")?;
-    let left = metric(&server, "rookeeper_client_port_cert_expiry_seconds")?;
+    let left = server.metric("zk_rookeeper_client_port_cert_expiry_seconds")?;
     ensure!((29 * 86_400..=30 * 86_400).contains(&left), "{left}");
     let old = pki.client("first")?;
     let mut session = open_session(&old, address)?;
@@ -240,7 +242,7 @@ fn tls_stores_are_reloaded_after_a_symlink_swap() -> Result<()> {
 
     mount("..3", "second.pem", "ca2.crt")?;
     let new = pki.load("keyStore.location=@second.pem trustStore.location=@ca2.crt")?;
-    wait_until(|| Ok(word(&new, address, "ruok").is_ok()))?;
+    wait_until("the stores are reloaded", DEADLINE, || Ok(word(&new, address, "ruok").is_ok()))?;
     let removed = pki.load("keyStore.location=@first.pem trustStore.location=@ca2.crt")?;
     ensure!(word(&removed, address, "ruok").is_err());
     request(&mut session, OpCode::Ping, &[])?;
@@ -259,8 +261,10 @@ fn tls_handshakes_are_bounded_in_number_and_time() -> Result<()> {
         socket.write_all(&[tls::HANDSHAKE_RECORD])?;
         stalled.push(socket);
     }
-    wait_until(|| Ok(metric(&server, "unsuccessful_handshake")? == 2))?;
-    ensure!(metric(&server, "tls_handshake_exceeded")? == 1);
+    wait_until("both failures are counted", DEADLINE, || {
+        Ok(server.metric("zk_unsuccessful_handshake")? == 2)
+    })?;
+    ensure!(server.metric("zk_tls_handshake_exceeded")? == 1);
     ensure!(word(&pki.client("server")?, address, "ruok")? == "imok");
     Ok(())
 }

@@ -6,11 +6,11 @@ use std::net::{SocketAddr, TcpStream};
 use std::thread;
 
 use anyhow::{Result, ensure};
-use compat::Server;
 use compat::bad_clients::raise_file_limit;
+use compat::{Server, wait_until};
 use tls::Context;
 
-use crate::tls_support::{Pki, issue_and_revoke, metric, wait_for_log, wait_until, word};
+use crate::tls_support::{DEADLINE, Pki, issue_and_revoke, wait_for_log, word};
 
 const CRL_BYTES_MAX: u64 = 16 << 20;
 const LIMIT_MIB: u64 = 64;
@@ -90,10 +90,14 @@ fn tls_large_unfinished_handshakes_fit_and_delay_no_small_one() -> Result<()> {
     let stall =
         |_| TcpStream::connect(address).and_then(|mut it| it.write_all(&records).map(|()| it));
     let stalled = (0..STALLED).map(stall).collect::<Result<Vec<_>, _>>()?;
-    wait_until(|| Ok(metric(&server, "outstanding_tls_handshake")? == STALLED))?;
+    wait_until("the handshakes stall", DEADLINE, || {
+        Ok(server.metric("zk_outstanding_tls_handshake")? == STALLED)
+    })?;
     ensure!(word(&pki.client("server")?, address, "ruok")? == "imok");
     drop(stalled);
-    wait_until(|| Ok(metric(&server, "outstanding_tls_handshake")? == 0))?;
+    wait_until("the handshakes end", DEADLINE, || {
+        Ok(server.metric("zk_outstanding_tls_handshake")? == 0)
+    })?;
     server.check_peak(LIMIT_MIB)?;
 
     for (name, bytes, is_admitted) in [("large", 31_000, true), ("too-large", 33_000, false)] {

@@ -5,10 +5,9 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::Result;
 use compat::{Kind, Server, Settings, ports, process};
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
 use tempfile::TempDir;
@@ -19,7 +18,7 @@ pub const PASSWORD: &str = "changeit";
 pub const NEW_KEY: &str = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
 pub const LOCALHOST: &str = "subjectAltName=DNS:localhost,IP:127.0.0.1";
 
-const DEADLINE: Duration = Duration::from_secs(30);
+pub const DEADLINE: Duration = Duration::from_secs(30);
 
 /// A folder of certificates. `NAME.key` is a key, `NAME.crt` its certificate, and `NAME.pem` a key
 /// store with both and the chain. It starts with the CA `ca`.
@@ -140,26 +139,10 @@ pub fn word(client: &Context, address: SocketAddr, word: &str) -> Result<String>
     Ok(answer)
 }
 
-pub fn metric(server: &Server, name: &str) -> Result<i64> {
-    let (answer, prefix) = (server.four_letter("mntr")?, format!("zk_{name}\t"));
-    let value = answer.lines().find_map(|line| line.strip_prefix(&prefix));
-    Ok(value.with_context(|| format!("mntr lacks {name}"))?.parse()?)
-}
-
 /// Waits until the server has logged `text`, and returns the number of such lines.
 pub fn wait_for_log(server: &Server, text: &str) -> Result<usize> {
-    let count = || server.log().lines().filter(|line| line.contains(text)).count();
-    wait_until(|| Ok(count() > 0)).with_context(|| format!("{text:?}\n{}", server.log_tail()))?;
-    Ok(count())
-}
-
-pub fn wait_until(mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
-    let end = Instant::now() + DEADLINE;
-    while !holds()? {
-        ensure!(Instant::now() < end, "timed out");
-        thread::sleep(Duration::from_millis(10));
-    }
-    Ok(())
+    server.wait_for_log(text)?;
+    Ok(server.log().lines().filter(|line| line.contains(text)).count())
 }
 
 /// Binds a free port. A peer that never connects must fail the test, not hang it.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use compat::Server;
+use compat::ensemble::{Ensemble, Id};
 use compat::network::Network;
 use compat::quorum_proxy::Link;
 use compat::slow_disk::{SLOW_FILE, STALL_FILE};
@@ -17,9 +18,9 @@ use super::timeline::log;
 
 pub struct FaultInjector<'a> {
     pub network: &'a Network,
-    pub servers: &'a mut [Server],
-    /// The index in `servers` of each position.
-    pub members: &'a [usize],
+    pub ensemble: &'a mut Ensemble,
+    /// The member at each position.
+    pub members: &'a [Id],
 }
 
 impl FaultInjector<'_> {
@@ -50,7 +51,7 @@ impl FaultInjector<'_> {
     }
 
     fn for_each(&mut self, at: Positions, action: fn(&mut Server) -> Result<()>) -> Result<()> {
-        at.iter().try_for_each(|position| action(&mut self.servers[self.members[*position]]))
+        at.iter().try_for_each(|position| action(&mut self.ensemble[self.members[*position]]))
     }
 
     fn drop_packets(&self, directions: &[(Positions, Positions)]) -> Result<()> {
@@ -63,7 +64,7 @@ impl FaultInjector<'_> {
             })
             .map(|(from, to)| (self.members[from], self.members[to]))
             .collect();
-        self.network.drop_packets(&links)
+        self.network.block(&links)
     }
 }
 

@@ -48,16 +48,17 @@ pub fn run_trial(argument: &str) -> Result<()> {
     let scenario = find_scenario(&trial.scenario)?;
     let kinds = vec![trial.subject.kind().context("not a ZooKeeper server")?; scenario.voters];
     let network = Network::new(scenario.voters)?;
-    let mut ensemble = Ensemble::start_on(&network, &kinds, &trial.folder, settings)?;
-    load::prepare(&Vec::from_iter(ensemble.servers.iter().map(Server::addr)))?;
-    let probe = scenario.probe.map(|it| probes::prepare(it, ensemble.addr(0))).transpose()?;
+    let mut ensemble =
+        Ensemble::of(&kinds).folder(&trial.folder).settings(settings).network(&network).start()?;
+    load::prepare(&Vec::from_iter(ensemble.servers.values().map(Server::addr)))?;
+    let probe = scenario.probe.map(|it| probes::prepare(it, ensemble.addr(1))).transpose()?;
     println!("{READY}");
     io::read_to_string(io::stdin())?;
     thread::sleep(trial.delay);
     let figures = measure(scenario, &network, &mut ensemble, probe)?;
     println!("{}", serde_json::to_string(&figures)?);
-    ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
-    Ok(ensemble.servers.iter().try_for_each(|it| fs::remove_dir_all(it.data_dir()))?)
+    ensemble.kill_all()?;
+    Ok(ensemble.servers.values().try_for_each(|it| fs::remove_dir_all(it.data_dir()))?)
 }
 
 fn settings(folder: &Path) -> Settings {
@@ -75,10 +76,10 @@ fn measure(
 ) -> Result<Measurements> {
     let (first_epoch, leader) = (accepted_epoch(ensemble)?, ensemble.leader()?);
     let mut members = vec![leader];
-    members.extend((0..scenario.voters).rev().filter(|it| *it != leader));
-    let servers = Vec::from_iter(members.iter().map(|it| ensemble.addr(*it)));
+    members.extend(ensemble.ids().into_iter().rev().filter(|it| *it != leader));
+    let servers = ensemble.socket_addrs(&members);
     for (position, member) in members.iter().enumerate() {
-        log(&format!("position {position} is server {} at {}", member + 1, servers[position]));
+        log(&format!("position {position} is server {member} at {}", servers[position]));
     }
     let start = Instant::now() + LEAD_TIME;
     let window = Window { start, end: start + Duration::from_secs(scenario.window_s) };
@@ -87,8 +88,7 @@ fn measure(
         let probe = probe.map(|probe| scope.spawn(|| probe(&servers, window)));
         sleep_until(start);
         ensure!(accepted_epoch(ensemble)? == first_epoch, "an election preceded the fault");
-        FaultInjector { network, servers: &mut ensemble.servers, members: &members }
-            .run(scenario.script)?;
+        FaultInjector { network, ensemble, members: &members }.run(scenario.script)?;
         let mut figures = join(load)?;
         figures.extend(probe.map(join).transpose()?.unwrap_or_default());
         let elections = accepted_epoch(ensemble)? - first_epoch;
@@ -99,7 +99,7 @@ fn measure(
 
 /// Returns the highest epoch that a member has accepted. The files show it even without a leader.
 fn accepted_epoch(ensemble: &Ensemble) -> Result<u32> {
-    ensemble.servers.iter().try_fold(0, |highest: u32, server| {
+    ensemble.servers.values().try_fold(0, |highest: u32, server| {
         let text = fs::read_to_string(server.data_dir().join("version-2/acceptedEpoch"))?;
         Ok(highest.max(text.trim().parse()?))
     })

@@ -1,13 +1,12 @@
 //! Measures the web console: a large directory in a browser, and the requests of open pages.
 
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::harness::browser;
-use compat::process;
+use compat::{http, process};
 use serde_json::{Value, json};
 
 use crate::record::Measurements;
@@ -63,18 +62,9 @@ impl OpenPages {
 
     fn call(&self, operation: &str, body: &Value) -> Result<Value> {
         let (OpenPages { console, tab }, body) = (self, body.to_string());
-        let request = format!(
-            "POST /api/{operation} HTTP/1.1\r\nHost: {console}\r\nOrigin: http://{console}\r\n\
-             X-Rookeeper-Tab: {tab}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}",
-            body.len()
-        );
-        let mut stream = TcpStream::connect_timeout(console, DEADLINE)?;
-        stream.set_read_timeout(Some(DEADLINE))?;
-        stream.write_all(request.as_bytes())?;
-        let mut response = String::new();
-        stream.read_to_string(&mut response)?;
-        let (_, body) = response.split_once("\r\n\r\n").context("the console did not respond")?;
-        let reply: Value = serde_json::from_str(body).with_context(|| body.to_owned())?;
+        let line = format!("POST /api/{operation}");
+        let headers = format!("Origin: http://{console}\nX-Rookeeper-Tab: {tab}");
+        let reply = http::send(*console, &line, &headers, body.as_bytes(), DEADLINE)?.json()?;
         ensure!(reply["failure"].is_null(), "{operation} failed: {reply}");
         Ok(reply)
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use compat::availability_probe::AvailabilityProbe;
 use compat::client::Session;
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, Id};
 
 use crate::row::FailoverCause;
 
@@ -23,25 +23,23 @@ const EPOCH_DEADLINE: Duration = Duration::from_secs(60);
 /// Returns an error if the leader does not stop or no new leader is elected.
 pub(super) fn longest_pause(
     ensemble: &mut Ensemble,
-    leader: usize,
+    leader: Id,
     cause: FailoverCause,
 ) -> Result<Duration> {
-    let count = ensemble.servers.len();
     // The probe starts at the next member, which is a follower.
-    let probe = AvailabilityProbe::start(
-        (1..=count).map(|n| ensemble.addr((leader + n) % count)).collect(),
-    );
+    let probe =
+        AvailabilityProbe::start(ensemble.socket_addrs(&ensemble.ids_from(ensemble.next(leader))));
     thread::sleep(MARGIN);
-    let server = &mut ensemble.servers[leader];
+    let server = &mut ensemble[leader];
     match cause {
         FailoverCause::Killed => server.kill9()?,
         FailoverCause::Terminated => server.terminate().map(drop)?,
         FailoverCause::ZxidRollover => wait_for_new_epoch(ensemble)?,
         FailoverCause::RollingRestart => {
-            for member in (leader..leader + count).map(|n| n % count) {
-                ensemble.servers[member].terminate()?;
-                ensemble.servers[member].respawn()?;
-                ensemble.wait_until_serving()?;
+            for member in ensemble.ids_from(leader) {
+                ensemble[member].terminate()?;
+                ensemble[member].respawn()?;
+                ensemble.wait_until_ready()?;
             }
         }
     }
@@ -50,7 +48,7 @@ pub(super) fn longest_pause(
 
 fn wait_for_new_epoch(ensemble: &Ensemble) -> Result<()> {
     let epoch = || {
-        let mut session = Session::open(ensemble.addr(0), 10_000).ok()?;
+        let mut session = Session::open(ensemble.addr(1), 10_000).ok()?;
         session.exists("/", false).ok().map(|_| session.last_zxid.epoch())
     };
     let (end, mut seen) = (Instant::now() + EPOCH_DEADLINE, BTreeSet::new());

@@ -31,7 +31,7 @@ pub struct Fixture<'a> {
     /// The tree's path and the measurements of its fill.
     pub(super) filled: Option<(String, Measurements)>,
     /// True for a Java server until its first load.
-    is_jvm_cold: bool,
+    pub(super) is_jvm_cold: bool,
 }
 
 impl<'a> Fixture<'a> {

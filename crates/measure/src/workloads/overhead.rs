@@ -4,14 +4,13 @@
 //! that a drift of the machine affects both sides alike. Requests are counted by the server.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::{Server, ports, process, workspace};
+use compat::{Server, http, ports, process, workspace};
 
 use super::Scale;
 use super::console::OpenPages;
@@ -134,9 +133,7 @@ pub fn compare(
 
 /// Returns the number of requests that the server has received.
 fn received(server: &Server) -> Result<u64> {
-    let reply = server.four_letter("srvr")?;
-    let count = reply.lines().find_map(|line| line.strip_prefix("Received: "));
-    Ok(count.with_context(|| format!("srvr has no request count: {reply}"))?.parse()?)
+    server.status()?.get("Received")
 }
 
 /// Sets the process's `VmHWM` to its current RSS.
@@ -155,11 +152,8 @@ fn open_console(server: &Server) -> Result<OpenPages> {
 
 /// Reads the metrics page.
 fn scrape(server: &Server) -> Result<()> {
-    let mut stream = TcpStream::connect_timeout(&address(server, METRICS_PORT)?, DEADLINE)?;
-    stream.set_read_timeout(Some(DEADLINE))?;
-    stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
-    let mut page = String::new();
-    stream.read_to_string(&mut page)?;
+    let page =
+        http::send(address(server, METRICS_PORT)?, "GET /metrics", "", b"", DEADLINE)?.text();
     ensure!(page.contains("\nznode_count "), "the scrape returned no metrics: {page}");
     Ok(())
 }

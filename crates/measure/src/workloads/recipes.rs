@@ -5,8 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use compat::ForeignClient;
-use compat::server::four_letter_word;
+use compat::{ForeignClient, Status};
 use rookeeper_client::Client;
 use rookeeper_recipes::{
     InstanceChange, InstanceChanges, Instances, Mutex, ServiceInstance, Services, Sessions,
@@ -187,9 +186,8 @@ impl ServiceWatcher {
 
 /// Returns the number of watches that the server has triggered so far.
 fn watches_fired(address: SocketAddr) -> Result<f64> {
-    let monitored = four_letter_word(address, "mntr")?;
-    let fired = monitored.lines().filter_map(|line| {
-        let (name, value) = line.split_once('\t')?;
+    let monitored = Status::mntr(address)?;
+    let fired = monitored.rows().filter_map(|(name, value)| {
         let is_watch_count = name.starts_with("zk_sum_node_") && name.ends_with("_watch_count");
         is_watch_count.then(|| value.parse::<f64>().ok()).flatten()
     });

@@ -24,8 +24,8 @@ impl Fixture<'_> {
             anyhow::bail!("a failover needs an ensemble");
         };
         let pause = failover::longest_pause(ensemble, *leader, cause)?;
-        let back = ensemble.servers[*leader].respawn_timed()?;
-        ensemble.wait_until_serving()?;
+        let back = ensemble[*leader].respawn_timed()?;
+        ensemble.wait_until_ready()?;
         *leader = ensemble.leader()?;
         Ok(figures([("pause_s", pause.as_secs_f64()), ("back_s", back.as_secs_f64())]))
     }
@@ -40,12 +40,12 @@ impl Fixture<'_> {
         let RunningServer::Replicated(ensemble, leader) = &mut self.running else {
             anyhow::bail!("a rejoin needs an ensemble");
         };
-        let follower = (*leader + 1) % ensemble.servers.len();
-        ensemble.servers[follower].kill9()?;
+        let follower = ensemble.next(*leader);
+        ensemble[follower].kill9()?;
         tool.load(traffic, missed, path.as_deref())?;
         let (client, back) = thread::scope(|scope| {
             let client = scope.spawn(|| tool.low_rate_client(200, whole));
-            let back = ensemble.servers[follower].respawn_timed();
+            let back = ensemble[follower].respawn_timed();
             (client.join(), back)
         });
         let client = client.ok().context("the low-rate client panicked")??;

@@ -7,11 +7,10 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, bail};
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, Id};
 use compat::harness::usage::Usage;
 use compat::slow_disk::with_fsync_delay;
-use compat::workspace;
-use compat::{Server, Settings};
+use compat::{Server, Settings, workspace};
 
 use super::overhead;
 use super::secure_port::SecurePort;
@@ -37,8 +36,8 @@ pub fn settings(setup: &Setup, folder: &Path) -> Settings {
 pub enum RunningServer {
     /// A standalone Rookeeper or Apache ZooKeeper server.
     Standalone(Server),
-    /// An ensemble and the index of its leader.
-    Replicated(Ensemble, usize),
+    /// An ensemble and its leader.
+    Replicated(Ensemble, Id),
     /// The null server.
     Null(NullServer),
 }
@@ -63,10 +62,8 @@ impl RunningServer {
     ) -> Result<Self> {
         match subject.kind() {
             Some(kind) if setup.members > 1 => {
-                let kinds = vec![kind; setup.members];
-                let all =
-                    (1..=setup.members).map(|id| settings(setup, &folder.join(id.to_string())));
-                let ensemble = Ensemble::start_with_settings(&kinds, all.collect())?;
+                let builder = Ensemble::of(&vec![kind; setup.members]).default_history();
+                let ensemble = builder.folder(folder).settings(|it| settings(setup, it)).start()?;
                 let leader = ensemble.leader()?;
                 Ok(Self::Replicated(ensemble, leader))
             }
@@ -91,9 +88,7 @@ impl RunningServer {
     /// Returns the client address of a follower, if there is one.
     pub fn follower(&self) -> Option<SocketAddr> {
         match self {
-            Self::Replicated(ensemble, leader) => {
-                Some(ensemble.addr((leader + 1) % ensemble.servers.len()))
-            }
+            Self::Replicated(ensemble, leader) => Some(ensemble.addr(ensemble.next(*leader))),
             Self::Standalone(_) | Self::Null(_) => None,
         }
     }
@@ -105,7 +100,7 @@ impl RunningServer {
     pub fn usage(&self) -> Result<Usage> {
         Usage::of(match self {
             Self::Standalone(server) => server.pid(),
-            Self::Replicated(ensemble, leader) => ensemble.servers[*leader].pid(),
+            Self::Replicated(ensemble, leader) => ensemble[*leader].pid(),
             Self::Null(server) => server.child.id(),
         })
     }

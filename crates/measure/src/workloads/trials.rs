@@ -9,10 +9,10 @@ use anyhow::{Context, Result, ensure};
 use compat::availability_probe::AvailabilityProbe;
 use compat::client::Session;
 use compat::curator_load::CuratorLoad;
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, EnsembleBuilder};
 use compat::harness::usage::Usage;
 use compat::network::Network;
-use compat::{Kind, Server, process, workspace};
+use compat::{Server, process, workspace};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 
@@ -81,7 +81,7 @@ impl TrialSite<'_> {
             Trial::Saturate(traffic, seconds) => {
                 let ensemble = self.start(None)?;
                 let mut found = self.count_elections(&ensemble, &traffic, 0, seconds)?;
-                let logged = ensemble.servers.iter().map(|it| logged_snapshots(&it.log_path()));
+                let logged = ensemble.servers.values().map(|it| logged_snapshots(&it.log_path()));
                 let snapshots = logged.map(|it| Ok(it?.len())).sum::<Result<usize>>()?;
                 found.insert("snapshots".into(), snapshots as f64);
                 Ok(found)
@@ -93,27 +93,25 @@ impl TrialSite<'_> {
         }
     }
 
-    fn kinds(&self) -> Result<Vec<Kind>> {
+    fn builder(&self) -> Result<EnsembleBuilder<'_>> {
         let kind = self.subject.kind().context("the trial needs a ZooKeeper server")?;
-        Ok(vec![kind; self.setup.members])
+        let builder = Ensemble::of(&vec![kind; self.setup.members]).folder(self.folder);
+        Ok(builder.settings(|folder| running::settings(self.setup, folder)))
     }
 
     fn start(&self, network: Option<&Network>) -> Result<Ensemble> {
-        let settings = |folder: &Path| running::settings(self.setup, folder);
-        if let Some(network) = network {
-            return Ensemble::start_on(network, &self.kinds()?, self.folder, settings);
+        match network {
+            Some(network) => self.builder()?.network(network).start(),
+            None => self.builder()?.default_history().start(),
         }
-        let all = (1..=self.setup.members).map(|id| settings(&self.folder.join(id.to_string())));
-        Ensemble::start_with_settings(&self.kinds()?, all.collect())
     }
 
     fn start_with_delay(&self, one_way: Duration) -> Result<Ensemble> {
-        let settings = |folder: &Path| running::settings(self.setup, folder);
-        let mut ensemble = Ensemble::start_proxied(&self.kinds()?, self.folder, settings, false)?;
-        ensemble.servers.iter_mut().try_for_each(Server::kill9)?;
+        let mut ensemble = self.builder()?.proxied().start()?;
+        ensemble.kill_all()?;
         ensemble.proxy.as_ref().context("no proxy")?.delay_new_connections(one_way);
-        ensemble.servers.iter_mut().try_for_each(Server::respawn)?;
-        ensemble.wait_until_serving()?;
+        ensemble.respawn_all()?;
+        ensemble.wait_until_ready()?;
         Ok(ensemble)
     }
 
@@ -134,10 +132,10 @@ impl TrialSite<'_> {
     /// long a client of the followers gets no write acknowledged.
     fn silent_leader(&self, network: Option<&Network>) -> Result<Duration> {
         let count = self.setup.members;
-        let followers = |leader: usize| (1..count).map(move |n| (leader + n) % count);
-        let silence = |leader: usize, pid: u32| match network {
+        let silence = |host: usize, pid: u32| match network {
             Some(network) => {
-                let links = followers(leader).flat_map(|it| [(leader, it), (it, leader)]);
+                let others = (0..count).filter(|it| *it != host);
+                let links = others.flat_map(|it| [(host, it), (it, host)]);
                 network.drop_packets(&Vec::from_iter(links))
             }
             None => {
@@ -159,18 +157,17 @@ impl TrialSite<'_> {
         let ensemble = self.start(network)?;
         let leader = ensemble.leader()?;
         let probe =
-            AvailabilityProbe::start(followers(leader).map(|it| ensemble.addr(it)).collect());
+            AvailabilityProbe::start(ensemble.socket_addrs(&ensemble.ids_from(leader)[1..]));
         thread::sleep(MARGIN);
-        silence(leader, ensemble.servers[leader].pid())?;
+        silence(Network::host_of(leader), ensemble[leader].pid())?;
         probe.longest_pause(Instant::now() + MARGIN)
     }
 
     fn curator(&self, fault: LeaderFault) -> Result<Measurements> {
         let mut ensemble = self.start(None)?;
         let members = ensemble.leader_first()?;
-        let followers = members[1..].iter().map(|member| ensemble.addr(*member));
-        let load = CuratorLoad::start(&Vec::from_iter(followers))?;
-        let leader = &mut ensemble.servers[members[0]];
+        let load = CuratorLoad::start(&ensemble.socket_addrs(&members[1..]))?;
+        let leader = &mut ensemble[members[0]];
         match fault {
             LeaderFault::Killed => leader.kill9()?,
             LeaderFault::Terminated => leader.terminate().map(drop)?,
@@ -203,7 +200,7 @@ impl TrialSite<'_> {
             return measure(cluster.pids());
         }
         let ensemble = self.start(None)?;
-        measure(ensemble.servers.iter().map(Server::pid).collect())
+        measure(ensemble.servers.values().map(Server::pid).collect())
     }
 
     /// Counts the new epochs during the setup's fill, an idle time and then a load on the leader.
@@ -230,7 +227,7 @@ impl TrialSite<'_> {
         while begun.elapsed() < scaled(load_s) {
             let (tool, before) = (tool()?, epoch(ensemble)?);
             let (report, purged) = thread::scope(|scope| {
-                let purged = scope.spawn(|| ensemble.servers.iter().try_for_each(purge));
+                let purged = scope.spawn(|| ensemble.servers.values().try_for_each(purge));
                 (tool.load(traffic, length, Some(&path)), purged.join())
             });
             purged.ok().context("the purge panicked")??;

@@ -5,9 +5,10 @@ use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::process::{Output, Stdio};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use compat::client::Session;
+use compat::retry;
 use rookeeper_client::SessionId;
 use rustix::process::{Pid, Signal, kill_process};
 use wire::OpCode;
@@ -65,15 +66,8 @@ impl Scenario<'_> {
 }
 
 fn accept(listener: &TcpListener) -> TcpStream {
-    let deadline = Instant::now() + Duration::from_secs(60);
     listener.set_nonblocking(true).unwrap();
-    loop {
-        if let Ok((stream, _)) = listener.accept() {
-            return stream;
-        }
-        assert!(Instant::now() < deadline, "the command has not connected");
-        thread::sleep(Duration::from_millis(2));
-    }
+    retry("the command connects", Duration::from_secs(60), || Ok(listener.accept()?.0)).unwrap()
 }
 
 fn read_frame(stream: &mut TcpStream) -> io::Result<Vec<u8>> {

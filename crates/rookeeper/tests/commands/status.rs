@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use compat::ensemble::Ensemble;
+use compat::ensemble::{Ensemble, Id};
 use compat::{Kind, Settings, wait_until};
 
 use crate::Workspace;
@@ -12,36 +12,37 @@ fn check_ensemble(whitelist: &str) {
     let settings =
         |folder: &_| Settings::new(folder).line(format!("4lw.commands.whitelist={whitelist}"));
     let kinds = [Kind::rookeeper(), Kind::rookeeper(), Kind::rookeeper()];
-    let mut ensemble = Ensemble::start_with(&kinds, workspace.folder.path(), settings).unwrap();
+    let mut ensemble = Ensemble::of(&kinds).settings(settings).start().unwrap();
     let order = ensemble.leader_first().unwrap();
     let status =
         format!("rookeeper status --json --timeout 30 --server {}", ensemble.addr(order[1]));
 
     let report = workspace.json(&status, 0);
     assert_eq!(report["health"], "healthy");
-    for (n, role) in order.iter().zip(["leader", "follower", "follower"]) {
-        let member = &report["members"][n];
-        assert!(member["id"] == n + 1 && member["role"] == role, "{report}");
-        assert_eq!(member["address"], ensemble.addr(*n).to_string());
+    let row = |id: Id| usize::from(id) - 1;
+    for (&id, role) in order.iter().zip(["leader", "follower", "follower"]) {
+        let member = &report["members"][row(id)];
+        assert!(member["id"] == id && member["role"] == role, "{report}");
+        assert_eq!(member["address"], ensemble.addr(id).to_string());
         assert!(member["lag"].is_u64() && member["connections"].is_u64(), "{report}");
     }
 
     // C-143
-    let digest = |n: usize| {
-        let reply = ensemble.servers[n].four_letter("srvrdigest").unwrap();
+    let digest = |id: Id| {
+        let reply = ensemble[id].four_letter("srvrdigest").unwrap();
         assert!(reply.ends_with("\nDigest mismatches: 0\n"), "{reply}");
         reply.lines().find(|line| line.starts_with("Digest: 0x")).unwrap().to_owned()
     };
-    let empty = digest(0);
-    workspace.stdout(&format!("rookeeper create /a --server {}", ensemble.addr(0)));
-    assert_ne!(digest(0).split(" at ").next(), empty.split(" at ").next());
-    let agree = || Ok(digest(0) == digest(1) && digest(0) == digest(2));
+    let empty = digest(1);
+    workspace.stdout(&format!("rookeeper create /a --server {}", ensemble.addr(1)));
+    assert_ne!(digest(1).split(" at ").next(), empty.split(" at ").next());
+    let agree = || Ok(digest(1) == digest(2) && digest(1) == digest(3));
     wait_until("the digests agree", Duration::from_secs(30), agree).unwrap();
 
-    ensemble.servers[order[2]].kill9().unwrap();
-    assert_eq!(workspace.json(&status, 1)["members"][order[2]]["role"], "down");
+    ensemble[order[2]].kill9().unwrap();
+    assert_eq!(workspace.json(&status, 1)["members"][row(order[2])]["role"], "down");
 
-    ensemble.servers[order[0]].kill9().unwrap();
+    ensemble[order[0]].kill9().unwrap();
     ensemble.wait_until_not_serving(&[order[1]]).unwrap();
     assert_eq!(workspace.json(&status, 3)["members"][0]["role"], "not-serving");
 }

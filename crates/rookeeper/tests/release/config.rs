@@ -68,8 +68,7 @@ fn check_keys(release: &str, source: KeySource) -> Result<()> {
     settings.env.push(("RUST_LOG".to_owned(), "warn".to_owned()));
     // The JAAS file that the fixture names. As in Java, a missing one stops the start.
     fs::write(folder.path().join("name"), "")?;
-    fs::create_dir(&settings.data_dir)?;
-    fs::write(settings.data_dir.join("myid"), "1\n")?;
+    settings.write_myid(1)?;
     let server = Server::start(Kind::rookeeper(), &release::single_member(settings))?;
 
     let log = server.log();

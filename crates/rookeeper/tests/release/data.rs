@@ -5,14 +5,13 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
-use compat::dynamic::{Change, DynamicEnsemble, Id};
+use compat::ensemble::{Change, Ensemble, Id};
 use compat::release::{self, Expected, FOLDER, ROOTS, SESSION_TIMEOUT_MS, tree};
-use compat::workspace;
-use compat::{Kind, Server};
+use compat::{Kind, Server, wait_until, workspace};
 use rookeeper_client::SessionId;
 use wire::{CreateMode, ErrorCode};
 
-use crate::{RELEASES, fixture_tests, fixtures, poll, start_server};
+use crate::{RELEASES, TIMEOUT, fixture_tests, fixtures, start_server};
 
 fixture_tests! {
     commit_f674c75 = "f674c75", "data", check_directory:
@@ -90,7 +89,7 @@ fn check_hidden_state(server: &Server, root: &str) -> Result<()> {
 
 /// Checks that `replaced.*` files, which may hold the only copy of some writes, are not removed.
 fn check_kept_files(server: &Server, before: &[String]) -> Result<()> {
-    let after = release::file_names(&server.data_dir().join("version-2"))?;
+    let after = release::file_names(&server.files())?;
     let lost = before.iter().find(|name| name.starts_with("replaced.") && !after.contains(name));
     ensure!(lost.is_none(), "{lost:?} was removed");
     Ok(())
@@ -111,10 +110,8 @@ fn check_expiry(mut server: Server) -> Result<()> {
     let mut session = Session::open(server.addr(), SESSION_TIMEOUT_MS)?;
     for root in ROOTS {
         for path in ["container", "ttl-short"].map(|name| format!("{root}/{name}")) {
-            poll(|| {
-                ensure!(session.exists(&path, false)?.is_none(), "{path} still exists");
-                Ok(())
-            })?;
+            let is_gone = || Ok(session.exists(&path, false)?.is_none());
+            wait_until(&format!("{path} is deleted"), TIMEOUT, is_gone)?;
         }
         ensure!(session.exists(&format!("{root}/ttl-long"), false)?.is_some(), "expired early");
     }
@@ -172,7 +169,7 @@ fn check_dynamic(release: &str) -> Result<()> {
 }
 
 /// Puts this run's folder and ports into a member's configuration files.
-fn relocate(ensemble: &DynamicEnsemble, id: Id) -> Result<()> {
+fn relocate(ensemble: &Ensemble, id: Id) -> Result<()> {
     let folder = ensemble.folder(id);
     let relocate_line = |line: &str| {
         let member = line.strip_prefix("server.").and_then(|it| it.split('=').next()?.parse().ok());

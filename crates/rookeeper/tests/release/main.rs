@@ -8,10 +8,9 @@ mod config;
 mod data;
 
 use std::path::{Path, PathBuf};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use compat::{Kind, Server, release};
 use tempfile::TempDir;
 
@@ -63,15 +62,4 @@ fn start_server() -> Result<(TempDir, Server)> {
     let folder = tempfile::tempdir()?;
     let server = Server::start(Kind::rookeeper(), &release::settings(folder.path()))?;
     Ok((folder, server))
-}
-
-/// Calls `check` until it succeeds, for a state change that produces no event to wait on.
-fn poll<T>(mut check: impl FnMut() -> Result<T>) -> Result<T> {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        match check() {
-            Err(_) if Instant::now() < deadline => thread::sleep(Duration::from_millis(3)),
-            outcome => return outcome.with_context(|| format!("timed out after {TIMEOUT:?}")),
-        }
-    }
 }

@@ -1,15 +1,14 @@
 //! Installs etcd, and runs a cluster with its default settings.
 
 use std::fs::{self, File};
-use std::io::{Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::network::Network;
-use compat::{ports, process, wait_until, workspace};
+use compat::{http, ports, process, wait_until, workspace};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
@@ -164,15 +163,9 @@ impl Drop for EtcdCluster {
     }
 }
 
-/// Calls a method of the JSON gateway. With HTTP/1.0, the reply is not chunked.
+/// Calls a method of the JSON gateway.
 fn post(address: SocketAddr, method: &str, body: &str, timeout: Duration) -> Result<Value> {
-    let mut stream = TcpStream::connect_timeout(&address, timeout)?;
-    stream.set_read_timeout(Some(timeout))?;
-    let length = body.len();
-    let request = format!("POST /v3/{method} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}");
-    stream.write_all(request.as_bytes())?;
-    let mut reply = String::new();
-    stream.read_to_string(&mut reply)?;
-    ensure!(reply.starts_with("HTTP/1.0 200"), "{method} failed: {reply}");
-    Ok(serde_json::from_str(reply.split_once("\r\n\r\n").context("the reply has no body")?.1)?)
+    let reply = http::send(address, &format!("POST /v3/{method}"), "", body.as_bytes(), timeout)?;
+    ensure!(reply.status == 200, "{method} failed: {}", reply.text());
+    reply.json()
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use compat::library::recipes::{block_on, eventually, expect, sessions, start, within};
 use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, Perms};
 use rookeeper_recipes::{
     Cache, Change, Configuration, Counter, DoubleBarrier, Error, IdAllocator, InstanceChange,
@@ -11,8 +12,6 @@ use rookeeper_recipes::{
     PersistentNode, Queue, ServiceInstance, Services, Sessions, Shards, Strategy, Target, TtlNode,
     acquire_all,
 };
-
-use super::support::{block_on, eventually, expect, sessions, start, within};
 
 /// Runs `test` with two independent sessions on a new server.
 fn run(test: impl AsyncFnOnce(&Sessions, &Sessions) -> Result<()>) -> Result<()> {

@@ -1,8 +1,7 @@
 //! Runs the recipes' examples unchanged.
 
 use anyhow::Result;
-
-use super::support::{block_on, expect, sessions, start, within};
+use compat::library::recipes::{block_on, expect, sessions, start, within};
 
 #[expect(dead_code, reason = "the example's main is not called")]
 #[path = "../../../../recipes/examples/recipes/main.rs"]

@@ -3,4 +3,3 @@
 mod behavior;
 mod examples;
 mod scale;
-mod support;

@@ -2,18 +2,15 @@
 
 use std::ops::Range;
 
-use anyhow::{Context, Result, ensure};
-use compat::Server;
+use anyhow::{Result, ensure};
+use compat::library::recipes::{block_on, expect, sessions, start, within};
+use compat::{Server, Status};
 use futures_util::future::try_join_all;
 use rookeeper_client::Client;
 use rookeeper_recipes::{ByPriority, Cache, Queue, Sessions};
 
-use super::support::{block_on, expect, sessions, start, within};
-
 fn metric(server: &Server, name: &str) -> Result<usize> {
-    let metrics = server.four_letter("mntr")?;
-    let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('\t'));
-    Ok(value.with_context(|| format!("no metric {name}"))?.parse()?)
+    Status::mntr(server.addr())?.get(name)
 }
 
 fn run(test: impl AsyncFnOnce(&Server, &Sessions) -> Result<()>) -> Result<()> {

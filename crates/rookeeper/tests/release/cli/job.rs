@@ -7,12 +7,13 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result};
+use compat::wait_for;
 use rustix::process::{
     Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid,
 };
 use tempfile::NamedTempFile;
 
-use crate::poll;
+use crate::TIMEOUT;
 
 /// The result of a finished script.
 pub struct Output {
@@ -61,7 +62,8 @@ impl Job {
     pub fn wait(&self) -> Result<Output> {
         let pid = Pid::from_child(&self.child);
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-        let status = poll(|| waitid(WaitId::Pid(pid), options)?.context("still running"));
+        let status =
+            wait_for("the command exits", TIMEOUT, || Ok(waitid(WaitId::Pid(pid), options)?));
         let (stdout, stderr) = (read_lossy(&self.stdout), self.stderr());
         let status = status.with_context(|| format!("stdout:\n{stdout}\nstderr:\n{stderr}"))?;
         Ok(Output { code: status.exit_status(), stdout, stderr })

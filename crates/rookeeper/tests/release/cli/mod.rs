@@ -13,13 +13,12 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::workspace;
-use compat::{Server, ports};
+use compat::{Server, ports, retry, workspace};
 use rustix::process::Signal;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::{fixture_tests, fixtures, poll, start_server};
+use crate::{TIMEOUT, fixture_tests, fixtures, start_server};
 use job::{Job, Output};
 
 fixture_tests! {
@@ -130,7 +129,9 @@ impl Runner<'_> {
         let job = match (&step.run, &step.poll, &step.start, step.finish) {
             (Some(script), None, None, None) => self.spawn(script)?,
             (None, Some(script), None, None) => {
-                return poll(|| self.check(step, &self.spawn(script)?.wait()?));
+                return retry("the step passes", TIMEOUT, || {
+                    self.check(step, &self.spawn(script)?.wait()?)
+                });
             }
             (None, None, Some(command), None) => {
                 self.started.push(self.spawn(&format!("exec {command}"))?);

@@ -1,19 +1,17 @@
 //! Each case of the client library against one Rookeeper server.
 
-mod cases;
-
 use anyhow::Result;
 use compat::Kind;
+use compat::library::client;
 
 macro_rules! define_tests {
     ($($root:literal => $module:ident::$name:ident,)*) => {$(
         #[test]
         fn $name() -> Result<()> {
-            let folder = tempfile::tempdir()?;
-            let mut fixture = cases::Fixture::start(&[Kind::under_test()], folder.path())?;
-            fixture.run($root, cases::$module::$name)
+            let mut fixture = client::Fixture::start(&[Kind::under_test()])?;
+            fixture.run($root, client::$module::$name)
         }
     )*};
 }
 
-cases::with_cases!(define_tests);
+compat::with_client_cases!(define_tests);

@@ -1,11 +1,12 @@
-//! Helpers for the recipe tests, shared with `compat/tests/recipes`.
+//! Helpers for the recipe tests.
 
 use std::future::Future;
 
 use anyhow::{Context, Result, ensure};
-use compat::{Kind, Server, Settings};
 use rookeeper_client::Client;
 use rookeeper_recipes::Sessions;
+
+use crate::{Kind, Server, Settings};
 
 /// Starts a server with TTL nodes enabled and a fast container reaper.
 pub fn start() -> Result<(tempfile::TempDir, Server)> {
@@ -20,10 +21,12 @@ pub fn start() -> Result<(tempfile::TempDir, Server)> {
     Ok((folder, server))
 }
 
+/// Connects to `server`.
 pub async fn sessions(server: &Server) -> Result<Sessions> {
     Ok(Sessions::open(Client::connect(&server.addr().to_string())).await?)
 }
 
+/// Runs `future` on a multi-threaded runtime.
 pub fn block_on<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
     tokio::runtime::Runtime::new()?.block_on(future)
 }

@@ -1,9 +1,8 @@
 //! The test cases of the client library.
-//!
-//! `compat/tests/client` includes this module to run the same cases against other ensembles.
+
+#![expect(missing_docs, reason = "the name of a case describes it")]
 
 pub mod breaks;
-pub mod examples;
 pub mod operations;
 pub mod watches;
 
@@ -11,12 +10,15 @@ use std::future::Future;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::{Kind, Server, Settings};
 use rookeeper_client::{Client, ClientBuilder};
 
+use super::recipes::within;
+use crate::ensemble::Ensemble;
+use crate::{Kind, Settings};
+
 /// Invokes the macro `$callback` with the chroot and the function of every case.
-macro_rules! with_cases {
+#[macro_export]
+macro_rules! with_client_cases {
     ($callback:ident) => {
         $callback! {
             "/operations" => operations::basic_operations_work,
@@ -27,9 +29,6 @@ macro_rules! with_cases {
             "/always" => watches::persistent_watches_report_every_change,
             "/forgotten" => watches::dropped_watches_are_removed,
             "/reconnects" => watches::watches_fire_once_across_reconnects,
-            "/configuration-example" => examples::configuration_example_runs,
-            "/lock-example" => examples::lock_example_runs,
-            "/servers-example" => examples::servers_example_runs,
             "/cuts" => breaks::write_outcome_is_accurate_after_any_disconnect,
             "/protected" => breaks::a_protected_create_creates_once,
             "/dropped" => breaks::dropped_unsent_request_is_never_sent,
@@ -41,7 +40,6 @@ macro_rules! with_cases {
         }
     };
 }
-pub(crate) use with_cases;
 
 pub type Case = fn(&mut Fixture) -> Result<()>;
 
@@ -53,8 +51,8 @@ pub struct Fixture {
 
 impl Fixture {
     /// Starts an ensemble with one server of each of `kinds`.
-    pub fn start(kinds: &[Kind], folder: &Path) -> Result<Fixture> {
-        Ok(Fixture { ensemble: Ensemble::start_with(kinds, folder, settings)?, root: "" })
+    pub fn start(kinds: &[Kind]) -> Result<Fixture> {
+        Ok(Fixture { ensemble: Ensemble::of(kinds).settings(settings).start()?, root: "" })
     }
 
     /// Runs `case` with `root` as its chroot. An error includes the end of each server's log.
@@ -71,18 +69,8 @@ impl Fixture {
         Client::connect(&self.connect_string())
     }
 
-    fn connect_string(&self) -> String {
-        let addresses = self.ensemble.servers.iter().map(|server| server.addr().to_string());
-        format!("{}{}", addresses.collect::<Vec<_>>().join(","), self.root)
-    }
-
-    /// Returns a client builder for one server, without a chroot.
-    fn connect_to(&self, server: usize) -> ClientBuilder {
-        Client::connect(&self.ensemble.addr(server).to_string())
-    }
-
-    fn server(&mut self, number: usize) -> &mut Server {
-        &mut self.ensemble.servers[number]
+    pub fn connect_string(&self) -> String {
+        self.ensemble.connect_string() + self.root
     }
 }
 
@@ -91,7 +79,7 @@ pub fn is_full_run() -> bool {
     std::env::var("ROOKEEPER_CLIENT").is_ok_and(|which| which == "all")
 }
 
-fn block_on<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
+pub fn block_on<T>(future: impl Future<Output = Result<T>>) -> Result<T> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(future)
 }
@@ -103,16 +91,8 @@ fn settings(folder: &Path) -> Settings {
         .line("4lw.commands.whitelist=*")
 }
 
-/// Awaits `future` for at most 30 seconds.
-async fn within<T>(what: &str, future: impl Future<Output = T>) -> Result<T> {
-    let limit = std::time::Duration::from_secs(30);
-    tokio::time::timeout(limit, future)
-        .await
-        .with_context(|| format!("timed out waiting for {what}"))
-}
-
 /// Fails unless `found` equals `expected`.
-fn expect<T: PartialEq + std::fmt::Debug>(found: &T, expected: &T) -> Result<()> {
+pub fn expect<T: PartialEq + std::fmt::Debug>(found: &T, expected: &T) -> Result<()> {
     ensure!(found == expected, "found {found:?}, expected {expected:?}");
     Ok(())
 }

@@ -1,21 +1,16 @@
 //! Runs the first steps of a typical ZooKeeper guide, unchanged, on an unpacked release archive.
 
-#[path = "installation/image_variables.rs"]
 mod image_variables;
-#[path = "installation/local_ensemble.rs"]
 mod local_ensemble;
-#[path = "installation/server_script.rs"]
 mod server_script;
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use compat::ports;
-use compat::workspace;
+use compat::{ports, retry, workspace};
 use xtask::dist;
 
 /// Limit on waiting for servers to start and form a quorum.
@@ -52,15 +47,11 @@ impl Installation {
     }
 
     fn wait_for_output(&self, line: &str, expected: &str) -> Result<()> {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
+        retry(&format!("{line} prints {expected}"), TIMEOUT, || {
             let (printed, _) = self.run(line)?;
-            if printed.contains(expected) {
-                return Ok(());
-            }
-            ensure!(Instant::now() < deadline, "{line}: {printed}");
-            thread::sleep(Duration::from_millis(50));
-        }
+            ensure!(printed.contains(expected), "{printed}");
+            Ok(())
+        })
     }
 }
 
