@@ -60,6 +60,7 @@ pub(super) fn build(job: &mut Job) -> Result<()> {
     let mut build = cargo::test_build("test --no-run");
     let status = job.execute(&mut build, |line| !line.trim_start().starts_with("Executable "))?;
     ensure!(status.success(), "failed to build the tests");
+    job.check(&mut cargo::test_build("build --example measure"))?;
 
     let flags = cargo::test_build("");
     let mut list = Command::new(fetch::nextest());

@@ -304,7 +304,6 @@ fn run_suites(job: &mut Job) -> Result<()> {
 }
 
 fn benchmark(job: &mut Job) -> Result<()> {
-    job.check(&mut cargo::test_build("build --example measure"))?;
     let mut measure = Command::new(cargo::test_program("examples/measure"));
     measure.env(BIN, std::path::absolute(binary())?);
     job.check(measure.current_dir(root()).arg("--smoke").args(BENCHMARK_ROWS))
