@@ -21,16 +21,12 @@ mod words;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use base::SessionId;
 use compat::client::{Session, encoded, reader};
 use compat::{Kind, Server, Settings, StartFailure};
 use tempfile::TempDir;
 use wire::{Acl, AclResponse, CreateRequest, ErrorCode, Id, OpCode, PathRequest, WriteRequest};
-
-/// A generous time limit for a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A server's directory and settings, with small log preallocation.
 struct Fixture {
