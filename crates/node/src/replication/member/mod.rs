@@ -468,7 +468,7 @@ impl QuorumMember {
 #[cfg(test)]
 mod tests {
     use zab::{
-        ElectionTimeouts, Epochs, History, InitialState, LearnerInfo, Notification, Quorum,
+        ElectionTimeouts, Epochs, History, LearnerInfo, Notification, Quorum,
         Retention, State, Timing, Vote,
     };
 
