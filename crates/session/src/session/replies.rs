@@ -6,7 +6,8 @@ use wire::{
     ReplyHeader, WatcherEvent,
 };
 
-use super::{Link, PROBE_MS_MIN, Sent, Session, TIMEOUT_MS_MIN};
+use super::requests::Sent;
+use super::{Link, PROBE_MS_MIN, Session, TIMEOUT_MS_MIN};
 use crate::effect::{Effect, SaslEvent, State, WatchEvent};
 use crate::request::{Outcome, OversizedReply, Reply, Watching};
 use crate::watches::{Watch, WatchKind};
@@ -19,7 +20,7 @@ impl Session {
         if !self.is_receiving() {
             return;
         }
-        let mut input = core::mem::take(&mut self.input);
+        let mut input = core::mem::take(&mut self.conn.input);
         input.extend_from_slice(bytes);
         let mut frames = Frames::new(&input, self.settings.limits);
         loop {
@@ -33,20 +34,20 @@ impl Session {
             };
             // Disconnect from a server that violates the protocol.
             if taken.is_none() {
-                self.protocol_errors += 1;
+                self.conn.protocol_errors += 1;
                 return self.disconnect(now_ms);
             }
             // A server may follow its rejection with a close frame, which must not hide it.
-            if !self.is_receiving() || self.sasl_event == Some(SaslEvent::Rejected) {
+            if !self.is_receiving() || self.conn.sasl_event == Some(SaslEvent::Rejected) {
                 return;
             }
         }
         let consumed = frames.consumed();
         input.drain(..consumed);
         if !input.is_empty() || input.capacity() <= KEPT_INPUT_BYTES_MAX {
-            self.input = input;
+            self.conn.input = input;
         }
-        if self.move_by_ms.is_some() && self.sent.is_empty() {
+        if self.conn.move_by_ms.is_some() && self.requests.sent.is_empty() {
             self.disconnect(now_ms);
         }
     }
@@ -54,10 +55,11 @@ impl Session {
     /// Fails the oldest request in flight, which the oversized frame answers. A retry would not
     /// help.
     fn record_oversized_reply(&mut self, length: i32) {
-        if self.link != Link::Up || length < 0 {
+        if self.conn.link != Link::Up || length < 0 {
             return;
         }
-        let Some(Sent { request_id: Some(request_id), read_body, .. }) = self.sent.pop_front()
+        let Some(Sent { request_id: Some(request_id), read_body, .. }) =
+            self.requests.sent.pop_front()
         else {
             return;
         };
@@ -66,17 +68,17 @@ impl Session {
             Some(request.path.into_owned())
         });
         let (bytes, bytes_max) = (length.unsigned_abs(), self.settings.limits.frame_bytes_max);
-        self.oversized_reply = Some(OversizedReply { path, bytes, bytes_max });
+        self.requests.oversized_reply = Some(OversizedReply { path, bytes, bytes_max });
         self.effects.push_back(Effect::Done(request_id, Outcome::TooLong));
     }
 
     fn is_receiving(&self) -> bool {
-        matches!(self.link, Link::Up | Link::Handshaking { .. } | Link::Authenticating { .. })
+        matches!(self.conn.link, Link::Up | Link::Handshaking { .. } | Link::Authenticating { .. })
     }
 
     /// Returns `None` on a protocol violation.
     fn handle_frame(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {
-        match self.link {
+        match self.conn.link {
             Link::Handshaking { .. } => self.handle_connect_response(now_ms, payload),
             Link::Authenticating { .. } => self.handle_sasl_reply(now_ms, payload),
             Link::Up => self.handle_message(now_ms, payload),
@@ -95,14 +97,13 @@ impl Session {
             return None;
         }
         (self.id, self.password) = (response.session, response.password);
-        self.timeout_ms = response.timeout_ms.into();
-        (self.confirmed_ms, self.last_reply_ms) = (self.last_sent_ms, now_ms);
+        self.keep_alive.record_granted(now_ms, response.timeout_ms);
         let is_read_only = response.read_only == Some(true);
         self.is_global |= !is_read_only;
-        if self.requires_sasl {
+        if self.conn.requires_sasl {
             let until_ms = now_ms + self.handshake_timeout_ms();
-            self.link = Link::Authenticating { until_ms, xid: None, is_read_only };
-            self.sasl_event = Some(SaslEvent::Started);
+            self.conn.link = Link::Authenticating { until_ms, xid: None, is_read_only };
+            self.conn.sasl_event = Some(SaslEvent::Started);
         } else {
             self.establish(now_ms, is_read_only);
         }
@@ -112,13 +113,13 @@ impl Session {
     fn handle_sasl_reply(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {
         let mut input = Reader::new(payload, self.settings.limits);
         let header: ReplyHeader = input.read().ok()?;
-        let Link::Authenticating { xid, .. } = &mut self.link else { return None };
+        let Link::Authenticating { xid, .. } = &mut self.conn.link else { return None };
         if xid.take()? != header.xid {
             return None;
         }
-        // A SASL request does not renew the session, so `confirmed_ms` stays.
-        self.last_reply_ms = now_ms;
-        self.sasl_event = Some(match header.err {
+        // A SASL request does not renew the session.
+        self.keep_alive.record_reply(now_ms, None);
+        self.conn.sasl_event = Some(match header.err {
             0 => SaslEvent::Token(input.read::<Option<&[u8]>>().ok()?.unwrap_or_default().to_vec()),
             _ => SaslEvent::Rejected,
         });
@@ -127,9 +128,9 @@ impl Session {
 
     /// Reports the connection, and sends credentials, watches and waiting requests.
     pub(super) fn establish(&mut self, now_ms: i64, is_read_only: bool) {
-        self.link = Link::Up;
+        self.conn.link = Link::Up;
         if is_read_only {
-            self.probe = (now_ms + PROBE_MS_MIN, 2 * PROBE_MS_MIN);
+            self.conn.probe = (now_ms + PROBE_MS_MIN, 2 * PROBE_MS_MIN);
             self.set_state(State::ReadOnly(self.id));
         } else {
             self.set_state(State::Connected(self.id));
@@ -158,7 +159,7 @@ impl Session {
             return self.handle_event(header.zxid, &mut input);
         }
         if header.xid < 0 {
-            let sent_ms = self.unnumbered_ms.get_mut(&header.xid)?.pop_front()?;
+            let sent_ms = self.keep_alive.take_unnumbered(header.xid)?;
             self.confirm(now_ms, sent_ms);
             match header.xid {
                 // Other servers would reject the credentials too.
@@ -169,7 +170,7 @@ impl Session {
             }
             return Some(());
         }
-        let sent = self.sent.pop_front_if(|sent| sent.xid == header.xid)?;
+        let sent = self.requests.sent.pop_front_if(|sent| sent.xid == header.xid)?;
         self.confirm(now_ms, sent.sent_ms);
         if header.zxid.0 > 0 {
             self.zxid = self.zxid.max(header.zxid);
@@ -186,8 +187,7 @@ impl Session {
 
     /// Records a reply to the message that was sent at `sent_ms`.
     fn confirm(&mut self, now_ms: i64, sent_ms: i64) {
-        self.last_reply_ms = now_ms;
-        self.confirmed_ms = self.confirmed_ms.max(sent_ms);
+        self.keep_alive.record_reply(now_ms, Some(sent_ms));
         self.servers.succeeded();
     }
 
