@@ -38,7 +38,7 @@ pub trait Shell: Sink {
     fn execute(&mut self, effect: Effect, core: &ServerCore);
 
     /// Called when backpressure on all clients has ended. Their tasks must be woken.
-    fn resume_clients(&mut self) {}
+    fn resume_clients(&mut self);
 
     /// Called before the core handles an input, for metrics.
     fn on_input(&mut self, _input: &Input) {}

@@ -35,8 +35,8 @@ mod sessions;
 pub use client::{
     Backpressure, ClientConnection, ClientError, ClientInput, ClientWrite, Completion,
     ConnectionEvent, ConnectionHost, ConnectionState, Decision, DirectReads, Handshake, Load,
-    LoadLimits, ReadContext, ReadGate, SaslExchange, SaslStep, Sink, WordMatch, WrongProtocol,
-    read,
+    LoadLimits, Monitor, ReadContext, ReadGate, SaslExchange, SaslStep, Sink, WordMatch,
+    WrongProtocol, read,
 };
 pub use primary::AppendBatch;
 pub use replica::{Replica, SharedWatches, WatchLock};

@@ -34,7 +34,7 @@ pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta};
 pub use read::{ReadContext, read};
 pub(crate) use reply::{error_of, write_outcome};
 pub use session::Handshake;
-pub use sink::{ClientWrite, Completion, Sink};
+pub use sink::{ClientWrite, Completion, Monitor, Sink};
 pub use state::ConnectionState;
 pub(crate) use table::{Connection, Connections, LeaseState};
 pub use wrong_protocol::WrongProtocol;

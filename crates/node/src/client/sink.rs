@@ -1,4 +1,4 @@
-//! The interface through which the core writes to connections and reports events to the shell.
+//! The interfaces through which the core writes to connections and reports events to the shell.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -40,29 +40,32 @@ pub struct ClientWrite<'a> {
     pub request: Option<&'a WriteRequest<'a>>,
 }
 
-/// The outboxes of the client connections, and the hooks for logs and metrics.
-pub trait Sink {
+/// The outboxes of the client connections.
+pub trait Sink: Monitor {
     /// Appends to the connection's outbox. Does nothing if the connection is closed.
     fn append(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>));
 
     /// Has the connection's outbox sent, whose output was withheld.
-    fn flush(&mut self, _conn: ConnId) {}
+    fn flush(&mut self, conn: ConnId);
 
     /// Closes the connection after its outbox has been sent.
     fn close(&mut self, conn: ConnId);
 
     /// Called when the handshake is complete. The connection's task must be woken.
-    fn on_established(&mut self, _conn: ConnId) {}
+    fn on_established(&mut self, conn: ConnId);
 
+    /// Called when the core has handled a connection's last input. Its outbox can be freed.
+    fn on_disconnected(&mut self, conn: ConnId);
+}
+
+/// The hooks for logs, metrics and the audit log. Clients are served the same without them.
+pub trait Monitor {
     /// Called before fast failover closes a connection that it cannot keep.
     fn on_abandoned(&mut self, _conn: ConnId, _reason: &'static str) {}
 
     /// Called when the server has closed all connections. It may never see the outcome of their
     /// writes.
     fn on_all_closed(&mut self) {}
-
-    /// Called when the core has handled a connection's last input.
-    fn on_disconnected(&mut self, _conn: ConnId) {}
 
     /// Called with the fate of a request that has waited this long for the core.
     fn on_admission(&mut self, _decision: Decision, _waited_ms: i64) {}

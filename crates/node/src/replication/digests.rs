@@ -217,7 +217,9 @@ mod tests {
     fn arbiter(reports: &[Option<DigestStatus>]) -> ResyncArbiter {
         let mut arbiter = ResyncArbiter::default();
         for (id, status) in (2..).zip(reports) {
-            status.iter().for_each(|status| arbiter.record(ServerId(id), *status));
+            if let Some(status) = status {
+                arbiter.record(ServerId(id), *status);
+            }
         }
         arbiter
     }

@@ -8,8 +8,8 @@ use base::{Now, Zxid};
 use bytes::Bytes;
 use node::{
     AppendBatch, AuthPolicy, Backpressure, ClientInput, ConnectionState, Context, Effect,
-    Handshake, Input, LoadLimits, LogPosition, ReadContext, Replica, RequestThrottle, ServerCore,
-    SessionLimits, Settings, SharedWatches, Sink, WatchLock, read,
+    Handshake, Input, LoadLimits, LogPosition, Monitor, ReadContext, Replica, RequestThrottle,
+    ServerCore, SessionLimits, Settings, SharedWatches, Sink, WatchLock, read,
 };
 use tree::{Authenticator, ConnId, Options, Rules, Tree, Watches};
 use wire::{Frames, Id, Limits, OpCode};
@@ -120,7 +120,14 @@ impl Sink for Clients {
             client.is_open = false;
         }
     }
+
+    // The tests read the outboxes directly, even those of closed connections.
+    fn flush(&mut self, _conn: ConnId) {}
+    fn on_established(&mut self, _conn: ConnId) {}
+    fn on_disconnected(&mut self, _conn: ConnId) {}
 }
+
+impl Monitor for Clients {}
 
 /// A request as read from a connection.
 #[derive(Clone, Debug)]

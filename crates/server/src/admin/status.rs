@@ -26,6 +26,7 @@ use crate::metrics::{
 };
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::link::Link;
+use crate::net::services::Services;
 use crate::version::full_version;
 
 /// Java NIO's interest flags.
@@ -35,9 +36,10 @@ const WRITE: u32 = 4;
 /// The collector, once the data is loaded.
 pub(crate) type StatusSlot = OnceLock<Arc<StatusCollector>>;
 
-/// Holds the static part of the status; the rest is read from the driver.
+/// Holds the static part of the status; the rest is read from the driver and the services.
 pub(crate) struct StatusCollector {
     pub(crate) driver: Arc<Driver>,
+    pub(crate) services: Arc<Services>,
     pub(crate) whitelist: Whitelist,
     /// The settings at the start.
     pub(crate) conf: ConfView,
@@ -141,7 +143,7 @@ impl StatusCollector {
     /// The `limit` busiest paths, client addresses and sessions.
     pub(super) fn busiest(&self, limit: usize) -> BusiestView {
         // Reads wait for this lock, so the sorting is done on a copy.
-        let busiest = self.driver.busiest.lock().clone();
+        let busiest = self.services.busiest.lock().clone();
         busiest.into_view(limit, self.driver.clock.mono_ms())
     }
 
@@ -207,7 +209,7 @@ impl StatusCollector {
     }
 
     pub(super) fn gauges(&self) -> GaugeValues {
-        let driver = &*self.driver;
+        let (driver, tls) = (&*self.driver, &self.services.tls);
         // Counting descriptors is slow, so do it before taking the locks.
         let files = FileDescriptors::of_process();
         let state = driver.lock();
@@ -230,23 +232,14 @@ impl StatusCollector {
             },
             connections: ConnectionGauges {
                 alive: state.clients.len() as u64,
-                drop_probability: driver.connect_limiter.lock().throttle.drop_probability(),
-                auth_failed_count: driver.auth_failed.load(Ordering::Relaxed),
-                outstanding_tls_handshake: driver.tls.handshakes.load(Ordering::Relaxed),
-                non_mtls_local_count: driver.tls.plain_local.load(Ordering::Relaxed),
-                non_mtls_remote_count: driver.tls.plain_remote.load(Ordering::Relaxed),
+                drop_probability: self.services.throttle.lock().drop_probability(),
+                auth_failed_count: self.services.auth_failed.load(Ordering::Relaxed),
+                outstanding_tls_handshake: tls.handshakes.load(Ordering::Relaxed),
+                non_mtls_local_count: tls.plain_local.load(Ordering::Relaxed),
+                non_mtls_remote_count: tls.plain_remote.load(Ordering::Relaxed),
             },
-            quorum_cert_expiry_seconds: driver
-                .tls
-                .peers
-                .endpoint
-                .as_ref()
-                .map(|it| it.expiry_seconds()),
-            client_port_cert_expiry_seconds: driver
-                .tls
-                .client
-                .as_ref()
-                .map(|it| it.expiry_seconds()),
+            quorum_cert_expiry_seconds: tls.peers.endpoint.as_ref().map(|it| it.expiry_seconds()),
+            client_port_cert_expiry_seconds: tls.client.as_ref().map(|it| it.expiry_seconds()),
             files,
             quotas: quota_gauges(tree),
             quorum: quorum_gauges(driver, &state, driver.clock.mono_ms()),

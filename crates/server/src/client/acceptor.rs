@@ -203,7 +203,7 @@ pub(crate) async fn serve_clients(
     // One pool per thread, so that the hot path does not move cache lines between cores.
     let buffers = BufferPool::default();
     let handshake_timeout = Duration::from_millis(listen.sessionless_cnxn_timeout_ms.into());
-    let driver = context.driver.clone();
+    let (services, metrics) = (context.services.clone(), context.driver.metrics.clone());
     let start = Rc::new(move |transport, peer, permit| {
         let conn = ConnId(ids.0.fetch_add(1, Ordering::Relaxed));
         if let Some(connection) = init_connection(&context, conn, transport, peer, &buffers) {
@@ -215,9 +215,10 @@ pub(crate) async fn serve_clients(
             (Ok(socket), None) => start(Transport::Plain(socket), peer, permit),
             (Ok(socket), Some(port)) => {
                 // A task of its own, so that the connection's task keeps no space for a handshake.
-                let (start, driver) = (start.clone(), driver.clone());
+                let (start, services, metrics) = (start.clone(), services.clone(), metrics.clone());
                 tokio::task::spawn_local(async move {
-                    if let Some(transport) = port.establish(socket, peer, &driver).await {
+                    if let Some(transport) = port.establish(socket, peer, &services, &metrics).await
+                    {
                         start(transport, peer, permit);
                     }
                 });
@@ -235,10 +236,10 @@ fn init_connection(
     peer: SocketAddr,
     buffers: &BufferPool,
 ) -> Option<Connection> {
-    let (transport, driver) = (Arc::new(transport), &context.driver);
-    if driver.tls.client.is_some() && transport.tls().is_none() {
+    let (transport, driver, tls) = (Arc::new(transport), &context.driver, &context.services.tls);
+    if tls.client.is_some() && transport.tls().is_none() {
         let is_local = peer.ip().is_loopback();
-        let count = if is_local { &driver.tls.plain_local } else { &driver.tls.plain_remote };
+        let count = if is_local { &tls.plain_local } else { &tls.plain_remote };
         count.fetch_add(1, Ordering::Relaxed);
     }
     let subject = transport.tls().and_then(|stream| stream.peer_subject());
@@ -251,7 +252,7 @@ fn init_connection(
     if let Some(subject) = subject
         && let Err(error) = connection.protocol.authenticate_certificate(&subject)
     {
-        driver.auth_failed.fetch_add(1, Ordering::Relaxed);
+        context.services.auth_failed.fetch_add(1, Ordering::Relaxed);
         driver.metrics.refused(Refusal::Authentication);
         tracing::warn!(%peer, scheme = "x509", %error, "closing the connection");
         return None;

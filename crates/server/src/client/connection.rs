@@ -21,6 +21,8 @@ use crate::memory::{InputPermit, MemoryBudget, UNCOUNTED_BYTES};
 use crate::metrics::{Counter, Recorder, Refusal, Sampler};
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::outbox::Flushed;
+use crate::net::services::Services;
+use crate::net::throttle::ConnectKind;
 use crate::net::transport::Transport;
 use crate::runtime::random_seed;
 
@@ -33,6 +35,9 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 /// The settings and services that all connections share.
 pub(crate) struct ConnectionContext {
     pub(crate) driver: Arc<Driver>,
+    pub(crate) services: Arc<Services>,
+    /// The kind of session that a new client gets on this server.
+    pub(crate) new_session: ConnectKind,
     pub(crate) settings: Arc<node::Settings>,
     /// The credentials with which clients are authenticated, if SASL is on.
     pub(crate) sasl: Option<sasl::ServerLogin>,

@@ -7,17 +7,18 @@ use std::time::Instant;
 use base::SessionId;
 use node::{
     ClientError, ClientInput, ConnectionEvent, ConnectionHost, DirectReads, Handshake, Input,
-    SaslExchange, SaslStep, WordMatch,
+    SaslExchange, SaslStep, ServerMode, WordMatch,
 };
 use wire::OpCode;
 
 use crate::admin::four_letter::{Word, answer_word};
 use crate::client::connection::{ConnectionContext, WorkerContext};
-use crate::driver::throttle::ConnectKind;
-use crate::driver::{Driver, Message};
+use crate::driver::Message;
 use crate::metrics::{Counter, Refusal, SampledRequest, Summary};
 use crate::net::connection_handle::{ConnectionHandle, TimedRequest};
+use crate::net::throttle::ConnectKind;
 use crate::net::traffic::record_read;
+use crate::runtime::random_seed;
 
 /// Capacity reserved for the replies to a batch of small reads.
 const BATCH_BYTES: usize = 4 << 10;
@@ -31,10 +32,10 @@ pub(crate) struct Host<'c> {
 
 /// Counts a sampled request for its path and its client.
 #[cold]
-fn attribute(driver: &Driver, client: &ConnectionHandle, op: OpCode, body: &[u8], weight: u64) {
-    let (client, session) = (client.peer.ip(), client.state.session());
-    let now_ms = driver.clock.mono_ms();
-    driver.busiest.lock().record(&SampledRequest { op, body, client, session, weight }, now_ms);
+fn attribute(cx: &ConnectionContext, by: &ConnectionHandle, op: OpCode, body: &[u8], weight: u64) {
+    let (client, session) = (by.peer.ip(), by.state.session());
+    let request = SampledRequest { op, body, client, session, weight };
+    cx.services.busiest.lock().record(&request, cx.driver.clock.mono_ms());
 }
 
 fn refusal_of(error: &ClientError<'_>) -> Refusal {
@@ -81,7 +82,7 @@ impl ConnectionHost for Host<'_> {
                 recorder.count_request(answered.op);
                 if let Some(weight) = sampler.pick(answered.received_ms) {
                     recorder.direct_read_timed(answered.op, received.get().elapsed(), weight);
-                    attribute(driver, self.client, answered.op, body, weight);
+                    attribute(self.context, self.client, answered.op, body, weight);
                 }
             }
         });
@@ -98,7 +99,7 @@ impl ConnectionHost for Host<'_> {
         {
             let received = self.worker.received.get();
             self.client.stats.lock().begin_timing(TimedRequest { xid, op, received, weight });
-            attribute(&self.context.driver, self.client, op, body, weight);
+            attribute(self.context, self.client, op, body, weight);
         }
         self.worker.enqueue(&self.context.driver, Message::Core(Input::Client(input)));
     }
@@ -110,7 +111,7 @@ impl ConnectionHost for Host<'_> {
         self.worker.recorder.refused(refusal_of(&error));
         match &error {
             ClientError::AuthFailed(scheme, _) | ClientError::TooManyIdentities(scheme) => {
-                self.context.driver.auth_failed.fetch_add(1, Ordering::Relaxed);
+                self.context.services.auth_failed.fetch_add(1, Ordering::Relaxed);
                 return tracing::warn!(peer = %peer.ip(), scheme, %error, "closing the connection");
             }
             ClientError::WrongEnsemble => {
@@ -118,7 +119,7 @@ impl ConnectionHost for Host<'_> {
                 return tracing::warn!(%peer, "closing a client that expects another ensemble");
             }
             ClientError::SaslFailed(_) | ClientError::AuthRequired | ClientError::AuthTimedOut => {
-                self.context.driver.auth_failed.fetch_add(1, Ordering::Relaxed);
+                self.context.services.auth_failed.fetch_add(1, Ordering::Relaxed);
             }
             ClientError::TooLarge(_) => self.worker.recorder.add(Counter::LargeRequestsRejected, 1),
             _ => {}
@@ -157,11 +158,12 @@ impl ConnectionHost for Host<'_> {
     fn admit_handshake(&mut self, handshake: &Handshake) -> bool {
         let (driver, recorder) = (&self.context.driver, &self.worker.recorder);
         let is_new = handshake.session == SessionId::NONE;
-        let mut limiter = driver.connect_limiter.lock();
-        let kind = if is_new { limiter.new_session } else { ConnectKind::Renew };
+        let random = f64::from((random_seed() >> 32) as u32) / 2f64.powi(32);
+        let mut throttle = self.context.services.throttle.lock();
+        let kind = if is_new { self.context.new_session } else { ConnectKind::Renew };
         // Attempts during an election are refused anyway. They must not use up the tokens that
         // the same clients need once there is a leader.
-        if driver.is_looking.load(Ordering::Relaxed) {
+        if *driver.mode.borrow() == ServerMode::Looking {
             recorder.add(Counter::CnxnClosedWithoutZkServerRunning, 1);
             recorder.refused(Refusal::NotServing);
         } else if is_new && driver.memory.has_excess_sessions.load(Ordering::Relaxed) {
@@ -169,14 +171,14 @@ impl ConnectionHost for Host<'_> {
             recorder.add(Counter::ConnectionRejected, 1);
             tracing::warn!(peer = %self.client.peer, "too many sessions for the memory limit");
             return false;
-        } else if !limiter.try_admit(kind, self.now_ms()) {
+        } else if !throttle.try_admit(kind, self.now_ms(), random) {
             recorder.refused(Refusal::ConnectionThrottle);
             recorder.add(Counter::ConnectionRejected, 1);
             let peer = self.client.peer;
             tracing::warn!(%peer, "closing the connection: too many clients connect at once");
             return false;
         }
-        recorder.sample(Summary::ConnectionTokenDeficit, limiter.throttle.deficit());
+        recorder.sample(Summary::ConnectionTokenDeficit, throttle.deficit());
         recorder.add(Counter::ConnectionRequestCount, 1);
         recorder.add(Counter::ConnectionRevalidateCount, u64::from(!is_new));
         true
@@ -200,7 +202,7 @@ impl ConnectionHost for Host<'_> {
                 tracing::info!(peer = %self.client.peer.ip(), scheme = "sasl", user, "authenticated");
             }
             ConnectionEvent::SaslFailureAllowed(error) => {
-                self.context.driver.auth_failed.fetch_add(1, Ordering::Relaxed);
+                self.context.services.auth_failed.fetch_add(1, Ordering::Relaxed);
                 tracing::warn!(
                     peer = %self.client.peer,
                     error,

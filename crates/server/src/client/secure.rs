@@ -9,8 +9,8 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
-use crate::driver::Driver;
-use crate::metrics::{Counter, Refusal};
+use crate::metrics::{Counter, Metrics, Refusal};
+use crate::net::services::Services;
 use crate::net::tls::{self, TlsEndpoint};
 use crate::net::transport::Transport;
 
@@ -41,12 +41,13 @@ impl SecurePort {
         &self,
         socket: TcpStream,
         peer: SocketAddr,
-        driver: &Driver,
+        services: &Services,
+        metrics: &Metrics,
     ) -> Option<Transport> {
         let deadline = Instant::now() + self.timeout;
         let Ok(is_tls) = timeout_at(deadline, tls::is_tls_next(&socket)).await else {
-            driver.metrics.add(Counter::SessionlessConnectionsExpired, 1);
-            driver.metrics.refused(Refusal::HandshakeTimeout);
+            metrics.add(Counter::SessionlessConnectionsExpired, 1);
+            metrics.refused(Refusal::HandshakeTimeout);
             return None;
         };
         // Health probes connect and disconnect without a byte, so that is no failed handshake.
@@ -54,11 +55,11 @@ impl SecurePort {
             false if self.is_unified => return Some(Transport::Plain(socket)),
             false => Err(io::Error::other("the client does not speak TLS")),
             true => {
-                let pending = driver.tls.handshakes.fetch_add(1, Ordering::Relaxed);
-                let _in_progress = InProgress(&driver.tls.handshakes);
+                let pending = services.tls.handshakes.fetch_add(1, Ordering::Relaxed);
+                let _in_progress = InProgress(&services.tls.handshakes);
                 if pending >= self.handshakes_max {
-                    driver.metrics.add(Counter::TlsHandshakeExceeded, 1);
-                    driver.metrics.refused(Refusal::TlsHandshakeLimit);
+                    metrics.add(Counter::TlsHandshakeExceeded, 1);
+                    metrics.refused(Refusal::TlsHandshakeLimit);
                     tracing::warn!(%peer, "closing the connection: too many TLS handshakes at once");
                     return None;
                 }
@@ -67,16 +68,16 @@ impl SecurePort {
             }
         };
         let failed = |error: &io::Error| {
-            driver.metrics.add(Counter::UnsuccessfulHandshake, 1);
-            driver.metrics.refused(Refusal::TlsHandshakeFailed);
-            driver.auth_failed.fetch_add(tls::is_auth_failure(error).into(), Ordering::Relaxed);
+            metrics.add(Counter::UnsuccessfulHandshake, 1);
+            metrics.refused(Refusal::TlsHandshakeFailed);
+            services.auth_failed.fetch_add(tls::is_auth_failure(error).into(), Ordering::Relaxed);
             let cause = tls::describe_failure(error);
-            if driver.tls.failures.should_log(peer.ip(), &cause) {
+            if services.tls.failures.should_log(peer.ip(), &cause) {
                 tracing::warn!(%peer, %cause, "TLS handshake failed");
             }
         };
         let stream = result.inspect_err(failed).ok()?;
-        driver.tls.failures.record_success(peer.ip());
+        services.tls.failures.record_success(peer.ip());
         Some(Transport::Tls(stream))
     }
 }

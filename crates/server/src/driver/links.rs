@@ -5,36 +5,19 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use base::{ServerId, Zxid};
+use base::ServerId;
 use engine::{Attempt, Inbox, LinkTable};
 use node::zab::{ElectionCause, Input, Notification, Packet, PeerFault, StepDownReason};
 use node::{Effect, PeerInput, PeerMessage};
 use parking_lot::{Condvar, Mutex};
-use tokio::sync::{mpsc, watch};
-use tree::{Tree, View};
+use tokio::sync::watch;
 
+use crate::driver::jobs::{BackgroundJob, JobQueue};
 use crate::driver::membership::{MembershipView, log_awaited_quorum, log_pending};
 use crate::driver::quorum_metrics::Transfers;
 use crate::driver::{Event, Message};
 use crate::memory::MemoryBudget;
-use crate::net::link::{Link, SyncWriter};
-
-/// Work that takes too long to run under the driver's lock.
-pub(crate) enum BackgroundJob {
-    /// Connect to a leader.
-    Connect(ServerId, Attempt),
-    /// Connect to a follower's observer master port.
-    ConnectToMaster(ServerId, Attempt),
-    /// Synchronize a learner up to `view`. If the link is gone, only release the view.
-    SyncLearner {
-        to: Option<SyncWriter>,
-        /// The learner's last zxid, if a DIFF from the log may be possible.
-        since: Option<Zxid>,
-        view: View,
-    },
-    /// Free a tree, which may be large.
-    DropTree(Box<Tree>),
-}
+use crate::net::link::Link;
 
 /// The connections to other members.
 pub(crate) struct PeerLinks {
@@ -52,9 +35,7 @@ pub(crate) struct PeerLinks {
     pub(crate) followed: watch::Sender<Option<ServerId>>,
     /// The vote to send to each member. A newer vote replaces an unsent one.
     votes: Mutex<BTreeMap<ServerId, watch::Sender<Option<Notification>>>>,
-    /// Bounded in practice: each link has one sync transfer, and only one connection attempt is
-    /// valid.
-    jobs: mpsc::UnboundedSender<BackgroundJob>,
+    jobs: JobQueue,
     /// Held while a snapshot is received. The number names its staged files.
     pub(crate) transfer: Arc<tokio::sync::Mutex<u64>>,
     pub(crate) diffs: Transfers,
@@ -65,7 +46,7 @@ impl PeerLinks {
     pub(crate) fn new(
         me: ServerId,
         view: watch::Sender<MembershipView>,
-        jobs: mpsc::UnboundedSender<BackgroundJob>,
+        jobs: JobQueue,
     ) -> PeerLinks {
         if let Some(pending) = &view.borrow().membership.pending {
             log_pending(me, pending);
@@ -159,13 +140,11 @@ impl PeerLinks {
             }
             Effect::ConnectToMaster(master) => {
                 let attempt = self.update(LinkTable::begin_attempt);
-                self.spawn_job(BackgroundJob::ConnectToMaster(master, attempt));
+                self.jobs.push(BackgroundJob::ConnectToMaster(master, attempt));
             }
             Effect::Connect(leader) => {
-                self.spawn_job(BackgroundJob::Connect(
-                    leader,
-                    self.update(LinkTable::begin_attempt),
-                ));
+                let attempt = self.update(LinkTable::begin_attempt);
+                self.jobs.push(BackgroundJob::Connect(leader, attempt));
             }
             Effect::Disconnect(peer, fault) => {
                 if self.update(|table| table.disconnect(peer))
@@ -177,7 +156,7 @@ impl PeerLinks {
             Effect::Send(to, message) => self.send(to, &message),
             Effect::SendSnapshot { to, since, view } => {
                 let to = self.link_to(to).map(|link| link.begin_sync());
-                self.spawn_job(BackgroundJob::SyncLearner { to, since, view });
+                self.jobs.push(BackgroundJob::SyncLearner { to, since, view });
             }
             Effect::ReceiveSnapshot(position) => {
                 self.table.lock().admitted().for_each(|link| link.request_snapshot(position));
@@ -200,18 +179,13 @@ impl PeerLinks {
                     links.iter().map(|(_, link)| Arc::downgrade(link)).collect();
             }
             Effect::StartElection(_) => self.update(LinkTable::disconnect_all),
-            Effect::DropTree(tree) => self.spawn_job(BackgroundJob::DropTree(tree)),
-            Effect::StartServing(..)
+            Effect::DropTree(_)
+            | Effect::StartServing(..)
             | Effect::ForeignServer(_)
             | Effect::Append(_)
             | Effect::Disk(_)
             | Effect::RestoreEnded(_) => {}
         }
-    }
-
-    fn spawn_job(&self, job: BackgroundJob) {
-        // The receiver is gone during shutdown.
-        let _ = self.jobs.send(job);
     }
 
     fn send(&self, to: ServerId, peer_message: &PeerMessage) {

@@ -12,25 +12,25 @@ pub(crate) mod compactor;
 mod eviction;
 mod flush_queue;
 mod follower_lag;
+pub(crate) mod jobs;
 pub(crate) mod links;
 pub(crate) mod log_queue;
 pub(crate) mod membership;
+mod monitor;
 mod quorum_metrics;
 mod restore;
 mod shell;
 mod state_log;
-pub(crate) mod throttle;
 pub(crate) mod timer;
 mod turn_metrics;
 
 use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Instant;
 
-use base::Prng;
 use engine::{Engine, Inbox, Shared};
-use node::{Input, LocalSessions, LogPosition, PeerInput, PeerMessage, ServerMode};
+use node::{Input, LogPosition, PeerInput, PeerMessage, ServerMode};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot, watch};
 
@@ -40,16 +40,13 @@ use self::log_queue::LogQueue;
 use self::quorum_metrics::QuorumMetrics;
 use self::shell::{Connections, DriverShell};
 use self::state_log::StateLog;
-use self::throttle::{ConnectKind, ConnectionThrottle};
 use self::turn_metrics::TurnMetrics;
 use crate::audit::Tracker;
 use crate::clock::Clock;
-use crate::config::ServerConfig;
 use crate::memory::Memory;
-use crate::metrics::{Busiest, Counter, Metrics, Recorder};
+use crate::metrics::{Counter, Metrics, Recorder};
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::link::Link;
-use crate::net::tls::ServerTls;
 use crate::net::tls::stream::DeferEncryption;
 
 /// With at least this many requests in flight, the disk thread leaves the replies to an I/O thread.
@@ -75,22 +72,8 @@ pub(crate) struct DriverState {
     recorder: Recorder,
     pub(crate) quorum_metrics: QuorumMetrics,
     state_log: StateLog,
-}
-
-/// The connection throttle with its random number generator.
-pub(crate) struct ConnectRateLimiter {
-    pub(crate) throttle: ConnectionThrottle,
-    pub(crate) prng: Prng,
-    /// The kind of session that a new client gets on this server.
-    pub(crate) new_session: ConnectKind,
-}
-
-impl ConnectRateLimiter {
-    /// Returns true if a connecting client is admitted.
-    pub(crate) fn try_admit(&mut self, kind: ConnectKind, now_ms: i64) -> bool {
-        let draw = u32::try_from(self.prng.below(1 << 31)).unwrap_or(0);
-        self.throttle.try_admit(kind, now_ms, f64::from(draw) / f64::from(1u32 << 31))
-    }
+    /// `None` if the audit log is disabled.
+    audit: Option<Arc<Mutex<Tracker>>>,
 }
 
 /// Read access to the driver's state. Dropping it handles the messages that other threads submitted
@@ -136,21 +119,12 @@ pub(crate) struct Driver {
     flush_queue: FlushQueue,
     pub(crate) clock: Clock,
     pub(crate) metrics: Metrics,
-    /// Locked only for sampled requests. No other lock is taken while it is held.
-    pub(crate) busiest: Mutex<Busiest>,
-    pub(crate) connect_limiter: Mutex<ConnectRateLimiter>,
     pub(crate) memory: Memory,
-    /// `None` if the audit log is disabled.
-    pub(crate) audit: Option<Arc<Mutex<Tracker>>>,
-    pub(crate) auth_failed: AtomicU64,
-    pub(crate) tls: ServerTls,
     pub(crate) restore: restore::RestoreSlot,
     next_timeout_ms: AtomicI64,
     /// Notified when the core's next timeout moves earlier.
     pub(crate) timer_changed: Notify,
-    /// True while this member has no leader and accepts no session.
-    pub(crate) is_looking: AtomicBool,
-    /// The mode, for tasks that wait for it to change.
+    /// The mode, for tasks that read it without the lock or wait for it to change.
     pub(crate) mode: watch::Sender<ServerMode>,
     /// The connections to other members; `None` if standalone.
     pub(crate) links: Option<PeerLinks>,
@@ -161,7 +135,7 @@ impl Driver {
         engine: Engine<Event>,
         clock: Clock,
         metrics: Metrics,
-        config: &ServerConfig,
+        audit: Option<Arc<Mutex<Tracker>>>,
         links: Option<PeerLinks>,
     ) -> Driver {
         let shared = engine.shared().clone();
@@ -172,13 +146,7 @@ impl Driver {
             recorder: metrics.recorder(),
             quorum_metrics: QuorumMetrics::default(),
             state_log: StateLog::new(clock.mono_ms()),
-        };
-        let has_local_sessions =
-            config.ensemble.as_ref().is_some_and(|it| it.local_sessions != LocalSessions::Disabled);
-        let connect_limiter = ConnectRateLimiter {
-            new_session: if has_local_sessions { ConnectKind::NewLocal } else { ConnectKind::New },
-            throttle: ConnectionThrottle::new(config.connection_throttle, clock.mono_ms()),
-            prng: Prng::new(clock.now().wall_ms.cast_unsigned()),
+            audit,
         };
         Driver {
             inbox: Inbox::new(shared.backpressure.clone()),
@@ -188,17 +156,11 @@ impl Driver {
             flush_queue: FlushQueue::default(),
             clock,
             metrics,
-            busiest: Mutex::new(Busiest::new()),
-            connect_limiter: Mutex::new(connect_limiter),
             memory: Memory::of_process(shared.backpressure.clone()),
             shared,
-            audit: None,
-            auth_failed: AtomicU64::new(0),
-            tls: ServerTls::default(),
             restore: restore::RestoreSlot::default(),
             next_timeout_ms: AtomicI64::new(0),
             timer_changed: Notify::new(),
-            is_looking: AtomicBool::new(links.is_some()),
             mode,
             links,
         }
@@ -308,7 +270,7 @@ impl Driver {
     }
 
     fn run_turn(&self, state: &mut DriverState, dirty: &mut Vec<Arc<ConnectionHandle>>) {
-        let DriverState { engine, clients, recorder, quorum_metrics, state_log } = state;
+        let DriverState { engine, clients, recorder, quorum_metrics, state_log, audit } = state;
         let started = Instant::now();
         let (now, recorder) = (self.clock.now_at(started), &*recorder);
         let shell = &mut DriverShell {
@@ -319,6 +281,7 @@ impl Driver {
             quorum_metrics,
             turn: TurnMetrics::new(recorder, engine.core.mode(), started),
             state_log,
+            audit: audit.as_deref(),
             dirty,
         };
         let before = engine.core.pending_changes();

@@ -52,7 +52,8 @@ impl ClientAcceptors {
 
     async fn run_member(self, tasks: QuorumTasks, mut plain: Option<ClientPort>) {
         let (driver, limits) = (self.context.driver.clone(), self.context.settings.limits);
-        let (peers, Ports { election, quorum }) = tasks.spawn(driver, limits, self.stage.clone());
+        let (tls, stage) = (self.context.services.tls.peers.clone(), self.stage.clone());
+        let (peers, Ports { election, quorum }) = tasks.spawn(driver, tls, limits, stage);
         let (mut view, is_everywhere) = (peers.view(), peers.listens_everywhere);
         let (secure, waiting) = plain.as_mut().map_or_else(Default::default, |port| {
             (port.secure.clone(), mem::take(&mut port.waiting))

@@ -70,11 +70,10 @@ pub(super) fn io_threads(
             local.spawn_local(probes);
             let serving = serve_clients(connection_context.clone(), ids, listen.clone(), receiver);
             if let Some((ports, members, workers)) = listeners {
-                let driver = connection_context.driver.clone();
-                for endpoint in driver.tls.reloaded() {
+                for endpoint in connection_context.services.tls.reloaded() {
                     local.spawn_local(endpoint.clone().reload_forever());
                 }
-                local.spawn_local(tick(driver, stage.clone()));
+                local.spawn_local(tick(connection_context.driver.clone(), stage.clone()));
                 let (context, stage) = (connection_context.clone(), stage.clone());
                 let acceptors = ClientAcceptors { listen, limiter, context, workers, stage };
                 local.spawn_local(acceptors.run(ports, members));

@@ -187,11 +187,9 @@ impl Server {
             engine::boot(directory.clone(), &settings, recovered, clock.now(), random_seed())?;
         let tasks = config.ensemble.as_ref().zip(ports);
         let (links, tasks) =
-            tasks.map(|(ensemble, ports)| QuorumTasks::new(ensemble, ports)).unzip();
-        let mut driver = Driver::new(engine, clock, metrics, config, links);
-        driver.tls = tls;
-        driver.audit = audit.map(|audit| audit.tracker.clone());
-        let driver = Arc::new(driver);
+            tasks.map(|(it, ports)| QuorumTasks::new(it, ports, engine.shared().clone())).unzip();
+        let tracker = audit.map(|audit| audit.tracker.clone());
+        let driver = Arc::new(Driver::new(engine, clock, metrics, tracker, links));
 
         let (fail, failed) = mpsc::channel(1);
         let disk = DiskThread::new(driver.clone(), config);
@@ -205,7 +203,7 @@ impl Server {
         spawn_purge(config, &directory, stage.clone(), is_lost)?;
         spawn_space_monitor(&directory)?;
         let connection_context =
-            Arc::new(connection_context(config, &driver, settings.core, address));
+            Arc::new(connection_context(config, &driver, tls, settings.core, address));
         let listeners = Listeners { runtime, ports: client_ports, members: tasks };
         let (threads, probe) = io_threads(config, &connection_context, listeners, &stage)?;
         status.get_or_init(|| connection_context.status.clone());
@@ -331,4 +329,31 @@ fn close_connections(driver: &Driver) {
 fn join(thread: JoinHandle<()>) {
     // A thread that panicked has already printed its message.
     let _ = thread.join();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::driver::jobs::{BackgroundJob, JobQueue};
+
+    #[test]
+    fn a_full_job_queue_ends_the_view_on_another_thread() {
+        let (folder, ip) = (tempfile::tempdir().unwrap(), Some([127, 0, 0, 1].into()));
+        let config = ServerConfig::with_defaults(ip, 0, folder.path().into());
+        let server = Server::start(&config).unwrap();
+        let shared = server.driver.shared.clone();
+        server.stop();
+        let (queue, jobs) = JobQueue::new(shared.clone());
+        while jobs.capacity() > 0 {
+            queue.push(BackgroundJob::Connect(base::ServerId(1), 0));
+        }
+        let view = shared.replica.write().tree.view();
+        let (_reading, started) = (shared.replica.read(), Instant::now());
+        queue.push(BackgroundJob::SyncLearner { to: None, since: None, view });
+        // A waiting writer keeps new readers out.
+        while shared.replica.try_read().is_some() {
+            assert!(started.elapsed() < Duration::from_secs(30), "the view stays");
+            thread::yield_now();
+        }
+    }
 }

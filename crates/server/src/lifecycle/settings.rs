@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, AtomicI64};
 
 use engine::{DiskSettings, EngineSettings};
-use node::{Load, LoadLimits, SessionLimits, Settings};
+use node::{Load, LoadLimits, LocalSessions, SessionLimits, Settings};
 use storage::{LogOptions, RecoveryOptions, SnapshotOptions};
 use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules, X509Scheme};
 
@@ -15,6 +15,10 @@ use crate::client::connection::ConnectionContext;
 use crate::config::ServerConfig;
 use crate::driver::Driver;
 use crate::memory::MemoryBudget;
+use crate::metrics::Busiest;
+use crate::net::services::Services;
+use crate::net::throttle::{ConnectKind, ConnectionThrottle};
+use crate::net::tls::ServerTls;
 use crate::quorum::quorum_settings;
 use crate::runtime::random_seed;
 use crate::version::full_version;
@@ -134,6 +138,7 @@ pub(super) fn engine_settings(config: &ServerConfig) -> EngineSettings {
 pub(super) fn connection_context(
     config: &ServerConfig,
     driver: &Arc<Driver>,
+    tls: ServerTls,
     settings: Settings,
     address: SocketAddr,
 ) -> ConnectionContext {
@@ -156,12 +161,21 @@ pub(super) fn connection_context(
             },
         ),
     };
+    let throttle = ConnectionThrottle::new(config.connection_throttle, driver.clock.mono_ms());
+    let (throttle, busiest) = (throttle.into(), Busiest::new().into());
+    let services = Arc::new(Services { tls, throttle, busiest, auth_failed: 0.into() });
     ConnectionContext {
         driver: driver.clone(),
+        services: services.clone(),
+        new_session: match config.ensemble.as_ref().map(|it| it.local_sessions) {
+            None | Some(LocalSessions::Disabled) => ConnectKind::New,
+            Some(_) => ConnectKind::NewLocal,
+        },
         settings: Arc::new(settings),
         sasl: config.access.sasl.login.as_ref().map(|login| login.server.clone()),
         status: Arc::new(StatusCollector {
             driver: driver.clone(),
+            services,
             whitelist: config.whitelist,
             client_port: AtomicI32::new(conf.client_port),
             conf,

@@ -142,7 +142,9 @@ impl Keyed {
 
     fn clear(&self) {
         self.cells.clear();
-        self.percentiles.iter().for_each(Histogram::clear);
+        if let Some(percentiles) = &self.percentiles {
+            percentiles.clear();
+        }
     }
 }
 
@@ -210,7 +212,9 @@ impl Recorder {
     pub fn sample_set(&self, set: SummarySet, key: &str, value: u64) {
         self.with_key(Set::Summary(set), key, |keyed| {
             keyed.cells.record(value);
-            keyed.percentiles.iter().for_each(|percentiles| percentiles.record(value));
+            if let Some(percentiles) = &keyed.percentiles {
+                percentiles.record(value);
+            }
         });
     }
 

@@ -231,7 +231,9 @@ impl Sum {
     }
 
     fn finish(mut self) -> Sampled {
-        self.distribution.iter().for_each(|of| self.sampled.set_percentiles(of));
+        if let Some(distribution) = &self.distribution {
+            self.sampled.set_percentiles(distribution);
+        }
         self.sampled
     }
 }

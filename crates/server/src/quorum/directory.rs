@@ -22,7 +22,7 @@ pub(super) struct Directory {
     pub(super) view: watch::Receiver<MembershipView>,
     hosts: RefCell<BTreeMap<String, Rc<Host>>>,
     connect_timeout: Duration,
-    tls: PeerTls,
+    pub(super) tls: PeerTls,
 }
 
 impl Directory {

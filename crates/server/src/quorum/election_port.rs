@@ -81,7 +81,9 @@ impl ElectionPort {
                 () = closing(&mut stage) => {}
             }
             port.peers.borrow_mut().remove(&peer);
-            port.context.driver.links.iter().for_each(|links| links.unsubscribe_votes(peer));
+            if let Some(links) = &port.context.driver.links {
+                links.unsubscribe_votes(peer);
+            }
         });
     }
 

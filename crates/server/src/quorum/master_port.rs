@@ -67,7 +67,7 @@ impl MasterPort {
     async fn listen(self: Rc<MasterPort>, address: ListenAddress) {
         let (listener, quorum) = (bind(&address).await, self.quorum.clone());
         tracing::info!(%address, "serving observers on observerMasterPort");
-        let tls = quorum.driver.tls.peers.clone();
+        let tls = quorum.directory.tls.clone();
         let admit = move |transport| admit_learner(quorum.clone(), transport, PeerRole::Observer);
         accept_peers(listener, "observer master", self.stage.clone(), tls, admit).await;
     }

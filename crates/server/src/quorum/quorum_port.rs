@@ -24,7 +24,8 @@ use super::setup::UNLISTED_MAX;
 use super::snapshot::{REPORT_INTERVAL, SnapshotReceiver};
 use super::sync::SyncSource;
 use crate::driver::Driver;
-use crate::driver::links::{BackgroundJob, PeerLinks};
+use crate::driver::jobs::BackgroundJob;
+use crate::driver::links::PeerLinks;
 use crate::net::dialer::Endpoint;
 use crate::net::link::Link;
 use crate::net::transport::{READ_BYTES, Transport};
@@ -331,38 +332,28 @@ async fn wait_for_disk(driver: &Driver, link: &Arc<Link>) {
 }
 
 /// Starts each background job that the core requests.
-pub(crate) async fn run_jobs(
-    quorum: Rc<QuorumContext>,
-    mut jobs: mpsc::UnboundedReceiver<BackgroundJob>,
-) {
+pub(crate) async fn run_jobs(quorum: Rc<QuorumContext>, mut jobs: mpsc::Receiver<BackgroundJob>) {
     while let Some(job) = jobs.recv().await {
-        let started = match job {
+        match job {
             BackgroundJob::Connect(leader, attempt) => {
                 tokio::task::spawn_local(follow(quorum.clone(), leader, attempt));
-                Ok(())
             }
             BackgroundJob::ConnectToMaster(master, attempt) => {
                 tokio::task::spawn_local(observe(quorum.clone(), master, attempt));
-                Ok(())
             }
             BackgroundJob::SyncLearner { to, since, view } => {
                 // Dropping this releases the view, even if the thread cannot be spawned.
                 let state = LiveSnapshot::new(&quorum.driver.shared, view);
                 let (driver, log_share) = (quorum.driver.clone(), quorum.log_share);
-                in_background(move || {
+                let started = std::thread::Builder::new().name("state".into()).spawn(move || {
                     SyncSource { driver: &driver, log_share }.sync_learner(state, since, to);
-                })
+                });
+                if let Err(error) = started {
+                    tracing::error!(%error, "failed to spawn snapshot transfer thread");
+                }
             }
-            BackgroundJob::DropTree(tree) => in_background(move || drop(tree)),
-        };
-        if let Err(error) = started {
-            tracing::error!(%error, "failed to spawn snapshot transfer thread");
         }
     }
-}
-
-fn in_background(work: impl FnOnce() + Send + 'static) -> io::Result<()> {
-    std::thread::Builder::new().name("state".into()).spawn(work).map(|_| ())
 }
 
 /// Connects to the leader, with retries, and runs the link until it ends.

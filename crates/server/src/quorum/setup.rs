@@ -6,6 +6,7 @@ use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use engine::Shared;
 use node::QuorumSettings;
 use node::zab::{ElectionTimeouts, MemberAddress, PeerAddress, Quorum, ReconfigRules, Timing};
 use tokio::net::TcpListener;
@@ -22,10 +23,12 @@ use super::oracle;
 use super::quorum_port::{PeerRole, QuorumContext, admit_learner, run_jobs};
 use crate::config::{Ensemble, ServerConfig};
 use crate::driver::Driver;
-use crate::driver::links::{BackgroundJob, PeerLinks};
+use crate::driver::jobs::{BackgroundJob, JobQueue};
+use crate::driver::links::PeerLinks;
 use crate::driver::membership::MembershipView;
 use crate::net::listen_address::ListenAddress;
 use crate::net::listener::accept_peers;
+use crate::net::tls::peers::PeerTls;
 use crate::runtime::Stage;
 
 /// The longest backoff after failed attempts to lead or follow.
@@ -122,15 +125,19 @@ pub(crate) struct QuorumTasks {
     ensemble: Ensemble,
     ports: Ports,
     view: watch::Receiver<MembershipView>,
-    jobs: mpsc::UnboundedReceiver<BackgroundJob>,
+    jobs: mpsc::Receiver<BackgroundJob>,
 }
 
 impl QuorumTasks {
     /// Creates the channels, and returns the driver's ends and the tasks' ends.
-    pub(crate) fn new(ensemble: &Ensemble, ports: Ports) -> (PeerLinks, QuorumTasks) {
+    pub(crate) fn new(
+        ensemble: &Ensemble,
+        ports: Ports,
+        shared: Arc<Shared>,
+    ) -> (PeerLinks, QuorumTasks) {
         let (membership, own) = (ensemble.membership.clone(), ensemble.address.clone());
         let (views, view) = watch::channel(MembershipView { membership, own });
-        let (sender, jobs) = mpsc::unbounded_channel();
+        let (sender, jobs) = JobQueue::new(shared);
         let links = PeerLinks::new(ensemble.me(), views, sender);
         (links, QuorumTasks { ensemble: ensemble.clone(), ports, view, jobs })
     }
@@ -139,11 +146,11 @@ impl QuorumTasks {
     pub(crate) fn spawn(
         self,
         driver: Arc<Driver>,
+        tls: PeerTls,
         limits: Limits,
         stage: watch::Receiver<Stage>,
     ) -> (PeerAcceptors, Ports) {
         let QuorumTasks { ensemble, ports, view, jobs } = self;
-        let tls = driver.tls.peers.clone();
         let directory = Rc::new(Directory::new(view, ensemble.connect_timeout(), tls));
         let auth = Rc::new(PeerAuth::new(&ensemble));
         let context = Rc::new(LinkContext {
@@ -202,14 +209,14 @@ impl PeerAcceptors {
 
     pub(crate) fn spawn_election(&self, listener: TcpListener) -> JoinHandle<()> {
         let port = self.election.clone();
-        let (stage, tls) = (port.stage.clone(), port.context.driver.tls.peers.clone());
+        let (stage, tls) = (port.stage.clone(), port.context.directory.tls.clone());
         let admit = move |transport| port.clone().admit(transport);
         spawn_local(accept_peers(listener, "election", stage, tls, admit))
     }
 
     pub(crate) fn spawn_quorum(&self, listener: TcpListener) -> JoinHandle<()> {
         let quorum = self.quorum.clone();
-        let (stage, tls) = (self.election.stage.clone(), quorum.driver.tls.peers.clone());
+        let (stage, tls) = (self.election.stage.clone(), quorum.directory.tls.clone());
         let admit = move |transport| admit_learner(quorum.clone(), transport, PeerRole::Learner);
         spawn_local(accept_peers(listener, "quorum", stage, tls, admit))
     }

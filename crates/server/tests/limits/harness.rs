@@ -84,7 +84,9 @@ impl TestServer {
 
 impl Drop for TestServer {
     fn drop(&mut self) {
-        self.server.take().into_iter().for_each(Server::stop);
+        if let Some(server) = self.server.take() {
+            server.stop();
+        }
     }
 }
 

@@ -8,7 +8,8 @@ use base::{Epoch, ServerId, Zxid};
 use engine::{Attempt, DiskHost, Inbox, LinkTable, LiveSnapshot, Message, Shared, Shell};
 use node::zab::Membership;
 use node::{
-    AppendBatch, DiskEvent, Effect, Input, LogPosition, PeerInput, PeerMessage, ServerCore, Sink,
+    AppendBatch, DiskEvent, Effect, Input, LogPosition, Monitor, PeerInput, PeerMessage,
+    ServerCore, Sink,
 };
 use storage::{EpochFile, SnapshotFile, Unthrottled};
 use tree::ConnId;
@@ -154,6 +155,8 @@ impl Shell for SimShell {
             Effect::DropTree(_) => {}
         }
     }
+
+    fn resume_clients(&mut self) {}
 }
 
 impl Sink for SimShell {
@@ -169,6 +172,13 @@ impl Sink for SimShell {
         }
     }
 
+    // The simulation polls and removes connections by itself.
+    fn flush(&mut self, _conn: ConnId) {}
+    fn on_established(&mut self, _conn: ConnId) {}
+    fn on_disconnected(&mut self, _conn: ConnId) {}
+}
+
+impl Monitor for SimShell {
     fn on_abandoned(&mut self, _conn: ConnId, reason: &'static str) {
         self.effects.push_back(HostEffect::Abandoned(reason));
     }

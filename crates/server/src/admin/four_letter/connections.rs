@@ -19,7 +19,9 @@ pub fn cons(
 ) -> fmt::Result {
     for connection in connections {
         write_brief(out, &connection)?;
-        connection.session.iter().try_for_each(|session| write_session(out, session))?;
+        if let Some(session) = &connection.session {
+            write_session(out, session)?;
+        }
         writeln!(out, ")")?;
     }
     writeln!(out)

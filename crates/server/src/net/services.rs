@@ -1,0 +1,17 @@
+//! The state that connections share, and that the core's turn does not use.
+
+use std::sync::atomic::AtomicU64;
+
+use parking_lot::Mutex;
+
+use super::throttle::ConnectionThrottle;
+use super::tls::ServerTls;
+use crate::metrics::Busiest;
+
+pub(crate) struct Services {
+    pub(crate) tls: ServerTls,
+    pub(crate) throttle: Mutex<ConnectionThrottle>,
+    /// Locked only for sampled requests. No other lock is taken while it is held.
+    pub(crate) busiest: Mutex<Busiest>,
+    pub(crate) auth_failed: AtomicU64,
+}
