@@ -146,7 +146,7 @@ fn answer_ocsp(pki: &Pki, listener: &TcpListener, signer: &str) -> Result<()> {
     let mut socket = BufReader::new(listener.accept()?.0);
     let mut length = 0;
     for line in socket.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()) {
-        length = line.strip_prefix("Content-Length: ").map_or(Ok(length), str::parse)?;
+        length = line.strip_prefix("content-length: ").map_or(Ok(length), str::parse)?;
     }
     let mut request = vec![0; length];
     socket.read_exact(&mut request)?;

@@ -33,7 +33,7 @@ pub(crate) async fn serve(
             tokio::time::sleep(ACCEPT_RETRY).await;
             continue;
         };
-        let tls = https.as_ref().map(|context| context.accept(peer.ip())).transpose();
+        let tls = https.as_ref().map(|context| context.server_config(peer.ip())).transpose();
         let (Ok(tls), Ok(())) = (tls, stream.set_nodelay(true)) else { continue };
         let service = service.clone();
         spawn_local(async move {

@@ -57,6 +57,5 @@ pub(crate) fn ocsp_responses() -> Vec<Vec<u8>> {
     let data = sequence(&[&element(0xa2, &[&hash]), &time, &sequence(&[&answer])]);
     let basic = element(4, &[&sequence(&[&data, &algorithm, b"\x03\x02\0\x01"])]);
     let body = sequence(&[b"\x06\x09\x2b\x06\x01\x05\x05\x07\x30\x01\x01", &basic]);
-    let response = sequence(&[b"\x0a\x01\0", &element(0xa0, &[&body])]);
-    vec![[b"HTTP/1.1 200 OK\r\n\r\n", &response[..]].concat(), response]
+    vec![sequence(&[b"\x0a\x01\0", &element(0xa0, &[&body])])]
 }

@@ -11,10 +11,11 @@ use hyper::body::Incoming;
 use hyper::header::{ALLOW, HeaderValue, STRICT_TRANSPORT_SECURITY};
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
+use hyper_util::rt::TokioTimer;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::stream::{Connection, Stream, Timer};
+use super::stream::{Connection, Stream};
 use super::{Handler, Method, Request, Response, StatusCode, respond_text};
 
 /// The limit on the request line and headers together (C-106).
@@ -61,7 +62,7 @@ impl Service {
             async { Ok::<_, Infallible>(response.await) }
         });
         let served = Builder::new()
-            .timer(Timer)
+            .timer(TokioTimer::new())
             .header_read_timeout(self.idle_timeout)
             .max_header_size(HEAD_BYTES_MAX)
             .max_buf_size(BUFFER_BYTES_MAX)

@@ -53,9 +53,7 @@ impl BodyError {
 impl Request {
     /// The decoded values of a query parameter.
     pub fn query(&self, name: &str) -> impl Iterator<Item = String> {
-        let pairs = self.head.uri.query().unwrap_or_default().split('&');
-        let pairs = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
-        pairs.filter(move |(key, _)| decode(key) == name).map(|(_, value)| decode(value))
+        query_values(self.head.uri.query().unwrap_or_default(), name)
     }
 
     /// Returns the next part of a body of at most `bytes_max` bytes. The first call answers
@@ -91,20 +89,9 @@ impl Request {
 }
 
 /// Decodes `+` and `%XX`. A malformed escape stays as it is.
-fn decode(text: &str) -> String {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|it| u8::try_from(it).ok());
-    let (mut rest, mut decoded) = (text.as_bytes(), Vec::new());
-    while let [first, tail @ ..] = rest {
-        let escaped = tail.first().and_then(digit).zip(tail.get(1).and_then(digit));
-        let (byte, len) = match (first, escaped) {
-            (b'%', Some((high, low))) => (high << 4 | low, 3),
-            (b'+', _) => (b' ', 1),
-            _ => (*first, 1),
-        };
-        decoded.push(byte);
-        rest = &rest[len..];
-    }
-    String::from_utf8_lossy(&decoded).into_owned()
+fn query_values(query: &str, name: &str) -> impl Iterator<Item = String> {
+    let pairs = form_urlencoded::parse(query.as_bytes());
+    pairs.filter(move |(key, _)| key == name).map(|(_, value)| value.into_owned())
 }
 
 #[cfg(test)]
@@ -113,7 +100,7 @@ mod tests {
 
     #[test]
     fn decodes_escapes_and_keeps_malformed_ones() {
-        assert_eq!(decode("name%5b%5D+%C3%A9"), "name[] é");
-        assert_eq!(decode("%zz%4%"), "%zz%4%");
+        let values = query_values("a=name%5b%5D+%C3%A9&b=1&%61=%zz%4%&a", "a");
+        assert_eq!(values.collect::<Vec<_>>(), ["name[] é", "%zz%4%", ""]);
     }
 }

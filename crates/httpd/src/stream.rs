@@ -1,12 +1,12 @@
-//! Adapts a [`Connection`] and tokio's timer to hyper.
+//! Adapts a [`Connection`] to hyper.
 
 use std::io::{self, ErrorKind};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use hyper::rt::{Read, ReadBufCursor, Write};
-use tokio::time::{Sleep, sleep, sleep_until};
+use tokio::time::{Sleep, sleep};
 
 /// An established connection, with or without TLS.
 pub trait Connection {
@@ -89,27 +89,3 @@ impl Write for Stream<'_> {
         Poll::Ready(Ok(()))
     }
 }
-
-pub(crate) struct Timer;
-
-struct TimerSleep(Pin<Box<Sleep>>);
-
-impl hyper::rt::Timer for Timer {
-    fn sleep(&self, duration: Duration) -> Pin<Box<dyn hyper::rt::Sleep>> {
-        self.sleep_until(Instant::now() + duration)
-    }
-
-    fn sleep_until(&self, deadline: Instant) -> Pin<Box<dyn hyper::rt::Sleep>> {
-        Box::pin(TimerSleep(Box::pin(sleep_until(deadline.into()))))
-    }
-}
-
-impl Future for TimerSleep {
-    type Output = ();
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        self.0.as_mut().poll(cx)
-    }
-}
-
-impl hyper::rt::Sleep for TimerSleep {}

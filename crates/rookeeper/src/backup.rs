@@ -149,7 +149,7 @@ fn write(
             // Without --auth, the caller's certificate or address is its identity.
             let fallback = if url.is_https { "x509" } else { "ip" };
             let authorization =
-                Some(auth.map_or_else(|| fallback.into(), |it| format!("{} {}", it.scheme, it.id)));
+                auth.map_or_else(|| fallback.into(), |it| format!("{} {}", it.scheme, it.id));
             Source::Server(Download { url: url.clone(), authorization, secure: &secure })
         }
         (None, Some(directory)) => Source::Directory(directory),

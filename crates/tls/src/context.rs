@@ -121,6 +121,11 @@ impl Context {
 
     /// Starts the server side of a connection from `peer`.
     pub fn accept(&self, peer: IpAddr) -> Result<ServerConnection, rustls::Error> {
+        ServerConnection::new(self.server_config(peer)?)
+    }
+
+    /// What [`accept`](Self::accept) passes to rustls. It is valid for this one peer only.
+    pub fn server_config(&self, peer: IpAddr) -> Result<Arc<ServerConfig>, rustls::Error> {
         let settings = &self.settings;
         let name_check =
             settings.checks_client_name().then(|| NameCheck::of_client(settings, peer));
@@ -133,7 +138,7 @@ impl Context {
         let mut config = builder.with_cert_resolver(self.resolver());
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
-        ServerConnection::new(Arc::new(config))
+        Ok(Arc::new(config))
     }
 
     /// Starts the client side of a connection to `host`, which was reached at `address`.

@@ -29,9 +29,9 @@ pub fn certificate(bytes: &[u8]) {
     let _ = TrustStore::default().build_path(bytes, &chain, Side::Client, UnixTime::now());
 }
 
-/// An OCSP response, bare or in an HTTP reply.
+/// An OCSP response.
 pub fn ocsp(bytes: &[u8]) {
-    let _ = verify::ocsp::parse_response(verify::fetch::parse_reply(bytes).unwrap_or(bytes));
+    let _ = verify::ocsp::parse_response(bytes);
 }
 
 /// The empty password, with few enough iterations for a fuzzer.

@@ -51,9 +51,6 @@ impl Download {
             let length = match read(&mut chunk) {
                 Ok(0) => return Ok(download),
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                    return Err(ErrorKind::TimedOut.into());
-                }
                 result => result?,
             };
             let total = download.bytes.len() + length;

@@ -1,17 +1,25 @@
 //! Blocking lookups with a deadline: name resolution, and CRLs and OCSP responses over HTTP.
 
-use std::io::{self, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
+use std::io::{self, Read};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
+
+use ureq::config::Config;
+use ureq::http::{Uri, Version};
+use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
+use ureq::unversioned::transport::{NextTimeout, TcpConnector};
+use ureq::{Agent, Error};
 
 use super::download::{Download, SMALL_BYTES_MAX};
 use crate::store::FILE_BYTES_MAX;
 
 /// The limit on lookup threads, including those whose caller has given up.
 const LOOKUPS_MAX: usize = 64;
+
+/// The size of the input and output buffers of a request, and so the limit on an HTTP head.
+const BUFFER_BYTES: usize = 32 << 10;
 
 static LOOKUPS: AtomicUsize = AtomicUsize::new(0);
 
@@ -45,53 +53,44 @@ fn time_left(deadline: Instant) -> io::Result<Duration> {
     if left.is_zero() { Err(io::ErrorKind::TimedOut.into()) } else { Ok(left) }
 }
 
-/// GETs an `http:` URL, or POSTs an OCSP request to it. HTTP/1.0 rules out chunked replies.
+/// GETs an `http:` URL, or POSTs an OCSP request to it.
 pub(super) fn http(url: &str, ocsp: Option<&[u8]>, deadline: Instant) -> io::Result<Download> {
-    let rest = url.strip_prefix("http://").filter(|_| url.bytes().all(|b| b.is_ascii_graphic()));
-    let rest = rest.ok_or_else(|| io::Error::other("not an http: URL"))?;
-    let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
-    let mut request = match ocsp {
-        None => format!("GET /{path} HTTP/1.0\r\nHost: {host}\r\n\r\n"),
-        Some(body) => format!(
-            "POST /{path} HTTP/1.0\r\nHost: {host}\r\n\
-             Content-Type: application/ocsp-request\r\nContent-Length: {}\r\n\r\n",
-            body.len()
-        ),
+    if !url.starts_with("http://") || !url.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err(io::Error::other("not an http: URL"));
     }
-    .into_bytes();
-    request.extend(ocsp.unwrap_or_default());
-    let mut stream = connect(host, deadline)?;
-    stream.set_write_timeout(Some(time_left(deadline)?))?;
-    stream.write_all(&request)?;
-    let bytes_max = if ocsp.is_some() { SMALL_BYTES_MAX } else { FILE_BYTES_MAX };
-    let mut reply = Download::read(bytes_max, deadline, |chunk| {
-        stream.set_read_timeout(Some(time_left(deadline)?))?;
-        stream.read(chunk)
-    })?;
-    let head_bytes = reply.bytes.len() - parse_reply(&reply.bytes)?.len();
-    reply.bytes.drain(..head_bytes);
-    Ok(reply)
+    let config = Config::builder().proxy(None).max_redirects(0).http_status_as_error(false);
+    let config = config.input_buffer_size(BUFFER_BYTES).output_buffer_size(BUFFER_BYTES);
+    let config = config.timeout_global(Some(time_left(deadline)?)).build();
+    let agent = Agent::with_parts(config, TcpConnector::default(), LimitedResolver(deadline));
+    let post = || agent.post(url).content_type("application/ocsp-request");
+    let (reply, bytes_max) = match ocsp {
+        Some(body) => (post().version(Version::HTTP_10).send(body), SMALL_BYTES_MAX),
+        None => (agent.get(url).version(Version::HTTP_10).call(), FILE_BYTES_MAX),
+    };
+    let reply = reply.map_err(to_io)?;
+    if reply.status() != 200 {
+        return Err(io::Error::other("the HTTP status is not 200"));
+    }
+    let mut body = reply.into_body().into_reader();
+    Download::read(bytes_max, deadline, |chunk| body.read(chunk).map_err(|it| to_io(it.into())))
 }
 
-fn connect(host: &str, deadline: Instant) -> io::Result<TcpStream> {
-    let has_port = host.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
-    let target = if has_port { host.to_owned() } else { format!("{host}:80") };
-    let mut result = Err(io::Error::other("the host has no address"));
-    for address in run_until(deadline, move || target.to_socket_addrs())? {
-        result = TcpStream::connect_timeout(&address, time_left(deadline)?);
-        if result.is_ok() {
-            break;
-        }
-    }
-    result
+fn to_io(error: Error) -> io::Error {
+    if let Error::Timeout(_) = error { io::ErrorKind::TimedOut.into() } else { error.into_io() }
 }
 
-/// Returns the body of a successful reply.
-pub(crate) fn parse_reply(reply: &[u8]) -> io::Result<&[u8]> {
-    let head = reply.windows(4).position(|window| window == b"\r\n\r\n");
-    let status = reply.split(|&byte| byte == b' ').nth(1);
-    match head.filter(|_| reply.starts_with(b"HTTP/1.") && status == Some(b"200")) {
-        Some(head) => Ok(&reply[head + 4..]),
-        None => Err(io::Error::other("the HTTP status is not 200")),
+/// Resolves names until a deadline. ureq alone would leave any number of threads behind.
+#[derive(Debug)]
+struct LimitedResolver(Instant);
+
+impl Resolver for LimitedResolver {
+    fn resolve(
+        &self,
+        uri: &Uri,
+        config: &Config,
+        _: NextTimeout,
+    ) -> Result<ResolvedSocketAddrs, Error> {
+        let (uri, config, never) = (uri.clone(), config.clone(), NextTimeout::default());
+        run_until(self.0, move || Ok(DefaultResolver::default().resolve(&uri, &config, never)))?
     }
 }

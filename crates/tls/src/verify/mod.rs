@@ -7,7 +7,7 @@ pub(crate) mod constraints;
 pub(crate) mod crl;
 mod crl_cache;
 mod download;
-pub(crate) mod fetch;
+mod fetch;
 pub(crate) mod names;
 pub(crate) mod ocsp;
 pub(crate) mod path;

@@ -17,14 +17,16 @@ mod source;
 mod target;
 #[cfg(test)]
 mod tests;
+mod transport;
 
 pub use create::{Backup, Output, backup};
-pub use download::{AdminUrl, Download, Stream};
+pub use download::{AdminUrl, Download};
 pub use installation::Members;
 pub use manifest::{parse_time, parse_zxid};
 pub use restore::{Restore, fuzz, restore};
 pub use source::{Directory, Source, Synced};
 pub use storage::{BackupStart, DirectoryOptions, RestorePoint, SnapshotOptions};
+pub use transport::Stream;
 
 /// A result whose error is a message for the operator.
 pub type Result<T> = std::result::Result<T, String>;

@@ -343,7 +343,7 @@ fn download(fixture: &Fixture, response: Vec<u8>) -> (Result<()>, String) {
         socket.write_all(&response).unwrap();
         request.join("\n")
     });
-    let authorization = Some("digest root:secret".to_owned());
+    let authorization = "digest root:sécret".to_owned();
     let download = Download { url, authorization, secure: &|socket| Ok(Box::new(socket)) };
     (fixture.back_up_from(Source::Server(download)), server.join().unwrap())
 }
@@ -358,18 +358,22 @@ fn a_download_is_archived_only_if_it_is_whole() {
         response.extend([format!("{:x}\r\n", chunk.len()).as_bytes(), chunk, b"\r\n"].concat());
     }
     assert!(download(&fixture, response[..300].to_vec()).0.is_err());
-    let denied = b"HTTP/1.1 403 Forbidden\r\n\r\n{\"error\" : \"Not authorized\"}";
-    let error = download(&fixture, denied.to_vec()).0.unwrap_err();
-    assert!(error.contains("403 (Not authorized); pass --auth"), "{error}");
-    let idle =
-        b"HTTP/1.1 200 OK\r\ncontent-type: application/json\r\n\r\n{\"error\" : \"not serving\"}";
-    let error = download(&fixture, idle.to_vec()).0.unwrap_err();
-    assert!(error.contains("not serving"), "{error}");
+    for (rest, cause) in [
+        ("403 Forbidden\r\n\r\n{\"error\" : \"No\"}", "403 (No); pass --auth"),
+        ("200 OK\r\ncontent-type: application/json\r\n\r\n{\"error\" : \"idle\"}", "200 (idle)"),
+        ("302 Found\r\nlocation: /other\r\n\r\n", "status 302"),
+        ("200 OK\r\nlast_zxid: 0x1\r\nsnapshot_size: 9\r\ncontent-length: 9\r\n\r\nZKS", "3 of 9"),
+        ("200 OK\r\nlast_zxid: 0x1\r\ncontent-length: 9\r\n\r\nZKS", "ends early"),
+        ("200", "no HTTP response"),
+    ] {
+        let error = download(&fixture, format!("HTTP/1.1 {rest}").into()).0.unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
     assert_eq!(fs::read_dir(fixture.path("")).unwrap().count(), 1);
     let (result, request) = download(&fixture, response);
     assert_eq!(result, Ok(()));
     assert!(request.starts_with("GET /commands/snapshot?streaming=true HTTP/1.1\n"), "{request}");
-    assert!(request.contains("\nAuthorization: digest root:secret"), "{request}");
+    assert!(request.contains("\nAuthorization: digest root:sécret"), "{request}");
     assert_eq!(fixture.restored(RestorePoint::End).unwrap(), [1, 2]);
 }
 
