@@ -9,7 +9,7 @@ use crate::settings::{Setting, Settings};
 use crate::topics::connections::{CLIENT_PORT, CLIENT_PORT_ADDRESS};
 use crate::topics::tls::{SECURE_PORT, SECURE_PORT_ADDRESS};
 use crate::typed::{Int, Raw};
-use crate::{ConfigError, Dirs, Ensemble, HostEnv, Listen, Notice, SecureAddress};
+use crate::{ConfigError, Dirs, Ensemble, HostEnv, Listen, SecureAddress};
 
 const PORT: &str = "write a port from 1 to 65535";
 
@@ -21,7 +21,6 @@ pub fn listen(
     settings: &Settings,
     dirs: &Dirs,
     env: &impl HostEnv,
-    notices: &mut Vec<Notice>,
 ) -> Result<(Listen, Option<Ensemble>), ConfigError> {
     let by_keys = address_by_keys(settings, &CLIENT_PORT, &CLIENT_PORT_ADDRESS, env)?;
     let secure = address_by_keys(settings, &SECURE_PORT, &SECURE_PORT_ADDRESS, env)?;
@@ -29,7 +28,7 @@ pub fn listen(
         let (ip, scope_id) = ip.unzip();
         SecureAddress { ip, scope_id: scope_id.unwrap_or(0), port }
     });
-    let (mine, ensemble) = read_server_lines(settings, dirs, env, notices)?;
+    let (mine, ensemble) = read_server_lines(settings, dirs, env)?;
     let by_line = mine.and_then(|member| client_address(member, env).transpose()).transpose()?;
     let has_plain_port = by_keys.is_some() || by_line.is_some();
     let (ip, port) = match (by_keys, by_line) {

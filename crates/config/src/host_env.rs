@@ -62,26 +62,3 @@ impl HostEnv for SystemEnv {
         &self.working_dir
     }
 }
-
-/// An in-memory `/zoo.cfg`. No host name resolves.
-#[cfg(test)]
-pub struct FakeEnv(pub &'static str);
-
-#[cfg(test)]
-impl HostEnv for FakeEnv {
-    fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
-        if path == Path::new("/zoo.cfg") {
-            Ok(self.0.as_bytes().to_vec())
-        } else {
-            Err(io::ErrorKind::NotFound.into())
-        }
-    }
-
-    fn resolve(&self, _: &str) -> io::Result<IpAddr> {
-        Err(io::ErrorKind::NotFound.into())
-    }
-
-    fn working_dir(&self) -> &Path {
-        Path::new("/srv")
-    }
-}

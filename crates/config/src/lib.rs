@@ -8,6 +8,8 @@
 
 mod address;
 mod error;
+#[cfg(test)]
+mod fixtures;
 mod host_env;
 mod jvm;
 mod key;
@@ -29,7 +31,7 @@ pub use formats::properties::{Entry, MalformedEscape, Properties};
 pub use host_env::{HostEnv, SystemEnv};
 pub use jvm::command_line::{CommandLine, JvmSources};
 pub use jvm::options::read_options_file;
-pub use jvm::system::{Property, SystemProperties};
+pub use jvm::system::SystemProperties;
 pub use members::dynamic::{self, ConfigFiles};
 pub use node::RequestThrottle;
 pub use notice::{Notice, Severity};
@@ -37,6 +39,7 @@ pub use origin::Origin;
 pub use reports::disclosed::Disclosed;
 pub use reports::lost_settings::{JavaComparison, LostSetting};
 pub use server_config::{Http, ServerConfig};
+pub use settings::Setting;
 pub use storage::JavaProcess;
 pub use topics::access::{Access, Secret};
 pub use topics::admin::{Admin, Scheme};

@@ -49,16 +49,11 @@ impl ServerConfig {
     ) -> Result<Self, ConfigError> {
         let settings = Settings::from_file(path, &read_file(env, path)?, line.properties.clone())?;
         ensemble::check_quorum_keys(&settings)?;
-        let mut notices = Vec::new();
-        let dirs = Dirs::read(&settings, env, &mut notices)?;
+        let dirs = Dirs::read(&settings, env)?;
         let sessions = sessions::read(&settings, settings.number(&TICK_TIME))?;
         prometheus::check_class(&settings)?;
-        let (listen, ensemble) = listen(&settings, &dirs, env, &mut notices)?;
-        Ok(finish(
-            Self::read(&settings, dirs, sessions, listen, ensemble, notices)?,
-            settings,
-            line,
-        ))
+        let (listen, ensemble) = listen(&settings, &dirs, env)?;
+        Ok(finish(Self::read(&settings, dirs, sessions, listen, ensemble)?, settings, line))
     }
 
     /// Builds the configuration from system properties alone: port 2181 and a daily purge.
@@ -94,8 +89,8 @@ impl ServerConfig {
 fn finish(mut config: ServerConfig, settings: Settings, line: &CommandLine) -> ServerConfig {
     let diagnostics = diagnostics(&settings, config.ensemble.is_some());
     config.upgrade_notes = upgrade_notes(&settings, &config);
-    config.notices.extend(unread_settings(line, &settings));
-    config.notices.extend([settings.into_notices(), line.notices.clone(), diagnostics].concat());
+    let unread = unread_settings(line, &settings);
+    config.notices = [unread, settings.into_notices(), line.notices.clone(), diagnostics].concat();
     config
 }
 
@@ -133,11 +128,10 @@ fn from_operands(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Purge, Sessions, host_env::FakeEnv};
+    use crate::{Purge, Sessions, fixtures::FakeEnv};
 
-    fn read(text: &'static str) -> ServerConfig {
-        let line = CommandLine::default();
-        ServerConfig::from_file(Path::new("/zoo.cfg"), &line, &FakeEnv(text)).expect("good")
+    fn read(text: &str) -> ServerConfig {
+        crate::fixtures::config(1, text, "").expect("good")
     }
 
     #[test]
@@ -172,7 +166,7 @@ mod tests {
     fn port_and_directory_alone_set_no_limit_per_client() {
         let line =
             CommandLine { operands: vec!["0".into(), "data".into()], ..CommandLine::default() };
-        let config = ServerConfig::from_args(&line, &FakeEnv("")).expect("good");
+        let config = ServerConfig::from_args(&line, &FakeEnv(&[])).expect("good");
         assert_eq!((config.listen.port, config.limits.max_client_cnxns), (0, 0));
         assert_eq!(config.dirs.data_log_dir, Path::new("/srv/data"));
     }
@@ -181,7 +175,7 @@ mod tests {
     fn only_a_server_without_configuration_purges_by_itself() {
         let line = CommandLine::default();
         let config =
-            ServerConfig::default_for(Path::new("data"), &line, &FakeEnv("")).expect("good");
+            ServerConfig::default_for(Path::new("data"), &line, &FakeEnv(&[])).expect("good");
         assert_eq!(config.purge.interval_hours, Some(DEFAULT_PURGE_INTERVAL_HOURS));
         assert_eq!((config.listen.port, config.limits.max_client_cnxns), (2181, 60));
         assert_eq!(read("dataDir=/data\nclientPort=2181").purge.interval_hours, None);
@@ -192,7 +186,7 @@ mod tests {
         let warns = |flags: &str, has_system_limit: bool| {
             let variable = |name: &str| (name == "JVMFLAGS").then(|| flags.to_owned());
             let line = CommandLine::read(&[], variable).expect("known flags");
-            let config = ServerConfig::default_for(Path::new("data"), &line, &FakeEnv(""));
+            let config = ServerConfig::default_for(Path::new("data"), &line, &FakeEnv(&[]));
             config.expect("good").heap_limit_warning(&line, || has_system_limit).is_some()
         };
         assert!(warns("-Xmx1g", false));
@@ -204,7 +198,7 @@ mod tests {
     #[test]
     fn no_arguments_shows_usage() {
         let error =
-            ServerConfig::from_args(&CommandLine::default(), &FakeEnv("")).expect_err("no words");
+            ServerConfig::from_args(&CommandLine::default(), &FakeEnv(&[])).expect_err("no words");
         assert!(error.to_string().contains("Usage: rookeeper server"));
     }
 }

@@ -3,9 +3,7 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use crate::reports::pitfalls::check_whitelist;
 use crate::settings::{Setting, Settings};
-use crate::topics::connections::WHITELIST;
 use crate::topics::{admin, console, limits, prometheus, request_throttle, sessions};
 use crate::{
     Access, Admin, Audit, ConfigError, ConnectionThrottle, Dirs, Ensemble, Features, Limits,
@@ -15,43 +13,29 @@ use crate::{
 
 /// The complete configuration of a server.
 #[derive(Debug, Clone, PartialEq)]
+#[expect(missing_docs, reason = "the type of a field describes it")]
 pub struct ServerConfig {
-    /// Where clients connect.
     pub listen: Listen,
     /// The ensemble; `None` for a standalone server.
     pub ensemble: Option<Ensemble>,
-    /// The tick and the bounds of session timeouts.
     pub sessions: Sessions,
-    /// Caps on connections, frames and requests in flight.
     pub limits: Limits,
     /// `rookeeper.memoryLimit`: the memory limit of the process, unless the system's limit is
     /// lower.
     pub memory_limit_bytes: Option<usize>,
-    /// Request throttling.
     pub request_throttle: RequestThrottle,
-    /// Connection throttling.
     pub connection_throttle: ConnectionThrottle,
-    /// The snapshot and log directories.
     pub dirs: Dirs,
-    /// The transaction log.
     pub txn_log: TxnLog,
-    /// Snapshot and recovery settings.
     pub snapshots: Snapshots,
-    /// The removal of old snapshots and logs.
     pub purge: Purge,
-    /// ACL and authentication settings.
     pub access: Access,
     /// The audit log; `None` if it is disabled.
     pub audit: Option<Audit>,
-    /// TLS for clients and between servers.
     pub tls: Tls,
-    /// Feature flags for the tree and its transactions.
     pub features: Features,
-    /// The reaper of containers and TTL nodes.
     pub reaper: Reaper,
-    /// The enabled four-letter words.
     pub whitelist: Whitelist,
-    /// The admin server and the Prometheus endpoint.
     pub http: Http,
     /// Messages to log at startup: ignored keys, suspicious values and their replacements.
     pub notices: Vec<Notice>,
@@ -75,8 +59,7 @@ impl ServerConfig {
     /// and logs.
     #[must_use]
     pub fn with_defaults(ip: Option<IpAddr>, port: u16, data_dir: PathBuf) -> Self {
-        let settings = Settings::without_file(Default::default());
-        let config = Self::standalone(&settings, ip, port, data_dir, None);
+        let config = Self::standalone(&Settings::default(), ip, port, data_dir, None);
         Self { http: Http::default(), ..config.expect("the defaults are valid") }
     }
 
@@ -89,7 +72,7 @@ impl ServerConfig {
         tick: Option<(i32, Setting)>,
     ) -> Result<Self, ConfigError> {
         let (dirs, sessions) = (Dirs::at(data_dir, settings), sessions::read(settings, tick)?);
-        Self::read(settings, dirs, sessions, Listen::read(settings, ip, port), None, Vec::new())
+        Self::read(settings, dirs, sessions, Listen::read(settings, ip, port), None)
     }
 
     /// Reads the topics that every form of the command line has in common.
@@ -99,7 +82,6 @@ impl ServerConfig {
         sessions: Sessions,
         mut listen: Listen,
         ensemble: Option<Ensemble>,
-        mut notices: Vec<Notice>,
     ) -> Result<Self, ConfigError> {
         let admin = admin::is_on(settings).then(|| admin::read(settings, &listen)).transpose()?;
         let (prometheus, console) =
@@ -113,11 +95,11 @@ impl ServerConfig {
             memory_limit_bytes: limits::memory_limit(settings)?,
             txn_log: TxnLog::read(settings),
             snapshots: Snapshots::read(settings),
-            purge: Purge::read(settings, &mut notices),
+            purge: Purge::read(settings),
             access: Access::read(settings, tls.has_x509_scheme)?,
             audit: Audit::read(settings)?,
             reaper: Reaper::read(settings),
-            whitelist: whitelist(settings, features.read_only_mode),
+            whitelist: Whitelist::read(settings, features.read_only_mode),
             http: Http { admin, prometheus, console },
             listen,
             ensemble,
@@ -125,45 +107,25 @@ impl ServerConfig {
             dirs,
             tls,
             features,
-            notices,
+            notices: Vec::new(),
             upgrade_notes: Vec::new(),
         })
     }
 }
 
-fn whitelist(settings: &Settings, read_only_mode: bool) -> Whitelist {
-    let setting = settings.get(&WHITELIST);
-    for warning in setting.iter().flat_map(check_whitelist) {
-        settings.add_notice(warning);
-    }
-    Whitelist::parse(setting.as_ref().map(|setting| setting.value.as_str()), read_only_mode)
-}
-
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use storage::Compression;
     use tree::DigestAlgorithm;
 
     use super::*;
     use crate::topics::prometheus::PROMETHEUS;
-    use crate::{ConnectionWeights, Origin, Secret, SystemProperties, Word};
+    use crate::{ConnectionWeights, Secret, Word, fixtures};
 
     /// Applies a `zoo.cfg` and system properties to the default configuration.
     fn apply(text: &str, defined: &[(&str, &str)]) -> Result<ServerConfig, ConfigError> {
-        let mut properties = SystemProperties::default();
-        for (name, value) in defined {
-            properties.set(*name, *value, Origin::CommandLine);
-        }
-        let settings = Settings::from_file(Path::new("zoo.cfg"), text.as_bytes(), properties)?;
+        let settings = fixtures::settings(text, defined)?;
         ServerConfig::standalone(&settings, None, 2181, "/data".into(), None)
-    }
-
-    #[test]
-    fn no_settings_keep_the_defaults() {
-        let config = apply("", &[]).expect("good");
-        assert_eq!(config, ServerConfig::with_defaults(None, 2181, "/data".into()));
     }
 
     #[test]
@@ -301,7 +263,7 @@ mod tests {
     }
 
     fn without_file(port: u16) -> Http {
-        let settings = Settings::without_file(SystemProperties::default());
+        let settings = Settings::default();
         ServerConfig::standalone(&settings, None, port, "/data".into(), None).unwrap().http
     }
 

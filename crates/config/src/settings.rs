@@ -1,10 +1,10 @@
 //! Typed lookup of `zoo.cfg` keys and system properties.
 
 use std::cell::RefCell;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use formats::number::{decode, is_boolean, is_true};
-use formats::properties::{Entry, Properties};
+use formats::properties::Properties;
 
 use crate::error::{ConfigError, redact};
 use crate::jvm::system::SystemProperties;
@@ -49,10 +49,10 @@ impl Setting {
 }
 
 /// The entries of `zoo.cfg` and all system properties, including those that the file sets.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Default)]
 pub struct Settings {
-    origin: Origin,
-    file: Properties,
+    path: Option<PathBuf>,
+    file: Vec<Setting>,
     properties: SystemProperties,
     notices: RefCell<Vec<Notice>>,
 }
@@ -61,12 +61,7 @@ impl Settings {
     /// Creates settings from system properties alone.
     #[must_use]
     pub fn without_file(properties: SystemProperties) -> Self {
-        Self {
-            origin: Origin::CommandLine,
-            file: Properties::default(),
-            properties,
-            notices: RefCell::default(),
-        }
+        Self { properties, ..Self::default() }
     }
 
     /// Parses a configuration file. Keys that are not file-only become `zookeeper.*` properties and
@@ -78,7 +73,7 @@ impl Settings {
     pub fn from_file(
         path: &Path,
         bytes: &[u8],
-        mut properties: SystemProperties,
+        properties: SystemProperties,
     ) -> Result<Self, ConfigError> {
         let at = |line| Origin::Line { file: path.to_owned(), line };
         if matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, _, 0, ..] | [_, 0, _, 0, ..]) {
@@ -86,66 +81,51 @@ impl Settings {
         }
         let file = Properties::parse(bytes)
             .map_err(|bad| ConfigError::Malformed { origin: at(bad.line) })?;
-        for entry in file.entries() {
-            match table::find(&entry.key).map(|key| key.scope) {
-                Some(Scope::File(kind)) => check_kind(kind, &setting(entry, at(entry.line)))?,
-                _ => properties.set(
-                    format!("zookeeper.{}", entry.key),
-                    &*entry.value,
-                    at(entry.line),
-                ),
-            }
+        let mut settings = Self { path: Some(path.to_owned()), ..Self::without_file(properties) };
+        for old in file.shadowed() {
+            let text = "is set again later; the last value wins";
+            settings.add_notice(Notice::warning(format!("{}: {} {text}", at(old.line), old.key)));
         }
-        let shadowed = file.shadowed().iter().map(|old| shadow_notice(&at(old.line), old));
-        let check = |entry| pitfalls::check_entry(entry, &setting(entry, at(entry.line)));
-        let notices = shadowed.chain(file.entries().iter().flat_map(check)).collect();
-        Ok(Self {
-            origin: Origin::File(path.to_owned()),
-            file,
-            properties,
-            notices: RefCell::new(notices),
-        })
+        for entry in file.entries() {
+            let (key, value, origin) = (&entry.key, &entry.value, at(entry.line));
+            let setting = Setting { key: key.clone(), value: value.clone(), origin };
+            match table::find(key).map(|key| key.scope) {
+                Some(Scope::File(kind)) => check_kind(kind, &setting)?,
+                _ => settings.properties.set(format!("zookeeper.{key}"), value, at(entry.line)),
+            }
+            settings.notices.get_mut().extend(pitfalls::check_entry(entry, &setting));
+            settings.file.push(setting);
+        }
+        Ok(settings)
     }
 
     /// Returns the error for a required key that the file lacks.
     #[must_use]
     pub fn missing(&self, key: &str, remedy: &str) -> ConfigError {
-        let is_misspelled = |it: &&Entry| it.key != key && it.key.eq_ignore_ascii_case(key);
-        let misspelled = self.file.entries().iter().find(is_misspelled);
-        let remedy = if self.begins_with_byte_order_mark() {
-            "the file begins with a byte order mark, which is a part of its first key; save it without".to_owned()
-        } else if let Some(entry) = misspelled {
-            format!("line {} has {}: write {key}", entry.line, entry.key)
-        } else {
-            remedy.to_owned()
-        };
-        ConfigError::Missing { origin: self.origin(), key: key.to_owned(), wanted: remedy }
-    }
-
-    /// Java treats a byte order mark as part of the first key.
-    fn begins_with_byte_order_mark(&self) -> bool {
-        let marked = |entry: &Entry| entry.line == 1 && entry.key.starts_with(BYTE_ORDER_MARK);
-        self.file.entries().iter().any(marked)
-    }
-
-    /// The origin to report for a missing key.
-    #[must_use]
-    pub fn origin(&self) -> Origin {
-        self.origin.clone()
+        let cause = self.file.iter().find_map(|it| match it.origin {
+            Origin::Line { line: 1, .. } if it.key.starts_with(BYTE_ORDER_MARK) => Some(
+                "the file begins with a byte order mark, which is a part of its first key; \
+                 save it without"
+                    .to_owned(),
+            ),
+            Origin::Line { line, .. } if it.key != key && it.key.eq_ignore_ascii_case(key) => {
+                Some(format!("line {line} has {}: write {key}", it.key))
+            }
+            _ => None,
+        });
+        let origin = self.path.clone().map_or(Origin::CommandLine, Origin::File);
+        ConfigError::Missing { origin, key: key.into(), wanted: cause.unwrap_or(remedy.into()) }
     }
 
     /// The file's path as the user gave it, if there is a file.
     #[must_use]
     pub fn path(&self) -> Option<&Path> {
-        match &self.origin {
-            Origin::File(path) => Some(path),
-            _ => None,
-        }
+        self.path.as_deref()
     }
 
     /// Every entry of the file, in line order.
     pub fn file_entries(&self) -> impl Iterator<Item = Setting> {
-        self.file.entries().iter().map(|entry| setting(entry, self.line(entry.line)))
+        self.file.iter().cloned()
     }
 
     /// All system properties.
@@ -157,18 +137,13 @@ impl Settings {
     /// Looks up a file-only key.
     #[must_use]
     pub fn in_file(&self, key: &str) -> Option<Setting> {
-        self.file.get(key).map(|entry| setting(entry, self.line(entry.line)))
+        self.file.iter().find(|setting| setting.key == key).cloned()
     }
 
     /// A system property by its full name.
     #[must_use]
     pub fn property(&self, name: &str) -> Option<Setting> {
-        let property = self.properties.get(name)?;
-        let key = match property.origin {
-            Origin::Line { .. } => name.strip_prefix("zookeeper.").unwrap_or(name).to_owned(),
-            _ => format!("-D{name}"),
-        };
-        Some(Setting { key, value: property.value.clone(), origin: property.origin.clone() })
+        self.properties.get(name).cloned()
     }
 
     /// Reads a key by the rule of its type. Each call repeats the warning about a bad value.
@@ -198,9 +173,10 @@ impl Settings {
 
     /// The properties that match a key with a `*`, in name order.
     pub fn matching(&self, key: &Key) -> impl Iterator<Item = Setting> {
-        self.properties.iter().filter_map(|(name, _)| {
-            key.matches_pattern(name.strip_prefix("zookeeper.")?).then(|| self.property(name))?
-        })
+        let found = self.properties.iter().filter_map(|(name, setting)| {
+            key.matches_pattern(name.strip_prefix("zookeeper.")?).then_some(setting)
+        });
+        found.cloned()
     }
 
     /// Reads a file-only key in decimal, and a property as `Integer.getInteger` does.
@@ -267,21 +243,6 @@ impl Settings {
     pub fn into_notices(self) -> Vec<Notice> {
         self.notices.into_inner()
     }
-
-    fn line(&self, line: usize) -> Origin {
-        match &self.origin {
-            Origin::File(file) => Origin::Line { file: file.clone(), line },
-            other => other.clone(),
-        }
-    }
-}
-
-fn setting(entry: &Entry, origin: Origin) -> Setting {
-    Setting { key: entry.key.clone(), value: entry.value.clone(), origin }
-}
-
-fn shadow_notice(origin: &Origin, old: &Entry) -> Notice {
-    Notice::warning(format!("{origin}: {} is set again later; the last value wins", old.key))
 }
 
 fn check_kind(kind: Kind, setting: &Setting) -> Result<(), ConfigError> {
@@ -308,12 +269,11 @@ fn comment_hint(value: &str) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixtures;
     use crate::topics::{connections::MAX_CNXNS, ensemble::CNX_TIMEOUT, znodes::DIGEST};
 
     fn settings(text: &str) -> Settings {
-        let mut defined = SystemProperties::default();
-        defined.set("zookeeper.maxCnxns", "9", Origin::CommandLine);
-        Settings::from_file(Path::new("zoo.cfg"), text.as_bytes(), defined).expect("readable")
+        fixtures::settings(text, &[("zookeeper.maxCnxns", "9")]).expect("readable")
     }
 
     fn warnings(settings: Settings) -> Vec<String> {
@@ -344,11 +304,7 @@ mod tests {
 
     #[test]
     fn invalid_number_in_a_file_key_is_an_error() {
-        let error = Settings::from_file(
-            Path::new("zoo.cfg"),
-            b"a=1\nclientPort=1 # x",
-            SystemProperties::default(),
-        );
+        let error = fixtures::settings("a=1\nclientPort=1 # x", &[]);
         assert_eq!(
             error.expect_err("not a number").to_string(),
             "zoo.cfg, line 2: clientPort=1 # x: write a whole number in decimal digits, without a unit, at most 2147483647; a comment needs a line of its own"
@@ -358,8 +314,7 @@ mod tests {
     #[test]
     fn utf16_is_named_as_the_cause() {
         for bytes in [&b"\xff\xfea\0=\x001\0"[..], b"\xfe\xff\0a", b"a\0=\x001\0"] {
-            let read =
-                Settings::from_file(Path::new("zoo.cfg"), bytes, SystemProperties::default());
+            let read = fixtures::settings(bytes, &[]);
             assert!(read.unwrap_err().to_string().contains("saved as UTF-16"), "{bytes:?}");
         }
     }

@@ -33,7 +33,7 @@ fn find_where(name: &str, filter: impl Fn(&Key) -> bool) -> Option<&'static Key>
 mod tests {
     use super::Support::{Ensemble, Implemented};
     use super::*;
-    use crate::{CommandLine, ServerConfig, SystemEnv};
+    use crate::{ServerConfig, fixtures};
 
     #[test]
     fn documented_defaults_are_the_real_ones() {
@@ -41,15 +41,9 @@ mod tests {
         const ENSEMBLE: &str = "initLimit=5\nsyncLimit=2\nserver.1=a:1:2\nserver.2=b:1:2";
         const PROMETHEUS: &str = "metricsProvider.className=\
             org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
-        let dir = tempfile::tempdir().unwrap();
-        std::fs::write(dir.path().join("myid"), "1").unwrap();
         let read = |lines: &str, flags: &str| {
-            let file = dir.path().join("zoo.cfg");
-            let text = format!("dataDir={}\nclientPort=2181\n{lines}", dir.path().display());
-            std::fs::write(&file, text).unwrap();
-            let line = CommandLine::read(&[], |name| (name == "JVMFLAGS").then(|| flags.into()));
-            let env = SystemEnv::current().unwrap();
-            let mut config = ServerConfig::from_file(&file, &line.unwrap(), &env).unwrap();
+            let text = format!("dataDir=/data\nclientPort=2181\n{lines}");
+            let mut config = fixtures::config(1, &text, flags).unwrap();
             config.http.admin.iter_mut().for_each(|admin| admin.disclosed = Default::default());
             ServerConfig { upgrade_notes: Vec::new(), ..config }
         };

@@ -136,7 +136,8 @@ impl Key {
         Typed { key: Key { unit, ..self }, default, min: 0, read }
     }
 
-    const fn kind(self, kind: Kind) -> Key {
+    /// Sets the type that the value of a file-only key must have.
+    pub(crate) const fn kind(self, kind: Kind) -> Key {
         if let Scope::File(_) = self.scope {
             Key { scope: Scope::File(kind), ..self }
         } else {

@@ -1,6 +1,6 @@
 //! The whitelist of four-letter words.
 
-use crate::Word;
+use crate::{Word, settings::Settings, topics::connections::WHITELIST};
 
 /// The set of enabled words (`4lw.commands.whitelist`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,6 +16,20 @@ impl Whitelist {
         let always =
             Self::of(Word::Srvr) | if read_only_enabled { Self::of(Word::Isro) } else { 0 };
         Self(names.fold(always, |list, name| list | Self::named(name.trim())))
+    }
+
+    /// Reads the key, and warns of each item that enables nothing.
+    pub(crate) fn read(settings: &Settings, read_only_enabled: bool) -> Self {
+        let value = settings.value(&WHITELIST).unwrap_or_default();
+        let items = value.split(',').map(str::trim);
+        for item in items.filter(|item| !item.is_empty() && Self::named(item) == 0) {
+            let hint = match item.contains([' ', '\t', ';']) {
+                true => "separate the words with commas",
+                false => "it is not a known four-letter word",
+            };
+            settings.warn(&WHITELIST, format!("{item:?} enables nothing; {hint}"));
+        }
+        Self::parse(Some(&value), read_only_enabled)
     }
 
     /// Returns true if the word is enabled.

@@ -160,11 +160,7 @@ fn about(path: &Path, problem: impl std::fmt::Display) -> String {
 
 /// A path as a value in a properties file, which is read as ISO-8859-1.
 fn property(path: &Path) -> String {
-    let escape = |unit: u16| match u8::try_from(unit) {
-        Ok(byte @ b' '..=b'~') if byte != b'\\' => char::from(byte).to_string(),
-        _ => format!("\\u{unit:04x}"),
-    };
-    path.to_string_lossy().encode_utf16().map(escape).collect()
+    formats::properties::escape_unicode(&path.to_string_lossy().replace('\\', r"\u005c"))
 }
 
 fn member_lines(name: &str, store: &Path, dir: &Path, has_addresses: bool) -> String {

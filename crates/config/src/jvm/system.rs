@@ -3,37 +3,33 @@
 
 use std::collections::BTreeMap;
 
-use crate::Origin;
-
-/// A system property's value and origin.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Property {
-    /// The raw value.
-    pub value: String,
-    /// Where the property was set.
-    pub origin: Origin,
-}
+use crate::{Origin, Setting};
 
 /// All system properties by name. The last definition of a name wins.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SystemProperties {
-    by_name: BTreeMap<String, Property>,
+    by_name: BTreeMap<String, Setting>,
 }
 
 impl SystemProperties {
     /// Sets a property, replacing any earlier value.
     pub fn set(&mut self, name: impl Into<String>, value: impl Into<String>, origin: Origin) {
-        self.by_name.insert(name.into(), Property { value: value.into(), origin });
+        let name: String = name.into();
+        let key = match origin {
+            Origin::Line { .. } => name.strip_prefix("zookeeper.").unwrap_or(&name).to_owned(),
+            _ => format!("-D{name}"),
+        };
+        self.by_name.insert(name, Setting { key, value: value.into(), origin });
     }
 
     /// Looks up a property by its full name, such as `zookeeper.snapCount`.
     #[must_use]
-    pub fn get(&self, name: &str) -> Option<&Property> {
+    pub fn get(&self, name: &str) -> Option<&Setting> {
         self.by_name.get(name)
     }
 
     /// Iterates over all properties in name order.
-    pub fn iter(&self) -> impl Iterator<Item = (&str, &Property)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &Setting)> {
         self.by_name.iter().map(|(name, property)| (name.as_str(), property))
     }
 }

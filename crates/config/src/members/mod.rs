@@ -29,8 +29,7 @@ pub struct Member {
     pub setting: Setting,
 }
 
-const FORM: &str =
-    "write host:quorumPort:electionPort[:participant|observer][;[clientHost:]clientPort]";
+const FORM: zab::ConfigError = zab::ConfigError::Address;
 
 /// Parses all server lines in `entries`, and checks the group lines against them.
 ///
@@ -47,47 +46,27 @@ pub fn members(entries: &[Setting], multi_address: bool) -> Result<Vec<Member>, 
     Ok(members)
 }
 
-/// The mode that the server lines select.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mode {
-    /// A standalone server.
-    Standalone,
-    /// A member of an ensemble.
-    Ensemble,
-}
-
-/// Decides the mode as ZooKeeper does. An ensemble has several voters, or one with
+/// Decides as ZooKeeper does. An ensemble has several voters, or one with
 /// `standaloneEnabled=false`.
 ///
 /// # Errors
 /// [`ConfigError::Invalid`] for combinations that ZooKeeper rejects.
-pub fn mode(members: &[Member], settings: &Settings) -> Result<Mode, ConfigError> {
+pub fn is_ensemble(members: &[Member], settings: &Settings) -> Result<bool, ConfigError> {
     let standalone_enabled = settings.get(&STANDALONE);
     let voters = members.iter().filter(|member| member.votes).count();
     let observer = members.iter().find(|member| !member.votes);
+    if let Some(it) = settings.find(&STANDALONE).filter(|_| voters == 0 && !standalone_enabled) {
+        let remedy = "it needs at least one server line with a participant; add one, or write true";
+        return Err(it.invalid(remedy));
+    }
     match (voters, observer) {
-        (0, _) if !standalone_enabled => Err(no_participant(settings)),
         (0, Some(observer)) => {
             Err(observer.setting.invalid("an observer needs participants; add at least two"))
         }
         (1, Some(observer)) if standalone_enabled => Err(observer
             .setting
             .invalid("one participant and observers need standaloneEnabled=false")),
-        (0, None) => Ok(Mode::Standalone),
-        (1, _) if standalone_enabled => Ok(Mode::Standalone),
-        _ => Ok(Mode::Ensemble),
-    }
-}
-
-fn no_participant(settings: &Settings) -> ConfigError {
-    let remedy = "it needs at least one server line with a participant; add one, or write true";
-    match settings.find(&STANDALONE) {
-        Some(setting) => setting.invalid(remedy),
-        None => ConfigError::Missing {
-            origin: settings.origin(),
-            key: "server.1".into(),
-            wanted: remedy.into(),
-        },
+        _ => Ok(voters > 1 || !standalone_enabled),
     }
 }
 
@@ -126,13 +105,12 @@ impl Member {
 
 fn describe_error(error: zab::ConfigError, value: &str) -> String {
     match error {
-        zab::ConfigError::EqualPorts => "quorum port and election port must differ".into(),
-        zab::ConfigError::Role => "the role must be participant or observer".into(),
+        zab::ConfigError::EqualPorts | zab::ConfigError::Role => error.to_string(),
         zab::ConfigError::Port => format!("{} is not a port; {FORM}", find_bad_port(value)),
         _ if value.trim_end_matches(';').matches(';').count() > 1 => {
             format!("there is more than one ';'; {FORM}")
         }
-        _ => FORM.into(),
+        _ => FORM.to_string(),
     }
 }
 
@@ -211,9 +189,10 @@ mod tests {
 
     #[test]
     fn a_malformed_line_gets_its_remedy() {
+        let form = &*FORM.to_string();
         for (value, remedy) in [
-            ("h", FORM),
-            ("h:1", FORM),
+            ("h", form),
+            ("h:1", form),
             ("h:1:1", "must differ"),
             ("h:1:x", ": x is not a port"),
             ("[::1]:1:2:observer;[::]:y", ": y is not a port"),
@@ -221,8 +200,8 @@ mod tests {
             ("h:1:2:king", "participant or observer"),
             ("h:1:2;3;4", "more than one ';'"),
             ("h:1:2|i:1:2", "multiAddress.enabled"),
-            ("h:1:2;a:b:c", FORM),
-            ("[::1:1:2", FORM),
+            ("h:1:2;a:b:c", form),
+            ("[::1:1:2", form),
         ] {
             let error = members(&[line("server.3", value)], false).unwrap_err().to_string();
             assert!(error.contains(remedy), "{error}");

@@ -3,8 +3,8 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use crate::settings::Setting;
-use crate::{ConfigError, HostEnv, Notice, Origin};
+use crate::settings::{Setting, Settings};
+use crate::{ConfigError, HostEnv, Origin};
 
 /// Reads the server id. Returns `None` if there is no file, which is fine for a standalone server.
 ///
@@ -16,7 +16,7 @@ use crate::{ConfigError, HostEnv, Notice, Origin};
 pub fn read_myid(
     data_dir: &Path,
     env: &impl HostEnv,
-    notices: &mut Vec<Notice>,
+    settings: &Settings,
 ) -> Result<Option<i64>, ConfigError> {
     let path = data_dir.join("myid");
     let bytes = match env.read(&path) {
@@ -33,14 +33,14 @@ pub fn read_myid(
     let setting = Setting { key: "myid".into(), value: value.escape_debug().to_string(), origin };
     let id = value.parse().map_err(|_| setting.invalid("write only the number of this server"))?;
     if bytes.split(|byte| matches!(byte, b'\n' | b'\r')).next() != Some(value.as_bytes()) {
-        notices.push(setting.warning(format!(
+        settings.add_notice(setting.warning(format!(
             "accepted, but Apache ZooKeeper refuses a byte order mark or white space here; \
              rewrite the file with: echo {id} > {}",
             path.display()
         )));
     }
     if lines.any(|(_, other)| other != value) {
-        notices.push(setting.warning("the file has more lines; only this one is used"));
+        settings.add_notice(setting.warning("the file has more lines; only this one is used"));
     }
     Ok(Some(id))
 }
@@ -52,15 +52,13 @@ fn is_absent(kind: ErrorKind) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::SystemEnv;
+    use crate::fixtures::FakeEnv;
 
     /// Returns the id and the warnings, or the error.
     fn read(bytes: &[u8]) -> Result<(Option<i64>, String), String> {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("myid"), bytes).unwrap();
-        let mut notices = Vec::new();
-        let id = read_myid(folder.path(), &SystemEnv::current().unwrap(), &mut notices);
-        let warnings = notices.iter().map(ToString::to_string).collect();
+        let settings = Settings::default();
+        let id = read_myid(Path::new("/data"), &FakeEnv(&[("myid", bytes)]), &settings);
+        let warnings = settings.into_notices().iter().map(ToString::to_string).collect();
         id.map(|id| (id, warnings)).map_err(|error| error.to_string())
     }
 

@@ -3,10 +3,10 @@
 use node::zab::Membership;
 
 use super::dynamic::{ConfigFiles, read_committed, read_pending};
-use super::{Member, Mode, members, mode, myid::read_myid, quorum_config};
+use super::{Member, is_ensemble, members, myid::read_myid, quorum_config};
 use crate::settings::Settings;
 use crate::topics::membership::{DYNAMIC_FILE, MULTI_ADDRESS, PEER_TYPE};
-use crate::{ConfigError, Dirs, Ensemble, HostEnv, Notice, QuorumSasl};
+use crate::{ConfigError, Dirs, Ensemble, HostEnv, QuorumSasl};
 
 const MYID: &str =
     "write N, the number of this server's line server.N, into the file myid in dataDir";
@@ -19,17 +19,16 @@ pub fn read_server_lines(
     settings: &Settings,
     dirs: &Dirs,
     env: &impl HostEnv,
-    notices: &mut Vec<Notice>,
 ) -> Result<(Option<Member>, Option<Ensemble>), ConfigError> {
     QuorumSasl::check_switches(settings)?;
     // ZooKeeper reads only the system property here.
     let multi_address = settings.enabled(&MULTI_ADDRESS).is_some();
     let lines = read_committed(settings, env)?;
     let listed = members(&lines.entries, multi_address)?;
-    let my_id = read_myid(&dirs.data_dir, env, notices)?;
+    let my_id = read_myid(&dirs.data_dir, env, settings)?;
     let find_mine = |all: &[Member]| all.iter().find(|it| Some(it.id) == my_id).cloned();
     let (mut mine, mut ensemble) = (find_mine(&listed), None);
-    if mode(&listed, settings)? == Mode::Ensemble {
+    if is_ensemble(&listed, settings)? {
         let my_id = my_id.ok_or_else(|| settings.missing("myid", MYID))?;
         let files = ConfigFiles::locate(settings, env);
         let next = files.as_ref().map(|files| read_pending(files, lines.version, env));
@@ -42,18 +41,18 @@ pub fn read_server_lines(
         }
         let own = mine.as_ref().ok_or_else(|| unlisted_error(settings, my_id, files.as_ref()))?;
         if files.is_some() && own.has_wildcard_host() {
-            notices.push(own.setting.warning(WILDCARD));
+            settings.add_notice(own.setting.warning(WILDCARD));
         }
         let membership = Membership { committed: quorum_config(&listed, &lines)?.into(), pending };
         ensemble = Some(Ensemble::read(settings, my_id, own.address.clone(), membership, files)?);
     } else if let Some(member) = listed.first() {
         let text = "a single server line is not an ensemble; this server runs standalone";
-        notices.push(member.setting.warning(text));
+        settings.add_notice(member.setting.warning(text));
     }
     if let Some((setting, member)) = settings.get(&PEER_TYPE).zip(mine.as_ref())
         && setting.value.eq_ignore_ascii_case("observer") == member.votes
     {
-        notices.push(
+        settings.add_notice(
             setting.warning(format!("the line server.{} differs and takes precedence", member.id)),
         );
     }

@@ -106,9 +106,7 @@ impl Diagnostics {
 
 /// True if the value is a boolean that matches this server's fixed behavior.
 fn changes_nothing(key: &Key, value: &str) -> bool {
-    const ON_BY_DEFAULT: &[&str] =
-        &["syncEnabled", "observer.syncEnabled", "leader.nodelay", "follower.nodelay"];
-    is_boolean(value) && is_true(value) == ON_BY_DEFAULT.contains(&key.name)
+    is_boolean(value) && is_true(value) == is_true(&key.default_value.to_string())
 }
 
 /// The number in a key such as `Server.1`, `server1` or `server_1`.
@@ -128,18 +126,10 @@ fn suggest_key(key: &str) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
-    use crate::jvm::system::SystemProperties;
 
     fn check(text: &str, defined: &[(&str, &str)], expect: &[&str]) {
-        let mut properties = SystemProperties::default();
-        for (name, value) in defined {
-            properties.set(*name, *value, Origin::CommandLine);
-        }
-        let settings = Settings::from_file(Path::new("zoo.cfg"), text.as_bytes(), properties)
-            .expect("readable");
+        let settings = crate::fixtures::settings(text, defined).expect("readable");
         let lines: Vec<String> =
             diagnostics(&settings, false).iter().map(ToString::to_string).collect();
         assert_eq!(lines, expect, "{text}");

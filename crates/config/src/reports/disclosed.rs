@@ -46,10 +46,7 @@ pub(crate) fn disclose<'v>(key: &str, value: &'v str, is_known: bool) -> &'v str
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
-    use crate::{Origin, SystemProperties};
 
     /// C-105
     #[test]
@@ -57,9 +54,7 @@ mod tests {
         let text = "tickTime=2000\n# ssl.keyStore.password=s3cret\nssl.keyStore.password=s3\\\n  cret\n\
             ssl.trustStore.pasword=s3cret\nssl.keyStore.location=/a\napiToken=s3cret\n\
             DigestAuthenticationProvider.superDigest=super:s3cret";
-        let mut defined = SystemProperties::default();
-        defined.set("vault.token", "s3cret", Origin::CommandLine);
-        let settings = Settings::from_file(Path::new("zoo.cfg"), text.as_bytes(), defined).unwrap();
+        let settings = crate::fixtures::settings(text, &[("vault.token", "s3cret")]).unwrap();
         let disclosed = Disclosed::from_settings(&settings);
         assert!(!format!("{disclosed:?}").contains("cret"), "{disclosed:?}");
         assert_eq!(disclosed.properties["zookeeper.ssl.keyStore.location"], "/a");

@@ -159,13 +159,7 @@ mod tests {
 
     #[test]
     fn a_lost_fips_mode_is_a_lost_protection_only_with_quorum_tls() {
-        let settings = |text: &str| {
-            let read_file = |_: &Path| Ok(text.as_bytes().to_vec());
-            let sources =
-                JvmSources { variable: &|_| None, read_file: &read_file, script_variables: &[] };
-            load(&CommandLine::read_from(&["zoo.cfg".into()], sources).unwrap(), &read_file)
-                .unwrap()
-        };
+        let settings = |text: &str| crate::fixtures::settings(text, &[]).unwrap();
         for has_tls in [false, true] {
             let own = format!("sslQuorum={has_tls}\n");
             let lost = compare(&settings(&format!("{own}fips-mode=false")), &settings(&own));

@@ -5,9 +5,9 @@
 use formats::properties::{Entry, escape_unicode};
 use formats::text::encode_latin1;
 
+use crate::Notice;
 use crate::error::redact;
 use crate::settings::Setting;
-use crate::{Notice, Word};
 
 /// Returns the warnings for one entry of the file.
 pub fn check_entry(entry: &Entry, setting: &Setting) -> Vec<Notice> {
@@ -16,20 +16,6 @@ pub fn check_entry(entry: &Entry, setting: &Setting) -> Vec<Notice> {
     let setting = Setting { value: printable, ..setting.clone() };
     let checks = [inline_comment, wrong_encoding, lost_backslash, quotes, shell_syntax];
     checks.iter().filter_map(|check| check(entry)).map(|text| setting.warning(text)).collect()
-}
-
-/// Returns a warning for each item of `4lw.commands.whitelist` that enables nothing.
-pub fn check_whitelist(setting: &Setting) -> Vec<Notice> {
-    let is_known = |item: &str| item == "*" || Word::ALL.iter().any(|word| word.name() == item);
-    let items = setting.value.split(',').map(str::trim);
-    let warn = |item: &str| {
-        let hint = match item.contains([' ', '\t', ';']) {
-            true => "separate the words with commas",
-            false => "it is not a known four-letter word",
-        };
-        setting.warning(format!("{item:?} enables nothing; {hint}"))
-    };
-    items.filter(|item| !item.is_empty() && !is_known(item)).map(warn).collect()
 }
 
 fn is_directory(entry: &Entry) -> bool {
@@ -83,14 +69,11 @@ fn shell_syntax(entry: &Entry) -> Option<String> {
 mod tests {
     use std::path::Path;
 
-    use crate::host_env::FakeEnv;
-    use crate::{CommandLine, ServerConfig, Severity};
+    use crate::{ServerConfig, Severity, fixtures};
 
     /// Returns the configuration and its warnings.
     fn read(lines: &str) -> (ServerConfig, String) {
-        let text = format!("clientPort=2181\n{lines}").leak();
-        let line = CommandLine::default();
-        let config = ServerConfig::from_file(Path::new("/zoo.cfg"), &line, &FakeEnv(text)).unwrap();
+        let config = fixtures::config(1, &format!("clientPort=2181\n{lines}"), "").unwrap();
         let warnings = config.notices.iter().filter(|notice| notice.severity == Severity::Warning);
         let warnings = warnings.map(|notice| format!("{notice}\n")).collect();
         (config, warnings)
@@ -121,7 +104,7 @@ mod tests {
     #[test]
     fn a_whitelist_with_spaces_enables_nothing() {
         let (config, warnings) = read("dataDir=/data\n4lw.commands.whitelist=ruok mntr,stats");
-        assert!(!config.whitelist.allows(super::Word::Ruok));
+        assert!(!config.whitelist.allows(crate::Word::Ruok));
         assert!(warnings.contains("\"ruok mntr\" enables nothing; separate"), "{warnings}");
         assert!(warnings.contains("\"stats\" enables nothing"), "{warnings}");
     }

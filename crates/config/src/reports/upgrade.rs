@@ -6,8 +6,8 @@ use crate::{Origin, ServerConfig, table, topics::admin};
 
 /// Returns one line for each such key that is set.
 pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> {
-    let properties = settings.properties().iter().filter_map(|(name, _)| {
-        let (setting, key) = (settings.property(name)?, table::find_property(name));
+    let properties = settings.properties().iter().filter_map(|(name, setting)| {
+        let (setting, key) = (setting.clone(), table::find_property(name));
         let change = if is_new_source(&setting.origin) && key.is_some() {
             "is now read from here; earlier releases ignored it".to_owned()
         } else if name.starts_with(admin::PREFIX) && config.http.admin.is_some() {
@@ -43,24 +43,14 @@ fn describe_change(key: &Key, setting: &Setting, config: &ServerConfig) -> Optio
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
-    use crate::{CommandLine, ServerConfig, SystemEnv};
-
     /// Reads the configuration of server `id` among four voters and the observer 5.
-    fn read_member(id: u8, lines: &str) -> ServerConfig {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("zoo.cfg");
+    fn read_member(id: u8, lines: &str) -> crate::ServerConfig {
         let voters: String = (1..=4).map(|n| format!("server.{n}=host{n}:2888:3888\n")).collect();
         let text = format!(
-            "dataDir={}\nclientPort=2181\ninitLimit=5\nsyncLimit=2\n{voters}\
-             server.5=host5:2888:3888:observer\n{lines}",
-            folder.path().display()
+            "dataDir=/data\nclientPort=2181\ninitLimit=5\nsyncLimit=2\n{voters}\
+             server.5=host5:2888:3888:observer\n{lines}"
         );
-        std::fs::write(&file, text).unwrap();
-        std::fs::write(folder.path().join("myid"), id.to_string()).unwrap();
-        let machine = SystemEnv::current().unwrap();
-        ServerConfig::from_file(Path::new(&file), &CommandLine::default(), &machine).unwrap()
+        crate::fixtures::config(id, &text, "").unwrap()
     }
 
     #[test]

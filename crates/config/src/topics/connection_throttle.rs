@@ -62,7 +62,7 @@ impl ConnectionThrottle {
 
 impl Default for ConnectionThrottle {
     fn default() -> Self {
-        Self::read(&Settings::without_file(Default::default())).expect("the defaults are valid")
+        Self::read(&Settings::default()).expect("the defaults are valid")
     }
 }
 

@@ -26,19 +26,15 @@ pub struct Dirs {
 }
 
 impl Dirs {
-    pub(crate) fn read(
-        settings: &Settings,
-        env: &impl HostEnv,
-        notices: &mut Vec<Notice>,
-    ) -> Result<Dirs, ConfigError> {
+    pub(crate) fn read(settings: &Settings, env: &impl HostEnv) -> Result<Dirs, ConfigError> {
         let missing =
             || settings.missing(DATA_DIR.name, "write dataDir=/a/directory/for/snapshots");
         let dirs = Dirs::at(
-            directory(settings.get(&DATA_DIR).ok_or_else(missing)?, env, notices)?,
+            directory(settings.get(&DATA_DIR).ok_or_else(missing)?, env, settings)?,
             settings,
         );
         let Some(logs) = settings.get(&DATA_LOG_DIR) else { return Ok(dirs) };
-        Ok(Dirs { data_log_dir: directory(logs, env, notices)?, ..dirs })
+        Ok(Dirs { data_log_dir: directory(logs, env, settings)?, ..dirs })
     }
 
     /// Keeps both snapshots and logs in `data_dir`.
@@ -57,7 +53,7 @@ impl Dirs {
 fn directory(
     setting: Setting,
     env: &impl HostEnv,
-    notices: &mut Vec<Notice>,
+    settings: &Settings,
 ) -> Result<PathBuf, ConfigError> {
     if setting.value.is_empty() {
         return Err(setting.invalid("write the path of a directory"));
@@ -65,7 +61,7 @@ fn directory(
     let path = Path::new(&setting.value);
     let absolute = env.working_dir().join(path);
     if path.is_relative() && !setting.value.starts_with("./") {
-        notices.push(setting.warning(format!(
+        settings.add_notice(setting.warning(format!(
             "a relative path, taken as {}; start it with ./ if that is intended",
             absolute.display()
         )));

@@ -125,29 +125,17 @@ impl QuorumSasl {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{CommandLine, SystemEnv};
 
     const JAAS: &str = "QuorumServer { D required user_a=s3cret; };
         QuorumLearner { D required username=a password=s3cret; };";
 
     /// Reads a member's configuration with the first `steps` switches on.
     fn read(steps: usize, lines: &str, jaas: &str) -> Result<Option<QuorumSasl>, String> {
-        let folder = tempfile::tempdir().unwrap();
-        let [file, jaas_file, myid] = ["zoo.cfg", "jaas", "myid"].map(|it| folder.path().join(it));
         let switches =
             [ENABLE, LEARNER_REQUIRES, SERVER_REQUIRES].map(|key| format!("{}=true\n", key.name));
-        let text = format!(
-            "dataDir={}\nclientPort=1\ninitLimit=1\nsyncLimit=1\nserver.1=a:2:3\nserver.2=b:2:3\n{}{lines}",
-            folder.path().display(),
-            switches[..steps].concat()
-        );
-        for (path, content) in [(&file, &*text), (&jaas_file, jaas), (&myid, "1")] {
-            std::fs::write(path, content).unwrap();
-        }
-        let flag = format!("-D{}={}", Jaas::PROPERTY, jaas_file.display());
-        let line = CommandLine::read(&[flag], |_| None).unwrap();
-        let config = ServerConfig::from_file(&file, &line, &SystemEnv::current().unwrap());
-        Ok(config.map_err(|error| error.to_string())?.ensemble.unwrap().sasl)
+        let members = "initLimit=1\nsyncLimit=1\nserver.1=a:2:3\nserver.2=b:2:3\n";
+        let lines = [members, &switches[..steps].concat(), lines].concat();
+        Ok(crate::fixtures::with_jaas(&lines, Some(jaas))?.ensemble.unwrap().sasl)
     }
 
     #[test]

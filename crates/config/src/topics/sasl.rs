@@ -135,22 +135,10 @@ fn login(settings: &Settings) -> Result<Option<SaslLogin>, ConfigError> {
 
 #[cfg(test)]
 mod tests {
-    use crate::{CommandLine, ServerConfig, SystemEnv};
+    use crate::fixtures::with_jaas as read;
 
     const PROVIDER: &str =
         "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n";
-
-    fn read(lines: &str, jaas: Option<&str>) -> Result<ServerConfig, String> {
-        let folder = tempfile::tempdir().unwrap();
-        let [file, jaas_file] = ["zoo.cfg", "jaas.conf"].map(|name| folder.path().join(name));
-        std::fs::write(&file, format!("dataDir=/d\nclientPort=1\n{lines}")).unwrap();
-        std::fs::write(&jaas_file, jaas.unwrap_or_default()).unwrap();
-        let flag =
-            jaas.map(|_| format!("-Djava.security.auth.login.config={}", jaas_file.display()));
-        let line = CommandLine::read(flag.as_slice(), |_| None).unwrap();
-        let config = ServerConfig::from_file(&file, &line, &SystemEnv::current().unwrap());
-        config.map_err(|error| error.to_string())
-    }
 
     #[test]
     fn an_empty_x509_super_user_names_no_subject() {

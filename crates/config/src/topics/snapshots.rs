@@ -78,12 +78,11 @@ pub struct Purge {
 }
 
 impl Purge {
-    pub(crate) fn read(settings: &Settings, notices: &mut Vec<Notice>) -> Self {
+    pub(crate) fn read(settings: &Settings) -> Self {
         let Typed { key, default, min, .. } = RETAIN_COUNT;
         let count = settings.unsigned(&key).unwrap_or(default);
-        if let Some(setting) = settings.find(&key).filter(|_| count < min) {
-            notices
-                .push(setting.warning(format!("{min} snapshots are kept, which is the minimum")));
+        if count < min {
+            settings.warn(&key, format!("{min} snapshots are kept, which is the minimum"));
         }
         Self { snap_retain_count: count.max(min), interval_hours: settings.get(&PURGE_INTERVAL) }
     }
