@@ -36,5 +36,7 @@ fi
 
 # setting KEY FILE [--raw]: prints the value that the server reads.
 setting() {
-    "$ROOKEEPER" read-setting "${@:3}" -- "$1" "$2"
+    "$ROOKEEPER" read-setting "${@:3}" -- "$1" "$2" && return
+    echo "Error: $ROOKEEPER cannot read settings for these scripts; use the scripts of its release." >&2
+    return 1
 }

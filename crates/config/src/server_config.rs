@@ -83,21 +83,30 @@ impl ServerConfig {
         mut listen: Listen,
         ensemble: Option<Ensemble>,
     ) -> Result<Self, ConfigError> {
+        // Warnings appear in the order in which their keys are read.
+        let limits = Limits::read(settings, ensemble.as_ref())?;
+        let request_throttle = request_throttle::read(settings);
+        let connection_throttle = ConnectionThrottle::read(settings)?;
+        let memory_limit_bytes = limits::memory_limit(settings)?;
+        let txn_log = TxnLog::read(settings);
+        let snapshots = Snapshots::read(settings);
+        let audit = Audit::read(settings)?;
         let admin = admin::is_on(settings).then(|| admin::read(settings, &listen)).transpose()?;
         let (prometheus, console) =
             (prometheus::read(settings)?, console::read(settings, &listen)?);
         let tls = Tls::read(settings, &mut listen, ensemble.is_some(), admin.as_ref())?;
+        let access = Access::read(settings, tls.has_x509_scheme)?;
         let features = Features::read(settings);
         Ok(Self {
-            limits: Limits::read(settings, ensemble.as_ref())?,
-            request_throttle: request_throttle::read(settings),
-            connection_throttle: ConnectionThrottle::read(settings)?,
-            memory_limit_bytes: limits::memory_limit(settings)?,
-            txn_log: TxnLog::read(settings),
-            snapshots: Snapshots::read(settings),
+            limits,
+            request_throttle,
+            connection_throttle,
+            memory_limit_bytes,
+            txn_log,
+            snapshots,
             purge: Purge::read(settings),
-            access: Access::read(settings, tls.has_x509_scheme)?,
-            audit: Audit::read(settings)?,
+            access,
+            audit,
             reaper: Reaper::read(settings),
             whitelist: Whitelist::read(settings, features.read_only_mode),
             http: Http { admin, prometheus, console },
