@@ -35,8 +35,7 @@ const AT_LEADER: &[Fault] = &[
 ];
 
 /// A member is cut off while some of its clients move, and returns to another leader.
-fn missed_moves(prng: &mut Prng, clients: usize) -> Vec<(u64, Fault)> {
-    let at_us = FAULTS_FROM_US + prng.below(FAULTS_FOR_US);
+fn missed_moves(at_us: u64, prng: &mut Prng, clients: usize) -> Vec<(u64, Fault)> {
     // Faults at the same time have the same target. Without its link, it misses the revocations.
     let mut faults = vec![
         (at_us, Fault::Reset),
@@ -60,6 +59,15 @@ fn uncommitted_backlog(prng: &mut Prng) -> [(u64, Fault); 3] {
 }
 
 impl Plan {
+    /// A run whose only faults are moves that the session's old member misses.
+    pub(crate) fn for_missed_moves(seed: u64) -> Plan {
+        let (mut prng, clients) = (Prng::new(seed), 8);
+        let rounds = (1..=8).flat_map(|round| missed_moves(round * DRILL_US, &mut prng, clients));
+        let mut faults: Vec<_> = rounds.collect();
+        faults.sort_by_key(|(at_us, _)| *at_us);
+        Plan { voters: 3, observers: 0, clients, rate: 8, faults, ..Plan::for_failover(seed) }
+    }
+
     /// A run of at least three voters that all have fast failover.
     #[must_use]
     pub fn for_failover(seed: u64) -> Plan {
@@ -93,7 +101,7 @@ impl Plan {
             at_us + 1,
             Fault::Sequence(&[Fault::SlowDisk { by_us: 200_000 }, Fault::Reset]),
         ));
-        faults.extend(missed_moves(&mut prng, clients));
+        faults.extend(missed_moves(FAULTS_FROM_US + prng.below(FAULTS_FOR_US), &mut prng, clients));
         faults.extend(uncommitted_backlog(&mut prng));
         faults.sort_by_key(|(at_us, _)| *at_us);
         Plan {

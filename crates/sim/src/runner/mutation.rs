@@ -43,7 +43,6 @@ const RECONFIG_MUTANTS: &[Mutant] = &[
 const FAILOVER_MUTANTS: &[Mutant] = &[
     Mutant::PreVoteSkipped,
     Mutant::WritesRepeatedInEpoch,
-    Mutant::MovesNotLogged,
     Mutant::ClientsOutliveSnapshot,
     Mutant::SyncBlocksMatch,
 ];
@@ -93,6 +92,9 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
     if FAILOVER_MUTANTS.contains(&mutant) {
         let forces_snapshots = mutant == Mutant::ClientsOutliveSnapshot;
         return Plan { forces_snapshots, ..Plan::for_failover(seed) };
+    }
+    if mutant == Mutant::MovesNotLogged {
+        return Plan::for_missed_moves(seed);
     }
     if GRAY_MUTANTS.contains(&mutant) {
         return Plan::for_gray_failures(seed);
