@@ -88,7 +88,6 @@ mod tests {
         for length in [0, 1, 8, 15, 16, 17, 23, 24, 100, 1000] {
             check(&value(7, 3, length), 7, length, 3).unwrap();
         }
-        assert_eq!(value(7, 3, 100), value(7, 3, 100));
     }
 
     #[test]

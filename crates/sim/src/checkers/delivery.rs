@@ -146,7 +146,9 @@ impl DeliveryChecker {
         require(own.is_some(), "I-2, integrity", || {
             format!("delivers {zxid}, which no leader broadcast")
         })?;
-        own.into_iter().for_each(|epoch| epoch.delivered = epoch.delivered.max(zxid));
+        if let Some(epoch) = own {
+            epoch.delivered = epoch.delivered.max(zxid);
+        }
         let later = self.epochs.range(epoch_of(zxid) + 1..).find(|(_, later)| later.initial < zxid);
         require(later.is_none(), "I-3, agreement", || {
             format!("delivers {zxid}, but epoch {} began without it", later.map_or(0, |it| *it.0))

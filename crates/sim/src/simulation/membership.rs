@@ -58,7 +58,9 @@ impl Simulation {
         let new = Lists::of(&saved);
         let old = std::mem::replace(&mut topology.lists, new.clone());
         self.trace.line(self.now_us, || format!("  server {server} saves {new}"));
-        self.checker.membership.iter_mut().for_each(|checker| checker.on_saved(server, &new));
+        if let Some(checker) = &mut self.checker.membership {
+            checker.on_saved(server, &new);
+        }
         let steps = (ReconfigStep::ActivationSaved, ReconfigStep::PendingSaved);
         self.fire_on_change(server, (&old, &new), steps.0, steps.1);
     }

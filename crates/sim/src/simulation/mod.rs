@@ -447,7 +447,9 @@ impl Simulation {
                 // Learners may have applied transactions that the leader has only committed.
                 for server in 0..self.hosts.len() {
                     let now = self.now(server);
-                    self.hosts[server].process.iter_mut().for_each(|process| process.apply(now));
+                    if let Some(process) = &mut self.hosts[server].process {
+                        process.apply(now);
+                    }
                     self.check_start_snapshot(server, false);
                 }
                 self.check_restores_ended();

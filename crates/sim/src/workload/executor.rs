@@ -158,7 +158,9 @@ impl Executor {
     pub(crate) fn on_link_assigned(&self, link: LinkId) {
         let mut state = self.state();
         let wanted = state.sockets.values_mut().find(|it| it.link.is_none() && !it.is_broken);
-        wanted.into_iter().for_each(|socket| socket.link = Some(link));
+        if let Some(socket) = wanted {
+            socket.link = Some(link);
+        }
     }
 
     pub(crate) fn links(&self) -> Vec<LinkId> {
@@ -178,7 +180,9 @@ impl Executor {
         }
         let waker = socket.waker.take();
         drop(state);
-        waker.into_iter().for_each(Waker::wake);
+        if let Some(waker) = waker {
+            waker.wake();
+        }
     }
 }
 

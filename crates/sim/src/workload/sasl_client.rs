@@ -306,7 +306,9 @@ impl SimClient for SaslClient {
     }
 
     fn on_link_assigned(&mut self, link: LinkId) {
-        self.connection.iter_mut().for_each(|connection| connection.link = Some(link));
+        if let Some(connection) = &mut self.connection {
+            connection.link = Some(link);
+        }
     }
 
     fn links(&self) -> Vec<LinkId> {
