@@ -112,6 +112,7 @@ impl Toolchain {
         let mut build = cargo::command("rustc --locked --release --bin rookeeper --target");
         build.args([&triple, "--"]).arg(format!("-Clinker={}", self.tool("gcc").display()));
         build.arg(format!("-Clink-arg=-specs={}", specs.display()));
+        build.env("CARGO_PROFILE_RELEASE_LTO", "fat");
         if let Some(flag) = rustflag {
             cargo::add_rustflag(&mut build, flag);
         }
