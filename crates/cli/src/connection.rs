@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use rookeeper_client::{Client, ClientBuilder, Server};
+use rookeeper_client::{Client, ClientBuilder, ConnectCause, Server};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -136,11 +136,11 @@ pub(crate) async fn diagnose_connection(
             };
         }
         let names = servers.iter().map(Server::to_string).collect::<Vec<_>>().join(",");
-        ConnectProblem::NoSession(match client.last_connect_error() {
-            Some(cause) if servers.len() == 1 && cause.contains("TLS failed") => {
-                return ConnectProblem::Unreachable(cause);
+        ConnectProblem::NoSession(match client.last_connect_failure() {
+            Some(failure) if servers.len() == 1 && failure.cause == ConnectCause::Tls => {
+                return ConnectProblem::Unreachable(failure.message);
             }
-            Some(cause) if ["TLS", "SASL", "KDC"].iter().any(|it| cause.contains(it)) => cause,
+            Some(failure) if failure.cause != ConnectCause::Network => failure.message,
             Some(_) => format!("no session from {names}, which may have no quorum"),
             None => format!("no response from {names}"),
         })

@@ -10,6 +10,7 @@ use session::{Input, OversizedReply, Request, Watching};
 use wire::{OpCode, PathRequest, Record, path};
 
 use crate::connect::ClientBuilder;
+use crate::connect_failure::ConnectFailure;
 use crate::error::{Refusal, RequestError};
 use crate::runtime::Runtime;
 use crate::shared::{Response, Shared, unlock_and_wake};
@@ -80,8 +81,14 @@ impl Client {
     /// Returns the server that failed last and the reason, or `None` while connected.
     #[must_use]
     pub fn last_connect_error(&self) -> Option<String> {
+        self.last_connect_failure().map(|failure| failure.message)
+    }
+
+    /// Returns [`last_connect_error`](Self::last_connect_error) together with its typed cause.
+    #[must_use]
+    pub fn last_connect_failure(&self) -> Option<ConnectFailure> {
         let is_connected = matches!(self.status().state, State::Connected | State::ReadOnly);
-        self.shared().core().last_connect_error.clone().filter(|_| !is_connected)
+        self.shared().core().last_connect_failure.clone().filter(|_| !is_connected)
     }
 
     /// Returns the size limit of a reply in bytes. See

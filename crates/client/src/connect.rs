@@ -236,12 +236,10 @@ impl ClientBuilder {
         let client = self.start()?;
         match client.wait_until_connected(patience).await {
             Ok(()) => Ok(client),
-            Err(RequestError::SessionOver(end)) => {
-                Err(match client.shared().core().last_connect_error.clone() {
-                    Some(cause) if end == SessionEnd::AuthFailed => ConnectError::Sasl { cause },
-                    _ => end.into(),
-                })
-            }
+            Err(RequestError::SessionOver(end)) => Err(match client.last_connect_error() {
+                Some(cause) if end == SessionEnd::AuthFailed => ConnectError::Sasl { cause },
+                _ => end.into(),
+            }),
             Err(_) => {
                 let trouble = client.last_connect_error();
                 Err(ConnectError::Unreachable { servers, patience, trouble })

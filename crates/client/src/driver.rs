@@ -3,7 +3,6 @@
 //! It opens connections, writes the session's output, and feeds it received bytes and timeouts.
 //! Each client has one driver and at most one session connection.
 
-use std::fmt;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
@@ -15,6 +14,7 @@ use session::Input;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::address::Server;
+use crate::connect_failure::{ConnectCause, ConnectFailure};
 use crate::probe;
 use crate::runtime::{BoxFuture, Transport};
 use crate::security::{Exchange, OpenError, Opened};
@@ -103,12 +103,13 @@ impl Driver {
             (Link::Open(_), ..) if self.exchange.is_some() => "a valid session or SASL reply",
             _ => return,
         };
-        self.record_error(&format_args!("gave up waiting for {step}"));
+        self.record_error(ConnectCause::Handshake, &format!("gave up waiting for {step}"));
     }
 
-    fn record_error(&self, reason: &dyn fmt::Display) {
+    fn record_error(&self, cause: ConnectCause, reason: &str) {
         let Some(server) = &self.server else { return };
-        self.shared.core().last_connect_error = Some(format!("{server}: {reason}"));
+        self.shared.core().last_connect_failure =
+            Some(ConnectFailure::new(cause, format!("{server}: {reason}")));
     }
 
     /// Answers the server's SASL message, if one has arrived.
@@ -130,7 +131,7 @@ impl Driver {
     /// Ends the session. Java's client may go on without an identity (C-085).
     fn fail_sasl(&mut self, cause: &str) {
         self.disconnect();
-        self.record_error(&cause);
+        self.record_error(ConnectCause::Sasl, cause);
         self.shared.core().session.fail_sasl();
     }
 
@@ -157,23 +158,25 @@ impl Driver {
                 Poll::Ready(Err(error))
                     if error.is_refusal && self.shared.status.borrow().connections == 0 =>
                 {
-                    self.fail_sasl(&error.cause);
+                    self.fail_sasl(&error.failure.message);
                     true
                 }
-                Poll::Ready(Err(error)) => self.handle_connection_loss(&error.cause),
+                Poll::Ready(Err(error)) => self.handle_connection_loss(error.failure),
             },
             Link::Open(_) => match self.send(cx) {
                 // The reason may have arrived as a TLS alert.
                 Poll::Ready(Err(_)) if self.shared.security.has_tls() && self.receive(cx) => true,
-                Poll::Ready(Err(error)) => self.handle_connection_loss(&error),
+                Poll::Ready(Err(error)) => {
+                    self.handle_connection_loss(ConnectFailure::from_io(error))
+                }
                 Poll::Ready(Ok(())) | Poll::Pending => self.receive(cx),
             },
         }
     }
 
-    fn handle_connection_loss(&mut self, reason: &dyn fmt::Display) -> bool {
+    fn handle_connection_loss(&mut self, failure: ConnectFailure) -> bool {
         self.disconnect();
-        self.record_error(reason);
+        self.record_error(failure.cause, &failure.message);
         self.shared.handle_input(Input::Disconnected);
         true
     }
@@ -211,8 +214,11 @@ impl Driver {
                 }
                 true
             }
-            Poll::Ready(Ok(())) => self.handle_connection_loss(&CLOSED_BY_SERVER),
-            Poll::Ready(Err(error)) => self.handle_connection_loss(&error),
+            Poll::Ready(Ok(())) => self.handle_connection_loss(ConnectFailure::new(
+                ConnectCause::Network,
+                CLOSED_BY_SERVER,
+            )),
+            Poll::Ready(Err(error)) => self.handle_connection_loss(ConnectFailure::from_io(error)),
         }
     }
 

@@ -49,6 +49,7 @@
 mod address;
 mod client;
 mod connect;
+mod connect_failure;
 mod deprecated;
 mod driver;
 mod ensemble;
@@ -67,6 +68,7 @@ pub use address::{AddressError, Server};
 pub use base::{SessionId, Zxid};
 pub use client::Client;
 pub use connect::{ClientBuilder, ConnectError};
+pub use connect_failure::{ConnectCause, ConnectFailure};
 pub use ensemble::{EnsembleConfig, Member, ParseConfigError, PeerAddress, Role};
 pub use error::{
     AccessError, CreateError, DeleteError, MultiError, ReadError, ReconfigError, RequestError,

@@ -19,6 +19,7 @@ use tokio::sync::{Semaphore, watch};
 use wire::{AddWatchMode, AddWatchRequest, CheckWatchesRequest, ErrorCode, OpCode, Record};
 
 use crate::address::Server;
+use crate::connect_failure::ConnectFailure;
 use crate::error::{RequestError, SessionEnd};
 use crate::runtime::Runtime;
 use crate::security::Security;
@@ -67,7 +68,7 @@ pub(crate) struct Core {
     pub(crate) watchers: Watchers,
     driver: Option<Waker>,
     /// Why the last connection failed. Cleared when the session connects.
-    pub(crate) last_connect_error: Option<String>,
+    pub(crate) last_connect_failure: Option<ConnectFailure>,
 }
 
 pub(crate) struct Shared {
@@ -94,7 +95,7 @@ impl Shared {
             slots: Slab::new(),
             watchers: Watchers::default(),
             driver: None,
-            last_connect_error: None,
+            last_connect_failure: None,
         };
         Shared {
             runtime,
@@ -215,7 +216,7 @@ impl Shared {
                 Effect::Changed(state) => {
                     core.watchers.handle_state_change(state, &mut woken);
                     if matches!(state, session::State::Connected(_) | session::State::ReadOnly(_)) {
-                        core.last_connect_error = None;
+                        core.last_connect_failure = None;
                     }
                     self.status.send_modify(|status| status.change(state));
                 }

@@ -20,6 +20,7 @@ pub use self::sasl::{Sasl, SaslBuilder};
 #[cfg(feature = "tls")]
 pub use self::tls::{Tls, TlsBuilder};
 use crate::address::Server;
+use crate::connect_failure::ConnectFailure;
 use crate::runtime::{Runtime, Transport};
 
 const SECURE: &str = "zookeeper.client.secure";
@@ -198,14 +199,14 @@ pub(crate) struct Opened {
 
 /// Why a connection could not be opened.
 pub(crate) struct OpenError {
-    pub(crate) cause: String,
+    pub(crate) failure: ConnectFailure,
     /// True if the KDC refused the login, so that a retry would fail too.
     pub(crate) is_refusal: bool,
 }
 
 impl From<io::Error> for OpenError {
     fn from(error: io::Error) -> OpenError {
-        OpenError { cause: error.to_string(), is_refusal: false }
+        OpenError { failure: ConnectFailure::from_io(error), is_refusal: false }
     }
 }
 

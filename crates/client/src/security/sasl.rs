@@ -7,6 +7,7 @@ use sasl::{ClientLogin, Initiator, Jaas, Mechanism, Section, Service};
 use session::SaslEvent;
 
 use super::{Exchange, Lookup, OpenError, Properties, Security, SecurityError, flag, unblock};
+use crate::connect_failure::{ConnectCause, ConnectFailure};
 
 const SERVER_PRINCIPAL: &str = "zookeeper.server.principal";
 const SERVICE_NAME: &str = "zookeeper.sasl.client.username";
@@ -93,7 +94,10 @@ impl Sasl {
         let started = started.filter(|_| !login.has_new_refusal(&server));
         let started = started.unwrap_or_else(|| login.initiator(Service::Client, &server));
         let (mut initiator, mut first) = started.map_err(|error| OpenError {
-            cause: format!("SASL failed: no ticket for {server}: {error}"),
+            failure: ConnectFailure::new(
+                ConnectCause::Sasl,
+                format!("SASL failed: no ticket for {server}: {error}"),
+            ),
             is_refusal: !error.is_transient(),
         })?;
         Ok(Box::new(move |event| {

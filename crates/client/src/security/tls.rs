@@ -10,6 +10,7 @@ use tls::{Context, Purpose, Settings};
 use super::tls_stream::TlsStream;
 use super::{Lookup, Properties, Security, SecurityError, unblock};
 use crate::address::Server;
+use crate::connect_failure::{ConnectCause, ConnectFailure};
 use crate::runtime::{Tokio, Transport};
 
 const JVM_TRUST_STORE: &str = "javax.net.ssl.trustStore";
@@ -123,10 +124,12 @@ impl Security {
         peer: Option<IpAddr>,
     ) -> io::Result<Box<dyn Transport>> {
         let Some(Tls(context)) = &self.tls else { return Ok(transport) };
+        let failure =
+            |text: &str| io::Error::other(ConnectFailure::new(ConnectCause::Handshake, text));
         let settings = context.settings();
         if peer.is_none() && settings.checks_server_name() && !settings.fips_mode {
             let cause = "TLS with zookeeper.fips-mode=false needs Runtime::connect_with_peer";
-            return Err(io::Error::other(cause));
+            return Err(failure(cause));
         }
         let peer = peer.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
         let (shared, host) = (context.clone(), host.to_owned());
@@ -134,7 +137,7 @@ impl Security {
             shared.reload();
             shared.connect(&host, peer)
         });
-        let connection = connection.await?.map_err(io::Error::other)?;
+        let connection = connection.await?.map_err(|error| failure(&error.to_string()))?;
         Ok(Box::new(TlsStream::handshake(transport, connection, context.may_block()).await?))
     }
 }

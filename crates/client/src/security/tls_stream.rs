@@ -12,6 +12,7 @@ use tls::rustls::{self, ClientConnection};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::unblock;
+use crate::connect_failure::{ConnectCause, ConnectFailure};
 use crate::runtime::Transport;
 
 pub(super) struct TlsStream {
@@ -32,10 +33,11 @@ impl TlsStream {
                 stream.poll_receive(cx)
             });
             if !matches!(received.await, Ok(1..)) {
-                return Err(io::Error::other(
+                return Err(io::Error::other(ConnectFailure::new(
+                    ConnectCause::Handshake,
                     "the server closed the connection during the TLS handshake; \
                      check that this is its TLS port, and that it trusts the client's certificate",
-                ));
+                )));
             }
             let process = move || (stream.connection.process_new_packets(), stream);
             let processed;
@@ -72,7 +74,8 @@ fn failure(error: &rustls::Error) -> io::Error {
         ),
         _ => tls::describe(error),
     };
-    io::Error::new(ErrorKind::InvalidData, format!("TLS failed: {cause}"))
+    let failure = ConnectFailure::new(ConnectCause::Tls, format!("TLS failed: {cause}"));
+    io::Error::new(ErrorKind::InvalidData, failure)
 }
 
 impl AsyncRead for TlsStream {
