@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use crate::commands;
 use crate::connection::ConnectionOptions;
-use crate::security::SecurityOptions;
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -18,8 +17,6 @@ const APACHE_OPTIONS: [(&str, &str); 4] = [
     ("-waitforconnection", "--wait-for-connection"),
     ("-client-configuration", "--client-configuration"),
 ];
-
-const OPTIONS_WITH_VALUE: [&str; 5] = ["--server", "--auth", "--timeout", "--timeout-ms", "-D"];
 
 const AFTER_HELP: &str = "\
 The spellings of zkCli.sh work too: -server SERVERS, -timeout MILLISECONDS, -waitforconnection and \
@@ -61,9 +58,8 @@ pub struct Invocation {
     #[arg(trailing_var_arg = true)]
     pub(crate) command: Vec<String>,
 
-    #[command(flatten)]
-    #[allow(missing_docs, reason = "clap would use a comment as the help of the subcommand")]
-    pub connection: ConnectionOptions,
+    #[command(flatten, next_help_heading = "Connection")]
+    pub(crate) connection: ConnectionOptions,
 }
 
 impl Invocation {
@@ -85,7 +81,7 @@ impl Invocation {
     }
 
     pub(crate) fn session_timeout(&self) -> Duration {
-        let timeout = self.connection.timeout_or(SESSION_TIMEOUT);
+        let timeout = self.connection.timeout.unwrap_or(SESSION_TIMEOUT);
         self.timeout_ms.map_or(timeout, Duration::from_millis)
     }
 
@@ -104,7 +100,9 @@ impl Invocation {
 pub fn translate_shell_arguments(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     let mut rest = arguments.into_iter().peekable();
     let mut translated = Vec::new();
-    let security_options = SecurityOptions::with_value();
+    let shell = <Invocation as clap::Args>::augment_args(clap::Command::new(""));
+    let with_value = shell.get_arguments().filter(|it| it.get_action().takes_values());
+    let with_value: Vec<_> = with_value.filter_map(clap::Arg::get_long).collect();
     while let Some(argument) = rest.next() {
         let Some(text) = argument.to_str().filter(|text| text.starts_with('-')) else {
             translated.extend(["--".into(), argument]);
@@ -127,7 +125,7 @@ pub fn translate_shell_arguments(arguments: impl IntoIterator<Item = OsString>) 
             break;
         }
         let takes_value =
-            OPTIONS_WITH_VALUE.contains(&name) || security_options.iter().any(|it| it == name);
+            name == "-D" || name.strip_prefix("--").is_some_and(|it| with_value.contains(&it));
         if value.is_empty() && takes_value {
             translated.extend(rest.next());
         }

@@ -6,38 +6,44 @@
 //!
 //! A shell command is a row of the table in `commands`: its name, usage, options and handler.
 
-mod acl;
 mod commands;
 mod connection;
 pub mod direct;
 mod dump;
 mod editor;
-mod error;
 mod events;
 mod export_file;
 pub mod fuzz;
 mod invocation;
-mod node_copy;
 mod output;
 mod quota;
 pub mod recipes;
 mod script;
-mod security;
-pub mod shared;
 mod shell;
-mod tls_port;
-mod walk;
 mod words;
 
 pub use commands::{Command as ShellCommand, all as shell_commands};
-pub use connection::{ConnectionOptions, Credentials};
+pub use connection::{ConnectionOptions, jvm_variable};
 pub use invocation::{Invocation, translate_shell_arguments};
-pub use security::{ClientSettings, SecurityOptions};
 use shell::Shell;
-pub use tls_port::explain_tls_ports;
+use tools::{CommandError, CommandResult};
 
 /// Runs the shell and returns its exit code.
 #[must_use]
-pub fn run(invocation: Invocation, version: &str) -> i32 {
+pub fn run(invocation: Invocation, version: &str) -> u8 {
     Shell::run(invocation, version)
+}
+
+fn event_loop() -> CommandResult<tokio::runtime::Runtime> {
+    let failed = |error| CommandError::unavailable(format!("cannot start the event loop: {error}"));
+    tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)
+}
+
+/// Runs `work` in an event loop on this thread.
+fn block_on<T>(work: impl Future<Output = CommandResult<T>>) -> CommandResult<T> {
+    let runtime = event_loop()?;
+    let result = runtime.block_on(work);
+    // A name lookup that timed out must not delay the exit.
+    runtime.shutdown_background();
+    result
 }

@@ -10,23 +10,28 @@ use std::time::Duration;
 
 use rookeeper_client::{Client, ClientBuilder, State, Watch};
 use tokio::runtime::Runtime;
+use tools::{
+    ClosedOutput, Color, CommandError, CommandResult, eprint_colored, eprint_line,
+    on_closed_output, print_line,
+};
 
 use crate::commands;
 use crate::connection::{diagnose_connection, explain_oversized_reply};
 use crate::editor::Editor;
-use crate::error::ShellError;
 use crate::events::EventPrinter;
 use crate::invocation::Invocation;
-use crate::output::CommandOutput;
+use crate::output::{CommandOutput, show_progress};
 use crate::script::Script;
 use crate::words;
-use tools::{ClosedOutput, Color, eprint_colored, eprint_line, on_closed_output, print_line};
 
 /// How long a command waits for a connection, unless `--wait-for-connection` is given.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the first prompt waits for a server.
 const FIRST_PROMPT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The exit code after Ctrl-C.
+const INTERRUPTED: u8 = 130;
 
 /// A watch that the user has set.
 pub(crate) struct ActiveWatch {
@@ -52,16 +57,17 @@ pub(crate) struct Shell {
     pub(crate) wants_to_quit: bool,
     /// True if commands are typed at a terminal.
     is_interactive: bool,
-    exit_code: i32,
+    exit_code: u8,
 }
 
 impl Shell {
     /// Creates a shell without a session.
-    pub(crate) fn new(invocation: Invocation, version: &str) -> Result<Shell, ShellError> {
+    pub(crate) fn new(invocation: Invocation, version: &str) -> CommandResult<Shell> {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
-        let runtime =
-            runtime.map_err(|error| ShellError::new(format!("cannot spawn a thread: {error}")))?;
+        let runtime = runtime
+            .map_err(|error| CommandError::new(format!("cannot spawn a thread: {error}")))?;
+        show_progress();
         Ok(Shell {
             runtime,
             client: None,
@@ -87,7 +93,7 @@ impl Shell {
         self.runtime.shutdown_background();
     }
 
-    pub(crate) fn run(invocation: Invocation, version: &str) -> i32 {
+    pub(crate) fn run(invocation: Invocation, version: &str) -> u8 {
         let is_strict = invocation.is_strict();
         on_closed_output(if is_strict { ClosedOutput::Fail } else { ClosedOutput::Continue });
         let mut shell = match Shell::new(invocation, version) {
@@ -120,12 +126,12 @@ impl Shell {
     }
 
     /// Closes the current session and opens a new one.
-    pub(crate) fn connect(&mut self, servers: &str) -> Result<(), ShellError> {
+    pub(crate) fn connect(&mut self, servers: &str) -> CommandResult {
         self.close();
         let Invocation { may_be_read_only, waits_for_connection, .. } = self.invocation;
         let timeout = self.invocation.session_timeout();
         let connect_timeout = if waits_for_connection { timeout } else { CONNECT_TIMEOUT };
-        let connect = self.invocation.connection.connect_to(servers);
+        let connect = self.invocation.connection.settings.connect_to(servers);
         let mut connect = connect.session_timeout(timeout).connect_timeout(connect_timeout);
         if may_be_read_only {
             connect = connect.allow_read_only();
@@ -137,17 +143,17 @@ impl Shell {
         self.client = Some(client.clone());
         if waits_for_connection {
             let connected = self.wait(client.sync("/"))?;
-            connected.map_err(|error| ShellError::new(error.to_string()))?;
+            connected.map_err(CommandError::new)?;
         }
         Ok(())
     }
 
     /// Starts a client, and reports at once why it has no session. The client keeps trying, since a
     /// server may be starting.
-    fn start_client(&self, connect: ClientBuilder) -> Result<Client, ShellError> {
+    fn start_client(&self, connect: ClientBuilder) -> CommandResult<Client> {
         let _entered = self.runtime.enter();
-        let servers = connect.servers().map_err(|error| ShellError::new(error.to_string()))?;
-        let client = connect.start().map_err(|error| ShellError::new(error.to_string()))?;
+        let servers = connect.servers().map_err(CommandError::new)?;
+        let client = connect.start().map_err(CommandError::new)?;
         let (watched, settings) = (client.clone(), self.invocation.connection.settings.clone());
         let pending_input = self.event_printer.pending_input.clone();
         self.runtime.spawn(async move {
@@ -172,7 +178,7 @@ impl Shell {
     ///
     /// # Errors
     /// Returns an error if the user presses Ctrl-C in an interactive shell.
-    pub(crate) fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T, ShellError> {
+    pub(crate) fn wait<T>(&self, future: impl Future<Output = T>) -> CommandResult<T> {
         if !self.is_interactive {
             // In a script, SIGINT terminates the process.
             return Ok(self.runtime.block_on(future));
@@ -180,14 +186,16 @@ impl Shell {
         self.runtime.block_on(async {
             tokio::select! {
                 answer = future => Ok(answer),
-                Ok(()) = tokio::signal::ctrl_c() => Err(ShellError::interrupted()),
+                Ok(()) = tokio::signal::ctrl_c() => {
+                    Err(CommandError::new("Interrupted").with_exit_code(INTERRUPTED))
+                }
             }
         })
     }
 
     /// Opens an additional session on `servers`, with the same credentials.
-    pub(crate) fn connect_secondary(&self, servers: &str) -> Result<Client, ShellError> {
-        let connect = self.invocation.connection.connect_to(servers);
+    pub(crate) fn connect_secondary(&self, servers: &str) -> CommandResult<Client> {
+        let connect = self.invocation.connection.settings.connect_to(servers);
         let connect = connect.session_timeout(self.invocation.session_timeout());
         let client = self.start_client(connect.connect_timeout(CONNECT_TIMEOUT))?;
         for (scheme, credentials) in &self.credentials {
@@ -223,7 +231,7 @@ impl Shell {
     }
 
     /// Handles a failure that Apache's shell prints on stdout and treats as a success.
-    pub(crate) fn soft_fail_stdout(&self, error: ShellError) -> Result<(), ShellError> {
+    pub(crate) fn soft_fail_stdout(&self, error: CommandError) -> CommandResult {
         if self.is_strict() {
             return Err(error);
         }
@@ -232,27 +240,27 @@ impl Shell {
     }
 
     /// Handles a failure that Apache's shell prints on stderr and treats as a success.
-    pub(crate) fn soft_fail_stderr(&self, text: impl Into<String>) -> Result<(), ShellError> {
+    pub(crate) fn soft_fail_stderr(&self, text: impl Into<String>) -> CommandResult {
         if self.is_strict() {
-            return Err(ShellError::new(text));
+            return Err(CommandError::new(text.into()));
         }
         eprint_line(&text.into());
         Ok(())
     }
 
     /// Reads a file that a command names. `-` is standard input.
-    pub(crate) fn read_file(&self, name: &str) -> Result<Vec<u8>, ShellError> {
+    pub(crate) fn read_file(&self, name: &str) -> CommandResult<Vec<u8>> {
         let mut bytes = Vec::new();
         let read = match name {
             "-" if self.invocation.command.is_empty() => {
-                return Err(ShellError::new(
+                return Err(CommandError::new(
                     "cannot read -, because the commands come from standard input",
                 ));
             }
             "-" => io::stdin().read_to_end(&mut bytes).map(|_| bytes),
             _ => std::fs::read(name),
         };
-        read.map_err(|error| ShellError::new(format!("{name}: {error}")))
+        read.map_err(|error| CommandError::new(format!("{name}: {error}")))
     }
 
     /// Prints a line of the startup banner, unless the banner is suppressed.
@@ -283,9 +291,9 @@ impl Shell {
     ///
     /// # Errors
     /// Returns an error if there is no session, or it has ended.
-    pub(crate) fn client(&self) -> Result<Client, ShellError> {
+    pub(crate) fn client(&self) -> CommandResult<Client> {
         let client = self.client.clone().filter(|client| !client.status().state.is_terminal());
-        client.ok_or_else(|| ShellError::new("Not connected"))
+        client.ok_or_else(|| CommandError::new("Not connected"))
     }
 
     pub(crate) fn servers(&self) -> &str {
@@ -323,7 +331,7 @@ impl Shell {
         while !self.wants_to_quit {
             match script.next() {
                 Some(Ok(line)) => self.execute_line(&line),
-                Some(Err(text)) => self.fail(&ShellError::new(text)),
+                Some(Err(text)) => self.fail(&CommandError::new(text)),
                 // Apache's shell prints the `Closed` event after `quit`, but not at the end of
                 // input.
                 None => {
@@ -376,7 +384,7 @@ impl Shell {
         }
     }
 
-    fn fail(&mut self, error: &ShellError) {
+    fn fail(&mut self, error: &CommandError) {
         eprint_colored(Color::Red, &error.text);
         self.exit_code = error.exit_code;
         self.wants_to_quit |= self.invocation.stops_on_error;

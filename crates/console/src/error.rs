@@ -1,8 +1,8 @@
 //! The errors of API requests.
 
-use cli::shared::ShellError;
 use httpd::{BodyError, StatusCode};
 use rookeeper_client::{ErrorCode, RequestError};
+use tools::CommandError;
 
 /// A failed request, as the page receives it.
 #[derive(Debug)]
@@ -68,8 +68,8 @@ impl From<BodyError> for ApiError {
     }
 }
 
-impl From<ShellError> for ApiError {
-    fn from(error: ShellError) -> ApiError {
+impl From<CommandError> for ApiError {
+    fn from(error: CommandError) -> ApiError {
         ApiError::from_code(error.code, error.text.replacen(" : ", ": ", 1))
     }
 }

@@ -22,8 +22,8 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::thread;
 
-use cli::{ClientSettings, Credentials};
 pub use httpd::is_host_name;
+use ops::{ClientSettings, Credentials};
 use rookeeper_client::AddressError;
 
 use crate::app::App;
@@ -148,7 +148,7 @@ impl Console {
     /// Serves on this thread. Returns only if the system refuses a resource at the start.
     pub fn serve(self) -> io::Result<()> {
         let Console { listener, mut options, .. } = self;
-        cli::shared::Progress::hide_on_this_thread();
+        options.settings.auth = options.relay_credentials();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (https, guard) = (options.https.take(), Guard::new(&options));
         let serve = listener::serve(listener, https, options.limits(), App::new(options, guard));
@@ -178,7 +178,7 @@ mod tests {
         assert!(Options { listen: ([0, 0, 0, 0], 0).into(), ..local() }.needs_token());
         assert!(Options { allowed_hosts: vec!["proxy".into()], ..local() }.needs_token());
         let security = Security::from_properties_with([("", ""); 0], Sasl::password("a", "b"));
-        let settings = ClientSettings { security: security.unwrap(), reply_bytes_max: None };
+        let settings = ClientSettings { security: security.unwrap(), ..Default::default() };
         assert!(Options { settings, ..local() }.needs_token());
     }
 }

@@ -19,7 +19,7 @@ pub(crate) fn backups() -> Vec<Vec<u8>> {
 pub(crate) fn exports() -> Vec<Vec<u8>> {
     let text = r#"[{"path": "/", "text": "a\u00e9", "counter": 3},
         {"path": "/n-0000000001", "base64": "/w==", "acl": ["ip:10.0.0.0/8:r", "world:anyone:cdrwa"]}]"#;
-    assert_eq!(cli::shared::parse_export(text.as_bytes()).map(|all| all.len()), Ok(2));
+    assert_eq!(ops::subtree::export::parse(text.as_bytes()).map(|all| all.len()), Ok(2));
     vec![text.into(), utf16(text)]
 }
 

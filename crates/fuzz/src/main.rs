@@ -104,7 +104,7 @@ pub const TARGETS: &[Target] = &[
         examples: sasl_input::quorum_auth_examples,
     },
     Target { name: "backup", run: client_input::backup, examples: client_input::backups },
-    Target { name: "export", run: cli::fuzz::export, examples: client_input::exports },
+    Target { name: "export", run: ops::subtree::export::fuzz, examples: client_input::exports },
     Target {
         name: "settings",
         run: client_input::settings,

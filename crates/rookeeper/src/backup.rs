@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use cli::{ClientSettings, ConnectionOptions};
+use cli::ConnectionOptions;
 use server::config::ServerConfig;
 use tls::rustls::StreamOwned;
 use tools::backup::{
@@ -51,7 +51,7 @@ pub(crate) struct Arguments {
     #[arg(long)]
     overwrite: bool,
 
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = "Connection")]
     connection: ConnectionOptions,
 }
 
@@ -75,7 +75,7 @@ impl Location {
     /// The configuration, if one is named, and the directories.
     pub(crate) fn resolve(&self) -> Result<(Option<ServerConfig>, Option<DirectoryOptions>)> {
         if let Some(path) = &self.config {
-            let config = configure(std::slice::from_ref(path)).map_err(|it| it.to_string())?;
+            let config = configure(std::slice::from_ref(path)).map_err(|it| it.text)?;
             let dirs = config.dirs.options();
             return Ok((Some(config), Some(dirs)));
         }
@@ -93,15 +93,7 @@ pub(crate) fn members(config: &ServerConfig) -> Members {
     Members::parse(&text.unwrap_or_default())
 }
 
-/// `has_server` is true if `--server` or its variable is set.
-pub(crate) fn run(mut arguments: Arguments, has_server: bool, settings: ClientSettings) -> u8 {
-    arguments.connection.settings = settings;
-    let Err(error) = back_up(&arguments, has_server) else { return 0 };
-    tools::eprint_line(&format!("backup failed: {error}"));
-    1
-}
-
-fn back_up(arguments: &Arguments, has_server: bool) -> Result<()> {
+pub(crate) fn run(arguments: &Arguments) -> Result<()> {
     let began = SystemTime::now();
     let (config, dirs) = arguments.location.resolve()?;
     let connection = &arguments.connection;
@@ -118,7 +110,7 @@ fn back_up(arguments: &Arguments, has_server: bool) -> Result<()> {
     });
     let server = match &config {
         _ if arguments.no_sync => None,
-        _ if has_server => Some(connection.server.clone()),
+        _ if connection.is_server_named => Some(connection.server.clone()),
         Some(config) if config.ensemble.is_some() => running_member(config, arguments),
         _ => None,
     };
@@ -133,7 +125,7 @@ fn back_up(arguments: &Arguments, has_server: bool) -> Result<()> {
     let mut options = connection.clone();
     options.server = server;
     cli::direct::while_synced(&options, |synced| write(arguments, directory, began, Some(synced)))
-        .map_err(|error| format!("{error}; to back up whatever this server has, pass --no-sync"))?
+        .map_err(|error| error.advise("to back up whatever this server has, pass --no-sync").text)?
 }
 
 fn write(
@@ -145,7 +137,7 @@ fn write(
     let secure = |socket| secure(socket, arguments);
     let source = match (&arguments.url, directory) {
         (Some(url), _) => {
-            let auth = arguments.connection.auth.as_ref();
+            let auth = arguments.connection.settings.auth.as_ref();
             // Without --auth, the caller's certificate or address is its identity.
             let fallback = if url.is_https { "x509" } else { "ip" };
             let authorization =

@@ -7,15 +7,14 @@ mod sessions;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
-use std::process::ExitCode;
 use std::time::Duration;
 
 use bench::{
     Application, BenchError, NullServer, NullSettings, ServerSecurity, Target, parse_servers,
 };
-use cli::{Credentials, SecurityOptions};
+use cli::ConnectionOptions;
 use rookeeper_client::Client;
-use tools::{eprint_line, outln};
+use tools::{CommandError, CommandResult, eprint_line, outln};
 
 use self::output::Progress;
 
@@ -66,59 +65,38 @@ pub(crate) enum Command {
 }
 
 #[derive(Clone, clap::Args)]
+#[command(mut_arg("server", |arg| {
+    arg.help("Servers: a:2181,b:2181. Connections are distributed round-robin")
+}))]
+#[command(mut_arg("timeout", |arg| {
+    let arg = arg.help("Seconds to wait for a response before the run fails");
+    arg.alias("patience").default_value("10").value_parser(seconds)
+}))]
 pub(crate) struct Servers {
-    /// Servers: a:2181,b:2181. Connections are distributed round-robin.
-    #[arg(
-        long,
-        env = "ROOKEEPER_SERVER",
-        value_name = "SERVERS",
-        default_value = "localhost:2181"
-    )]
-    server: String,
-
-    /// Credentials, such as digest:user:password.
-    #[arg(long, env = "ROOKEEPER_AUTH", hide_env_values = true, value_name = "SCHEME:ID")]
-    auth: Option<Credentials>,
-
-    /// Seconds to wait for a response before the run fails.
-    #[arg(long, alias = "patience", value_name = "SECONDS", default_value = "10", value_parser = seconds)]
-    timeout: Duration,
-
     #[command(flatten)]
-    security: SecurityOptions,
+    connection: ConnectionOptions,
 }
 
 impl Servers {
     /// Runs a benchmark against these servers.
-    fn run(&self, benchmark: impl FnOnce(Target) -> Result<(), Failure>) -> Result<(), Failure> {
-        let servers = parse_servers(&self.server).map_err(Failure::Usage)?;
-        let credentials = self.auth.clone().map(|Credentials { scheme, id }| (scheme, id));
-        let settings = crate::client_properties::load(&self.security).map_err(Failure::Usage)?;
+    fn run(&self, benchmark: impl FnOnce(Target) -> Result<(), BenchError>) -> CommandResult {
+        let ConnectionOptions { server, timeout, settings, .. } = &self.connection;
+        let servers = parse_servers(server).map_err(CommandError::usage)?;
+        let credentials = settings.auth.clone().map(|auth| (auth.scheme, auth.id));
         if settings.reply_bytes_max.is_some() {
             eprint_line("warning: jute.maxbuffer has no effect on bench");
         }
-        let names = Client::connect(&self.server).servers();
-        let names = names.map_err(|error| Failure::Usage(error.to_string()))?;
+        let names = Client::connect(server).servers().map_err(CommandError::usage)?;
         let security = names.iter().zip(&servers).map(|(name, address)| ServerSecurity {
             tls: settings.security.tls().map(|tls| (tls.context(), name.host.clone())),
             sasl: settings.security.sasl().map(|it| it.login_for(&name.host, Some(address.ip()))),
         });
-        let security = security.collect();
-        let target = Target { servers, timeout: self.timeout, credentials, security };
-        match benchmark(target.clone()) {
-            Err(Failure::Bench(error @ (BenchError::Io(_) | BenchError::Closed { .. }))) => {
-                Err(self.explain_tls_ports(&target).map_or(error, BenchError::Security).into())
-            }
-            result => result,
-        }
-    }
-
-    /// Names the TLS ports to which `target` sends plaintext.
-    fn explain_tls_ports(&self, target: &Target) -> Option<String> {
-        if target.security.iter().any(|it| it.tls.is_some()) {
-            return None;
-        }
-        cli::explain_tls_ports(&Client::connect(&self.server).servers().ok()?)
+        let (security, timeout) = (security.collect(), timeout.expect("it has a default"));
+        benchmark(Target { servers, timeout, credentials, security }).map_err(|error| {
+            let is_closed = matches!(error, BenchError::Io(_) | BenchError::Closed { .. });
+            let tls_ports = is_closed.then(|| self.connection.explain_tls_ports()).flatten();
+            CommandError::new(tls_ports.unwrap_or_else(|| error.to_string()))
+        })
     }
 }
 
@@ -135,25 +113,13 @@ pub(crate) struct Null {
     value_bytes: usize,
 }
 
-/// Why a command failed.
-pub(crate) enum Failure {
-    Usage(String),
-    Bench(BenchError),
-}
-
-impl From<BenchError> for Failure {
-    fn from(error: BenchError) -> Self {
-        Self::Bench(error)
-    }
-}
-
 /// Parses a number of seconds, which may be fractional: `0.5`.
 pub(crate) fn seconds(text: &str) -> Result<Duration, String> {
     let seconds: f64 = text.parse().map_err(|_| format!("`{text}` is not a number of seconds"))?;
     Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string())
 }
 
-pub(crate) fn run(command: Command) -> ExitCode {
+pub(crate) fn run(command: Command) -> CommandResult {
     let progress = &mut Progress::new();
     let done = match command {
         Command::Load(it) => it.servers.clone().run(|target| load::load(it, target, progress)),
@@ -168,28 +134,18 @@ pub(crate) fn run(command: Command) -> ExitCode {
         Command::FanOut(it) => it.servers.run(|target| sessions::fan_out(&it, target, progress)),
         Command::Sessions(it) => it.servers.run(|target| sessions::sessions(&it, target, progress)),
         Command::Watches(it) => it.servers.run(|target| sessions::watches(&it, target, progress)),
-        Command::Null(arguments) => null(arguments),
+        Command::Null(arguments) => null(arguments).map_err(CommandError::new),
     };
     progress.end();
-    match done {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(Failure::Usage(what)) => {
-            eprint_line(&format!("error: {what}"));
-            ExitCode::from(2)
-        }
-        Err(Failure::Bench(error)) => {
-            eprint_line(&format!("error: {error}"));
-            ExitCode::FAILURE
-        }
-    }
+    done
 }
 
-fn null(arguments: Null) -> Result<(), Failure> {
+fn null(arguments: Null) -> Result<(), BenchError> {
     let mut server = NullServer::bind(&NullSettings {
         address: SocketAddr::from((Ipv4Addr::LOCALHOST, arguments.port)),
         dir: arguments.dir,
         value_bytes: arguments.value_bytes,
     })?;
     outln!("listening on {}", server.address()?);
-    Ok(server.serve()?)
+    server.serve()
 }

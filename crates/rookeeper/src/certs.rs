@@ -8,7 +8,6 @@ use std::io::{self, Write};
 use std::net::IpAddr;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
 use rcgen::{
@@ -70,12 +69,6 @@ fn parse_client(text: &str) -> Result<String, &'static str> {
     is_valid.then(|| text.to_owned()).ok_or("use 1 to 64 letters, digits and ._-@")
 }
 
-pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    let Err(error) = create(arguments) else { return ExitCode::SUCCESS };
-    eprint_line(&format!("error: {error}"));
-    ExitCode::FAILURE
-}
-
 /// A file to create.
 struct PemFile {
     path: PathBuf,
@@ -83,7 +76,7 @@ struct PemFile {
     has_key: bool,
 }
 
-fn create(arguments: &Arguments) -> Result<(), String> {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
     let dir = std::path::absolute(&arguments.dir).map_err(|error| about(&arguments.dir, error))?;
     let marker = dir.join(UNFINISHED);
     let Arguments { member, client, days, .. } = arguments;

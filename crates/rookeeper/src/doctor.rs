@@ -32,9 +32,9 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let config = match configure(&arguments.words) {
         Ok(config) => config,
         Err(error) => {
-            outln!("configuration\n  refused: {}", escape_lines(&error.to_string()));
+            outln!("configuration\n  refused: {}", escape_lines(&error.text));
             outln!("\nRookeeper would not start with this configuration.");
-            return ExitCode::from(error.exit_code());
+            return ExitCode::from(error.exit_code);
         }
     };
     print_configuration(&config);

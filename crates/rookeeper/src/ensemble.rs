@@ -10,7 +10,6 @@ use std::fs;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 
 use tools::{DigestScheme, eprint_line, outln};
 
@@ -56,17 +55,7 @@ pub(crate) struct Arguments {
     java: Option<PathBuf>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    match serve(arguments) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprint_line(&format!("rookeeper ensemble: {error}"));
-            ExitCode::FAILURE
-        }
-    }
-}
-
-fn serve(arguments: &Arguments) -> io::Result<()> {
+pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
     let ids = 1..=arguments.servers + arguments.observers;
     ids.clone().try_for_each(|id| check_ports(arguments, id))?;
     let super_user = random_super_user()?;
@@ -110,7 +99,7 @@ fn random_super_user() -> io::Result<String> {
 
 fn allow_cluster_commands(servers: &str, super_user: &str) {
     if let Err(error) = cli::direct::allow_local_reconfig(servers, super_user) {
-        return eprint_line(&format!("cannot allow `rookeeper cluster`: {error}"));
+        return eprint_line(&format!("cannot allow `rookeeper cluster`: {}", error.text));
     }
     // A closed stdout must not end the servers.
     let _ = writeln!(io::stdout(), "`rookeeper cluster` is allowed from this machine");

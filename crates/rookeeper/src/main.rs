@@ -4,7 +4,6 @@ mod allocator;
 mod backup;
 mod bench;
 mod certs;
-mod client_properties;
 mod doctor;
 mod ensemble;
 mod help;
@@ -18,15 +17,12 @@ mod serve;
 mod web_console;
 
 use std::ffi::OsString;
+use std::fmt::Display;
 use std::process::ExitCode;
 
-use clap::parser::ValueSource::DefaultValue;
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use rustix::process::{Resource, Signal, getrlimit, setrlimit};
-use tools::ClosedOutput;
-
-/// The exit code for invalid arguments, as clap uses it.
-const USAGE: u8 = 2;
+use tools::{ClosedOutput, CommandError, CommandResult};
 
 /// A ZooKeeper-compatible server, client, tools and benchmark in one binary.
 #[derive(Parser)]
@@ -176,16 +172,18 @@ struct ToolArguments {
     arguments: Vec<String>,
 }
 
-/// Runs a tool, prints its error, and returns its exit code.
-fn run_tool(
-    tool: fn(&[String]) -> Result<(), tools::Failure>,
-    tool_arguments: &ToolArguments,
-) -> ExitCode {
-    let Err(failure) = tool(&tool_arguments.arguments) else { return ExitCode::SUCCESS };
-    if !failure.text.is_empty() {
-        tools::eprint_line(&failure.text);
+/// Prints a command's error after `prefix`, and returns its exit code.
+fn report(prefix: &str, result: CommandResult) -> ExitCode {
+    let Err(error) = result else { return ExitCode::SUCCESS };
+    if !error.text.is_empty() {
+        tools::eprint_line(&format!("{prefix}{}", error.text));
     }
-    ExitCode::from(u8::try_from(failure.exit_code).unwrap_or(1))
+    error.exit_code.into()
+}
+
+/// Like [`report`], for a command whose only exit code for a failure is 1.
+fn report_failure(prefix: &str, result: Result<(), impl Display>) -> ExitCode {
+    report(prefix, result.map_err(CommandError::new))
 }
 
 /// Raises the open-file limit to the hard limit, as the JVM does. A server needs one descriptor per
@@ -223,19 +221,6 @@ fn prints_json(matches: &ArgMatches) -> bool {
         || matches.subcommand().is_some_and(|(_, matches)| prints_json(matches))
 }
 
-/// Loads the settings of a client command, and runs it. Every such command has the same
-/// `SecurityOptions`, at whatever depth of subcommands.
-fn run_client(matches: &ArgMatches, run: impl FnOnce(cli::ClientSettings) -> u8) -> ExitCode {
-    if let Some((_, matches)) = matches.subcommand() {
-        return run_client(matches, run);
-    }
-    let options = cli::SecurityOptions::from_arg_matches(matches).unwrap_or_else(|it| it.exit());
-    ExitCode::from(client_properties::load(&options).map(run).unwrap_or_else(|error| {
-        tools::eprint_line(&format!("error: {error}"));
-        USAGE
-    }))
-}
-
 fn main() -> ExitCode {
     let seconds = env!("ROOKEEPER_COMMIT_SECONDS").parse().unwrap_or(0);
     server::version::set_build(env!("ROOKEEPER_COMMIT"), seconds);
@@ -244,42 +229,39 @@ fn main() -> ExitCode {
     if prints_json(&matches) {
         tools::on_closed_output(ClosedOutput::Fail);
     }
-    match Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command {
+    match Arguments::from_arg_matches(&matches) {
+        Ok(arguments) => run(arguments.command),
+        Err(error) => report("", Err(CommandError::usage(error))),
+    }
+}
+
+fn run(command: Command) -> ExitCode {
+    match command {
         Command::Server(arguments) => serve::run(&arguments),
-        Command::Ensemble(arguments) => ensemble::run(&arguments),
-        Command::Console(arguments) => {
-            run_client(&matches, |settings| web_console::run(*arguments, settings))
+        Command::Ensemble(it) => report_failure("rookeeper ensemble: ", ensemble::run(&it)),
+        Command::Console(it) => report("rookeeper console: ", web_console::run(*it)),
+        Command::Doctor(it) => doctor::run(&it),
+        Command::Certs(it) => report_failure("error: ", certs::run(&it)),
+        Command::Backup(it) => report_failure("backup failed: ", backup::run(&it)),
+        Command::Restore(it) => {
+            report_failure("restore failed, and changed nothing: ", restore::run(&it))
         }
-        Command::Doctor(arguments) => doctor::run(&arguments),
-        Command::Certs(arguments) => certs::run(&arguments),
-        Command::Backup(arguments) => {
-            let is_named = |it: &ArgMatches| it.value_source("server") != Some(DefaultValue);
-            let has_server = matches.subcommand().is_some_and(|(_, it)| is_named(it));
-            run_client(&matches, |settings| backup::run(*arguments, has_server, settings))
+        Command::Recover(command) => report("", recover::run(&command)),
+        Command::QuorumDump(it) => report_failure("", quorum_dump::run(&it)),
+        Command::Txnlog(it) => report("", tools::txnlog(&it.arguments)),
+        Command::Snapshot(it) => report("", tools::show_snapshot(&it.arguments)),
+        Command::SnapshotDiff(it) => report("", tools::compare(&it.arguments)),
+        Command::SnapshotSum(it) => report("", tools::summarize(&it.arguments)),
+        Command::Purge(it) => report("", tools::purge(&it.arguments)),
+        Command::Shell(invocation) => cli::run(invocation, server::version::full_version()).into(),
+        Command::Direct(command) => cli::direct::run(command).into(),
+        Command::Subtree(command) => command.run().into(),
+        Command::Recipe(command) => {
+            cli::recipes::run(&command, server::is_not_ignored(Signal::HUP.as_raw())).into()
         }
-        Command::Restore(arguments) => restore::run(&arguments),
-        Command::Recover(command) => recover::run(&command),
         Command::ReadSetting(arguments) => read_setting::run(&arguments),
-        Command::QuorumDump(arguments) => quorum_dump::run(&arguments),
-        Command::Txnlog(tool_arguments) => run_tool(tools::txnlog, &tool_arguments),
-        Command::Snapshot(tool_arguments) => run_tool(tools::show_snapshot, &tool_arguments),
-        Command::SnapshotDiff(tool_arguments) => run_tool(tools::compare, &tool_arguments),
-        Command::SnapshotSum(tool_arguments) => run_tool(tools::summarize, &tool_arguments),
-        Command::Purge(tool_arguments) => run_tool(tools::purge, &tool_arguments),
-        Command::Shell(mut invocation) => run_client(&matches, |settings| {
-            invocation.connection.settings = settings;
-            u8::try_from(cli::run(invocation, server::version::full_version())).unwrap_or(1)
-        }),
-        Command::Direct(command) => {
-            run_client(&matches, |settings| cli::direct::run(command, settings))
-        }
-        Command::Subtree(command) => run_client(&matches, |settings| command.run(settings)),
-        Command::Recipe(command) => run_client(&matches, |settings| {
-            let handles_sighup = server::is_not_ignored(Signal::HUP.as_raw());
-            cli::recipes::run(&command, cli::recipes::RunOptions { handles_sighup, settings })
-        }),
         Command::Guarded(command) => ExitCode::from(command.run()),
-        Command::Bench(command) => bench::run(command),
+        Command::Bench(command) => report("error: ", bench::run(command)),
         Command::Completions(arguments) => reference::completions(&arguments, Arguments::command()),
         Command::Man(arguments) => reference::man(&arguments, Arguments::command()),
     }

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use server::capture::{Chunk, messages};
 use tools::outln;
@@ -15,27 +14,16 @@ pub(crate) struct Arguments {
     capture: PathBuf,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> ExitCode {
+pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
     let shown = arguments.capture.display();
-    let text = match fs::read_to_string(&arguments.capture) {
-        Ok(text) => text,
-        Err(error) => {
-            eprintln!("{shown}: {error}");
-            return ExitCode::FAILURE;
-        }
-    };
+    let text =
+        fs::read_to_string(&arguments.capture).map_err(|error| format!("{shown}: {error}"))?;
     let mut chunks: Vec<Chunk> = Vec::new();
-    for (number, line) in text.lines().enumerate() {
-        match line.parse() {
-            Ok(chunk) => chunks.push(chunk),
-            Err(error) => {
-                eprintln!("{shown}, line {}: {error}", number + 1);
-                return ExitCode::FAILURE;
-            }
-        }
+    for (number, line) in (1..).zip(text.lines()) {
+        chunks.push(line.parse().map_err(|error| format!("{shown}, line {number}: {error}"))?);
     }
     for message in messages(&chunks) {
         outln!("{message}");
     }
-    ExitCode::SUCCESS
+    Ok(())
 }

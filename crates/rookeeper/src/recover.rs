@@ -1,12 +1,11 @@
 //! `rookeeper recover`: an operator's decisions about the files of a stopped server.
 
 use std::error::Error;
-use std::process::ExitCode;
 
 use server::config::ServerConfig;
 use server::{DataDirectory, EnsembleId};
 use sha2::{Digest, Sha256};
-use tools::outln;
+use tools::{CommandError, CommandResult, outln};
 
 use crate::serve::configure;
 
@@ -68,7 +67,7 @@ pub(crate) struct Configuration {
 
 type Outcome = Result<(), Box<dyn Error>>;
 
-pub(crate) fn run(command: &Command) -> ExitCode {
+pub(crate) fn run(command: &Command) -> CommandResult {
     match command {
         Command::AcceptRestored(configuration) => run_on(configuration, accept_restored),
         Command::Resync(configuration) => run_on(configuration, resync),
@@ -82,25 +81,13 @@ pub(crate) fn run(command: &Command) -> ExitCode {
 fn run_on(
     configuration: &Configuration,
     action: impl FnOnce(&ServerConfig, &DataDirectory) -> Outcome,
-) -> ExitCode {
-    let config = match configure(&configuration.words) {
-        Ok(config) => config,
-        Err(error) => {
-            tools::eprint_line(&error.to_string());
-            return ExitCode::from(error.exit_code());
-        }
-    };
+) -> CommandResult {
+    let config = configure(&configuration.words)?;
     let mut options = config.dirs.options();
     options.autocreate = false;
     // Opening takes the lock, so this fails while a server runs.
     let opened = DataDirectory::open(&options).map_err(Into::into);
-    match opened.and_then(|directory| action(&config, &directory)) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            tools::eprint_line(&error.to_string());
-            ExitCode::FAILURE
-        }
-    }
+    opened.and_then(|directory| action(&config, &directory)).map_err(CommandError::new)
 }
 
 fn accept_restored(config: &ServerConfig, directory: &DataDirectory) -> Outcome {

@@ -1,7 +1,6 @@
 //! `rookeeper restore`.
 
 use std::path::PathBuf;
-use std::process::ExitCode;
 
 use rookeeper_client::Zxid;
 use tools::backup::{Restore, RestorePoint, Result, SnapshotOptions, parse_time, parse_zxid};
@@ -38,13 +37,7 @@ pub(crate) struct Arguments {
     epoch: Option<u32>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    let Err(error) = restore(arguments) else { return ExitCode::SUCCESS };
-    tools::eprint_line(&format!("restore failed, and changed nothing: {error}"));
-    ExitCode::FAILURE
-}
-
-fn restore(arguments: &Arguments) -> Result<()> {
+pub(crate) fn run(arguments: &Arguments) -> Result<()> {
     let (config, dirs) = arguments.location.resolve()?;
     let point = arguments.zxid.map(RestorePoint::Zxid).or(arguments.time.map(RestorePoint::Time));
     tools::backup::restore(&Restore {

@@ -1,11 +1,11 @@
 //! `rookeeper server`.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use server::config::{CommandLine, ConfigError, ServerConfig, Severity, SystemEnv};
 use server::{ExitReason, Server, ServerError, Signals};
+use tools::{CommandError, CommandResult};
 
 use crate::allocator::{purge, with_decay_thread};
 use crate::{logging, web_console};
@@ -63,28 +63,17 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         return ExitCode::FAILURE;
     }
     let serve = |signals| serve(signals, words, arguments.ready_file.as_deref());
-    let code = exit_code(signals.map_err(Failure::from_io).and_then(serve));
+    let code = exit_code(signals.map_err(start_error).and_then(serve));
     logging::finish();
     code
 }
 
-/// Why the server did not start.
-struct Failure {
-    message: String,
-    exit_code: u8,
+fn start_error(error: impl Into<ServerError>) -> CommandError {
+    let error = error.into();
+    CommandError::new(&error).with_exit_code(error.exit_code())
 }
 
-impl Failure {
-    fn from_io(error: io::Error) -> Failure {
-        Failure::from_server(&ServerError::from(error))
-    }
-
-    fn from_server(error: &ServerError) -> Failure {
-        Failure { message: error.to_string(), exit_code: error.exit_code() }
-    }
-}
-
-fn exit_code(end: Result<ExitReason, Failure>) -> ExitCode {
+fn exit_code(end: CommandResult<ExitReason>) -> ExitCode {
     match end {
         Ok(ExitReason::Terminated) => ExitCode::from(EXIT_SIGTERM),
         Ok(ExitReason::HungUp) => ExitCode::from(EXIT_SIGHUP),
@@ -100,23 +89,22 @@ fn exit_code(end: Result<ExitReason, Failure>) -> ExitCode {
             );
             ExitCode::from(DISK_FAILED)
         }
-        Err(Failure { message, exit_code }) => {
-            tracing::error!("cannot start: {message}");
+        Err(CommandError { text, exit_code, .. }) => {
+            tracing::error!("cannot start: {text}");
             ExitCode::from(exit_code)
         }
     }
 }
 
-/// Reads a variable with JVM flags. A byte that is not UTF-8 must not cost the other flags.
-pub(crate) fn jvm_variable(name: &str) -> Option<String> {
-    std::env::var_os(name).map(|value| value.to_string_lossy().into_owned())
-}
-
 pub(crate) fn read_command_line(words: &[String]) -> Result<CommandLine, ConfigError> {
-    CommandLine::read(words, jvm_variable)
+    CommandLine::read(words, cli::jvm_variable)
 }
 
-pub(crate) fn configure(words: &[String]) -> Result<ServerConfig, ConfigError> {
+pub(crate) fn configure(words: &[String]) -> CommandResult<ServerConfig> {
+    read_config(words).map_err(|error| CommandError::new(&error).with_exit_code(error.exit_code()))
+}
+
+fn read_config(words: &[String]) -> Result<ServerConfig, ConfigError> {
     let line = read_command_line(words)?;
     let machine = SystemEnv::current().map_err(|error| {
         ConfigError::Usage(format!("the working directory cannot be used: {error}"))
@@ -133,8 +121,8 @@ fn serve(
     mut signals: Signals,
     words: Vec<String>,
     ready_file: Option<&Path>,
-) -> Result<ExitReason, Failure> {
-    match signals.during_start(move || start(&words)).map_err(Failure::from_io)? {
+) -> CommandResult<ExitReason> {
+    match signals.during_start(move || start(&words)).map_err(start_error)? {
         Ok(started) => {
             let server = started?;
             if let Some(path) = ready_file
@@ -151,9 +139,8 @@ fn serve(
     }
 }
 
-fn start(words: &[String]) -> Result<Server, Failure> {
-    let config = configure(words)
-        .map_err(|error| Failure { message: error.to_string(), exit_code: error.exit_code() })?;
+fn start(words: &[String]) -> CommandResult<Server> {
+    let config = configure(words)?;
     for notice in &config.notices {
         match notice.severity {
             Severity::Note => tracing::info!("{}", notice.text),
@@ -161,7 +148,7 @@ fn start(words: &[String]) -> Result<Server, Failure> {
         }
     }
     server::set_memory_purge(purge);
-    let server = Server::start(&config).map_err(|error| Failure::from_server(&error))?;
+    let server = Server::start(&config).map_err(start_error)?;
     let (version, address) = (server::version::full_version(), server.address());
     let data_dir = config.dirs.data_dir.display();
     match &config.ensemble {

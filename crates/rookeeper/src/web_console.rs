@@ -4,11 +4,11 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
-use cli::{ClientSettings, SecurityOptions};
+use cli::ConnectionOptions;
 use console::{Console, DEFAULT_PORT, Options, StartError};
 use server::config::WebConsole;
 use server::memory_limit_bytes;
-use tools::{eprint_line, outln};
+use tools::{CommandError, CommandResult, eprint_line, outln};
 
 const TOKEN: &str = "ROOKEEPER_CONSOLE_TOKEN";
 const TOKEN_LENGTH_MIN: usize = 16;
@@ -22,14 +22,9 @@ const KEY_STORE_PASSWORD: &str = "ROOKEEPER_HTTPS_KEY_STORE_PASSWORD";
 If other machines can reach the console, or it has a key store or SASL credentials, it requires an
 access token. That is random and part of the printed address, unless ROOKEEPER_CONSOLE_TOKEN is set.")]
 pub(crate) struct Arguments {
-    /// Servers, and an optional chroot: a:2181,b:2181/app.
-    #[arg(
-        long,
-        env = "ROOKEEPER_SERVER",
-        default_value = "localhost:2181",
-        value_name = "SERVERS"
-    )]
-    server: String,
+    // Credentials are entered in the page.
+    #[command(flatten)]
+    connection: ConnectionOptions<false>,
 
     /// The address to serve on. Port 0 lets the system choose.
     #[arg(long, value_name = "IP:PORT", default_value_t = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT)))]
@@ -47,10 +42,6 @@ pub(crate) struct Arguments {
     /// ROOKEEPER_HTTPS_KEY_STORE_PASSWORD.
     #[arg(long, value_name = "FILE")]
     https: Option<PathBuf>,
-
-    // Declares the options. `run_client` loads them into `ClientSettings`.
-    #[command(flatten)]
-    _security: SecurityOptions,
 }
 
 fn parse_host(name: &str) -> Result<String, &'static str> {
@@ -59,37 +50,32 @@ fn parse_host(name: &str) -> Result<String, &'static str> {
         .ok_or("expected a host name, without a scheme or port")
 }
 
-pub(crate) fn run(arguments: Arguments, settings: ClientSettings) -> u8 {
-    let Err((exit_code, message)) = serve(arguments, settings) else { return 0 };
-    eprint_line(&format!("rookeeper console: {message}"));
-    exit_code
-}
-
-fn serve(arguments: Arguments, settings: ClientSettings) -> Result<(), (u8, String)> {
-    let usage = |message| (crate::USAGE, message);
+pub(crate) fn run(arguments: Arguments) -> CommandResult {
     let options = Options {
         listen: arguments.listen,
-        servers: arguments.server,
-        settings,
+        servers: arguments.connection.server,
+        settings: arguments.connection.settings,
         is_read_only: arguments.read_only,
         allowed_hosts: arguments.allow_host,
-        token: read_token().map_err(usage)?,
-        https: arguments.https.map(load_https).transpose().map_err(usage)?,
+        token: read_token().map_err(CommandError::usage)?,
+        https: arguments.https.map(load_https).transpose().map_err(CommandError::usage)?,
         has_own_servers: false,
         memory_bytes: memory_limit_bytes() / 2,
         available_memory: |bytes| bytes,
     };
     let is_exposed = !options.listen.ip().is_loopback() && options.https.is_none();
     let console = Console::bind(options).map_err(|error| match error {
-        StartError::Servers(_) => usage(error.to_string()),
-        StartError::Listen(..) => (1, format!("{error}; choose another address with --listen")),
-        StartError::System(_) => (1, error.to_string()),
+        StartError::Servers(_) => CommandError::usage(error),
+        StartError::Listen(..) => {
+            CommandError::new(error).advise("choose another address with --listen")
+        }
+        StartError::System(_) => CommandError::new(error),
     })?;
     if is_exposed {
         eprint_line("warning: passwords and data cross the network unencrypted; use --https");
     }
     outln!("console is at {}", console.url());
-    console.serve().map_err(|error| (1, error.to_string()))
+    console.serve().map_err(CommandError::new)
 }
 
 fn read_token() -> Result<Option<String>, String> {

@@ -4,6 +4,7 @@
 
 pub mod backup;
 pub mod dates;
+mod error;
 mod escape;
 mod new_file;
 pub mod options;
@@ -15,6 +16,7 @@ mod terminal;
 mod txnlog;
 
 pub use anstyle::AnsiColor as Color;
+pub use error::{CommandError, CommandResult};
 pub use escape::{escape_bytes, escape_field, escape_json, escape_lines, escape_on_terminal};
 pub use formats::text::{decode_text, is_utf16};
 pub use new_file::NewFile;
@@ -22,7 +24,7 @@ pub use progress::Progress;
 pub use purge::purge;
 pub use snapshot::{COMPARE as COMPARE_OPTIONS, compare, show as show_snapshot, summarize};
 pub use terminal::{
-    ClosedOutput, Failure, eprint_colored, eprint_if_terminal, eprint_line, is_output_closed,
+    ClosedOutput, eprint_colored, eprint_if_terminal, eprint_line, is_output_closed,
     on_closed_output, paint, print_line, write_output,
 };
 pub use tree::DigestScheme;

@@ -1,17 +1,12 @@
 //! Progress bars for long operations.
 
 use std::borrow::Cow;
-use std::cell::Cell;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// Work that ends sooner shows no bar.
 const DELAY: Duration = Duration::from_secs(1);
-
-thread_local! {
-    static IS_HIDDEN: Cell<bool> = const { Cell::new(false) };
-}
 
 /// A progress bar on stderr. It is drawn only on a terminal, and erased when it is dropped.
 pub struct Progress {
@@ -20,11 +15,6 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Hides all bars of this thread, for work that the terminal's user has not started.
-    pub fn hide_on_this_thread() {
-        IS_HIDDEN.set(true);
-    }
-
     /// A bar that counts items.
     #[must_use]
     pub fn items(label: &'static str, total: u64) -> Progress {
@@ -88,9 +78,7 @@ impl Progress {
 
     fn show(&mut self) {
         self.is_shown = true;
-        if !IS_HIDDEN.get() {
-            self.bar.set_draw_target(ProgressDrawTarget::stderr());
-        }
+        self.bar.set_draw_target(ProgressDrawTarget::stderr());
     }
 }
 

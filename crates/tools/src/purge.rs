@@ -6,7 +6,8 @@ use std::time::UNIX_EPOCH;
 use storage::{Layout, RealDisk};
 
 use crate::dates;
-use crate::terminal::{ClosedOutput, Failure, eprint_line, on_closed_output, print_line};
+use crate::error::{CommandError, CommandResult};
+use crate::terminal::{ClosedOutput, eprint_line, on_closed_output, print_line};
 
 const USAGE: &str = "Usage:
 PurgeTxnLog dataLogDir [snapDir] -n count
@@ -21,7 +22,7 @@ const COUNT_MIN: usize = 3;
 ///
 /// # Errors
 /// Returns an error if the arguments are invalid or the purge fails.
-pub fn purge(arguments: &[String]) -> Result<(), Failure> {
+pub fn purge(arguments: &[String]) -> CommandResult {
     let (log_dir, snap_dir, option, count) = match arguments {
         [dir, option, count] => (dir, dir, option, count),
         [log_dir, snap_dir, option, count] => (log_dir, snap_dir, option, count),
@@ -55,14 +56,14 @@ pub fn purge(arguments: &[String]) -> Result<(), Failure> {
         let ms = changed.map_or(0, |changed| i64::try_from(changed.as_millis()).unwrap_or(0));
         print_line(&format!("Removing file: {}\t{}", dates::medium(ms), path.display()));
     })
-    .map_err(|error| Failure::new(1, error.to_string()))?;
+    .map_err(CommandError::new)?;
     Ok(())
 }
 
-fn usage_error(message: &str) -> Failure {
+fn usage_error(message: &str) -> CommandError {
     if !message.is_empty() {
         eprint_line(message);
     }
     print_line(USAGE);
-    Failure::new(1, "")
+    CommandError::new("")
 }

@@ -14,23 +14,24 @@ use storage::{Compression, FileName, RealDisk, SnapshotFile, load_snapshot};
 use tree::Tree;
 
 use crate::dates;
+use crate::error::{CommandError, CommandResult};
 use crate::escape::escape_json;
 use crate::options::{OptionSpec, Options, flag, value};
 use crate::progress::Progress;
-use crate::terminal::{Failure, eprint_line, print_line};
+use crate::terminal::{eprint_line, print_line};
 
 const USAGE: &str = "USAGE: SnapshotFormatter [-d|-json] snapshot_file
        -d dump the data for each znode
        -json dump znode info in json format";
 
 /// Loads a snapshot. Returns the tree and the zxid in the file name, or -1 if the name has none.
-fn load(path: &str) -> Result<(Tree, Zxid), Failure> {
+fn load(path: &str) -> CommandResult<(Tree, Zxid)> {
     let file = Path::new(path);
     if !file.exists() {
-        return Err(Failure::new(2, format!("File '{path}' does not exist.")));
+        return Err(CommandError::usage(format!("File '{path}' does not exist.")));
     }
     if file.is_dir() {
-        return Err(Failure::new(2, format!("'{path}' is a directory. it must be a file.")));
+        return Err(CommandError::usage(format!("'{path}' is a directory. it must be a file.")));
     }
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     // A copy may have any name. Its extension still identifies the compression.
@@ -46,7 +47,7 @@ fn load(path: &str) -> Result<(Tree, Zxid), Failure> {
     let mut progress = Progress::bytes("reading the snapshot", bytes);
     let loaded =
         load_snapshot(&RealDisk, &snapshot, options, &mut |read| progress.set_position(read));
-    let loaded = loaded.map_err(|error| Failure::new(1, error.to_string()))?;
+    let loaded = loaded.map_err(CommandError::new)?;
     Ok((loaded.tree, zxid))
 }
 
@@ -74,18 +75,18 @@ fn data_len(tree: &Tree, path: &str) -> usize {
 ///
 /// # Errors
 /// Returns an error if the arguments are invalid or the snapshot cannot be loaded.
-pub fn show(arguments: &[String]) -> Result<(), Failure> {
+pub fn show(arguments: &[String]) -> CommandResult {
     let is_given = |option: &str| arguments.iter().any(|argument| argument == option);
     let mut files =
         arguments.iter().filter(|argument| !["-d", "-json"].contains(&argument.as_str()));
     let (Some(file), None) = (files.next(), files.next()) else {
-        return Err(Failure::new(2, USAGE));
+        return Err(CommandError::usage(USAGE));
     };
     let (shows_data, is_json) = (is_given("-d"), is_given("-json"));
     let (tree, zxid) = load(file)?;
     if shows_data && is_json {
         let text = "Cannot specify both data dump (-d) and json mode (-json) in same call";
-        return Err(Failure::new(2, text));
+        return Err(CommandError::usage(text));
     }
     if is_json {
         print_line(&escape_json(&as_json(&tree)));
@@ -171,12 +172,12 @@ max_depth:        maximum depth to print, or 0 for no limit; totals always cover
 /// # Errors
 /// Returns an error if the arguments are invalid, the snapshot cannot be loaded, or the starting
 /// znode does not exist.
-pub fn summarize(arguments: &[String]) -> Result<(), Failure> {
-    let [file, start, depth] = arguments else { return Err(Failure::new(2, SUMMARY_USAGE)) };
-    let depth: usize = depth.parse().map_err(|_| Failure::new(2, SUMMARY_USAGE))?;
+pub fn summarize(arguments: &[String]) -> CommandResult {
+    let [file, start, depth] = arguments else { return Err(CommandError::usage(SUMMARY_USAGE)) };
+    let depth: usize = depth.parse().map_err(|_| CommandError::usage(SUMMARY_USAGE))?;
     let (tree, _) = load(file)?;
     if tree.node(start).is_none() {
-        return Err(Failure::new(1, format!("znode {start} not found in {file}")));
+        return Err(CommandError::new(format!("znode {start} not found in {file}")));
     }
     let mut text = String::new();
     sum(&tree, start, 0, depth, &mut text);
@@ -236,7 +237,7 @@ struct SubtreeSize {
 struct Layers(Vec<BTreeMap<String, SubtreeSize>>);
 
 impl Layers {
-    fn load(path: &str) -> Result<Layers, Failure> {
+    fn load(path: &str) -> CommandResult<Layers> {
         let started = Instant::now();
         let (tree, _) = load(path)?;
         let name = Path::new(path).file_name().unwrap_or_default().to_string_lossy();
@@ -300,8 +301,8 @@ impl Layers {
 /// # Errors
 /// Returns an error if the arguments are invalid, a snapshot cannot be loaded, or interactive input
 /// ends early.
-pub fn compare(arguments: &[String]) -> Result<(), Failure> {
-    let args = Options::any(COMPARE).parse(arguments).map_err(|text| Failure::new(2, text))?;
+pub fn compare(arguments: &[String]) -> CommandResult {
+    let args = Options::any(COMPARE).parse(arguments).map_err(CommandError::usage)?;
     let missing: Vec<&str> =
         COMPARE[..4].iter().map(|option| option.name).filter(|option| !args.has(option)).collect();
     if !missing.is_empty() {
@@ -314,11 +315,11 @@ pub fn compare(arguments: &[String]) -> Result<(), Failure> {
             "usage: zkSnapshotComparer.sh\n{}",
             options.collect::<Vec<_>>().join("\n")
         ));
-        return Err(Failure::new(2, ""));
+        return Err(CommandError::usage(""));
     }
     let threshold = |option| {
         let text = args.value(option).unwrap_or_default();
-        text.parse::<i64>().map_err(|_| Failure::new(1, format!("For input string: \"{text}\"")))
+        text.parse::<i64>().map_err(|_| CommandError::new(format!("For input string: \"{text}\"")))
     };
     let limit = SubtreeSize { bytes: threshold("b")?, descendants: threshold("n")? };
     print_line("Successfully parsed options!");
@@ -362,13 +363,13 @@ impl Comparison {
     }
 
     /// Prints the depths and paths that the user selects, until the last depth or the end of input.
-    fn run_interactive(&self, left: &Layers, right: &Layers, depths: usize) -> Result<(), Failure> {
+    fn run_interactive(&self, left: &Layers, right: &Layers, depths: usize) -> CommandResult {
         let (mut depth, last) = (0, depths.saturating_sub(1));
         let mut lines = io::stdin().lines();
         while depth < depths {
             print_line(&format!("Current depth is {depth}\n{MENU}"));
-            let Some(line) = lines.next() else { return Err(Failure::new(1, "")) };
-            let line = line.map_err(|error| Failure::new(1, error.to_string()))?;
+            let Some(line) = lines.next() else { return Err(CommandError::new("")) };
+            let line = line.map_err(CommandError::new)?;
             self.print_thresholds();
             let number = line.parse::<i64>();
             match number.map(|wanted| usize::try_from(wanted).ok().filter(|it| *it < depths)) {

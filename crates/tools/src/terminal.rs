@@ -23,21 +23,6 @@ const BROKEN_PIPE: i32 = 141;
 static ON_CLOSED_OUTPUT: OnceLock<ClosedOutput> = OnceLock::new();
 static IS_OUTPUT_CLOSED: AtomicBool = AtomicBool::new(false);
 
-/// Why a tool failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failure {
-    /// The message for stderr; empty if it was already printed.
-    pub text: String,
-    /// The exit code.
-    pub exit_code: i32,
-}
-
-impl Failure {
-    pub(crate) fn new(exit_code: i32, text: impl Into<String>) -> Failure {
-        Failure { text: text.into(), exit_code }
-    }
-}
-
 /// What a command does when the reader of its stdout, such as `head`, has exited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClosedOutput {

@@ -7,11 +7,12 @@ use std::path::{Path, PathBuf};
 
 use storage::frame_entry;
 
+use crate::error::{CommandError, CommandResult};
 use crate::new_file::NewFile;
 use crate::options::{OptionSpec, Options, ParsedArgs, flag, value};
 use crate::progress::Progress;
 use crate::records;
-use crate::terminal::{ClosedOutput, Failure, eprint_line, on_closed_output, print_line};
+use crate::terminal::{ClosedOutput, eprint_line, on_closed_output, print_line};
 
 /// The options of `rookeeper txnlog`.
 pub const OPTIONS: &[OptionSpec] = &[
@@ -41,21 +42,21 @@ const END: u8 = b'B';
 /// # Errors
 /// Returns an error if the arguments are invalid, a file cannot be read or written, the log is
 /// damaged, or the user aborts a repair.
-pub fn run(arguments: &[String]) -> Result<(), Failure> {
+pub fn run(arguments: &[String]) -> CommandResult {
     let args = Options::any(OPTIONS).parse(arguments);
     let args =
-        args.map_err(|text| Failure::new(1, strip_exception_class(&text) + "\n\n" + &usage()))?;
+        args.map_err(|text| CommandError::new(strip_exception_class(&text) + "\n\n" + &usage()))?;
     if args.has("h") {
         print_line(&usage());
         return Ok(());
     }
     let Some(name) = args.words.first() else {
         print_line(&usage());
-        return Err(Failure::new(1, ""));
+        return Err(CommandError::new(""));
     };
     let path = Path::new(name);
     if File::open(path).is_err() {
-        return Err(Failure::new(1, format!("File doesn't exist or not readable: {name}")));
+        return Err(CommandError::new(format!("File doesn't exist or not readable: {name}")));
     }
     warn_of_unused(&args);
     if args.has("r") || (args.has("c") && args.has("z")) {
@@ -186,28 +187,24 @@ impl Entry {
         self.framed()[..8] == self.stored_checksum
     }
 
-    fn print(&self, prefix: &str) -> Result<(), Failure> {
+    fn print(&self, prefix: &str) -> CommandResult {
         let text = records::entry(&self.payload);
         let text =
-            text.map_err(|error| Failure::new(1, format!("an entry cannot be read: {error}")))?;
+            text.map_err(|error| CommandError::new(format!("an entry cannot be read: {error}")))?;
         print_line(&format!("{prefix}{}", text.strip_suffix('\n').unwrap_or(&text)));
         Ok(())
     }
 }
 
-fn failed(error: &io::Error) -> Failure {
-    Failure::new(1, error.to_string())
-}
-
-fn dump(path: &Path, args: &ParsedArgs) -> Result<(), Failure> {
+fn dump(path: &Path, args: &ParsedArgs) -> CommandResult {
     let recovers = args.has("r");
     let mut repaired = if recovers { Some(RepairedLog::create(path)?) } else { None };
-    let mut log = LogReader::open(path).map_err(|error| failed(&error))?;
-    let too_short = |_| Failure::new(1, format!("{} is too short to be a log", path.display()));
+    let mut log = LogReader::open(path).map_err(CommandError::new)?;
+    let too_short = |_| CommandError::new(format!("{} is too short to be a log", path.display()));
     let header: [u8; HEADER_LEN] = log.take().map_err(too_short)?;
     if !header.starts_with(MAGIC) {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        return Err(Failure::new(2, format!("Invalid magic number for {name}")));
+        return Err(CommandError::usage(format!("Invalid magic number for {name}")));
     }
     let [_, _, _, _, v0, v1, v2, v3, database @ ..] = header;
     let (version, database) = (u32::from_be_bytes([v0, v1, v2, v3]), i64::from_be_bytes(database));
@@ -218,9 +215,9 @@ fn dump(path: &Path, args: &ParsedArgs) -> Result<(), Failure> {
         repaired.write(&header)?;
     }
     let mut count = 0;
-    while let Some(entry) = log.next().map_err(|error| failed(&error))? {
+    while let Some(entry) = log.next().map_err(CommandError::new)? {
         // A torn write: the server crashed or lost power while writing this entry.
-        if recovers && !entry.has_end_marker && log.has_ended().map_err(|error| failed(&error))? {
+        if recovers && !entry.has_end_marker && log.has_ended().map_err(CommandError::new)? {
             print_line("The last transaction was cut short, and is left out.");
             break;
         }
@@ -241,7 +238,7 @@ fn dump(path: &Path, args: &ParsedArgs) -> Result<(), Failure> {
             entry.print("")?;
         }
         if !entry.has_end_marker {
-            return Err(Failure::new(1, "Last transaction was partial."));
+            return Err(CommandError::new("Last transaction was partial."));
         }
         if let Some(repaired) = &mut repaired {
             repaired.write(&framed)?;
@@ -261,24 +258,24 @@ struct RepairedLog {
 }
 
 impl RepairedLog {
-    fn create(log: &Path) -> Result<RepairedLog, Failure> {
+    fn create(log: &Path) -> CommandResult<RepairedLog> {
         let path = PathBuf::from(format!("{}.fixed", log.display()));
         let created = NewFile::create(&path, MODE).and_then(|it| Ok((it.file().try_clone()?, it)));
         let Some((output, file)) = created.ok().filter(|_| path.symlink_metadata().is_err()) else {
             let path = path.display();
             let text = format!("Recovery file {path} already exists or not writable");
-            return Err(Failure::new(1, text));
+            return Err(CommandError::new(text));
         };
         Ok(RepairedLog { path, file, output: BufWriter::new(output), count: 0 })
     }
 
-    fn write(&mut self, bytes: &[u8]) -> Result<(), Failure> {
-        self.output.write_all(bytes).map_err(|error| failed(&error))
+    fn write(&mut self, bytes: &[u8]) -> CommandResult {
+        self.output.write_all(bytes).map_err(CommandError::new)
     }
 
     /// Returns true if the entry's checksum is to be repaired. Asks the user unless `assume_yes` is
     /// set.
-    fn confirm_repair(&mut self, entry: &Entry, assume_yes: bool) -> Result<bool, Failure> {
+    fn confirm_repair(&mut self, entry: &Entry, assume_yes: bool) -> CommandResult<bool> {
         if assume_yes {
             entry.print("CRC FIXED - ")?;
             self.count += 1;
@@ -288,7 +285,7 @@ impl RepairedLog {
         loop {
             print_question("Would you like to fix it (Yes/No/Abort) ? ");
             let mut answer = String::new();
-            let read = io::stdin().lock().read_line(&mut answer).map_err(|error| failed(&error))?;
+            let read = io::stdin().lock().read_line(&mut answer).map_err(CommandError::new)?;
             match answer.trim().to_uppercase().chars().next() {
                 Some('Y') => {
                     self.count += 1;
@@ -296,16 +293,18 @@ impl RepairedLog {
                 }
                 Some('N') => return Ok(false),
                 // End of input.
-                None if read == 0 => return Err(Failure::new(0, "Recovery aborted.")),
-                Some('A') => return Err(Failure::new(0, "Recovery aborted.")),
+                None if read == 0 => {
+                    return Err(CommandError::new("Recovery aborted.").with_exit_code(0));
+                }
+                Some('A') => return Err(CommandError::new("Recovery aborted.").with_exit_code(0)),
                 _ => {}
             }
         }
     }
 
-    fn finish(mut self) -> Result<(), Failure> {
+    fn finish(mut self) -> CommandResult {
         let published = self.output.flush().and_then(|()| self.file.publish(false));
-        published.map_err(|error| failed(&error))?;
+        published.map_err(CommandError::new)?;
         let (path, count) = (self.path.display(), self.count);
         print_line(&format!(
             "Recovery file {path} has been written with {count} fixed CRC error(s)"
@@ -321,14 +320,14 @@ fn print_question(text: &str) {
 }
 
 /// Writes a copy of the log, up to and including the given zxid, next to the original.
-fn chop(path: &Path, wanted: &str) -> Result<(), Failure> {
+fn chop(path: &Path, wanted: &str) -> CommandResult {
     let zxid = match wanted.strip_prefix("0x") {
         Some(digits) => i64::from_str_radix(digits, 16),
         None => wanted.parse(),
     };
-    let zxid = zxid.map_err(|_| Failure::new(1, format!("For input string: \"{wanted}\"")))?;
+    let zxid = zxid.map_err(|_| CommandError::new(format!("For input string: \"{wanted}\"")))?;
     let target = PathBuf::from(format!("{}.chopped{zxid}", path.display()));
-    match write_chopped(path, &target, zxid).map_err(|error| failed(&error))? {
+    match write_chopped(path, &target, zxid).map_err(CommandError::new)? {
         Some(count) => print_line(&format!("Chopping at {zxid:x} new log has {count} records")),
         None => {
             let name = path.file_name().unwrap_or_default().to_string_lossy();

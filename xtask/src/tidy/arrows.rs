@@ -32,8 +32,9 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("recipes", &["client"]),
     ("tools", &["formats", "storage", "tree", "wire", "base"]),
     ("bench", &["tls", "sasl", "wire", "base"]),
-    ("cli", &["config", "formats", "recipes", "tools", "client", "base"]),
-    ("console", &["cli", "httpd", "client", "tls"]),
+    ("ops", &["tools", "client", "base"]),
+    ("cli", &["ops", "config", "formats", "recipes", "tools", "client", "base"]),
+    ("console", &["ops", "tools", "httpd", "client", "tls"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
     ("devtools", &[]),
     ("scripts", &["tree", "wire", "base"]),
@@ -46,7 +47,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 ///
 /// The recipes use tokio's channels and the simulator its I/O traits. Neither uses its runtime.
 const CONFINED: &[(&str, &[&str])] =
-    &[("tokio", &["server", "httpd", "client", "recipes", "cli", "console", "sim"])];
+    &[("tokio", &["server", "httpd", "client", "recipes", "ops", "cli", "console", "sim"])];
 
 /// A crate and its direct dependencies, without dev-dependencies. Workspace crates are named by
 /// folder, and others by package.

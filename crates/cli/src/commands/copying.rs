@@ -2,22 +2,23 @@
 
 use std::path::Path;
 
+use ops::check_path;
+use ops::subtree::{
+    Counters, Skipped, WriteOptions, Znodes, check_movable, check_target_outside, delete_copied,
+    differences, export, lacks_counters, read_subtree, source_versions, ttl_notice, write_subtree,
+};
 use rookeeper_client::Client;
 use serde_json::json;
+use tools::{
+    CommandError, CommandResult, eprint_if_terminal, eprint_line, escape_field, print_line,
+};
 
 use super::Command;
 use crate::connection::explain_oversized_reply;
-use crate::error::{ShellError, check_path};
 use crate::export_file;
-use crate::node_copy::counters::children_by_parent;
-use crate::node_copy::{
-    Counters, Skipped, WriteOptions, Znodes, check_movable, check_target_outside, delete_copied,
-    differences, read_subtree, source_versions, ttl_notice, write_subtree,
-};
 use crate::output::CommandOutput;
 use crate::shell::Shell;
 use tools::options::{OptionSpec, ParsedArgs, flag, value};
-use tools::{eprint_if_terminal, eprint_line, escape_field, print_line};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("cp", "[-f] [--counters|--no-counters] source target", 2, copy)
@@ -51,14 +52,13 @@ const ALL_COUNTERS: OptionSpec =
 const NO_COUNTERS: OptionSpec =
     flag("no-counters", "Keep no sequence counter").with_long("no-counters");
 
-fn counters(args: &ParsedArgs) -> Result<Counters, ShellError> {
+fn counters(args: &ParsedArgs) -> CommandResult<Counters> {
     match (args.has(ALL_COUNTERS.name), args.has(NO_COUNTERS.name)) {
         (false, false) => Ok(Counters::Sequential),
         (true, false) => Ok(Counters::All),
         (false, true) => Ok(Counters::None),
         (true, true) => {
-            Err(ShellError::new("only one of --counters and --no-counters can be given")
-                .with_exit_code(ShellError::USAGE))
+            Err(CommandError::usage("only one of --counters and --no-counters can be given"))
         }
     }
 }
@@ -67,7 +67,7 @@ fn notify(notice: &str) {
     eprint_line(&format!("note: {}", escape_field(notice)));
 }
 
-fn copy(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn copy(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let (copied, _) = copied(shell, args)?;
     shell.print_summary(json!({ "path": args.word(2), "copied": copied.len() }));
     Ok(())
@@ -75,7 +75,7 @@ fn copy(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
 
 /// Copies a subtree. Returns the source paths with their versions, parents first, and the number of
 /// znodes that were skipped.
-fn copied(shell: &Shell, args: &ParsedArgs) -> Result<(Vec<(String, i32)>, usize), ShellError> {
+fn copied(shell: &Shell, args: &ParsedArgs) -> CommandResult<(Vec<(String, i32)>, usize)> {
     let client = shell.client()?;
     let (source, target) = (check_path(args.word(1))?, check_path(args.word(2))?);
     check_target_outside(source, target)?;
@@ -87,14 +87,14 @@ fn copied(shell: &Shell, args: &ParsedArgs) -> Result<(Vec<(String, i32)>, usize
     Ok((versions, skipped.count + usize::from(root_differs)))
 }
 
-fn report_ttls(shell: &Shell, client: &Client) -> Result<(), ShellError> {
+fn report_ttls(shell: &Shell, client: &Client) -> CommandResult {
     if let Some(notice) = shell.wait(ttl_notice(client))? {
         notify(notice);
     }
     Ok(())
 }
 
-fn report_skipped(shell: &Shell, skipped: &Skipped) -> Result<(), ShellError> {
+fn report_skipped(shell: &Shell, skipped: &Skipped) -> CommandResult {
     if let Some(notice) = skipped.counter_notice() {
         notify(&notice);
     }
@@ -105,10 +105,10 @@ fn report_skipped(shell: &Shell, skipped: &Skipped) -> Result<(), ShellError> {
 }
 
 /// In strict mode, a result that lacks znodes for want of permission is a failure.
-fn check_complete(shell: &Shell, unreadable: usize) -> Result<(), ShellError> {
+fn check_complete(shell: &Shell, unreadable: usize) -> CommandResult {
     if unreadable > 0 && shell.is_strict() {
         let text = format!("the result is incomplete: no permission to read {unreadable} znodes");
-        return Err(ShellError::new(text));
+        return Err(CommandError::new(text));
     }
     Ok(())
 }
@@ -119,7 +119,7 @@ fn write(
     target: &str,
     znodes: Znodes,
     args: &ParsedArgs,
-) -> Result<(usize, bool), ShellError> {
+) -> CommandResult<(usize, bool)> {
     let client = shell.client()?;
     let options = WriteOptions {
         overwrite: args.has("f"),
@@ -137,13 +137,13 @@ fn write(
     Ok((written.count, written.root_differs))
 }
 
-fn rename(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn rename(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let source = args.word(1);
     check_movable(check_path(source)?, check_path(args.word(2))?, args.has("f"))?;
     let (copied, skipped) = copied(shell, args)?;
     if skipped > 0 {
-        return Err(ShellError::new(format!(
+        return Err(CommandError::new(format!(
             "{source} was not deleted, because some znodes were not copied"
         )));
     }
@@ -153,7 +153,7 @@ fn rename(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-fn diff(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn diff(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let (left, skipped) = shell.wait(read_subtree(&client, args.word(1), Counters::All))??;
     let (right, right_skipped) = match args.value("server") {
@@ -195,19 +195,19 @@ fn diff(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     let output = CommandOutput::rows(differing);
     let differs = !output.lines.is_empty();
     shell.print_output(output);
-    if differs { Err(ShellError::new("they differ")) } else { check_complete(shell, unreadable) }
+    if differs { Err(CommandError::new("they differ")) } else { check_complete(shell, unreadable) }
 }
 
-fn export(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn export(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let (client, counters) = (shell.client()?, counters(args)?);
     let (nodes, skipped) = shell.wait(read_subtree(&client, args.word(1), counters))??;
-    let (text, notice) = export_file::format(&nodes, counters)?;
+    let (text, notice) = export::format(&nodes, counters)?;
     report_ttls(shell, &client)?;
     match args.words.get(2).filter(|file| *file != "-") {
         None => print_line(&text),
         Some(file) => {
             let saved = export_file::save(Path::new(file), &text);
-            saved.map_err(|error| ShellError::new(format!("{file}: {error}")))?;
+            saved.map_err(|error| CommandError::new(format!("{file}: {error}")))?;
             eprint_line(&format!("exported {} znodes to {file}", nodes.len()));
             shell.print_summary(json!({ "path": args.word(1), "exported": nodes.len() }));
         }
@@ -218,12 +218,11 @@ fn export(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     report_skipped(shell, &skipped)
 }
 
-fn import(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn import(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let (file, target) = (args.word(1), check_path(args.word(2))?);
-    let znodes = export_file::parse(&shell.read_file(file)?)
-        .map_err(|reason| ShellError::new(format!("{file}: {reason}; nothing was imported")))?;
-    let lacks_counter = |parent: &&str| znodes.get(*parent).is_some_and(|it| it.counter.is_none());
-    if counters(args)? == Counters::All && children_by_parent(&znodes).keys().any(lacks_counter) {
+    let znodes = export::parse(&shell.read_file(file)?)
+        .map_err(|reason| CommandError::new(format!("{file}: {reason}; nothing was imported")))?;
+    if counters(args)? == Counters::All && lacks_counters(&znodes) {
         notify("the file was exported without --counters, so it lacks some counters");
     }
     let (count, _) = write(shell, target, znodes, args)?;

@@ -3,11 +3,12 @@
 use std::fs;
 use std::path::Path;
 
+use ops::PathContext;
 use rookeeper_client::Member;
 use serde_json::json;
+use tools::{CommandError, CommandResult};
 
 use super::Command;
-use crate::error::{PathContext, ShellError};
 use crate::output::CommandOutput;
 use crate::recipes::settings_file::{self, Format};
 use crate::shell::Shell;
@@ -34,7 +35,7 @@ const RECONFIG: &str = "[-s] [-v version] [[-file path] | [-members serverID=hos
 
 const PATH: &str = "/zookeeper/config";
 
-fn config(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn config(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let node = if args.has("w") {
         let (node, watch) = shell.wait(client.config_and_watch())?.for_path(PATH)?;
@@ -59,9 +60,9 @@ fn client_config(text: &str) -> String {
     format!("{version} {}", addresses.join(","))
 }
 
-fn reconfig(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn reconfig(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
-    let fail = |text: &str| Err(ShellError::new(text));
+    let fail = |text: &str| Err(CommandError::new(text));
     let is_bulk = args.has("file") || args.has("members");
     let is_incremental = args.has("add") || args.has("remove");
     if !is_bulk && !is_incremental {
@@ -106,10 +107,10 @@ fn reconfig(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-fn read_members_file(file: &str) -> Result<String, ShellError> {
+fn read_members_file(file: &str) -> CommandResult<String> {
     let bytes = fs::read(file).map_err(|error| error.to_string());
     let members = bytes.and_then(|bytes| parse_members(&bytes));
-    members.map_err(|error| ShellError::new(format!("Error processing {file}{error}")))
+    members.map_err(|error| CommandError::new(format!("Error processing {file}{error}")))
 }
 
 /// Returns the server, group and weight lines of a properties file. Any other key but `version` is

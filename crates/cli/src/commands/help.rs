@@ -1,10 +1,9 @@
 //! The `help` command, and the hints for an unknown command.
 
 use tools::options::ParsedArgs;
-use tools::print_line;
+use tools::{CommandError, CommandResult, print_line};
 
 use super::{Command, all, find, names};
-use crate::error::ShellError;
 use crate::shell::Shell;
 
 /// How similar a command's name must be to a mistyped one, as Jaro similarity.
@@ -59,7 +58,7 @@ const TOPICS: &[(&str, &str, &str)] = &[
     ("whoami", "Print the identities of this session.", "whoami"),
 ];
 
-pub(super) fn help(_: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+pub(super) fn help(_: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let Some(name) = args.words.get(1) else {
         all().for_each(|command| print_line(&format!("{:22}{}", command.name, command.summary())));
         print_line(
@@ -67,7 +66,7 @@ pub(super) fn help(_: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
         );
         return Ok(());
     };
-    let unknown = || ShellError::new(format!("Command not found {name}{}", hint(name)));
+    let unknown = || CommandError::new(format!("Command not found {name}{}", hint(name)));
     describe(find(name).ok_or_else(unknown)?);
     Ok(())
 }

@@ -10,13 +10,15 @@ pub(crate) mod subtree;
 mod watching;
 mod writing;
 
-use crate::error::ShellError;
 use crate::shell::Shell;
-use tools::eprint_line;
 use tools::options::{OptionSpec, Options, ParsedArgs};
+use tools::{CommandError, CommandResult, eprint_line};
+
+/// The exit code for an unknown command, as in POSIX shells.
+const COMMAND_NOT_FOUND: u8 = 127;
 
 /// The function that executes a command.
-type Handler = fn(&mut Shell, &ParsedArgs) -> Result<(), ShellError>;
+type Handler = fn(&mut Shell, &ParsedArgs) -> CommandResult;
 
 /// The definition of a shell command.
 pub struct Command {
@@ -150,13 +152,13 @@ pub(crate) fn options(name: &str) -> Vec<String> {
 }
 
 /// Parses and executes one command line.
-pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> Result<(), ShellError> {
+pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
     let name = words.first().map_or("", String::as_str);
     let Some(command) = find(name) else {
         eprint_line("ZooKeeper -server host:port -client-configuration properties-file cmd args");
         all().for_each(|command| eprint_line(&format!("\t{}", command.usage())));
         let text = format!("Command not found: Command not found {name}{}", help::hint(name));
-        return Err(ShellError::new(text).with_exit_code(ShellError::COMMAND_NOT_FOUND));
+        return Err(CommandError::new(text).with_exit_code(COMMAND_NOT_FOUND));
     };
     if words.get(1).is_some_and(|option| option == "--help") {
         help::describe(command);
@@ -168,11 +170,11 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> Result<(), ShellEr
         // Apache's shell treats this as a success. Strict mode does not.
         return shell.soft_fail_stdout(error);
     }
-    let exit_code = if command.is_extension { ShellError::USAGE } else { 1 };
+    let exit_code = if command.is_extension { CommandError::USAGE } else { 1 };
     let args = command.options.parse(words);
-    let args = args.map_err(|text| ShellError::new(text).with_exit_code(exit_code))?;
+    let args = args.map_err(|text| CommandError::new(text).with_exit_code(exit_code))?;
     if args.words.len() <= command.words_min {
-        return Err(ShellError::new(command.usage()));
+        return Err(CommandError::new(command.usage()));
     }
     // `-file` takes the place of the data word.
     let words_max = command.words_max.saturating_sub(args.has("file").into());
@@ -183,7 +185,7 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> Result<(), ShellEr
                 "{name} does not take the extra words `{extra}`; usage: {}",
                 command.usage()
             );
-            return Err(ShellError::new(text).with_exit_code(ShellError::USAGE));
+            return Err(CommandError::usage(text));
         }
         eprint_line(&format!(
             "warning: {name} ignores the extra words `{extra}`; quote a value that contains spaces"
@@ -193,6 +195,6 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> Result<(), ShellEr
 }
 
 /// Parses a number. The error has the text of Java's `NumberFormatException`.
-fn parse_number<T: std::str::FromStr>(text: &str) -> Result<T, ShellError> {
-    text.parse().map_err(|_| ShellError::new(format!("For input string: \"{text}\"")))
+fn parse_number<T: std::str::FromStr>(text: &str) -> CommandResult<T> {
+    text.parse().map_err(|_| CommandError::new(format!("For input string: \"{text}\"")))
 }

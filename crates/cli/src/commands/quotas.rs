@@ -1,14 +1,14 @@
 //! The `setquota`, `listquota` and `delquota` commands.
 
+use ops::{PathContext, check_path};
 use rookeeper_client::{Client, CreateError, DeleteError, ErrorCode};
 use serde_json::json;
+use tools::{CommandError, CommandResult, eprint_line};
 
 use super::Command;
-use crate::error::{PathContext, ShellError, check_path};
 use crate::output::CommandOutput;
 use crate::quota::{self, LIMITS, QuotaValues, STATS};
 use crate::shell::Shell;
-use tools::eprint_line;
 use tools::options::{ParsedArgs, flag, value};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -40,10 +40,10 @@ const LIMIT_OPTIONS: [(&str, &str); 4] = [
 ///
 /// # Errors
 /// Returns an error if the connect string has a chroot.
-fn reject_chroot(shell: &Shell) -> Result<(), ShellError> {
+fn reject_chroot(shell: &Shell) -> CommandResult {
     match shell.servers().find('/').map(|begin| &shell.servers()[begin..]) {
         None | Some("/") => Ok(()),
-        Some(part) => Err(ShellError::new(format!(
+        Some(part) => Err(CommandError::new(format!(
             "quotas are stored outside the chroot {part}; connect without it and use the full path"
         ))),
     }
@@ -54,7 +54,7 @@ fn limit(args: &ParsedArgs) -> Option<&'static str> {
     LIMIT_OPTIONS.iter().find(|(option, _)| args.has(option)).map(|(_, limit)| *limit)
 }
 
-fn set(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn set(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     reject_chroot(shell)?;
     let client = shell.client()?;
     let path = args.word(1);
@@ -95,9 +95,9 @@ async fn set_limit(
     path: &str,
     limit: &str,
     wanted: i64,
-) -> Result<Vec<String>, ShellError> {
+) -> CommandResult<Vec<String>> {
     if client.exists(path).await.for_path(path)?.is_none() {
-        return Err(ShellError::new(format!("{path} does not exist.")));
+        return Err(CommandError::new(format!("{path} does not exist.")));
     }
     let quota_path = quota::quota_path_of(path);
     // Rejects `/`, whose quota path would end with a slash.
@@ -134,11 +134,7 @@ async fn set_limit(
     Ok(warnings)
 }
 
-async fn create_if_absent(
-    client: &Client,
-    path: &str,
-    data: Option<&str>,
-) -> Result<(), ShellError> {
+async fn create_if_absent(client: &Client, path: &str, data: Option<&str>) -> CommandResult {
     let create = client.create(path, data.unwrap_or_default().as_bytes());
     let create = if data.is_none() { create.without_data() } else { create };
     match create.await {
@@ -148,7 +144,7 @@ async fn create_if_absent(
 }
 
 /// Fails if an ancestor or a descendant of `path` has a quota, because quotas cannot be nested.
-async fn check_no_nested_quota(client: &Client, path: &str) -> Result<(), ShellError> {
+async fn check_no_nested_quota(client: &Client, path: &str) -> CommandResult {
     let quota_path = quota::quota_path_of(path);
     let shown =
         |quota_path: &str| quota_path.strip_prefix(quota::ROOT).unwrap_or_default().to_owned();
@@ -157,7 +153,7 @@ async fn check_no_nested_quota(client: &Client, path: &str) -> Result<(), ShellE
         let Ok(children) = client.children(&at).await else { continue };
         if at != quota_path && children.names.iter().any(|name| name == LIMITS) {
             let child = shown(&at);
-            return Err(ShellError::new(format!("{path} has a child {child} which has a quota")));
+            return Err(CommandError::new(format!("{path} has a child {child} which has a quota")));
         }
         below.extend(children.names.iter().map(|name| format!("{at}/{name}")));
     }
@@ -166,7 +162,9 @@ async fn check_no_nested_quota(client: &Client, path: &str) -> Result<(), ShellE
         let limits = format!("{at}/{LIMITS}");
         if client.exists(&limits).await.for_path(&limits)?.is_some() {
             let parent = shown(at);
-            return Err(ShellError::new(format!("{path} has a parent {parent} which has a quota")));
+            return Err(CommandError::new(format!(
+                "{path} has a parent {parent} which has a quota"
+            )));
         }
     }
     Ok(())
@@ -189,7 +187,7 @@ fn warnings(limits: &QuotaValues, stats: &QuotaValues) -> Vec<String> {
     exceeded.collect()
 }
 
-fn list(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn list(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     reject_chroot(shell)?;
     let client = shell.client()?;
     let path = args.word(1);
@@ -212,14 +210,15 @@ fn list(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-fn delete(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn delete(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     reject_chroot(shell)?;
     let client = shell.client()?;
     let path = check_path(args.word(1))?;
     let mut quota_path = quota::quota_path_of(path);
     let limits = format!("{quota_path}/{LIMITS}");
     if shell.wait(client.exists(&limits))?.for_path(&limits)?.is_none() {
-        return shell.soft_fail_stdout(ShellError::new(format!("Quota does not exist for {path}")));
+        return shell
+            .soft_fail_stdout(CommandError::new(format!("Quota does not exist for {path}")));
     }
     if let Some(limit) = limit(args) {
         let mut quota_values =

@@ -2,16 +2,16 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use ops::acl::letters;
+use ops::{NodeContent, PathContext, check_path};
 use serde_json::json;
+use tools::{CommandError, CommandResult, eprint_line, escape_field};
 
 use super::Command;
-use crate::acl::letters;
 use crate::dump;
-use crate::error::{PathContext, ShellError, check_path};
-use crate::output::{CommandOutput, NodeContent};
+use crate::output::CommandOutput;
 use crate::shell::Shell;
 use tools::options::{ParsedArgs, flag};
-use tools::{eprint_line, escape_field};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("get", GET, 1, get).max_words(2).with_options(&[
@@ -53,7 +53,7 @@ fn wants_watch(args: &ParsedArgs, usage: &str) -> bool {
     is_old || args.has("w")
 }
 
-fn get(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn get(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let path = check_path(args.word(1))?;
     let node = if wants_watch(args, "[-s] [-w]") {
@@ -77,7 +77,7 @@ fn get(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-fn ls(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn ls(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let path = check_path(args.word(1))?;
     if args.has("R") {
@@ -103,7 +103,7 @@ fn ls(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-fn stat(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn stat(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let path = check_path(args.word(1))?;
     let stat = if wants_watch(args, "[-w]") {
@@ -113,12 +113,12 @@ fn stat(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     } else {
         shell.wait(client.exists(path))?.for_path(path)?
     };
-    let stat = stat.ok_or_else(|| ShellError::new(format!("Node does not exist: {path}")))?;
+    let stat = stat.ok_or_else(|| CommandError::new(format!("Node does not exist: {path}")))?;
     shell.print_output(CommandOutput::json_only(json!({ "path": path })).with_stat(&stat, true));
     Ok(())
 }
 
-fn get_acl(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn get_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let path = check_path(args.word(1))?;
     let (acl, stat) = shell.wait(client.acl(path))?.for_path(path)?;
@@ -133,7 +133,7 @@ fn get_acl(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-fn count(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn count(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let path = check_path(args.word(1))?;
     let count = shell.wait(client.count_descendants(path))?.for_path(path)?;
@@ -144,7 +144,7 @@ fn count(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-fn ephemerals(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn ephemerals(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let prefix = if args.words.len() > 1 { check_path(args.word(1))? } else { "/" };
     let mut paths = shell.wait(client.ephemerals(prefix))?.for_path(prefix)?;

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
+use ops::PathContext;
 use serde_json::json;
+use tools::{CommandError, CommandResult, print_line};
 
 use super::Command;
-use crate::error::{PathContext, ShellError};
 use crate::output::CommandOutput;
 use crate::shell::Shell;
 use crate::words;
 use tools::options::ParsedArgs;
-use tools::print_line;
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("addauth", "scheme auth", 1, authenticate).max_words(2),
@@ -31,7 +31,7 @@ const HISTORY_LINES: usize = 11;
 
 const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 
-fn authenticate(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn authenticate(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let (scheme, credentials) = (args.word(1), args.word(2));
     let client = shell.client()?;
     client.authenticate(scheme, credentials.as_bytes());
@@ -43,23 +43,23 @@ fn authenticate(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> 
     Ok(())
 }
 
-fn close(shell: &mut Shell, _: &ParsedArgs) -> Result<(), ShellError> {
+fn close(shell: &mut Shell, _: &ParsedArgs) -> CommandResult {
     shell.close();
     Ok(())
 }
 
-fn connect(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn connect(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let servers = args.words.get(1).cloned().unwrap_or_else(|| shell.servers().to_owned());
     shell.connect(&servers)
 }
 
-fn quit(shell: &mut Shell, _: &ParsedArgs) -> Result<(), ShellError> {
+fn quit(shell: &mut Shell, _: &ParsedArgs) -> CommandResult {
     shell.close();
     shell.wants_to_quit = true;
     Ok(())
 }
 
-fn history(shell: &mut Shell, _: &ParsedArgs) -> Result<(), ShellError> {
+fn history(shell: &mut Shell, _: &ParsedArgs) -> CommandResult {
     let first = shell.history.len().saturating_sub(HISTORY_LINES);
     for (number, line) in shell.history.iter().enumerate().skip(first) {
         print_line(&format!("{number} - {line}"));
@@ -71,16 +71,16 @@ fn history(shell: &mut Shell, _: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-fn redo(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn redo(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let Some(number) = args.words.get(1) else { return Ok(()) };
     let number: i64 = super::parse_number(number)?;
     let last = shell.history.len().saturating_sub(1);
     let line = usize::try_from(number).ok().filter(|number| *number < last);
     let line = line.map(|number| shell.history[number].clone());
-    let line = line.ok_or_else(|| ShellError::new("Command index out of range"))?;
+    let line = line.ok_or_else(|| CommandError::new("Command index out of range"))?;
     let words = words::split(&line);
     if words.first().is_some_and(|name| name == "redo") {
-        return Err(ShellError::new("No redoing redos"));
+        return Err(CommandError::new("No redoing redos"));
     }
     if let Some(redo) = shell.history.last_mut() {
         *redo = line;
@@ -88,7 +88,7 @@ fn redo(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     super::execute(shell, &words)
 }
 
-fn sync(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn sync(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let path = args.word(1);
     let synced =
@@ -96,20 +96,22 @@ fn sync(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     match synced {
         Ok(synced) => synced.for_path(path)?,
         Err(_) => {
-            return Err(ShellError::new(format!("KeeperErrorCode = OperationTimeout for {path}")));
+            return Err(CommandError::new(format!(
+                "KeeperErrorCode = OperationTimeout for {path}"
+            )));
         }
     }
     shell.print_output(CommandOutput::new("Sync is OK", json!({ "path": path })));
     Ok(())
 }
 
-fn version(shell: &mut Shell, _: &ParsedArgs) -> Result<(), ShellError> {
+fn version(shell: &mut Shell, _: &ParsedArgs) -> CommandResult {
     let shown = format!("ZooKeeper CLI version: {}", shell.version);
     shell.print_output(CommandOutput::new(shown, json!({ "version": shell.version })));
     Ok(())
 }
 
-fn who_am_i(shell: &mut Shell, _: &ParsedArgs) -> Result<(), ShellError> {
+fn who_am_i(shell: &mut Shell, _: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let ids = shell.wait(client.who_am_i())?.for_path("")?;
     let mut output = CommandOutput::rows(ids.iter().map(|id| {

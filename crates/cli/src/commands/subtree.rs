@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use ops::subtree::{DELETE_BATCH, Subtree, error_of, for_each, matches_pattern};
+use ops::{PathContext, Progress, check_path};
 use rookeeper_client::{Node, ReadError};
 use serde_json::{Value, json};
+use tools::{CommandError, CommandResult, eprint_if_terminal, escape_field, escape_lines};
 
 use super::{Command, parse_number};
-use crate::error::{PathContext, ShellError, check_path};
 use crate::output::CommandOutput;
 use crate::shell::Shell;
-use crate::walk::{self, DELETE_BATCH, Subtree, error_of, for_each, progress};
 use tools::options::{ParsedArgs, flag, value};
-use tools::{eprint_if_terminal, escape_field, escape_lines};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("deleteall", "path [-b batch size]", 1, delete_all)
@@ -29,22 +29,22 @@ pub(super) const COMMANDS: &[Command] = &[
 const DELETE_FAILED: &str = "Failed to delete some node(s) in the subtree!";
 
 /// Lists the subtree at `path`.
-pub(crate) fn load(shell: &Shell, path: &str) -> Result<Subtree, ShellError> {
+pub(crate) fn load(shell: &Shell, path: &str) -> CommandResult<Subtree> {
     let path = check_path(path)?;
     let client = shell.client()?;
     shell.wait(Subtree::load(&client, path))?
 }
 
-fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let batch = args.value("b").map_or(Ok(DELETE_BATCH), str::parse);
-    let batch = batch.map_err(|_| ShellError::new("-b argument must be an int value"))?.max(1);
+    let batch = batch.map_err(|_| CommandError::new("-b argument must be an int value"))?.max(1);
     let paths = load(shell, args.word(1))?.paths()?;
     eprint_if_terminal(&format!("deleted {} znodes in subtree {}", paths.len(), args.word(1)));
-    match shell.wait(walk::delete_all(&client, &paths, batch))? {
+    match shell.wait(ops::subtree::delete_all(&client, &paths, batch))? {
         Ok(()) => Ok(()),
         Err(cause) if shell.is_strict() => {
-            Err(ShellError::new(format!("{DELETE_FAILED}\n{}", cause.text)))
+            Err(CommandError::new(format!("{DELETE_FAILED}\n{}", cause.text)))
         }
         Err(cause) => {
             eprint_if_terminal(&cause.text);
@@ -57,9 +57,9 @@ fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
 ///
 /// # Errors
 /// Returns an error if a read fails otherwise, since a skipped znode would look absent.
-fn data(shell: &Shell, paths: &[String]) -> Result<Vec<Option<Node>>, ShellError> {
+fn data(shell: &Shell, paths: &[String]) -> CommandResult<Vec<Option<Node>>> {
     let client = shell.client()?;
-    let mut progress = progress("reading", paths.len());
+    let mut progress = Progress::new("reading", paths.len());
     let nodes = shell.wait(for_each(&mut progress, paths.to_vec(), error_of, |path: String| {
         let client = client.clone();
         async move {
@@ -73,11 +73,7 @@ fn data(shell: &Shell, paths: &[String]) -> Result<Vec<Option<Node>>, ShellError
 }
 
 /// Prints the paths in a subtree, including its root, that pass the filter.
-pub(super) fn list(
-    shell: &Shell,
-    path: &str,
-    is_wanted: impl Fn(&str) -> bool,
-) -> Result<(), ShellError> {
+pub(super) fn list(shell: &Shell, path: &str, is_wanted: impl Fn(&str) -> bool) -> CommandResult {
     let mut found = Vec::new();
     let listed = load(shell, path)?.visit(|path| {
         if is_wanted(path) {
@@ -88,7 +84,7 @@ pub(super) fn list(
     listed
 }
 
-fn tree(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn tree(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let depth = args.value("L").map_or(Ok(usize::MAX), parse_number)?;
     let (client, root) = (shell.client()?, check_path(args.word(1))?);
     let subtree = shell.wait(Subtree::load_to_depth(&client, root, depth))??;
@@ -107,7 +103,7 @@ fn draw(
     margin: &str,
     depth: usize,
     drawn: &mut Vec<(String, Value)>,
-) -> Result<(), ShellError> {
+) -> CommandResult {
     let children = if depth == 0 { &[] } else { subtree.children(path)? };
     for (index, child) in children.iter().enumerate() {
         let is_last = index + 1 == children.len();
@@ -123,39 +119,12 @@ fn name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or_default()
 }
 
-fn find(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn find(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let pattern = args.word(2);
     list(shell, args.word(1), |path| matches_pattern(name(path), pattern))
 }
 
-/// Matches a name against a glob pattern. A pattern without `*` or `?` matches any substring.
-#[must_use]
-pub fn matches_pattern(name: &str, pattern: &str) -> bool {
-    if !pattern.contains(['*', '?']) {
-        return name.contains(pattern);
-    }
-    let (name, pattern): (Vec<char>, Vec<char>) =
-        (name.chars().collect(), pattern.chars().collect());
-    // `star` is the backtracking point: the last `*`, and the end of the text that it has matched.
-    let (mut n, mut p, mut star) = (0, 0, None);
-    while n < name.len() {
-        match (pattern.get(p), star) {
-            (Some('*'), _) => {
-                star = Some((p, n));
-                p += 1;
-            }
-            (Some(letter), _) if *letter == '?' || *letter == name[n] => (n, p) = (n + 1, p + 1),
-            (_, Some((star_p, star_n))) => {
-                star = Some((star_p, star_n + 1));
-                (n, p) = (star_n + 1, star_p + 1);
-            }
-            (_, None) => return false,
-        }
-    }
-    pattern[p..].iter().all(|letter| *letter == '*')
-}
-
-fn grep(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn grep(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let folded = |text: &str| if args.has("i") { text.to_lowercase() } else { text.to_owned() };
     let wanted = folded(args.word(2));
     let paths = load(shell, args.word(1))?.paths()?;
@@ -173,7 +142,7 @@ fn grep(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-fn du(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn du(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let root = args.word(1);
     let paths = load(shell, root)?.paths()?;
     let mut sums: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
@@ -198,25 +167,4 @@ fn du(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     output.lines.insert(0, format!("{:>12} {:>12}  path", "bytes", "znodes"));
     shell.print_output(output);
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn glob_patterns_match_names() {
-        for (pattern, expected) in [
-            ("node", true),
-            ("my-*", true),
-            ("*-1", true),
-            ("my*o*1", true),
-            ("?y-node-1", true),
-            ("node*", false),
-            ("*2", false),
-            ("*", true),
-        ] {
-            assert_eq!(matches_pattern("my-node-1", pattern), expected, "{pattern}");
-        }
-    }
 }

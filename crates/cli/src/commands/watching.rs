@@ -2,15 +2,15 @@
 
 use std::fs;
 
+use ops::{PathContext, check_path};
 use rookeeper_client::{Client, Event, Watch};
 use serde_json::json;
+use tools::{CommandError, CommandResult, eprint_line, escape_field, is_output_closed, print_line};
 
 use super::Command;
-use crate::error::{PathContext, ShellError, check_path};
 use crate::output::CommandOutput;
 use crate::shell::{ActiveWatch, Shell};
 use tools::options::{ParsedArgs, flag, value};
-use tools::{eprint_line, escape_field, is_output_closed, print_line};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("addWatch", ADD, 1, add).with_options(&[value(
@@ -44,9 +44,9 @@ impl Shell {
     }
 }
 
-fn add(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn add(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
-    let usage = || ShellError::new(format!("addWatch {ADD}"));
+    let usage = || CommandError::new(format!("addWatch {ADD}"));
     let path = check_path(args.word(1))?;
     let mode = args.value("m").unwrap_or("PERSISTENT_RECURSIVE").to_uppercase();
     let (removal_event, added) = match mode.as_str() {
@@ -62,7 +62,7 @@ fn add(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
 }
 
 /// Prints every change in a subtree until interrupted.
-fn watch(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn watch(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let path = check_path(args.word(1))?;
     let was_on = shell.event_printer.is_on();
@@ -80,25 +80,25 @@ fn watch(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
                 return Ok(());
             }
         }
-        Err(ShellError::new("Not connected"))
+        Err(CommandError::new("Not connected"))
     });
     shell.event_printer.set_enabled(was_on);
     // Ctrl-C is the normal way to end this command.
     result.unwrap_or(Ok(()))
 }
 
-fn edit(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn edit(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let path = check_path(args.word(1))?;
     let node = shell.wait(client.get(path))?.for_path(path)?;
-    let failed = |error: std::io::Error| ShellError::new(error.to_string());
+    let failed = |error: std::io::Error| CommandError::new(error.to_string());
     let file = tempfile::NamedTempFile::new().map_err(failed)?;
     fs::write(file.path(), &node.data).map_err(failed)?;
     let editor = std::env::var("EDITOR").unwrap_or_else(|_| DEFAULT_EDITOR.to_owned());
     let mut words = editor.split_whitespace();
     let mut command = std::process::Command::new(words.next().unwrap_or(DEFAULT_EDITOR));
     let status = command.args(words).arg(file.path()).status();
-    let status = status.map_err(|error| ShellError::new(format!("{editor}: {error}")))?;
+    let status = status.map_err(|error| CommandError::new(format!("{editor}: {error}")))?;
     let data = fs::read(file.path()).map_err(failed)?;
     if !status.success() {
         return shell.soft_fail_stderr(format!("{editor} failed; {path} is unchanged"));
@@ -116,7 +116,7 @@ fn edit(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     set
 }
 
-fn remove(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn remove(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let path = check_path(args.word(1))?;
     let kinds = [
         ("c", "ChildWatchRemoved"),
@@ -134,7 +134,7 @@ fn remove(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     removed.sort_unstable();
     removed.dedup();
     if removed.is_empty() {
-        return Err(ShellError::new(format!("KeeperErrorCode = No such watcher for {path}")));
+        return Err(CommandError::new(format!("KeeperErrorCode = No such watcher for {path}")));
     }
     for removal_event in removed {
         shell.event_printer.print("SyncConnected", removal_event, path, -1);
@@ -142,7 +142,7 @@ fn remove(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-fn print_watches(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn print_watches(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     match args.words.get(1) {
         Some(word) => shell.event_printer.set_enabled(word == "on"),
         None => print_line(&format!(

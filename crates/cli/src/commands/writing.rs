@@ -4,18 +4,16 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use ops::{PathContext, acl, check_path, keeper_error};
 use rookeeper_client::{Acl, CreateError, ErrorCode, Perms};
 use serde_json::json;
+use tools::{CommandError, CommandResult, eprint_if_terminal, eprint_line};
 
 use super::{Command, parse_number};
-use crate::acl;
 use crate::dump;
-use crate::error::{PathContext, ShellError, check_path, keeper_error};
 use crate::output::CommandOutput;
 use crate::shell::Shell;
-use crate::walk::progress;
 use tools::options::{OptionSpec, ParsedArgs, flag, value};
-use tools::{eprint_if_terminal, eprint_line};
 
 /// The largest TTL that fits in the 40 bits that `ephemeralOwner` has for it.
 const TTL_MS_MAX: u64 = 0xff_ffff_ffff;
@@ -54,10 +52,10 @@ const HEX_DATA: OptionSpec = flag("x", "Supply data in hexadecimal digits");
 const FILE_DATA: OptionSpec = value("file", "Read the data from a file; - is standard input");
 
 /// Returns the data to write: the contents of `-file`, or the decoded argument at `index`.
-fn data(shell: &Shell, args: &ParsedArgs, index: usize) -> Result<Option<Vec<u8>>, ShellError> {
+fn data(shell: &Shell, args: &ParsedArgs, index: usize) -> CommandResult<Option<Vec<u8>>> {
     let sources = [BASE64_DATA, HEX_DATA, FILE_DATA];
     if sources.iter().filter(|source| args.has(source.name)).count() > 1 {
-        return Err(ShellError::new("only one of -b, -x and -file can be given"));
+        return Err(CommandError::new("only one of -b, -x and -file can be given"));
     }
     if let Some(file) = args.value(FILE_DATA.name) {
         return shell.read_file(file).map(Some);
@@ -70,7 +68,7 @@ fn data(shell: &Shell, args: &ParsedArgs, index: usize) -> Result<Option<Vec<u8>
     } else {
         Ok(word.clone().into_bytes())
     };
-    decoded.map(Some).map_err(ShellError::new)
+    decoded.map(Some).map_err(CommandError::new)
 }
 
 const SET: &str = "path data [-s] [-v version] [-b]
@@ -80,18 +78,18 @@ const SET: &str = "path data [-s] [-v version] [-b]
 ";
 
 /// Apache's shell skips the invalid parts of an ACL and applies the rest. Strict mode refuses it.
-fn parse_acl(shell: &Shell, text: &str) -> Result<Vec<Acl<'static>>, ShellError> {
+fn parse_acl(shell: &Shell, text: &str) -> CommandResult<Vec<Acl<'static>>> {
     if shell.is_strict() {
-        return acl::parse_strictly(text).map_err(ShellError::new);
+        return acl::parse_strictly(text).map_err(CommandError::new);
     }
-    let acl = acl::parse(text);
+    let acl = acl::parse(text, eprint_line);
     for problem in acl.iter().filter_map(acl::unusable_digest) {
         eprint_if_terminal(&format!("warning: {problem}"));
     }
     Ok(acl)
 }
 
-fn create(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn create(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let ttl = ttl(args)?;
     let path = args.word(1);
@@ -104,7 +102,7 @@ fn create(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     if acl.is_empty() {
         // Rejected locally, without a request.
         eprint_line(&keeper_error(ErrorCode::InvalidAcl, ""));
-        return Err(ShellError::new("Acl is not valid : null"));
+        return Err(CommandError::new("Acl is not valid : null"));
     }
     let mut create = client.create(path, data.as_deref().unwrap_or_default()).acl(&acl);
     if data.is_none() {
@@ -148,8 +146,8 @@ fn create(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-fn ttl(args: &ParsedArgs) -> Result<Option<Duration>, ShellError> {
-    let fail = |text: &str| Err(ShellError::new(text));
+fn ttl(args: &ParsedArgs) -> CommandResult<Option<Duration>> {
+    let fail = |text: &str| Err(CommandError::new(text));
     if args.has("c") && (args.has("e") || args.has("s")) {
         return fail(
             "-c cannot be combined with -s or -e. Containers cannot be ephemeral or sequential.",
@@ -169,14 +167,14 @@ fn ttl(args: &ParsedArgs) -> Result<Option<Duration>, ShellError> {
     }
 }
 
-fn version(args: &ParsedArgs) -> Result<i32, ShellError> {
+fn version(args: &ParsedArgs) -> CommandResult<i32> {
     args.value("v").map_or(Ok(-1), parse_number)
 }
 
-fn set(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn set(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let version = version(args)?;
-    let data = data(shell, args, 2)?.ok_or_else(|| ShellError::new(format!("set {SET}")))?;
+    let data = data(shell, args, 2)?.ok_or_else(|| CommandError::new(format!("set {SET}")))?;
     let path = check_path(args.word(1))?;
     let stat =
         shell.wait(client.set(path, &data).version(version).into_future())?.for_path(path)?;
@@ -186,7 +184,7 @@ fn set(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     Ok(())
 }
 
-fn delete(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn delete(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     if args.words.len() > 2 {
         eprint_line(
@@ -197,17 +195,18 @@ fn delete(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
     shell.wait(client.delete(path).version(version).into_future())?.for_path(path)
 }
 
-fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
+fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let acl = parse_acl(shell, args.word(2))?;
     if acl.is_empty() {
-        return Err(ShellError::new("Acl is not valid : null"));
+        return Err(CommandError::new("Acl is not valid : null"));
     }
     let (version, path) = (version(args)?, check_path(args.word(1))?);
     if args.has("R") {
         let paths = super::subtree::load(shell, path)?.paths()?;
         eprint_if_terminal(&format!("setting the ACL on {} znodes in subtree {path}", paths.len()));
-        let (mut progress, mut failures) = (progress("setting ACLs", paths.len()), 0);
+        let (mut progress, mut failures) =
+            (tools::Progress::items("setting ACLs", paths.len() as u64), 0);
         for path in paths {
             let set = shell.wait(client.set_acl(&path, &acl).version(version).into_future())?;
             if let Err(error) = set.for_path(&path) {
@@ -217,7 +216,7 @@ fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> Result<(), ShellError> {
             progress.advance(1);
         }
         if failures > 0 && shell.is_strict() {
-            return Err(ShellError::new(format!("the ACL of {failures} znodes was not set")));
+            return Err(CommandError::new(format!("the ACL of {failures} znodes was not set")));
         }
         return Ok(());
     }

@@ -3,36 +3,25 @@
 //! Stdout carries only the result. Errors and notices go to stderr.
 
 mod cluster;
-pub(crate) mod divergence;
-mod error;
-pub(crate) mod four_letter;
-pub(crate) mod inspect;
-mod membership;
+mod four_letter;
 mod read;
 mod status;
 mod subtree;
 mod sync;
 mod write;
 
-use std::time::Duration;
-
+use ops::{close_session, is_connection_error};
 use rookeeper_client::{Client, State, validate_path};
-use tools::{ClosedOutput, Color, eprint_colored, eprint_line, on_closed_output};
+use tools::{
+    ClosedOutput, Color, CommandError, CommandResult, eprint_colored, eprint_line, on_closed_output,
+};
 
 use crate::connection::{
-    ConnectProblem, ConnectionOptions, diagnose_connection, explain_oversized_reply,
+    ConnectProblem, ConnectionOptions, TIMEOUT, diagnose_connection, explain_oversized_reply,
 };
-use crate::security::ClientSettings;
 pub use cluster::allow_local_reconfig;
-use error::Error;
 pub use subtree::SubtreeCommand;
 pub use sync::while_synced;
-
-/// The session timeout, and the time to wait for a server, unless `--timeout` is given.
-const TIMEOUT: Duration = Duration::from_secs(10);
-
-/// How long a command waits for its session to close. The session expires otherwise.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The subcommands.
 #[derive(clap::Subcommand)]
@@ -118,7 +107,7 @@ struct Options {
     #[arg(long)]
     json: bool,
 
-    #[command(flatten)]
+    #[command(flatten, next_help_heading = "Connection")]
     connection: ConnectionOptions,
 }
 
@@ -127,83 +116,71 @@ trait Operation {
     fn options(&self) -> &Options;
 
     /// Reads the command's input before the session is opened.
-    fn prepare(&mut self) -> Result<(), Error> {
+    fn prepare(&mut self) -> CommandResult {
         Ok(())
     }
 
-    async fn run(&self, client: &Client) -> Result<(), Error>;
+    async fn run(&self, client: &Client) -> CommandResult;
 }
 
 /// Runs a subcommand and returns its exit code.
 #[must_use]
-pub fn run(command: Command, settings: ClientSettings) -> u8 {
+pub fn run(command: Command) -> u8 {
     on_closed_output(ClosedOutput::Fail);
+    crate::output::show_progress();
     let work = async {
         match command {
-            Command::Get(get) => run_operation(get, settings).await,
-            Command::Set(set) => run_operation(set, settings).await,
-            Command::Create(create) => run_operation(create, settings).await,
-            Command::Delete(delete) => run_operation(delete, settings).await,
-            Command::Ls(list) => run_operation(list, settings).await,
-            Command::Stat(stat) => run_operation(stat, settings).await,
-            Command::Watch(watch) => run_operation(watch, settings).await,
-            Command::Status(status) => status.run(settings).await,
-            Command::Cluster(cluster) => cluster.run(settings).await,
-            Command::FourLetterWord(word) => word.run(&settings.security).await,
+            Command::Get(get) => run_operation(get).await,
+            Command::Set(set) => run_operation(set).await,
+            Command::Create(create) => run_operation(create).await,
+            Command::Delete(delete) => run_operation(delete).await,
+            Command::Ls(list) => run_operation(list).await,
+            Command::Stat(stat) => run_operation(stat).await,
+            Command::Watch(watch) => run_operation(watch).await,
+            Command::Status(status) => status.run().await,
+            Command::Cluster(cluster) => cluster.run().await,
+            Command::FourLetterWord(word) => word.run().await,
         }
     };
-    let result = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-        Ok(runtime) => {
-            let result = runtime.block_on(work);
-            // A name lookup that timed out must not delay the exit.
-            runtime.shutdown_background();
-            result
-        }
-        Err(error) => Err(Error::unavailable(format!("cannot start the event loop: {error}"))),
-    };
-    result.unwrap_or_else(|error| report(&error))
+    crate::block_on(work).unwrap_or_else(|error| report(&error))
 }
 
-/// Prints an error and returns its exit code.
-fn report(error: &Error) -> u8 {
+/// Prints an error and returns its exit code. Unlike in the shell, a lost connection has its own.
+fn report(error: &CommandError) -> u8 {
     eprint_colored(Color::Red, &format!("rookeeper: {}", error.text));
-    error.exit_code
+    if is_connection_error(error.code) { CommandError::UNAVAILABLE } else { error.exit_code }
 }
 
-async fn run_operation(
-    mut operation: impl Operation,
-    settings: ClientSettings,
-) -> Result<u8, Error> {
+async fn run_operation(mut operation: impl Operation) -> CommandResult<u8> {
     operation.prepare()?;
-    let mut options = operation.options().connection.clone();
-    options.settings = settings;
-    let client = open_session(&options).await?;
+    let client = open_session(&operation.options().connection).await?;
     let result = operation.run(&client).await.map_err(|it| explain_session_error(&client, it));
     close_session(&client).await;
     result.map(|()| 0)
 }
 
 /// Replaces the error of a request with its cause, if that lies in the session.
-fn explain_session_error(client: &Client, error: Error) -> Error {
+fn explain_session_error(client: &Client, error: CommandError) -> CommandError {
     if client.status().state == State::AuthFailed {
         let cause = client.last_connect_error();
-        return Error::rejected(cause.as_deref().unwrap_or("the server rejected the credentials"));
+        return CommandError::new(
+            cause.as_deref().unwrap_or("the server rejected the credentials"),
+        );
     }
-    explain_oversized_reply(client).map_or(error, Error::unavailable)
+    explain_oversized_reply(client).map_or(error, CommandError::unavailable)
 }
 
 /// Fails at once if no server accepts a connection. Otherwise waits, since an election may be
 /// running.
-async fn open_session(options: &ConnectionOptions) -> Result<Client, Error> {
-    let timeout = options.timeout_or(TIMEOUT);
-    let connect =
-        options.connect_to(&options.server).session_timeout(timeout).connect_timeout(timeout);
-    let servers = connect.servers()?;
-    let client = connect.start()?;
+async fn open_session(options: &ConnectionOptions) -> CommandResult<Client> {
+    let timeout = options.timeout.unwrap_or(TIMEOUT);
+    let servers = options.servers()?;
+    let connect = options.settings.connect_to(&options.server).session_timeout(timeout);
+    let client = connect.connect_timeout(timeout).start().map_err(CommandError::usage)?;
     let opening = async {
         match diagnose_connection(&client, &servers, &options.settings).await {
             Some(ConnectProblem::Unreachable(reason) | ConnectProblem::NeedsTls(reason)) => {
-                return Err(Error::unavailable(reason));
+                return Err(CommandError::unavailable(reason));
             }
             Some(ConnectProblem::NoSession(reason)) => {
                 eprint_line(&format!("rookeeper: {reason}; retrying"))
@@ -216,15 +193,14 @@ async fn open_session(options: &ConnectionOptions) -> Result<Client, Error> {
     tokio::time::timeout(timeout, opening).await.map_err(|_| {
         let seconds = timeout.as_secs();
         let cause = client.last_connect_error().map(|it| format!("; {it}")).unwrap_or_default();
-        Error::unavailable(format!("no session from {} within {seconds} s{cause}", options.server))
+        CommandError::unavailable(format!(
+            "no session from {} within {seconds} s{cause}",
+            options.server
+        ))
     })??;
     Ok(client)
 }
 
-async fn close_session(client: &Client) {
-    let _ = tokio::time::timeout(CLOSE_TIMEOUT, client.close()).await;
-}
-
-fn parse_path(text: &str) -> Result<String, String> {
+pub(crate) fn parse_path(text: &str) -> Result<String, String> {
     validate_path(text).map(|()| text.to_owned()).map_err(|error| error.to_string())
 }

@@ -2,13 +2,16 @@
 
 use std::io::{self, IsTerminal};
 
+use ops::NodeContent;
+use ops::subtree::Subtree;
 use rookeeper_client::{Client, Event, State};
 use serde_json::json;
-use tools::{eprint_line, escape_bytes, escape_field, print_line, write_output};
+use tools::{
+    CommandError, CommandResult, eprint_line, escape_bytes, escape_field, print_line, write_output,
+};
 
-use super::{Error, Operation, Options, parse_path};
-use crate::output::{CommandOutput, NodeContent};
-use crate::walk::Subtree;
+use super::{Operation, Options, parse_path};
+use crate::output::CommandOutput;
 
 #[derive(clap::Args)]
 pub struct Get {
@@ -25,10 +28,12 @@ impl Operation for Get {
         &self.options
     }
 
-    async fn run(&self, client: &Client) -> Result<(), Error> {
+    async fn run(&self, client: &Client) -> CommandResult {
         let path = &self.path;
-        let node =
-            client.get(path).await.map_err(|error| Error::request(path, error.code(), &error))?;
+        let node = client
+            .get(path)
+            .await
+            .map_err(|error| CommandError::request(path, error.code(), &error))?;
         if self.options.json {
             CommandOutput::json_only(json!(NodeContent::from_node(path, &node)))
                 .with_stat(&node.stat, false)
@@ -61,7 +66,7 @@ impl Operation for List {
         &self.options
     }
 
-    async fn run(&self, client: &Client) -> Result<(), Error> {
+    async fn run(&self, client: &Client) -> CommandResult {
         let path = &self.path;
         let rows = |names: Vec<String>| {
             CommandOutput::rows(names.into_iter().map(|name| (name.clone(), json!(name))))
@@ -71,7 +76,7 @@ impl Operation for List {
         } else {
             let children = client.children(path).await;
             let mut children =
-                children.map_err(|error| Error::request(path, error.code(), &error))?;
+                children.map_err(|error| CommandError::request(path, error.code(), &error))?;
             children.names.sort();
             let mut output = rows(children.names);
             output.value = json!({ "path": path, "children": output.value });
@@ -97,14 +102,14 @@ impl Operation for Stat {
         &self.options
     }
 
-    async fn run(&self, client: &Client) -> Result<(), Error> {
+    async fn run(&self, client: &Client) -> CommandResult {
         let path = &self.path;
         let stat = client
             .exists(path)
             .await
-            .map_err(|error| Error::request(path, error.code(), &error))?;
+            .map_err(|error| CommandError::request(path, error.code(), &error))?;
         let stat =
-            stat.ok_or_else(|| Error::rejected(format!("{path}: the znode does not exist")))?;
+            stat.ok_or_else(|| CommandError::new(format!("{path}: the znode does not exist")))?;
         CommandOutput::json_only(json!({ "path": path }))
             .with_stat(&stat, true)
             .print(self.options.json);
@@ -135,13 +140,13 @@ impl Operation for Watch {
         &self.options
     }
 
-    async fn run(&self, client: &Client) -> Result<(), Error> {
+    async fn run(&self, client: &Client) -> CommandResult {
         let path = &self.path;
         let watch = match self.recursive {
             true => client.watch_subtree(path).await,
             false => client.watch(path).await,
         };
-        let mut watch = watch.map_err(|error| Error::request(path, error.code(), &error))?;
+        let mut watch = watch.map_err(|error| CommandError::request(path, error.code(), &error))?;
         eprint_line(&format!("watching {path}"));
         let mut status = client.status_watch();
         for _ in 0..self.count.unwrap_or(u64::MAX) {
@@ -151,7 +156,7 @@ impl Operation for Watch {
                 _ = status.wait_for(|status| status.state == State::Lost) => None,
             };
             let lost = || {
-                Error::unavailable(format!(
+                CommandError::unavailable(format!(
                     "lost the session with {}",
                     self.options.connection.server
                 ))

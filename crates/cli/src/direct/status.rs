@@ -3,16 +3,12 @@
 use std::io;
 use std::time::Duration;
 
+use ops::members::{Probe, Row, assess};
 use serde_json::json;
-use tools::{Color, escape_field, write_output};
+use tools::{Color, CommandResult, escape_field, write_output};
 
 use super::Options;
-use super::divergence::Probe;
-use super::error::Error;
-use super::four_letter::RESPONSE_BYTES_MAX;
-use super::inspect::{Inspector, Row, assess};
 use crate::output::{CommandOutput, align_columns};
-use crate::security::ClientSettings;
 
 /// How long one server may take for one request, unless `--timeout` is given.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -28,13 +24,10 @@ pub struct Status {
 }
 
 impl Status {
-    pub(super) async fn run(self, settings: ClientSettings) -> Result<u8, Error> {
+    pub(super) async fn run(self) -> CommandResult<u8> {
         let connection = &self.options.connection;
-        let seeds = settings.connect_to(&connection.server).servers()?;
-        let (auth, timeout) = (connection.auth.clone(), connection.timeout_or(TIMEOUT));
-        let inspector =
-            Inspector { settings, auth, timeout, response_bytes_max: RESPONSE_BYTES_MAX };
-        let members = inspector.discover(seeds).await;
+        let inspector = connection.inspector(TIMEOUT);
+        let members = inspector.discover(connection.servers()?).await;
         let mut rows = inspector.survey(&members).await;
         inspector.find_divergences(&rows, Probe::UnlessEqual).await.mark(&mut rows);
         let (health, exit_code) = assess(&rows, members.is_complete);
@@ -47,46 +40,45 @@ impl Status {
     }
 }
 
-impl Row {
-    fn cells(&self) -> [String; 8] {
-        fn cell(value: Option<impl ToString>) -> String {
-            value.map_or_else(|| "-".to_owned(), |it| escape_field(&it.to_string()).into_owned())
-        }
-        let latency = self.latency_avg_ms.zip(self.latency_max_ms);
-        [
-            cell(self.id),
-            cell(self.address.as_ref()),
-            cell(Some(&self.role)),
-            cell(self.zxid.map(|zxid| format!("{zxid:#x}"))),
-            cell(self.lag),
-            cell(latency.map(|(avg, max)| format!("{avg:.1}/{max} ms"))),
-            cell(self.connections),
-            cell(self.znodes),
-        ]
+fn cells(row: &Row) -> [String; 8] {
+    fn cell(value: Option<impl ToString>) -> String {
+        value.map_or_else(|| "-".to_owned(), |it| escape_field(&it.to_string()).into_owned())
     }
+    let latency = row.srvr.latency_avg_ms.zip(row.srvr.latency_max_ms);
+    [
+        cell(row.id),
+        cell(row.address.as_ref()),
+        cell(Some(row.srvr.mode.name())),
+        cell(row.srvr.zxid.map(|zxid| format!("{zxid:#x}"))),
+        cell(row.lag),
+        cell(latency.map(|(avg, max)| format!("{avg:.1}/{max} ms"))),
+        cell(row.srvr.connections),
+        cell(row.srvr.znodes),
+    ]
 }
 
 /// Formats the table, the problem of each member, and the summary.
 fn report(rows: &[Row], health: &str, has_members: bool) -> String {
     let paint = |color: Color, text: &str| tools::paint(color, text, &io::stdout());
     let lines: Vec<_> =
-        [HEADER.map(String::from)].into_iter().chain(rows.iter().map(Row::cells)).collect();
+        [HEADER.map(String::from)].into_iter().chain(rows.iter().map(cells)).collect();
     let mut text = String::new();
     for (number, line) in align_columns(&lines).into_iter().enumerate() {
         let row = number.checked_sub(1).map(|index| &rows[index]);
-        let has_failed = row.is_some_and(|row| !row.is_serving() || row.divergence.is_some());
+        let has_failed =
+            row.is_some_and(|row| !row.srvr.mode.is_serving() || row.divergence.is_some());
         text += &if has_failed { paint(Color::Red, &line) } else { line };
         text += "\n";
     }
     text += "\n";
     for row in rows {
         if let Some(error) = row.error.as_ref().or(row.divergence.as_ref()) {
-            let [id, address, ..] = row.cells();
+            let [id, address, ..] = cells(row);
             let name = if row.address.is_some() { address } else { format!("server {id}") };
             text += &format!("{name}: {error}\n");
         }
     }
-    if !has_members && rows.iter().any(|row| row.is_serving() && row.role != "standalone") {
+    if !has_members && rows.iter().any(|row| row.srvr.mode.is_member()) {
         text += "the member list cannot be read; allow the word conf, or use --auth or SASL\n";
     }
     let color = match health {
@@ -94,6 +86,6 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
         "degraded" => Color::Yellow,
         _ => Color::Red,
     };
-    let serving = rows.iter().filter(|row| row.is_serving()).count();
+    let serving = rows.iter().filter(|row| row.srvr.mode.is_serving()).count();
     text + &format!("{}: {serving} of {} serving\n", paint(color, health), rows.len())
 }

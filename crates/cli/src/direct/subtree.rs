@@ -7,14 +7,11 @@ use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, FromArgMatches, ValueHint};
 use rookeeper_client::Client;
 use tools::options::OptionSpec;
-use tools::{ClosedOutput, on_closed_output};
+use tools::{ClosedOutput, CommandResult, on_closed_output};
 
-use super::{
-    Error, Options, close_session, explain_session_error, open_session, parse_path, report,
-};
+use super::{Options, close_session, explain_session_error, open_session, parse_path, report};
 use crate::commands;
 use crate::invocation::Invocation;
-use crate::security::ClientSettings;
 use crate::shell::Shell;
 
 /// The name and help of a positional argument.
@@ -45,20 +42,19 @@ pub struct SubtreeCommand {
 impl SubtreeCommand {
     /// Runs the subcommand and returns its exit code.
     #[must_use]
-    pub fn run(self, settings: ClientSettings) -> u8 {
+    pub fn run(self) -> u8 {
         on_closed_output(ClosedOutput::Fail);
-        self.execute(settings).map_or_else(|error| report(&error), |()| 0)
+        self.execute().map_or_else(|error| report(&error), |()| 0)
     }
 
-    fn execute(self, settings: ClientSettings) -> Result<(), Error> {
-        let Options { json, mut connection } = self.options;
-        connection.settings = settings;
+    fn execute(self) -> CommandResult {
+        let Options { json, connection } = self.options;
         let invocation = Invocation::for_subcommand(self.words.clone(), connection.clone(), json);
         let mut shell = Shell::new(invocation, "")?;
         let result = shell.wait(open_session(&connection))?.and_then(|client| {
             shell.use_session(client.clone());
             let result = commands::execute(&mut shell, &self.words);
-            let result = result.map_err(|error| explain_session_error(&client, error.into()));
+            let result = result.map_err(|error| explain_session_error(&client, error));
             shell.wait(close_session(&client))?;
             result
         });

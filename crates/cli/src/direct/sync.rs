@@ -6,8 +6,9 @@ use std::thread;
 use rookeeper_client::Client;
 use tokio::sync::oneshot;
 use tools::backup::{Members, Synced};
+use tools::{CommandError, CommandResult};
 
-use super::{Error, close_session, explain_session_error, open_session};
+use super::{close_session, explain_session_error, open_session};
 use crate::connection::ConnectionOptions;
 
 /// Calls `work` with a committed zxid that is at or after every write acknowledged before the call.
@@ -18,32 +19,27 @@ use crate::connection::ConnectionOptions;
 pub fn while_synced<T: Send>(
     options: &ConnectionOptions,
     work: impl FnOnce(Synced) -> T + Send,
-) -> Result<T, String> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| format!("cannot start the event loop: {error}"))?;
-    let result = runtime.block_on(open_session(options)).and_then(|client| {
-        let result = runtime.block_on(sync(&client, options)).map(|synced| {
-            thread::scope(|scope| {
-                let (is_working, has_ended) = oneshot::channel::<()>();
-                let worker = scope.spawn(move || {
+) -> CommandResult<T> {
+    thread::scope(|scope| {
+        crate::block_on(async {
+            let client = open_session(options).await?;
+            let (is_working, has_ended) = oneshot::channel::<()>();
+            let worker = sync(&client, options).await.map(|synced| {
+                scope.spawn(move || {
                     let _is_working = is_working;
                     work(synced)
-                });
-                // This thread sends the session's pings until the worker drops the sender.
-                let _ = runtime.block_on(has_ended);
-                worker.join().unwrap_or_else(|panic| resume_unwind(panic))
-            })
-        });
-        runtime.block_on(close_session(&client));
-        result
-    });
-    // A name lookup that timed out must not delay the exit.
-    runtime.shutdown_background();
-    result.map_err(|error| error.text)
+                })
+            });
+            // This thread sends the session's pings until the sender is dropped.
+            let _ = has_ended.await;
+            close_session(&client).await;
+            Ok(worker?.join().unwrap_or_else(|panic| resume_unwind(panic)))
+        })
+    })
 }
 
-async fn sync(client: &Client, options: &ConnectionOptions) -> Result<Synced, Error> {
-    let failed = |error| Error::unavailable(format!("sync failed: {error}"));
+async fn sync(client: &Client, options: &ConnectionOptions) -> CommandResult<Synced> {
+    let failed = |error| CommandError::unavailable(format!("sync failed: {error}"));
     client.sync("/").await.map_err(|error| explain_session_error(client, failed(error)))?;
     let (zxid, session) = (client.last_zxid(), client.status().session);
     let config = client.config().await.ok();

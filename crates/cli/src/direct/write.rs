@@ -5,14 +5,14 @@ use std::io::{self, IsTerminal, Read};
 use std::os::unix::ffi::OsStringExt;
 use std::time::Duration;
 
+use ops::acl;
+use ops::subtree::{DELETE_BATCH, Subtree, delete_all};
 use rookeeper_client::{Acl, Client, CreateError, DeleteError, ErrorCode, Perms};
 use serde_json::json;
-use tools::eprint_line;
+use tools::{CommandError, CommandResult, eprint_line};
 
-use super::{Error, Operation, Options, parse_path};
-use crate::acl;
+use super::{Operation, Options, parse_path};
 use crate::output::CommandOutput;
-use crate::walk::{DELETE_BATCH, Subtree, delete_all};
 
 /// A request with this much data may exceed a server's default `jute.maxbuffer`.
 const LARGE_VALUE_BYTES: usize = 1_000_000;
@@ -31,7 +31,7 @@ struct Value {
 }
 
 impl Value {
-    fn load(&mut self) -> Result<(), Error> {
+    fn load(&mut self) -> CommandResult {
         if let Some(argument) = self.argument.take().filter(|argument| argument != "-") {
             self.bytes = argument.into_vec();
             return Ok(());
@@ -40,14 +40,18 @@ impl Value {
             eprint_line("Type the value and end it with Ctrl-D.");
         }
         let read = io::stdin().take(VALUE_BYTES_MAX + 1).read_to_end(&mut self.bytes);
-        match read.map_err(|error| Error::usage(format!("cannot read standard input: {error}")))? {
-            count if count as u64 > VALUE_BYTES_MAX => Err(Error::usage("the value exceeds 1 GiB")),
+        match read
+            .map_err(|error| CommandError::usage(format!("cannot read standard input: {error}")))?
+        {
+            count if count as u64 > VALUE_BYTES_MAX => {
+                Err(CommandError::usage("the value exceeds 1 GiB"))
+            }
             _ => Ok(()),
         }
     }
 
     /// A server disconnects without a reply if a request is too large, so this names that cause.
-    fn explain(&self, error: Error, code: Option<ErrorCode>) -> Error {
+    fn explain(&self, error: CommandError, code: Option<ErrorCode>) -> CommandError {
         let bytes = self.bytes.len();
         if code == Some(ErrorCode::ConnectionLoss) && bytes >= LARGE_VALUE_BYTES {
             let limit = "servers accept 1 MiB unless their jute.maxbuffer is raised";
@@ -79,15 +83,15 @@ impl Operation for Set {
         &self.options
     }
 
-    fn prepare(&mut self) -> Result<(), Error> {
+    fn prepare(&mut self) -> CommandResult {
         self.value.load()
     }
 
-    async fn run(&self, client: &Client) -> Result<(), Error> {
+    async fn run(&self, client: &Client) -> CommandResult {
         let path = &self.path;
         let set = client.set(path, &self.value.bytes).version(self.version.unwrap_or(-1)).await;
         let stat = set.map_err(|cause| {
-            let error = Error::request(path, cause.code(), &cause);
+            let error = CommandError::request(path, cause.code(), &cause);
             match cause.code() {
                 Some(ErrorCode::NoNode) => error.advise("use `rookeeper create`"),
                 code => self.value.explain(error, code),
@@ -153,7 +157,7 @@ impl Create {
         Ok(create.await?.path)
     }
 
-    async fn create_parents(&self, client: &Client) -> Result<(), Error> {
+    async fn create_parents(&self, client: &Client) -> CommandResult {
         for (end, _) in self.path.match_indices('/').skip(1) {
             let parent = &self.path[..end];
             // Creating a znode that exists can fail for lack of permission, so look first.
@@ -162,7 +166,7 @@ impl Create {
             }
             match client.create(parent, b"").await {
                 Ok(_) | Err(CreateError::NodeExists) => {}
-                Err(error) => return Err(Error::request(parent, error.code(), &error)),
+                Err(error) => return Err(CommandError::request(parent, error.code(), &error)),
             }
         }
         Ok(())
@@ -174,10 +178,10 @@ impl Operation for Create {
         &self.options
     }
 
-    fn prepare(&mut self) -> Result<(), Error> {
+    fn prepare(&mut self) -> CommandResult {
         let full_path = format!("{}{}", self.path, if self.sequential { "0" } else { "" });
         parse_path(&full_path)
-            .map_err(|reason| Error::usage(format!("{}: {reason}", self.path)))?;
+            .map_err(|reason| CommandError::usage(format!("{}: {reason}", self.path)))?;
         // At a terminal, an omitted value means an empty znode.
         if self.value.argument.is_none() && io::stdin().is_terminal() {
             return Ok(());
@@ -185,12 +189,12 @@ impl Operation for Create {
         self.value.load()
     }
 
-    async fn run(&self, client: &Client) -> Result<(), Error> {
+    async fn run(&self, client: &Client) -> CommandResult {
         if self.parents {
             self.create_parents(client).await?;
         }
         let path = self.create(client).await.map_err(|cause| {
-            let error = Error::request(&self.path, cause.code(), &cause);
+            let error = CommandError::request(&self.path, cause.code(), &cause);
             match cause.code() {
                 Some(ErrorCode::NoNode) if !self.parents => error.advise("-p creates parents"),
                 Some(ErrorCode::Unimplemented) if self.ttl.is_some() => {
@@ -227,11 +231,11 @@ impl Operation for Delete {
         &self.options
     }
 
-    fn prepare(&mut self) -> Result<(), Error> {
-        if self.path == "/" { Err(Error::usage("/ cannot be deleted")) } else { Ok(()) }
+    fn prepare(&mut self) -> CommandResult {
+        if self.path == "/" { Err(CommandError::usage("/ cannot be deleted")) } else { Ok(()) }
     }
 
-    async fn run(&self, client: &Client) -> Result<(), Error> {
+    async fn run(&self, client: &Client) -> CommandResult {
         let path = &self.path;
         let count = if self.recursive {
             let paths = Subtree::load(client, path).await?.paths()?;
@@ -239,7 +243,7 @@ impl Operation for Delete {
             paths.len()
         } else {
             client.delete(path).version(self.version.unwrap_or(-1)).await.map_err(|cause| {
-                let error = Error::request(path, cause.code(), &cause);
+                let error = CommandError::request(path, cause.code(), &cause);
                 if cause == DeleteError::NotEmpty {
                     error.advise("-r deletes them too")
                 } else {

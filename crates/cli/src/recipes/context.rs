@@ -5,22 +5,21 @@ use std::future::{Future, pending};
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use rookeeper_client::{Client, ErrorCode, RequestError, State};
+use ops::{CLOSE_TIMEOUT, is_connection_error};
+use rookeeper_client::{Client, RequestError, State};
 use rookeeper_recipes::{Error, Sessions};
 use rustix::process::Signal;
 use tokio::signal::unix::{self as signal, SignalKind};
 use tokio::sync::mpsc;
+use tools::CommandError;
 
 use super::child::{NOT_FOUND, NOT_STARTED};
 use super::output::report;
-use super::{Connection, FAILED, Outcome, RunOptions, USAGE, to_message};
-use crate::connection::{ConnectProblem, diagnose_connection, explain_oversized_reply};
+use super::{Connection, FAILED, Outcome, to_message};
+use crate::connection::{ConnectProblem, TIMEOUT, diagnose_connection, explain_oversized_reply};
 
 /// The initial and the maximum backoff after a failure.
 const BACKOFF_RANGE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(30)];
-
-/// How long to wait for the session to close at exit.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long the session may be disconnected before that is reported.
 const DISCONNECT_NOTICE_DELAY: Duration = Duration::from_secs(2);
@@ -67,23 +66,27 @@ pub(super) struct CommandContext {
 /// which releases its ephemeral znodes.
 pub(super) async fn run_subcommand(
     subcommand: &impl RecipeCommand,
-    options: RunOptions,
+    handles_sighup: bool,
 ) -> Outcome {
     if let Err(error) = subcommand.check() {
         report(&error);
-        return Ok(USAGE);
+        return Ok(CommandError::USAGE);
     }
-    let mut signals = Signals::listen(options.handles_sighup)?;
-    let connection = subcommand.connection();
+    let mut signals = Signals::listen(handles_sighup)?;
+    let Connection { options: connection, acl } = subcommand.connection();
     let timeout = subcommand
         .connect_timeout_secs()
         .map_or(CONNECT_TIMEOUT, |it| Duration::from_secs(it.max(1)));
-    let builder = connection.connect(&options.settings).connect_timeout(timeout);
+    let settings = connection.settings.clone();
+    let builder = settings
+        .connect_to(&connection.server)
+        .session_timeout(connection.timeout.unwrap_or(TIMEOUT))
+        .connect_timeout(timeout);
     let invalid = |error| format!("{}: {error}", connection.server);
     let servers = builder.servers().map_err(invalid)?;
     let sessions = Sessions::start(builder).map_err(invalid)?;
     let client = sessions.client();
-    let diagnosis = async move { diagnose_connection(&client, &servers, &options.settings).await };
+    let diagnosis = async move { diagnose_connection(&client, &servers, &settings).await };
     if subcommand.can_start_offline() {
         tokio::spawn(async {
             if let Some(ConnectProblem::NeedsTls(reason)) = diagnosis.await {
@@ -98,7 +101,7 @@ pub(super) async fn run_subcommand(
             signal = signals.next() => return Ok(signal_exit_code(signal)),
         }
     }
-    let sessions = sessions.with_acl(&crate::acl::parse(&connection.acl));
+    let sessions = sessions.with_acl(&ops::acl::parse(acl, report));
     let server = connection.server.clone();
     let context = CommandContext {
         sessions,
@@ -310,8 +313,7 @@ impl Iteration {
 
     /// Classifies a recipe error. A transient one is reported and allows another iteration.
     pub(super) fn failed(error: Error) -> Result<Iteration, String> {
-        let is_transient = matches!(error, Error::Lost { .. })
-            || matches!(error.code(), Some(ErrorCode::ConnectionLoss | ErrorCode::SessionExpired));
+        let is_transient = matches!(error, Error::Lost { .. }) || is_connection_error(error.code());
         if !is_transient {
             return Err(to_message(error));
         }

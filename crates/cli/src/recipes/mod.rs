@@ -20,10 +20,13 @@ use std::collections::HashSet;
 use std::fmt::Display;
 use std::time::Duration;
 
-use rookeeper_client::{ClientBuilder, Zxid, validate_path};
+use clap::builder::TypedValueParser;
+use rookeeper_client::Zxid;
 use rustix::system::uname;
+use tools::CommandError;
 
-use crate::security::{ClientSettings, SecurityOptions};
+use crate::connection::ConnectionOptions;
+use crate::direct::parse_path as path;
 pub use child::Guarded;
 use context::run_subcommand;
 use output::report;
@@ -31,11 +34,8 @@ use output::report;
 /// Exit code: the requested item does not exist, or the version does not match.
 const ABSENT: u8 = 1;
 
-/// Exit code: the arguments are invalid.
-const USAGE: u8 = 2;
-
 /// Exit code: `rookeeper` itself failed, as with coreutils' `timeout` and `env`.
-const FAILED: u8 = 125;
+const FAILED: u8 = CommandError::UNAVAILABLE;
 
 /// Exit code: `--wait` timed out.
 const TIMED_OUT: u8 = 124;
@@ -138,76 +138,41 @@ pub enum Command {
 
 /// The connection options of the recipe subcommands.
 #[derive(clap::Args)]
+#[command(mut_arg("timeout", |arg| {
+    let seconds = clap::value_parser!(u64).range(1..).map(Duration::from_secs);
+    arg.help("Session timeout in seconds").default_value("10").value_parser(seconds)
+}))]
 struct Connection {
-    /// Servers, and an optional chroot: a:2181,b:2181/app.
-    #[arg(
-        long,
-        env = "ROOKEEPER_SERVER",
-        default_value = "localhost:2181",
-        value_name = "SERVERS"
-    )]
-    server: String,
-
-    /// Session timeout in seconds.
-    #[arg(long, default_value_t = 10, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
-    timeout: u64,
-
-    /// Credentials, such as digest:user:password.
-    #[arg(long, env = "ROOKEEPER_AUTH", hide_env_values = true, value_name = "SCHEME:ID", value_parser = credentials)]
-    auth: Option<(String, String)>,
+    #[command(flatten)]
+    options: ConnectionOptions,
 
     /// ACL of the znodes that the command creates: scheme:id:cdrwa,...
     #[arg(long, default_value = "world:anyone:cdrwa", value_parser = acl)]
     acl: String,
-
-    // Declares the options. The binary loads them into `ClientSettings`.
-    #[command(flatten)]
-    _security: SecurityOptions,
 }
 
-impl Connection {
-    fn connect(&self, settings: &ClientSettings) -> ClientBuilder {
-        let connect =
-            settings.connect_to(&self.server).session_timeout(Duration::from_secs(self.timeout));
-        match &self.auth {
-            Some((scheme, id)) => connect.credentials(scheme, id.as_bytes()),
-            None => connect,
-        }
-    }
-}
-
-/// What the process's environment says about running a subcommand.
-pub struct RunOptions {
-    /// False if SIGHUP is ignored and must stay so, as under `nohup`.
-    pub handles_sighup: bool,
-    /// TLS, SASL and the size limit of a reply.
-    pub settings: ClientSettings,
-}
-
-/// Runs a subcommand and returns its exit code.
+/// Runs a subcommand and returns its exit code. `handles_sighup` is false if SIGHUP is ignored and
+/// must stay so, as under `nohup`.
 #[must_use]
-pub fn run(command: &Command, options: RunOptions) -> u8 {
-    // Children must be spawned on the main thread, because the parent-death signal fires when the
-    // spawning thread exits.
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let outcome = match &runtime {
-        Ok(runtime) => runtime.block_on(async {
-            match command {
-                Command::Lock(lock) => run_subcommand(lock, options).await,
-                Command::Elect(elect) => run_subcommand(elect, options).await,
-                Command::Service(command) => run_subcommand(command, options).await,
-                Command::Config(command) => run_subcommand(command, options).await,
-                Command::Queue(command) => run_subcommand(command, options).await,
-                Command::Job(command) => run_subcommand(command, options).await,
-                Command::Member(command) => run_subcommand(command, options).await,
-                Command::Barrier(command) => run_subcommand(command, options).await,
-                Command::Name(command) => run_subcommand(command, options).await,
-                Command::Count(count) => run_subcommand(count, options).await,
-            }
-        }),
-        Err(error) => Err(format!("cannot start the event loop: {error}")),
+pub fn run(command: &Command, handles_sighup: bool) -> u8 {
+    let work = async {
+        match command {
+            Command::Lock(lock) => run_subcommand(lock, handles_sighup).await,
+            Command::Elect(elect) => run_subcommand(elect, handles_sighup).await,
+            Command::Service(command) => run_subcommand(command, handles_sighup).await,
+            Command::Config(command) => run_subcommand(command, handles_sighup).await,
+            Command::Queue(command) => run_subcommand(command, handles_sighup).await,
+            Command::Job(command) => run_subcommand(command, handles_sighup).await,
+            Command::Member(command) => run_subcommand(command, handles_sighup).await,
+            Command::Barrier(command) => run_subcommand(command, handles_sighup).await,
+            Command::Name(command) => run_subcommand(command, handles_sighup).await,
+            Command::Count(count) => run_subcommand(count, handles_sighup).await,
+        }
     };
-    outcome.unwrap_or_else(|error| {
+    // Children must be spawned on the main thread, because the parent-death signal fires when the
+    // spawning thread exits. Dropping the runtime waits for a child's last output to be written.
+    let runtime = crate::event_loop().map_err(|error| error.text);
+    runtime.and_then(|runtime| runtime.block_on(work)).unwrap_or_else(|error| {
         report(&error);
         FAILED
     })
@@ -237,25 +202,14 @@ fn fence_variable(number: Zxid) -> (&'static str, String) {
     ("ROOKEEPER_FENCE", number.0.to_string())
 }
 
-/// Parses and validates a znode path.
-fn path(text: &str) -> Result<String, String> {
-    validate_path(text).map(|()| text.to_owned()).map_err(to_message)
-}
-
 /// Returns the default name of this process, `host:pid`.
 fn default_id() -> String {
     format!("{}:{}", uname().nodename().to_string_lossy(), std::process::id())
 }
 
-/// Parses `scheme:id`.
-fn credentials(text: &str) -> Result<(String, String), String> {
-    let (scheme, id) = text.split_once(':').ok_or("expected scheme:id")?;
-    Ok((scheme.to_owned(), id.to_owned()))
-}
-
 /// Checks an ACL. The server validates the other schemes and their ids.
 fn acl(text: &str) -> Result<String, String> {
-    crate::acl::parse_strictly(text).map(|_| text.to_owned())
+    ops::acl::parse_strictly(text).map(|_| text.to_owned())
 }
 
 /// Reports each key that is given more than once.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use futures_util::FutureExt;
+use ops::is_connection_error;
 use rookeeper_client::State;
 use rookeeper_recipes::{
     ById, ByPriority, Delayed, Error, Fifo, Kazoo, Order, Plain, Queue, QueueItem, Sessions,
@@ -19,7 +20,6 @@ use super::{
     Connection, Outcome, TIMED_OUT, fence_variable, input, message_with_size_hint, reject_options,
     to_message,
 };
-use crate::error::is_connection_error;
 
 #[derive(clap::Subcommand)]
 pub enum Command {

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use cli::shared::parse_acl_entry;
+use ops::acl::parse_usable_entry;
 use rookeeper_client::{Acl, validate_path};
 use serde_json::Value;
 
@@ -64,7 +64,7 @@ impl Arguments {
     }
 
     pub(super) fn acl(&self) -> Result<Vec<Acl<'static>>, ApiError> {
-        let entries = self.list("acl")?.into_iter().map(parse_acl_entry);
+        let entries = self.list("acl")?.into_iter().map(parse_usable_entry);
         entries.collect::<Result<_, _>>().map_err(ApiError::invalid)
     }
 }

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use cli::shared::{Divergences, Inspector, MemberStatus, Members, Probe, WordError};
 use futures_util::future::join_all;
+use ops::members::{Divergences, Inspector, Members, Probe, Row, WordError, assess};
 use rookeeper_client::{Client, Server};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -56,7 +56,6 @@ impl Cluster {
             seeds: seeds.expect("the connect string is checked before the port opens"),
             inspector: Inspector {
                 settings,
-                auth: options.relay_credentials(),
                 timeout: WORD_TIMEOUT,
                 response_bytes_max: options.limits().word_bytes as u64,
             },
@@ -86,7 +85,7 @@ impl Cluster {
     }
 
     /// Returns the state of each member, with the result of the last comparison of their trees.
-    async fn survey(&self, members: &Members) -> Vec<MemberStatus> {
+    async fn survey(&self, members: &Members) -> Vec<Row> {
         let mut rows = self.inspector.survey(members).await;
         let due = self.divergences.borrow().1;
         if Instant::now() >= due {
@@ -110,15 +109,16 @@ impl Cluster {
         let time_ms = self.started.elapsed().as_secs_f64() * 1000.0;
         let metrics = members.addresses().filter(|_| with_metrics).map(|it| self.metrics(it.1));
         let (rows, metrics) = tokio::join!(self.survey(&members), join_all(metrics));
-        let describe = |row: &MemberStatus| {
+        let describe = |row: &Row| {
             let mut value = json!(row);
             let own = metrics.iter().find(|(address, _)| value["address"] == *address);
             value["metrics"] = json!(own.map(|(_, metrics)| metrics));
-            (value["received"], value["version"]) = (json!(row.received), json!(row.version));
+            (value["received"], value["version"]) =
+                (json!(row.srvr.received), json!(row.srvr.version));
             value
         };
         let described: Vec<Value> = rows.iter().map(describe).collect();
-        let health = members.health(&rows);
+        let (health, _) = assess(&rows, members.is_complete);
         let value = json!({ "timeMs": time_ms, "health": health, "members": described });
         let taken = Instant::now();
         *sample = Some(Sample { taken, has_metrics: with_metrics, value: value.clone() });
@@ -127,19 +127,16 @@ impl Cluster {
 
     /// Returns a server's address, and its figures from `mntr` unless that word is disabled.
     async fn metrics(&self, server: &Server) -> (String, Option<Value>) {
-        let describe = |mntr: String| {
-            let sum = |names: &[&str]| {
-                let pairs = mntr.lines().filter_map(|line| line.split_once('\t'));
-                let values = pairs.filter(|(name, _)| names.contains(name));
-                values.filter_map(|(_, value)| value.parse::<f64>().ok()).sum::<f64>()
-            };
+        let metrics = self.inspector.mntr(server).await.ok().map(|mntr| {
+            let sum =
+                |names: &[&str]| names.iter().filter_map(|it| mntr.get::<f64>(it)).sum::<f64>();
             json!({
                 "dataBytes": sum(&["zk_approximate_data_size"]),
                 "latencySumMs": sum(&["zk_sum_readlatency", "zk_sum_updatelatency"]),
                 "latencyCount": sum(&["zk_cnt_readlatency", "zk_cnt_updatelatency"]),
             })
-        };
-        (server.to_string(), self.inspector.send(server, b"mntr").await.ok().map(describe))
+        });
+        (server.to_string(), metrics)
     }
 
     /// Sends a word to each member. The responses name paths and clients, so the server must have

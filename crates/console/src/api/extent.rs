@@ -1,8 +1,8 @@
 //! Measures a subtree, and refuses one that is too large to hold in memory.
 
-use cli::shared::PathContext;
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt};
+use ops::PathContext;
 use rookeeper_client::{Acl, Client, ErrorCode, ReadError, RequestError};
 
 use crate::error::ApiError;

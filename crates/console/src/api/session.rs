@@ -18,12 +18,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) async fn open(options: &Options, tabs: &Tabs, arguments: &Arguments) -> Reply {
     let builder = options.settings.connect_to(&options.servers).allow_read_only();
     let reply_bytes = u32::try_from(options.limits().reply_bytes).unwrap_or(u32::MAX);
-    let mut builder = builder
+    let builder = builder
         .connect_timeout(CONNECT_TIMEOUT)
         .response_bytes_max(options.settings.reply_bytes_max.unwrap_or(reply_bytes));
-    if let Some(relay) = options.relay_credentials() {
-        builder = builder.credentials(&relay.scheme, relay.id.as_bytes());
-    }
     if !arguments.has("scheme") {
         return Ok(json!({ "tab": tabs.open(builder)? }));
     }

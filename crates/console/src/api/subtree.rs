@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use cli::shared::{self, Counters, Skipped, WriteOptions, Znodes};
+use ops::subtree::{self, Counters, Skipped, WriteOptions, Znodes, export};
 use rookeeper_client::Client;
 use serde_json::{Value, json};
 use sha1::{Digest, Sha1};
@@ -32,7 +32,7 @@ async fn read(
     limits: &Limits,
 ) -> Result<(Znodes, Skipped), ApiError> {
     check_content(client, root, limits).await?;
-    Ok(shared::read_subtree(client, root, counters).await?)
+    Ok(subtree::read_subtree(client, root, counters).await?)
 }
 
 pub(super) async fn count(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
@@ -48,14 +48,14 @@ pub(super) async fn count(client: &Client, arguments: &Arguments, limits: &Limit
 /// Deletes a subtree, unless it has more znodes than the user confirmed.
 pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
     let root = arguments.path("path")?;
-    shared::check_removable(root).map_err(|error| ApiError::invalid(error.text))?;
+    subtree::check_removable(root).map_err(|error| ApiError::invalid(error.text))?;
     client.sync(root).await?;
     let paths = measure(client, root, &limits.for_paths()).await?.paths;
     if paths.len() > arguments.number("znodes")? {
         let message = format!("{root} now has {} znodes; nothing was deleted", paths.len());
         return Err(ApiError::new("BadVersion", message));
     }
-    shared::delete_all(client, &paths, shared::DELETE_BATCH).await?;
+    subtree::delete_all(client, &paths, subtree::DELETE_BATCH).await?;
     Ok(json!({ "znodes": paths.len() }))
 }
 
@@ -63,9 +63,9 @@ pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limi
 pub(super) async fn copy(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
     let (source, target) = (arguments.path("path")?, arguments.path("target")?);
     let is_move = arguments.flag("isMove");
-    shared::check_target_outside(source, target)?;
+    subtree::check_target_outside(source, target)?;
     if is_move {
-        let checked = shared::check_movable(source, target, true);
+        let checked = subtree::check_movable(source, target, true);
         checked.map_err(|error| ApiError::invalid(error.text))?;
     }
     let (znodes, skipped) = read(client, source, counters(arguments), limits).await?;
@@ -73,11 +73,11 @@ pub(super) async fn copy(client: &Client, arguments: &Arguments, limits: &Limits
         let message = format!("{source} has ephemeral or unreadable znodes; nothing was moved");
         return Err(ApiError::new("Failed", message));
     }
-    let versions = shared::source_versions(source, &znodes);
+    let versions = subtree::source_versions(source, &znodes);
     let notices = Vec::from_iter(skipped.counter_notice());
     let mut reply = write(client, target, znodes, arguments, notices, limits).await?;
     if is_move {
-        shared::delete_copied(client, source, &versions).await?;
+        subtree::delete_copied(client, source, &versions).await?;
     }
     reply["skipped"] = skipped.count.into();
     Ok(reply)
@@ -100,15 +100,15 @@ async fn write(
         _ => omitted.set(omitted.get() + 1),
     };
     // The page gets no reply if this process is killed, so interim ACLs are named on stderr.
-    let trace = |line: &str| shared::eprint_line(&format!("console: {}", line.escape_debug()));
+    let trace = |line: &str| tools::eprint_line(&format!("console: {}", line.escape_debug()));
     let (overwrite, counters) = (arguments.flag("overwrite"), counters(arguments));
     let options = WriteOptions { overwrite, counters, notify: &notify, trace: &trace };
-    let written = shared::write_subtree(client, target, znodes, options).await?;
+    let written = subtree::write_subtree(client, target, znodes, options).await?;
     let mut notices = notices.into_inner();
     if let more @ 1.. = omitted.get() {
         notices.push(format!("and {more} more notices"));
     }
-    notices.extend(shared::ttl_notice(client).await.map(str::to_owned));
+    notices.extend(subtree::ttl_notice(client).await.map(str::to_owned));
     let skipped = usize::from(written.root_differs);
     Ok(json!({ "znodes": written.count, "skipped": skipped, "notices": notices }))
 }
@@ -116,7 +116,7 @@ async fn write(
 pub(super) async fn export(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
     let (znodes, skipped) =
         read(client, arguments.path("path")?, counters(arguments), limits).await?;
-    let (text, notice) = shared::format_export(&znodes, counters(arguments))?;
+    let (text, notice) = export::format(&znodes, counters(arguments))?;
     let notices: Vec<String> = notice.into_iter().chain(skipped.counter_notice()).collect();
     let mut reply = json!({ "znodes": znodes.len(), "skipped": skipped.count, "notices": notices });
     reply["text"] = text.into();
@@ -124,7 +124,7 @@ pub(super) async fn export(client: &Client, arguments: &Arguments, limits: &Limi
 }
 
 pub(super) fn parse_file(arguments: &Arguments, limits: &Limits) -> Result<Znodes, ApiError> {
-    let parsed = shared::parse_export(&arguments.bytes("file")?.unwrap_or_default());
+    let parsed = export::parse(&arguments.bytes("file")?.unwrap_or_default());
     let znodes = parsed
         .map_err(|reason| ApiError::new("Failed", format!("not an export file: {reason}")))?;
     check_size("the file", znodes.len(), 0, limits)?;
@@ -146,7 +146,7 @@ async fn read_target(
 /// Hashes the paths and data versions of a subtree.
 fn fingerprint(root: &str, znodes: &Znodes) -> String {
     let mut hash = Sha1::new();
-    for (path, version) in shared::source_versions(root, znodes) {
+    for (path, version) in subtree::source_versions(root, znodes) {
         hash.update(format!("{path}\0{version}\0"));
     }
     BASE64.encode(hash.finalize())
@@ -179,7 +179,7 @@ pub(super) async fn preview_import(
 ) -> Reply {
     let (path, file) = (arguments.path("path")?, parse_file(arguments, limits)?);
     let (existing, skipped) = read_target(client, path, limits).await?;
-    let mut differences = shared::differences(&existing, &file, false);
+    let mut differences = subtree::differences(&existing, &file, false);
     differences.retain(|(_, how)| *how != "left");
     let mut reply = describe_differences(&differences, file.len(), skipped);
     reply["existing"] = file.keys().filter(|below| existing.contains_key(*below)).count().into();
@@ -191,7 +191,7 @@ pub(super) async fn compare(client: &Client, arguments: &Arguments, limits: &Lim
     let (left, skipped) = read(client, arguments.path("path")?, Counters::All, limits).await?;
     let (right, right_skipped) =
         read(client, arguments.path("target")?, Counters::All, limits).await?;
-    let differences = shared::differences(&left, &right, arguments.flag("counters"));
+    let differences = subtree::differences(&left, &right, arguments.flag("counters"));
     Ok(describe_differences(&differences, right.len(), skipped.count + right_skipped.count))
 }
 

@@ -6,8 +6,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cli::shared::{matches_pattern, stat_json};
 use futures_util::stream::{self, StreamExt};
+use ops::stat_json;
+use ops::subtree::matches_pattern;
 use rookeeper_client::{Client, EventKind, Node, ReadError};
 use serde_json::{Value, json};
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use cli::shared::{PathContext, format_acl_entry, stat_json};
+use ops::{PathContext, stat_json};
 use rookeeper_client::{Client, CreateError, ErrorCode, ReadError, SetError};
 use serde_json::json;
 
@@ -25,7 +25,7 @@ pub(super) async fn get(client: &Client, arguments: &Arguments) -> Reply {
     shown.aversion = stat.aversion;
     Ok(json!({
         "stat": stat_json(&shown),
-        "acl": acl.iter().map(format_acl_entry).collect::<Vec<_>>(),
+        "acl": acl.iter().map(ops::acl::text).collect::<Vec<_>>(),
         "isReadable": node.is_some(),
         "data": node.filter(|node| !node.is_null).map(|node| BASE64.encode(node.data)),
     }))

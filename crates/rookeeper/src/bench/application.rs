@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use bench::{Application, ApplicationLoad, Target};
+use bench::{Application, ApplicationLoad, BenchError, Target};
 use tools::outln;
 
 use super::output::Progress;
-use super::{Failure, Servers, seconds};
+use super::{Servers, seconds};
 
 #[derive(clap::Args)]
 pub(crate) struct Options {
@@ -34,7 +34,7 @@ pub(super) fn run(
     options: &Options,
     target: Target,
     progress: &mut Progress,
-) -> Result<(), Failure> {
+) -> Result<(), BenchError> {
     let load = ApplicationLoad {
         target,
         application,

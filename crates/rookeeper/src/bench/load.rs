@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use bench::{Keys, Limit, Mix, Pace, Target, TreeShape};
+use bench::{BenchError, Keys, Limit, Mix, Pace, Target, TreeShape};
 use tools::outln;
 
 use super::output::Progress;
-use super::{Failure, Servers, seconds};
+use super::{Servers, seconds};
 
 /// The default limit on outstanding requests per connection in an open-loop run.
 const OPEN_LOOP_OUTSTANDING: usize = 128;
@@ -116,7 +116,7 @@ pub(super) fn load(
     arguments: Load,
     target: Target,
     progress: &mut Progress,
-) -> Result<(), Failure> {
+) -> Result<(), BenchError> {
     let (json, kept) = (arguments.json, arguments.keep || arguments.at.is_some());
     let load = arguments.into_load(target);
     let report = bench::run_with_progress(&load, &mut |sample| progress.update(sample))?;
@@ -153,7 +153,7 @@ pub(super) fn fill(
     arguments: &Fill,
     target: Target,
     progress: &mut Progress,
-) -> Result<(), Failure> {
+) -> Result<(), BenchError> {
     let fill = bench::Fill {
         target,
         keys: arguments.tree.keys(),
@@ -183,7 +183,7 @@ pub(super) fn clear(
     arguments: &Clear,
     target: &Target,
     progress: &mut Progress,
-) -> Result<(), Failure> {
+) -> Result<(), BenchError> {
     let cleared = bench::clear(target, &arguments.path, &mut |sample| progress.update(sample))?;
     progress.end();
     outln!("{} znodes deleted in {:.3} s", cleared.znodes, cleared.elapsed.as_secs_f64());

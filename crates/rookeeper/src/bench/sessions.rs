@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use bench::{SessionPool, Target, WatchDistribution};
+use bench::{BenchError, SessionPool, Target, WatchDistribution};
 use tools::{eprint_line, outln};
 
+use super::Servers;
 use super::output::Progress;
-use super::{Failure, Servers};
 
 #[derive(clap::Args)]
 pub(crate) struct FanOut {
@@ -31,7 +31,7 @@ pub(super) fn fan_out(
     arguments: &FanOut,
     target: Target,
     progress: &mut Progress,
-) -> Result<(), Failure> {
+) -> Result<(), BenchError> {
     let fan_out = bench::FanOut {
         target,
         watchers: arguments.watchers,
@@ -70,14 +70,14 @@ pub(super) fn sessions(
     arguments: &Sessions,
     target: Target,
     progress: &mut Progress,
-) -> Result<(), Failure> {
+) -> Result<(), BenchError> {
     let sessions =
         bench::Sessions { target, count: arguments.count, in_flight: arguments.in_flight };
     let (mut pool, report) =
         bench::open_sessions(&sessions, &mut |sample| progress.update(sample))?;
     progress.end();
     if report.refused > 0
-        && let Some(cause) = arguments.servers.explain_tls_ports(&sessions.target)
+        && let Some(cause) = arguments.servers.connection.explain_tls_ports()
     {
         eprint_line(&format!("warning: {cause}"));
     }
@@ -89,7 +89,7 @@ pub(super) fn sessions(
     } else {
         outln!("{}", report.table().trim_end());
     }
-    Ok(pool.close()?)
+    pool.close()
 }
 
 #[derive(clap::Args)]
@@ -143,7 +143,7 @@ pub(super) fn watches(
     arguments: &Watches,
     target: Target,
     progress: &mut Progress,
-) -> Result<(), Failure> {
+) -> Result<(), BenchError> {
     let watches = bench::Watches {
         target,
         count: arguments.count,
@@ -161,11 +161,11 @@ pub(super) fn watches(
     } else {
         outln!("{}", watching.report.table().trim_end());
     }
-    Ok(watching.release(&mut |sample| progress.update(sample))?)
+    watching.release(&mut |sample| progress.update(sample))
 }
 
 /// Prints `ready`, and keeps the sessions alive until stdin closes.
-fn hold(pool: &mut SessionPool) -> Result<(), Failure> {
+fn hold(pool: &mut SessionPool) -> Result<(), BenchError> {
     outln!("ready");
     let closed = Arc::new(AtomicBool::new(false));
     let noticed = Arc::clone(&closed);
@@ -174,5 +174,5 @@ fn hold(pool: &mut SessionPool) -> Result<(), Failure> {
         let _ = std::io::copy(&mut std::io::stdin().lock(), &mut std::io::sink());
         noticed.store(true, Ordering::Release);
     });
-    Ok(pool.hold(&mut || closed.load(Ordering::Acquire))?)
+    pool.hold(&mut || closed.load(Ordering::Acquire))
 }

@@ -2,18 +2,17 @@
 
 use std::time::Duration;
 
+use ops::{close_session, is_connection_error};
 use rookeeper_client::{
     Client, EnsembleConfig, ErrorCode, Member, ReadError, ReconfigError, SetError, State, Zxid,
 };
 use tokio::time::{Instant, sleep, timeout, timeout_at};
-use tools::eprint_line;
+use tools::{CommandError, CommandResult, eprint_line};
 
 use super::rules;
 use super::survey::{Report, Surveyor};
-use crate::connection::ConnectionOptions;
-use crate::direct::error::Error;
-use crate::direct::{TIMEOUT, close_session, explain_session_error, open_session};
-use crate::security::ClientSettings;
+use crate::connection::{ConnectionOptions, TIMEOUT};
+use crate::direct::{explain_session_error, open_session};
 
 pub(super) const CONFIG: &str = "/zookeeper/config";
 
@@ -55,21 +54,17 @@ pub(super) enum TransferReply {
 pub(super) struct Admin {
     connection: ConnectionOptions,
     client: Client,
-    surveyor: Surveyor,
+    pub(super) surveyor: Surveyor,
 }
 
 impl Admin {
-    pub(super) async fn connect(
-        options: &ConnectionOptions,
-        settings: ClientSettings,
-    ) -> Result<Admin, Error> {
+    pub(super) async fn connect(options: &ConnectionOptions) -> CommandResult<Admin> {
+        let surveyor = Surveyor::new(options.inspector(TIMEOUT), options.servers()?);
         let mut connection = options.clone();
-        connection.settings = settings;
-        let seeds = connection.connect_to(&connection.server).servers()?;
         // The configuration is outside every chroot.
         connection.server.truncate(options.server.find('/').unwrap_or(options.server.len()));
         let client = open_session(&connection).await?;
-        Ok(Admin { surveyor: Surveyor::new(connection.clone(), seeds), connection, client })
+        Ok(Admin { surveyor, connection, client })
     }
 
     pub(super) async fn close(&self) {
@@ -78,7 +73,7 @@ impl Admin {
 
     /// The time limit of one request.
     pub(super) fn timeout(&self) -> Duration {
-        self.connection.timeout_or(TIMEOUT)
+        self.connection.timeout.unwrap_or(TIMEOUT)
     }
 
     /// A zxid that is at least as new as the last [`read_config`](Self::read_config).
@@ -86,17 +81,13 @@ impl Admin {
         self.client.last_zxid()
     }
 
-    pub(super) async fn survey(
-        &mut self,
-        config: &EnsembleConfig,
-        members: &[Member],
-    ) -> Vec<Report> {
-        self.surveyor.survey(config, members).await
+    pub(super) async fn survey_voters(&mut self, config: &EnsembleConfig) -> Vec<Report> {
+        self.surveyor.survey(config, &config.voters().cloned().collect::<Vec<_>>()).await
     }
 
     /// Reads the committed configuration. While there is no leader, it waits up to `limit`, but at
     /// least for the time limit of one request.
-    pub(super) async fn read_config(&mut self, limit: Duration) -> Result<EnsembleConfig, Error> {
+    pub(super) async fn read_config(&mut self, limit: Duration) -> CommandResult<EnsembleConfig> {
         let limit = limit.max(self.timeout());
         let deadline = Instant::now() + limit;
         let node = loop {
@@ -112,11 +103,11 @@ impl Admin {
                     self.client = open_session(&self.connection).await?;
                 }
                 Ok(Err((code, text))) => {
-                    let error = Error::request(CONFIG, code, &text);
+                    let error = CommandError::request(CONFIG, code, &text);
                     return Err(explain_session_error(&self.client, error));
                 }
                 Err(_) => {
-                    return Err(Error::unavailable(format!(
+                    return Err(CommandError::unavailable(format!(
                         "cannot read the configuration from {} within {} s; see rookeeper status",
                         self.connection.server,
                         limit.as_secs()
@@ -125,12 +116,12 @@ impl Admin {
             }
         };
         match EnsembleConfig::try_from(&node) {
-            Ok(config) if config.members.is_empty() => Err(Error::rejected(
+            Ok(config) if config.members.is_empty() => Err(CommandError::new(
                 "the server runs standalone and has no members; to grow it, restart it with its \
                  own server line, standaloneEnabled=false and reconfigEnabled=true",
             )),
             Ok(config) => Ok(config),
-            Err(error) => Err(Error::rejected(format!("{CONFIG}: {error}"))),
+            Err(error) => Err(CommandError::new(format!("{CONFIG}: {error}"))),
         }
     }
 
@@ -138,18 +129,19 @@ impl Admin {
     ///
     /// Both requests name a version that cannot match, so they change nothing. The second is needed
     /// because a `reconfig` checks the right last.
-    pub(super) async fn check_access(&self) -> Result<(), Error> {
+    pub(super) async fn check_access(&self) -> CommandResult {
         let checks = async {
             match self.client.reconfigure().version(i64::MAX).await {
                 Ok(_) | Err(ReconfigError::BadVersion | ReconfigError::ReconfigInProgress) => {}
                 Err(error) => return Err(explain(&error)),
             }
             match self.client.set(CONFIG, b"").version(i32::MAX).await {
-                Err(SetError::NoAuth) => Err(Error::rejected(NO_PERMISSION)),
+                Err(SetError::NoAuth) => Err(CommandError::new(NO_PERMISSION)),
                 _ => Ok(()),
             }
         };
-        let silent = |_| Err(Error::unavailable("the ensemble does not respond; nothing changed"));
+        let silent =
+            |_| Err(CommandError::unavailable("the ensemble does not respond; nothing changed"));
         timeout(self.timeout(), checks).await.unwrap_or_else(silent)
     }
 
@@ -163,9 +155,9 @@ impl Admin {
         edit: Edit<'_>,
         current: &EnsembleConfig,
         limit: Duration,
-    ) -> Result<EnsembleConfig, Error> {
+    ) -> CommandResult<EnsembleConfig> {
         let (version, deadline) = (current.version, Instant::now() + limit);
-        let unknown = |error: Error| {
+        let unknown = |error: CommandError| {
             error.advise("the change may still be committed, so check rookeeper cluster list")
         };
         let mut may_be_pending = false;
@@ -178,7 +170,9 @@ impl Admin {
                 Ok(Err(ReconfigError::NewConfigNoQuorum)) => {
                     "the leader has no quorum of the new voters in sync"
                 }
-                Ok(Err(error)) if !is_reply_lost(&error) => return Err(explain(&error)),
+                Ok(Err(error)) if !is_connection_error(error.code()) => {
+                    return Err(explain(&error));
+                }
                 Ok(_) | Err(_) => {
                     eprint_line("the reply was lost; reading the configuration for the outcome");
                     may_be_pending = true;
@@ -196,8 +190,8 @@ impl Admin {
             if Instant::now() >= deadline {
                 let text = format!("not committed within {} s: {cause}", limit.as_secs());
                 return Err(match may_be_pending {
-                    true => unknown(Error::unavailable(text)),
-                    false => Error::rejected(text),
+                    true => unknown(CommandError::unavailable(text)),
+                    false => CommandError::new(text),
                 });
             }
             eprint_line(&format!("{cause}; retrying"));
@@ -208,13 +202,13 @@ impl Admin {
     /// Asks the leader to hand over to `successor`. The request can be repeated safely.
     ///
     /// It is a `reconfig` that other servers reject, and its reply is always an error code (C-126).
-    pub(super) async fn request_transfer(&self, successor: i64) -> Result<TransferReply, Error> {
+    pub(super) async fn request_transfer(&self, successor: i64) -> CommandResult<TransferReply> {
         let line = format!("leader={successor}");
         match timeout(self.timeout(), self.client.reconfigure().joining(&line)).await {
-            Ok(Ok(_)) => Err(Error::rejected(NO_TRANSFER)),
+            Ok(Ok(_)) => Err(CommandError::new(NO_TRANSFER)),
             Ok(Err(ReconfigError::ReconfigInProgress)) => Ok(TransferReply::Accepted),
             Ok(Err(ReconfigError::NewConfigNoQuorum)) => Ok(TransferReply::NotReady),
-            Ok(Err(error)) if !is_reply_lost(&error) => Err(explain_transfer(&error)),
+            Ok(Err(error)) if !is_connection_error(error.code()) => Err(explain_transfer(&error)),
             Ok(Err(_)) | Err(_) => Ok(TransferReply::Lost),
         }
     }
@@ -241,20 +235,16 @@ impl Admin {
 }
 
 /// The error for a configuration that someone else has changed.
-pub(super) fn outdated(expected: i64, config: &EnsembleConfig) -> Error {
-    Error::rejected(format!(
+pub(super) fn outdated(expected: i64, config: &EnsembleConfig) -> CommandError {
+    CommandError::new(format!(
         "the configuration has version {:x}, not {expected:x}, so someone else has changed it; \
          check rookeeper cluster list",
         config.version
     ))
 }
 
-fn is_reply_lost(error: &ReconfigError) -> bool {
-    matches!(error.code(), Some(ErrorCode::ConnectionLoss | ErrorCode::SessionExpired))
-}
-
-fn explain(error: &ReconfigError) -> Error {
-    Error::rejected(match error.code() {
+fn explain(error: &ReconfigError) -> CommandError {
+    CommandError::new(match error.code() {
         Some(ErrorCode::NoAuth) => NO_PERMISSION,
         Some(ErrorCode::ReconfigDisabled) => {
             "reconfiguration is disabled; set reconfigEnabled=true on every member, with a rolling \
@@ -265,12 +255,12 @@ fn explain(error: &ReconfigError) -> Error {
             "the leader rejected the new configuration; members need distinct addresses, a single \
              voter needs standaloneEnabled=false, and several addresses need multiAddress.enabled"
         }
-        code => return Error::request(CONFIG, code, error),
+        code => return CommandError::request(CONFIG, code, error),
     })
 }
 
-fn explain_transfer(error: &ReconfigError) -> Error {
-    Error::rejected(match error.code() {
+fn explain_transfer(error: &ReconfigError) -> CommandError {
+    CommandError::new(match error.code() {
         Some(ErrorCode::NoAuth) => NO_PERMISSION,
         Some(ErrorCode::Unimplemented) => {
             "fast failover is off, because a voter runs Apache ZooKeeper or an older Rookeeper, has \
@@ -281,6 +271,6 @@ fn explain_transfer(error: &ReconfigError) -> Error {
         Some(
             ErrorCode::ReconfigDisabled | ErrorCode::BadArguments | ErrorCode::MarshallingError,
         ) => NO_TRANSFER,
-        code => return Error::request(CONFIG, code, error),
+        code => return CommandError::request(CONFIG, code, error),
     })
 }

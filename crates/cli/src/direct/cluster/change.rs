@@ -3,16 +3,16 @@
 use std::slice;
 use std::time::Duration;
 
+use ops::members::Mode;
 use rookeeper_client::{EnsembleConfig, Member, Role};
 use serde_json::json;
-use tools::eprint_line;
+use tools::{CommandError, CommandResult, eprint_line};
 
 use super::ChangeOptions;
 use super::admin::{Admin, Edit, outdated};
 use super::rules::{self, Ids};
 use super::survey::{Report, State};
 use super::wait::{Obstacle, Wait};
-use crate::direct::error::Error;
 use crate::output::CommandOutput;
 
 /// The advice for a joiner that runs and finds no leader. No server reveals whether it admits only
@@ -35,10 +35,10 @@ enum Goal {
 impl Goal {
     fn is_met_by(self, state: &State) -> bool {
         match self {
-            Goal::Running => matches!(state, State::Looking(_)) || state.problem().is_none(),
-            Goal::Serving => state.problem().is_none(),
+            Goal::Running => state.is_looking || state.problem.is_none(),
+            Goal::Serving => state.problem.is_none(),
             Goal::AbleToVote => state.can_vote(),
-            Goal::Observing => *state == State::Observer,
+            Goal::Observing => state.mode == Mode::Observer,
         }
     }
 }
@@ -58,12 +58,12 @@ impl<'a> Change<'a> {
     pub(super) async fn begin(
         admin: &'a mut Admin,
         options: &'a ChangeOptions,
-    ) -> Result<Change<'a>, Error> {
+    ) -> CommandResult<Change<'a>> {
         let config = admin.read_config(admin.timeout()).await?;
         Ok(Change { admin, options, first_version: config.version, config, steps: Vec::new() })
     }
 
-    pub(super) async fn add(mut self, member: &Member, via_observer: bool) -> Result<(), Error> {
+    pub(super) async fn add(mut self, member: &Member, via_observer: bool) -> CommandResult {
         let (id, role) = (member.id, role_name(member.role));
         if let Some(existing) = self.config.member(id) {
             if rules::has_member(&self.config, member) {
@@ -74,7 +74,7 @@ impl<'a> Change<'a> {
             if is_promotion && via_observer {
                 return self.promote(id).await;
             }
-            return Err(Error::rejected(format!(
+            return Err(CommandError::new(format!(
                 "server {id} is already a member, as {existing}; {}",
                 match is_promotion {
                     true => format!("to give it the vote, run rookeeper cluster promote {id}"),
@@ -90,23 +90,23 @@ impl<'a> Change<'a> {
         self.finish_change(&format!("server {id} is now {role}"))
     }
 
-    pub(super) async fn remove(mut self, id: i64) -> Result<(), Error> {
+    pub(super) async fn remove(mut self, id: i64) -> CommandResult {
         let Some(role) = self.config.member(id).map(|member| member.role) else {
             return self.finish(&format!("server {id} is not a member"));
         };
         let mut voters = rules::voters(&self.config);
         voters.remove(&id);
         if voters.is_empty() {
-            return Err(Error::rejected(format!(
+            return Err(CommandError::new(format!(
                 "server {id} is the only voter; add another first"
             )));
         }
         self.check_preconditions().await?;
         let mut is_leader = false;
         if role == Role::Participant {
-            let reports = self.survey_voters().await;
+            let reports = self.admin.survey_voters(&self.config).await;
             self.check_quorum(&voters, &reports, None)?;
-            is_leader = reports.iter().any(|it| it.id == id && it.state == State::Leader);
+            is_leader = reports.iter().any(|it| it.id == id && it.state.mode == Mode::Leader);
         }
         if is_leader {
             self.step(format!("server {id} leads, so another voter takes over"));
@@ -118,10 +118,10 @@ impl<'a> Change<'a> {
         self.finish_change(&format!("server {id} is removed and can be stopped"))
     }
 
-    pub(super) async fn promote(mut self, id: i64) -> Result<(), Error> {
+    pub(super) async fn promote(mut self, id: i64) -> CommandResult {
         let Some(mut member) = self.config.member(id).cloned() else {
             let text = format!("server {id} is not a member; add it with rookeeper cluster add");
-            return Err(Error::rejected(text));
+            return Err(CommandError::new(text));
         };
         if member.role == Role::Participant {
             return self.finish(&format!("server {id} is already a voter"));
@@ -131,7 +131,7 @@ impl<'a> Change<'a> {
         self.wait_for(&member, Goal::Serving, "catch up").await?;
         let mut voters = rules::voters(&self.config);
         voters.insert(id);
-        let reports = self.survey_voters().await;
+        let reports = self.admin.survey_voters(&self.config).await;
         self.check_quorum(&voters, &reports, Some(id))?;
         if rules::spare_voters(&voters, &able_to_vote(&reports)).is_some() {
             self.commit_member(&member).await?;
@@ -147,7 +147,7 @@ impl<'a> Change<'a> {
     }
 
     /// Adds a server that is not a member, once it has caught up.
-    async fn join(&mut self, member: &Member) -> Result<(), Error> {
+    async fn join(&mut self, member: &Member) -> CommandResult {
         if member.role == Role::Observer {
             self.wait_for(member, Goal::Serving, "catch up").await?;
         } else {
@@ -155,7 +155,7 @@ impl<'a> Change<'a> {
                 .await?;
             let mut voters = rules::voters(&self.config);
             voters.insert(member.id);
-            let reports = self.survey_voters().await;
+            let reports = self.admin.survey_voters(&self.config).await;
             self.check_quorum(&voters, &reports, Some(member.id))?;
         }
         self.commit_member(member).await
@@ -163,14 +163,18 @@ impl<'a> Change<'a> {
 
     /// Adds a server that cannot catch up before it is a member. As an observer it is in no quorum,
     /// so the ensemble does not depend on it meanwhile.
-    async fn join_via_observer(&mut self, member: &Member) -> Result<(), Error> {
+    async fn join_via_observer(&mut self, member: &Member) -> CommandResult {
         let (id, mut voters) = (member.id, rules::voters(&self.config));
         voters.insert(id);
         let is_voter = member.role == Role::Participant;
         if is_voter
-            && rules::spare_voters(&voters, &able_to_vote(&self.survey_voters().await)).is_none()
+            && rules::spare_voters(
+                &voters,
+                &able_to_vote(&self.admin.survey_voters(&self.config).await),
+            )
+            .is_none()
         {
-            return Err(Error::rejected(format!(
+            return Err(CommandError::new(format!(
                 "refused, because a quorum of the new voters {} needs server {id}, and the leader \
                  counts no observer; --via-observer needs at least two voters, and enough of them up",
                 list(&voters)
@@ -183,14 +187,14 @@ impl<'a> Change<'a> {
         if !is_voter {
             return Ok(());
         }
-        let stays = |error: Error| error.advise(&format!("server {id} stays an observer"));
-        let reports = self.survey_voters().await;
+        let stays = |error: CommandError| error.advise(&format!("server {id} stays an observer"));
+        let reports = self.admin.survey_voters(&self.config).await;
         self.check_quorum(&voters, &reports, Some(id)).map_err(stays)?;
         self.commit_member(member).await
     }
 
     /// Commits a member's line, and waits until the server has taken that role.
-    async fn commit_member(&mut self, member: &Member) -> Result<(), Error> {
+    async fn commit_member(&mut self, member: &Member) -> CommandResult {
         let (id, role) = (member.id, role_name(member.role));
         self.commit(Edit::Join(member), &format!("make server {id} {role}: {member}")).await?;
         if self.options.dry_run {
@@ -200,13 +204,13 @@ impl<'a> Change<'a> {
         self.wait_for(member, goal, &format!("serve as {role}")).await.map_err(committed)
     }
 
-    async fn check_preconditions(&mut self) -> Result<(), Error> {
+    async fn check_preconditions(&mut self) -> CommandResult {
         if let Some(version) = self.options.version.filter(|it| *it != self.config.version) {
             return Err(outdated(version, &self.config));
         }
         self.admin.check_access().await?;
         if !self.config.groups.is_empty() {
-            return Err(Error::rejected(
+            return Err(CommandError::new(
                 "the quorum is hierarchical, so its members cannot change one at a time; give the \
                  whole list, with groups and weights, to the shell's reconfig -file",
             ));
@@ -216,18 +220,13 @@ impl<'a> Change<'a> {
         Ok(())
     }
 
-    async fn survey_voters(&mut self) -> Vec<Report> {
-        let voters: Vec<Member> = self.config.voters().cloned().collect();
-        self.admin.survey(&self.config, &voters).await
-    }
-
     /// Refuses unless a quorum of `voters` is up. `joiner` is known to be up.
     fn check_quorum(
         &mut self,
         voters: &Ids,
         reports: &[Report],
         joiner: Option<i64>,
-    ) -> Result<(), Error> {
+    ) -> CommandResult {
         let mut up = able_to_vote(reports);
         up.extend(joiner);
         up.retain(|id| voters.contains(id));
@@ -243,7 +242,7 @@ impl<'a> Change<'a> {
         match rules::spare_voters(voters, &up) {
             None => {
                 let text = format!("refused, because the quorum would be lost: {counts}{causes}");
-                return Err(Error::rejected(text));
+                return Err(CommandError::new(text));
             }
             Some(0) => self.step(format!("{counts}, so none may fail{causes}")),
             Some(spare) => self.step(format!("{counts}, so {spare} may fail{causes}")),
@@ -251,7 +250,7 @@ impl<'a> Change<'a> {
         Ok(())
     }
 
-    async fn commit(&mut self, edit: Edit<'_>, action: &str) -> Result<(), Error> {
+    async fn commit(&mut self, edit: Edit<'_>, action: &str) -> CommandResult {
         if self.options.dry_run {
             self.step(format!("would {action}"));
             return Ok(());
@@ -263,7 +262,7 @@ impl<'a> Change<'a> {
     }
 
     /// Waits until a server meets `goal`. A dry run looks only once.
-    async fn wait_for(&mut self, member: &Member, goal: Goal, action: &str) -> Result<(), Error> {
+    async fn wait_for(&mut self, member: &Member, goal: Goal, action: &str) -> CommandResult {
         let action = format!("server {} to {action}", member.id);
         if self.options.dry_run {
             let obstacle = self.find_obstacle(member, goal).await?;
@@ -284,20 +283,21 @@ impl<'a> Change<'a> {
         &mut self,
         member: &Member,
         goal: Goal,
-    ) -> Result<Option<Obstacle>, Error> {
+    ) -> CommandResult<Option<Obstacle>> {
         self.check_version().await?;
         let before = self.admin.last_zxid();
-        let reports = self.admin.survey(&self.config, slice::from_ref(member)).await;
+        let reports = self.admin.surveyor.survey(&self.config, slice::from_ref(member)).await;
         if let Some(report) = reports.iter().find(|report| !goal.is_met_by(&report.state)) {
             let is_joiner = self.config.member(member.id).is_none();
-            let may_be_refused = is_joiner && matches!(report.state, State::Looking(_));
+            let may_be_refused = is_joiner && report.state.is_looking;
             let advice = may_be_refused.then_some(MAY_BE_REFUSED);
             return Ok(Some(Obstacle { cause: report.describe(), advice }));
         }
         // A zxid between two of the ensemble's own is evidence of the same history.
         self.check_version().await?;
         let current = before..=self.admin.last_zxid();
-        let zxid = reports.iter().filter_map(|it| it.zxid).find(|zxid| !current.contains(zxid));
+        let zxid =
+            reports.iter().filter_map(|it| it.state.zxid).find(|zxid| !current.contains(zxid));
         Ok(zxid.map(|zxid| {
             let cause = format!(
                 "server {} is at zxid {:#x}, the ensemble at {:#x}",
@@ -307,7 +307,7 @@ impl<'a> Change<'a> {
         }))
     }
 
-    async fn check_version(&mut self) -> Result<(), Error> {
+    async fn check_version(&mut self) -> CommandResult {
         match self.admin.read_config(self.limit()).await? {
             config if config.version == self.config.version => Ok(()),
             config => Err(outdated(self.config.version, &config)),
@@ -315,12 +315,12 @@ impl<'a> Change<'a> {
     }
 
     /// Waits until a quorum of the voters serves under a new leader.
-    async fn wait_for_quorum(&mut self) -> Result<(), Error> {
+    async fn wait_for_quorum(&mut self) -> CommandResult {
         let action = "a quorum to serve under a new leader";
         self.step(format!("waiting for {action}"));
         let mut wait = Wait::new(action.to_owned(), self.limit());
         loop {
-            let reports = self.survey_voters().await;
+            let reports = self.admin.survey_voters(&self.config).await;
             if rules::spare_voters(&rules::voters(&self.config), &able_to_vote(&reports)).is_some()
             {
                 return Ok(());
@@ -340,12 +340,12 @@ impl<'a> Change<'a> {
         self.steps.push(text);
     }
 
-    fn finish_change(self, result: &str) -> Result<(), Error> {
+    fn finish_change(self, result: &str) -> CommandResult {
         let is_dry_run = self.options.dry_run;
         self.finish(if is_dry_run { "dry run: the checks passed" } else { result })
     }
 
-    fn finish(self, result: &str) -> Result<(), Error> {
+    fn finish(self, result: &str) -> CommandResult {
         let version = format!("{:x}", self.config.version);
         let has_changed = self.config.version != self.first_version;
         let text = match has_changed {
@@ -364,7 +364,7 @@ impl<'a> Change<'a> {
     }
 }
 
-fn committed(error: Error) -> Error {
+fn committed(error: CommandError) -> CommandError {
     error.advise("the change itself is committed")
 }
 

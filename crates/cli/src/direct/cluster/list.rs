@@ -2,19 +2,18 @@
 
 use rookeeper_client::{EnsembleConfig, Member};
 use serde_json::{Value, json};
-use tools::escape_field;
+use tools::{CommandResult, escape_field};
 
 use super::admin::Admin;
 use super::rules;
 use super::survey::Report;
-use crate::direct::error::Error;
 use crate::output::{CommandOutput, align_columns};
 
 const HEADER: [&str; 5] = ["ID", "ROLE", "QUORUM:ELECTION", "CLIENT", "STATE"];
 
-pub(super) async fn run(admin: &mut Admin, as_json: bool) -> Result<(), Error> {
+pub(super) async fn run(admin: &mut Admin, as_json: bool) -> CommandResult {
     let config = admin.read_config(admin.timeout()).await?;
-    let reports = admin.survey(&config, &config.members).await;
+    let reports = admin.surveyor.survey(&config, &config.members).await;
     let members = || config.members.iter().zip(&reports);
     let rows = members().map(|(member, report)| cells(member, report));
     let mut lines = align_columns(&[vec![HEADER.map(String::from)], rows.collect()].concat());
@@ -24,7 +23,7 @@ pub(super) async fn run(admin: &mut Admin, as_json: bool) -> Result<(), Error> {
         let ids: Vec<String> = ids.iter().map(weighted).collect();
         lines.push(format!("group {group}: {}", ids.join(", ")));
     }
-    let failed = reports.iter().filter(|report| report.state.problem().is_some());
+    let failed = reports.iter().filter(|report| report.state.problem.is_some());
     lines.extend(failed.map(|report| escape_field(&report.describe()).into_owned()));
     lines.push(summary(&config, &reports));
     let value = json!({
@@ -52,7 +51,7 @@ fn cells(member: &Member, report: &Report) -> [String; 5] {
         member.role.to_string(),
         peer_addresses(member).join("|"),
         client_address(member, report).unwrap_or_else(|| "-".to_owned()),
-        report.state.name().to_owned(),
+        report.state.mode.name().to_owned(),
     ]
 }
 
@@ -63,8 +62,8 @@ fn to_json(member: &Member, report: &Report) -> Value {
         "peerAddresses": peer_addresses(member),
         "clientAddress": client_address(member, report),
         "line": member.to_string(),
-        "state": report.state.name(),
-        "error": report.state.problem(),
+        "state": report.state.mode.name(),
+        "error": report.state.problem,
     })
 }
 

@@ -3,11 +3,14 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use rookeeper_client::{Acl, Client, Id, Perms, RequestError, Security, Server, SetAclError};
+use ops::members::Inspector;
+use ops::{ClientSettings, Credentials};
+use rookeeper_client::{Acl, Client, Id, Perms, RequestError, Server, SetAclError};
+use tools::{CommandError, CommandResult};
 
 use super::admin::CONFIG;
-use crate::direct::close_session;
-use crate::direct::four_letter::send;
+use crate::block_on;
+use crate::connection::TIMEOUT;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SRVR_TIMEOUT: Duration = Duration::from_secs(1);
@@ -17,20 +20,17 @@ const SRVR_TIMEOUT: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// Returns the reason if `servers` is invalid, or if they reject a request.
-pub fn allow_local_reconfig(servers: &str, super_user: &str) -> Result<(), String> {
-    let servers = Client::connect(servers).servers().map_err(|error| error.to_string())?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.map_err(|error| error.to_string())?.block_on(async {
+pub fn allow_local_reconfig(servers: &str, super_user: &str) -> CommandResult {
+    let servers = Client::connect(servers).servers().map_err(CommandError::new)?;
+    let auth = Some(Credentials { scheme: "digest".into(), id: super_user.into() });
+    let inspector = Inspector::new(&ClientSettings { auth, ..Default::default() }, TIMEOUT);
+    block_on(async {
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
             let Some(server) = find_serving(&servers).await else { continue };
-            let connect = Client::connect(&server.to_string());
-            let client = connect.credentials("digest", super_user.as_bytes()).start();
-            let client = client.map_err(|error| error.to_string())?;
-            let result = grant(&client).await;
-            close_session(&client).await;
+            let result = inspector.in_session(server, grant).await.map_err(CommandError::new)?;
             if !result.as_ref().is_err_and(RequestError::is_transient) {
-                return result.map_err(|error| error.to_string());
+                return result.map_err(CommandError::new);
             }
         }
     })
@@ -38,8 +38,8 @@ pub fn allow_local_reconfig(servers: &str, super_user: &str) -> Result<(), Strin
 
 /// Uses `srvr`, because a client that is refused during an election backs off.
 async fn find_serving(servers: &[Server]) -> Option<&Server> {
-    let plaintext = Security::default();
-    let words = servers.iter().map(|server| send(server, b"srvr", SRVR_TIMEOUT, &plaintext));
+    let inspector = Inspector::new(&ClientSettings::default(), SRVR_TIMEOUT);
+    let words = servers.iter().map(|server| inspector.srvr(server));
     servers.get(join_all(words).await.iter().position(Result::is_ok)?)
 }
 

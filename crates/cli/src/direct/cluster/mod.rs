@@ -18,10 +18,9 @@ mod wait;
 use std::net::IpAddr;
 
 use rookeeper_client::Member;
+use tools::CommandResult;
 
 use super::Options;
-use super::error::Error;
-use crate::security::ClientSettings;
 use admin::Admin;
 use change::Change;
 pub use local_access::allow_local_reconfig;
@@ -128,7 +127,7 @@ struct ChangeOptions {
 }
 
 impl Cluster {
-    pub(super) async fn run(self, settings: ClientSettings) -> Result<u8, Error> {
+    pub(super) async fn run(self) -> CommandResult<u8> {
         let options = match &self {
             Cluster::List(List { options })
             | Cluster::TransferLeader(TransferLeader { options, .. }) => options,
@@ -136,13 +135,13 @@ impl Cluster {
             | Cluster::Remove(ById { change, .. })
             | Cluster::Promote(ById { change, .. }) => &change.options,
         };
-        let mut admin = Admin::connect(&options.connection, settings).await?;
+        let mut admin = Admin::connect(&options.connection).await?;
         let result = self.run_with(&mut admin).await;
         admin.close().await;
         result.map(|()| 0)
     }
 
-    async fn run_with(&self, admin: &mut Admin) -> Result<(), Error> {
+    async fn run_with(&self, admin: &mut Admin) -> CommandResult {
         match self {
             Cluster::List(List { options }) => list::run(admin, options.json).await,
             Cluster::Add(it) => {

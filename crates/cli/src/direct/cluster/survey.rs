@@ -5,57 +5,33 @@
 //! answered, and the configuration that it serves shows which ensemble it follows.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use futures_util::future::join_all;
+use ops::members::{Inspector, Mode, WordError, guess_client, low_byte, server_id_byte};
 use rookeeper_client::{Client, EnsembleConfig, Member, Server, Zxid};
 
-use crate::connection::ConnectionOptions;
-use crate::direct::four_letter::{WordError, field, send};
-use crate::direct::membership::guess_client;
-use crate::direct::{TIMEOUT, close_session};
-
 /// What a member does.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum State {
-    Leader,
-    Follower,
-    Observer,
-    /// The server runs, and is starting, electing or syncing.
-    Looking(String),
-    /// The server runs, but not as part of this ensemble's quorum.
-    NotServing(String),
-    Down(String),
-    /// The member's client port was not found.
-    Unknown(String),
+#[derive(Clone, Debug, Default)]
+pub(super) struct State {
+    pub(super) mode: Mode,
+    /// Why the member is not up.
+    pub(super) problem: Option<String>,
+    /// True if it does not serve because it is starting, electing or syncing.
+    pub(super) is_looking: bool,
+    /// The last transaction that the member had applied.
+    pub(super) zxid: Option<Zxid>,
+    /// The low byte of the server's id, if it granted a session.
+    id_byte: Option<u8>,
 }
 
 impl State {
-    pub(super) fn name(&self) -> &'static str {
-        match self {
-            State::Leader => "leader",
-            State::Follower => "follower",
-            State::Observer => "observer",
-            State::Looking(_) | State::NotServing(_) => "not-serving",
-            State::Down(_) => "down",
-            State::Unknown(_) => "unknown",
-        }
-    }
-
-    /// Returns why the member is not up.
-    pub(super) fn problem(&self) -> Option<&str> {
-        match self {
-            State::Leader | State::Follower | State::Observer => None,
-            State::Looking(cause)
-            | State::NotServing(cause)
-            | State::Down(cause)
-            | State::Unknown(cause) => Some(cause),
-        }
+    fn failed(mode: Mode, problem: String) -> State {
+        State { mode, problem: Some(problem), ..State::default() }
     }
 
     /// True if the leader counts this server for the quorum of a configuration that names it.
     pub(super) fn can_vote(&self) -> bool {
-        matches!(self, State::Leader | State::Follower)
+        matches!(self.mode, Mode::Leader | Mode::Follower)
     }
 }
 
@@ -64,22 +40,20 @@ pub(super) struct Report {
     pub(super) id: i64,
     pub(super) address: Option<Server>,
     pub(super) state: State,
-    /// The last transaction that the member had applied.
-    pub(super) zxid: Option<Zxid>,
 }
 
 impl Report {
     /// Describes the state in a clause, such as `server 2 is down (zoo2:2181: ...)`.
     pub(super) fn describe(&self) -> String {
-        let state = match &self.state {
-            State::Leader => "the leader",
-            State::Follower => "a follower",
-            State::Observer => "an observer",
-            State::Looking(_) | State::NotServing(_) => "not serving",
-            State::Down(_) => "down",
-            State::Unknown(_) => "not found",
+        let state = match self.state.mode {
+            Mode::Leader => "the leader",
+            Mode::Follower => "a follower",
+            Mode::Observer => "an observer",
+            Mode::NotServing | Mode::Standalone | Mode::Other(_) => "not serving",
+            Mode::Down => "down",
+            Mode::Unknown => "not found",
         };
-        let cause = self.state.problem().map(|cause| format!(" ({cause})")).unwrap_or_default();
+        let cause = self.state.problem.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
         format!("server {} is {state}{cause}", self.id)
     }
 }
@@ -88,9 +62,6 @@ impl Report {
 struct Response {
     address: Server,
     state: State,
-    /// The low byte of the server's id, if it granted a session.
-    id_byte: Option<u8>,
-    zxid: Option<Zxid>,
 }
 
 /// A source of client addresses.
@@ -102,7 +73,7 @@ enum Source {
 }
 
 pub(super) struct Surveyor {
-    connection: ConnectionOptions,
+    inspector: Inspector,
     /// The addresses of `--server`.
     seeds: Vec<Server>,
     /// The addresses at which members have answered.
@@ -110,8 +81,8 @@ pub(super) struct Surveyor {
 }
 
 impl Surveyor {
-    pub(super) fn new(connection: ConnectionOptions, seeds: Vec<Server>) -> Surveyor {
-        Surveyor { connection, seeds, found: BTreeMap::new() }
+    pub(super) fn new(inspector: Inspector, seeds: Vec<Server>) -> Surveyor {
+        Surveyor { inspector, seeds, found: BTreeMap::new() }
     }
 
     /// Returns a report on each of `members`, which need not be in `config` yet.
@@ -141,7 +112,7 @@ impl Surveyor {
     }
 
     fn uses_tls(&self) -> bool {
-        self.connection.settings.security.tls().is_some()
+        self.inspector.settings.security.tls().is_some()
     }
 
     fn candidates(&self, source: Source, member: &Member, config: &EnsembleConfig) -> Vec<Server> {
@@ -174,18 +145,19 @@ impl Surveyor {
                 new.push(address);
             }
         }
-        for response in join_all(new.into_iter().map(|it| self.query(it, config))).await {
+        let states = join_all(new.iter().map(|it| self.query(it, config))).await;
+        for (address, state) in new.into_iter().zip(states) {
             let all = config.members.iter().chain(members);
             let mut matching: Vec<&Member> =
-                all.filter(|it| Some(low_byte(it.id)) == response.id_byte).collect();
+                all.filter(|it| Some(low_byte(it.id)) == state.id_byte).collect();
             // Ids above 255 can share their low byte.
             if matching.iter().any(|member| member.id != matching[0].id) {
-                matching.retain(|it| it.client_address().as_ref() == Some(&response.address));
+                matching.retain(|it| it.client_address().as_ref() == Some(address));
             }
             if let Some(member) = matching.first() {
-                self.found.entry(member.id).or_insert_with(|| response.address.clone());
+                self.found.entry(member.id).or_insert_with(|| address.clone());
             }
-            responses.push(response);
+            responses.push(Response { address: address.clone(), state });
         }
     }
 
@@ -199,88 +171,61 @@ impl Surveyor {
         let unknown = |cause: &str| Report {
             id: member.id,
             address: None,
-            state: State::Unknown(format!("{cause}; {advice}")),
-            zxid: None,
+            state: State::failed(Mode::Unknown, format!("{cause}; {advice}")),
         };
         match (response, &address) {
-            (Some(it), _) if it.id_byte.is_some_and(|byte| byte != low_byte(member.id)) => {
+            (Some(it), _) if it.state.id_byte.is_some_and(|byte| byte != low_byte(member.id)) => {
                 unknown(&format!("{} is a server with another id", it.address))
             }
             (Some(it), _) if is_guess => {
-                let cause = it.state.problem().unwrap_or("its id is ambiguous");
+                let cause = it.state.problem.as_deref().unwrap_or("its id is ambiguous");
                 unknown(&format!("its client port is a guess: {cause}"))
             }
-            (Some(it), _) => {
-                Report { id: member.id, address, state: it.state.clone(), zxid: it.zxid }
-            }
+            (Some(it), _) => Report { id: member.id, address, state: it.state.clone() },
             (None, Some(address)) => unknown(&format!("{address} is a server with another id")),
             (None, None) => unknown("its line has no client address"),
         }
     }
 
-    async fn query(&self, address: &Server, config: &EnsembleConfig) -> Response {
-        let timeout = self.connection.timeout_or(TIMEOUT);
-        let failed = |state: fn(String) -> State, cause: &str| Response {
-            address: address.clone(),
-            state: state(format!("{address}: {cause}")),
-            id_byte: None,
-            zxid: None,
-        };
-        let srvr = match send(address, b"srvr", timeout, &self.connection.settings.security).await {
-            Ok(srvr) => srvr,
-            Err(WordError::Unreachable(cause)) => return failed(State::Down, &cause),
-            Err(error @ WordError::NotServing) => {
-                return failed(State::Looking, &error.to_string());
-            }
-            Err(error) => return failed(State::NotServing, &error.to_string()),
-        };
-        let state = match field(&srvr, "Mode") {
-            Some("leader") => State::Leader,
-            Some("follower") => State::Follower,
-            Some("observer") => State::Observer,
-            Some("standalone") => return failed(State::NotServing, "it runs standalone"),
-            Some(_) => return failed(State::Looking, "it has no quorum"),
-            None => return failed(State::Down, "the response is not ZooKeeper's"),
-        };
-        match self.read_through(address, timeout).await {
-            Ok((id_byte, zxid, served)) if is_same_config(&served, config) => {
-                Response { address: address.clone(), state, id_byte, zxid: Some(zxid) }
-            }
-            Ok((.., served)) => {
-                let (version, count) = (served.version, served.members.len());
-                let cause =
-                    format!("it has another configuration: version {version:x}, members: {count}");
-                failed(State::NotServing, &cause)
-            }
-            Err(cause) => failed(State::NotServing, &cause),
+    async fn query(&self, address: &Server, config: &EnsembleConfig) -> State {
+        let failed = |mode, cause: &str| State::failed(mode, format!("{address}: {cause}"));
+        let looking = |cause: &str| State { is_looking: true, ..failed(Mode::NotServing, cause) };
+        match self.inspector.srvr(address).await.map(|srvr| srvr.mode) {
+            Ok(mode) if mode.is_member() => match self.check_synced(address, config).await {
+                Ok(state) => State { mode, ..state },
+                Err(cause) => failed(Mode::NotServing, &cause.to_string()),
+            },
+            Ok(Mode::Standalone) => failed(Mode::NotServing, "it runs standalone"),
+            Ok(Mode::Unknown) => failed(Mode::Down, "the response is not ZooKeeper's"),
+            Ok(_) => looking("it has no quorum"),
+            Err(WordError::Unreachable(cause)) => failed(Mode::Down, &cause),
+            Err(error @ WordError::NotServing) => looking(&error.to_string()),
+            Err(error) => failed(Mode::NotServing, &error.to_string()),
         }
     }
 
-    /// Opens a session on one server. Returns the low byte of the server's id, its last zxid and
-    /// its configuration.
-    async fn read_through(
+    /// Checks that a server answers a `sync` and serves `config`. The result has its id and zxid.
+    async fn check_synced(
         &self,
         address: &Server,
-        timeout: Duration,
-    ) -> Result<(Option<u8>, Zxid, EnsembleConfig), String> {
-        let connect = self.connection.connect_to(&address.to_string());
-        let connect = connect.session_timeout(timeout).connect_timeout(timeout);
-        let client: Client = connect.start().map_err(|error| error.to_string())?;
-        let reading = async {
-            client.sync("/").await.map_err(|error| error.to_string())?;
-            let node = client.config().await.map_err(|error| error.to_string())?;
-            let config = EnsembleConfig::try_from(&node).map_err(|error| error.to_string())?;
-            let id_byte = client.status().session.map(|session| session.0.to_be_bytes()[0]);
-            Ok((id_byte, client.last_zxid(), config))
+        config: &EnsembleConfig,
+    ) -> Result<State, Box<dyn std::error::Error>> {
+        let check = async |client: &Client| {
+            client.sync("/").await?;
+            let served = EnsembleConfig::try_from(&client.config().await?)?;
+            if !is_same_config(&served, config) {
+                let other =
+                    format!("version {:x}, members: {}", served.version, served.members.len());
+                return Err(format!("it has another configuration: {other}").into());
+            }
+            let (id_byte, zxid) = (server_id_byte(client), Some(client.last_zxid()));
+            Ok(State { id_byte, zxid, ..State::default() })
         };
-        let result = tokio::time::timeout(timeout, reading).await;
-        close_session(&client).await;
-        result.unwrap_or_else(|_| Err(format!("no session within {} s", timeout.as_secs())))
+        let timeout = self.inspector.timeout;
+        let timed = async |client: &Client| tokio::time::timeout(timeout, check(client)).await;
+        let checked = self.inspector.in_session(address, timed).await?;
+        checked.map_err(|_| format!("no session within {} s", timeout.as_secs()))?
     }
-}
-
-fn low_byte(id: i64) -> u8 {
-    id.to_le_bytes()[0]
 }
 
 /// Without a version each server has its own list, so lists cannot be compared.

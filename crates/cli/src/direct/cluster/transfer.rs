@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use rookeeper_client::{EnsembleConfig, Member, Role};
+use ops::members::Mode;
+use rookeeper_client::{EnsembleConfig, Role};
 use serde_json::json;
-use tools::eprint_line;
+use tools::{CommandError, CommandResult, eprint_line};
 
 use super::TransferLeader;
 use super::admin::{Admin, TransferReply};
-use super::survey::{Report, State};
+use super::survey::Report;
 use super::wait::{Obstacle, Wait};
-use crate::direct::error::Error;
 use crate::output::CommandOutput;
 
 /// One run of the command.
@@ -23,7 +23,7 @@ struct Transfer<'a> {
     steps: Vec<String>,
 }
 
-pub(super) async fn run(admin: &mut Admin, options: &TransferLeader) -> Result<(), Error> {
+pub(super) async fn run(admin: &mut Admin, options: &TransferLeader) -> CommandResult {
     let config = admin.read_config(admin.timeout()).await?;
     let candidates = candidates(&config, options.id)?;
     let limit = Duration::from_secs(options.wait.into());
@@ -48,16 +48,16 @@ pub(super) async fn run(admin: &mut Admin, options: &TransferLeader) -> Result<(
 }
 
 /// Returns the servers from which the next leader is chosen.
-fn candidates(config: &EnsembleConfig, id: Option<i64>) -> Result<Vec<i64>, Error> {
+fn candidates(config: &EnsembleConfig, id: Option<i64>) -> CommandResult<Vec<i64>> {
     let has_weight = |id: &i64| config.groups.is_empty() || config.weights.get(id) != Some(&0);
     let Some(id) = id else {
         let all: Vec<i64> = config.voters().map(|voter| voter.id).filter(has_weight).collect();
         return match all.len() {
             2.. => Ok(all),
-            _ => Err(Error::rejected("only one voter may lead; add another first")),
+            _ => Err(CommandError::new("only one voter may lead; add another first")),
         };
     };
-    Err(Error::rejected(match config.member(id).map(|member| member.role) {
+    Err(CommandError::new(match config.member(id).map(|member| member.role) {
         None => format!("server {id} is not a member; see rookeeper cluster list"),
         Some(Role::Observer) => {
             format!("server {id} is an observer; first run rookeeper cluster promote {id}")
@@ -74,10 +74,10 @@ impl Transfer<'_> {
         &mut self,
         candidates: &[i64],
         is_named: bool,
-    ) -> Result<(Option<i64>, i64), Error> {
+    ) -> CommandResult<(Option<i64>, i64)> {
         let mut wait = Wait::new("a successor that is in sync".to_owned(), self.limit);
         loop {
-            let mut reports = self.survey_voters().await;
+            let mut reports = self.admin.survey_voters(&self.config).await;
             let leader = find_leader(&reports);
             reports.retain(|it| candidates.contains(&it.id) && (is_named || Some(it.id) != leader));
             if let Some(successor) = reports.iter().find(|report| report.state.can_vote()) {
@@ -95,7 +95,7 @@ impl Transfer<'_> {
     }
 
     /// Repeats the request until the leader accepts it.
-    async fn request(&mut self, successor: i64) -> Result<(), Error> {
+    async fn request(&mut self, successor: i64) -> CommandResult {
         let action = format!("the leader to hand over to server {successor}");
         self.step(format!("asking {action}"));
         let mut wait = Wait::new(action, self.limit);
@@ -118,18 +118,14 @@ impl Transfer<'_> {
         }
     }
 
-    async fn wait_for_leader(
-        &mut self,
-        previous: Option<i64>,
-        successor: i64,
-    ) -> Result<(), Error> {
+    async fn wait_for_leader(&mut self, previous: Option<i64>, successor: i64) -> CommandResult {
         let action = format!("server {successor} to lead");
         self.step(format!("waiting for {action}"));
         let mut wait = Wait::new(action, self.limit);
         loop {
-            let reports = self.survey_voters().await;
+            let reports = self.admin.survey_voters(&self.config).await;
             let report = reports.iter().find(|report| report.id == successor);
-            if report.is_some_and(|report| report.state == State::Leader) {
+            if report.is_some_and(|report| report.state.mode == Mode::Leader) {
                 return Ok(());
             }
             let cause = report.map_or_else(|| "it is no longer a voter".into(), Report::describe);
@@ -137,15 +133,10 @@ impl Transfer<'_> {
                 find_leader(&reports).filter(|it| previous.is_some_and(|old| old != *it))
             {
                 let text = format!("server {other} was elected instead, and {cause}");
-                return Err(Error::rejected(text));
+                return Err(CommandError::new(text));
             }
             wait.pause(Obstacle { cause, advice: None }).await.map_err(unknown)?;
         }
-    }
-
-    async fn survey_voters(&mut self) -> Vec<Report> {
-        let voters: Vec<Member> = self.config.voters().cloned().collect();
-        self.admin.survey(&self.config, &voters).await
     }
 
     fn step(&mut self, text: String) {
@@ -155,10 +146,11 @@ impl Transfer<'_> {
 }
 
 fn find_leader(reports: &[Report]) -> Option<i64> {
-    reports.iter().find(|report| report.state == State::Leader).map(|report| report.id)
+    reports.iter().find(|report| report.state.mode == Mode::Leader).map(|report| report.id)
 }
 
 /// The error for a hand-over whose outcome is not known.
-fn unknown(error: Error) -> Error {
-    Error::unavailable(error.text).advise("the leader may still change, so check rookeeper status")
+fn unknown(error: CommandError) -> CommandError {
+    CommandError::unavailable(error.text)
+        .advise("the leader may still change, so check rookeeper status")
 }

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use tools::eprint_line;
+use tools::{CommandError, CommandResult, eprint_line};
 
 use super::admin::POLL_INTERVAL;
-use crate::direct::error::Error;
 
 /// How often a wait reports an unchanged cause.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
@@ -36,10 +35,7 @@ impl Wait {
     }
 
     /// Reports `obstacle` and sleeps until the next look, or fails after the deadline.
-    pub(super) async fn pause(
-        &mut self,
-        Obstacle { cause, advice }: Obstacle,
-    ) -> Result<(), Error> {
+    pub(super) async fn pause(&mut self, Obstacle { cause, advice }: Obstacle) -> CommandResult {
         let elapsed = self.start.elapsed();
         let obstacle = match advice.filter(|_| elapsed >= ADVICE_DELAY.min(self.limit)) {
             Some(advice) => format!("{cause}; {advice}"),
@@ -47,7 +43,7 @@ impl Wait {
         };
         if elapsed >= self.limit {
             let (seconds, action) = (self.limit.as_secs(), &self.action);
-            return Err(Error::rejected(format!(
+            return Err(CommandError::new(format!(
                 "waited {seconds} s for {action}, but {obstacle}"
             )));
         }

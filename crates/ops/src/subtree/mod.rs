@@ -1,18 +1,22 @@
-//! Reads a subtree into memory and writes it elsewhere, for `cp`, `mv`, `diff`, `export` and
-//! `import`.
+//! Walks, compares, copies and deletes subtrees.
 
-pub(crate) mod counters;
+mod counters;
+pub mod export;
 mod moving;
+mod pattern;
 mod plan;
 mod read;
+mod walk;
 mod write;
 mod znode;
 
-pub use counters::Counters;
+pub use counters::{Counters, lacks_counters};
 pub use moving::{
     check_movable, check_removable, check_target_outside, delete_copied, source_versions,
 };
+pub use pattern::matches_pattern;
 pub use plan::WriteOptions;
 pub use read::{Skipped, read_subtree, ttl_notice};
+pub use walk::{DELETE_BATCH, Subtree, delete_all, error_of, for_each};
 pub use write::{WriteSummary, write_subtree};
 pub use znode::{NodeCopy, Znodes, differences};

@@ -2,14 +2,11 @@
 
 use std::path::PathBuf;
 
-use rookeeper_client::{Client, ClientBuilder, Security};
-
 const HEADING: &str = "TLS and SASL";
 
 // A doc comment would replace the help of each subcommand that has these options.
-#[allow(missing_docs, reason = "clap would use a comment as the help of the subcommand")]
-#[derive(Clone, clap::Args)]
-pub struct SecurityOptions {
+#[derive(clap::Args)]
+pub(super) struct SecurityOptions {
     /// Use TLS. --trust-store and --key-store imply it.
     #[arg(long, help_heading = HEADING)]
     pub tls: bool,
@@ -61,40 +58,4 @@ pub struct SecurityOptions {
     /// A property of ZooKeeper's Java client. Can be repeated.
     #[arg(short = 'D', long = "property", value_name = "NAME=VALUE", help_heading = HEADING)]
     pub java_properties: Vec<String>,
-}
-
-impl SecurityOptions {
-    /// The options that take a value.
-    pub(crate) fn with_value() -> Vec<String> {
-        let command = <Self as clap::Args>::augment_args(clap::Command::new(""));
-        let options = command.get_arguments().filter(|it| it.get_action().takes_values());
-        options.filter_map(|it| Some(format!("--{}", it.get_long()?))).collect()
-    }
-}
-
-impl std::fmt::Debug for SecurityOptions {
-    /// Shows no field, since properties can be passwords.
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("SecurityOptions").finish_non_exhaustive()
-    }
-}
-
-/// What the binary has loaded from [`SecurityOptions`] and the Java client's properties.
-#[derive(Clone, Debug, Default)]
-pub struct ClientSettings {
-    /// TLS and SASL.
-    pub security: Security,
-    /// The size limit of a reply (`jute.maxbuffer`), if it is not the library's default.
-    pub reply_bytes_max: Option<u32>,
-}
-
-impl ClientSettings {
-    /// Prepares a session with `servers`.
-    pub fn connect_to(&self, servers: &str) -> ClientBuilder {
-        let connect = Client::connect(servers).security(self.security.clone());
-        match self.reply_bytes_max {
-            Some(bytes) => connect.response_bytes_max(bytes),
-            None => connect,
-        }
-    }
 }

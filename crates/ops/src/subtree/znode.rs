@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rookeeper_client::{Acl, Perms, Stat};
-
-use crate::error::ShellError;
+use tools::{CommandError, CommandResult};
 
 /// A subtree, by path relative to its root. The root has the empty path.
 pub type Znodes = BTreeMap<String, NodeCopy>;
@@ -18,7 +17,7 @@ pub struct NodeCopy {
     pub(crate) version: i32,
     /// The lowest number that the copy may give its next sequential child. `None` if unspecified:
     /// the counter then follows from the names of the children.
-    pub(crate) counter: Option<u32>,
+    pub counter: Option<u32>,
 }
 
 impl NodeCopy {
@@ -31,12 +30,12 @@ impl NodeCopy {
     ///
     /// # Errors
     /// Returns an error if the server masked a digest hash, as it does without ADMIN permission.
-    pub(crate) fn check_acl_not_masked(&self, path: &str) -> Result<(), ShellError> {
+    pub(crate) fn check_acl_not_masked(&self, path: &str) -> CommandResult {
         let is_masked =
             |entry: &Acl<'_>| entry.id.scheme() == "digest" && entry.id.name().ends_with(":x");
         if self.acl.iter().flatten().any(is_masked) {
             let why = "cannot copy the ACL; reading its digest hashes requires ADMIN permission";
-            return Err(ShellError::new(format!("{path}: {why}")));
+            return Err(CommandError::new(format!("{path}: {why}")));
         }
         Ok(())
     }

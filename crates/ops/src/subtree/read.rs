@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use rookeeper_client::{Client, ErrorCode, Node, ReadError};
+use tools::{CommandError, CommandResult};
 
 use super::counters::Counters;
+use super::walk::{Subtree, error_of, for_each};
 use super::znode::{NodeCopy, Znodes, counter_of, join};
-use crate::error::{PathContext, ShellError, check_path};
-use crate::walk::{Subtree, error_of, for_each, progress};
+use crate::Progress;
+use crate::error::{PathContext, check_path};
 
 /// What [`read_subtree`] left out.
 #[derive(Clone)]
@@ -38,10 +40,7 @@ impl Skipped {
 }
 
 /// Reads one znode. Returns `None` if it is ephemeral or was deleted.
-pub(super) async fn read_znode(
-    client: &Client,
-    path: &str,
-) -> Result<Option<NodeCopy>, ShellError> {
+pub(super) async fn read_znode(client: &Client, path: &str) -> CommandResult<Option<NodeCopy>> {
     let (node, (acl, _)) = match tokio::try_join!(client.get(path), client.acl(path)) {
         Err(ReadError::NoNode) => return Ok(None),
         read => read.for_path(path)?,
@@ -57,7 +56,7 @@ pub async fn read_subtree(
     client: &Client,
     root: &str,
     counters: Counters,
-) -> Result<(Znodes, Skipped), ShellError> {
+) -> CommandResult<(Znodes, Skipped)> {
     let subtree = Subtree::load(client, check_path(root)?).await?;
     let mut paths = subtree.readable_paths()?;
     if root == "/" {
@@ -67,7 +66,7 @@ pub async fn read_subtree(
     let count = paths.len();
     let below =
         |path: &str| path[root.trim_end_matches('/').len()..].trim_end_matches('/').to_owned();
-    let mut progress = progress("reading", count);
+    let mut progress = Progress::new("reading", count);
     let copy = for_each(&mut progress, paths, error_of, |path: String| {
         let (client, below) = (client.clone(), below(&path));
         async move { Ok((below, read_znode(&client, &path).await?)) }
@@ -76,7 +75,7 @@ pub async fn read_subtree(
     for read in copy.await {
         match read {
             Ok((below, copy)) => copies.extend(copy.map(|copy| (below, copy))),
-            Err(ShellError { code: Some(ErrorCode::NoAuth), .. }) => unreadable += 1,
+            Err(CommandError { code: Some(ErrorCode::NoAuth), .. }) => unreadable += 1,
             Err(error) => return Err(error),
         }
     }

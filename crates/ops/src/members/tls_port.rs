@@ -11,6 +11,8 @@ use rookeeper_client::Server;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
+use crate::ClientSettings;
+
 pub(crate) const NEEDS_TLS: &str =
     "the port expects TLS, but this client sent plaintext; use --tls or --trust-store";
 
@@ -44,20 +46,13 @@ async fn exchange(server: &Server, request: &[u8]) -> io::Result<[u8; 2]> {
     Ok(response)
 }
 
-/// Returns the number of TLS ports among `servers` and a message that names them, if there are any.
-pub(crate) async fn find_tls_ports(servers: &[Server]) -> Option<(usize, String)> {
-    let probes =
-        servers.iter().map(|it| async move { is_tls_port(it).await.then(|| it.to_string()) });
+/// Counts the TLS ports to which `settings` send plaintext, and names them in a message.
+pub async fn find_tls_ports(
+    servers: &[Server],
+    settings: &ClientSettings,
+) -> Option<(usize, String)> {
+    let servers = servers.iter().filter(|_| settings.security.tls().is_none());
+    let probes = servers.map(|it| async move { is_tls_port(it).await.then(|| it.to_string()) });
     let names: Vec<String> = join_all(probes).await.into_iter().flatten().collect();
     (!names.is_empty()).then(|| (names.len(), format!("{}: {NEEDS_TLS}", names.join(","))))
-}
-
-/// Returns a message that names the TLS ports among `servers`, if there are any. This blocks.
-#[must_use]
-pub fn explain_tls_ports(servers: &[Server]) -> Option<String> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
-    let found = runtime.block_on(find_tls_ports(servers));
-    // A name lookup that timed out must not delay the exit.
-    runtime.shutdown_background();
-    found.map(|(_, message)| message)
 }

@@ -4,8 +4,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use rookeeper_client::{Acl, Id, Perms};
 
-use tools::eprint_line;
-
 const PERMISSION_LETTERS: [(char, i32); 5] = [
     ('c', Perms::CREATE),
     ('d', Perms::DELETE),
@@ -18,16 +16,14 @@ const PERMISSION_LETTERS: [(char, i32); 5] = [
 const HASH_BYTES: [usize; 6] = [16, 20, 28, 32, 48, 64];
 
 /// Parses `scheme:id:cdrwa,...`. Like Apache's shell, reports and skips malformed entries.
-pub(crate) fn parse(text: &str) -> Vec<Acl<'static>> {
-    text.split(',').filter_map(parse_entry).collect()
+pub fn parse(text: &str, report: fn(&str)) -> Vec<Acl<'static>> {
+    text.split(',').filter_map(|entry| parse_entry(entry, report)).collect()
 }
 
 /// Parses one entry, and rejects a malformed one.
 pub(crate) fn parse_entry_strictly(text: &str) -> Result<Acl<'static>, String> {
-    let letters = text.rsplit(':').next().unwrap_or_default();
-    let is_known = |letter| PERMISSION_LETTERS.iter().any(|(known, _)| *known == letter);
-    let is_valid = text.matches(':').count() >= 2 && letters.chars().all(is_known);
-    let entry = if is_valid { parse_entry(text) } else { None };
+    let mut is_valid = true;
+    let entry = parse_entry(text, |_| is_valid = false).filter(|_| is_valid);
     entry.ok_or_else(|| format!("the ACL entry {text:?} does not have the form scheme:id:cdrwa"))
 }
 
@@ -38,13 +34,13 @@ pub fn parse_usable_entry(text: &str) -> Result<Acl<'static>, String> {
 }
 
 /// Parses `scheme:id:cdrwa,...`, and rejects what [`parse`] would skip or what can match no client.
-pub(crate) fn parse_strictly(text: &str) -> Result<Vec<Acl<'static>>, String> {
+pub fn parse_strictly(text: &str) -> Result<Vec<Acl<'static>>, String> {
     text.split(',').map(parse_usable_entry).collect()
 }
 
 /// Describes a `digest` entry that has a password in place of its hash. Servers accept such an
 /// entry, which then locks its user out (C-147).
-pub(crate) fn unusable_digest(entry: &Acl<'_>) -> Option<String> {
+pub fn unusable_digest(entry: &Acl<'_>) -> Option<String> {
     let (user, hash) = entry.id.name().split_once(':').filter(|_| entry.id.scheme() == "digest")?;
     let is_hash = BASE64.decode(hash).is_ok_and(|hash| HASH_BYTES.contains(&hash.len()));
     (!is_hash).then(|| {
@@ -56,19 +52,19 @@ pub(crate) fn unusable_digest(entry: &Acl<'_>) -> Option<String> {
     })
 }
 
-pub(crate) fn parse_entry(text: &str) -> Option<Acl<'static>> {
+fn parse_entry(text: &str, mut report: impl FnMut(&str)) -> Option<Acl<'static>> {
     // The id may itself contain colons.
     let parts =
         text.split_once(':').and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once(':')?)));
     let Some((scheme, (id, letters))) = parts else {
-        eprint_line(&format!("{text} does not have the form scheme:id:perm"));
+        report(&format!("{text} does not have the form scheme:id:perm"));
         return None;
     };
     let perms = letters.chars().map(|letter| {
         let known = PERMISSION_LETTERS.iter().find(|(known, _)| *known == letter);
         known.map_or_else(
             || {
-                eprint_line(&format!("Unknown perm type: {letter}"));
+                report(&format!("Unknown perm type: {letter}"));
                 0
             },
             |(_, perm)| *perm,
@@ -85,7 +81,7 @@ pub fn text(entry: &Acl<'_>) -> String {
 }
 
 /// Formats permission bits as letters from `cdrwa`.
-pub(crate) fn letters(perms: i32) -> String {
+pub fn letters(perms: i32) -> String {
     PERMISSION_LETTERS
         .iter()
         .filter(|(_, perm)| perms & perm != 0)
@@ -99,7 +95,7 @@ mod tests {
 
     #[test]
     fn parse_skips_invalid_entries() {
-        let acl = parse("world:anyone:cdrwa,nonsense,digest:a:b=:rx");
+        let acl = parse("world:anyone:cdrwa,nonsense,digest:a:b=:rx", |_| ());
         assert_eq!(acl.len(), 2);
         assert_eq!((acl[0].perms, acl[1].perms), (Perms::ALL, Perms::READ));
         assert_eq!(acl[1].id, Id::new("digest", "a:b="));

@@ -5,9 +5,10 @@ use std::future::Future;
 
 use rookeeper_client::{Client, Delete, MultiError, ReadError};
 use tokio::task::JoinSet;
-use tools::Progress;
+use tools::{CommandError, CommandResult};
 
-use crate::error::{PathContext, ShellError, is_connection_error};
+use crate::Progress;
+use crate::error::{PathContext, is_connection_error};
 
 /// The maximum number of requests in flight.
 const IN_FLIGHT_MAX: usize = 64;
@@ -21,11 +22,6 @@ const MULTI_BYTES_MAX: usize = 512 << 10;
 /// The bytes that a write takes in a multi besides its path, with room for a chroot.
 const WRITE_OVERHEAD_BYTES: usize = 128;
 
-/// A progress bar for `total` znodes.
-pub(crate) fn progress(label: &'static str, total: usize) -> Progress {
-    Progress::items(label, total as u64)
-}
-
 /// Returns how many of the first `paths` fit in a multi of writes without data; at least one.
 pub(crate) fn batch_length<'p>(paths: impl Iterator<Item = &'p str>) -> usize {
     let mut bytes = 0;
@@ -37,12 +33,8 @@ pub(crate) fn batch_length<'p>(paths: impl Iterator<Item = &'p str>) -> usize {
 }
 
 /// Deletes `paths`, which lists parents before their children, in multis of up to `batch` deletes.
-pub async fn delete_all(
-    client: &Client,
-    mut paths: &[String],
-    batch: usize,
-) -> Result<(), ShellError> {
-    let mut progress = progress("deleting", paths.len());
+pub async fn delete_all(client: &Client, mut paths: &[String], batch: usize) -> CommandResult {
+    let mut progress = Progress::new("deleting", paths.len());
     while !paths.is_empty() {
         let length = batch_length(paths.iter().rev().take(batch).map(String::as_str));
         let (rest, last) = paths.split_at(paths.len() - length);
@@ -51,7 +43,7 @@ pub async fn delete_all(
         let deleted = deletes.await;
         let part = if let Err(MultiError::Part { part, .. }) = deleted { part } else { 0 };
         deleted.for_path(last.iter().nth_back(part).map_or("", String::as_str))?;
-        progress.advance(last.len() as u64);
+        progress.advance(last.len(), 0);
         paths = rest;
     }
     Ok(())
@@ -59,10 +51,10 @@ pub async fn delete_all(
 
 /// Runs `request` on each item, up to `IN_FLIGHT_MAX` at a time. Returns the results in input
 /// order. After a result in which `error_of` finds a connection error, it starts no more requests.
-pub(crate) async fn for_each<I, T, F>(
+pub async fn for_each<I, T, F>(
     progress: &mut Progress,
     all: Vec<I>,
-    error_of: fn(&T) -> Option<&ShellError>,
+    error_of: fn(&T) -> Option<&CommandError>,
     mut request: impl FnMut(I) -> F,
 ) -> Vec<T>
 where
@@ -81,21 +73,21 @@ where
         }
         let Some(result) = in_flight.join_next().await else { break };
         if let Ok((index, result)) = result {
-            is_disconnected |= error_of(&result).is_some_and(ShellError::is_disconnected);
+            is_disconnected |= error_of(&result).is_some_and(|it| is_connection_error(it.code));
             results[index] = Some(result);
         }
-        progress.advance(1);
+        progress.advance(1, 0);
     }
     results.into_iter().flatten().collect()
 }
 
 /// The `error_of` of [`for_each`] for a request that returns a plain result.
-pub(crate) fn error_of<T>(result: &Result<T, ShellError>) -> Option<&ShellError> {
+pub fn error_of<T>(result: &CommandResult<T>) -> Option<&CommandError> {
     result.as_ref().err()
 }
 
 /// The child lists of the znodes in a subtree.
-pub(crate) struct Subtree {
+pub struct Subtree {
     root: String,
     children: HashMap<String, Result<Vec<String>, ReadError>>,
 }
@@ -105,7 +97,7 @@ impl Subtree {
     ///
     /// # Errors
     /// Returns an error if the root does not exist or cannot be checked.
-    pub(crate) async fn load(client: &Client, root: &str) -> Result<Subtree, ShellError> {
+    pub async fn load(client: &Client, root: &str) -> CommandResult<Subtree> {
         Subtree::load_to_depth(client, root, usize::MAX).await
     }
 
@@ -114,15 +106,15 @@ impl Subtree {
     ///
     /// # Errors
     /// Returns an error if the root does not exist or cannot be checked.
-    pub(crate) async fn load_to_depth(
+    pub async fn load_to_depth(
         client: &Client,
         root: &str,
         depth: usize,
-    ) -> Result<Subtree, ShellError> {
+    ) -> CommandResult<Subtree> {
         if client.exists(root).await.for_path(root)?.is_none() {
-            return Err(ShellError::new(format!("Node does not exist: {root}")));
+            return Err(CommandError::new(format!("Node does not exist: {root}")));
         }
-        let mut progress = progress("listing", 1);
+        let mut progress = Progress::new("listing", 1);
         let mut children = HashMap::new();
         let mut in_flight = JoinSet::new();
         let mut waiting = if depth > 0 { vec![(root.to_owned(), 1)] } else { Vec::new() };
@@ -145,13 +137,13 @@ impl Subtree {
             let Ok((path, level, found)) = result else { continue };
             if let (Ok(found), true) = (&found, level < depth) {
                 waiting.extend(found.iter().map(|child| (child.clone(), level + 1)));
-                progress.extend(found.len() as u64);
+                progress.advance(0, found.len());
             }
             if found.as_ref().is_err_and(|error| is_connection_error(error.code())) {
                 connection_error = found.clone().err();
             }
             children.insert(path, found);
-            progress.advance(1);
+            progress.advance(1, 0);
         }
         Ok(Subtree { root: root.to_owned(), children })
     }
@@ -160,7 +152,7 @@ impl Subtree {
     ///
     /// # Errors
     /// Returns the error that occurred when the znode was listed.
-    pub(crate) fn children(&self, path: &str) -> Result<&[String], ShellError> {
+    pub fn children(&self, path: &str) -> CommandResult<&[String]> {
         match self.children.get(path) {
             Some(Ok(children)) => Ok(children),
             Some(Err(error)) => Err(error.clone()).for_path(path),
@@ -173,7 +165,7 @@ impl Subtree {
     ///
     /// # Errors
     /// Stops with an error at the first znode that could not be listed.
-    pub(crate) fn visit(&self, mut visit: impl FnMut(&str)) -> Result<(), ShellError> {
+    pub fn visit(&self, mut visit: impl FnMut(&str)) -> CommandResult {
         visit(&self.root);
         let mut next = vec![self.root.as_str()];
         while let Some(parent) = next.pop() {
@@ -188,7 +180,7 @@ impl Subtree {
     ///
     /// # Errors
     /// Returns an error if a znode could not be listed.
-    pub(crate) fn paths(&self) -> Result<Vec<String>, ShellError> {
+    pub fn paths(&self) -> CommandResult<Vec<String>> {
         let mut paths = Vec::with_capacity(self.children.len());
         self.visit(|path| paths.push(path.to_owned()))?;
         Ok(paths)
@@ -199,7 +191,7 @@ impl Subtree {
     ///
     /// # Errors
     /// Returns an error if a znode could not be listed for another reason.
-    pub(crate) fn readable_paths(&self) -> Result<Vec<String>, ShellError> {
+    pub(crate) fn readable_paths(&self) -> CommandResult<Vec<String>> {
         let mut paths = vec![self.root.clone()];
         let mut next = 0;
         while let Some(path) = paths.get(next).cloned() {
@@ -231,8 +223,9 @@ mod tests {
     #[tokio::test]
     async fn only_a_connection_error_stops_the_requests() {
         for (code, sent) in [(ErrorCode::ConnectionLoss, IN_FLIGHT_MAX), (ErrorCode::NoAuth, 200)] {
-            let fail = |_| async move { ShellError { code: Some(code), ..ShellError::new("") } };
-            let mut progress = progress("testing", 200);
+            let fail =
+                |_| async move { CommandError { code: Some(code), ..CommandError::new("") } };
+            let mut progress = Progress::new("testing", 200);
             let results = for_each(&mut progress, vec![0; 200], |it| Some(it), fail).await;
             assert_eq!(results.len(), sent);
         }

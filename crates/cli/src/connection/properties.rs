@@ -6,12 +6,12 @@ use std::io::Read;
 use std::path::Path;
 use std::{env, fs};
 
-use cli::{ClientSettings, SecurityOptions};
+use config::{CommandLine, JvmSources, Origin, Properties, read_options_file};
+use ops::{ClientSettings, Credentials};
 use rookeeper_client::{Sasl, SaslBuilder, Security};
-use server::config::{CommandLine, JvmSources, Origin, Properties, read_options_file};
 use tools::{decode_text, eprint_line, escape_field};
 
-use crate::serve::jvm_variable;
+use super::security::SecurityOptions;
 
 const MAX_BUFFER: &str = "jute.maxbuffer";
 const JAAS_FILE: &str = "java.security.auth.login.config";
@@ -36,7 +36,10 @@ impl Sources {
 ///
 /// # Errors
 /// If a file is unusable or a value is invalid.
-pub(crate) fn load(options: &SecurityOptions) -> Result<ClientSettings, String> {
+pub(super) fn load(
+    options: &SecurityOptions,
+    auth: Option<Credentials>,
+) -> Result<ClientSettings, String> {
     let jvm = read_jvm_flags()?;
     let mut properties = read_properties(options, jvm.clone())?;
     apply_tls_options(options, &mut properties)?;
@@ -63,9 +66,10 @@ pub(crate) fn load(options: &SecurityOptions) -> Result<ClientSettings, String> 
     let reply_bytes_max = properties.0.get(MAX_BUFFER).map(|(value, source)| {
         let invalid =
             || format!("{source}: {MAX_BUFFER}={value} is not a positive number of bytes");
-        parse_size(value).ok_or_else(invalid)
+        let size = formats::number::decode(value).and_then(|size| i32::try_from(size).ok());
+        size.filter(|size| *size > 0).map(i32::cast_unsigned).ok_or_else(invalid)
     });
-    Ok(ClientSettings { security, reply_bytes_max: reply_bytes_max.transpose()? })
+    Ok(ClientSettings { security, auth, reply_bytes_max: reply_bytes_max.transpose()? })
 }
 
 fn load_security(options: &SecurityOptions, properties: &Sources) -> Result<Security, String> {
@@ -75,6 +79,11 @@ fn load_security(options: &SecurityOptions, properties: &Sources) -> Result<Secu
         None => Security::from_properties(pairs),
     };
     security.map_err(|error| error.to_string())
+}
+
+/// Reads a variable with JVM flags. A byte that is not UTF-8 must not cost the other flags.
+pub fn jvm_variable(name: &str) -> Option<String> {
+    env::var_os(name).map(|value| value.to_string_lossy().into_owned())
 }
 
 fn read_jvm_flags() -> Result<Sources, String> {
@@ -192,18 +201,6 @@ fn read_file(file: &Path) -> Result<Vec<u8>, String> {
         Ok(_) => Err(format!("{}: larger than {FILE_BYTES_MAX} bytes", file.display())),
         Err(error) => Err(format!("{}: {error}", file.display())),
     }
-}
-
-/// Parses a positive number as Java's `Integer.decode` does: decimal, hexadecimal or octal.
-fn parse_size(text: &str) -> Option<u32> {
-    let hexadecimal = ["0x", "0X", "#"].iter().find_map(|prefix| text.strip_prefix(prefix));
-    let (digits, radix) = match hexadecimal {
-        Some(digits) => (digits, 16),
-        None if text.starts_with('0') => (text, 8),
-        None => (text, 10),
-    };
-    let size = i32::from_str_radix(digits, radix).ok()?;
-    u32::try_from(size).ok().filter(|size| *size > 0)
 }
 
 #[cfg(test)]

@@ -11,11 +11,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use rookeeper_client::Server;
+use rookeeper_client::{Client, Server};
 
-use super::close_session;
-use super::four_letter::field;
-use super::inspect::{Inspector, Row};
+use super::replies::{field, hex};
+use super::{Inspector, Mode, Row, Srvr};
 
 /// Java reads its zxid and its znode count separately, so they must last this long.
 const SETTLE_TIME: Duration = Duration::from_millis(200);
@@ -36,7 +35,7 @@ pub struct Divergences(BTreeMap<String, String>);
 impl Divergences {
     /// Records the findings in the rows of the members that still serve.
     pub fn mark(&self, rows: &mut [Row]) {
-        for row in rows.iter_mut().filter(|row| row.is_serving()) {
+        for row in rows.iter_mut().filter(|row| row.srvr.mode.is_serving()) {
             row.divergence = row.address.as_ref().and_then(|it| self.0.get(it)).cloned();
         }
     }
@@ -54,18 +53,14 @@ struct Sample {
     history: BTreeMap<u64, i64>,
 }
 
-fn hex(text: &str) -> Option<u64> {
-    u64::from_str_radix(text.trim_start_matches("0x"), 16).ok()
-}
-
 impl Sample {
     fn parse(srvr: &str) -> Sample {
-        let number = |name| field(srvr, name)?.parse().ok();
+        let Srvr { zxid, znodes, .. } = Srvr::parse(srvr);
         let digest = field(srvr, "Digest").and_then(|it| it.split_once(" at "));
         Sample {
-            znodes: field(srvr, "Zxid").and_then(hex).zip(number("Node count")),
+            znodes: zxid.zip(znodes),
             digest: digest.and_then(|(digest, zxid)| hex(zxid).zip(hex(digest))),
-            mismatches: number("Digest mismatches"),
+            mismatches: field(srvr, "Digest mismatches").and_then(|it| it.parse().ok()),
             history: BTreeMap::new(),
         }
     }
@@ -127,15 +122,12 @@ fn evidence(n: usize, before: &[Sample], now: &[Sample]) -> Option<String> {
 impl Inspector {
     /// Compares the members that serve in `rows` with the leader, or else with the first of them.
     pub async fn find_divergences(&self, rows: &[Row], probe: Probe) -> Divergences {
-        let is_member = |row: &&Row| row.is_serving() && row.role != "standalone";
-        let mut members: Vec<(&Row, &Server)> = rows
-            .iter()
-            .filter(is_member)
-            .filter_map(|it| Some((it, it.server.as_ref()?)))
-            .collect();
-        members.sort_by_key(|(row, _)| row.role != "leader");
+        let members = rows.iter().filter(|row| row.srvr.mode.is_member());
+        let mut members: Vec<_> =
+            members.filter_map(|it| Some((it, it.server.as_ref()?))).collect();
+        members.sort_by_key(|(row, _)| row.srvr.mode != Mode::Leader);
         // With two leaders, it is not known which members belong together.
-        if members.get(1).is_none_or(|(row, _)| row.role == "leader") {
+        if members.get(1).is_none_or(|(row, _)| row.srvr.mode == Mode::Leader) {
             return Divergences::default();
         }
         let mut samples = self.sample_all(&members).await;
@@ -157,8 +149,8 @@ impl Inspector {
         let (reference, address) = members[0];
         let name = reference.id.map_or_else(|| address.to_string(), |id| format!("server {id}"));
         let describe = |((_, server), found): (&(&Row, &Server), Option<String>)| {
-            let text =
-                format!("its tree differs from that of {name} ({}): {}", reference.role, found?);
+            let role = reference.srvr.mode.name();
+            let text = format!("its tree differs from that of {name} ({role}): {}", found?);
             Some((server.to_string(), text))
         };
         Divergences(members.iter().zip(found).filter_map(describe).collect())
@@ -196,23 +188,20 @@ impl Inspector {
     /// A word that fails leaves its part of the sample empty.
     async fn sample(&self, row: &Row, server: &Server) -> Sample {
         // Java resets a connection that has unread bytes.
-        let is_ours = row.version.as_ref().is_some_and(|it| it.contains("-rookeeper."));
+        let is_ours = row.srvr.version.as_ref().is_some_and(|it| it.contains("-rookeeper."));
         let word: &[u8] = if is_ours { b"srvrdigest" } else { b"srvr" };
         let mut sample = Sample::parse(&self.send(server, word).await.unwrap_or_default());
         if sample.mismatches.is_none() {
-            let mntr = self.send(server, b"mntr").await.unwrap_or_default();
-            let count = mntr.lines().find_map(|it| it.strip_prefix("zk_digest_mismatches_count\t"));
-            // With a Prometheus provider, Java prints a fraction.
-            sample.mismatches = count.and_then(|it| it.trim_end_matches(".0").parse().ok());
+            let mntr = self.mntr(server).await.ok();
+            sample.mismatches = mntr.and_then(|it| it.get("zk_digest_mismatches_count"));
         }
         sample
     }
 
     /// Opens and closes a session. If that fails, the next sample shows no change.
     async fn probe(&self, server: &Server) {
-        let Some(client) = self.start_session(server) else { return };
-        let _ = tokio::time::timeout(self.timeout, client.sync("/")).await;
-        close_session(&client).await;
+        let sync = async |it: &Client| tokio::time::timeout(self.timeout, it.sync("/")).await;
+        let _ = self.in_session(server, sync).await;
     }
 }
 

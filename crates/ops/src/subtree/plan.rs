@@ -4,12 +4,14 @@
 use std::collections::BTreeMap;
 
 use rookeeper_client::{Client, ErrorCode, ReadError};
+use tools::{CommandError, CommandResult};
 
 use super::counters::{Children, Counters, STEPS_MAX, children_by_parent};
+use super::walk::{error_of, for_each};
 use super::znode::{NodeCopy, Znodes, counter_of, join};
+use crate::Progress;
 use crate::acl;
-use crate::error::{PathContext, ShellError};
-use crate::walk::{error_of, for_each, progress};
+use crate::error::PathContext;
 
 /// How a subtree is written.
 #[derive(Clone, Copy)]
@@ -50,7 +52,7 @@ pub(super) async fn plan(
     target: &str,
     znodes: Znodes,
     options: WriteOptions<'_>,
-) -> Result<Vec<Vec<Step>>, ShellError> {
+) -> CommandResult<Vec<Vec<Step>>> {
     for (below, node) in &znodes {
         let path = join(target, below);
         node.check_acl_not_masked(&path)?;
@@ -121,11 +123,11 @@ fn counter_steps(
     wanted.saturating_sub(reached)
 }
 
-fn check_counters_reachable(levels: &[Vec<Step>]) -> Result<(), ShellError> {
+fn check_counters_reachable(levels: &[Vec<Step>]) -> CommandResult {
     let total: u64 = levels.iter().flatten().map(|step| u64::from(step.counter_steps)).sum();
     match levels.iter().flatten().max_by_key(|step| step.counter_steps) {
         Some(Step { path, counter_steps, .. }) if total > u64::from(STEPS_MAX) => {
-            Err(ShellError::new(format!(
+            Err(CommandError::new(format!(
                 "the sequence counter of {path} is too large to reach: it takes {counter_steps} \
                  creates and the whole copy {total}, but the limit is {STEPS_MAX}; nothing was \
                  written\nbackup and restore keep any counter; --no-counters copies without them"
@@ -141,12 +143,12 @@ async fn inspect_target(
     target: &str,
     znodes: &Znodes,
     overwrite: bool,
-) -> Result<BTreeMap<String, Existing>, ShellError> {
+) -> CommandResult<BTreeMap<String, Existing>> {
     client.sync(target).await.for_path(target)?;
     if client.acl(target).await.is_err_and(|error| error == ReadError::NoNode) {
         return Ok(BTreeMap::new());
     }
-    let mut progress = progress("checking the target", znodes.len());
+    let mut progress = Progress::new("checking the target", znodes.len());
     let found = for_each(&mut progress, znodes.iter().collect(), error_of, |(below, node)| {
         let (client, path, node) = (client.clone(), join(target, below), node.clone());
         let below = below.clone();
@@ -161,7 +163,7 @@ async fn inspect(
     path: &str,
     node: &NodeCopy,
     overwrite: bool,
-) -> Result<Option<Existing>, ShellError> {
+) -> CommandResult<Option<Existing>> {
     let (acl, stat) = match client.acl(path).await {
         Err(ReadError::NoNode) => return Ok(None),
         // `/` always exists. Its data and ACL are handled after the copy.
@@ -173,10 +175,10 @@ async fn inspect(
         }
         // The copy would be deleted with the session that owns the znode.
         Ok((_, stat)) if stat.ephemeral_owner != 0 && overwrite => {
-            return Err(ShellError::new(format!("{path} is ephemeral; nothing was written")));
+            return Err(CommandError::new(format!("{path} is ephemeral; nothing was written")));
         }
         Ok(_) | Err(ReadError::NoAuth) if !overwrite => {
-            let exists = ShellError::from_request(Some(ErrorCode::NodeExists), &"", path);
+            let exists = crate::request_error(Some(ErrorCode::NodeExists), &"", path);
             return Err(exists.with_line("nothing was written; -f overwrites existing znodes"));
         }
         Err(ReadError::NoAuth) => {

@@ -13,15 +13,16 @@ use rookeeper_client::{
     Acl, Client, Create, Delete, ErrorCode, Id, MultiError, Perms, Set, SetError,
 };
 use tokio::sync::OnceCell;
-use tools::Progress;
+use tools::{CommandError, CommandResult};
 
 use super::counters;
 use super::plan::{Step, WriteOptions, plan};
 use super::read::read_znode;
+use super::walk::{error_of, for_each};
 use super::znode::{NodeCopy, Znodes};
+use crate::Progress;
 use crate::acl;
-use crate::error::{PathContext, ShellError};
-use crate::walk::{error_of, for_each, progress};
+use crate::error::{PathContext, is_connection_error};
 
 /// The result of [`write_subtree`].
 pub struct WriteSummary {
@@ -37,7 +38,7 @@ pub async fn write_subtree(
     target: &str,
     mut znodes: Znodes,
     options: WriteOptions<'_>,
-) -> Result<WriteSummary, ShellError> {
+) -> CommandResult<WriteSummary> {
     let count = znodes.len();
     let kept_root = znodes.get_mut("").filter(|_| target == "/" && !options.overwrite);
     let root = kept_root.map(|root| NodeCopy { acl: root.acl.take(), ..root.clone() });
@@ -47,7 +48,7 @@ pub async fn write_subtree(
     let mut writer = Writer {
         client,
         trace: options.trace,
-        progress: progress("writing", count),
+        progress: Progress::new("writing", count),
         own: OnceCell::new(),
         permitted: HashMap::new(),
         interim: BTreeMap::new(),
@@ -58,7 +59,7 @@ pub async fn write_subtree(
         }
     }
     if let Some(first) = unreadable.first() {
-        return Err(ShellError::new(format!(
+        return Err(CommandError::new(format!(
             "{} existing znodes, such as {first}, are unreadable and were left as they are; \
              all others were written",
             unreadable.len()
@@ -83,7 +84,7 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    async fn write_level(&mut self, mut level: Vec<Step>) -> Result<(), ShellError> {
+    async fn write_level(&mut self, mut level: Vec<Step>) -> CommandResult {
         // The children of these znodes are in this level.
         let mut complete: Vec<String> = self.interim.keys().cloned().collect();
         for step in &mut level {
@@ -112,13 +113,13 @@ impl Writer<'_> {
         self.set_final_acls(complete).await
     }
 
-    async fn write_znodes(&mut self, level: Vec<Step>) -> Result<(), ShellError> {
+    async fn write_znodes(&mut self, level: Vec<Step>) -> CommandResult {
         let write = |step: Step| {
             let client = self.client.clone();
             async move {
                 match write_with_acl(&client, &step).await {
                     Ok(()) => (write_data(&client, &step).await, None),
-                    Err(error) if error.is_disconnected() => (Err(error), None),
+                    Err(error) if is_connection_error(error.code) => (Err(error), None),
                     Err(error) => (Err(error), Some(step.path)),
                 }
             }
@@ -130,8 +131,8 @@ impl Writer<'_> {
         outcomes.into_iter().try_for_each(|(outcome, _)| outcome)
     }
 
-    async fn set_final_acls(&mut self, paths: Vec<String>) -> Result<(), ShellError> {
-        let mut progress = progress("setting ACLs", paths.len());
+    async fn set_final_acls(&mut self, paths: Vec<String>) -> CommandResult {
+        let mut progress = Progress::new("setting ACLs", paths.len());
         let set = |path: String| {
             let (client, acl) = (self.client.clone(), self.interim[&path].clone());
             async move { client.set_acl(&path, &acl).await.for_path(&path).map(|_| path) }
@@ -145,7 +146,7 @@ impl Writer<'_> {
     }
 
     /// True if the znode's final ACL may forbid the writes that follow it.
-    async fn needs_interim_acl(&mut self, step: &Step) -> Result<bool, ShellError> {
+    async fn needs_interim_acl(&mut self, step: &Step) -> CommandResult<bool> {
         let perms = needed_perms(step);
         let Some(acl) = step.node.acl.as_ref().filter(|_| perms != 0) else { return Ok(false) };
         if !step.node.has_restricted_acl() || is_unreadable(step) {
@@ -164,7 +165,7 @@ impl Writer<'_> {
         Ok(!is_permitted)
     }
 
-    fn describe_remains(&self, error: ShellError) -> ShellError {
+    fn describe_remains(&self, error: CommandError) -> CommandError {
         let error = self.interim.iter().fold(error, |error, (path, acl)| {
             let acl: Vec<String> = acl.iter().map(acl::text).collect();
             error.with_line(&format!("{path} may keep an interim ACL instead of {}", acl.join(",")))
@@ -194,7 +195,7 @@ async fn try_writes(
     step: &Step,
     acl: &[Acl<'static>],
     perms: i32,
-) -> Result<bool, ShellError> {
+) -> CommandResult<bool> {
     let (path, child) = (step.path.as_str(), counters::interim_child(&step.path));
     let (mut multi, mut writes) = (client.multi(), 0);
     if step.existing.is_none() {
@@ -217,7 +218,7 @@ async fn try_writes(
 
 /// Creates the znode, or sets the ACL of the existing one, so that the new data is never readable
 /// under the old ACL.
-async fn write_with_acl(client: &Client, step: &Step) -> Result<(), ShellError> {
+async fn write_with_acl(client: &Client, step: &Step) -> CommandResult {
     let Step { path, node, .. } = step;
     if let Some(existing) = step.existing {
         return match node.acl.as_deref().filter(|_| existing.acl_differs) {
@@ -235,7 +236,7 @@ async fn write_with_acl(client: &Client, step: &Step) -> Result<(), ShellError> 
     create.await.for_path(path).map(drop)
 }
 
-async fn write_data(client: &Client, step: &Step) -> Result<(), ShellError> {
+async fn write_data(client: &Client, step: &Step) -> CommandResult {
     match step.existing.is_some_and(|existing| existing.data_differs) {
         true => set_data(client, &step.path, &step.node).await.for_path(&step.path),
         false => Ok(()),
@@ -250,7 +251,7 @@ async fn set_data(client: &Client, path: &str, node: &NodeCopy) -> Result<(), Se
 
 /// Writes to `/`, which always exists, without overwriting anything: the data is set only if `/`
 /// has none and has the same ACL. Returns whether `/` now equals `node`.
-async fn fill_root(client: &Client, node: &NodeCopy) -> Result<bool, ShellError> {
+async fn fill_root(client: &Client, node: &NodeCopy) -> CommandResult<bool> {
     let root = match read_znode(client, "/").await {
         Err(error) if error.code == Some(ErrorCode::NoAuth) => None,
         read => read?,
@@ -273,7 +274,7 @@ async fn fill_root(client: &Client, node: &NodeCopy) -> Result<bool, ShellError>
 
 /// Returns an entry that grants everything to this client's identity. Returns `None` for servers
 /// before 3.7, which lack `whoAmI`.
-async fn own_entry(client: &Client) -> Result<Option<Acl<'static>>, ShellError> {
+async fn own_entry(client: &Client) -> CommandResult<Option<Acl<'static>>> {
     let ids = match client.who_am_i().await {
         Err(error) if error.code() == Some(ErrorCode::Unimplemented) => return Ok(None),
         ids => ids.for_path("")?,

@@ -1,10 +1,11 @@
 //! The checks of a source and a target, and the deletion that turns a copy into a move.
 
 use rookeeper_client::{Client, Delete};
+use tools::{CommandError, CommandResult};
 
+use super::walk::{DELETE_BATCH, batch_length};
 use super::znode::{Znodes, join};
-use crate::error::{ShellError, is_connection_error};
-use crate::walk::{DELETE_BATCH, batch_length};
+use crate::error::is_connection_error;
 
 fn is_inside(path: &str, root: &str) -> bool {
     let rest = path.strip_prefix(root.trim_end_matches('/'));
@@ -12,9 +13,9 @@ fn is_inside(path: &str, root: &str) -> bool {
 }
 
 /// Fails if copying `source` to `target` would write into the source.
-pub fn check_target_outside(source: &str, target: &str) -> Result<(), ShellError> {
+pub fn check_target_outside(source: &str, target: &str) -> CommandResult {
     if is_inside(target, source) {
-        return Err(ShellError::new(format!(
+        return Err(CommandError::new(format!(
             "the target {target} is inside the source subtree {source}"
         )));
     }
@@ -22,19 +23,19 @@ pub fn check_target_outside(source: &str, target: &str) -> Result<(), ShellError
 }
 
 /// Fails for the znodes that a server refuses to delete only after their children are gone.
-pub fn check_removable(path: &str) -> Result<(), ShellError> {
+pub fn check_removable(path: &str) -> CommandResult {
     if ["/", "/zookeeper", "/zookeeper/quota"].contains(&path) {
-        return Err(ShellError::new(format!("{path} cannot be deleted or moved")));
+        return Err(CommandError::new(format!("{path} cannot be deleted or moved")));
     }
     Ok(())
 }
 
 /// Fails if `source` cannot be deleted, or if deleting it could delete part of its copy.
-pub fn check_movable(source: &str, target: &str, overwrite: bool) -> Result<(), ShellError> {
+pub fn check_movable(source: &str, target: &str, overwrite: bool) -> CommandResult {
     check_removable(source)?;
     // Without `overwrite`, `/` is the only ancestor that can be a target, and nothing is replaced.
     if is_inside(source, target) && (overwrite || target != "/") {
-        return Err(ShellError::new(format!(
+        return Err(CommandError::new(format!(
             "{source} cannot be moved onto its ancestor {target}"
         )));
     }
@@ -53,7 +54,7 @@ pub async fn delete_copied(
     client: &Client,
     source: &str,
     mut copied: &[(String, i32)],
-) -> Result<(), ShellError> {
+) -> CommandResult {
     while !copied.is_empty() {
         let paths = copied.iter().rev().take(DELETE_BATCH).map(|(path, _)| path.as_str());
         let (rest, last) = copied.split_at(copied.len() - batch_length(paths));
@@ -65,7 +66,7 @@ pub async fn delete_copied(
                 "failed to delete {source} after copying; some or all of it remains: {error}"
             );
             let code = error.code().filter(|code| is_connection_error(Some(*code)));
-            ShellError { code, ..ShellError::new(text) }
+            CommandError { code, ..CommandError::new(text) }
         })?;
         copied = rest;
     }

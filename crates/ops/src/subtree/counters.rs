@@ -9,10 +9,12 @@ use std::iter::repeat_n;
 use std::ops::Range;
 
 use rookeeper_client::{Acl, Client, Create, Delete, MultiError, Perms};
+use tools::CommandResult;
 
+use super::walk::batch_length;
 use super::znode::{Znodes, join};
-use crate::error::{PathContext, ShellError};
-use crate::walk::{batch_length, progress};
+use crate::Progress;
+use crate::error::PathContext;
 
 /// The most that one copy adds to all its counters together. Each step is a logged create and
 /// delete.
@@ -90,18 +92,24 @@ pub(crate) fn children_by_parent(znodes: &Znodes) -> BTreeMap<&str, Children<'_>
     parents
 }
 
+/// True if a parent among `znodes` does not specify its counter.
+pub fn lacks_counters(znodes: &Znodes) -> bool {
+    let lacks_counter = |parent: &&str| znodes.get(*parent).is_some_and(|it| it.counter.is_none());
+    children_by_parent(znodes).keys().any(lacks_counter)
+}
+
 /// Returns the path of the interim child of `parent`.
 pub(super) fn interim_child(parent: &str) -> String {
     join(parent, INTERIM_CHILD)
 }
 
 /// Advances the counter of each parent by its number of steps.
-pub(super) async fn raise(client: &Client, parents: &[(String, u32)]) -> Result<(), ShellError> {
+pub(super) async fn raise(client: &Client, parents: &[(String, u32)]) -> CommandResult {
     // Servers since 3.8.4 and 3.9.2 send an event only to watchers that may read the znode.
     let unreadable = [Acl::world(Perms::DELETE)];
     let children: Vec<(String, usize)> =
         parents.iter().map(|(parent, steps)| (interim_child(parent), *steps as usize)).collect();
-    let mut progress = progress("raising counters", children.iter().map(|it| it.1).sum());
+    let mut progress = Progress::new("raising counters", children.iter().map(|it| it.1).sum());
     let mut steps = children.iter().flat_map(|(child, steps)| repeat_n(child.as_str(), *steps));
     loop {
         let both = steps.clone().take(STEPS_PER_MULTI).flat_map(|child| [child, child]);
@@ -118,14 +126,14 @@ pub(super) async fn raise(client: &Client, parents: &[(String, u32)]) -> Result<
         raised.for_path(batch.get(part / 2).unwrap_or(&"")).map_err(|error| {
             error.with_line("a sequence counter could not be raised; --no-counters skips that")
         })?;
-        progress.advance(batch.len() as u64);
+        progress.advance(batch.len(), 0);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node_copy::NodeCopy;
+    use crate::subtree::NodeCopy;
 
     #[test]
     fn a_counter_follows_from_names_that_end_in_a_sequence_number() {

@@ -1,0 +1,97 @@
+//! The connection options of all client commands.
+
+mod diagnosis;
+mod properties;
+mod security;
+
+use std::time::Duration;
+
+use clap::builder::TypedValueParser;
+use clap::error::ErrorKind;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, Command, FromArgMatches, arg, value_parser};
+use ops::members::{Inspector, find_tls_ports};
+use ops::{ClientSettings, Credentials};
+use rookeeper_client::{Client, Server};
+use tools::{CommandError, CommandResult};
+
+pub(crate) use diagnosis::{ConnectProblem, diagnose_connection, explain_oversized_reply};
+pub use properties::jvm_variable;
+use security::SecurityOptions;
+
+/// The default of `--timeout` in most commands.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// `--server`, the options for TLS and SASL, and optionally `--auth` and `--timeout`. Parsing them
+/// loads the files that they name. A command changes help texts and defaults with `mut_arg`.
+#[derive(Clone, Debug)]
+pub struct ConnectionOptions<const HAS_AUTH_AND_TIMEOUT: bool = true> {
+    /// The connect string.
+    pub server: String,
+    /// True if `--server` or its variable is set.
+    pub is_server_named: bool,
+    /// The value of `--timeout`, whose meaning depends on the command.
+    pub timeout: Option<Duration>,
+    /// What the other options and the Java client's properties specify.
+    pub settings: ClientSettings,
+}
+
+impl ConnectionOptions {
+    pub(crate) fn servers(&self) -> CommandResult<Vec<Server>> {
+        let servers = Client::connect(&self.server).servers();
+        servers.map_err(|error| CommandError::usage(format!("invalid --server: {error}")))
+    }
+
+    pub(crate) fn inspector(&self, default_timeout: Duration) -> Inspector {
+        Inspector::new(&self.settings, self.timeout.unwrap_or(default_timeout))
+    }
+
+    /// Names the TLS ports to which these options send plaintext, if there are any. This blocks.
+    pub fn explain_tls_ports(&self) -> Option<String> {
+        let find = async { Ok(find_tls_ports(&self.servers()?, &self.settings).await) };
+        crate::block_on(find).ok()?.map(|(_, message)| message)
+    }
+}
+
+impl<const HAS_AUTH_AND_TIMEOUT: bool> Args for ConnectionOptions<HAS_AUTH_AND_TIMEOUT> {
+    fn augment_args(command: Command) -> Command {
+        let server = arg!(--server <SERVERS> "Servers, and an optional chroot: a:2181,b:2181/app");
+        let mut command =
+            command.arg(server.env("ROOKEEPER_SERVER").default_value("localhost:2181"));
+        if HAS_AUTH_AND_TIMEOUT {
+            let auth = arg!(--auth <"SCHEME:ID"> "Credentials, such as digest:user:password")
+                .env("ROOKEEPER_AUTH")
+                .hide_env_values(true)
+                .value_parser(value_parser!(Credentials));
+            let timeout = arg!(--timeout <SECONDS>)
+                .help("Session timeout in seconds [default: 10; in the shell 30]")
+                .value_parser(
+                    value_parser!(u32).range(1..).map(|it| Duration::from_secs(it.into())),
+                );
+            command = command.args([auth, timeout]);
+        }
+        SecurityOptions::augment_args(command)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl<const HAS_AUTH_AND_TIMEOUT: bool> FromArgMatches for ConnectionOptions<HAS_AUTH_AND_TIMEOUT> {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let optional = HAS_AUTH_AND_TIMEOUT.then_some(matches);
+        let auth = optional.and_then(|it| it.get_one("auth")).cloned();
+        let settings = properties::load(&SecurityOptions::from_arg_matches(matches)?, auth);
+        Ok(ConnectionOptions {
+            server: matches.get_one::<String>("server").expect("it has a default").clone(),
+            is_server_named: matches.value_source("server") != Some(ValueSource::DefaultValue),
+            timeout: optional.and_then(|it| it.get_one("timeout")).copied(),
+            settings: settings.map_err(|error| clap::Error::raw(ErrorKind::InvalidValue, error))?,
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|updated| *self = updated)
+    }
+}

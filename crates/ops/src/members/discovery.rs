@@ -1,0 +1,169 @@
+//! Finds the members of an ensemble and their client addresses.
+//!
+//! A server's id and the member list come from `conf`. If `conf` is not allowed, they come from a
+//! short session: the top byte of its id is the server's id, and `/zookeeper/config` has the members.
+
+use futures_util::future::join_all;
+use rookeeper_client::{Client, Member, Server};
+
+use super::{Inspector, WordError};
+
+/// The servers to query.
+pub struct Members {
+    pub(super) targets: Vec<Target>,
+    /// True if the ensemble's member list was found.
+    pub is_complete: bool,
+}
+
+impl Members {
+    /// The id and client address of each server whose address is known.
+    pub fn addresses(&self) -> impl Iterator<Item = (Option<i64>, &Server)> {
+        self.targets.iter().filter_map(|target| Some((target.id, target.server.as_ref()?)))
+    }
+}
+
+/// A server's id and its view of the membership.
+struct Identity {
+    id: i64,
+    /// Empty for a standalone server, or if the configuration may not be read.
+    members: Vec<Member>,
+}
+
+/// A server to query.
+pub(super) struct Target {
+    pub(super) id: Option<i64>,
+    /// None if the member's client port could not be found.
+    pub(super) server: Option<Server>,
+    pub(super) is_guess: bool,
+}
+
+impl Inspector {
+    /// Returns the members and any other seeds.
+    pub async fn discover(&self, seeds: Vec<Server>) -> Members {
+        let identities = join_all(seeds.iter().map(|seed| self.identify(seed))).await;
+        let seeds: Vec<_> = seeds.into_iter().zip(identities).collect();
+        let source = seeds.iter().find_map(|(seed, identity)| {
+            identity.as_ref().filter(|it| !it.members.is_empty()).map(|it| (seed, it))
+        });
+        let mut targets = Vec::new();
+        if let Some((seed, identity)) = source {
+            let locate = |member| self.locate(member, &seeds, (seed, identity));
+            targets = join_all(identity.members.iter().map(locate)).await;
+        }
+        for (seed, identity) in &seeds {
+            let id = identity.as_ref().map(|it| it.id).filter(|_| source.is_some());
+            let is_listed = id.is_some() && targets.iter().any(|target| target.id == id);
+            if !is_listed && !self.has_address(&targets, seed).await {
+                targets.push(Target { id, server: Some(seed.clone()), is_guess: false });
+            }
+        }
+        Members { targets, is_complete: source.is_some() }
+    }
+
+    /// Finds a member's client address: among the seeds, in the configuration, or by a guess.
+    async fn locate(
+        &self,
+        member: &Member,
+        seeds: &[(Server, Option<Identity>)],
+        (source, identity): (&Server, &Identity),
+    ) -> Target {
+        let id = Some(member.id);
+        let seed = seeds.iter().find(|(_, it)| it.as_ref().is_some_and(|it| it.id == member.id));
+        let known = identity.members.iter().find(|known| known.id == identity.id);
+        // The configuration names no TLS port, unless `clientPort` serves both.
+        let is_plain = self.settings.security.tls().is_none();
+        let is_unified =
+            known.and_then(Member::client_address).is_some_and(|it| it.port == source.port);
+        let listed = member.client_address().filter(|_| is_plain || is_unified);
+        if let Some(server) = seed.map(|(seed, _)| seed.clone()).or(listed) {
+            return Target { id, server: Some(server), is_guess: false };
+        }
+        let mut server = known.and_then(|known| guess_client(member, known, source.port));
+        if let Some(guess) = &server
+            && self.identify(guess).await.is_some_and(|found| found.id != member.id)
+        {
+            server = None;
+        }
+        Target { id, server, is_guess: true }
+    }
+
+    /// True if a target has the address of `seed`, under any name.
+    async fn has_address(&self, targets: &[Target], seed: &Server) -> bool {
+        let resolve = async |server: &Server| {
+            let lookup =
+                tokio::net::lookup_host((base::resolvable_host(&server.host), server.port));
+            let found = tokio::time::timeout(self.timeout, lookup).await;
+            found.into_iter().flatten().flatten().collect::<Vec<_>>()
+        };
+        let servers = targets.iter().filter_map(|target| target.server.as_ref());
+        for server in servers.filter(|server| server.port == seed.port) {
+            let (ours, theirs) = tokio::join!(resolve(seed), resolve(server));
+            if server == seed || ours.iter().any(|address| theirs.contains(address)) {
+                return true;
+            }
+        }
+        false
+    }
+
+    async fn identify(&self, server: &Server) -> Option<Identity> {
+        match self.send(server, b"conf").await {
+            Ok(conf) => {
+                let id = conf.lines().find_map(|line| line.strip_prefix("serverId="))?;
+                Some(Identity { id: id.parse().ok()?, members: parse(&conf) })
+            }
+            Err(WordError::NotAllowed) => self.identify_by_session(server).await,
+            Err(WordError::NotServing | WordError::Unreachable(_)) => None,
+        }
+    }
+
+    async fn identify_by_session(&self, server: &Server) -> Option<Identity> {
+        self.srvr(server).await.ok().filter(|srvr| srvr.mode.is_member())?;
+        let read = async |client: &Client| {
+            Some((client.config().await.unwrap_or_default(), server_id_byte(client)?))
+        };
+        let (config, byte) = self.in_session(server, read).await.ok()??;
+        let members = parse(&String::from_utf8_lossy(&config.data));
+        let member = members.iter().find(|member| low_byte(member.id) == byte);
+        Some(Identity { id: member.map_or(byte.into(), |member| member.id), members })
+    }
+}
+
+/// The byte of a server's id that its session ids carry.
+pub fn low_byte(id: i64) -> u8 {
+    id.to_le_bytes()[0]
+}
+
+/// The [`low_byte`] of the server that granted the client's session.
+pub fn server_id_byte(client: &Client) -> Option<u8> {
+    client.status().session.map(|session| session.0.to_be_bytes()[0])
+}
+
+/// Returns the members in `text`, which may have other lines too, as the reply to `conf` has.
+fn parse(text: &str) -> Vec<Member> {
+    text.lines().filter_map(|line| line.parse().ok()).collect()
+}
+
+/// Guesses a member's client address from another member, which was reached on `client_port`.
+///
+/// Members on different hosts usually share a client port. Members on one host usually number
+/// their client ports as they number their quorum ports.
+pub fn guess_client(member: &Member, known: &Member, client_port: u16) -> Option<Server> {
+    let (peer, known) = (member.peer_addresses.first()?, known.peer_addresses.first()?);
+    let mut port = i32::from(client_port);
+    if peer.host == known.host {
+        port += i32::from(peer.quorum_port) - i32::from(known.quorum_port);
+    }
+    Some(Server { host: peer.host.clone(), port: u16::try_from(port).ok()? })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_client_port_is_guessed_from_a_known_member() {
+        let members = parse("server.1=a:2888:3888\nserver.2=a:2890:3890\nserver.3=b:2999:3999");
+        let guess = |n: usize| guess_client(&members[n], &members[0], 2181).unwrap().to_string();
+        assert_eq!([guess(1), guess(2)], ["a:2183", "b:2181"]);
+    }
+}

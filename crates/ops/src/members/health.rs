@@ -1,0 +1,125 @@
+//! The state of each member, and the health of their ensemble.
+
+use futures_util::future::join_all;
+use rookeeper_client::Server;
+use serde::Serialize;
+use tools::CommandError;
+
+use super::discovery::Target;
+use super::{Inspector, Members, Mode, Srvr, WordError};
+
+/// The state of one server.
+#[derive(Default, Serialize)]
+pub struct Row {
+    /// The server's id, if it is known.
+    pub id: Option<i64>,
+    /// Its client address, if that is known.
+    pub address: Option<String>,
+    /// What it reports. After an `error`, only the mode is set.
+    #[serde(flatten)]
+    pub srvr: Srvr,
+    /// Transactions behind the leader.
+    pub lag: Option<u64>,
+    /// Why it reports nothing.
+    pub error: Option<String>,
+    /// How its tree is known to differ from the leader's.
+    pub divergence: Option<String>,
+    #[serde(skip)]
+    pub(super) server: Option<Server>,
+}
+
+impl Inspector {
+    /// Returns the state of each server.
+    pub async fn survey(&self, members: &Members) -> Vec<Row> {
+        let mut rows = join_all(members.targets.iter().map(|target| self.inspect(target))).await;
+        set_lags(&mut rows);
+        rows
+    }
+
+    async fn inspect(&self, target: &Target) -> Row {
+        let (id, server) = (target.id, target.server.clone());
+        let address = server.as_ref().map(Server::to_string);
+        let (srvr, error) = match self.query(target).await {
+            Ok(srvr) => (srvr, None),
+            Err((mode, error)) => (Srvr { mode, ..Srvr::default() }, Some(error)),
+        };
+        Row { id, address, server, srvr, error, ..Row::default() }
+    }
+
+    async fn query(&self, target: &Target) -> Result<Srvr, (Mode, String)> {
+        let advice = "the configuration has no client port for it; add its address to --server";
+        let server = target.server.as_ref().ok_or_else(|| (Mode::Unknown, advice.to_owned()))?;
+        Err(match self.srvr(server).await {
+            Ok(srvr) if srvr.mode != Mode::Unknown => return Ok(srvr),
+            Ok(_) => (Mode::Unknown, "the response is not ZooKeeper's".to_owned()),
+            Err(error @ WordError::NotServing) => (Mode::NotServing, error.to_string()),
+            Err(error @ WordError::NotAllowed) => (Mode::Unknown, error.to_string()),
+            Err(error) if target.is_guess => (
+                Mode::Down,
+                format!("{error}; if this guessed port is wrong, add the address to --server"),
+            ),
+            Err(error) => (Mode::Down, error.to_string()),
+        })
+    }
+}
+
+fn set_lags(rows: &mut [Row]) {
+    let leaders = rows.iter().filter(|row| row.srvr.mode == Mode::Leader);
+    let Some(leader) = leaders.filter_map(|row| row.srvr.zxid).max() else { return };
+    for row in rows.iter_mut().filter(|row| row.srvr.mode.is_serving()) {
+        // A serving member whose last zxid is from an older epoch lacks only the current epoch.
+        let epoch_start = leader >> 32 << 32;
+        row.lag = row.srvr.zxid.map(|zxid| leader.saturating_sub(zxid.max(epoch_start)));
+    }
+}
+
+/// Returns the health and its exit code. A member serves only while the ensemble has a quorum.
+pub fn assess(rows: &[Row], has_members: bool) -> (&'static str, u8) {
+    let count = |mode: Mode| rows.iter().filter(|row| row.srvr.mode == mode).count();
+    let serving = rows.iter().filter(|row| row.srvr.mode.is_serving()).count();
+    let has_valid_roles = match has_members {
+        true => count(Mode::Leader) == 1 && count(Mode::Standalone) == 0,
+        false => count(Mode::Standalone) == rows.len(),
+    };
+    match serving {
+        0 if count(Mode::Down) == rows.len() => ("unreachable", CommandError::UNAVAILABLE),
+        0 => ("unavailable", 3),
+        _ if rows.iter().any(|row| row.divergence.is_some()) => ("diverged", 1),
+        _ if serving == rows.len() && has_valid_roles => ("healthy", 0),
+        _ => ("degraded", 1),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn row(mode: Mode, zxid: u64) -> Row {
+        Row { srvr: Srvr { mode, ..Srvr::parse(&format!("Zxid: {zxid:#x}")) }, ..Row::default() }
+    }
+
+    #[test]
+    fn lag_counts_transactions_of_the_leaders_epoch() {
+        let mut rows = [0x2_0000_0005, 0x2_0000_0003, 0x2_0000_0006, 0x1_0000_0009]
+            .map(|zxid| row(Mode::Follower, zxid));
+        rows[0].srvr.mode = Mode::Leader;
+        set_lags(&mut rows);
+        assert_eq!(rows.map(|row| row.lag), [0, 2, 0, 5].map(Some));
+    }
+
+    #[test]
+    fn exit_code_reflects_health() {
+        for (modes, has_members, exit_code) in [
+            (&[Mode::Standalone][..], false, 0),
+            (&[Mode::Leader, Mode::Follower, Mode::Observer], true, 0),
+            (&[Mode::Leader, Mode::Follower, Mode::Down], true, 1),
+            (&[Mode::Leader, Mode::Follower, Mode::Leader], true, 1),
+            (&[Mode::Follower], false, 1),
+            (&[Mode::Other("read-only".into()), Mode::NotServing, Mode::Down], false, 3),
+            (&[Mode::Down], false, 125),
+        ] {
+            let rows: Vec<Row> = modes.iter().map(|mode| row(mode.clone(), 0)).collect();
+            assert_eq!(assess(&rows, has_members).1, exit_code, "{modes:?}");
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Queries one server, with a four-letter word or a short session.
+
+use std::io;
+use std::time::Duration;
+
+use rookeeper_client::{AddressError, Client, Server, Transport};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::tls_port::{NEEDS_TLS, is_tls_port};
+use super::{Mntr, Srvr};
+use crate::{ClientSettings, close_session};
+
+/// The size limit of a response. `dump` and `wchp` grow with the ephemeral znodes and watches.
+const RESPONSE_BYTES_MAX: u64 = 1 << 30;
+
+/// How long a server may be silent before it is probed for TLS. Java's TLS port does not reject a
+/// four-letter word, but waits for more bytes.
+const TLS_PROBE_DELAY: Duration = Duration::from_millis(500);
+
+const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests";
+const NOT_ALLOWED: &str = "is not executed because it is not in the whitelist.";
+
+/// Why a server gave no result for a four-letter word.
+#[derive(Debug)]
+pub enum WordError {
+    /// The exchange failed, for this reason.
+    Unreachable(String),
+    /// The server is starting or has no quorum.
+    NotServing,
+    /// The word is not in the whitelist.
+    NotAllowed,
+}
+
+impl std::fmt::Display for WordError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            WordError::Unreachable(reason) => reason,
+            WordError::NotServing => "the server runs, but is starting or has no quorum",
+            WordError::NotAllowed => "the word is not enabled; add it to 4lw.commands.whitelist",
+        })
+    }
+}
+
+/// How to query servers.
+#[derive(Clone)]
+pub struct Inspector {
+    /// TLS, SASL, and the credentials with which `/zookeeper/config` is read.
+    pub settings: ClientSettings,
+    /// How long one server may take for one request.
+    pub timeout: Duration,
+    /// The size limit of the response to a four-letter word.
+    pub response_bytes_max: u64,
+}
+
+impl Inspector {
+    /// An inspector with the default size limit.
+    pub fn new(settings: &ClientSettings, timeout: Duration) -> Inspector {
+        Inspector { settings: settings.clone(), timeout, response_bytes_max: RESPONSE_BYTES_MAX }
+    }
+
+    /// Sends `srvr`, which every server allows.
+    pub async fn srvr(&self, server: &Server) -> Result<Srvr, WordError> {
+        Ok(Srvr::parse(&self.send(server, b"srvr").await?))
+    }
+
+    /// Sends `mntr`.
+    pub async fn mntr(&self, server: &Server) -> Result<Mntr, WordError> {
+        self.send(server, b"mntr").await.map(Mntr)
+    }
+
+    /// Runs `work` in a new session on `server`, and closes the session.
+    pub async fn in_session<T>(
+        &self,
+        server: &Server,
+        work: impl AsyncFnOnce(&Client) -> T,
+    ) -> Result<T, AddressError> {
+        let connect = self.settings.connect_to(&server.to_string());
+        let client = connect.session_timeout(self.timeout).connect_timeout(self.timeout).start()?;
+        let result = work(&client).await;
+        close_session(&client).await;
+        Ok(result)
+    }
+
+    /// Sends a four-letter word and returns the whole response.
+    pub async fn send(&self, server: &Server, request: &[u8]) -> Result<String, WordError> {
+        let (security, timeout) = (&self.settings.security, self.timeout);
+        let bytes_max = self.response_bytes_max;
+        let exchange = async {
+            let mut stream: Box<dyn Transport> = match security.tls() {
+                Some(tls) => tls.connect(server).await?,
+                None => Box::new(
+                    TcpStream::connect((base::resolvable_host(&server.host), server.port)).await?,
+                ),
+            };
+            stream.write_all(request).await?;
+            stream.flush().await?;
+            let mut response = Vec::new();
+            stream.take(bytes_max).read_to_end(&mut response).await?;
+            io::Result::Ok(response)
+        };
+        let deadline = Instant::now() + timeout;
+        let needs_tls = || async {
+            security.tls().is_none() && timeout_at(deadline, is_tls_port(server)).await == Ok(true)
+        };
+        let response = tokio::select! {
+            response = timeout_at(deadline, exchange) => response,
+            true = async { sleep(TLS_PROBE_DELAY).await; needs_tls().await } => {
+                return Err(WordError::Unreachable(NEEDS_TLS.to_owned()));
+            }
+        };
+        let was_closed = response.as_ref().is_ok_and(|response| match response {
+            Ok(bytes) => bytes.is_empty(),
+            Err(error) => error.kind() == io::ErrorKind::ConnectionReset,
+        });
+        if was_closed && needs_tls().await {
+            return Err(WordError::Unreachable(NEEDS_TLS.to_owned()));
+        }
+        let seconds = timeout.as_secs();
+        let response = response
+            .map_err(|_| WordError::Unreachable(format!("no response within {seconds} s")))?
+            .map_err(|error| WordError::Unreachable(error.to_string()))?;
+        if response.len() as u64 == bytes_max {
+            let mebibytes = bytes_max >> 20;
+            return Err(WordError::Unreachable(format!("the response exceeds {mebibytes} MiB")));
+        }
+        let text = String::from_utf8_lossy(&response).into_owned();
+        match text.trim_end() {
+            NOT_SERVING => Err(WordError::NotServing),
+            line if line.get(5..) == Some(NOT_ALLOWED) => Err(WordError::NotAllowed),
+            // `hash` has no lines until a digest is logged.
+            _ if text.is_empty() && request != b"hash" => Err(WordError::Unreachable(
+                "the connection was closed without a response".to_owned(),
+            )),
+            _ => Ok(text),
+        }
+    }
+}

@@ -1,0 +1,15 @@
+//! Finds the members of an ensemble, and reads their state with four-letter words.
+
+mod discovery;
+mod divergence;
+mod health;
+mod inspector;
+mod replies;
+mod tls_port;
+
+pub use discovery::{Members, guess_client, low_byte, server_id_byte};
+pub use divergence::{Divergences, Probe};
+pub use health::{Row, assess};
+pub use inspector::{Inspector, WordError};
+pub use replies::{Mntr, Mode, Srvr};
+pub use tls_port::find_tls_ports;

@@ -1,0 +1,130 @@
+//! Parses the replies to `srvr` and `mntr`.
+
+use serde::{Serialize, Serializer};
+
+/// The mode that a server reports, or why it reports none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Mode {
+    /// It leads a quorum.
+    Leader,
+    /// It follows a leader.
+    Follower,
+    /// It follows a leader without a vote.
+    Observer,
+    /// It belongs to no ensemble.
+    Standalone,
+    /// A mode without a quorum, such as `read-only`.
+    Other(String),
+    /// It runs, but serves no clients.
+    NotServing,
+    /// It does not respond.
+    Down,
+    /// Its client port was not found, or its reply has no mode.
+    #[default]
+    Unknown,
+}
+
+impl Mode {
+    fn parse(name: &str) -> Mode {
+        let mut known =
+            [Mode::Leader, Mode::Follower, Mode::Observer, Mode::Standalone].into_iter();
+        known.find(|mode| mode.name() == name).unwrap_or_else(|| Mode::Other(name.to_owned()))
+    }
+
+    /// The name in tables and in JSON.
+    pub fn name(&self) -> &str {
+        match self {
+            Mode::Leader => "leader",
+            Mode::Follower => "follower",
+            Mode::Observer => "observer",
+            Mode::Standalone => "standalone",
+            Mode::Other(name) => name,
+            Mode::NotServing => "not-serving",
+            Mode::Down => "down",
+            Mode::Unknown => "unknown",
+        }
+    }
+
+    /// True if the server serves as part of an ensemble.
+    pub fn is_member(&self) -> bool {
+        matches!(self, Mode::Leader | Mode::Follower | Mode::Observer)
+    }
+
+    /// True if the server accepts writes.
+    pub fn is_serving(&self) -> bool {
+        self.is_member() || *self == Mode::Standalone
+    }
+}
+
+/// The reply to `srvr`. The fields that are serialized are those of `rookeeper status --json`.
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Srvr {
+    /// What the server does.
+    #[serde(rename = "role", serialize_with = "serialize_mode")]
+    pub mode: Mode,
+    /// The last transaction that it has applied.
+    #[serde(serialize_with = "serialize_zxid")]
+    pub zxid: Option<u64>,
+    /// The mean latency of requests.
+    pub latency_avg_ms: Option<f64>,
+    /// The highest latency of a request.
+    pub latency_max_ms: Option<f64>,
+    /// The number of client connections.
+    pub connections: Option<u64>,
+    /// The number of znodes.
+    pub znodes: Option<u64>,
+    /// The number of packets received.
+    #[serde(skip)]
+    pub received: Option<u64>,
+    /// The server's version.
+    #[serde(skip)]
+    pub version: Option<String>,
+}
+
+impl Srvr {
+    pub(super) fn parse(srvr: &str) -> Srvr {
+        let number = |name| field(srvr, name)?.parse().ok();
+        let latency = |n| field(srvr, "Latency min/avg/max")?.split('/').nth(n)?.parse().ok();
+        Srvr {
+            mode: field(srvr, "Mode").map_or(Mode::Unknown, Mode::parse),
+            zxid: field(srvr, "Zxid").and_then(hex),
+            latency_avg_ms: latency(1),
+            latency_max_ms: latency(2),
+            connections: number("Connections"),
+            znodes: number("Node count"),
+            received: number("Received"),
+            version: field(srvr, "Zookeeper version").map(str::to_owned),
+        }
+    }
+}
+
+/// The reply to `mntr`.
+pub struct Mntr(pub(super) String);
+
+impl Mntr {
+    /// Returns the value of a metric.
+    pub fn get<T: std::str::FromStr>(&self, name: &str) -> Option<T> {
+        let value = self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('\t'))?;
+        // With a Prometheus provider, Java prints a count with a fraction.
+        value.trim_end_matches(".0").parse().ok()
+    }
+}
+
+fn serialize_mode<S: Serializer>(mode: &Mode, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(mode.name())
+}
+
+/// Zxids are strings in JSON, because many readers lose precision above 2^53.
+fn serialize_zxid<S: Serializer>(zxid: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {
+    zxid.map(|zxid| format!("{zxid:#x}")).serialize(serializer)
+}
+
+/// The value of a `Name: value` line of `srvr`.
+pub(super) fn field<'a>(srvr: &'a str, name: &str) -> Option<&'a str> {
+    srvr.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
+}
+
+pub(super) fn hex(text: &str) -> Option<u64> {
+    u64::from_str_radix(text.trim_start_matches("0x"), 16).ok()
+}
