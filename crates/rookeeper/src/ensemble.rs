@@ -3,6 +3,7 @@
 mod config_file;
 mod control;
 mod member;
+mod start_order;
 mod supervisor;
 
 use std::ffi::OsString;
@@ -10,6 +11,8 @@ use std::fs;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::{self, SyncSender};
+use std::time::Duration;
 
 use tools::{DigestScheme, eprint_line, outln};
 
@@ -24,6 +27,9 @@ const ADMIN_PORT: u16 = 8080;
 /// Offsets from the client port. They turn 2181 into ZooKeeper's usual 2888 and 3888.
 const QUORUM_PORT_OFFSET: u16 = 707;
 const ELECTION_PORT_OFFSET: u16 = 1707;
+
+/// How long the servers may take to load their data and form their first quorum.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
@@ -58,6 +64,10 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
     let ids = 1..=arguments.servers + arguments.observers;
     ids.clone().try_for_each(|id| check_ports(arguments, id))?;
+    let delayed = match start_order::last_voters(&arguments.dir) {
+        Some(voters) => start_order::delayed_voters(&voters, arguments.servers)?,
+        None => Vec::new(),
+    };
     let super_user = random_super_user()?;
     let digest = DigestScheme::default().identity(&super_user);
     let mut lines =
@@ -85,8 +95,11 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
         arguments.java.is_some(),
     );
     outln!("{}", control::USAGE);
-    std::thread::spawn(move || allow_cluster_commands(&addresses.join(","), &super_user));
-    supervisor::supervise(&mut members, &control)
+    let (on_quorum, quorum) = mpsc::sync_channel(1);
+    std::thread::spawn(move || {
+        allow_cluster_commands(&addresses.join(","), &super_user, &on_quorum)
+    });
+    supervisor::supervise(&mut members, &control, &delayed, &quorum)
 }
 
 /// Returns a `user:password` that only this process knows. A fixed one, or `skipACL`, would void
@@ -97,10 +110,12 @@ fn random_super_user() -> io::Result<String> {
     Ok(format!("super:{:032x}", u128::from_le_bytes(bytes)))
 }
 
-fn allow_cluster_commands(servers: &str, super_user: &str) {
-    if let Err(error) = cli::direct::allow_local_reconfig(servers, super_user) {
+fn allow_cluster_commands(servers: &str, super_user: &str, on_quorum: &SyncSender<()>) {
+    if let Err(error) = cli::direct::allow_local_reconfig(servers, super_user, QUORUM_TIMEOUT) {
         return eprint_line(&format!("cannot allow `rookeeper cluster`: {}", error.text));
     }
+    // A send fails only while the program exits.
+    let _ = on_quorum.send(());
     // A closed stdout must not end the servers.
     let _ = writeln!(io::stdout(), "`rookeeper cluster` is allowed from this machine");
 }

@@ -2,6 +2,7 @@
 
 use std::io::{self, IsTerminal};
 use std::process::ExitStatus;
+use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
 use rustix::process::Signal;
@@ -13,13 +14,22 @@ use super::member::Member;
 /// How often the members are checked for an exit.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Starts all members, and returns when they have all exited.
+/// Starts all members, the `delayed` ones once there is a `quorum`. Returns when all have exited.
 ///
 /// # Errors
 /// If a member fails to start, or all of them exit without a request to shut down.
-pub(super) fn supervise(members: &mut [Member], control: &Control) -> io::Result<()> {
-    let outcome = members.iter_mut().try_for_each(Member::start);
-    let outcome = outcome.and_then(|()| run_until_shutdown(members, control));
+pub(super) fn supervise(
+    members: &mut [Member],
+    control: &Control,
+    delayed: &[u16],
+    quorum: &Receiver<()>,
+) -> io::Result<()> {
+    for id in delayed {
+        outln!("server {id} waits for a quorum with the voters of the last run");
+    }
+    let outcome =
+        members.iter_mut().filter(|it| !delayed.contains(&it.id)).try_for_each(Member::start);
+    let outcome = outcome.and_then(|()| run_until_shutdown(members, control, quorum));
     stop_all(members, Signal::TERM);
     while members.iter().any(Member::is_running) {
         // A second Ctrl-C does not wait for snapshots.
@@ -31,12 +41,19 @@ pub(super) fn supervise(members: &mut [Member], control: &Control) -> io::Result
     outcome
 }
 
-fn run_until_shutdown(members: &mut [Member], control: &Control) -> io::Result<()> {
+fn run_until_shutdown(
+    members: &mut [Member],
+    control: &Control,
+    quorum: &Receiver<()>,
+) -> io::Result<()> {
     // After the last exit, a user at a terminal or a script that sends requests may start more.
     let mut is_controlled = io::stdin().is_terminal();
     while is_controlled || members.iter().any(Member::is_running) {
         let request = control.next(POLL_INTERVAL);
         members.iter_mut().try_for_each(handle_exit)?;
+        if quorum.try_recv().is_ok() {
+            members.iter_mut().filter(|it| it.starts == 0).try_for_each(Member::start)?;
+        }
         match request {
             Some(Request::Shutdown) => return Ok(()),
             Some(Request::Member(action, id)) => {

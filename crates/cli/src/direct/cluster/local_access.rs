@@ -19,12 +19,12 @@ const SRVR_TIMEOUT: Duration = Duration::from_secs(1);
 /// `user:password`. Blocks until the ensemble has a quorum.
 ///
 /// # Errors
-/// Returns the reason if `servers` is invalid, or if they reject a request.
-pub fn allow_local_reconfig(servers: &str, super_user: &str) -> CommandResult {
+/// If `servers` are invalid, reject a request, or have no quorum within `limit`.
+pub fn allow_local_reconfig(servers: &str, super_user: &str, limit: Duration) -> CommandResult {
     let servers = Client::connect(servers).servers().map_err(CommandError::new)?;
     let auth = Some(Credentials { scheme: "digest".into(), id: super_user.into() });
     let inspector = Inspector::new(&ClientSettings { auth, ..Default::default() }, TIMEOUT);
-    block_on(async {
+    let granting = async {
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
             let Some(server) = find_serving(&servers).await else { continue };
@@ -33,7 +33,9 @@ pub fn allow_local_reconfig(servers: &str, super_user: &str) -> CommandResult {
                 return result.map_err(CommandError::new);
             }
         }
-    })
+    };
+    let late = |_| CommandError::new(format!("no quorum within {} s", limit.as_secs()));
+    block_on(async { tokio::time::timeout(limit, granting).await.map_err(late)? })
 }
 
 /// Uses `srvr`, because a client that is refused during an election backs off.
@@ -57,4 +59,15 @@ async fn grant(client: &Client) -> Result<(), RequestError> {
         result => result?,
     };
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_wait_for_a_quorum_ends() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let servers = silent.local_addr().unwrap().to_string();
+        let result = super::allow_local_reconfig(&servers, "a:b", 2 * super::POLL_INTERVAL);
+        assert!(result.unwrap_err().text.starts_with("no quorum"));
+    }
 }
