@@ -5,8 +5,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use ops::members::{Divergences, Inspector, Members, Probe, Row, WordError, assess};
-use rookeeper_client::{Client, Server};
+use ops::members::{
+    Divergences, Inspector, Members, Probe, Row, WordError, assess, find_tls_ports,
+};
+use rookeeper_client::{Client, ConnectCause, Server};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -39,6 +41,8 @@ pub(super) struct Cluster {
     /// The result of the last comparison, and when to repeat it.
     divergences: RefCell<(Divergences, Instant)>,
     sample: Mutex<Option<Sample>>,
+    /// The message about seeds that expect TLS, and when to probe them again.
+    tls_ports: Mutex<(Option<String>, Instant)>,
     started: Instant,
 }
 
@@ -62,8 +66,23 @@ impl Cluster {
             members: RefCell::default(),
             divergences: RefCell::new((Divergences::default(), Instant::now())),
             sample: Mutex::default(),
+            tls_ports: Mutex::new((None, Instant::now())),
             started: Instant::now(),
         }
+    }
+
+    /// Returns why `client` is not connected. One that never was may send plaintext to a TLS port.
+    pub(super) async fn explain_disconnect(&self, client: Option<&Client>) -> Option<String> {
+        let failure = client?.last_connect_failure()?;
+        if failure.cause != ConnectCause::Network || client?.status().connections > 0 {
+            return Some(failure.message);
+        }
+        let (message, due) = &mut *self.tls_ports.lock().await;
+        if Instant::now() >= *due {
+            *message = find_tls_ports(&self.seeds, &self.inspector.settings).await.map(|it| it.1);
+            *due = Instant::now() + DISCOVERY_RETRY;
+        }
+        Some(message.clone().unwrap_or(failure.message))
     }
 
     /// Returns the members. The last complete list stays in use while the ensemble has no quorum.

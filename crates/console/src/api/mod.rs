@@ -73,7 +73,8 @@ impl Api {
         }
         let client = self.tabs.client(tab)?;
         if operation == "status" {
-            return Ok(session::status(&self.options, client.as_ref()));
+            let cause = self.cluster.explain_disconnect(client.as_ref()).await;
+            return Ok(session::status(&self.options, client.as_ref(), cause));
         }
         let client = client.ok_or_else(ApiError::refused)?;
         let reply = self.run_in_session(operation, &client, arguments).await;

@@ -58,7 +58,7 @@ pub(super) async fn check_accepted(client: &Client) -> Result<(), ApiError> {
 }
 
 /// `client` is `None` after the server refused the session.
-pub(super) fn status(options: &Options, client: Option<&Client>) -> Value {
+pub(super) fn status(options: &Options, client: Option<&Client>, cause: Option<String>) -> Value {
     let status = client.map(Client::status);
     let state = match status.map_or(State::AuthFailed, |status| status.state) {
         State::Connected => "connected",
@@ -72,7 +72,7 @@ pub(super) fn status(options: &Options, client: Option<&Client>) -> Value {
         "isReadOnly": options.is_read_only,
         "state": state,
         "session": status.and_then(|status| status.session).map(|id| format!("{:#x}", id.0)),
-        "cause": client.and_then(Client::last_connect_error),
+        "cause": cause,
     })
 }
 

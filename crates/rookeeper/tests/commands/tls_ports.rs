@@ -6,6 +6,15 @@ use crate::Workspace;
 
 const MESSAGE: &str = "the port expects TLS, but this client sent plaintext";
 
+/// Opens a tab of the console on `$port`, and polls its status until that has a cause.
+const CONSOLE_STATUS: &str = r#"call() {
+        printf 'POST /api/%s HTTP/1.0\r\nHost: localhost\r\nOrigin: http://localhost\r\n' $1 >&3
+        printf 'X-Rookeeper-Tab: %s\r\nContent-Length: 2\r\n\r\n{}' "$2" >&3
+        tail -1 <&3
+    } 3<>/dev/tcp/127.0.0.1/$port
+    tab=$(call open | cut -d'"' -f4)
+    until call status $tab | grep '"cause":"' >&2; do ((SECONDS < 60)); sleep 0.05; done"#;
+
 /// Creates certificates, and returns the lines of `zoo.cfg` that use them.
 fn create_stores(workspace: &Workspace) -> String {
     workspace.stdout("rookeeper certs --member 127.0.0.1 --client app");
@@ -40,6 +49,17 @@ fn every_command_recognizes_a_tls_port() {
         ("bench fan-out --watchers 1", 1),
     ] {
         workspace.expect(&format!("rookeeper {command}"), exit_code, MESSAGE);
+    }
+    let port = ports::free(1);
+    let script = format!("exec rookeeper console --listen 127.0.0.1:{port}");
+    let mut console = ChildProcess::start(&mut workspace.command(&script)).unwrap();
+    console.wait_for_line("console is at").unwrap();
+    workspace.expect(&format!("port={port}; {CONSOLE_STATUS}"), 0, MESSAGE);
+    // `ConnectCause::Tls` ends a command at once, also if the alert follows the handshake.
+    for store in ["client-ca", "ca"] {
+        let stderr =
+            workspace.run(&format!("rookeeper ls --trust-store certs/{store}.pem"), 125).stderr;
+        assert!(stderr.contains("TLS failed") && !stderr.contains("retrying"), "{stderr}");
     }
     let diff = format!("diff / / --server {} --right-server $ROOKEEPER_SERVER", server.addr());
     for command in ["shell ls /", &diff] {
