@@ -1,6 +1,9 @@
 //! Plaintext that is sent to a TLS port.
 
-use compat::{ChildProcess, Kind, Server, Settings, ports};
+use std::time::Duration;
+
+use compat::{ChildProcess, Kind, Server, Settings, ports, wait_until};
+use rookeeper_client::{Client, ConnectCause, Tls};
 
 use crate::Workspace;
 
@@ -55,18 +58,30 @@ fn every_command_recognizes_a_tls_port() {
     let mut console = ChildProcess::start(&mut workspace.command(&script)).unwrap();
     console.wait_for_line("console is at").unwrap();
     workspace.expect(&format!("port={port}; {CONSOLE_STATUS}"), 0, MESSAGE);
-    // `ConnectCause::Tls` ends a command at once, also if the alert follows the handshake.
-    for store in ["client-ca", "ca"] {
-        let stderr =
-            workspace.run(&format!("rookeeper ls --trust-store certs/{store}.pem"), 125).stderr;
-        assert!(stderr.contains("TLS failed") && !stderr.contains("retrying"), "{stderr}");
-    }
+    check_connect_causes(&workspace, &server.addr().to_string());
     let diff = format!("diff / / --server {} --right-server $ROOKEEPER_SERVER", server.addr());
     for command in ["shell ls /", &diff] {
         let mut command = workspace.command(&format!("exec rookeeper {command}"));
         ChildProcess::start(&mut command).unwrap().wait_for_line(MESSAGE).unwrap();
     }
     workspace.stdout(&format!("rookeeper ls --server $ROOKEEPER_SERVER,{}", server.addr()));
+}
+
+fn check_connect_causes(workspace: &Workspace, plain_address: &str) {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let _entered = runtime.enter();
+    for (address, store, cause) in [
+        (&*workspace.closed, "certs/ca.pem", ConnectCause::Network),
+        (plain_address, "certs/ca.pem", ConnectCause::Handshake),
+        (&workspace.address, "certs/client-ca.pem", ConnectCause::Tls),
+        // The alert for a missing certificate follows the handshake.
+        (&workspace.address, "certs/ca.pem", ConnectCause::Tls),
+    ] {
+        let tls = Tls::builder().trust_store(workspace.folder.path().join(store), "");
+        let client = Client::connect(address).tls(tls.load().unwrap()).start().unwrap();
+        let has_cause = || Ok(client.last_connect_failure().is_some_and(|it| it.cause == cause));
+        wait_until(&format!("{cause:?}"), Duration::from_secs(60), has_cause).unwrap();
+    }
 }
 
 #[test]
