@@ -33,32 +33,32 @@ pub enum Command {
     #[command(
         after_help = "Examples:\n  rookeeper get /app/db\n  rookeeper get /app/logo > logo.png"
     )]
-    Get(read::Get),
+    Get(WithOptions<read::Get>),
 
     /// Set the data of a znode.
     #[command(
         after_help = "Examples:\n  rookeeper set /app/db 'host=db1'\n  rookeeper set --version 3 /app/db < db.json"
     )]
-    Set(write::Set),
+    Set(WithOptions<write::Set>),
 
     /// Create a znode and print its path.
     #[command(
         after_help = "Examples:\n  rookeeper create -p /app/db 'host=db1'\n  rookeeper create -s /jobs/job- < job.json"
     )]
-    Create(write::Create),
+    Create(WithOptions<write::Create>),
 
     /// Delete a znode or a subtree.
     #[command(after_help = "Examples:\n  rookeeper delete /app/db\n  rookeeper delete -r /app")]
     #[command(visible_alias = "rm")]
-    Delete(write::Delete),
+    Delete(WithOptions<write::Delete>),
 
     /// List the children of a znode, one per line.
     #[command(after_help = "Examples:\n  rookeeper ls /app\n  rookeeper ls -R --json /app")]
-    Ls(read::List),
+    Ls(WithOptions<read::List>),
 
     /// Print the metadata of a znode.
     #[command(after_help = "Example:\n  rookeeper stat --json /app/db")]
-    Stat(read::Stat),
+    Stat(WithOptions<read::Stat>),
 
     /// Print each change of a znode or a subtree.
     ///
@@ -68,7 +68,7 @@ pub enum Command {
     #[command(
         after_help = "Examples:\n  rookeeper watch -r /app\n  rookeeper watch --count 1 /app/ready"
     )]
-    Watch(read::Watch),
+    Watch(WithOptions<read::Watch>),
 
     /// Print the members of the ensemble and their health.
     ///
@@ -111,16 +111,23 @@ struct Options {
     connection: ConnectionOptions,
 }
 
-/// A command that needs one session.
-trait Operation {
-    fn options(&self) -> &Options;
+/// The arguments of one operation, followed by the common options.
+#[derive(clap::Args)]
+pub struct WithOptions<T: clap::Args> {
+    #[command(flatten)]
+    operation: T,
+    #[command(flatten)]
+    options: Options,
+}
 
+/// A command that needs one session.
+trait Operation: clap::Args {
     /// Reads the command's input before the session is opened.
     fn prepare(&mut self) -> CommandResult {
         Ok(())
     }
 
-    async fn run(&self, client: &Client) -> CommandResult;
+    async fn run(&self, client: &Client, options: &Options) -> CommandResult;
 }
 
 /// Runs a subcommand and returns its exit code.
@@ -151,10 +158,12 @@ fn report(error: &CommandError) -> u8 {
     if is_connection_error(error.code) { CommandError::UNAVAILABLE } else { error.exit_code }
 }
 
-async fn run_operation(mut operation: impl Operation) -> CommandResult<u8> {
+async fn run_operation(command: WithOptions<impl Operation>) -> CommandResult<u8> {
+    let WithOptions { mut operation, options } = command;
     operation.prepare()?;
-    let client = open_session(&operation.options().connection).await?;
-    let result = operation.run(&client).await.map_err(|it| explain_session_error(&client, it));
+    let client = open_session(&options.connection).await?;
+    let result = operation.run(&client, &options).await;
+    let result = result.map_err(|it| explain_session_error(&client, it));
     close_session(&client).await;
     result.map(|()| 0)
 }

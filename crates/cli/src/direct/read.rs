@@ -18,23 +18,16 @@ pub struct Get {
     /// Path of the znode.
     #[arg(value_parser = parse_path)]
     path: String,
-
-    #[command(flatten)]
-    options: Options,
 }
 
 impl Operation for Get {
-    fn options(&self) -> &Options {
-        &self.options
-    }
-
-    async fn run(&self, client: &Client) -> CommandResult {
+    async fn run(&self, client: &Client, options: &Options) -> CommandResult {
         let path = &self.path;
         let node = client
             .get(path)
             .await
             .map_err(|error| CommandError::request(path, error.code(), &error))?;
-        if self.options.json {
+        if options.json {
             CommandOutput::json_only(json!(NodeContent::from_node(path, &node)))
                 .with_stat(&node.stat, false)
                 .print(true);
@@ -56,17 +49,10 @@ pub struct List {
     /// List the full paths of the whole subtree, starting with PATH.
     #[arg(short = 'R', visible_short_alias = 'r', long)]
     recursive: bool,
-
-    #[command(flatten)]
-    options: Options,
 }
 
 impl Operation for List {
-    fn options(&self) -> &Options {
-        &self.options
-    }
-
-    async fn run(&self, client: &Client) -> CommandResult {
+    async fn run(&self, client: &Client, options: &Options) -> CommandResult {
         let path = &self.path;
         let rows = |names: Vec<String>| {
             CommandOutput::rows(names.into_iter().map(|name| (name.clone(), json!(name))))
@@ -82,7 +68,7 @@ impl Operation for List {
             output.value = json!({ "path": path, "children": output.value });
             output.with_stat(&children.stat, false)
         };
-        output.print(self.options.json);
+        output.print(options.json);
         Ok(())
     }
 }
@@ -92,17 +78,10 @@ pub struct Stat {
     /// Path of the znode.
     #[arg(value_parser = parse_path)]
     path: String,
-
-    #[command(flatten)]
-    options: Options,
 }
 
 impl Operation for Stat {
-    fn options(&self) -> &Options {
-        &self.options
-    }
-
-    async fn run(&self, client: &Client) -> CommandResult {
+    async fn run(&self, client: &Client, options: &Options) -> CommandResult {
         let path = &self.path;
         let stat = client
             .exists(path)
@@ -112,7 +91,7 @@ impl Operation for Stat {
             stat.ok_or_else(|| CommandError::new(format!("{path}: the znode does not exist")))?;
         CommandOutput::json_only(json!({ "path": path }))
             .with_stat(&stat, true)
-            .print(self.options.json);
+            .print(options.json);
         Ok(())
     }
 }
@@ -130,17 +109,10 @@ pub struct Watch {
     /// Exit after this many events.
     #[arg(short = 'n', long, value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
-
-    #[command(flatten)]
-    options: Options,
 }
 
 impl Operation for Watch {
-    fn options(&self) -> &Options {
-        &self.options
-    }
-
-    async fn run(&self, client: &Client) -> CommandResult {
+    async fn run(&self, client: &Client, options: &Options) -> CommandResult {
         let path = &self.path;
         let watch = match self.recursive {
             true => client.watch_subtree(path).await,
@@ -158,14 +130,14 @@ impl Operation for Watch {
             let lost = || {
                 CommandError::unavailable(format!(
                     "lost the session with {}",
-                    self.options.connection.server
+                    options.connection.server
                 ))
             };
             let Event { kind, path, zxid } = event.ok_or_else(lost)?;
             let (kind, zxid) = (format!("{kind:?}"), zxid.map(|zxid| format!("0x{:x}", zxid.0)));
             let value = json!({ "kind": kind, "path": path, "zxid": zxid });
             CommandOutput::new(format!("{kind} {}", escape_field(&path)), value)
-                .print(self.options.json);
+                .print(options.json);
         }
         Ok(())
     }

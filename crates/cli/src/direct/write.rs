@@ -73,21 +73,14 @@ pub struct Set {
     /// Set the data only if its version is this one.
     #[arg(short, long, value_parser = clap::value_parser!(i32).range(0..))]
     version: Option<i32>,
-
-    #[command(flatten)]
-    options: Options,
 }
 
 impl Operation for Set {
-    fn options(&self) -> &Options {
-        &self.options
-    }
-
     fn prepare(&mut self) -> CommandResult {
         self.value.load()
     }
 
-    async fn run(&self, client: &Client) -> CommandResult {
+    async fn run(&self, client: &Client, options: &Options) -> CommandResult {
         let path = &self.path;
         let set = client.set(path, &self.value.bytes).version(self.version.unwrap_or(-1)).await;
         let stat = set.map_err(|cause| {
@@ -99,7 +92,7 @@ impl Operation for Set {
         })?;
         CommandOutput::json_only(json!({ "path": path }))
             .with_stat(&stat, false)
-            .print(self.options.json);
+            .print(options.json);
         Ok(())
     }
 }
@@ -135,9 +128,6 @@ pub struct Create {
     /// The ACL, as scheme:id:cdrwa,... [default: world:anyone:cdrwa].
     #[arg(long, value_parser = |text: &str| acl::parse_strictly(text).map(AclArgument))]
     acl: Option<AclArgument>,
-
-    #[command(flatten)]
-    options: Options,
 }
 
 impl Create {
@@ -174,10 +164,6 @@ impl Create {
 }
 
 impl Operation for Create {
-    fn options(&self) -> &Options {
-        &self.options
-    }
-
     fn prepare(&mut self) -> CommandResult {
         let full_path = format!("{}{}", self.path, if self.sequential { "0" } else { "" });
         parse_path(&full_path)
@@ -189,7 +175,7 @@ impl Operation for Create {
         self.value.load()
     }
 
-    async fn run(&self, client: &Client) -> CommandResult {
+    async fn run(&self, client: &Client, options: &Options) -> CommandResult {
         if self.parents {
             self.create_parents(client).await?;
         }
@@ -203,7 +189,7 @@ impl Operation for Create {
                 code => self.value.explain(error, code),
             }
         })?;
-        CommandOutput::new(&path, json!({ "path": path })).print(self.options.json);
+        CommandOutput::new(&path, json!({ "path": path })).print(options.json);
         Ok(())
     }
 }
@@ -221,21 +207,14 @@ pub struct Delete {
     /// Delete the znode only if its data has this version.
     #[arg(short, long, conflicts_with = "recursive", value_parser = clap::value_parser!(i32).range(0..))]
     version: Option<i32>,
-
-    #[command(flatten)]
-    options: Options,
 }
 
 impl Operation for Delete {
-    fn options(&self) -> &Options {
-        &self.options
-    }
-
     fn prepare(&mut self) -> CommandResult {
         if self.path == "/" { Err(CommandError::usage("/ cannot be deleted")) } else { Ok(()) }
     }
 
-    async fn run(&self, client: &Client) -> CommandResult {
+    async fn run(&self, client: &Client, options: &Options) -> CommandResult {
         let path = &self.path;
         let count = if self.recursive {
             let paths = Subtree::load(client, path).await?.paths()?;
@@ -252,8 +231,7 @@ impl Operation for Delete {
             })?;
             1
         };
-        CommandOutput::json_only(json!({ "path": path, "deleted": count }))
-            .print(self.options.json);
+        CommandOutput::json_only(json!({ "path": path, "deleted": count })).print(options.json);
         Ok(())
     }
 }

@@ -468,8 +468,8 @@ impl QuorumMember {
 #[cfg(test)]
 mod tests {
     use zab::{
-        ElectionTimeouts, Epochs, History, LearnerInfo, Notification, Quorum,
-        Retention, State, Timing, Vote,
+        ElectionTimeouts, Epochs, History, LearnerInfo, Notification, Quorum, Retention, State,
+        Timing, Vote,
     };
 
     use super::*;
