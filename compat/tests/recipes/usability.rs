@@ -174,3 +174,14 @@ fn json_that_cannot_be_written_is_a_failure() -> Result<()> {
     let status = list.stdout(writer).status()?;
     expect("exit code", &status.code(), &Some(141))
 }
+
+/// The output fits into the two pipes, so the command exits before any of it is read.
+#[test]
+fn a_slow_reader_gets_all_output_of_a_job() -> Result<()> {
+    let (_folder, server) = start()?;
+    expect_output(&server, &words("job assign /j first"), "")?;
+    let script = r#""$0" job work /j --server "$1" -- seq 20000 | (sleep 3; tail -n 1)"#;
+    let mut shell = Command::new("sh");
+    shell.args(["-c", script]).arg(workspace::binary()).arg(server.addr().to_string());
+    expect("the last line", &String::from_utf8(shell.output()?.stdout)?.trim(), &"20000")
+}

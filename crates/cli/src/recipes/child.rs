@@ -13,12 +13,14 @@ use std::pin::pin;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
+use rustix::io::ioctl_fionread;
 use rustix::process::{
     Pid, Signal, WaitOptions, getpid, getppid, kill_process, kill_process_group,
     set_child_subreaper, set_parent_process_death_signal, test_kill_process_group, waitpid,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, ChildStdout, Command};
+use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tools::eprint_line;
@@ -168,7 +170,7 @@ impl ChildCommand {
                         running.wait_for_descendants(end).await;
                         running.send_signal(Signal::KILL);
                     }
-                    running.drain_output().await;
+                    running.drain_output(signals.recv()).await?;
                     let code = exit_code(status.map_err(to_message)?);
                     return Ok(if is_lost { ChildExit::Lost } else { ChildExit::Exited(code) });
                 }
@@ -198,7 +200,8 @@ impl ChildCommand {
 struct RunningChild {
     child: Child,
     pid: Option<Pid>,
-    output_task: Option<JoinHandle<()>>,
+    /// Dropping the sender makes the task finish with what the pipe holds by then.
+    output_task: Option<(JoinHandle<()>, oneshot::Sender<()>)>,
     /// True if the command has its own process group, through which all its descendants are
     /// signaled. With a terminal, it stays in this process's group so that job control stops both.
     /// This process is then a subreaper, so orphaned descendants can still be found.
@@ -232,18 +235,25 @@ impl RunningChild {
             tokio::spawn(async move { stdin.write_all(&input).await });
         }
         let output_task = child.stdout.take().zip(child_io.on_line);
-        let output_task =
-            output_task.map(|(stdout, on_line)| tokio::spawn(forward_output(stdout, on_line)));
+        let output_task = output_task.map(|(stdout, on_line)| {
+            let (stop, stopped) = oneshot::channel();
+            (tokio::spawn(forward_output(stdout, on_line, stopped)), stop)
+        });
         let pid = child.id().and_then(|pid| Pid::from_raw(i32::try_from(pid).ok()?));
         Ok(RunningChild { child, pid, output_task, has_own_group })
     }
 
-    /// Waits for the remaining output, up to `OUTPUT_DRAIN_TIMEOUT`.
-    async fn drain_output(&mut self) {
-        if let Some(output_task) = &mut self.output_task
-            && timeout(OUTPUT_DRAIN_TIMEOUT, &mut *output_task).await.is_err()
-        {
-            output_task.abort();
+    /// Forwards the output that is written within `OUTPUT_DRAIN_TIMEOUT`. As for any program, a slow
+    /// reader of stdout prolongs that, until a `signal`.
+    async fn drain_output(&mut self, signal: impl Future) -> Result<(), String> {
+        let Some((mut task, stop)) = self.output_task.take() else { return Ok(()) };
+        if timeout(OUTPUT_DRAIN_TIMEOUT, &mut task).await.is_ok() {
+            return Ok(());
+        }
+        drop(stop);
+        tokio::select! {
+            _ = task => Ok(()),
+            _ = signal => Err("interrupted before the command's output was written".into()),
         }
     }
 
@@ -300,13 +310,26 @@ fn descendants() -> Vec<Pid> {
 }
 
 /// Forwards the command's output to stdout, and calls `on_line` for each line.
-async fn forward_output(mut stdout: ChildStdout, mut on_line: LineHandler) {
+async fn forward_output(
+    stdout: ChildStdout,
+    mut on_line: LineHandler,
+    mut stop: oneshot::Receiver<()>,
+) {
+    let mut stdout = stdout.take(u64::MAX);
     let (mut out, mut bytes, mut line) = (tokio::io::stdout(), vec![0; 8192], Vec::new());
     let mut emit_line = |line: &mut Vec<u8>| {
         on_line(String::from_utf8_lossy(line).into_owned());
         line.clear();
     };
-    while let Ok(count @ 1..) = stdout.read(&mut bytes).await {
+    loop {
+        let read = tokio::select! {
+            _ = &mut stop, if !stop.is_terminated() => {
+                stdout.set_limit(ioctl_fionread(stdout.get_ref()).unwrap_or(0));
+                continue;
+            }
+            read = stdout.read(&mut bytes) => read,
+        };
+        let Ok(count @ 1..) = read else { break };
         for &byte in &bytes[..count] {
             if byte == b'\n' {
                 emit_line(&mut line);
