@@ -262,7 +262,9 @@ fn run(command: Command) -> ExitCode {
         Command::ReadSetting(arguments) => read_setting::run(&arguments),
         Command::Guarded(command) => ExitCode::from(command.run()),
         Command::Bench(command) => report("error: ", bench::run(command)),
-        Command::Completions(arguments) => reference::completions(&arguments, Arguments::command()),
+        Command::Completions(arguments) => {
+            reference::completions(&arguments, &Arguments::command())
+        }
         Command::Man(arguments) => reference::man(&arguments, Arguments::command()),
     }
 }

@@ -22,7 +22,12 @@ pub(crate) struct Man {
     directory: Option<PathBuf>,
 }
 
-pub(crate) fn completions(arguments: &Completions, mut command: clap::Command) -> ExitCode {
+pub(crate) fn completions(arguments: &Completions, all: &clap::Command) -> ExitCode {
+    // The generator would offer the hidden subcommands too.
+    let mut command = clap::Command::new("rookeeper")
+        .version(env!("CARGO_PKG_VERSION"))
+        .args(all.get_arguments())
+        .subcommands(all.get_subcommands().filter(|it| !it.is_hide_set()));
     // The generator panics on a write error, so it does not get stdout.
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut command, "rookeeper", &mut script);

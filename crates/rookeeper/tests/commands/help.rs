@@ -70,3 +70,9 @@ fn each_subcommand_has_a_man_page() {
     let page = workspace.stdout("rookeeper man pages; cat pages/rookeeper-bench-fill.1");
     assert!(page.contains("Znodes to create"), "{page}");
 }
+
+#[test]
+fn completions_offer_no_hidden_command() {
+    let script = Workspace::without_server().stdout("rookeeper completions bash");
+    assert!(script.contains("restore") && !script.contains("read-setting"));
+}
