@@ -64,10 +64,16 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
     let ids = 1..=arguments.servers + arguments.observers;
     ids.clone().try_for_each(|id| check_ports(arguments, id))?;
-    let delayed = match start_order::last_voters(&arguments.dir) {
-        Some(voters) => start_order::delayed_voters(&voters, arguments.servers)?,
-        None => Vec::new(),
-    };
+    let mut delayed = Vec::new();
+    if let Some(voters) = start_order::last_voters(&arguments.dir) {
+        delayed = start_order::delayed_voters(&voters, arguments.servers)?;
+        if !start_order::keeps_all_writes(&voters, arguments.servers) {
+            eprint_line(&format!(
+                "warning: the last run ended with the voters {voters:?}; writes that the remaining \
+                 ones have missed may be lost; use `rookeeper cluster remove` to shrink safely"
+            ));
+        }
+    }
     let super_user = random_super_user()?;
     let digest = DigestScheme::default().identity(&super_user);
     let mut lines =
