@@ -146,7 +146,7 @@ pub(crate) struct FailoverState {
     pub(crate) served_timeout_ms: Option<i64>,
     /// When this server has last begun to connect to a leader.
     pub(crate) join_started_ms: i64,
-    /// For `syncLimit` from this time, a joining voter runs the `join_timer`.
+    /// For `syncLimit` from this time, a joining learner runs the `join_timer`.
     pub(crate) watches_joins_from_ms: Option<i64>,
     pub(crate) join_timer: Option<JoinTimer>,
     /// Before this time, a short disk stall starts no hand-over.

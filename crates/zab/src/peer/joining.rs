@@ -15,7 +15,7 @@ use crate::role::Role;
 /// The leader is left after this many half timeouts of silence, plus one per failed attempt.
 const SILENT_TICKS_MAX: u32 = 3;
 
-/// A synchronizing voter's timer for the silence of its leader.
+/// A synchronizing learner's timer for the silence of its leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct JoinTimer {
     pub(super) due_ms: i64,
@@ -27,8 +27,7 @@ pub(crate) struct JoinTimer {
 impl<P: Clone> Peer<P> {
     /// Starts or stops the timer, after each input.
     pub(super) fn watch_join(&mut self, now_ms: i64) {
-        let is_joining = matches!(self.role, Role::Learning(_))
-            && self.config.is_voter(self.me)
+        let is_joining = matches!(&self.role, Role::Learning(it) if it.link.leader == it.link.elected)
             && self.failover.watches_joins_from_ms > Some(now_ms - self.timing.sync_ms);
         let timeout_ms =
             self.failover.served_timeout_ms.or(self.timing.failover_ms).filter(|_| is_joining);
