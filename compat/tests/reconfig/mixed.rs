@@ -1,8 +1,11 @@
 //! Ensembles of both implementations, with either one leading.
 
+use std::fs::File;
+use std::io::Read;
+
 use anyhow::Result;
-use compat::ensemble::{Change, Ensemble, Ports};
-use compat::{JAVA, Kind};
+use compat::ensemble::{Change, Ensemble, Ports, TIMEOUT};
+use compat::{JAVA, Kind, wait_until};
 use rustix::process::Signal;
 use wire::CreateMode;
 
@@ -65,6 +68,13 @@ fn our_joiners_elect_with_a_java_voter_that_restarts_during_their_change() -> Re
     let written = write_through(&ensemble, &[1, 2, 3])?;
     let change = Change::add(&ensemble.voters(&[2, 3]));
     let _waiting = leave_pending(&mut ensemble, &change, &[2, 3], &[1])?;
+    // Otherwise a joiner has the newest history, and Java cannot follow a joiner.
+    let log = ensemble[1].data_dir().join("version-2/log.100000001");
+    wait_until("the voter has logged the change", TIMEOUT, || {
+        let mut head = Vec::new();
+        File::open(&log)?.take(16 << 10).read_to_end(&mut head)?;
+        Ok(String::from_utf8_lossy(&head).contains("server.3="))
+    })?;
     ensemble.kill(&[1])?;
     signal(&mut ensemble, &[2, 3], Signal::CONT)?;
     ensemble.respawn(&[1])?;
