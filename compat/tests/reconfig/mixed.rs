@@ -69,7 +69,7 @@ fn our_joiners_elect_with_a_java_voter_that_restarts_during_their_change() -> Re
     let change = Change::add(&ensemble.voters(&[2, 3]));
     let _waiting = leave_pending(&mut ensemble, &change, &[2, 3], &[1])?;
     // Otherwise a joiner has the newest history, and Java cannot follow a joiner.
-    let log = ensemble[1].data_dir().join("version-2/log.100000001");
+    let log = ensemble[1].files().join("log.100000001");
     wait_until("the voter has logged the change", TIMEOUT, || {
         let mut head = Vec::new();
         File::open(&log)?.take(16 << 10).read_to_end(&mut head)?;
