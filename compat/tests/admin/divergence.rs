@@ -48,9 +48,11 @@ fn diverge(whitelist: &str, write: fn(&mut Session) -> Result<()>) -> Result<Str
             ensure!(output.status.success(), "{output:?}");
         }
     }
-    // Between equal zxids the higher id wins, so member 1 does not lead.
+    // Between equal zxids the higher id wins, so member 1 does not lead. The quorum needs it,
+    // because a member that joins later gets a snapshot.
     let settings = |folder: &Path| with_whitelist(Settings::new(folder), whitelist);
-    let ensemble = Ensemble::of(&[JAVA; 3]).folder(folder).settings(settings).start()?;
+    let ensemble =
+        Ensemble::of(&[JAVA; 3]).observers(1).folder(folder).settings(settings).start()?;
     let (code, report) = status(folder, &ensemble)?;
     ensure!(code == Some(1) && report["health"] == "diverged", "{report}");
     ensure!((1..3).all(|n| report["members"][n]["divergence"].is_null()), "{report}");
