@@ -180,6 +180,12 @@ impl Tree {
         self.ephemerals.values().map(HashSet::len).sum()
     }
 
+    /// Number of sessions.
+    #[must_use]
+    pub fn session_count(&self) -> usize {
+        self.sessions.len()
+    }
+
     /// All sessions with their timeouts in milliseconds.
     pub fn sessions(&self) -> impl Iterator<Item = (SessionId, i32)> + '_ {
         self.sessions.iter().map(|(id, timeout_ms)| (*id, *timeout_ms))

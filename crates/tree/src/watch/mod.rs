@@ -279,6 +279,13 @@ impl Watches {
         self.data.count() + self.child.count()
     }
 
+    /// Number of watches that the connection has in both tables.
+    #[must_use]
+    pub fn count_of(&self, conn: ConnId) -> usize {
+        let holder = self.number(conn).and_then(|it| self.holders[it.0 as usize].as_ref());
+        holder.map_or(0, |it| usize::try_from(it.data.len() + it.child.len()).unwrap_or(usize::MAX))
+    }
+
     /// If the watched missing paths use more than `bytes_max`, returns the connections to close:
     /// the largest users, until a quarter of the limit is free. Watching a missing path needs no
     /// permission, and nothing else bounds this memory.
