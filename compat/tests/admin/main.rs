@@ -10,6 +10,7 @@ mod dashboards;
 mod divergence;
 mod full_memory;
 mod http;
+mod listings;
 mod memory;
 mod metrics;
 mod ports;

@@ -2,7 +2,7 @@
 
 use alloc::boxed::Box;
 
-use tree::{Tree, Watches};
+use tree::{ConnId, Tree, Watches};
 
 /// The state that readers share: the tree and its watches.
 pub struct Replica {
@@ -33,5 +33,13 @@ impl SharedWatches {
         let (mut work, mut result) = (Some(work), None);
         self.0.lock(&mut |watches| result = work.take().map(|work| work(watches)));
         result.expect("the lock runs its argument once")
+    }
+
+    /// Ends the watches of a closed connection. Returns true if some are left to reclaim.
+    pub(crate) fn remove_conn(&self, conn: ConnId) -> bool {
+        self.with(|watches| {
+            watches.remove_conn(conn);
+            watches.unreclaimed() > 0
+        })
     }
 }

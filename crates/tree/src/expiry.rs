@@ -6,8 +6,11 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use base::SessionId;
-use foldhash::quality::FixedState;
-use hashbrown::HashMap;
+
+use crate::sharded::{SHARDS, ShardedMap};
+
+/// The most sessions that one call of [`SessionTracker::expire`] checks.
+const CHECKS_MAX: usize = 1024;
 
 /// Deadlines in buckets of one tick, so that a touch is cheap and a whole bucket expires at once.
 ///
@@ -26,6 +29,16 @@ impl ExpiryQueue {
 
     fn deadline(&self, last_seen_ms: i64, timeout_ms: i32) -> i64 {
         ((last_seen_ms + i64::from(timeout_ms)) / self.tick_ms + 1) * self.tick_ms
+    }
+
+    /// Takes the first session that is due, with its deadline.
+    fn pop_due(&mut self, now_ms: i64) -> Option<(SessionId, i64)> {
+        let mut bucket = self.buckets.first_entry().filter(|it| *it.key() <= now_ms)?;
+        let first = (bucket.get_mut().pop_first()?, *bucket.key());
+        if bucket.get().is_empty() {
+            bucket.remove();
+        }
+        Some(first)
     }
 
     fn remove(&mut self, session: SessionId, deadline: i64) {
@@ -56,7 +69,7 @@ pub struct TrackedSession {
 /// due.
 #[derive(Clone, Debug)]
 pub struct SessionTracker {
-    sessions: HashMap<SessionId, TrackedSession, FixedState>,
+    sessions: ShardedMap<SessionId, TrackedSession>,
     queue: ExpiryQueue,
 }
 
@@ -64,8 +77,7 @@ impl SessionTracker {
     /// Creates an empty tracker. `tick_ms` is the width of a bucket.
     #[must_use]
     pub fn new(tick_ms: i64, hash_seed: u64) -> SessionTracker {
-        let hasher = FixedState::with_seed(hash_seed);
-        SessionTracker { sessions: HashMap::with_hasher(hasher), queue: ExpiryQueue::new(tick_ms) }
+        SessionTracker { sessions: ShardedMap::new(hash_seed), queue: ExpiryQueue::new(tick_ms) }
     }
 
     /// The session, if it is tracked.
@@ -83,7 +95,7 @@ impl SessionTracker {
     /// True if no session is tracked.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.sessions.is_empty()
+        self.len() == 0
     }
 
     /// Starts tracking a session, or updates its timeout. Either way it counts as active at
@@ -135,13 +147,20 @@ impl SessionTracker {
     /// Stops tracking all sessions, and frees their memory.
     pub fn clear(&mut self) {
         self.sessions.clear();
-        self.sessions.shrink_to_fit();
         self.queue.buckets.clear();
     }
 
     /// The sessions, in no particular order.
     pub fn iter(&self) -> impl Iterator<Item = (SessionId, &TrackedSession)> {
-        self.sessions.iter().map(|(session, tracked)| (*session, tracked))
+        (0..SHARDS).flat_map(|number| self.shard(number))
+    }
+
+    /// The number of shards. A session never moves to another one.
+    pub const SHARDS: usize = SHARDS;
+
+    /// The sessions of one shard, for a reader that releases its lock between shards.
+    pub fn shard(&self, number: usize) -> impl Iterator<Item = (SessionId, &TrackedSession)> {
+        self.sessions.shard(number).map(|(session, tracked)| (*session, tracked))
     }
 
     /// When the next bucket is due, on the monotonic clock.
@@ -152,34 +171,30 @@ impl SessionTracker {
 
     /// Returns the expired sessions. `last_seen_ms` gives the time of the last activity on a
     /// session's connection, if it has one. Sessions with recent activity move to a later bucket.
+    ///
+    /// It checks a bounded number of sessions. If more are due, the next deadline stays in the past.
     pub fn expire(
         &mut self,
         now_ms: i64,
         mut last_seen_ms: impl FnMut(SessionId) -> Option<i64>,
     ) -> Vec<SessionId> {
         let mut expired = Vec::new();
-        while let Some(due) = self.next_deadline().filter(|due| *due <= now_ms) {
-            for session in self.queue.buckets.remove(&due).unwrap_or_default() {
-                let Some(tracked) = self.sessions.get_mut(&session) else {
-                    continue;
-                };
-                let new_deadline =
-                    last_seen_ms(session).map(|at| self.queue.deadline(at, tracked.timeout_ms));
-                match new_deadline {
-                    Some(later) if later > due => {
-                        tracked.deadline = later;
-                        self.queue.buckets.entry(later).or_default().insert(session);
-                    }
-                    Some(_) | None => expired.push(session),
+        for _ in 0..CHECKS_MAX {
+            let Some((session, due)) = self.queue.pop_due(now_ms) else { break };
+            let Some(tracked) = self.sessions.get_mut(&session) else {
+                continue;
+            };
+            let new_deadline =
+                last_seen_ms(session).map(|at| self.queue.deadline(at, tracked.timeout_ms));
+            match new_deadline {
+                Some(later) if later > due => {
+                    tracked.deadline = later;
+                    self.queue.buckets.entry(later).or_default().insert(session);
                 }
+                Some(_) | None => expired.push(session),
             }
         }
         expired
-    }
-
-    /// The buckets with their sessions, earliest first, for `dump`.
-    pub fn buckets(&self) -> impl Iterator<Item = (i64, &BTreeSet<SessionId>)> {
-        self.queue.buckets.iter().map(|(deadline, sessions)| (*deadline, sessions))
     }
 }
 
@@ -214,6 +229,21 @@ mod tests {
     }
 
     #[test]
+    fn a_large_bucket_is_checked_in_slices() {
+        let (mut tracker, mut expired) = (SessionTracker::new(1000, 0), Vec::new());
+        (0..5000).for_each(|id| tracker.track(SessionId(id), 5000, 0));
+        while tracker.next_deadline() == Some(6000) {
+            let mut checks = 0;
+            expired.extend(tracker.expire(6000, |session| {
+                checks += 1;
+                (session.0 % 2 == 1).then_some(3000)
+            }));
+            assert!((1..=CHECKS_MAX).contains(&checks));
+        }
+        assert!(expired.into_iter().eq((0..5000).step_by(2).map(SessionId)));
+    }
+
+    #[test]
     fn touch_extends_the_session() {
         let mut tracker = SessionTracker::new(1000, 0);
         tracker.track(S, 5000, 2000);
@@ -230,7 +260,7 @@ mod tests {
         tracker.track(S, 5000, 0);
         tracker.track(S, 9000, 0);
         assert_eq!(tracker.next_deadline(), Some(10_000));
-        assert_eq!(tracker.buckets().count(), 1);
+        assert_eq!(tracker.queue.buckets.len(), 1);
     }
 
     #[test]

@@ -14,6 +14,10 @@ extern crate alloc;
 extern crate std;
 
 // In reading order. A module imports only from those above it.
+mod cursor;
+mod paged;
+mod sharded;
+
 mod acl;
 mod store;
 
@@ -30,6 +34,7 @@ pub use acl::auth::{
 };
 pub use acl::permission::{ACL_ENTRIES_MAX, AclCache, mask_digests, permits};
 pub use acl::table::AclList;
+pub use cursor::PathCursor;
 pub use expiry::{ExpiryQueue, SessionTracker, TrackedSession};
 pub use snapshot::loader::{LoadError, Loader, deny_all_acl};
 pub use snapshot::view::{NodeView, ReleasedView, View};
@@ -43,4 +48,4 @@ pub use state::tree::{NodeRef, Tree};
 pub use txn::apply::{Change, ChangeKind, Outcome, Replayed};
 pub use txn::overlay::Overlay;
 pub use txn::prepare::{Rules, TxnContext};
-pub use watch::{ConnId, WatchSummary, Watches};
+pub use watch::{ConnId, WatchCursor, WatchSummary, Watches};

@@ -273,6 +273,10 @@ impl ClientConnection {
         match host.answer_word(bytes) {
             WordMatch::None => {}
             WordMatch::Incomplete => return Ok(()),
+            WordMatch::Deferred => {
+                self.stage = Stage::Closing;
+                return Ok(());
+            }
             WordMatch::Answered => {
                 self.close(None, host);
                 return Ok(());
@@ -378,10 +382,7 @@ impl ClientConnection {
                     return Err(ClientError::TooLarge(bytes));
                 }
                 let before = if self.state.gate.is_open() { 0 } else { self.queued_reads };
-                // Counting takes time proportional to the subtree, so nothing is queued after it.
-                let counts = op == OpCode::GetAllChildrenNumber;
-                self.queued_reads =
-                    before + if counts { QUEUED_READS_MAX } else { is_read(op).into() };
+                self.queued_reads = before + u16::from(is_read(op));
                 let (conn, body, received_ms) =
                     (self.state.id, batch.last(bytes), batch.received_ms);
                 self.submit(ClientInput::Requested { conn, xid, op, body, received_ms }, host);

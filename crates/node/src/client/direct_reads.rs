@@ -66,9 +66,7 @@ impl<'c, 'b> DirectReads<'c, 'b> {
         self.served += 1;
         let before = out.len();
         let bytes_read = read(replica, &self.context, xid, op, body, out);
-        // Counting takes time proportional to the subtree, however short the reply is.
-        let counts = op == OpCode::GetAllChildrenNumber;
-        *self.spent += if counts { READ_LOCK_COST_MAX } else { cost(out.len() - before) };
+        *self.spent += cost(out.len() - before);
         if *self.spent < READ_LOCK_COST_MAX {
             self.next = take_read(self.frames, limits);
         }

@@ -92,6 +92,8 @@ pub enum WordMatch {
     Incomplete,
     /// It does, and the answer is in the outbox.
     Answered,
+    /// It does, and the shell will send the answer and close the connection.
+    Deferred,
 }
 
 /// An event that only logs and metrics need.

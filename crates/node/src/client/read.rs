@@ -1,7 +1,9 @@
 //! Read requests, which are answered from the local replica.
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use base::{SessionId, Zxid, mutant};
 use tree::{AclCache, Authenticator, ConnId, NodeRef, Tree, Watches, mask_digests, permits};
@@ -22,6 +24,12 @@ const REPLY_BYTES_MAX: usize = 1 << 30;
 /// The maximum size of a multiRead reply, in bytes. A small request can name a large node thousands
 /// of times; clients accept 1 MiB by default (C-026).
 const MULTI_READ_BYTES_MAX: usize = 64 << 20;
+
+/// A longer multiRead reply is measured before it is written, so that a refusal costs little.
+const MULTI_READ_UNMEASURED_BYTES: usize = 4 << 20;
+
+/// A multiRead walks a list of this many children only once, however often it names it.
+const REUSED_CHILDREN_MIN: i32 = 16;
 
 /// The error for a reply that exceeds its limit (C-026).
 const TOO_LONG: ErrorCode = ErrorCode::MarshallingError;
@@ -205,10 +213,13 @@ fn measure_list(
     const PART_HEADER_BYTES: usize = 9;
     const STAT_BYTES: usize = 68;
     let add = |sum: usize, bytes| Some(sum + bytes).filter(|sum| *sum <= context.list_bytes_max);
-    let part_bytes = |part: &MultiReadPart<'_>| {
+    let mut measured = BTreeMap::new();
+    let mut part_bytes = |part: &MultiReadPart<'_>| {
         let (MultiReadPart::GetChildren(args) | MultiReadPart::GetData(args)) = part;
         readable(tree, context, &args.path).map_or(INT_BYTES, |node| match part {
-            MultiReadPart::GetChildren(_) => node.children_bytes(),
+            MultiReadPart::GetChildren(_) => {
+                *measured.entry(String::from(&*args.path)).or_insert_with(|| node.children_bytes())
+            }
             MultiReadPart::GetData(_) => {
                 INT_BYTES + node.data().map_or(0, <[u8]>::len) + STAT_BYTES
             }
@@ -291,18 +302,7 @@ fn respond(
             i32::try_from(count).unwrap_or(i32::MAX).write(out);
         }
         ReadRequest::GetEphemerals(prefix) => ephemerals(tree, context, prefix.as_deref(), out)?,
-        ReadRequest::MultiRead(parts) => {
-            let end = out.len() + MULTI_READ_BYTES_MAX.min(context.list_bytes());
-            let acl_cache = AclCache::default();
-            let context = ReadContext { acl_cache: Some(&acl_cache), ..*context };
-            for part in parts {
-                write_part(tree, &context, part, end - out.len(), out)?;
-                if out.len() > end {
-                    return Err(TOO_LONG);
-                }
-            }
-            MultiResult::write_end(out);
-        }
+        ReadRequest::MultiRead(parts) => multi_read(tree, context, parts, out)?,
         ReadRequest::CheckWatches(args) => check_watches(replica, context, args)?,
         ReadRequest::RemoveWatches(args) => remove_watches(replica, context, args)?,
         ReadRequest::AddWatch(args) => {
@@ -367,7 +367,7 @@ fn ephemeral_paths<'t>(
     let prefix = prefix.unwrap_or_default();
     // Java's `trim` also removes control characters.
     let all = matches!(prefix.trim_matches(|c| c <= ' '), "" | "/");
-    tree.ephemerals(session).filter(move |path| all || path.starts_with(prefix))
+    tree.ephemerals_with_prefix(session, if all { "" } else { prefix })
 }
 
 fn ephemerals(
@@ -389,11 +389,34 @@ fn ephemerals(
     Ok(())
 }
 
-/// Appends one result of a multiRead. A list of children may take `free_bytes`.
-fn write_part(
+fn multi_read(
     tree: &Tree,
     context: &ReadContext<'_>,
-    part: &MultiReadPart<'_>,
+    parts: &[MultiReadPart<'_>],
+    out: &mut Vec<u8>,
+) -> Result<(), ErrorCode> {
+    let bytes_max =
+        if context.is_reserved { MULTI_READ_BYTES_MAX } else { MULTI_READ_UNMEASURED_BYTES };
+    let end = out.len() + bytes_max.min(context.list_bytes());
+    let (acl_cache, mut lists) = (AclCache::default(), BTreeMap::new());
+    let context = ReadContext { acl_cache: Some(&acl_cache), ..*context };
+    for part in parts {
+        write_part(tree, &context, part, &mut lists, end - out.len(), out)?;
+        if out.len() > end {
+            return Err(TOO_LONG);
+        }
+    }
+    MultiResult::write_end(out);
+    Ok(())
+}
+
+/// Appends one result of a multiRead. A list of children may take `free_bytes`. `lists` has the
+/// places of the earlier lists in `out`, by path.
+fn write_part<'p>(
+    tree: &Tree,
+    context: &ReadContext<'_>,
+    part: &'p MultiReadPart<'_>,
+    lists: &mut BTreeMap<&'p str, Range<usize>>,
     free_bytes: usize,
     out: &mut Vec<u8>,
 ) -> Result<(), ErrorCode> {
@@ -405,7 +428,16 @@ fn write_part(
         }
         (Ok(node), MultiReadPart::GetChildren(_)) => {
             MultiHeader { op: OpCode::GetChildren.code(), done: false, err: 0 }.write(out);
+            if let Some(list) = lists.get(&*args.path).cloned() {
+                return (list.len() <= free_bytes)
+                    .then(|| out.extend_from_within(list))
+                    .ok_or(TOO_LONG);
+            }
+            let start = out.len();
             context.write_children(node, free_bytes, out)?;
+            if node.child_count() >= REUSED_CHILDREN_MIN {
+                lists.insert(&args.path, start..out.len());
+            }
         }
     }
     Ok(())
@@ -459,41 +491,41 @@ fn set_watches(
         }
     };
     let seen = set.relative_zxid;
-    replica.watches.with(|watches| {
-        for path in &set.data {
-            mutant!(
-                MissedDeletionNotReported,
-                if tree.node(path).is_none() {
-                    continue;
-                }
-            );
-            match tree.node(path) {
-                None => notify(EventType::NodeDeleted, path),
-                Some(node) if node.stat().mzxid > seen => notify(EventType::NodeDataChanged, path),
-                Some(_) => watches.watch_data(tree, conn, path),
+    // The lock is taken for each path, so that other readers can set watches meanwhile.
+    let watches = &replica.watches;
+    for path in &set.data {
+        mutant!(
+            MissedDeletionNotReported,
+            if tree.node(path).is_none() {
+                continue;
             }
+        );
+        match tree.node(path) {
+            None => notify(EventType::NodeDeleted, path),
+            Some(node) if node.stat().mzxid > seen => notify(EventType::NodeDataChanged, path),
+            Some(_) => watches.with(|it| it.watch_data(tree, conn, path)),
         }
-        for path in &set.exist {
-            match tree.node(path) {
-                Some(_) => notify(EventType::NodeCreated, path),
-                None => watches.watch_data(tree, conn, path),
+    }
+    for path in &set.exist {
+        match tree.node(path) {
+            Some(_) => notify(EventType::NodeCreated, path),
+            None => watches.with(|it| it.watch_data(tree, conn, path)),
+        }
+    }
+    mutant!(MissedChildrenNotReported, let seen = Zxid(i64::MAX));
+    for path in &set.child {
+        match tree.node(path) {
+            None => notify(EventType::NodeDeleted, path),
+            Some(node) if node.stat().pzxid > seen => {
+                notify(EventType::NodeChildrenChanged, path);
             }
+            Some(_) => watches.with(|it| it.watch_children(tree, conn, path)),
         }
-        mutant!(MissedChildrenNotReported, let seen = Zxid(i64::MAX));
-        for path in &set.child {
-            match tree.node(path) {
-                None => notify(EventType::NodeDeleted, path),
-                Some(node) if node.stat().pzxid > seen => {
-                    notify(EventType::NodeChildrenChanged, path);
-                }
-                Some(_) => watches.watch_children(tree, conn, path),
-            }
-        }
-        for path in &set.persistent {
-            watches.watch_persistent(tree, conn, path, AddWatchMode::Persistent);
-        }
-        for path in &set.persistent_recursive {
-            watches.watch_persistent(tree, conn, path, AddWatchMode::PersistentRecursive);
-        }
-    });
+    }
+    for path in &set.persistent {
+        watches.with(|it| it.watch_persistent(tree, conn, path, AddWatchMode::Persistent));
+    }
+    for path in &set.persistent_recursive {
+        watches.with(|it| it.watch_persistent(tree, conn, path, AddWatchMode::PersistentRecursive));
+    }
 }

@@ -120,7 +120,7 @@ impl Preparer {
             return self.finish_closing(tree, now, caller);
         }
         self.prepare_session(tree, now, Caller::server(caller.session), 0);
-        let cursor = EphemeralCursor::new(tree, caller.session);
+        let cursor = EphemeralCursor::new(caller.session);
         self.closing.large.push_back((caller, cursor));
     }
 

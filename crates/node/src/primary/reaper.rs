@@ -4,23 +4,20 @@ use alloc::collections::VecDeque;
 use alloc::string::String;
 
 use base::Now;
-use tree::{Overlay, Tree};
+use tree::{Overlay, PathCursor, Tree};
 
 use crate::settings::Settings;
 
-/// A scan ends once it has found this many bytes of paths.
-const DUE_BYTES_MAX: usize = 1 << 20;
-
-/// The longest wait for the next scan after one that has ended early.
-const RESCAN_MS: i64 = 100;
-
 /// Scans for expired containers and TTL nodes at an interval, and deletes them at a limited rate.
+/// A scan reads one slice at a time, and the next once the candidates of that one are deleted.
 pub(crate) struct Reaper {
     interval_ms: i64,
     gap_ms: i64,
     never_used_ms: i64,
-    /// Candidates from the last scan that are not deleted yet.
+    /// Candidates from the last slice that are not deleted yet.
     due: VecDeque<String>,
+    /// The position of the scan in progress.
+    cursor: Option<PathCursor>,
     next_scan_ms: i64,
     next_reap_ms: i64,
 }
@@ -33,6 +30,7 @@ impl Reaper {
             gap_ms: 60_000 / settings.reap_per_minute.clamp(1, 60_000),
             never_used_ms: settings.never_used_ms,
             due: VecDeque::new(),
+            cursor: None,
             next_scan_ms: now.mono_ms + interval_ms,
             next_reap_ms: now.mono_ms,
         }
@@ -40,27 +38,24 @@ impl Reaper {
 
     /// When the next scan or deletion is due, on the monotonic clock.
     pub(crate) fn deadline(&self) -> i64 {
-        if self.due.is_empty() { self.next_scan_ms } else { self.next_reap_ms }
+        let is_idle = self.due.is_empty() && self.cursor.is_none();
+        if is_idle { self.next_scan_ms } else { self.next_reap_ms }
     }
 
-    fn scan(&mut self, tree: &Tree, now: Now) {
-        self.next_scan_ms = now.mono_ms + self.interval_ms;
-        self.next_reap_ms = now.mono_ms;
-        let mut bytes = 0;
-        for path in tree.reap_candidates(now.wall_ms, self.never_used_ms) {
-            bytes += path.len();
-            self.due.push_back(path);
-            if bytes >= DUE_BYTES_MAX {
-                self.next_scan_ms = now.mono_ms + self.interval_ms.min(RESCAN_MS);
-                return;
-            }
+    fn scan_slice(&mut self, tree: &Tree, now: Now) {
+        if self.cursor.is_none() {
+            self.next_scan_ms = now.mono_ms + self.interval_ms;
         }
+        self.next_reap_ms = now.mono_ms;
+        let cursor = self.cursor.get_or_insert_default();
+        self.due = tree.next_reap_candidates(cursor, now.wall_ms, self.never_used_ms).into();
+        self.cursor.take_if(|cursor| cursor.is_done());
     }
 
     /// The next node to delete, if a deletion is due.
     pub(crate) fn next(&mut self, tree: &Tree, overlay: &Overlay, now: Now) -> Option<String> {
-        if self.due.is_empty() && now.mono_ms >= self.next_scan_ms {
-            self.scan(tree, now);
+        if self.due.is_empty() && now.mono_ms >= self.deadline() {
+            self.scan_slice(tree, now);
         }
         if now.mono_ms < self.next_reap_ms {
             return None;

@@ -199,7 +199,7 @@ impl ServerCore {
     /// Removes a connection and its watches. Its session stays alive, with the timeout counted from
     /// the client's last activity.
     pub(super) fn remove_connection(&mut self, cx: &mut Context<'_>, conn: ConnId) {
-        cx.replica.watches.with(|watches| watches.remove_conn(conn));
+        self.is_reclaiming |= cx.replica.watches.remove_conn(conn);
         let Some((connection, was_serving)) = self.connections.remove(conn) else { return };
         let session = connection.session;
         if self.sessions.is_local(session) && !self.sessions.is_alive(session) {

@@ -174,7 +174,7 @@ impl ServerCore {
         self.sessions.clear();
         for conn in self.connections.drain() {
             cx.sink.close(conn);
-            cx.replica.watches.with(|watches| watches.remove_conn(conn));
+            self.is_reclaiming |= cx.replica.watches.remove_conn(conn);
         }
         cx.sink.on_all_closed();
     }

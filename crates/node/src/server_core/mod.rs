@@ -101,6 +101,8 @@ pub struct ServerCore {
     replication: Replication,
     restore: restore::Restore,
     failover: Failover,
+    /// True while the watches of closed connections are freed, one slice per tick.
+    is_reclaiming: bool,
 }
 
 impl ServerCore {
@@ -148,6 +150,7 @@ impl ServerCore {
             role: Role::Looking { since_ms: now.mono_ms },
             replication,
             restore: restore::Restore::Idle,
+            is_reclaiming: false,
             failover,
             settings,
         }
@@ -207,6 +210,7 @@ impl ServerCore {
             self.role.preparer().map(Preparer::deadline_ms),
             self.failover.poll_timeout(),
             self.sessions.poll_timeout(),
+            self.is_reclaiming.then_some(0),
         ];
         deadlines.into_iter().flatten().min()
     }

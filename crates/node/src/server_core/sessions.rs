@@ -34,6 +34,9 @@ impl ServerCore {
         self.tick_member(cx);
         self.check_suspension(cx);
         self.close_ended_leases(cx);
+        if self.is_reclaiming {
+            self.is_reclaiming = cx.replica.watches.with(|watches| watches.reclaim());
+        }
         if let Some(preparer) = self.role.preparer_mut() {
             preparer.continue_closing(&cx.replica.tree, cx.now);
         }

@@ -10,13 +10,13 @@ use crate::world::{Harness, Request, settings};
 const TIMEOUT_MS: i32 = 2000;
 
 /// Persists and applies the prepared transactions.
-fn commit(harness: &mut Harness) {
+pub fn commit(harness: &mut Harness) {
     harness.append();
     harness.persist(usize::MAX);
     harness.apply();
 }
 
-fn connect(harness: &mut Harness, conn: ConnId, session: SessionId) -> SessionId {
+pub fn connect(harness: &mut Harness, conn: ConnId, session: SessionId) -> SessionId {
     let handshake = Handshake {
         last_zxid_seen: harness.applied(),
         timeout_ms: TIMEOUT_MS,
@@ -35,22 +35,20 @@ fn send(harness: &mut Harness, conn: ConnId, op: OpCode, body: Vec<u8>) {
     harness.handle(input);
 }
 
+pub fn create(harness: &mut Harness, conn: ConnId, op: OpCode, path: &str, mode: CreateMode) {
+    let (mut body, acl) = (Vec::new(), Some(vec![Acl::world(Perms::ALL)]));
+    CreateRequest { op, path: path.into(), data: None, acl, flags: mode as i32, ttl_ms: 0 }
+        .write(&mut body);
+    send(harness, conn, op, body);
+}
+
 fn with_ephemerals(sessions: u64, each: usize) -> Harness {
     let mut harness = Harness::new(settings(), Options::default());
     for conn in (1..=sessions).map(ConnId) {
         connect(&mut harness, conn, SessionId::NONE);
         for number in 0..each {
-            let mut body = Vec::new();
-            CreateRequest {
-                op: OpCode::Create,
-                path: format!("/{}-{number}", conn.0).into(),
-                data: None,
-                acl: Some(vec![Acl::world(Perms::ALL)]),
-                flags: CreateMode::Ephemeral as i32,
-                ttl_ms: 0,
-            }
-            .write(&mut body);
-            send(&mut harness, conn, OpCode::Create, body);
+            let path = format!("/{}-{number}", conn.0);
+            create(&mut harness, conn, OpCode::Create, &path, CreateMode::Ephemeral);
         }
         commit(&mut harness);
         harness.client(conn).sent();

@@ -8,4 +8,5 @@ mod closing;
 mod model;
 mod random;
 mod request;
+mod slices;
 mod world;

@@ -1,8 +1,10 @@
 //! The Prometheus endpoint. A new family is added to `Exporter::collect`.
 
-use std::cell::RefCell;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+
+use super::lanes::Lane;
 use super::own_gauges::own_gauges;
 use super::status::StatusSlot;
 use super::views::Mode;
@@ -11,18 +13,19 @@ use crate::config::Prometheus;
 use crate::http::{Handler, Request, Response, StatusCode, respond, respond_text};
 use crate::metrics::{Family, Metrics, QuantileWindow, gauge, process_families, render_text};
 
+#[derive(Clone)]
 pub(crate) struct Exporter {
     metrics: Metrics,
     status: Arc<StatusSlot>,
     exports_process: bool,
     clock: Clock,
     started_ms: u64,
-    window: RefCell<QuantileWindow>,
+    window: Arc<Mutex<QuantileWindow>>,
 }
 
 impl Exporter {
     pub(crate) fn new(config: &Prometheus, metrics: Metrics, status: Arc<StatusSlot>) -> Exporter {
-        let (clock, window) = (Clock::start(), RefCell::default());
+        let (clock, window) = (Clock::start(), Arc::default());
         let started_ms = u64::try_from(clock.now().wall_ms).unwrap_or(0);
         let exports_process = config.exports_process;
         Exporter { metrics, status, exports_process, clock, started_ms, window }
@@ -31,7 +34,7 @@ impl Exporter {
     /// Reads the registry that `mntr` reads and `srst` resets (C-111).
     fn collect(&self) -> Vec<Family> {
         let (snapshot, total) = (self.metrics.snapshot(), self.metrics.distributions());
-        let recent = self.window.borrow_mut().advance(total, self.clock.mono_ms());
+        let recent = self.window.lock().advance(total, self.clock.mono_ms());
         let mut families = snapshot.families(&recent);
         families.extend(self.metrics.own_families());
         families.extend(own_gauges(self.status.get().map(Arc::as_ref)));
@@ -58,7 +61,11 @@ impl Handler for Exporter {
             return respond_text(StatusCode::NOT_FOUND, "not found; the metrics are at /metrics");
         }
         let names: Vec<String> = request.query("name[]").collect();
-        let page = render_text(&self.collect(), &names).into_bytes();
+        let exporter = self.clone();
+        let page = match Lane::Metrics.run(move || render_text(&exporter.collect(), &names)).await {
+            Ok(page) => page.into_bytes(),
+            Err(error) => return respond_text(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
+        };
         respond(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", page.into())
     }
 }

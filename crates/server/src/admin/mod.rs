@@ -9,6 +9,7 @@ pub(crate) mod restore;
 pub(crate) mod status;
 
 mod environment;
+mod lanes;
 mod listings;
 mod own_gauges;
 mod views;

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicI32, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use base::{Now, ServerId, SessionId, Zxid};
-use node::ServerMode;
+use node::{ServerCore, ServerMode};
 use storage::{RealDisk, SnapshotFile, valid_snapshots};
-use tree::{AclList, ConnId, SessionTracker, Tree};
+use tree::{AclList, ConnId, SessionTracker};
 
 use super::environment::Environment;
 use super::views::{
@@ -32,6 +33,11 @@ use crate::version::full_version;
 /// Java NIO's interest flags.
 const READ: u32 = 1;
 const WRITE: u32 = 4;
+
+/// How often `wchs` checks whether the watches of closed connections are freed, and the pause between
+/// two checks.
+const RECLAIM_CHECKS_MAX: usize = 200;
+const RECLAIM_PAUSE: Duration = Duration::from_millis(10);
 
 /// The collector, once the data is loaded.
 pub(crate) type StatusSlot = OnceLock<Arc<StatusCollector>>;
@@ -130,14 +136,12 @@ impl StatusCollector {
         &self,
         requester: Option<ConnId>,
     ) -> impl Iterator<Item = ClientView> + use<> {
-        let clients: Vec<_> =
-            sorted_connections(&self.driver.lock()).into_iter().cloned().collect();
         let view = move |client: Arc<ConnectionHandle>| {
             let is_tls = client.outbox.lock().is_tls();
             let connection = connection(&client, Some(client.state.id) == requester);
             ClientView { connection, established_ms: client.opened_wall_ms, is_tls }
         };
-        clients.into_iter().map(view)
+        self.handles().map(view)
     }
 
     /// The `limit` busiest paths, client addresses and sessions.
@@ -148,7 +152,19 @@ impl StatusCollector {
     }
 
     pub(super) fn reset_connections(&self) {
-        self.driver.lock().clients.values().for_each(|client| client.reset_stats());
+        self.handles().for_each(|client| client.reset_stats());
+    }
+
+    /// True while the count of watched paths includes those of closed connections.
+    fn is_reclaiming(&self) -> bool {
+        self.driver.shared.replica.read().watches.with(|watches| watches.unreclaimed() > 0)
+    }
+
+    /// Waits a bounded time for the count of watched paths to be exact (C-192).
+    pub(super) async fn wait_for_reclaim(&self) {
+        for _ in (0..RECLAIM_CHECKS_MAX).take_while(|_| self.is_reclaiming()) {
+            tokio::time::sleep(RECLAIM_PAUSE).await;
+        }
     }
 
     pub(super) fn watch_summary(&self) -> WatchSummary {
@@ -191,7 +207,7 @@ impl StatusCollector {
             received: stats.packets_received,
             sent: stats.packets_sent,
             connections: state.clients.len() as u64,
-            outstanding: outstanding(&state),
+            outstanding: outstanding(driver),
             // Only a Java leader shows the start of its epoch before the first transaction.
             zxid: match state.engine.core.mode() {
                 ServerMode::Leading => state.engine.core.visible_zxid(&replica.tree),
@@ -210,15 +226,15 @@ impl StatusCollector {
 
     pub(super) fn gauges(&self) -> GaugeValues {
         let (driver, tls) = (&*self.driver, &self.services.tls);
-        // Counting descriptors is slow, so do it before taking the locks.
-        let files = FileDescriptors::of_process();
+        // These two are slow, so read them before taking the locks.
+        let (files, quotas) = (FileDescriptors::of_process(), quota_gauges(self));
         let state = driver.lock();
         let replica = driver.shared.replica.read();
         let tree = &replica.tree;
         let watch_count = replica.watches.with(|watches| watches.count());
         let uptime_ms = u64::try_from(driver.clock.mono_ms()).unwrap_or(0);
         GaugeValues {
-            outstanding_requests: outstanding(&state),
+            outstanding_requests: outstanding(driver),
             uptime_ms,
             tree: TreeGauges {
                 znode_count: tree.node_count() as u64,
@@ -227,7 +243,7 @@ impl StatusCollector {
                 approximate_data_size: tree.data_size() as u64,
             },
             sessions: SessionGauges {
-                global: tree.sessions().count() as u64,
+                global: tree.session_count() as u64,
                 local: state.engine.core.local_sessions().len() as u64,
             },
             connections: ConnectionGauges {
@@ -241,56 +257,51 @@ impl StatusCollector {
             quorum_cert_expiry_seconds: tls.peers.endpoint.as_ref().map(|it| it.expiry_seconds()),
             client_port_cert_expiry_seconds: tls.client.as_ref().map(|it| it.expiry_seconds()),
             files,
-            quotas: quota_gauges(tree),
+            quotas,
             quorum: quorum_gauges(driver, &state, driver.clock.mono_ms()),
         }
     }
 
     pub(super) fn dump(&self, mode: Mode) -> DumpView {
-        let driver = &*self.driver;
-        let state = driver.lock();
-        let now = driver.clock.now();
-        let locals = state.engine.core.local_sessions();
-        let locals = (!locals.is_empty()).then(|| self.sessions_by_expiry(&state, locals, now));
-        let connections = self.connections_by_expiry(&state, now);
-        let replica = driver.shared.replica.read();
-        let tree = &replica.tree;
+        let now = self.driver.clock.now();
+        let locals = self.sessions_by_expiry(ServerCore::local_sessions, now);
+        let locals = Some(locals).filter(|sets| sets.member_count > 0);
         let sessions = if matches!(mode, Mode::Follower | Mode::Observer) {
-            let mut known: Vec<_> = tree.sessions().collect();
-            known.sort_unstable_by_key(|(id, _)| id.0);
-            Sessions::Known(known)
+            Sessions::Known(self.known_sessions())
         } else {
-            Sessions::ByExpiry(self.sessions_by_expiry(&state, state.engine.core.sessions(), now))
+            Sessions::ByExpiry(self.sessions_by_expiry(ServerCore::sessions, now))
         };
-        DumpView { sessions, locals, connections }
+        DumpView { sessions, locals, connections: self.connections_by_expiry(now) }
     }
 
     /// Groups sessions by expiry time. A session with activity that the core has not seen yet is
     /// listed in the bucket that it will move to.
     fn sessions_by_expiry(
         &self,
-        state: &DriverState,
-        sessions: &SessionTracker,
+        tracker: fn(&ServerCore) -> &SessionTracker,
         now: Now,
     ) -> ExpirySets<SessionEntry> {
         let mut sets: BTreeMap<i64, Vec<SessionEntry>> = BTreeMap::new();
-        for (due, id) in
-            sessions.buckets().flat_map(|(due, ids)| ids.iter().map(move |id| (due, *id)))
-        {
-            let conn = state.engine.core.connection_of(id);
-            let client = conn.and_then(|conn| state.clients.get(&conn));
-            let touched_due = client.zip(sessions.session(id)).map_or(due, |(client, tracked)| {
-                let last_seen_ms = client.state.last_seen_ms(now.mono_ms);
-                bucket(last_seen_ms + i64::from(tracked.timeout_ms), self.conf.tick_time_ms)
-            });
-            sets.entry(due.max(touched_due)).or_default().push(SessionEntry(id));
+        for shard in 0..SessionTracker::SHARDS {
+            let state = self.driver.lock();
+            for (id, tracked) in tracker(&state.engine.core).shard(shard).filter(|it| !it.1.closing)
+            {
+                let conn = state.engine.core.connection_of(id);
+                let client = conn.and_then(|conn| state.clients.get(&conn));
+                let touched_due = client.map_or(tracked.deadline, |client| {
+                    let last_seen_ms = client.state.last_seen_ms(now.mono_ms);
+                    bucket(last_seen_ms + i64::from(tracked.timeout_ms), self.conf.tick_time_ms)
+                });
+                sets.entry(tracked.deadline.max(touched_due)).or_default().push(SessionEntry(id));
+            }
         }
+        sets.values_mut().for_each(|set| set.sort_unstable_by_key(|entry| entry.0));
         expiry_sets(sets, now)
     }
 
-    fn connections_by_expiry(&self, state: &DriverState, now: Now) -> ExpirySets<ConnectionEntry> {
+    fn connections_by_expiry(&self, now: Now) -> ExpirySets<ConnectionEntry> {
         let mut sets: BTreeMap<i64, Vec<ConnectionEntry>> = BTreeMap::new();
-        for client in sorted_connections(state) {
+        for client in self.handles() {
             let idle_ms = match client.state.timeout_ms() {
                 0 => self.idle_bucket_ms,
                 timeout_ms => timeout_ms.into(),
@@ -315,17 +326,10 @@ fn expiry_sets<T>(sets: BTreeMap<i64, Vec<T>>, now: Now) -> ExpirySets<T> {
     ExpirySets { sets: sets.into_iter().map(set).collect(), member_count }
 }
 
-/// The connections in the order in which they were accepted.
-fn sorted_connections(state: &DriverState) -> Vec<&Arc<ConnectionHandle>> {
-    let mut clients: Vec<_> = state.clients.values().collect();
-    clients.sort_unstable_by_key(|client| client.state.id);
-    clients
-}
-
 /// Clients choose the number and the names of quotas, so those beyond the budget are left out.
-fn quota_gauges(tree: &Tree) -> Vec<NamespaceQuota> {
+fn quota_gauges(status: &StatusCollector) -> Vec<NamespaceQuota> {
     let mut free_bytes = MemoryBudget::QUOTA_GAUGES.bytes();
-    let fitting = tree.quotas().filter_map(quota_gauge).map_while(|quota| {
+    let fitting = status.quotas().filter_map(quota_gauge).map_while(|quota| {
         free_bytes = free_bytes.checked_sub(size_of_val(&quota) + quota.namespace.len())?;
         Some(quota)
     });
@@ -333,11 +337,11 @@ fn quota_gauges(tree: &Tree) -> Vec<NamespaceQuota> {
 }
 
 fn quota_gauge(
-    (path, limits, used): (&str, tree::QuotaLimits, tree::QuotaLimits),
+    (path, limits, used): (String, tree::QuotaLimits, tree::QuotaLimits),
 ) -> Option<NamespaceQuota> {
     let either = |soft: i64, hard: i64| if hard >= 0 { hard } else { soft };
     Some(NamespaceQuota {
-        namespace: namespace(path)?.into(),
+        namespace: namespace(&path)?.into(),
         count_limit: either(limits.count, limits.count_hard),
         bytes_limit: either(limits.bytes, limits.bytes_hard),
         count_usage: used.count,
@@ -394,15 +398,15 @@ pub(crate) fn log_status(driver: &Driver) {
         leader = state.engine.core.leader().map(|leader| leader.0),
         zxid = %replica.tree.last_zxid(),
         znodes = replica.tree.node_count(),
-        sessions = replica.tree.sessions().count(),
+        sessions = replica.tree.session_count(),
         connections = state.clients.len(),
-        outstanding = outstanding(&state),
+        outstanding = outstanding(driver),
         "status"
     );
 }
 
-fn outstanding(state: &DriverState) -> u64 {
-    state.clients.values().map(|client| client.state.gate.in_flight() as u64).sum()
+fn outstanding(driver: &Driver) -> u64 {
+    driver.shared.backpressure.load().requests as u64
 }
 
 fn connection(client: &ConnectionHandle, is_requester: bool) -> ConnectionView {

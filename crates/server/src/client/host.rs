@@ -1,6 +1,7 @@
 //! The server's services for a `ClientConnection`: its outbox, the replica, four-letter words, the
 //! connection throttle, logs and metrics.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
@@ -11,10 +12,11 @@ use node::{
 };
 use wire::OpCode;
 
-use crate::admin::four_letter::{Word, answer_word};
+use crate::admin::four_letter::{Word, answer_slow_word, answer_word, is_slow_word};
+use crate::admin::status::StatusCollector;
 use crate::client::connection::{ConnectionContext, WorkerContext};
 use crate::driver::Message;
-use crate::metrics::{Counter, Refusal, SampledRequest, Summary};
+use crate::metrics::{Counter, Recorder, Refusal, SampledRequest, Summary};
 use crate::net::connection_handle::{ConnectionHandle, TimedRequest};
 use crate::net::throttle::ConnectKind;
 use crate::net::traffic::record_read;
@@ -26,7 +28,7 @@ const BATCH_BYTES: usize = 4 << 10;
 /// What a connection's protocol sees of the server during one call.
 pub(crate) struct Host<'c> {
     pub(crate) context: &'c ConnectionContext,
-    pub(crate) client: &'c ConnectionHandle,
+    pub(crate) client: &'c Arc<ConnectionHandle>,
     pub(crate) worker: &'c mut WorkerContext,
 }
 
@@ -145,13 +147,12 @@ impl ConnectionHost for Host<'_> {
             return WordMatch::Incomplete;
         }
         self.on_event(ConnectionEvent::PacketReceived);
+        if is_slow_word(status, word) {
+            tokio::task::spawn_local(answer_later(status.clone(), self.client.clone(), word));
+            return WordMatch::Deferred;
+        }
         let answer = answer_word(status, self.client.state.id, word, &bytes[4..]);
-        // A word is the first input of its connection, so a long answer needs no copy.
-        let write = |out: &mut Vec<u8>| match out.is_empty() {
-            true => *out = answer.into_bytes(),
-            false => out.extend_from_slice(answer.as_bytes()),
-        };
-        self.client.outbox.lock().append_raw(&self.worker.recorder, write);
+        append_answer(self.client, &self.worker.recorder, answer);
         WordMatch::Answered
     }
 
@@ -213,6 +214,22 @@ impl ConnectionHost for Host<'_> {
             ConnectionEvent::EnsembleNameSkipped => recorder.add(Counter::EnsembleAuthSkip, 1),
         }
     }
+}
+
+fn append_answer(client: &ConnectionHandle, recorder: &Recorder, answer: String) {
+    // A word is the first input of its connection, so a long answer needs no copy.
+    client.outbox.lock().append_raw(recorder, |out| match out.is_empty() {
+        true => *out = answer.into_bytes(),
+        false => out.extend_from_slice(answer.as_bytes()),
+    });
+}
+
+/// The task that answers a slow word and closes its connection.
+async fn answer_later(status: Arc<StatusCollector>, client: Arc<ConnectionHandle>, word: Word) {
+    let answer = answer_slow_word(status.clone(), client.state.id, word).await;
+    status.driver.metrics.local(|recorder| append_answer(&client, recorder, answer));
+    client.outbox.lock().close();
+    client.waker.wake();
 }
 
 /// A SASL exchange in the mechanism of the server's login.

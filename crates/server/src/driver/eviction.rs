@@ -45,7 +45,7 @@ impl Driver {
     fn has_excess_sessions(&self) -> bool {
         let guaranteed = guaranteed_sessions();
         let local = self.lock().engine.core.local_sessions().len();
-        let global = self.shared.replica.read().tree.sessions().take(guaranteed).count();
+        let global = self.shared.replica.read().tree.session_count();
         local + global >= guaranteed && !headroom::has_room(0)
     }
 

@@ -5,9 +5,9 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use foldhash::quality::FixedState;
-use hashbrown::HashMap;
 use wire::{Acl, Record};
+
+use crate::sharded::ShardedMap;
 
 /// A node's access control list, shared by all nodes that have the same one.
 pub type AclList = Arc<[Acl<'static>]>;
@@ -36,7 +36,7 @@ struct Entry {
 pub(crate) struct AclTable {
     entries: Vec<Option<Entry>>,
     free: Vec<u32>,
-    by_bytes: HashMap<Box<[u8]>, u32, FixedState>,
+    by_bytes: ShardedMap<Box<[u8]>, u32>,
     open: AclList,
     scratch: Vec<u8>,
 }
@@ -46,7 +46,7 @@ impl AclTable {
         AclTable {
             entries: alloc::vec![None],
             free: Vec::new(),
-            by_bytes: HashMap::with_hasher(FixedState::with_seed(hash_seed)),
+            by_bytes: ShardedMap::new(hash_seed),
             open: Arc::from([Acl::world(wire::Perms::ALL)]),
             scratch: Vec::new(),
         }

@@ -7,5 +7,6 @@ pub(crate) mod ephemerals;
 pub(crate) mod options;
 pub(crate) mod owner;
 pub(crate) mod quota;
+mod usage;
 
 pub(crate) mod compaction;

@@ -1,10 +1,10 @@
 //! Quotas: nodes under `/zookeeper/quota` that hold the limits and the usage of a subtree.
 
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use core::fmt;
+use core::ops::Bound;
 
-use foldhash::quality::FixedState;
-use hashbrown::HashSet;
 use wire::WriteRequest;
 
 /// The root of the quota nodes.
@@ -104,22 +104,15 @@ impl fmt::Display for Limits {
 }
 
 /// The paths that have limits.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct LimitedPaths {
-    paths: HashSet<String, FixedState>,
-    /// How many of the paths have each length. Hashing every ancestor of a deep path would take
+    paths: BTreeSet<String>,
+    /// How many of the paths have each length. Comparing every ancestor of a deep path would take
     /// quadratic time, so only those of these lengths are looked up.
-    lengths: alloc::collections::BTreeMap<usize, usize>,
+    lengths: BTreeMap<usize, usize>,
 }
 
 impl LimitedPaths {
-    pub(crate) fn new(hash_seed: u64) -> LimitedPaths {
-        LimitedPaths {
-            paths: HashSet::with_hasher(FixedState::with_seed(hash_seed)),
-            lengths: alloc::collections::BTreeMap::new(),
-        }
-    }
-
     /// Adds a path with limits. Limits on the root are ignored, as in Java.
     pub(crate) fn insert(&mut self, path: &str) {
         if path.len() > 1 && self.paths.insert(path.into()) {
@@ -138,8 +131,8 @@ impl LimitedPaths {
         }
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &str> {
-        self.paths.iter().map(String::as_str)
+    pub(crate) fn after<'s>(&'s self, path: &str) -> impl Iterator<Item = &'s str> + use<'s> {
+        self.paths.range::<str, _>((Bound::Excluded(path), Bound::Unbounded)).map(String::as_str)
     }
 
     /// The deepest limited path at or above `path`.
@@ -187,7 +180,7 @@ mod tests {
 
     #[test]
     fn the_deepest_limited_ancestor_counts() {
-        let mut paths = LimitedPaths::new(0);
+        let mut paths = LimitedPaths::default();
         ["/a", "/a/b", "/"].iter().for_each(|path| paths.insert(path));
         assert_eq!(paths.covering("/a/b/c"), Some("/a/b"));
         assert_eq!(paths.covering("/a/bc"), Some("/a"));

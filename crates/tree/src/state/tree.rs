@@ -2,24 +2,25 @@
 //! (Java: `DataTree`).
 //!
 //! # Invariants
-//! - The digest and the byte counts are updated with every change to a node.
+//! - The digest, the byte counts and the subtree totals are updated with every change to a node.
 //! - `ephemerals` and `reapable` hold exactly the live ephemeral, container and TTL nodes.
 //! - Each node holds one reference to its ACL in the ACL table.
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::ops::Bound;
 
 use base::{SessionId, Zxid};
-use foldhash::quality::FixedState;
-use hashbrown::{HashMap, HashSet};
 use wire::{Acl, Perms, Record, Stat, StatPersisted};
 
 use crate::acl::table::{AclId, AclList, AclTable};
+use crate::cursor::PathCursor;
 use crate::state::digest::{self, NodeDigest};
 use crate::state::options::Options;
 use crate::state::owner::Owner;
 use crate::state::quota::{self, LimitedPaths};
+use crate::state::usage::{SubtreeTotals, Usage};
 use crate::store::chunk::{Content, Node};
 use crate::store::{NodeId, PREFETCH_MAX, PathLookup, Store, fill_from};
 
@@ -49,8 +50,6 @@ pub(crate) struct NewNode<'a> {
     pub(crate) digest: NodeDigest,
 }
 
-pub(crate) type IdSet = HashSet<NodeId, FixedState>;
-
 /// The replicated state of a server: znodes and sessions.
 ///
 /// Reads take `&self`. The state changes only through transactions: see
@@ -59,10 +58,13 @@ pub struct Tree {
     pub(crate) options: Options,
     pub(crate) store: Store,
     pub(crate) acls: AclTable,
-    pub(crate) sessions: HashMap<SessionId, i32, FixedState>,
-    pub(crate) ephemerals: HashMap<SessionId, IdSet, FixedState>,
+    pub(super) totals: SubtreeTotals,
+    // These collections are ordered, so that they grow in small steps and can be read in slices.
+    pub(crate) sessions: BTreeMap<SessionId, i32>,
+    pub(crate) ephemerals: BTreeMap<SessionId, BTreeSet<NodeId>>,
+    ephemeral_count: usize,
     /// Container and TTL nodes, which the reaper checks.
-    pub(crate) reapable: IdSet,
+    pub(crate) reapable: BTreeSet<NodeId>,
     pub(crate) limited: LimitedPaths,
     pub(crate) digest: u64,
     pub(crate) last_zxid: Zxid,
@@ -87,7 +89,6 @@ impl Tree {
 
     /// Creates a tree that has only a root.
     pub(crate) fn root_only(options: Options) -> Tree {
-        let hasher = || FixedState::with_seed(options.hash_seed);
         let stat = StatPersisted::default();
         let prefix = digest::prefix("", Some(b""));
         let root =
@@ -96,10 +97,12 @@ impl Tree {
             options,
             store: Store::new(options.hash_seed, &root),
             acls: AclTable::new(options.hash_seed),
-            sessions: HashMap::with_hasher(hasher()),
-            ephemerals: HashMap::with_hasher(hasher()),
-            reapable: HashSet::with_hasher(hasher()),
-            limited: LimitedPaths::new(options.hash_seed),
+            totals: SubtreeTotals::new(options.hash_seed),
+            sessions: BTreeMap::new(),
+            ephemerals: BTreeMap::new(),
+            ephemeral_count: 0,
+            reapable: BTreeSet::new(),
+            limited: LimitedPaths::default(),
             digest: if options.digest_disabled { 0 } else { digest::contribution(prefix, &stat) },
             last_zxid: Zxid::ZERO,
             digest_log: VecDeque::new(),
@@ -160,8 +163,8 @@ impl Tree {
 
     /// The schemes that the ACLs of this tree use.
     #[must_use]
-    pub fn acl_schemes(&self) -> alloc::collections::BTreeSet<String> {
-        let mut schemes = alloc::collections::BTreeSet::new();
+    pub fn acl_schemes(&self) -> BTreeSet<String> {
+        let mut schemes = BTreeSet::new();
         for (_, list) in self.acls.all() {
             schemes.extend(list.iter().map(|entry| entry.id.scheme().into()));
         }
@@ -177,7 +180,7 @@ impl Tree {
     /// Number of ephemeral nodes.
     #[must_use]
     pub fn ephemeral_count(&self) -> usize {
-        self.ephemerals.values().map(HashSet::len).sum()
+        self.ephemeral_count
     }
 
     /// Number of sessions.
@@ -189,6 +192,11 @@ impl Tree {
     /// All sessions with their timeouts in milliseconds.
     pub fn sessions(&self) -> impl Iterator<Item = (SessionId, i32)> + '_ {
         self.sessions.iter().map(|(id, timeout_ms)| (*id, *timeout_ms))
+    }
+
+    /// The sessions from `start` on with their timeouts, in the order of their ids.
+    pub fn sessions_from(&self, start: Bound<SessionId>) -> impl Iterator<Item = (SessionId, i32)> {
+        self.sessions.range((start, Bound::Unbounded)).map(|(id, timeout_ms)| (*id, *timeout_ms))
     }
 
     /// Whether the session exists, as of the last transaction.
@@ -231,14 +239,17 @@ impl Tree {
         self.ephemerals.keys().copied()
     }
 
-    /// Each path with a quota, with its limits and its usage, for the quota metrics.
-    pub fn quotas(&self) -> impl Iterator<Item = (&str, quota::Limits, quota::Limits)> {
+    /// The paths with a quota that sort after `path`, in order.
+    pub fn quota_paths_after<'t>(&'t self, path: &str) -> impl Iterator<Item = &'t str> + use<'t> {
+        self.limited.after(path)
+    }
+
+    /// The limits and the usage of the quota on `path`.
+    #[must_use]
+    pub fn quota(&self, path: &str) -> Option<(quota::Limits, quota::Limits)> {
         let read = |path: &str| Some(quota::Limits::parse(self.node(path)?.data()?));
-        self.limited.iter().filter_map(move |path| {
-            let limits = read(&quota::limits_path(path))?;
-            let used = read(&quota::stats_path(path)).unwrap_or(quota::Limits::usage(0, 0));
-            Some((path, limits, used))
-        })
+        let limits = read(&quota::limits_path(path))?;
+        Some((limits, read(&quota::stats_path(path)).unwrap_or(quota::Limits::usage(0, 0))))
     }
 
     /// The container and TTL nodes that are due for deletion: childless, and unused for long
@@ -252,6 +263,19 @@ impl Tree {
     ) -> impl Iterator<Item = String> {
         let due = move |id: &&NodeId| self.is_due(**id, wall_ms, never_used_ms);
         self.reapable.iter().filter(due).map(|id| self.store.path(*id))
+    }
+
+    /// The [`Tree::reap_candidates`] in the next slice of the container and TTL nodes.
+    pub fn next_reap_candidates(
+        &self,
+        cursor: &mut PathCursor,
+        wall_ms: i64,
+        never_used_ms: i64,
+    ) -> Vec<String> {
+        let ids = self.reapable.range(NodeId(cursor.next)..).map(|id| id.0);
+        cursor.read(ids, |id| {
+            self.is_due(NodeId(id), wall_ms, never_used_ms).then(|| self.store.path(NodeId(id)))
+        })
     }
 
     /// True if `reap_candidates` would return `path`.
@@ -309,12 +333,14 @@ impl Tree {
         let content = Content { name, data, stat, acl, digest_prefix: digest.prefix };
         let id = self.store.insert(parent, &content);
         self.path_bytes += path.len();
-        self.data_bytes += data.map_or(0, <[u8]>::len);
+        let data_len = data.map_or(0, <[u8]>::len);
+        self.data_bytes += data_len;
+        self.totals.record_insertion(&self.store, parent, data_len);
         match Owner::read(stat.ephemeral_owner, self.options.types) {
             Owner::Persistent => {}
             Owner::Session(session) => {
-                let new = || HashSet::with_hasher(FixedState::with_seed(self.options.hash_seed));
-                self.ephemerals.entry(session).or_insert_with(new).insert(id);
+                self.ephemerals.entry(session).or_default().insert(id);
+                self.ephemeral_count += 1;
             }
             Owner::Container | Owner::Ttl(_) => {
                 self.reapable.insert(id);
@@ -332,6 +358,7 @@ impl Tree {
             let removed = digest::contribution(node.digest_prefix(), &stat);
             self.digest = self.digest.wrapping_sub(removed);
         }
+        self.totals.record_removal(&self.store, id);
         self.store.remove(id, path);
         self.acls.release(acl);
         self.path_bytes -= path.len();
@@ -348,7 +375,7 @@ impl Tree {
 
     fn remove_ephemeral(&mut self, session: SessionId, id: NodeId) {
         if let Some(ids) = self.ephemerals.get_mut(&session) {
-            ids.remove(&id);
+            self.ephemeral_count -= usize::from(ids.remove(&id));
             if ids.is_empty() {
                 self.ephemerals.remove(&session);
             }
@@ -385,7 +412,12 @@ impl Tree {
         f(&mut after);
         let prefix = if self.is_in_digest(path) { digest::prefix(path, data) } else { 0 };
         self.store.set(id, data, &after, prefix);
-        self.data_bytes = self.data_bytes - old_len + data.map_or(0, <[u8]>::len);
+        let new_len = data.map_or(0, <[u8]>::len);
+        if new_len != old_len {
+            self.data_bytes = self.data_bytes - old_len + new_len;
+            let change = Usage { nodes: 0, bytes: signed(new_len) - signed(old_len) };
+            self.totals.record_change(&self.store, self.store.node(id).links().parent, change);
+        }
         self.update_digest(path, (old_prefix, &before), (prefix, &after));
         old_len
     }
@@ -427,21 +459,19 @@ impl Tree {
         let Some(stats) = self.store.find(&quota::stats_path(path)) else {
             return;
         };
-        let used = self.store.find(path).map_or((0, 0), |top| self.usage(top));
-        let text = quota::Limits::usage(used.0, used.1).to_string();
+        let used = self.store.find(path).map(|top| self.usage(top)).unwrap_or_default();
+        let text = quota::Limits::usage(used.nodes, used.bytes).to_string();
         self.update_data(stats, &quota::stats_path(path), Some(text.as_bytes()), |_| {});
     }
 
     /// The number of nodes and bytes of data in a subtree.
-    fn usage(&self, top: NodeId) -> (i64, i64) {
-        let (mut count, mut bytes) = (0, 0);
-        let mut at = Some(top);
-        while let Some(id) = at {
-            count += 1;
-            bytes += self.store.node(id).data().map_or(0, length);
-            at = self.store.next_preorder(id, top);
+    fn usage(&self, top: NodeId) -> Usage {
+        if top == NodeId::ROOT {
+            return Usage { nodes: signed(self.store.len()), bytes: signed(self.data_bytes) };
         }
-        (count, bytes)
+        let mut usage = self.totals.below(&self.store, top);
+        usage += Usage::of_node(self.store.node(top).data_len());
+        usage
     }
 }
 
@@ -508,8 +538,11 @@ impl<'t> NodeRef<'t> {
     pub fn children_bytes(&self) -> usize {
         let store = &self.tree.store;
         let names = store.children(self.id).map(|it| size_of::<i32>() + it.name_bytes().len());
-        let cached = store.child_lists.find(self.id);
-        cached.map_or_else(|| size_of::<i32>() + names.sum::<usize>(), <[u8]>::len)
+        size_of::<i32>()
+            + match store.child_lists.find(self.id) {
+                Some((added, cached)) => names.take(added).chain(cached.map(<[u8]>::len)).sum(),
+                None => names.sum::<usize>(),
+            }
     }
 
     /// Appends the names of the children in wire format. Returns the total length of the names in
@@ -523,18 +556,20 @@ impl<'t> NodeRef<'t> {
     ) -> Option<usize> {
         const LENGTH_BYTES: usize = size_of::<i32>();
         let (store, begin) = (&self.tree.store, out.len());
-        if let Some(encoded) = store.child_lists.find(self.id) {
-            (encoded.len() <= bytes_max).then(|| out.extend_from_slice(encoded))?;
-        } else {
-            self.child_count().write(out);
-            // There may be millions of names, so write each as a buffer, without UTF-8 validation.
-            store.children(self.id).try_for_each(|child| {
-                Some(child.name_bytes()).write(out);
-                (out.len() - begin <= bytes_max).then_some(())
+        let (added, cached) = store.child_lists.find(self.id).unzip();
+        self.child_count().write(out);
+        // There may be millions of names, so write each as a buffer, without UTF-8 validation.
+        store.children(self.id).take(added.unwrap_or(usize::MAX)).try_for_each(|child| {
+            Some(child.name_bytes()).write(out);
+            (out.len() - begin <= bytes_max).then_some(())
+        })?;
+        if let Some(mut cached) = cached {
+            cached.try_for_each(|names| {
+                (out.len() - begin + names.len() <= bytes_max).then(|| out.extend_from_slice(names))
             })?;
-            if may_cache {
-                store.child_lists.insert(self.id, &out[begin..]);
-            }
+        } else if may_cache {
+            let names = &out[begin + LENGTH_BYTES..];
+            store.child_lists.insert(self.id, names, store.child_ids(self.id));
         }
         Some(out.len() - begin - LENGTH_BYTES * (1 + self.node.links().children as usize))
     }
@@ -542,11 +577,7 @@ impl<'t> NodeRef<'t> {
     /// The number of descendants.
     #[must_use]
     pub fn descendant_count(&self) -> usize {
-        if self.id == NodeId::ROOT {
-            return self.tree.store.len() - 1;
-        }
-        let (count, _) = self.tree.usage(self.id);
-        usize::try_from(count - 1).unwrap_or(usize::MAX)
+        usize::try_from(self.tree.usage(self.id).nodes - 1).unwrap_or(usize::MAX)
     }
 
     pub(crate) fn parent(&self) -> NodeId {

@@ -13,7 +13,6 @@ pub(crate) mod record;
 
 pub(crate) mod chunk;
 pub(crate) mod index;
-mod paged;
 
 mod child_list_cache;
 pub(crate) mod pre_images;
@@ -30,10 +29,10 @@ use core::hash::BuildHasher;
 use core::hint::black_box;
 
 use crate::acl::table::AclId;
+use crate::paged::PagedVec;
 use child_list_cache::ChildListCache;
 use chunk::{CACHE_LINE, CHUNK, Chunk, Content, Node};
 use index::{Index, IndexBuilder};
-use paged::PagedVec;
 use pre_images::{PreImages, ViewId};
 use record::{Links, Record};
 
@@ -274,13 +273,14 @@ impl Store {
         if names.is_empty() {
             return "/".into();
         }
-        names.iter().rev().fold(String::new(), |path, name| path + "/" + name)
+        let path = String::with_capacity(names.iter().map(|name| 1 + name.len()).sum());
+        names.iter().rev().fold(path, |path, name| path + "/" + name)
     }
 
     /// Inserts a node below `parent`. The caller must then [index](Store::index) it or [add it to a
     /// builder](Store::add_to_builder).
     pub(crate) fn insert(&mut self, parent: NodeId, content: &Content<'_>) -> NodeId {
-        self.child_lists.invalidate(parent);
+        self.child_lists.record_insertion(parent);
         let sibling = self.node(parent).links().first_child;
         let id = self.allocate(content, Links { parent, next: sibling, ..Links::NONE });
         if sibling != NodeId::NONE {
@@ -335,7 +335,7 @@ impl Store {
         }
         let links = self.node(id).links();
         // The node itself has no children, and so no cached list.
-        self.child_lists.invalidate(links.parent);
+        self.child_lists.record_removal(links.parent, id);
         self.chunk_mut(id).remove(id.slot());
         if links.prev != NodeId::NONE {
             self.relink(links.prev, |before| before.next = links.next);
@@ -351,6 +351,18 @@ impl Store {
         });
         self.free.push(id);
         self.len -= 1;
+    }
+
+    /// A node and its descendants, in preorder.
+    pub(crate) fn subtree(&self, top: NodeId) -> impl Iterator<Item = NodeId> {
+        core::iter::successors(Some(top), move |id| self.next_preorder(*id, top))
+    }
+
+    /// The ids of the children of a node, newest first.
+    pub(crate) fn child_ids(&self, id: NodeId) -> impl Iterator<Item = NodeId> {
+        let live = |id| Some(id).filter(|id| *id != NodeId::NONE);
+        let first = live(self.node(id).links().first_child);
+        core::iter::successors(first, move |id| live(self.node(*id).links().next))
     }
 
     /// The children of a node, newest first.

@@ -5,3 +5,6 @@ pub(crate) mod prepare;
 
 pub(crate) mod apply;
 mod restore;
+
+#[cfg(test)]
+mod model_tests;

@@ -7,17 +7,17 @@ use alloc::vec::Vec;
 use core::hash::BuildHasher;
 
 use foldhash::quality::FixedState;
-use hashbrown::HashTable;
-use roaring::RoaringBitmap;
 
+use crate::paged::PagedVec;
+use crate::sharded::Shards;
 use crate::watch::table::WatchTarget;
 
 /// Watched paths that have no node.
 pub(crate) struct MissingPaths {
-    paths: Vec<Option<Box<str>>>,
+    paths: PagedVec<Option<Box<str>>>,
     free: Vec<u32>,
     /// Indexes into `paths`.
-    by_path: HashTable<u32>,
+    by_path: Shards<u32>,
     hasher: FixedState,
     bytes: usize,
 }
@@ -31,9 +31,9 @@ const ENTRY_BYTES: usize = 64;
 impl MissingPaths {
     pub(crate) fn new(hash_seed: u64) -> MissingPaths {
         MissingPaths {
-            paths: Vec::new(),
+            paths: PagedVec::new(),
             free: Vec::new(),
-            by_path: HashTable::new(),
+            by_path: Shards::new(),
             hasher: FixedState::with_seed(hash_seed),
             bytes: 0,
         }
@@ -44,16 +44,16 @@ impl MissingPaths {
         self.bytes
     }
 
-    /// The memory used by the missing paths among `targets`, in bytes.
-    pub(crate) fn bytes_of(&self, targets: &RoaringBitmap) -> usize {
-        let numbers = targets.range(MISSING..).map(|target| (target & !MISSING) as usize);
-        let paths = numbers.filter_map(|number| self.paths[number].as_deref());
-        paths.map(|path| ENTRY_BYTES + path.len()).sum()
+    /// The memory used by a target's path, in bytes; 0 if the target is a node.
+    pub(crate) fn bytes_of(&self, target: WatchTarget) -> usize {
+        let path = target.0.checked_sub(MISSING).and_then(|it| self.paths[it as usize].as_deref());
+        path.map_or(0, |path| ENTRY_BYTES + path.len())
     }
 
     pub(crate) fn find(&self, path: &str) -> Option<WatchTarget> {
         let is_match = |number: &u32| self.paths[*number as usize].as_deref() == Some(path);
-        let found = self.by_path.find(self.hasher.hash_one(path), is_match);
+        let hash = self.hasher.hash_one(path);
+        let found = self.by_path.of(hash).find(hash, is_match);
         found.map(|number| WatchTarget(number | MISSING))
     }
 
@@ -70,7 +70,8 @@ impl MissingPaths {
         let MissingPaths { paths, by_path, hasher, .. } = self;
         let rehash =
             |number: &u32| hasher.hash_one(paths[*number as usize].as_deref().unwrap_or(""));
-        by_path.insert_unique(hasher.hash_one(path), number, rehash);
+        let hash = hasher.hash_one(path);
+        by_path.of_mut(hash).insert_unique(hash, number, rehash);
         WatchTarget(number | MISSING)
     }
 
@@ -78,7 +79,8 @@ impl MissingPaths {
         let number = target.0 & !MISSING;
         if let Some(path) = self.paths[number as usize].take() {
             let hash = self.hasher.hash_one(&*path);
-            if let Ok(entry) = self.by_path.find_entry(hash, |other| *other == number) {
+            if let Ok(entry) = self.by_path.of_mut(hash).find_entry(hash, |other| *other == number)
+            {
                 entry.remove();
             }
             self.free.push(number);

@@ -5,26 +5,29 @@
 //! deleted move between the two forms.
 //!
 //! # Invariants
-//! - No watch refers to a deleted node, or to a missing path that has a node. The empty path counts
-//!   as missing.
+//! - No watch of an open connection refers to a deleted node, or to a missing path that has a node.
+//!   The empty path counts as missing.
 //! - A connection's sets hold exactly the targets for which the tables list that connection.
 
 mod table;
 
 mod missing_paths;
 
-use alloc::string::String;
+mod listing;
+mod reclaim;
+
 use alloc::vec::Vec;
 
 use base::mutant;
-use foldhash::quality::FixedState;
-use hashbrown::HashMap;
 use roaring::RoaringBitmap;
 use wire::{Acl, AddWatchMode, EventType, WatchedKind};
 
+use crate::paged::PagedVec;
+use crate::sharded::ShardedMap;
 use crate::state::tree::Tree;
 use crate::store::{NodeId, Store};
 use crate::txn::apply::{Change, ChangeKind};
+pub use listing::WatchCursor;
 use missing_paths::MissingPaths;
 use table::{Table, WatchKinds, WatchTarget, Watcher};
 
@@ -37,10 +40,44 @@ pub struct ConnId(pub u64);
 pub struct WatchSummary {
     /// Connections with at least one watch.
     pub connections: usize,
-    /// Paths that are watched.
+    /// Paths that are watched, including those with [unreclaimed](Watches::unreclaimed) watches.
     pub paths: usize,
     /// Pairs of connection and path.
     pub watches: usize,
+}
+
+/// What some connections have in the tables.
+#[derive(Clone, Copy, Default)]
+struct Share {
+    data: usize,
+    child: usize,
+    /// The memory of the missing paths among the data watches.
+    missing_bytes: usize,
+}
+
+impl Share {
+    fn of_watch(table_kind: TableKind, missing_bytes: usize) -> Share {
+        match table_kind {
+            TableKind::Data => Share { data: 1, child: 0, missing_bytes },
+            TableKind::Child => Share { data: 0, child: 1, missing_bytes: 0 },
+        }
+    }
+
+    fn count(self) -> usize {
+        self.data + self.child
+    }
+
+    fn add(&mut self, other: Share) {
+        self.data += other.data;
+        self.child += other.child;
+        self.missing_bytes += other.missing_bytes;
+    }
+
+    fn subtract(&mut self, other: Share) {
+        self.data -= other.data;
+        self.child -= other.child;
+        self.missing_bytes -= other.missing_bytes;
+    }
 }
 
 /// The targets that one connection watches.
@@ -48,29 +85,38 @@ struct ConnWatches {
     conn: ConnId,
     data: RoaringBitmap,
     child: RoaringBitmap,
+    share: Share,
+    /// True if the watches only wait to be reclaimed.
+    is_closed: bool,
     /// Insertions left until the sets are compacted.
-    until_compaction: u64,
+    until_compaction: usize,
 }
 
 /// The fewest insertions between two compactions.
-const COMPACTION_INTERVAL_MIN: u64 = 32;
+const COMPACTION_INTERVAL_MIN: usize = 32;
 
 impl ConnWatches {
     fn new(conn: ConnId) -> ConnWatches {
         let (data, child) = (RoaringBitmap::new(), RoaringBitmap::new());
-        ConnWatches { conn, data, child, until_compaction: COMPACTION_INTERVAL_MIN }
+        ConnWatches {
+            conn,
+            data,
+            child,
+            share: Share::default(),
+            is_closed: false,
+            until_compaction: COMPACTION_INTERVAL_MIN,
+        }
     }
 
     /// Znodes that were created in a row have consecutive ids, which compact into runs. Compacting
-    /// and counting both visit every run, so they happen only after as many insertions.
+    /// visits every run, so it happens only after as many insertions.
     fn insert(&mut self, table_kind: TableKind, target: WatchTarget) {
         self.set(table_kind).insert(target.0);
         self.until_compaction -= 1;
         if self.until_compaction == 0 {
             self.data.optimize();
             self.child.optimize();
-            self.until_compaction =
-                (self.data.len() + self.child.len()).max(COMPACTION_INTERVAL_MIN);
+            self.until_compaction = self.share.count().max(COMPACTION_INTERVAL_MIN);
         }
     }
 
@@ -96,9 +142,15 @@ pub struct Watches {
     data: Table,
     child: Table,
     missing: MissingPaths,
-    numbers: HashMap<ConnId, u32, FixedState>,
-    holders: Vec<Option<ConnWatches>>,
+    /// The open connections.
+    numbers: ShardedMap<ConnId, u32>,
+    holders: PagedVec<Option<ConnWatches>>,
     free_holders: Vec<u32>,
+    /// The number of open connections with a data watch.
+    data_holders: usize,
+    /// The closed connections that are not reclaimed yet, and the sum of their shares.
+    closed: Vec<Watcher>,
+    closed_share: Share,
 }
 
 impl Watches {
@@ -109,9 +161,12 @@ impl Watches {
             data: Table::new(hash_seed),
             child: Table::new(hash_seed),
             missing: MissingPaths::new(hash_seed),
-            numbers: HashMap::with_hasher(FixedState::with_seed(hash_seed)),
-            holders: Vec::new(),
+            numbers: ShardedMap::new(hash_seed),
+            holders: PagedVec::new(),
             free_holders: Vec::new(),
+            data_holders: 0,
+            closed: Vec::new(),
+            closed_share: Share::default(),
         }
     }
 
@@ -161,22 +216,6 @@ impl Watches {
         self.release_if_unwatched(target);
         self.release_if_idle(watcher);
         data || child
-    }
-
-    /// Removes all watches of a closed connection.
-    pub fn remove_conn(&mut self, conn: ConnId) {
-        let Some(watcher) = self.number(conn) else { return };
-        let Some(holder) = self.holders[watcher.0 as usize].take() else { return };
-        for (table_kind, targets) in
-            [(TableKind::Data, holder.data), (TableKind::Child, holder.child)]
-        {
-            for target in targets.iter().map(WatchTarget) {
-                self.table(table_kind).remove(target, watcher, WatchKinds::ALL);
-                self.release_if_unwatched(target);
-            }
-        }
-        self.numbers.remove(&conn);
-        self.free_holders.push(watcher.0);
     }
 
     /// Triggers the watches that `change` affects. `notify` receives the connections, the event,
@@ -254,9 +293,7 @@ impl Watches {
         }
         if let Some(change) = recursive_change.filter(|_| self.table(table_kind).has_recursive()) {
             for above in self_and_ancestors(change.store, change.parent) {
-                let watchers = self.table(table_kind).watchers(above.watch_target());
-                let recursive = |(_, kinds): &(_, WatchKinds)| kinds.has_any(WatchKinds::RECURSIVE);
-                notified.extend(watchers.into_iter().filter(recursive));
+                self.table(table_kind).add_recursive_watchers(above.watch_target(), &mut notified);
             }
         }
         let mut conns: Vec<ConnId> =
@@ -276,14 +313,13 @@ impl Watches {
     /// Number of watches in both tables.
     #[must_use]
     pub fn count(&self) -> usize {
-        self.data.count() + self.child.count()
+        self.data.count() + self.child.count() - self.unreclaimed()
     }
 
     /// Number of watches that the connection has in both tables.
     #[must_use]
     pub fn count_of(&self, conn: ConnId) -> usize {
-        let holder = self.number(conn).and_then(|it| self.holders[it.0 as usize].as_ref());
-        holder.map_or(0, |it| usize::try_from(it.data.len() + it.child.len()).unwrap_or(usize::MAX))
+        self.holder(conn).map_or(0, |holder| holder.share.count())
     }
 
     /// If the watched missing paths use more than `bytes_max`, returns the connections to close:
@@ -291,16 +327,15 @@ impl Watches {
     /// permission, and nothing else bounds this memory.
     #[must_use]
     pub fn largest_watchers(&self, bytes_max: usize) -> Vec<ConnId> {
-        self.largest_holders(self.missing.bytes(), bytes_max, |it| self.missing.bytes_of(&it.data))
+        let bytes = self.missing.bytes().saturating_sub(self.closed_share.missing_bytes);
+        self.largest_holders(bytes, bytes_max, |it| it.share.missing_bytes)
     }
 
     /// If there are more than `count_max` watches, returns the connections to close: those with the
     /// most, until a quarter of the limit is free.
     #[must_use]
     pub fn most_watching(&self, count_max: usize) -> Vec<ConnId> {
-        self.largest_holders(self.count(), count_max, |it| {
-            usize::try_from(it.data.len() + it.child.len()).unwrap_or(usize::MAX)
-        })
+        self.largest_holders(self.count(), count_max, |it| it.share.count())
     }
 
     fn largest_holders(
@@ -312,7 +347,7 @@ impl Watches {
         if total <= total_max {
             return Vec::new();
         }
-        let holders = self.holders.iter().flatten();
+        let holders = self.holders.iter().flatten().filter(|it| !it.is_closed);
         let mut shares: Vec<_> = holders.map(|it| (share_of(it), it.conn)).collect();
         shares.sort_unstable();
         let mut largest = Vec::new();
@@ -326,39 +361,17 @@ impl Watches {
     /// The counts of the data table, the only one that ZooKeeper's `wchs` reports.
     #[must_use]
     pub fn summary(&self) -> WatchSummary {
-        let holders = self.holders.iter().flatten();
         WatchSummary {
-            connections: holders.filter(|holder| !holder.data.is_empty()).count(),
+            connections: self.data_holders,
             paths: self.data.len(),
-            watches: self.data.count(),
+            watches: self.data.count() - self.closed_share.data,
         }
     }
 
-    /// Watched paths of the data table by connection.
-    pub fn by_connection<'w>(
-        &'w self,
-        tree: &'w Tree,
-    ) -> impl Iterator<Item = (ConnId, impl Iterator<Item = String> + 'w)> + 'w {
-        let holders = self.holders.iter().flatten().filter(|holder| !holder.data.is_empty());
-        holders.map(|holder| {
-            let paths = holder.data.iter().map(|target| self.path(tree, WatchTarget(target)));
-            (holder.conn, paths)
-        })
-    }
-
-    /// Connections of the data table by watched path.
-    pub fn by_path<'w>(
-        &'w self,
-        tree: &'w Tree,
-    ) -> impl Iterator<Item = (String, Vec<ConnId>)> + 'w {
-        self.data.targets().map(|target| {
-            let watchers = self.data.watchers(target);
-            let conns = watchers.iter().filter_map(|(watcher, _)| self.conn(*watcher));
-            (self.path(tree, target), conns.collect())
-        })
-    }
-
     fn add(&mut self, tree: &Tree, conn: ConnId, path: &str, kinds: &[(TableKind, WatchKinds)]) {
+        if !self.closed.is_empty() {
+            self.reclaim_for(path);
+        }
         let target = match self.target(tree, path) {
             Some(target) => target,
             None => self.missing.find_or_add(path),
@@ -378,13 +391,6 @@ impl Watches {
         node.or_else(|| self.missing.find(path))
     }
 
-    fn path(&self, tree: &Tree, target: WatchTarget) -> String {
-        match NodeId::from_watch_target(target) {
-            Some(node) => tree.store.path(node),
-            None => self.missing.path(target),
-        }
-    }
-
     fn table(&mut self, table_kind: TableKind) -> &mut Table {
         match table_kind {
             TableKind::Data => &mut self.data,
@@ -401,6 +407,13 @@ impl Watches {
     ) {
         let is_new = self.table(table_kind).add(target, watcher, kinds);
         if let Some(holder) = self.holders[watcher.0 as usize].as_mut().filter(|_| is_new) {
+            let share = Share::of_watch(table_kind, self.missing.bytes_of(target));
+            if holder.is_closed {
+                self.closed_share.add(share);
+            } else if holder.share.data == 0 {
+                self.data_holders += share.data;
+            }
+            holder.share.add(share);
             holder.insert(table_kind, target);
         }
     }
@@ -416,6 +429,13 @@ impl Watches {
         let (any, is_gone) = self.table(table_kind).remove(target, watcher, kinds);
         if let Some(holder) = self.holders[watcher.0 as usize].as_mut().filter(|_| is_gone) {
             holder.set(table_kind).remove(target.0);
+            let share = Share::of_watch(table_kind, self.missing.bytes_of(target));
+            holder.share.subtract(share);
+            if holder.is_closed {
+                self.closed_share.subtract(share);
+            } else if holder.share.data == 0 {
+                self.data_holders -= share.data;
+            }
         }
         any
     }
@@ -437,14 +457,19 @@ impl Watches {
         Watcher(number)
     }
 
-    fn conn(&self, watcher: Watcher) -> Option<ConnId> {
-        self.holders[watcher.0 as usize].as_ref().map(|holder| holder.conn)
+    fn holder(&self, conn: ConnId) -> Option<&ConnWatches> {
+        self.holders[self.number(conn)?.0 as usize].as_ref()
     }
 
-    /// Frees the number of a connection that has no watches left.
+    /// The watcher's connection, unless it has closed.
+    fn conn(&self, watcher: Watcher) -> Option<ConnId> {
+        self.holders[watcher.0 as usize].as_ref().filter(|it| !it.is_closed).map(|it| it.conn)
+    }
+
+    /// Frees the number of an open connection that has no watches left.
     fn release_if_idle(&mut self, watcher: Watcher) {
         let holder = &mut self.holders[watcher.0 as usize];
-        let idle = holder.take_if(|holder| holder.data.is_empty() && holder.child.is_empty());
+        let idle = holder.take_if(|holder| holder.share.count() == 0 && !holder.is_closed);
         if let Some(idle) = idle {
             self.numbers.remove(&idle.conn);
             self.free_holders.push(watcher.0);

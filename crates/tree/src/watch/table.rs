@@ -11,9 +11,10 @@ use alloc::vec::Vec;
 use core::hash::BuildHasher;
 
 use foldhash::fast::FixedState;
-use hashbrown::HashTable;
 use roaring::RoaringBitmap;
 
+use crate::paged::PagedVec;
+use crate::sharded::Shards;
 use crate::store::NodeId;
 
 /// What a watch is set on: a node, or a path without a node.
@@ -176,22 +177,11 @@ struct Entry {
     watchers: u32,
 }
 
-/// The number of shards of a table.
-const SHARDS: usize = 64;
-
-fn shard(hash: u64) -> usize {
-    // Avoid the low bits, which select the bucket, and the high bits, which `HashTable` uses as
-    // tags.
-    (hash >> 32) as usize % SHARDS
-}
-
 /// The data watches or the child watches, by target.
 pub(crate) struct Table {
-    /// Sharded by hash, so that growth neither moves all entries at once nor leaves one large freed
-    /// block.
-    shards: Vec<HashTable<Entry>>,
+    shards: Shards<Entry>,
     targets: usize,
-    groups: Vec<Option<Group>>,
+    groups: PagedVec<Option<Group>>,
     free_groups: Vec<u32>,
     hasher: FixedState,
     count: usize,
@@ -201,9 +191,9 @@ pub(crate) struct Table {
 impl Table {
     pub(crate) fn new(hash_seed: u64) -> Table {
         Table {
-            shards: (0..SHARDS).map(|_| HashTable::new()).collect(),
+            shards: Shards::new(),
             targets: 0,
-            groups: Vec::new(),
+            groups: PagedVec::new(),
             free_groups: Vec::new(),
             hasher: FixedState::with_seed(hash_seed),
             count: 0,
@@ -230,8 +220,8 @@ impl Table {
         self.recursive > 0
     }
 
-    pub(crate) fn targets(&self) -> impl Iterator<Item = WatchTarget> + '_ {
-        self.shards.iter().flatten().map(|entry| entry.target)
+    pub(crate) fn targets_in(&self, shard: usize) -> impl Iterator<Item = WatchTarget> + '_ {
+        self.shards.shard(shard).map(|entry| entry.target)
     }
 
     pub(crate) fn is_watched(&self, target: WatchTarget) -> bool {
@@ -244,7 +234,7 @@ impl Table {
 
     fn entry(&self, target: WatchTarget) -> Option<&Entry> {
         let hash = self.hash(target);
-        self.shards[shard(hash)].find(hash, |entry| entry.target == target)
+        self.shards.of(hash).find(hash, |entry| entry.target == target)
     }
 
     fn group(&self, watchers: u32) -> &Group {
@@ -270,6 +260,26 @@ impl Table {
             Some(pair) => alloc::vec![Pair(pair)],
         };
         pairs.iter().map(|pair| (pair.watcher(), pair.kinds())).collect()
+    }
+
+    /// Appends the recursive watchers of the target, in time that does not grow with its others.
+    pub(crate) fn add_recursive_watchers(
+        &self,
+        target: WatchTarget,
+        out: &mut Vec<(Watcher, WatchKinds)>,
+    ) {
+        let Some(&Entry { watchers, .. }) = self.entry(target) else { return };
+        let (kind, single) = (WatchKinds::RECURSIVE, [Pair(watchers)]);
+        let pairs = match (watchers & IS_GROUP != 0).then(|| self.group(watchers)) {
+            None => &single[..],
+            Some(Group::Few(pairs)) => pairs,
+            Some(Group::Many(sets)) => {
+                let set = &sets[kind.0.trailing_zeros() as usize];
+                return out.extend(set.iter().map(|number| (Watcher(number), kind)));
+            }
+        };
+        let recursive = pairs.iter().filter(|pair| pair.kinds().has_any(kind));
+        out.extend(recursive.map(|pair| (pair.watcher(), kind)));
     }
 
     /// Adds watch kinds. Returns true if the watcher had no watch on the target before.
@@ -352,7 +362,7 @@ impl Table {
     /// Sets the target's entry to a group or a pair. A pair without kinds removes the entry.
     fn put(&mut self, target: WatchTarget, watchers: u32) {
         let hash = self.hash(target);
-        let entries = &mut self.shards[shard(hash)];
+        let entries = self.shards.of_mut(hash);
         let found = entries.find_entry(hash, |entry| entry.target == target);
         let is_gone = watchers & IS_GROUP == 0 && Pair(watchers).kinds() == WatchKinds::NONE;
         match found {

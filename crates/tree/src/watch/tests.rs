@@ -84,13 +84,29 @@ impl Fixture {
         removed
     }
 
+    /// The pairs of path and connection in the list by path, sorted.
+    fn by_path(&self) -> Vec<(String, ConnId)> {
+        let (mut cursor, mut pairs) = (WatchCursor::default(), Vec::new());
+        while !cursor.is_done() {
+            for (path, conns) in self.watches.next_by_path(&self.tree, &mut cursor) {
+                pairs.extend(conns.into_iter().map(|conn| (path.clone(), conn)));
+            }
+        }
+        pairs.sort();
+        pairs
+    }
+
+    fn watch_many(&mut self, conn: ConnId, numbers: core::ops::Range<usize>) {
+        numbers.for_each(|number| self.data(conn, &std::format!("/{number}")));
+    }
+
     /// Asserts the invariants of the module.
     fn check(&self) {
         let Watches { data, child, missing, holders, .. } = &self.watches;
         self.check_table(data, |holder| &holder.data);
         self.check_table(child, |holder| &holder.child);
         let held = holders.iter().flatten().map(|holder| holder.data.len() + holder.child.len());
-        assert_eq!(held.sum::<u64>(), self.watches.count() as u64);
+        assert_eq!(held.sum::<u64>(), (self.watches.count() + self.watches.unreclaimed()) as u64);
         for path in missing.paths() {
             let target = missing.find(path).expect("the missing path is interned");
             assert!(data.is_watched(target) || child.is_watched(target), "{path}");
@@ -100,7 +116,8 @@ impl Fixture {
 
     fn check_table(&self, table: &Table, held: fn(&ConnWatches) -> &RoaringBitmap) {
         let watchers = |target| table.watchers(target).into_iter().map(move |w| (target, w));
-        let pairs: Vec<_> = table.targets().flat_map(watchers).collect();
+        let targets = (0..crate::sharded::SHARDS).flat_map(|shard| table.targets_in(shard));
+        let pairs: Vec<_> = targets.flat_map(watchers).collect();
         for (target, (watcher, kinds)) in &pairs {
             let holder = self.watches.holders[watcher.0 as usize]
                 .as_ref()
@@ -165,7 +182,7 @@ fn watch_on_the_empty_path_never_fires() {
     assert_eq!(fixture.set("/"), []);
     assert!(fixture.contains(A, "", WatchedKind::Children));
     assert!(!fixture.contains(A, "/", WatchedKind::Any));
-    assert_eq!(fixture.watches.by_path(&fixture.tree).next().unwrap().0, "");
+    assert_eq!(fixture.by_path()[0].0, "");
 }
 
 #[test]
@@ -195,7 +212,7 @@ fn persistent_watch_survives_deletion_and_creation() {
         assert_eq!(fixture.create("/a/b"), notified([(1, NodeCreated, "/a/b")]));
         assert_eq!(fixture.set("/a/b"), notified([(1, NodeDataChanged, "/a/b")]));
         assert!(fixture.remove(A, "/a/b", WatchedKind::Any));
-        assert_eq!(fixture.watches.by_path(&fixture.tree).count(), 1);
+        assert_eq!(fixture.by_path().len(), 1);
     }
 }
 
@@ -276,4 +293,113 @@ fn largest_watcher_of_missing_paths_is_evicted() {
     assert_eq!(watches.largest_watchers(10_000), [B]);
     watches.remove_conn(B);
     assert_eq!(watches.largest_watchers(100), []);
+}
+
+#[test]
+fn watches_of_a_closed_connection_end_at_once_and_are_freed_in_slices() {
+    let mut fixture = Fixture::new();
+    fixture.watch_many(A, 0..10_000);
+    fixture.data(B, "/0");
+    fixture.watches.remove_conn(A);
+    assert!(fixture.watches.unreclaimed() > 9900);
+    assert_eq!((fixture.watches.count(), fixture.watches.count_of(A)), (1, 0));
+    assert_eq!(fixture.create("/0"), notified([(2, NodeCreated, "/0")]));
+    while let before @ 1.. = fixture.watches.unreclaimed() {
+        fixture.watches.reclaim();
+        assert!((1..=reclaim::RECLAIM_WORK).contains(&(before - fixture.watches.unreclaimed())));
+    }
+    assert!(fixture.watches.is_empty() && fixture.watches.missing.bytes() == 0);
+}
+
+#[test]
+fn reconnecting_clients_free_more_than_they_add() {
+    let mut fixture = Fixture::new();
+    for conn in (0..10).map(ConnId) {
+        fixture.watch_many(conn, 0..500);
+        assert_eq!(fixture.watches.unreclaimed(), 0);
+        fixture.watches.remove_conn(conn);
+    }
+}
+
+#[test]
+fn unreclaimed_watches_outlive_their_tree_without_effect() {
+    let mut fixture = Fixture::new();
+    for path in (0..100).map(|number| std::format!("/{number}")) {
+        fixture.create(&path);
+        fixture.persistent(A, &path, AddWatchMode::PersistentRecursive);
+    }
+    fixture.watches.remove_conn(A);
+    fixture.tree = Fixture::new().tree;
+    assert_eq!(fixture.by_path(), []);
+    fixture.data(B, "/x");
+    assert_eq!(fixture.create("/x"), notified([(2, NodeCreated, "/x")]));
+    assert_eq!(fixture.delete("/x"), []);
+    assert!(!fixture.watches.reclaim() && fixture.watches.is_empty());
+}
+
+/// Compares events, counts and the list with a model, while closed connections wait for slices.
+#[test]
+fn unreclaimed_watches_are_invisible() {
+    let (mut random, mut fixture) = (base::Prng::new(5), Fixture::new());
+    // The value is true for a persistent watch, which is in both tables.
+    let mut model: BTreeMap<(String, ConnId), bool> = BTreeMap::new();
+    let mut steps_with_unreclaimed = 0;
+    for _ in 0..4000 {
+        let (path, conn) = (std::format!("/{}", random.below(60)), ConnId(random.below(3)));
+        match random.below(100) {
+            0 => {
+                fixture.watches.remove_conn(conn);
+                model.retain(|key, _| key.1 != conn);
+            }
+            1..30 => {
+                fixture.persistent(conn, &path, AddWatchMode::Persistent);
+                model.insert((path, conn), true);
+            }
+            30..60 => {
+                fixture.data(conn, &path);
+                model.entry((path, conn)).or_default();
+            }
+            _ => {
+                let exists = fixture.tree.node(&path).is_some();
+                let events = if exists { fixture.delete(&path) } else { fixture.create(&path) };
+                let expected = model.keys().filter(|key| key.0 == path).map(|key| key.1.0);
+                assert!(events.iter().map(|event| event.0).eq(expected));
+                model.retain(|key, is_persistent| key.0 != path || *is_persistent);
+            }
+        }
+        let (watches, summary) = (&fixture.watches, fixture.watches.summary());
+        let mut counts = [0; 3];
+        model.iter().for_each(|(key, both)| {
+            counts[usize::try_from(key.1.0).unwrap()] += 1 + usize::from(*both)
+        });
+        assert_eq!([0, 1, 2].map(|conn| watches.count_of(ConnId(conn))), counts);
+        assert_eq!((watches.count(), summary.watches), (counts.iter().sum(), model.len()));
+        assert_eq!(summary.connections, counts.iter().filter(|count| **count > 0).count());
+        if watches.unreclaimed() > 0 {
+            steps_with_unreclaimed += 1;
+            assert_eq!(watches.paths_of(&fixture.tree, conn).count(), watches.count_of(conn));
+            assert!(fixture.by_path().iter().eq(model.keys()));
+        }
+    }
+    assert!(steps_with_unreclaimed > 100);
+}
+
+#[test]
+fn lists_have_each_lasting_watch_once_while_the_tables_grow() {
+    let mut fixture = Fixture::new();
+    fixture.watch_many(A, 0..3000);
+    let (mut all, mut own) = (WatchCursor::default(), crate::PathCursor::default());
+    let (mut by_path, mut by_conn, mut next) = (Vec::new(), Vec::new(), 3000);
+    while !(all.is_done() && own.is_done()) {
+        let paths = fixture.watches.next_paths_of(&fixture.tree, A, &mut own);
+        let groups = fixture.watches.next_by_path(&fixture.tree, &mut all);
+        assert!(paths.len().max(groups.len()) <= 512);
+        by_conn.extend(paths);
+        by_path.extend(groups.into_iter().filter(|it| it.1 == [A]).map(|it| it.0));
+        fixture.watch_many(B, next..next + 200);
+        next += 200;
+    }
+    for listed in [by_path, by_conn] {
+        assert_eq!((listed.len(), BTreeSet::from_iter(listed).len()), (3000, 3000));
+    }
 }

@@ -9,7 +9,7 @@ use wire::OpCode;
 
 use super::reply::Refusal;
 use crate::admin::four_letter::JavaAddress;
-use crate::admin::listings::{PathsBySession, WatchList};
+use crate::admin::listings::PathsBySession;
 use crate::admin::status::StatusCollector;
 use crate::admin::views::{ClientView, DumpView, Sessions};
 use crate::memory::MemoryBudget;
@@ -104,7 +104,7 @@ pub(super) fn dump(view: DumpView, ephemerals: PathsBySession<'_>) -> impl Seria
     }
 }
 
-/// Refuses a list of watches that cannot fit, without holding up writes to render its start.
+/// Refuses a list of watches that cannot fit, without rendering its start.
 pub(super) fn check_watch_count(status: &StatusCollector) -> Result<(), Refusal> {
     const WATCH_BYTES_MIN: usize = r#" "/a","#.len();
     let (watches, bytes_max) = (status.watch_summary().watches, MemoryBudget::ANSWER.bytes());
@@ -116,19 +116,22 @@ pub(super) fn check_watch_count(status: &StatusCollector) -> Result<(), Refusal>
     Ok(())
 }
 
-pub(super) fn watches_by_session(watches: &WatchList<'_>) -> impl Serialize {
-    BTreeMap::from([("session_id_to_watched_paths", by_session(watches.by_session()))])
+pub(super) fn watches_by_session(status: &StatusCollector) -> impl Serialize {
+    BTreeMap::from([("session_id_to_watched_paths", by_session(status.watches_by_session()))])
 }
 
-pub(super) fn watches_by_path(watches: &WatchList<'_>) -> impl Serialize {
+pub(super) fn watches_by_path(status: &StatusCollector) -> impl Serialize {
     let numbers = |ids: Vec<SessionId>| ids.into_iter().map(|id| id.0).collect::<Vec<_>>();
-    let paths = watches.by_path().map(move |(path, ids)| (path, numbers(ids)));
+    let paths = status.watches_by_path().map(move |(path, ids)| (path, numbers(ids)));
     BTreeMap::from([("path_to_session_ids", LazyMap(RefCell::new(paths)))])
 }
 
-fn by_session(sessions: PathsBySession<'_>) -> impl Serialize {
-    let lists = sessions.into_iter().map(|(id, paths)| (id.0, LazyList(RefCell::new(paths))));
-    lists.collect::<BTreeMap<_, _>>()
+fn by_session(
+    sessions: impl Iterator<Item = (SessionId, impl Iterator<Item = String>)>,
+) -> impl Serialize {
+    LazyMap(RefCell::new(
+        sessions.map(|(id, paths)| (id.0.to_string(), LazyList(RefCell::new(paths)))),
+    ))
 }
 
 /// An array whose items are produced while it is serialized, which can happen once.

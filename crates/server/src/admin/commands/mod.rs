@@ -98,9 +98,7 @@ impl AdminServer {
         let result = match (command, mode) {
             (Command::Snapshot, _) => self.snapshot(status, request, reply).await,
             (Command::Restore, _) => self.restore(status, request, reply).await,
-            (Command::ShedConnections, _) => {
-                shed::shed_connections(&status.driver, request, reply).await
-            }
+            (Command::ShedConnections, _) => shed::shed_connections(status, request, reply).await,
             (Command::Environment, _) => Ok(reply
                 .show(status.environment.entries().iter().cloned().collect::<BTreeMap<_, _>>())),
             (Command::SystemProperties, _) => Ok(reply.show(self.system_properties(status))),
@@ -108,7 +106,11 @@ impl AdminServer {
             (Command::GetTraceMask, _) => Ok(trace_mask(status, reply)),
             (Command::SetTraceMask, _) => set_trace_mask(status, request, reply),
             (Command::ZabState, _) => Ok(reply.show(ensemble::zab_state(status, mode))),
-            (_, Some(mode)) => self.query(command, status, mode, reply),
+            (Command::InitialConfiguration, Some(mode)) => {
+                let text = self.config.disclosed.file.as_ref().filter(|_| mode == Mode::Standalone);
+                Ok(reply.show(json!({"initial_configuration": text})))
+            }
+            (_, Some(mode)) => Self::query_in_lane(command, status.clone(), mode, reply).await,
             (_, None) => Err(Refusal::internal(NOT_SERVING)),
         };
         result.unwrap_or_else(|refusal| reply.refuse(&refusal))
@@ -118,7 +120,7 @@ impl AdminServer {
         &self,
         command: Command,
         request: &Request,
-    ) -> Result<(&StatusCollector, Option<Mode>), Refusal> {
+    ) -> Result<(&Arc<StatusCollector>, Option<Mode>), Refusal> {
         let status = self.status.get().ok_or_else(|| match command {
             Command::Monitor => Refusal::internal(NOT_SERVING),
             _ => Refusal::ok(NOT_SERVING),
@@ -140,9 +142,24 @@ impl AdminServer {
         }
     }
 
+    async fn query_in_lane(
+        command: Command,
+        status: Arc<StatusCollector>,
+        mode: Mode,
+        reply: Reply<'static>,
+    ) -> Result<Response, Refusal> {
+        if command == Command::WatchSummary {
+            status.wait_for_reclaim().await;
+        }
+        let query = move || Self::query(command, &status, mode, reply);
+        match command.lane() {
+            Some(lane) => lane.run(query).await?,
+            None => query(),
+        }
+    }
+
     /// Runs a command that needs only the status of a serving server.
     fn query(
-        &self,
         command: Command,
         status: &StatusCollector,
         mode: Mode,
@@ -152,15 +169,8 @@ impl AdminServer {
             Command::Configuration => reply.show(status.conf()),
             Command::Connections => reply.show(clients::connections(status, true)),
             Command::Dirs => reply.show(status.sizes()),
-            Command::Dump => {
-                let view = status.dump(mode);
-                status.with_ephemerals(|ephemerals| reply.show(clients::dump(view, ephemerals)))
-            }
+            Command::Dump => reply.show(clients::dump(status.dump(mode), status.ephemerals())),
             Command::Hash => reply.show(server::digests(status)),
-            Command::InitialConfiguration => {
-                let text = self.config.disclosed.file.as_ref().filter(|_| mode == Mode::Standalone);
-                reply.show(json!({"initial_configuration": text}))
-            }
             Command::IsReadOnly => reply.show(json!({"read_only": mode == Mode::ReadOnly})),
             Command::LastSnapshot => reply.show(server::last_snapshot(status)),
             Command::Leader => reply.show(ensemble::leader(status, mode)?),
@@ -174,11 +184,11 @@ impl AdminServer {
             Command::WatchSummary => reply.show(status.watch_summary()),
             Command::Watches => {
                 clients::check_watch_count(status)?;
-                status.with_watches(|it| reply.show(clients::watches_by_session(&it)))
+                reply.show(clients::watches_by_session(status))
             }
             Command::WatchesByPath => {
                 clients::check_watch_count(status)?;
-                status.with_watches(|it| reply.show(clients::watches_by_path(&it)))
+                reply.show(clients::watches_by_path(status))
             }
             Command::Ruok => reply.show(()),
             Command::ConnectionStatReset => {

@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use serde::Serialize;
 use serde_json::ser::{Formatter, Serializer};
 
+use crate::admin::lanes::ReportError;
 use crate::http::{BodyError, Response, StatusCode, respond};
 use crate::memory::headroom;
 use crate::metrics::JavaDouble;
@@ -34,6 +35,12 @@ impl Refusal {
 impl From<BodyError> for Refusal {
     fn from(error: BodyError) -> Refusal {
         Refusal::new(error.status(), error.to_string())
+    }
+}
+
+impl From<ReportError> for Refusal {
+    fn from(error: ReportError) -> Refusal {
+        Refusal::new(StatusCode::SERVICE_UNAVAILABLE, error.to_string())
     }
 }
 

@@ -1,24 +1,35 @@
 //! The `shed_connections` command of ZooKeeper 3.10: closes a random share of the client
 //! connections, so that their sessions move to other servers.
 
+use std::sync::Arc;
+
 use base::Prng;
 use serde_json::{Value, json};
 
 use super::reply::{Refusal, Reply};
-use crate::driver::Driver;
+use crate::admin::lanes::Lane;
+use crate::admin::status::StatusCollector;
 use crate::http::{Request, Response, StatusCode};
 use crate::runtime::random_seed;
 
 const BODY_BYTES_MAX: u64 = 4 << 10;
 
 pub(super) async fn shed_connections(
-    driver: &Driver,
+    status: &Arc<StatusCollector>,
     request: &mut Request,
     reply: Reply<'_>,
 ) -> Result<Response, Refusal> {
     let percentage = parse_percentage(&request.read_body(BODY_BYTES_MAX).await?)
         .map_err(|error| Refusal::new(StatusCode::BAD_REQUEST, error))?;
-    let mut clients: Vec<_> = driver.lock().clients.values().cloned().collect();
+    let status = status.clone();
+    let connections = Lane::Connections.run(move || shed(&status, percentage)).await?;
+    tracing::info!(peer = %request.peer, percentage, connections, "shed client connections");
+    Ok(reply.show(json!({"connections_shed": connections, "percentage_requested": percentage})))
+}
+
+/// Returns the number of closed connections.
+fn shed(status: &StatusCollector, percentage: u8) -> usize {
+    let mut clients: Vec<_> = status.handles().collect();
     let mut prng = Prng::new(random_seed());
     clients.sort_by_cached_key(|_| prng.bits());
     clients.truncate((clients.len() * usize::from(percentage) + 50) / 100);
@@ -26,9 +37,7 @@ pub(super) async fn shed_connections(
         client.outbox.lock().close();
         client.flush();
     }
-    let connections = clients.len();
-    tracing::info!(peer = %request.peer, percentage, connections, "shed client connections");
-    Ok(reply.show(json!({"connections_shed": connections, "percentage_requested": percentage})))
+    clients.len()
 }
 
 fn parse_percentage(body: &[u8]) -> Result<u8, String> {

@@ -1,6 +1,7 @@
 //! The commands of the admin server: their names, and what each requires.
 
 use super::auth::Access;
+use crate::admin::lanes::Lane;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Command {
@@ -92,6 +93,22 @@ impl Command {
                 | SystemProperties
                 | ZabState
         )
+    }
+
+    /// The lane of a query that is too slow for the HTTP thread.
+    pub(super) fn lane(self) -> Option<Lane> {
+        match self {
+            Command::Monitor => Some(Lane::Metrics),
+            Command::Configuration
+            | Command::Dirs
+            | Command::LastSnapshot
+            | Command::ServerStats => Some(Lane::Files),
+            Command::Connections | Command::ConnectionStatReset | Command::Stats => {
+                Some(Lane::Connections)
+            }
+            Command::Dump | Command::Watches | Command::WatchesByPath => Some(Lane::Paths),
+            _ => None,
+        }
     }
 
     pub(super) fn is_post(self) -> bool {

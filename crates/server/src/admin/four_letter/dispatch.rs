@@ -1,18 +1,50 @@
 //! Answers a word: takes its view from the `StatusCollector`, and formats that.
 
 use std::fmt::{self, Write};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tree::ConnId;
 
+use super::text::truncation_notice;
 use super::{
     BoundedText, CONNECTION_STATS_RESET, IMOK, NOT_SERVING, SERVER_STATS_RESET, Word, answer, conf,
     cons, dirs, dump, envi, hash, isro, mntr, srvr, stat, trace_mask, wchc, wchp, wchs,
 };
+use crate::admin::lanes::Lane;
 use crate::admin::status::StatusCollector;
 use crate::admin::views::{DumpView, Mode, MonitorView};
 use crate::memory::headroom;
 use crate::metrics::Counter;
+
+fn lane(word: Word) -> Option<Lane> {
+    match word {
+        Word::Mntr => Some(Lane::Metrics),
+        Word::Conf | Word::Dirs => Some(Lane::Files),
+        Word::Cons | Word::Crst | Word::Stat => Some(Lane::Connections),
+        Word::Dump | Word::Wchc | Word::Wchp => Some(Lane::Paths),
+        _ => None,
+    }
+}
+
+/// True if an I/O thread must use [`answer_slow_word`] for the word.
+pub(crate) fn is_slow_word(status: &StatusCollector, word: Word) -> bool {
+    status.whitelist.allows(word) && (word == Word::Wchs || lane(word).is_some())
+}
+
+/// Returns the response to a word without holding up the calling thread.
+pub(crate) async fn answer_slow_word(
+    status: Arc<StatusCollector>,
+    requester: ConnId,
+    word: Word,
+) -> String {
+    if word == Word::Wchs {
+        status.wait_for_reclaim().await;
+    }
+    let report = move || answer_word(&status, requester, word, &[]);
+    let Some(lane) = lane(word) else { return report() };
+    lane.run(report).await.unwrap_or_else(|error| format!("{error}\n{}", truncation_notice(0)))
+}
 
 /// Returns the response to a word. `after` holds the bytes that followed the word.
 pub(crate) fn answer_word(
@@ -83,13 +115,11 @@ fn write(
         Word::Hash => hash(out, status.digests()),
         Word::Dump => {
             let DumpView { sessions, locals, connections } = status.dump(mode);
-            status.with_ephemerals(|ephemerals| {
-                dump(out, &sessions, locals.as_ref(), ephemerals, &connections)
-            })
+            dump(out, &sessions, locals.as_ref(), status.ephemerals(), &connections)
         }
         Word::Wchs => wchs(out, status.watch_summary()),
-        Word::Wchc => status.with_watches(|watches| wchc(out, watches.by_session())),
-        Word::Wchp => status.with_watches(|watches| wchp(out, watches.by_path())),
+        Word::Wchc => wchc(out, status.watches_by_session()),
+        Word::Wchp => wchp(out, status.watches_by_path()),
         _ => Ok(()),
     }
 }

@@ -14,7 +14,7 @@ mod watches;
 
 pub use address::JavaAddress;
 pub use connections::{cons, stat};
-pub(crate) use dispatch::answer_word;
+pub(crate) use dispatch::{answer_slow_word, answer_word, is_slow_word};
 pub use dump::dump;
 pub use server::{conf, dirs, envi, hash, mntr, srvr};
 pub use text::{BoundedText, answer};

@@ -19,12 +19,17 @@ pub fn answer(bytes_max: usize, write: impl FnOnce(&mut BoundedText) -> fmt::Res
     text.finish()
 }
 
+/// The last line of an incomplete response, which `rookeeper 4lw` looks for.
+pub(super) fn truncation_notice(bytes: usize) -> String {
+    format!("The response is truncated at {bytes} bytes.\n")
+}
+
 impl BoundedText {
     fn finish(mut self) -> String {
         if self.is_full {
             let lines = self.text.rfind('\n').map_or(0, |end| end + 1);
             self.text.truncate(lines);
-            self.text += &format!("The response is truncated at {} bytes.\n", self.bytes_max);
+            self.text += &truncation_notice(self.bytes_max);
         }
         self.text
     }

@@ -19,6 +19,10 @@ impl<T> PagedVec<T> {
         self.0.split_last().map_or(0, |(last, full)| full.len() * PAGE + last.len())
     }
 
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
+        self.0.iter().flatten()
+    }
+
     pub(crate) fn push(&mut self, item: T) {
         match self.0.last_mut() {
             Some(last) if last.len() < PAGE => last.push(item),
