@@ -60,6 +60,8 @@ pub enum Section {
     Tls,
     /// The cost of monitoring and backups. Its servers open their HTTP ports.
     Operations,
+    /// A light client beside a heavy one.
+    Isolation,
     /// Leader faults, beside etcd.
     ///
     /// Each of its rows is a [`Trial`].
@@ -170,6 +172,42 @@ pub enum Work {
     Overhead(Traffic, Task),
     /// A workload that starts its own ensemble.
     Trial(Trial),
+    /// Measures a light client's latency beside a heavy client.
+    Isolation(HeavyClient, Placement),
+}
+
+/// What the heavy client of the isolation section does.
+#[derive(Debug, Clone, Copy)]
+pub enum HeavyClient {
+    /// Nothing.
+    Idle,
+    /// Small requests, from `rookeeper bench`.
+    Load(Traffic),
+    /// `getAllChildrenNumber` of the setup's tree.
+    Count,
+    /// Creates in, and listings of, a directory with this many children.
+    CreateAndList(u32),
+    /// Listings of a directory with this many children, from this many connections.
+    List(u32, usize),
+    /// Multis of this many sets.
+    Multis(u32),
+    /// Sets of this many bytes.
+    LargeSets(u32),
+    /// Watches the setup's tree, and sends `wchp`.
+    ListWatches,
+    /// Watches the setup's tree, and disconnects.
+    Disconnect,
+}
+
+/// The members that the two clients of the isolation section use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Placement {
+    /// Both use the leader.
+    Leader,
+    /// Both use the same follower.
+    Follower,
+    /// The heavy client uses a follower, and the light one the leader.
+    Apart,
 }
 
 /// A workload of the failover section.

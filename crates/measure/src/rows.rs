@@ -1,11 +1,13 @@
 //! The benchmark rows and their setups.
 
+use crate::row::HeavyClient::{CreateAndList, Disconnect, LargeSets, ListWatches, Multis};
+use crate::row::Placement::{Apart, Follower, Leader};
 use crate::row::Unit::{
     Attained, Bytes, Count, FewMicroseconds, Microseconds, PerSecond, Seconds, Share,
 };
 use crate::row::{
-    FailoverCause, LeaderFault, Metric, Row, Section, Setup, StartData, Task, Traffic, TreeSpec,
-    Trial, Unit, WatchLayout, Work,
+    FailoverCause, HeavyClient, LeaderFault, Metric, Placement, Row, Section, Setup, StartData,
+    Task, Traffic, TreeSpec, Trial, Unit, WatchLayout, Work,
 };
 use crate::subject::Subject::{self, Etcd, Java, Null, Rookeeper};
 
@@ -134,6 +136,15 @@ static THREE: Setup = Setup {
     members: 3,
     ..EMPTY
 };
+static ISOLATION: Setup = Setup {
+    name: "three servers, 1M znodes of 100 B, a light and a heavy client",
+    tree: flat(1_000_000, 100),
+    lines: &["maxSessionTimeout=120000"],
+    members: 3,
+    rounds: 3,
+    section: Section::Isolation,
+    ..EMPTY
+};
 static THREE_SHORT_EPOCHS: Setup = Setup {
     name: "three servers, 2,000 zxids per epoch",
     lines: &["testingonly.initialZxid=4294965295"],
@@ -243,6 +254,14 @@ const INTERFERENCE: &[Metric] =
 const PER_SESSION: &[Metric] = &[metric("bytes_each", "memory per session", Bytes)];
 const PER_WATCH: &[Metric] = &[metric("bytes_each", "memory per watch", Bytes)];
 const ELECTIONS: Metric = metric("elections", "elections", Count);
+const LIGHT_CLIENT: &[Metric] = &[
+    metric("get_p99_us", "get, p99", Microseconds),
+    metric("get_max_us", "get, longest", Microseconds),
+    metric("set_p99_us", "set, p99", Microseconds),
+    metric("set_max_us", "set, longest", Microseconds),
+    metric("ops_per_s", "heavy requests", PerSecond),
+    ELECTIONS,
+];
 const NOTICED: &[Metric] = &[
     PAUSE,
     metric("connection_losses", "ConnectionLoss", Count),
@@ -307,6 +326,15 @@ const fn curator(
     fault: LeaderFault,
 ) -> Row {
     row(id, title, setup, Work::Trial(Trial::Curator(fault)), NOTICED)
+}
+
+const fn isolation(
+    id: &'static str,
+    title: &'static str,
+    heavy: HeavyClient,
+    at: Placement,
+) -> Row {
+    row(id, title, &ISOLATION, Work::Isolation(heavy, at), LIGHT_CLIENT)
 }
 
 /// All rows. Rows with the same setup must be adjacent. In a title, 32×16 means 32 connections with
@@ -694,6 +722,18 @@ pub static ROWS: &[Row] = &[
         }),
         &[ELECTIONS, THROUGHPUT],
     ),
+    isolation("IS-gets", "get 4×1000", HeavyClient::Load(traffic(GET, 4, 1000)), Leader),
+    isolation("IS-sets", "set 4×1000", HeavyClient::Load(traffic(SET, 4, 1000)), Leader),
+    isolation("IS-count", "`getAllChildrenNumber` of 1M", HeavyClient::Count, Leader),
+    isolation("IS-list", "create and list, 50k children", CreateAndList(50_000), Leader),
+    isolation("IS-herd", "list 50k children, 60×1", HeavyClient::List(50_000, 60), Leader),
+    isolation("IS-multi", "multi of 10k sets", Multis(10_000), Leader),
+    isolation("IS-multi-follower", "the same, both on a follower", Multis(10_000), Follower),
+    isolation("IS-multi-apart", "the same, through a follower", Multis(10_000), Apart),
+    isolation("IS-large", "set of 900 KB", LargeSets(900_000), Leader),
+    isolation("IS-disconnect", "one disconnect with 1M watches", Disconnect, Leader),
+    isolation("IS-wchp", "one `wchp` with 1M watches", ListWatches, Leader),
+    isolation("IS-alone", "none", HeavyClient::Idle, Leader),
     row("N1-1k", "1k production-like znodes", &GROWTH_1K, Work::Growth, GROWTH),
     row("N1-100k", "100k production-like znodes", &GROWTH_100K, Work::Growth, GROWTH),
     row("N1-1M", "1M production-like znodes", &GROWTH_1M, Work::Growth, GROWTH),

@@ -110,6 +110,21 @@ impl Summary {
         vec![cell(Subject::Java), cell(Subject::Etcd), cell(Subject::Rookeeper), ratio]
     }
 
+    /// Elections are summed, and the longest wait is that of all rounds.
+    fn isolation_cell(&self) -> String {
+        let cells = [Subject::Java, Subject::Rookeeper].map(|subject| {
+            let values = self.values(subject).into_values();
+            let value = match self.metric.unit {
+                Unit::Count => values.reduce(|sum, it| sum + it),
+                _ if self.metric.key.ends_with("_max_us") => values.reduce(f64::max),
+                _ => self.median(subject),
+            };
+            let text = value.map(|it| format_value(it, self.metric.unit));
+            self.with_failures(subject, text.map(|it| it.replace(" ms", "").replace("/s", "")))
+        });
+        cells.join(" / ")
+    }
+
     fn with_failures(&self, subject: Subject, value: Option<String>) -> String {
         match (value, self.has_failed(subject)) {
             (Some(value), false) => value,
@@ -150,6 +165,7 @@ pub fn table(section: Section, summaries: &[Summary]) -> String {
             (&["Apache ZooKeeper", "Rookeeper", "ratio", "null server"], Summary::comparison_cells)
         }
         Section::GrayFailures => unreachable!("no setup belongs to this section"),
+        Section::Isolation => return isolation_table(summaries),
         Section::Operations => (&["without", "with", "change"], Summary::overhead_cells),
         Section::Etcd | Section::Failover => {
             (&["Apache ZooKeeper", "etcd", "Rookeeper", "ratio"], Summary::cells_with_etcd)
@@ -158,6 +174,20 @@ pub fn table(section: Section, summaries: &[Summary]) -> String {
     let (names, rules) = (columns.join(" | "), "--:|".repeat(columns.len()));
     let rows: String = summaries.iter().map(|it| it.table_row(&cells(it))).collect();
     format!("| workload | metric | {names} | rounds | commit |\n|---|---|{rules}--:|---|\n{rows}")
+}
+
+/// Formats a table with a column per metric, and both servers in each cell.
+fn isolation_table(summaries: &[Summary]) -> String {
+    let names = summaries.iter().take(1).flat_map(|it| it.row.metrics).map(|it| it.name);
+    let names = Vec::from_iter(names);
+    let rules = "--:|".repeat(names.len() + 1);
+    let mut text = format!("| heavy client | {} | rounds |\n|---|{rules}\n", names.join(" | "));
+    for row in summaries.chunk_by(|a, b| a.row.id == b.row.id) {
+        let cells = Vec::from_iter(row.iter().map(Summary::isolation_cell)).join(" | ");
+        let rounds = row[0].values(Subject::Rookeeper).len();
+        text += &format!("| {} | {cells} | {rounds} |\n", row[0].row.title);
+    }
+    text
 }
 
 /// Formats a value for display.

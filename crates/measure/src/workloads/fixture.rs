@@ -16,7 +16,7 @@ use super::secure_port::SecurePort;
 use super::tool::{RunLength, Tool};
 use super::{Scale, console, recipes};
 use crate::record::Measurements;
-use crate::row::{Setup, Traffic, TreeSpec, Work};
+use crate::row::{HeavyClient, Setup, Traffic, TreeSpec, Work};
 use crate::subject::Subject;
 
 /// A setup that is running for one subject.
@@ -140,14 +140,17 @@ impl<'a> Fixture<'a> {
                 let path = self.path().context("the setup has no tree")?;
                 console::open_directory(self.address(), path, &self.folder)
             }
+            Work::Isolation(heavy, placement) => self.isolation(*heavy, *placement),
             Work::Overhead(traffic, task) => self.overhead(traffic, *task),
         }
     }
 
     /// Gives the JIT compiler extra time before the first load, which no earlier row has warmed up.
     fn warm_up_jvm(&mut self, work: &Work) -> Result<()> {
-        if let Work::Load(traffic) | Work::LoadWithCpu(traffic) | Work::LoadOnFollower(traffic) =
-            work
+        if let Work::Load(traffic)
+        | Work::LoadWithCpu(traffic)
+        | Work::LoadOnFollower(traffic)
+        | Work::Isolation(HeavyClient::Load(traffic), _) = work
             && std::mem::take(&mut self.is_jvm_cold)
         {
             let traffic = Traffic { connections: 32, outstanding: 16, ..*traffic };
