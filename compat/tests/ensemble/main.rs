@@ -8,6 +8,7 @@ mod deployments;
 mod digests;
 mod failover;
 mod handshakes;
+mod heavy_clients;
 mod identity;
 mod leases;
 mod logs;

@@ -27,6 +27,7 @@ mod settings;
 
 mod client;
 mod failover;
+mod fairness;
 mod primary;
 mod replication;
 mod server_core;
@@ -38,6 +39,7 @@ pub use client::{
     LoadLimits, Monitor, ReadContext, ReadGate, SaslExchange, SaslStep, Sink, WordMatch,
     WrongProtocol, read,
 };
+pub use fairness::{FairQueue, Ticket, WindowLimits};
 pub use primary::AppendBatch;
 pub use replica::{Replica, SharedWatches, WatchLock};
 pub use replication::{

@@ -6,6 +6,8 @@ use alloc::vec::Vec;
 use tree::Rules;
 use wire::{Id, Limits};
 
+use crate::fairness::WindowLimits;
+
 /// The configuration of a server core.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -29,6 +31,8 @@ pub struct Settings {
     pub never_used_ms: i64,
     /// The limit on requests in flight, and what happens to requests that wait too long.
     pub throttle: RequestThrottle,
+    /// When a request waits for its share of the server.
+    pub window: WindowLimits,
     /// The names that the `ensemble` auth scheme accepts. `None` disables the scheme.
     pub ensemble_names: Option<Vec<String>>,
     /// What happens to clients that do not authenticate.

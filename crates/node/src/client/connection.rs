@@ -26,7 +26,7 @@ use wire::{
     password_matches, write_reply,
 };
 
-use super::direct_reads::{DirectReads, cost};
+use super::direct_reads::{DirectReads, READ_LOCK_COST_MAX, cost};
 use super::host::{
     ClientError, ClientInput, ConnectionEvent, ConnectionHost, SaslExchange, WordMatch,
 };
@@ -45,6 +45,12 @@ const QUEUED_READS_MAX: u16 = 128;
 
 /// The [`cost`] that a connection may spend in one turn.
 const TURN_BUDGET: u16 = 512;
+
+/// The budget of a short turn.
+const SHORT_TURN_BUDGET: u16 = 72;
+
+/// A turn also ends after this time, in case its requests cost more than their size suggests.
+const TURN_MS_MAX: i64 = 2;
 
 /// Maximum size of a buffered partial handshake. Clients send 49 bytes.
 const HANDSHAKE_BYTES_MAX: usize = 1 << 10;
@@ -94,6 +100,7 @@ pub struct ClientConnection {
     /// Reads submitted to the core since the connection last had nothing in flight.
     queued_reads: u16,
     budget: u16,
+    is_short_turn: bool,
 }
 
 impl ClientConnection {
@@ -119,6 +126,7 @@ impl ClientConnection {
             has_backlog: false,
             queued_reads: 0,
             budget: 0,
+            is_short_turn: false,
         }
     }
 
@@ -130,7 +138,12 @@ impl ClientConnection {
 
     /// Renews the budget.
     pub fn begin_turn(&mut self) {
-        self.budget = TURN_BUDGET;
+        (self.budget, self.is_short_turn) = (TURN_BUDGET, false);
+    }
+
+    /// Grants a small budget, which ends before a costly read instead of after it.
+    pub fn begin_short_turn(&mut self) {
+        (self.budget, self.is_short_turn) = (SHORT_TURN_BUDGET, true);
     }
 
     /// False once the connection must yield to others.
@@ -229,6 +242,7 @@ impl ClientConnection {
         let in_flight = self.state.gate.in_flight();
         in_flight == 0
             || in_flight < IN_FLIGHT_MAX
+                && !self.state.is_deferred()
                 && self.queued_reads < QUEUED_READS_MAX
                 && host.has_room_for_replies(self.queued_reads.into())
                 && !self.state.backpressure.is_over_soft_limit()
@@ -352,11 +366,16 @@ impl ClientConnection {
         }
         let (state, mut spent) = (&self.state, 0);
         let context = ReadContext::new(&self.settings, state, state.session(), &self.identities);
-        let Some(reads) = DirectReads::take(frames, context, received_ms, &mut spent) else {
+        let strict_budget = self.is_short_turn.then_some(self.budget.into());
+        let Some(reads) =
+            DirectReads::take(frames, context, received_ms, strict_budget, &mut spent)
+        else {
             return false;
         };
         host.serve_reads(reads);
-        self.spend(spent);
+        let is_late = spent >= READ_LOCK_COST_MAX && host.now_ms() - received_ms >= TURN_MS_MAX;
+        // A closing connection has served none, and must not try again.
+        self.spend(if is_late || spent == 0 { usize::MAX } else { spent });
         true
     }
 

@@ -9,10 +9,11 @@ use wire::{Frames, Limits, OpCode, Reader, RequestHeader, path};
 
 use super::read::{ReadContext, is_read, read};
 use super::sink::Completion;
+use crate::fairness;
 use crate::replica::Replica;
 
 /// Maximum [`cost`] of the reads served per hold of the replica's read lock, which blocks writes.
-const READ_LOCK_COST_MAX: usize = 128;
+pub(super) const READ_LOCK_COST_MAX: usize = 128;
 
 /// Bytes, received or sent, that cost as much as one request.
 const COST_BYTES: usize = 2 << 10;
@@ -30,7 +31,10 @@ type Read<'b> = (i32, OpCode, &'b [u8]);
 pub struct DirectReads<'c, 'b> {
     frames: &'c mut Frames<'b>,
     context: ReadContext<'c>,
-    next: Option<Read<'b>>,
+    /// The next read, and the frames after it.
+    next: Option<(Read<'b>, Frames<'b>)>,
+    /// In a short turn, the cost that the reads must stay within.
+    strict_budget: Option<usize>,
     received_ms: i64,
     served: usize,
     spent: &'c mut usize,
@@ -42,10 +46,11 @@ impl<'c, 'b> DirectReads<'c, 'b> {
         frames: &'c mut Frames<'b>,
         context: ReadContext<'c>,
         received_ms: i64,
+        strict_budget: Option<usize>,
         spent: &'c mut usize,
     ) -> Option<DirectReads<'c, 'b>> {
-        let next = Some(take_read(frames, context.limits)?);
-        Some(DirectReads { frames, context, next, received_ms, served: 0, spent })
+        let next = Some(peek_read(frames, context.limits)?);
+        Some(DirectReads { frames, context, next, strict_budget, received_ms, served: 0, spent })
     }
 
     /// Appends the reply to the next read to `out`. Returns its completion, and its body with the
@@ -56,31 +61,45 @@ impl<'c, 'b> DirectReads<'c, 'b> {
         replica: &Replica,
         out: &mut Vec<u8>,
     ) -> Option<(Completion, &'b [u8], Option<usize>)> {
-        let ((xid, op, body), limits) = (self.next.take()?, self.context.limits);
+        let (((xid, op, body), rest), limits) = (self.next.take()?, self.context.limits);
         if self.served.is_multiple_of(Tree::PREFETCH_MAX) {
-            let mut ahead = self.frames.clone();
-            let later = iter::from_fn(|| Some(take_read(&mut ahead, limits)?.2));
+            let mut ahead = rest.clone();
+            let later = iter::from_fn(|| {
+                let read;
+                (read, ahead) = peek_read(&ahead, limits)?;
+                Some(read.2)
+            });
             let bodies = iter::once(body).chain(later).take(Tree::PREFETCH_MAX);
             replica.tree.prefetch(bodies.filter_map(path::leading));
         }
+        if let Some(budget) = self.strict_budget
+            && fairness::cost::of_read(&replica.tree, op, body)
+                .is_none_or(|it| *self.spent + it > budget)
+        {
+            *self.spent = budget;
+            return None;
+        }
+        *self.frames = rest;
         self.served += 1;
         let before = out.len();
         let bytes_read = read(replica, &self.context, xid, op, body, out);
-        *self.spent += cost(out.len() - before);
+        // The size of its reply says nothing about a search of the ephemerals.
+        let is_search = op == OpCode::GetEphemerals;
+        *self.spent +=
+            if is_search { READ_LOCK_COST_MAX } else { cost(body.len() + out.len() - before) };
         if *self.spent < READ_LOCK_COST_MAX {
-            self.next = take_read(self.frames, limits);
+            self.next = peek_read(self.frames, limits);
         }
         let (zxid, bytes, received_ms) = (replica.tree.last_zxid(), body.len(), self.received_ms);
         Some((Completion { xid, op, zxid, err: 0, bytes, received_ms }, body, bytes_read))
     }
 }
 
-/// Takes the next frame if it is a read.
-fn take_read<'b>(frames: &mut Frames<'b>, limits: Limits) -> Option<Read<'b>> {
+/// Returns the next frame if it is a read, and the frames after it.
+fn peek_read<'b>(frames: &Frames<'b>, limits: Limits) -> Option<(Read<'b>, Frames<'b>)> {
     let mut ahead = frames.clone();
     let mut input = Reader::new(ahead.next_frame().ok()??, limits);
     let header: RequestHeader = input.read().ok()?;
     let op = OpCode::from_code(header.op).filter(|op| is_read(*op))?;
-    *frames = ahead;
-    Some((header.xid, op, input.rest()))
+    Some(((header.xid, op, input.rest()), ahead))
 }

@@ -196,6 +196,15 @@ pub enum ClientInput {
 }
 
 impl ClientInput {
+    pub(crate) fn conn(&self) -> ConnId {
+        match self {
+            ClientInput::Connected { state, .. } => state.id,
+            ClientInput::Authenticated { conn, .. }
+            | ClientInput::Requested { conn, .. }
+            | ClientInput::Disconnected { conn } => *conn,
+        }
+    }
+
     /// What this input adds to the requests in flight.
     #[must_use]
     pub fn load(&self) -> Load {

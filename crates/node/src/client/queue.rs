@@ -16,6 +16,8 @@ pub(crate) struct RequestMeta {
     pub(crate) op: OpCode,
     /// Length of the request body in bytes.
     pub(crate) bytes: usize,
+    /// The share of the bulk window that it holds; 0 for a light request.
+    pub(crate) bulk_cost: u16,
     pub(crate) received_ms: i64,
 }
 
@@ -72,6 +74,17 @@ impl PendingRequest {
         Some(meta)
     }
 
+    fn bulk_cost(&self) -> usize {
+        let (PendingRequest::Write(meta, _)
+        | PendingRequest::Forwarded(meta, _)
+        | PendingRequest::Held(meta, _)
+        | PendingRequest::Sync(meta, _)
+        | PendingRequest::Read(meta, _)
+        | PendingRequest::Rejected(meta, _)
+        | PendingRequest::CloseLocalSession(meta)) = self;
+        meta.bulk_cost.into()
+    }
+
     fn held_bytes(&self) -> usize {
         match self {
             PendingRequest::Read(_, body) | PendingRequest::Sync(_, body) => body.len(),
@@ -85,29 +98,41 @@ impl PendingRequest {
     }
 }
 
+/// The sums over all request queues.
+#[derive(Default)]
+pub(crate) struct Totals {
+    /// Its bytes are those that are kept apart from the transactions.
+    pub(crate) load: Load,
+    pub(crate) bulk_cost: usize,
+}
+
 /// The unanswered requests of one connection, in arrival order. The front always waits for a commit
 /// or for the leader: other requests are answered as soon as they reach it.
-///
-/// `totals` sums up all queues. Its bytes are those that are kept apart from the transactions.
 #[derive(Default)]
 pub(crate) struct RequestQueue(VecDeque<PendingRequest>);
 
 impl RequestQueue {
-    pub(crate) fn push(&mut self, queued: PendingRequest, totals: &mut Load) {
-        totals.requests += 1;
-        totals.bytes += queued.held_bytes();
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(crate) fn push(&mut self, queued: PendingRequest, totals: &mut Totals) {
+        totals.load.requests += 1;
+        totals.load.bytes += queued.held_bytes();
+        totals.bulk_cost += queued.bulk_cost();
         self.0.push_back(queued);
     }
 
-    pub(crate) fn pop(&mut self, totals: &mut Load) -> Option<PendingRequest> {
+    pub(crate) fn pop(&mut self, totals: &mut Totals) -> Option<PendingRequest> {
         let queued = self.0.pop_front()?;
-        totals.requests -= 1;
-        totals.bytes -= queued.held_bytes();
+        totals.load.requests -= 1;
+        totals.load.bytes -= queued.held_bytes();
+        totals.bulk_cost -= queued.bulk_cost();
         Some(queued)
     }
 
     /// Removes the front request if it can be answered from local state.
-    pub(crate) fn pop_ready(&mut self, totals: &mut Load) -> Option<PendingRequest> {
+    pub(crate) fn pop_ready(&mut self, totals: &mut Totals) -> Option<PendingRequest> {
         if self.has_ready() { self.pop(totals) } else { None }
     }
 
@@ -138,7 +163,7 @@ impl RequestQueue {
 
     /// Turns the writes in flight into held ones. Returns false if there is one that cannot be
     /// started again: it was not kept, or it may still be executed because its epoch has not ended.
-    pub(crate) fn hold_writes(&mut self, has_epoch_ended: bool, totals: &mut Load) -> bool {
+    pub(crate) fn hold_writes(&mut self, has_epoch_ended: bool, totals: &mut Totals) -> bool {
         let mut is_complete = true;
         for pending in self.take_all(totals) {
             let pending = match pending {
@@ -163,7 +188,7 @@ impl RequestQueue {
     }
 
     /// Removes all requests, and returns them in order.
-    pub(crate) fn take_all(&mut self, totals: &mut Load) -> VecDeque<PendingRequest> {
+    pub(crate) fn take_all(&mut self, totals: &mut Totals) -> VecDeque<PendingRequest> {
         core::iter::from_fn(|| self.pop(totals)).collect()
     }
 
@@ -191,7 +216,7 @@ impl RequestQueue {
     }
 
     /// Drops all requests, because the connection has closed.
-    pub(crate) fn clear(&mut self, totals: &mut Load) {
+    pub(crate) fn clear(&mut self, totals: &mut Totals) {
         while self.pop(totals).is_some() {}
     }
 }

@@ -29,6 +29,8 @@ pub struct ConnectionState {
     last_seen_ms: AtomicI64,
     /// True while the server's backpressure keeps the client from being read.
     is_backpressured: AtomicBool,
+    /// True while requests wait in the core for their share.
+    is_deferred: AtomicBool,
     is_closed: AtomicBool,
     /// When the lease ends, on the monotonic clock; [`NO_LEASE`] if output needs none.
     lease_until_ms: AtomicI64,
@@ -51,6 +53,7 @@ impl ConnectionState {
             timeout_ms: AtomicI32::new(0),
             last_seen_ms: AtomicI64::new(now_ms),
             is_backpressured: AtomicBool::new(false),
+            is_deferred: AtomicBool::new(false),
             is_closed: AtomicBool::new(false),
             lease_until_ms: AtomicI64::new(NO_LEASE),
             has_withheld: AtomicBool::new(false),
@@ -100,6 +103,14 @@ impl ConnectionState {
             self.touch(now_ms());
             self.is_backpressured.store(is_backpressured, Ordering::Release);
         }
+    }
+
+    pub(crate) fn is_deferred(&self) -> bool {
+        self.is_deferred.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn set_deferred(&self, is_deferred: bool) {
+        self.is_deferred.store(is_deferred, Ordering::SeqCst);
     }
 
     /// When the connection's lease ends, on the monotonic clock; `None` if its output needs none.

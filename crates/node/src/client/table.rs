@@ -10,9 +10,10 @@ use tree::ConnId;
 use wire::{Id, ReplyHeader, SessionTouch, TxnHeader, write_reply};
 
 use super::backpressure::Load;
-use super::queue::{PendingRequest, RequestMeta, RequestQueue};
+use super::queue::{PendingRequest, RequestMeta, RequestQueue, Totals};
 use super::sink::{Completion, Sink};
 use super::state::ConnectionState;
+use crate::fairness::cost::OutputCost;
 
 /// How a connection relates to its member's lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +40,7 @@ pub(crate) struct Connection {
     /// The read-only flag of the connect response; `None` for old clients.
     pub(crate) read_only: Option<bool>,
     pub(crate) requests: RequestQueue,
+    pub(crate) output: OutputCost,
     /// The negotiated session timeout, known from the start of the handshake.
     pub(crate) timeout_ms: i32,
     /// A move of the session up to this zxid precedes this connection.
@@ -113,7 +115,7 @@ impl Connection {
 
     /// Reports that a request has been answered.
     pub(crate) fn complete(&self, sink: &mut dyn Sink, meta: RequestMeta, zxid: Zxid, err: i32) {
-        let RequestMeta { xid, op, bytes, received_ms } = meta;
+        let RequestMeta { xid, op, bytes, received_ms, .. } = meta;
         self.state.discharge(bytes);
         sink.on_completed(self.state.id, Completion { xid, op, zxid, err, bytes, received_ms });
     }
@@ -123,8 +125,7 @@ impl Connection {
 pub(crate) struct Connections {
     by_id: HashMap<ConnId, Connection, FixedState>,
     by_session: HashMap<SessionId, ConnId, FixedState>,
-    /// The sum of all request queues.
-    queued: Load,
+    queued: Totals,
 }
 
 impl Connections {
@@ -132,7 +133,7 @@ impl Connections {
         Connections {
             by_id: HashMap::with_hasher(FixedState::with_seed(hash_seed)),
             by_session: HashMap::with_hasher(FixedState::with_seed(hash_seed)),
-            queued: Load::default(),
+            queued: Totals::default(),
         }
     }
 
@@ -149,6 +150,7 @@ impl Connections {
             identities,
             read_only,
             requests,
+            output: OutputCost::default(),
             timeout_ms: 0,
             attached_at: Zxid::ZERO,
             lease_state: LeaseState::Unleased,
@@ -161,7 +163,7 @@ impl Connections {
     }
 
     /// The connection, and the totals that its queue keeps up to date.
-    pub(crate) fn get_mut(&mut self, conn: ConnId) -> Option<(&mut Connection, &mut Load)> {
+    pub(crate) fn get_mut(&mut self, conn: ConnId) -> Option<(&mut Connection, &mut Totals)> {
         Some((self.by_id.get_mut(&conn)?, &mut self.queued))
     }
 
@@ -181,7 +183,12 @@ impl Connections {
 
     /// The requests that have not been answered yet.
     pub(crate) fn queued(&self) -> Load {
-        self.queued
+        self.queued.load
+    }
+
+    /// The cost of the bulk requests that have not been answered yet.
+    pub(crate) fn bulk_cost(&self) -> usize {
+        self.queued.bulk_cost
     }
 
     /// When the session's client was last active, if it is connected.
@@ -223,7 +230,7 @@ impl Connections {
     /// Removes all connections.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = ConnId> {
         self.by_session.clear();
-        self.queued = Load::default();
+        self.queued = Totals::default();
         self.by_id.drain().map(|(conn, _)| conn)
     }
 }

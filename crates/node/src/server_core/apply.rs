@@ -45,6 +45,7 @@ impl ServerCore {
         self.complete_syncs(&mut cx.shared());
         self.send_lease_replies(&mut cx.shared());
         self.maintain_lease(&mut cx.shared());
+        self.update_window(cx.now.mono_ms);
     }
 
     /// Applies committed transactions. A local `sync` is answered before any transaction that was
@@ -87,9 +88,10 @@ impl ServerCore {
         assert!(zxid > tree.last_zxid(), "{zxid} is applied after {}", tree.last_zxid());
         sink.on_commit(&header);
         sink.on_applying(&entry, tree);
+        let mut events = 0;
         let outcome = tree.apply(&header, &entry.txn, &mut |change| {
             sink.on_change(&change);
-            self.trigger_watches(watches, &change, zxid, sink);
+            events += self.trigger_watches(watches, &change, zxid, sink);
         });
         sink.on_applied(&header, &outcome);
         if let Some(digest) = entry.digest {
@@ -114,24 +116,25 @@ impl ServerCore {
             self.handle_session_closed(cx, header.session, waiter);
         }
         if let Some(conn) = waiter {
-            self.reply_to_write(cx, conn, &header, &outcome);
+            self.reply_to_write(cx, conn, &header, &outcome, events);
         } else if is_move(&header) {
             self.handle_move(cx, &header);
         }
     }
 
-    /// Appends the event to the outbox of each watcher that has read permission.
+    /// Appends the event to the outbox of each watcher that has read permission. Returns the
+    /// number of watches.
     fn trigger_watches(
         &self,
         watches: &mut Watches,
         change: &Change<'_>,
         zxid: Zxid,
         sink: &mut dyn Sink,
-    ) {
+    ) -> usize {
         if watches.is_empty() {
-            return;
+            return 0;
         }
-        let rules = &self.settings.rules;
+        let (rules, mut events) = (&self.settings.rules, 0);
         watches.fire(change, |watchers, event: EventType, path, acl| {
             if watchers.is_empty() {
                 return;
@@ -150,7 +153,9 @@ impl ServerCore {
                 sink.append(conn, &mut |out| notification.write_framed(zxid, out));
             }
             sink.on_watches_fired(event, watchers.len());
+            events += watchers.len();
         });
+        events
     }
 
     fn reply_to_write(
@@ -159,6 +164,7 @@ impl ServerCore {
         conn: ConnId,
         header: &TxnHeader,
         outcome: &Outcome<'_>,
+        events: usize,
     ) {
         let (zxid, err) = (header.zxid, error_of(outcome));
         if err == ErrorCode::SessionMoved.code() {
@@ -169,6 +175,7 @@ impl ServerCore {
         let Some((connection, totals)) = self.connections.get_mut(conn) else { return };
         let meta = *connection.requests.next_write().expect("the waiter's next request is a write");
         connection.requests.pop(totals);
+        connection.output.record_events(events);
         if meta.op != OpCode::CreateSession {
             connection
                 .append_reply(cx.sink, &mut |out| write_outcome(out, meta.xid, zxid, outcome));
@@ -202,10 +209,13 @@ impl ServerCore {
             }
             match connection.requests.pop_ready(totals) {
                 Some(PendingRequest::Read(meta, body)) => {
-                    let mut bytes_read = None;
+                    let (mut bytes_read, mut reply_bytes) = (None, 0);
                     connection.append_reply(cx.sink, &mut |out| {
+                        let before = out.len();
                         bytes_read = read(replica, &context, meta.xid, meta.op, &body, out);
+                        reply_bytes = out.len() - before;
                     });
+                    connection.output.record_reply(reply_bytes);
                     if let Some(bytes) = bytes_read {
                         cx.sink.on_read(&body, bytes);
                     }

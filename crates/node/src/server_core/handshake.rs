@@ -62,6 +62,7 @@ impl ServerCore {
             xid: 0,
             op: OpCode::CreateSession,
             bytes: 0,
+            bulk_cost: 0,
             received_ms: cx.now.mono_ms,
         };
         self.sessions.track(session, timeout_ms, cx.now.mono_ms);

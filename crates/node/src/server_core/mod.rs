@@ -11,6 +11,7 @@
 //!   sessions.
 
 mod requests;
+mod scheduling;
 
 mod apply;
 mod handshake;
@@ -37,6 +38,7 @@ use zab::LogPosition;
 
 use crate::client::{Admission, ClientInput, Connections, Sink};
 use crate::failover::{Failover, LeaseTerms};
+use crate::fairness::{DeferredInputs, Window};
 use crate::primary::Preparer;
 use crate::replica::Replica;
 use crate::replication::{
@@ -95,6 +97,10 @@ impl ApplyContext<'_, '_> {
 pub struct ServerCore {
     settings: Settings,
     admission: Admission,
+    window: Window,
+    deferred: DeferredInputs,
+    /// When deferred inputs were last considered, on the monotonic clock.
+    scheduled_at_ms: i64,
     connections: Connections,
     sessions: Sessions,
     role: Role,
@@ -145,6 +151,9 @@ impl ServerCore {
         let hash_seed = tree.options().hash_seed;
         ServerCore {
             admission: Admission::new(settings.throttle),
+            window: Window::new(settings.window),
+            deferred: DeferredInputs::new(settings.window.light),
+            scheduled_at_ms: now.mono_ms,
             connections: Connections::new(hash_seed),
             sessions: Sessions::new(&settings, hash_seed, now),
             role: Role::Looking { since_ms: now.mono_ms },
@@ -211,6 +220,7 @@ impl ServerCore {
             self.failover.poll_timeout(),
             self.sessions.poll_timeout(),
             self.is_reclaiming.then_some(0),
+            self.deferred_timeout(),
         ];
         deadlines.into_iter().flatten().min()
     }

@@ -8,6 +8,7 @@ use crate::client::{
     Candidate, ClientInput, ClientRequest, ClientWrite, Decision, KeptWrite, PendingRequest,
     RequestMeta,
 };
+use crate::fairness::cost;
 use crate::primary::Caller;
 
 impl ServerCore {
@@ -21,14 +22,15 @@ impl ServerCore {
         }
     }
 
-    /// True if the request throttle holds inputs.
+    /// True if the request throttle holds inputs, or some wait for their share.
     #[must_use]
     pub fn has_held(&self) -> bool {
-        self.admission.has_held()
+        self.admission.has_held() || !self.deferred.is_empty()
     }
 
     /// Handles the held inputs for which there is room by now. Call it after [`ServerCore::apply`].
     pub fn admit_held(&mut self, cx: &mut Context<'_>) {
+        self.start_deferred(cx);
         while let Some(input) = self.admission.take_held() {
             if let Some(input) = self.try_admit(cx, input) {
                 return self.admission.hold_first(input);
@@ -39,36 +41,45 @@ impl ServerCore {
     /// Handles an input, or returns it if the request throttle holds it.
     fn try_admit(&mut self, cx: &mut Context<'_>, input: ClientInput) -> Option<ClientInput> {
         let tree = &cx.replica.tree;
-        let (conn, candidate) = match &input {
+        let (conn, candidate, weight) = match &input {
             ClientInput::Requested { conn, op, body, received_ms, .. } => {
                 // The core has closed the connection. Its gate stays closed, so that no later read
                 // overtakes the dropped request.
                 let connection = self.connections.get(*conn)?;
                 let candidate = Candidate::new(&connection.state, *op, body, tree);
-                (*conn, Candidate { waited_ms: cx.now.mono_ms - received_ms, ..candidate })
+                let candidate = Candidate { waited_ms: cx.now.mono_ms - received_ms, ..candidate };
+                let cost = cost::of_request(tree, *op, body).max(connection.output.expected(*op));
+                (*conn, candidate, (cost, connection.requests.len()))
             }
             ClientInput::Connected { state, .. } => {
-                (state.id, Candidate::new(state, OpCode::CreateSession, &[], tree))
+                (state.id, Candidate::new(state, OpCode::CreateSession, &[], tree), (0, 0))
             }
             ClientInput::Authenticated { .. } | ClientInput::Disconnected { .. } => {
-                self.start(cx, input, Decision::Admit);
+                self.schedule(cx, input, Decision::Admit, (0, 0));
                 return None;
             }
         };
-        let candidate = Candidate { in_flight: self.connections.queued().requests, ..candidate };
+        let in_flight = self.connections.queued().requests + self.deferred.load().requests;
+        let candidate = Candidate { in_flight, ..candidate };
         let decision = self.admission.decide(&candidate);
         match decision {
             Decision::Hold => return Some(input),
             Decision::Drop => self.close_connection(cx, conn),
             Decision::Admit | Decision::AdmitStale | Decision::Reject => {
-                self.start(cx, input, decision)
+                self.schedule(cx, input, decision, weight)
             }
         }
         cx.sink.on_admission(decision, candidate.waited_ms);
         None
     }
 
-    fn start(&mut self, cx: &mut Context<'_>, input: ClientInput, decision: Decision) {
+    pub(super) fn start(
+        &mut self,
+        cx: &mut Context<'_>,
+        input: ClientInput,
+        decision: Decision,
+        bulk_cost: u16,
+    ) {
         match input {
             ClientInput::Connected { state, identities, handshake } => {
                 let read_only = handshake.read_only.map(|_| self.role.is_read_only());
@@ -84,7 +95,7 @@ impl ServerCore {
                 }
             }
             ClientInput::Requested { conn, xid, op, body, received_ms } => {
-                let meta = RequestMeta { xid, op, bytes: body.len(), received_ms };
+                let meta = RequestMeta { xid, op, bytes: body.len(), bulk_cost, received_ms };
                 let request = ClientRequest { conn, meta, body };
                 self.handle_request(cx, request, decision == Decision::Reject);
             }

@@ -29,6 +29,8 @@ impl ServerCore {
             Role::Leading(preparer, leader) => preparer.batch.bytes() + leader.proposed_bytes,
             Role::Looking { .. } | Role::ReadOnly | Role::Learning(_) => 0,
         };
+        // The number of deferred requests must not put other clients under backpressure.
+        let bytes = bytes + self.deferred.load().bytes;
         self.connections.queued() + self.admission.held_load() + Load { requests: 0, bytes }
     }
 

@@ -30,7 +30,7 @@ pub fn connect(harness: &mut Harness, conn: ConnId, session: SessionId) -> Sessi
     harness.client(conn).state.session()
 }
 
-fn send(harness: &mut Harness, conn: ConnId, op: OpCode, body: Vec<u8>) {
+pub fn send(harness: &mut Harness, conn: ConnId, op: OpCode, body: Vec<u8>) {
     let input = harness.take(conn, &Request { xid: 1, op, body }).unwrap();
     harness.handle(input);
 }

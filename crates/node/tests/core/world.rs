@@ -9,7 +9,7 @@ use bytes::Bytes;
 use node::{
     AppendBatch, AuthPolicy, Backpressure, ClientInput, ConnectionState, Context, Effect,
     Handshake, Input, LoadLimits, LogPosition, Monitor, ReadContext, Replica, RequestThrottle,
-    ServerCore, SessionLimits, Settings, SharedWatches, Sink, WatchLock, read,
+    ServerCore, SessionLimits, Settings, SharedWatches, Sink, WatchLock, WindowLimits, read,
 };
 use tree::{Authenticator, ConnId, Options, Rules, Tree, Watches};
 use wire::{Frames, Id, Limits, OpCode};
@@ -41,6 +41,7 @@ pub fn settings() -> Settings {
         reap_per_minute: 10_000,
         never_used_ms: 0,
         list_bytes_max: 1 << 30,
+        window: WindowLimits::UNLIMITED,
         throttle: RequestThrottle {
             throttled_op_wait_time_ms: THROTTLED_AFTER_MS,
             ..RequestThrottle::default()
@@ -250,6 +251,7 @@ impl Harness {
     pub fn apply(&mut self) {
         let (replica, sink) = (&mut self.replica, &mut self.clients);
         self.server_core.apply(&mut Context { replica, now: self.now, sink });
+        self.server_core.admit_held(&mut Context { replica, now: self.now, sink });
     }
 
     pub fn applied(&self) -> Zxid {

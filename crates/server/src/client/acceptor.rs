@@ -200,6 +200,7 @@ pub(crate) async fn serve_clients(
         flush_worker.borrow_mut().poll_flush_task(cx, &driver);
         Poll::<()>::Pending
     }));
+    tokio::task::spawn_local(run_rounds(worker.clone()));
     // One pool per thread, so that the hot path does not move cache lines between cores.
     let buffers = BufferPool::default();
     let handshake_timeout = Duration::from_millis(listen.sessionless_cnxn_timeout_ms.into());
@@ -225,6 +226,15 @@ pub(crate) async fn serve_clients(
             }
             (Err(error), _) => tracing::debug!(%peer, %error, "client already disconnected"),
         }
+    }
+}
+
+/// Starts each round of the thread's scheduler, after the tasks that new I/O has woken.
+async fn run_rounds(worker: Rc<RefCell<WorkerContext>>) {
+    loop {
+        poll_fn(|cx| worker.borrow_mut().scheduler.poll_contended(cx)).await;
+        tokio::task::yield_now().await;
+        worker.borrow_mut().scheduler.begin_round();
     }
 }
 

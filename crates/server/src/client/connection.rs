@@ -5,17 +5,18 @@
 
 use std::cell::Cell;
 use std::future::Future;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::{Duration, Instant};
 
-use node::{ClientConnection, ClientInput, Input};
+use node::{ClientConnection, ClientInput, Input, Ticket};
 use tokio::time::{Sleep, sleep};
 
 use crate::admin::status::StatusCollector;
 use crate::client::host::Host;
+use crate::client::scheduler::{Scheduler, Turn};
 use crate::driver::{Driver, Event, Message};
 use crate::memory::{InputPermit, MemoryBudget, UNCOUNTED_BYTES};
 use crate::metrics::{Counter, Recorder, Refusal, Sampler};
@@ -55,6 +56,7 @@ pub(crate) struct WorkerContext {
     unmeasured_bytes: usize,
     /// Wakes the thread's flush task.
     flush_waker: Option<Waker>,
+    pub(super) scheduler: Scheduler,
     pub(crate) recorder: Recorder,
     pub(crate) sampler: Sampler,
     /// The last clock reading of a connection: when the requests in hand were received.
@@ -69,6 +71,7 @@ impl WorkerContext {
             batch_bytes: 0,
             unmeasured_bytes: 0,
             flush_waker: None,
+            scheduler: Scheduler::default(),
             recorder,
             sampler: Sampler::new(random_seed()),
             received: Cell::new(Instant::now()),
@@ -126,6 +129,8 @@ pub(crate) struct Connection {
     pub(crate) protocol: ClientConnection,
     /// The reservation for the first buffered frame, if that frame is large.
     permit: Option<Box<InputPermit>>,
+    /// Set while the connection waits for a full turn.
+    ticket: Option<Ticket>,
     /// True while the task waits for the socket to accept more.
     is_blocked: bool,
     /// Set once the connection is closing and its socket is full.
@@ -147,6 +152,7 @@ impl Connection {
             transport,
             protocol,
             permit: None,
+            ticket: None,
             is_blocked: false,
             linger: None,
         }
@@ -156,11 +162,25 @@ impl Connection {
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>, worker: &mut WorkerContext) -> Poll<()> {
         self.client.waker.register(cx.waker());
         self.context.driver.enforce_output_limit();
-        self.protocol.begin_turn();
+        match worker.scheduler.turn(self.ticket) {
+            Turn::Full => self.protocol.begin_turn(),
+            Turn::Short => self.protocol.begin_short_turn(),
+            // The budget is still used up, so this only sends.
+            Turn::Wait => return self.poll_turn(cx, worker),
+        }
+        let started = Instant::now();
+        let ended = self.poll_turn(cx, worker);
+        let needs_more = ended.is_pending() && !self.protocol.has_budget();
+        let waker = needs_more.then_some(cx.waker());
+        self.ticket = worker.scheduler.end_turn(self.ticket, started.elapsed(), waker);
+        ended
+    }
+
+    fn poll_turn(&mut self, cx: &mut Context<'_>, worker: &mut WorkerContext) -> Poll<()> {
         while ready!(self.poll_flush(cx)) != Flushed::Ended {
             if !self.protocol.has_budget() {
-                // Yield so that the runtime polls for I/O events before this connection runs again.
-                let _ = pin!(tokio::task::yield_now()).poll(cx);
+                // Pings stay unread until the next turn.
+                self.client.state.set_backpressured(true, || self.context.driver.clock.mono_ms());
                 return Poll::Pending;
             }
             let host = &mut Host { context: &self.context, client: &self.client, worker };

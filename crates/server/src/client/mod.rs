@@ -4,5 +4,6 @@
 pub(crate) mod acceptor;
 pub(crate) mod connection;
 mod host;
+mod scheduler;
 pub(crate) mod secure;
 pub(crate) mod startup_port;

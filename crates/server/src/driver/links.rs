@@ -205,6 +205,11 @@ impl PeerLinks {
             self.link_to(to).filter(|link| !peer_message.is_extension() || link.has_extensions())
         {
             link.append(|out| peer_message.write(self.me, out));
+            match peer_message {
+                PeerMessage::Zab(Packet::Ping(_)) => link.set_keepalive(self.me, Packet::Ping(0)),
+                PeerMessage::Pong(..) => link.set_keepalive(self.me, Packet::Pong(0)),
+                _ => {}
+            }
         }
     }
 

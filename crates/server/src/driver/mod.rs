@@ -26,8 +26,8 @@ mod turn_metrics;
 
 use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
-use std::time::Instant;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::time::{Duration, Instant};
 
 use engine::{Engine, Inbox, Shared};
 use node::{Input, LogPosition, PeerInput, PeerMessage, ServerMode};
@@ -52,6 +52,12 @@ use crate::net::tls::stream::DeferEncryption;
 /// With at least this many requests in flight, the disk thread leaves the replies to an I/O thread.
 /// Otherwise the first client's next write would wait until the last reply is sent.
 const DISK_THREAD_REPLY_LIMIT: usize = 4;
+
+/// With this many bytes in flight, a turn may take too long for the disk thread.
+const DISK_THREAD_BYTES_LIMIT: usize = 64 << 10;
+
+/// How long a thread runs further turns for others, before it returns to its own tasks.
+const DRIVE_TIME_MAX: Duration = Duration::from_millis(1);
 
 /// The server's own messages in the inbox.
 pub(crate) enum Event {
@@ -116,12 +122,16 @@ pub(crate) struct Driver {
     pub(crate) log: LogQueue,
     /// Wakes an I/O thread to process the inbox or the flush queue.
     work_ready: Notify,
+    /// Set when a thread leaves the inbox after [`DRIVE_TIME_MAX`]. Sockets are then polled first.
+    is_out_of_time: AtomicBool,
     flush_queue: FlushQueue,
     pub(crate) clock: Clock,
     pub(crate) metrics: Metrics,
     pub(crate) memory: Memory,
     pub(crate) restore: restore::RestoreSlot,
     next_timeout_ms: AtomicI64,
+    /// When the core last ran its timers, on the monotonic clock.
+    pub(crate) ticked_at_ms: AtomicI64,
     /// Notified when the core's next timeout moves earlier.
     pub(crate) timer_changed: Notify,
     /// The mode, for tasks that read it without the lock or wait for it to change.
@@ -153,6 +163,7 @@ impl Driver {
             state: Mutex::new(state),
             log: LogQueue::new(shared.clone()),
             work_ready: Notify::new(),
+            is_out_of_time: AtomicBool::new(false),
             flush_queue: FlushQueue::default(),
             clock,
             metrics,
@@ -160,6 +171,7 @@ impl Driver {
             shared,
             restore: restore::RestoreSlot::default(),
             next_timeout_ms: AtomicI64::new(0),
+            ticked_at_ms: AtomicI64::new(clock.mono_ms()),
             timer_changed: Notify::new(),
             mode,
             links,
@@ -204,7 +216,10 @@ impl Driver {
     /// it wakes an I/O thread, unless the core is already running.
     pub(crate) fn on_persisted(&self, position: LogPosition) {
         self.inbox.put([Message::Core(Input::Persisted(position))]);
-        let are_few = || self.shared.backpressure.load().requests < DISK_THREAD_REPLY_LIMIT;
+        let are_few = || {
+            let load = self.shared.backpressure.load();
+            load.requests < DISK_THREAD_REPLY_LIMIT && load.bytes < DISK_THREAD_BYTES_LIMIT
+        };
         self.drive_while(|| self.log.is_empty() && are_few());
         // A thread that holds the lock checks the inbox again after releasing it.
         if !self.inbox.is_empty() && self.state.try_lock().is_some() {
@@ -217,6 +232,9 @@ impl Driver {
     pub(crate) async fn run(&self) {
         loop {
             self.work_ready.notified().await;
+            if self.is_out_of_time.swap(false, Ordering::Relaxed) {
+                tokio::task::yield_now().await;
+            }
             self.drive();
             while self.flush_queue.flush_batch() {
                 // Between flushes, give priority to new requests and to completed fsyncs.
@@ -249,14 +267,16 @@ impl Driver {
     }
 
     /// Runs turns until the inbox is empty, another thread holds the lock, or `has_time` returns
-    /// false.
+    /// false. After [`DRIVE_TIME_MAX`] it leaves the rest to [`Driver::run`].
     fn drive_while(&self, has_time: impl Fn() -> bool) {
-        let mut dirty = Vec::new();
+        let (mut dirty, mut first_turn) = (Vec::new(), None);
         while has_time() {
             {
                 let Some(mut state) = self.state.try_lock() else { return };
                 let _deferred = DeferEncryption::on_this_thread();
-                self.run_turn(&mut state, &mut dirty);
+                let started = Instant::now();
+                first_turn.get_or_insert(started);
+                self.run_turn(&mut state, started, &mut dirty);
             }
             if let Some(links) = &self.links {
                 links.flush();
@@ -266,12 +286,20 @@ impl Driver {
             if self.inbox.is_empty() {
                 return;
             }
+            if first_turn.is_some_and(|it| it.elapsed() >= DRIVE_TIME_MAX) {
+                self.is_out_of_time.store(true, Ordering::Relaxed);
+                return self.work_ready.notify_one();
+            }
         }
     }
 
-    fn run_turn(&self, state: &mut DriverState, dirty: &mut Vec<Arc<ConnectionHandle>>) {
+    fn run_turn(
+        &self,
+        state: &mut DriverState,
+        started: Instant,
+        dirty: &mut Vec<Arc<ConnectionHandle>>,
+    ) {
         let DriverState { engine, clients, recorder, quorum_metrics, state_log, audit } = state;
-        let started = Instant::now();
         let (now, recorder) = (self.clock.now_at(started), &*recorder);
         let shell = &mut DriverShell {
             driver: self,

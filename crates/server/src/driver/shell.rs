@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use base::Now;
 use engine::Shell;
@@ -99,6 +100,9 @@ impl Shell for DriverShell<'_> {
     fn on_input(&mut self, input: &Input) {
         self.turn.record_input(input);
         if let Some(links) = &self.driver.links {
+            if matches!(input, Input::Tick { .. }) {
+                self.driver.ticked_at_ms.store(self.now.mono_ms, Ordering::Relaxed);
+            }
             self.quorum_metrics.record_input(input, links.me, self.now, self.recorder);
         }
     }

@@ -186,8 +186,9 @@ impl Server {
         let (engine, worker) =
             engine::boot(directory.clone(), &settings, recovered, clock.now(), random_seed())?;
         let tasks = config.ensemble.as_ref().zip(ports);
+        let (tick_ms, shared) = (settings.core.tick_ms, engine.shared().clone());
         let (links, tasks) =
-            tasks.map(|(it, ports)| QuorumTasks::new(it, ports, engine.shared().clone())).unzip();
+            tasks.map(|(it, ports)| QuorumTasks::new(it, tick_ms, ports, shared)).unzip();
         let tracker = audit.map(|audit| audit.tracker.clone());
         let driver = Arc::new(Driver::new(engine, clock, metrics, tracker, links));
 

@@ -5,13 +5,14 @@
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::ServerId;
 use bytes::BytesMut;
-use node::LogPosition;
+use node::zab::Packet;
+use node::{Entry, LogPosition, PeerMessage};
 use parking_lot::{Condvar, Mutex};
 use rustix::net::Shutdown;
 use tokio::sync::Notify;
@@ -45,6 +46,8 @@ pub(crate) struct Link {
     pub(crate) stats: LinkStats,
     /// True once the peer has announced support for the extension packets.
     has_extensions: AtomicBool,
+    /// A heartbeat that confirms no ping round. Unset until the core has sent one of its own.
+    keepalive: OnceLock<Vec<u8>>,
     outbox: Mutex<Outbox>,
     /// Notified when the socket is full and data remains, or the link closes.
     blocked: Notify,
@@ -119,6 +122,7 @@ impl Link {
             transport,
             stats: LinkStats::start(),
             has_extensions: AtomicBool::new(false),
+            keepalive: OnceLock::new(),
             outbox: Mutex::default(),
             blocked: Notify::new(),
             close_requested: Notify::new(),
@@ -134,6 +138,22 @@ impl Link {
 
     pub(crate) fn has_extensions(&self) -> bool {
         self.has_extensions.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn set_keepalive(&self, me: ServerId, packet: Packet<Entry>) {
+        self.keepalive.get_or_init(|| {
+            let mut bytes = Vec::new();
+            PeerMessage::Zab(packet).write(me, &mut bytes);
+            bytes
+        });
+    }
+
+    /// Sends a sign of life. A Java peer gets none, because it waits for `syncLimit` anyway.
+    pub(crate) fn send_keepalive(&self) {
+        if let Some(bytes) = self.keepalive.get().filter(|_| self.has_extensions()) {
+            self.append(|out| out.extend_from_slice(bytes));
+            self.flush();
+        }
     }
 
     /// Appends packets to the send buffer. Closes the link if the buffer exceeds its budget.

@@ -5,6 +5,7 @@ mod auth;
 mod directory;
 mod election_link;
 mod election_port;
+mod keepalive;
 mod master_port;
 mod oracle;
 mod quorum_port;

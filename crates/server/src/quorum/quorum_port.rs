@@ -7,7 +7,7 @@ use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use base::ServerId;
 use bytes::{Bytes, BytesMut};
@@ -43,6 +43,9 @@ const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How often a paused observer's link checks whether the link to the leader has room again.
 const RELAY_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// How long a link that always has input is read before the thread's other tasks run.
+const READ_TIME_MAX: Duration = Duration::from_millis(2);
 
 /// The role of the server at the other end of a link.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -257,7 +260,9 @@ async fn read(
     role: PeerRole,
     mut received: BytesMut,
 ) -> io::Result<()> {
+    let mut spent = Duration::ZERO;
     loop {
+        let started = Instant::now();
         let run = received.split().freeze();
         let mut packets = Packets::new(&run, quorum.limits);
         let mut inputs = Vec::new();
@@ -289,6 +294,11 @@ async fn read(
         }
         if !inputs.is_empty() && !quorum.driver.submit_from_link(link, inputs) {
             return Ok(());
+        }
+        spent += started.elapsed();
+        if spent >= READ_TIME_MAX {
+            spent = Duration::ZERO;
+            tokio::task::yield_now().await;
         }
         if is_snapshot_next {
             let position = link.wait_for_snapshot_request().await;

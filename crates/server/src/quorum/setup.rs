@@ -5,6 +5,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use engine::Shared;
 use node::QuorumSettings;
@@ -19,8 +20,8 @@ use super::directory::Directory;
 use super::election_link::LinkContext;
 use super::election_port::ElectionPort;
 use super::master_port::MasterPort;
-use super::oracle;
 use super::quorum_port::{PeerRole, QuorumContext, admit_learner, run_jobs};
+use super::{keepalive, oracle};
 use crate::config::{Ensemble, ServerConfig};
 use crate::driver::Driver;
 use crate::driver::jobs::{BackgroundJob, JobQueue};
@@ -123,6 +124,7 @@ pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> Quo
 /// The ports and channel receivers that the ensemble's tasks start with.
 pub(crate) struct QuorumTasks {
     ensemble: Ensemble,
+    tick_ms: i64,
     ports: Ports,
     view: watch::Receiver<MembershipView>,
     jobs: mpsc::Receiver<BackgroundJob>,
@@ -132,6 +134,7 @@ impl QuorumTasks {
     /// Creates the channels, and returns the driver's ends and the tasks' ends.
     pub(crate) fn new(
         ensemble: &Ensemble,
+        tick_ms: i64,
         ports: Ports,
         shared: Arc<Shared>,
     ) -> (PeerLinks, QuorumTasks) {
@@ -139,7 +142,7 @@ impl QuorumTasks {
         let (views, view) = watch::channel(MembershipView { membership, own });
         let (sender, jobs) = JobQueue::new(shared);
         let links = PeerLinks::new(ensemble.me(), views, sender);
-        (links, QuorumTasks { ensemble: ensemble.clone(), ports, view, jobs })
+        (links, QuorumTasks { ensemble: ensemble.clone(), tick_ms, ports, view, jobs })
     }
 
     /// Spawns the tasks on the current thread's `LocalSet`. The caller serves the ports.
@@ -150,7 +153,11 @@ impl QuorumTasks {
         limits: Limits,
         stage: watch::Receiver<Stage>,
     ) -> (PeerAcceptors, Ports) {
-        let QuorumTasks { ensemble, ports, view, jobs } = self;
+        let QuorumTasks { ensemble, tick_ms, ports, view, jobs } = self;
+        if let Some(timeout_ms) = ensemble.failover_timeout_ms {
+            let sync_limit_ms = tick_ms * i64::from(ensemble.sync_limit);
+            keepalive::spawn(&driver, Duration::from_millis(timeout_ms.into()), sync_limit_ms);
+        }
         let directory = Rc::new(Directory::new(view, ensemble.connect_timeout(), tls));
         let auth = Rc::new(PeerAuth::new(&ensemble));
         let context = Rc::new(LinkContext {

@@ -1,7 +1,7 @@
 //! The configuration of a simulated server.
 
 use engine::{DiskSettings, EngineSettings};
-use node::{Load, LoadLimits, RequestThrottle, SessionLimits, Settings};
+use node::{Load, LoadLimits, RequestThrottle, SessionLimits, Settings, WindowLimits};
 use storage::{LogOptions, RecoveryOptions};
 use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules, SaslScheme, X509Scheme};
 use wire::Limits;
@@ -19,13 +19,16 @@ const SNAP_COUNT: u64 = 400;
 /// Log entries that a member retains in memory for learners. Low, so that SNAP syncs happen.
 const RETAINED_ENTRIES: usize = 100;
 
+/// Defers pipelined requests at the simulator's low rates.
+const SMALL_WINDOW: WindowLimits = WindowLimits { light: 2, bulk_min: 2 };
+
 /// How much load a simulated server accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Capacity {
     Unlimited,
-    /// A slow disk soon causes backpressure.
+    /// A slow disk soon causes backpressure, and pipelined requests are deferred.
     Small,
-    /// Like `Small`, and the request throttle holds and drops requests.
+    /// A slow disk soon causes backpressure, and the request throttle holds and drops requests.
     Throttled,
 }
 
@@ -109,6 +112,7 @@ pub(super) fn settings(
             reap_per_minute: 10_000,
             never_used_ms: 0,
             list_bytes_max: 1 << 30,
+            window: if capacity == Capacity::Small { SMALL_WINDOW } else { WindowLimits::DEFAULT },
             throttle: RequestThrottle { max_requests, ..RequestThrottle::default() },
             ensemble_names: None,
             auth_policy: sasl.map(SaslPolicy::auth_policy).unwrap_or_default(),

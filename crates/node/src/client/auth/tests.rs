@@ -95,6 +95,7 @@ impl Client {
             reap_per_minute: 1,
             never_used_ms: 0,
             list_bytes_max: 1 << 30,
+            window: crate::WindowLimits::DEFAULT,
             throttle: RequestThrottle::default(),
             ensemble_names: None,
             auth_policy: AuthPolicy { required_schemes, allow_sasl_failure },

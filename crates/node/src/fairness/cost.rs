@@ -1,0 +1,64 @@
+//! Estimates of what a request costs, before it runs. The unit is one small write.
+
+use tree::{NodeRef, Tree};
+use wire::{OpCode, path};
+
+// The amounts that cost one unit.
+const WRITTEN_BYTES: usize = 1 << 10;
+const LIST_BYTES: usize = 64;
+const REPLY_BYTES: usize = 4 << 10;
+const CHILDREN: usize = 64;
+const EVENTS: usize = 8;
+
+/// The cost of a request, without the data that it reads and the watches that it triggers.
+#[inline]
+pub(crate) fn of_request(tree: &Tree, op: OpCode, body: &[u8]) -> usize {
+    1 + if matches!(
+        op,
+        OpCode::Multi | OpCode::MultiRead | OpCode::SetWatches | OpCode::SetWatches2
+    ) {
+        body.len() / LIST_BYTES
+    } else if matches!(op, OpCode::GetChildren | OpCode::GetChildren2) {
+        find(tree, body).map_or(0, |node| node.child_count().unsigned_abs() as usize / CHILDREN)
+    } else {
+        body.len() / WRITTEN_BYTES
+    }
+}
+
+/// The whole cost of a read; `None` if only running it would tell.
+pub(crate) fn of_read(tree: &Tree, op: OpCode, body: &[u8]) -> Option<usize> {
+    let data = if op == OpCode::GetData { find(tree, body).and_then(|it| it.data()) } else { None };
+    let is_known = !matches!(op, OpCode::MultiRead | OpCode::GetEphemerals);
+    is_known.then(|| of_request(tree, op, body) + data.map_or(0, <[u8]>::len) / REPLY_BYTES)
+}
+
+fn find<'t>(tree: &'t Tree, body: &[u8]) -> Option<NodeRef<'t>> {
+    tree.node(str::from_utf8(path::leading(body)?).ok()?)
+}
+
+/// The recent peaks of the output that a connection's requests have caused. They stand in for the
+/// part of the next request's cost that [`of_request`] leaves out.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct OutputCost {
+    read: u16,
+    write: u16,
+}
+
+impl OutputCost {
+    pub(crate) fn record_reply(&mut self, bytes: usize) {
+        self.read = peak(self.read, bytes / REPLY_BYTES);
+    }
+
+    pub(crate) fn record_events(&mut self, events: usize) {
+        self.write = peak(self.write, events / EVENTS);
+    }
+
+    pub(crate) fn expected(self, op: OpCode) -> usize {
+        if op.is_write() { self.write } else { self.read }.into()
+    }
+}
+
+/// A peak loses a quarter with each cheaper request.
+fn peak(old: u16, cost: usize) -> u16 {
+    (old - old.div_ceil(4)).max(cost.try_into().unwrap_or(u16::MAX))
+}

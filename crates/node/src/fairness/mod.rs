@@ -1,0 +1,11 @@
+//! Shares a server among its connections by cost (`docs/internals/fairness.md`).
+
+pub(crate) mod cost;
+mod deferred;
+mod fair_queue;
+mod window;
+
+pub(crate) use deferred::{Deferred, DeferredInputs};
+pub use fair_queue::{FairQueue, Ticket};
+pub(crate) use window::Window;
+pub use window::WindowLimits;

@@ -1,0 +1,198 @@
+//! The limit on the cost of bulk requests in flight. Transactions commit in order, so a light
+//! client's write waits for all of them.
+//!
+//! As in delay-based congestion control, the window is what completes in two unloaded round trips
+//! and [`QUEUE_MS`]. It grows on slow disks and long links, where more must be in flight for the
+//! same throughput, and it does not grow with a queue.
+
+/// The queuing delay that the window aims at.
+const QUEUE_MS: u64 = 5;
+
+/// While the window is full, the unloaded round trip is measured again after this many of them, but
+/// within this range. That leaves the pipeline almost idle for two round trips.
+const PROBE_ROUND_TRIPS: u64 = 100;
+const PROBE_INTERVAL_MS: (u64, u64) = (1000, 10_000);
+
+/// A low estimate of the cost that an ensemble processes per millisecond. It keeps a long request's
+/// own processing out of the round trip.
+const COST_PER_MS: u64 = 100;
+
+/// The costs that decide when a request waits for its share, in small writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WindowLimits {
+    /// A connection may have this much in flight without waiting. Further requests are bulk.
+    pub light: usize,
+    /// The smallest window for the bulk requests of all connections.
+    pub bulk_min: usize,
+}
+
+impl WindowLimits {
+    /// The server's limits.
+    pub const DEFAULT: WindowLimits = WindowLimits { light: 32, bulk_min: 768 };
+    /// Limits under which no request waits.
+    pub const UNLIMITED: WindowLimits = WindowLimits { light: usize::MAX, bulk_min: usize::MAX };
+}
+
+#[derive(Debug)]
+pub(crate) struct Window {
+    min: u64,
+    size: u64,
+    /// The cost of all requests so far, and of those that have completed.
+    started: u64,
+    completed: u64,
+    /// A millisecond, and the cost of the reads that were answered at once in it. They are never in
+    /// flight, and yet take the core's time.
+    answered: (i64, u64),
+    timed: Option<TimedRequest>,
+    round_trip_ms: u64,
+    probe: Probe,
+}
+
+/// The measurement of the unloaded round trip.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Probe {
+    /// It is due at this time.
+    Waiting(i64),
+    /// The requests in flight complete first.
+    Draining,
+    /// The timed request runs alone.
+    Timing,
+}
+
+/// The one request whose latency is being measured.
+#[derive(Clone, Copy, Debug)]
+struct TimedRequest {
+    cost: u64,
+    started_at_ms: i64,
+    /// The window's counters just before the request.
+    started: u64,
+    completed: u64,
+}
+
+impl Window {
+    pub(crate) fn new(limits: WindowLimits) -> Window {
+        let min = limits.bulk_min as u64;
+        let (started, completed, answered, timed, round_trip_ms) = Default::default();
+        Window {
+            min,
+            size: min,
+            started,
+            completed,
+            answered,
+            timed,
+            round_trip_ms,
+            probe: Probe::Waiting(0),
+        }
+    }
+
+    fn in_flight(&self) -> u64 {
+        self.started - self.completed
+    }
+
+    /// True if a request of any cost may start.
+    pub(crate) fn has_room(&self, now_ms: i64) -> bool {
+        let size = if matches!(self.probe, Probe::Waiting(_)) { self.size } else { 1 };
+        self.in_flight() < size && self.answered_at(now_ms) < self.min
+    }
+
+    fn answered_at(&self, now_ms: i64) -> u64 {
+        if self.answered.0 == now_ms { self.answered.1 } else { 0 }
+    }
+
+    /// Records a request that is now in flight.
+    pub(crate) fn record_started(&mut self, cost: usize, now_ms: i64) {
+        let (cost, started, completed) = (cost as u64, self.started, self.completed);
+        self.probe = match self.probe {
+            Probe::Waiting(due_ms) if due_ms <= now_ms && self.in_flight() + cost >= self.size => {
+                Probe::Draining
+            }
+            Probe::Draining if self.in_flight() == 0 => Probe::Timing,
+            Probe::Waiting(_) | Probe::Draining | Probe::Timing => self.probe,
+        };
+        self.timed.get_or_insert(TimedRequest { cost, started_at_ms: now_ms, started, completed });
+        self.started += cost;
+    }
+
+    /// Records a request that was answered at once.
+    pub(crate) fn record_answered(&mut self, cost: usize, now_ms: i64) {
+        self.answered = (now_ms, self.answered_at(now_ms) + cost as u64);
+    }
+
+    /// Records the cost that is still in flight. Resizes the window once per round trip.
+    pub(crate) fn update(&mut self, in_flight: usize, now_ms: i64) {
+        self.completed = self.started.saturating_sub(in_flight as u64).max(self.completed);
+        let Some(timed) = self.timed.take_if(|it| it.started + it.cost <= self.completed) else {
+            return;
+        };
+        let latency_ms = (now_ms - timed.started_at_ms).max(1).unsigned_abs();
+        let sample_ms = latency_ms.saturating_sub(timed.cost / COST_PER_MS);
+        if self.probe == Probe::Timing {
+            let (min_ms, max_ms) = PROBE_INTERVAL_MS;
+            let interval_ms = (PROBE_ROUND_TRIPS * sample_ms).clamp(min_ms, max_ms);
+            self.probe = Probe::Waiting(now_ms + interval_ms.cast_signed());
+            self.round_trip_ms = sample_ms;
+        }
+        self.round_trip_ms = self.round_trip_ms.min(sample_ms);
+        let (completed, target_ms) =
+            (self.completed - timed.completed, 2 * self.round_trip_ms + QUEUE_MS);
+        let size = completed * target_ms.min(2 * latency_ms) / latency_ms;
+        // Without a queue, little may have completed only because little was asked.
+        self.size = size.max(if latency_ms > target_ms { self.min } else { self.size });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::VecDeque;
+
+    use super::*;
+
+    /// Saturates a pipeline that processes 100 units per millisecond, and adds a delay. Returns its
+    /// utilization in percent and its mean latency, in the second of two minutes.
+    fn saturate(cost: usize, delay_ms: impl Fn(i64) -> i64) -> (usize, i64) {
+        let (mut window, mut in_flight) = (Window::new(WindowLimits::DEFAULT), VecDeque::new());
+        let (mut busy_until_ms, mut count, mut total_ms) = (0, 0, 0);
+        for now_ms in 0..120_000 {
+            while in_flight.pop_front_if(|done_ms| *done_ms <= now_ms).is_some() {}
+            window.update(in_flight.len() * cost, now_ms);
+            while window.has_room(now_ms) {
+                window.record_started(cost, now_ms);
+                busy_until_ms = now_ms.max(busy_until_ms) + i64::try_from(cost / 100).unwrap();
+                let done_ms = busy_until_ms + delay_ms(now_ms);
+                in_flight.push_back(done_ms);
+                if now_ms >= 60_000 {
+                    (count, total_ms) = (count + 1, total_ms + done_ms - now_ms);
+                }
+            }
+        }
+        (count * cost / 60_000, total_ms / i64::try_from(count).unwrap())
+    }
+
+    #[test]
+    fn a_fast_pipeline_is_busy_with_a_short_queue() {
+        let (percent, latency_ms) = saturate(100, |_| 1);
+        assert!(percent >= 95 && latency_ms <= 10, "{percent}% at {latency_ms} ms");
+    }
+
+    #[test]
+    fn long_requests_run_one_at_a_time() {
+        assert_eq!(saturate(5000, |_| 1), (98, 51));
+    }
+
+    #[test]
+    fn the_window_follows_a_round_trip_that_changes() {
+        for cost in [100, 900] {
+            let (percent, latency_ms) = saturate(cost, |ms| if ms < 30_000 { 1 } else { 100 });
+            assert!(percent >= 95 && latency_ms <= 220, "{percent}% at {latency_ms} ms");
+            let (_, latency_ms) = saturate(cost, |ms| if ms < 30_000 { 100 } else { 1 });
+            assert!(latency_ms <= 10, "{latency_ms} ms");
+        }
+    }
+
+    #[test]
+    fn reads_that_are_answered_at_once_close_the_window_for_a_millisecond() {
+        let mut window = Window::new(WindowLimits::DEFAULT);
+        window.record_answered(1000, 7);
+        assert!(!window.has_room(7) && window.has_room(8));
+    }
+}

@@ -1,0 +1,83 @@
+//! Starts a light request at once, and bulk requests in fair order, while their window has room.
+
+use tree::Tree;
+use wire::path;
+
+use super::{Context, ServerCore};
+use crate::client::{ClientInput, Decision};
+use crate::fairness::Deferred;
+
+impl ServerCore {
+    /// Starts or defers an admitted input. `cost` is 0 unless it is a request, and `queued` counts
+    /// its connection's requests in flight.
+    #[inline]
+    pub(super) fn schedule(
+        &mut self,
+        cx: &mut Context<'_>,
+        input: ClientInput,
+        decision: Decision,
+        (cost, queued): (usize, usize),
+    ) {
+        let conn = input.conn();
+        if cost * (queued + 1) <= self.settings.window.light && !self.deferred.contains(conn) {
+            return self.start(cx, input, decision, 0);
+        }
+        let next = Deferred { input, decision, cost };
+        if self.deferred.is_empty() && self.update_window(cx.now.mono_ms) {
+            return self.start_bulk(cx, next);
+        }
+        if let Some(connection) = self.connections.get(conn) {
+            connection.state.set_deferred(true);
+        }
+        self.deferred.push(conn, next);
+        self.scheduled_at_ms = cx.now.mono_ms;
+    }
+
+    /// Starts the deferred inputs for which there is room by now.
+    pub(super) fn start_deferred(&mut self, cx: &mut Context<'_>) {
+        self.scheduled_at_ms = cx.now.mono_ms;
+        while !self.deferred.is_empty()
+            && self.update_window(cx.now.mono_ms)
+            && let Some((conn, inputs)) = self.deferred.pop()
+        {
+            for chunk in inputs.chunks(Tree::PREFETCH_MAX) {
+                cx.replica.tree.prefetch(chunk.iter().filter_map(leading_path));
+            }
+            inputs.into_iter().for_each(|next| self.start_bulk(cx, next));
+            if !self.deferred.contains(conn)
+                && let Some(connection) = self.connections.get(conn)
+            {
+                connection.state.set_deferred(false);
+                // A flush wakes the connection's task.
+                cx.sink.flush(conn);
+            }
+        }
+    }
+
+    /// When deferred inputs need a tick, because no commit may come to start them.
+    pub(super) fn deferred_timeout(&self) -> Option<i64> {
+        let next_ms = self.scheduled_at_ms + 1;
+        let has_room = || self.connections.bulk_cost() == 0 || self.window.has_room(next_ms);
+        (!self.deferred.is_empty() && has_room()).then_some(next_ms)
+    }
+
+    /// Returns true if a bulk request may start.
+    pub(super) fn update_window(&mut self, now_ms: i64) -> bool {
+        self.window.update(self.connections.bulk_cost(), now_ms);
+        self.window.has_room(now_ms)
+    }
+
+    fn start_bulk(&mut self, cx: &mut Context<'_>, Deferred { input, decision, cost }: Deferred) {
+        let before = self.connections.bulk_cost();
+        self.start(cx, input, decision, cost.try_into().unwrap_or(u16::MAX));
+        match self.connections.bulk_cost().saturating_sub(before) {
+            0 => self.window.record_answered(cost, cx.now.mono_ms),
+            added => self.window.record_started(added, cx.now.mono_ms),
+        }
+    }
+}
+
+fn leading_path(deferred: &Deferred) -> Option<&[u8]> {
+    let ClientInput::Requested { body, .. } = &deferred.input else { return None };
+    path::leading(body)
+}
