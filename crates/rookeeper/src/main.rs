@@ -13,6 +13,7 @@ mod read_setting;
 mod recover;
 mod reference;
 mod restore;
+mod secrets;
 mod serve;
 mod web_console;
 
@@ -212,7 +213,7 @@ fn parse_command_line() -> ArgMatches {
     // A subcommand never prints the main help, so it does not pay for rendering it.
     let has_subcommand = line.get(1).is_some_and(|name| binary.find_subcommand(name).is_some());
     let binary = if has_subcommand { binary } else { help::group_commands(binary) };
-    binary.get_matches_from(line)
+    binary.try_get_matches_from(&line).unwrap_or_else(|error| secrets::hide(error, &line).exit())
 }
 
 /// True if the subcommand was given `--json`.

@@ -65,3 +65,19 @@ fn a_refused_connection_is_reported_without_waiting_for_the_timeout() {
     let shell = "exec rookeeper shell --timeout 3600 -waitforconnection ls /";
     ChildProcess::start(&mut workspace.command(shell)).unwrap().wait_for_line(&message).unwrap();
 }
+
+#[test]
+fn a_rejected_option_does_not_repeat_a_password() {
+    let workspace = Workspace::without_server();
+    for script in [
+        "rookeeper get / --auth hunter2",
+        "rookeeper get / --auth digest ann:hunter2",
+        "rookeeper get --auth=digest:ann hunter2",
+        "rookeeper sessions --auth digest ann:hunter2",
+        "ROOKEEPER_AUTH=hunter2 rookeeper shell",
+        "rookeeper backup --url http://ann:hunter2@$CLOSED backup.tar",
+    ] {
+        let stderr = workspace.run(script, 2).stderr;
+        assert!(stderr.contains("(hidden)") && !stderr.contains("hunter2"), "{script}: {stderr}");
+    }
+}
