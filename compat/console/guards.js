@@ -43,7 +43,7 @@ const scenarios = {
 
   async "disabled words are named"({ tab }) {
     await tab.go("/sessions");
-    await tab.see(".notice", "Add cons, dump, mntr, wchc to 4lw.commands.whitelist");
+    await tab.see(".notice", /Sign in as the superuser.*cons is not in.*Add dump, mntr, wchc to 4lw.commands/);
     await tab.go("/cluster");
     await tab.see("tr", "standalone");
   },
@@ -62,7 +62,7 @@ const scenarios = {
     await tab.signIn("sasl", "ann", "secret");
     await tab.see(".actions");
     assert.deepEqual(await page.locator(".actions button").allInnerTexts(), ["Compare", "Export"]);
-    for (const operation of ["set", "set-acl", "create", "copy", "import", "delete"]) {
+    for (const operation of ["set", "set-acl", "create", "copy", "import", "delete", "close-session"]) {
       assert.equal(await failure(url, operation, {}, await keyOf(page)), "ReadOnly");
     }
   },

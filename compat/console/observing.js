@@ -42,7 +42,7 @@ module.exports = {
     const [id, znode] = [await owner.innerText(), page.url()];
     await owner.click();
     await tab.see(".facts", /Client127\.0\.0\.1:\d+/);
-    await tab.see(".card", /Data watches\/r\/lock\/.*lock-0000000000/);
+    await tab.see(".card", /Watches\/r\/lock\/.*lock-0000000000/);
     await page.locator(".card", { hasText: "Ephemeral znodes" }).locator("a").click();
     await tab.see(".facts a", id);
     assert.equal(page.url(), znode);

@@ -38,6 +38,14 @@ fn console_is_guarded() -> Result<()> {
     run("guards.js", &arguments, &mut server, 8)
 }
 
+/// C-195, C-196
+#[test]
+fn console_lists_and_closes_sessions_without_a_configuration() -> Result<()> {
+    let (folder, port) = (tempfile::tempdir()?, compat::ports::free(2));
+    let arguments = [port.to_string(), (port + 1).to_string(), folder.path().display().to_string()];
+    run("sessions.js", &arguments, &mut Mocks, 3)
+}
+
 /// C-143
 #[test]
 fn console_reports_a_member_with_another_tree() -> Result<()> {

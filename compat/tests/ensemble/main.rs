@@ -12,6 +12,7 @@ mod heavy_clients;
 mod identity;
 mod leases;
 mod logs;
+mod operators;
 mod outages;
 mod peers;
 mod pipelines;

@@ -70,8 +70,9 @@ pub(crate) fn show_progress() {
 /// Formats each row as a line, with every column as wide as its widest cell.
 pub(crate) fn align_columns<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
     let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
+    let widths: [usize; N] = std::array::from_fn(width);
     let line = |row: &[String; N]| {
-        let cells = row.iter().enumerate().map(|(n, cell)| format!("{cell:0$}", width(n)));
+        let cells = row.iter().enumerate().map(|(n, cell)| format!("{cell:0$}", widths[n]));
         cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
     };
     rows.iter().map(line).collect()

@@ -90,5 +90,12 @@ pub use watch::{Event, EventKind, Watch};
 pub use wire::path::{PathError, validate as validate_path};
 pub use wire::{Acl, ErrorCode, Id, Perms, Stat};
 
+#[doc(hidden)]
+pub mod admin {
+    pub use wire::admin::*;
+
+    pub use crate::operations::AdminReply;
+}
+
 #[allow(deprecated, reason = "exports the old names")]
 pub use deprecated::{Connect, Done, Failure, Pending};

@@ -7,6 +7,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ops::Login;
 use rookeeper_client::{Client, ClientBuilder, State};
 use tokio::time::Instant;
 
@@ -33,6 +34,7 @@ struct Tab {
     key: String,
     /// Has the tab's credentials, for the session that replaces an expired one.
     builder: ClientBuilder,
+    login: Login,
     /// The session, or the time at which the server refused it.
     client: Result<Client, Instant>,
     last_used: Instant,
@@ -43,7 +45,7 @@ pub(crate) struct Tabs(Rc<RefCell<Vec<Tab>>>);
 
 impl Tabs {
     /// Starts a session, and returns its key.
-    pub(crate) fn open(&self, builder: ClientBuilder) -> Result<String, ApiError> {
+    pub(crate) fn open(&self, builder: ClientBuilder, login: Login) -> Result<String, ApiError> {
         let mut tabs = self.0.borrow_mut();
         if tabs.len() >= TABS_MAX {
             tabs.retain(|tab| tab.last_used.elapsed() < EVICTION_AGE);
@@ -53,8 +55,9 @@ impl Tabs {
             return Err(ApiError::new("Busy", message));
         }
         let key = random_token().map_err(|error| ApiError::new("Busy", error.to_string()))?;
+        let builder = login.apply(builder);
         let client = Ok(start(&builder)?);
-        tabs.push(Tab { key: key.clone(), builder, client, last_used: Instant::now() });
+        tabs.push(Tab { key: key.clone(), builder, login, client, last_used: Instant::now() });
         tokio::task::spawn_local(close_when_idle(self.0.clone(), key.clone()));
         Ok(key)
     }
@@ -73,6 +76,12 @@ impl Tabs {
             tab.client = Ok(start(&tab.builder)?);
         }
         Ok(tab.client.clone().ok())
+    }
+
+    /// The credentials of a tab, for its sessions with single members.
+    pub(crate) fn login(&self, key: &str) -> Login {
+        let tabs = self.0.borrow();
+        tabs.iter().find(|tab| tab.key == key).map(|tab| tab.login.clone()).unwrap_or_default()
     }
 
     /// Ends the session of a tab, because the server requires other credentials.
@@ -108,10 +117,12 @@ mod tests {
         let builder = Client::connect(&silent.local_addr().unwrap().to_string());
         let test = async {
             let tabs = Tabs::default();
-            let keys: Vec<_> = (0..TABS_MAX).map(|_| tabs.open(builder.clone()).unwrap()).collect();
-            assert_eq!(tabs.open(builder.clone()).unwrap_err().kind, "Busy");
+            let keys: Vec<_> = (0..TABS_MAX)
+                .map(|_| tabs.open(builder.clone(), Login::Anonymous).unwrap())
+                .collect();
+            assert_eq!(tabs.open(builder.clone(), Login::Anonymous).unwrap_err().kind, "Busy");
             tabs.0.borrow_mut()[0].last_used -= EVICTION_AGE;
-            tabs.open(builder.clone()).unwrap();
+            tabs.open(builder.clone(), Login::Anonymous).unwrap();
             assert_eq!(tabs.client(&keys[0]).unwrap_err().kind, "NoSession");
             tabs.client(&keys[1]).unwrap();
         };

@@ -35,9 +35,9 @@ mod sessions;
 
 pub use client::{
     Backpressure, ClientConnection, ClientError, ClientInput, ClientWrite, Completion,
-    ConnectionEvent, ConnectionHost, ConnectionState, Decision, DirectReads, Handshake, Load,
-    LoadLimits, Monitor, ReadContext, ReadGate, SaslExchange, SaslStep, Sink, WordMatch,
-    WrongProtocol, read,
+    ConnectionEvent, ConnectionHost, ConnectionState, Decision, DirectReads, ForcedClose,
+    Handshake, LARGE_REQUEST_BYTES, Load, LoadLimits, Monitor, ReadContext, ReadGate,
+    RejectedReconfig, SaslExchange, SaslStep, Sink, SlowRequest, WordMatch, WrongProtocol, read,
 };
 pub use fairness::{FairQueue, Ticket, WindowLimits};
 pub use primary::AppendBatch;
@@ -48,5 +48,5 @@ pub use replication::{
     ServerMode, decode_notification, encode_notification,
 };
 pub use server_core::{Context, Input, ServerCore};
-pub use settings::{AuthPolicy, RequestThrottle, SessionLimits, Settings};
+pub use settings::{AuthPolicy, RequestThrottle, SessionAccess, SessionLimits, Settings};
 pub use zab::{self, LogPosition};

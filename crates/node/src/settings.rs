@@ -2,6 +2,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
 use tree::Rules;
 use wire::{Id, Limits};
@@ -48,9 +49,39 @@ pub struct AuthPolicy {
     /// `allowSaslFailedClients`: a client whose SASL exchange fails stays connected, unless `sasl`
     /// is a required scheme.
     pub allow_sasl_failure: bool,
+    /// What a client on a loopback address may do with the sessions of others.
+    pub loopback_access: SessionAccess,
+}
+
+/// What a client may do with the sessions of others.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SessionAccess {
+    /// Nothing.
+    #[default]
+    None,
+    /// List them.
+    List,
+    /// List and close them.
+    Close,
 }
 
 impl AuthPolicy {
+    /// The access of a connection with these identities. One that acts for others (C-181) cannot
+    /// close sessions by the right of its address.
+    pub(crate) fn session_access(&self, identities: &[Id<'_>]) -> SessionAccess {
+        let is_loopback =
+            |ip: &str| ip.parse().is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback());
+        let access = |id: &Id<'_>| match id.scheme() {
+            "super" => SessionAccess::Close,
+            "ip" if is_loopback(id.name()) => self.loopback_access,
+            "ip" if id.name().strip_prefix("via-").is_some_and(is_loopback) => {
+                self.loopback_access.min(SessionAccess::List)
+            }
+            _ => SessionAccess::None,
+        };
+        identities.iter().map(access).max().unwrap_or_default()
+    }
+
     /// True if a connection with these identities is served.
     #[must_use]
     pub fn is_satisfied_by(&self, identities: &[Id<'_>]) -> bool {
@@ -92,6 +123,8 @@ pub struct RequestThrottle {
     /// `throttled_op_wait_time`: a request that waits longer fails with THROTTLEDOP; 0 disables
     /// this.
     pub throttled_op_wait_time_ms: u32,
+    /// `rookeeper.slowRequestMs`: a request that takes this long is logged; 0 disables this.
+    pub slow_request_ms: u32,
 }
 
 impl Default for RequestThrottle {
@@ -102,6 +135,30 @@ impl Default for RequestThrottle {
             stale_latency_check: false,
             stale_connection_check: true,
             throttled_op_wait_time_ms: 0,
+            slow_request_ms: 250,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// C-195
+    #[test]
+    fn only_the_superuser_and_loopback_have_access_to_sessions() {
+        let policy = AuthPolicy { loopback_access: SessionAccess::Close, ..AuthPolicy::default() };
+        for (scheme, name, access) in [
+            ("super", "", SessionAccess::Close),
+            ("ip", "::1", SessionAccess::Close),
+            ("ip", "::ffff:127.0.0.1", SessionAccess::Close),
+            ("ip", "via-127.0.0.1", SessionAccess::List),
+            ("ip", "192.0.2.1", SessionAccess::None),
+            ("ip", "via-192.0.2.1", SessionAccess::None),
+            ("sasl", "127.0.0.1", SessionAccess::None),
+            ("digest", "super:hash", SessionAccess::None),
+        ] {
+            assert_eq!(policy.session_access(&[Id::new(scheme, name)]), access, "{scheme}:{name}");
         }
     }
 }

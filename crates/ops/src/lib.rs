@@ -8,9 +8,10 @@ mod json;
 pub mod members;
 mod progress;
 mod session;
+pub mod sessions;
 pub mod subtree;
 
 pub use error::{PathContext, check_path, is_connection_error, keeper_error, request_error};
 pub use json::{NodeContent, stat_json};
 pub use progress::Progress;
-pub use session::{CLOSE_TIMEOUT, ClientSettings, Credentials, close_session};
+pub use session::{CLOSE_TIMEOUT, ClientSettings, Credentials, Login, close_session};

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use rookeeper_client::{Client, ClientBuilder, Security};
+use rookeeper_client::{Client, ClientBuilder, Sasl, Security};
 
 /// How long to wait for a session to close. The session expires otherwise.
 pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -16,6 +16,8 @@ pub struct ClientSettings {
     pub security: Security,
     /// The credentials to send.
     pub auth: Option<Credentials>,
+    /// What a user of the console has signed in with, in addition.
+    pub login: Login,
     /// The size limit of a reply (`jute.maxbuffer`), if it is not the library's default.
     pub reply_bytes_max: Option<u32>,
 }
@@ -27,9 +29,33 @@ impl ClientSettings {
         if let Some(Credentials { scheme, id }) = &self.auth {
             connect = connect.credentials(scheme, id.as_bytes());
         }
+        let connect = self.login.apply(connect);
         match self.reply_bytes_max {
             Some(bytes) => connect.response_bytes_max(bytes),
             None => connect,
+        }
+    }
+}
+
+/// What a user has signed in with.
+#[derive(Clone, Debug, Default)]
+pub enum Login {
+    /// Nothing.
+    #[default]
+    Anonymous,
+    /// Credentials for an auth packet.
+    Auth(Credentials),
+    /// A SASL login, which replaces any other.
+    Sasl(Sasl),
+}
+
+impl Login {
+    /// Adds this login to a session.
+    pub fn apply(&self, connect: ClientBuilder) -> ClientBuilder {
+        match self {
+            Login::Anonymous => connect,
+            Login::Auth(Credentials { scheme, id }) => connect.credentials(scheme, id.as_bytes()),
+            Login::Sasl(sasl) => connect.sasl(sasl.clone()),
         }
     }
 }

@@ -163,7 +163,8 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFi
     let admin = admin_lines(arguments, id);
     let text = format!(
         "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir={}\nclientPort={port}\n{admin}\
-         4lw.commands.whitelist=*\nstandaloneEnabled=false\n{role}{lines}",
+         4lw.commands.whitelist=*\nstandaloneEnabled=false\n\
+         rookeeper.loopbackSessionAccess=close\n{role}{lines}",
         data.display(),
     );
     let config = ConfigFile { path: folder.join("zoo.cfg"), initial: text };

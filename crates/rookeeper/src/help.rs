@@ -14,7 +14,7 @@ pub(crate) const GROUPS: [(&str, &[&str]); 8] = [
             "count",
         ],
     ),
-    ("Operate an ensemble", &["status", "cluster", "console", "4lw", "bench"]),
+    ("Operate an ensemble", &["status", "sessions", "top", "cluster", "console", "4lw", "bench"]),
     ("Back up and maintain data", &["backup", "restore", "recover", "purge"]),
     ("Inspect files", &["txnlog", "snapshot", "snapshot-diff", "snapshot-sum", "quorum-dump"]),
     ("Get help", &["help", "man", "completions"]),

@@ -27,5 +27,5 @@ pub use terminal::{
     ClosedOutput, eprint_colored, eprint_if_terminal, eprint_line, is_output_closed,
     on_closed_output, paint, print_line, write_output,
 };
-pub use tree::DigestScheme;
+pub use tree::{DigestScheme, IpRange};
 pub use txnlog::{OPTIONS as TXNLOG_OPTIONS, run as txnlog};

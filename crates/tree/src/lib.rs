@@ -30,7 +30,7 @@ mod snapshot;
 mod expiry;
 
 pub use acl::auth::{
-    AuthError, Authenticator, DigestAlgorithm, DigestScheme, SaslScheme, X509Scheme,
+    AuthError, Authenticator, DigestAlgorithm, DigestScheme, IpRange, SaslScheme, X509Scheme,
 };
 pub use acl::permission::{ACL_ENTRIES_MAX, AclCache, mask_digests, permits};
 pub use acl::table::AclList;

@@ -43,39 +43,6 @@ impl LeaseId {
     }
 }
 
-/// Declares enums that are encoded as a tag, followed by the variant's fields.
-macro_rules! tagged_records {
-    ($($(#[$meta:meta])* pub enum $name:ident {
-        $($(#[$variant_meta:meta])* $tag:literal => $variant:ident {
-            $($(#[$field_meta:meta])* $field:ident: $type:ty,)*
-        })*
-    })*) => {$(
-        $(#[$meta])*
-        #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-        pub enum $name {
-            $($(#[$variant_meta])* $variant { $($(#[$field_meta])* $field: $type,)* },)*
-        }
-
-        impl Record<'_> for $name {
-            fn read(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-                match input.read()? {
-                    $($tag => Ok($name::$variant { $($field: input.read()?,)* }),)*
-                    value => Err(DecodeError::Unknown { what: "lease message", value }),
-                }
-            }
-
-            fn write(&self, out: &mut Vec<u8>) {
-                match self {
-                    $($name::$variant { $($field,)* } => {
-                        i32::write(&$tag, out);
-                        $($field.write(out);)*
-                    })*
-                }
-            }
-        }
-    )*};
-}
-
 tagged_records! {
     /// A message from the holder of a lease to the leader.
     pub enum LeaseRequest {

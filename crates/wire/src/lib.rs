@@ -12,6 +12,7 @@ extern crate alloc;
 mod jute;
 
 mod acl;
+pub mod admin;
 mod connect;
 mod election;
 mod error_code;

@@ -100,6 +100,8 @@ ops! {
     AddWatch = 106, "ADDW";
     /// List the connection's identities.
     WhoAmI = 107, "HOMI";
+    /// List or close sessions. It is Rookeeper's own, and spells `RK` in ASCII (C-195).
+    Admin = 21067, "ADMN";
 }
 
 impl OpCode {

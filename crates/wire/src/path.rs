@@ -123,6 +123,15 @@ pub fn leading(body: &[u8]) -> Option<&[u8]> {
     rest.get(..u32::from_be_bytes(*len) as usize)
 }
 
+/// Like [`leading`], but for a multi it is the path of the first operation.
+#[must_use]
+pub fn first_of(op: crate::OpCode, body: &[u8]) -> Option<&[u8]> {
+    /// An operation's type, a flag and an error code.
+    const MULTI_HEADER_BYTES: usize = 9;
+    let is_multi = matches!(op, crate::OpCode::Multi | crate::OpCode::MultiRead);
+    leading(body.get(if is_multi { MULTI_HEADER_BYTES } else { 0 }..)?)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -69,7 +69,8 @@ pub(super) fn load(
         let size = formats::number::decode(value).and_then(|size| i32::try_from(size).ok());
         size.filter(|size| *size > 0).map(i32::cast_unsigned).ok_or_else(invalid)
     });
-    Ok(ClientSettings { security, auth, reply_bytes_max: reply_bytes_max.transpose()? })
+    let reply_bytes_max = reply_bytes_max.transpose()?;
+    Ok(ClientSettings { security, auth, reply_bytes_max, ..ClientSettings::default() })
 }
 
 fn load_security(options: &SecurityOptions, properties: &Sources) -> Result<Security, String> {

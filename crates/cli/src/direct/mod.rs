@@ -5,6 +5,7 @@
 mod cluster;
 mod four_letter;
 mod read;
+mod sessions;
 mod status;
 mod subtree;
 mod sync;
@@ -78,6 +79,26 @@ pub enum Command {
     #[command(after_help = "Example:\n  rookeeper status --server zoo1:2181")]
     Status(status::Status),
 
+    /// List the sessions of all members, or close one.
+    ///
+    /// It needs the superuser, unless the servers run on this machine without a configuration file.
+    /// The exit code is 1 if the list is not complete, as with a member that is down or runs Apache
+    /// ZooKeeper, and 125 if no server responds.
+    #[command(
+        after_help = "Examples:\n  rookeeper sessions --sort watches --limit 10\n  rookeeper sessions --owner-of /locks/nightly\n  rookeeper sessions close 0x100004f2a3c0001 --auth digest:super:PASSWORD"
+    )]
+    Sessions(Box<sessions::Sessions>),
+
+    /// Show the busiest sessions and paths, live.
+    ///
+    /// It has the permissions and exit codes of `rookeeper sessions`. On a terminal, s changes the
+    /// order and q quits. A pipe gets one view after the other, with --json one on each line. The
+    /// filters apply to the sessions, and not to the paths.
+    #[command(
+        after_help = "Examples:\n  rookeeper top\n  rookeeper top --sort bytes --count 1 --json"
+    )]
+    Top(sessions::Top),
+
     /// List, add, remove and promote the members of a running ensemble.
     ///
     /// Changes need reconfigEnabled=true on the servers, and the right to write /zookeeper/config.
@@ -145,6 +166,8 @@ pub fn run(command: Command) -> u8 {
             Command::Stat(stat) => run_operation(stat).await,
             Command::Watch(watch) => run_operation(watch).await,
             Command::Status(status) => status.run().await,
+            Command::Sessions(sessions) => sessions.run().await,
+            Command::Top(top) => top.run().await,
             Command::Cluster(cluster) => cluster.run().await,
             Command::FourLetterWord(word) => word.run().await,
         }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ops::sessions::sequence_number;
 use rookeeper_client::{Client, Node};
 
 /// Limit for a lookup, which only improves a message.
@@ -55,8 +56,4 @@ pub(super) fn describe_holder(node: &Node) -> String {
     }
     let name: String = String::from_utf8_lossy(&node.data).chars().take(NAME_LENGTH_MAX).collect();
     format!("{name} (session {session:#x})").trim_start().to_owned()
-}
-
-fn sequence_number(name: &str) -> Option<u32> {
-    name.get(name.len().checked_sub(10)?..)?.parse().ok()
 }

@@ -1,5 +1,6 @@
 //! The ZooKeeper operations: methods of `Client` and their request builders.
 
+mod admin;
 mod create;
 mod delete;
 mod ensemble;
@@ -8,6 +9,7 @@ mod read;
 mod set;
 mod watched;
 
+pub use admin::AdminReply;
 pub use create::{Create, Created};
 pub use delete::Delete;
 pub use ensemble::Reconfigure;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use node::AuthPolicy;
+use node::{AuthPolicy, SessionAccess};
 use tree::DigestAlgorithm;
 
 use super::prelude::*;
@@ -29,6 +29,10 @@ topic! { "Authentication";
     ENFORCE: Strict = property("enforce.auth.enabled").strict();
     /// Schemes for `enforce.auth.enabled`, separated by commas. Each needs a provider.
     ENFORCED_SCHEMES: Raw = property("enforce.auth.schemes").raw("list", "none");
+    /// What clients on a loopback address may do with [all sessions](../operations/sessions.md).
+    /// The superuser may always list and close them.
+    LOOPBACK_ACCESS: Raw = property("rookeeper.loopbackSessionAccess")
+        .raw("none, list, close", "`none`; without a file `close`, or `list` with a superuser");
 }
 
 /// The package of Apache's providers.
@@ -73,8 +77,28 @@ impl Access {
         let allow_sasl_failure = settings.get(&ALLOW_FAILED);
         check_unknown_providers(settings, &required_schemes)?;
         access.sasl.warn_if_unusable(settings, required_schemes.iter().any(|it| it == "sasl"));
-        access.policy = AuthPolicy { required_schemes, allow_sasl_failure };
+        let loopback_access = loopback_access(settings, &access)?;
+        access.policy = AuthPolicy { required_schemes, allow_sasl_failure, loopback_access };
         Ok(access)
+    }
+}
+
+/// A proxy or sidecar makes remote clients look local, so a server with a file trusts no address
+/// unless it is told to (C-195).
+fn loopback_access(settings: &Settings, access: &Access) -> Result<SessionAccess, ConfigError> {
+    let has_superuser = access.super_digest.is_some()
+        || !access.sasl.super_users.is_empty()
+        || settings.find(&super::tls::SUPER_USER).is_some();
+    match settings.get(&LOOPBACK_ACCESS) {
+        None if settings.path().is_some() => Ok(SessionAccess::None),
+        None if has_superuser => Ok(SessionAccess::List),
+        None => Ok(SessionAccess::Close),
+        Some(setting) => match setting.value.trim().to_ascii_lowercase().as_str() {
+            "none" => Ok(SessionAccess::None),
+            "list" => Ok(SessionAccess::List),
+            "close" => Ok(SessionAccess::Close),
+            _ => Err(setting.invalid("write none, list or close")),
+        },
     }
 }
 

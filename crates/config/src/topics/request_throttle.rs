@@ -13,6 +13,8 @@ topic! { "Request throttling";
     LATENCY_CHECK: Flag = property("request_stale_latency_check").flag(false);
     /// Fail a request with THROTTLEDOP if it has waited longer than this; 0 disables the check.
     WAIT_TIME: Number = property("throttled_op_wait_time").number("ms", 0);
+    /// [Log a request](../operations/sessions.md#slow-requests) that takes this long; 0 logs none.
+    SLOW_REQUEST: Number = property("rookeeper.slowRequestMs").number("ms", 250);
 }
 
 pub(crate) fn read(settings: &Settings) -> node::RequestThrottle {
@@ -22,5 +24,6 @@ pub(crate) fn read(settings: &Settings) -> node::RequestThrottle {
         stale_latency_check: settings.get(&LATENCY_CHECK),
         stale_connection_check: settings.get(&CONNECTION_CHECK),
         throttled_op_wait_time_ms: settings.get(&WAIT_TIME),
+        slow_request_ms: settings.get(&SLOW_REQUEST),
     }
 }

@@ -5,9 +5,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use ops::Login;
 use ops::members::{
-    Divergences, Inspector, Members, Probe, Row, WordError, assess, find_tls_ports,
+    Divergences, Inspector, MemberCache, Members, Probe, Row, WordError, assess, find_tls_ports,
 };
+use ops::sessions::Surveyor;
 use rookeeper_client::{Client, ConnectCause, Server};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -26,9 +28,8 @@ const WORD_TIMEOUT: Duration = Duration::from_secs(3);
 /// All tabs share a sample of this age, so more tabs do not add load.
 const SAMPLE_AGE_MAX: Duration = Duration::from_millis(800);
 
-/// How often the members are looked up, and how often while that has not succeeded.
-const DISCOVERY_INTERVAL: Duration = Duration::from_secs(30);
-const DISCOVERY_RETRY: Duration = Duration::from_secs(3);
+/// How often the seeds are probed for TLS.
+const TLS_PROBE_INTERVAL: Duration = Duration::from_secs(3);
 
 /// How often the members' trees are compared.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(5);
@@ -36,8 +37,7 @@ const COMPARISON_INTERVAL: Duration = Duration::from_secs(5);
 pub(super) struct Cluster {
     inspector: Inspector,
     seeds: Vec<Server>,
-    /// The members, and when to look them up again.
-    members: RefCell<Option<(Rc<Members>, Instant)>>,
+    members: MemberCache,
     /// The result of the last comparison, and when to repeat it.
     divergences: RefCell<(Divergences, Instant)>,
     sample: Mutex<Option<Sample>>,
@@ -63,12 +63,19 @@ impl Cluster {
                 timeout: WORD_TIMEOUT,
                 response_bytes_max: options.limits().word_bytes as u64,
             },
-            members: RefCell::default(),
+            members: MemberCache::default(),
             divergences: RefCell::new((Divergences::default(), Instant::now())),
             sample: Mutex::default(),
             tls_ports: Mutex::new((None, Instant::now())),
             started: Instant::now(),
         }
+    }
+
+    /// Returns a surveyor of sessions that has a user's credentials.
+    pub(super) fn surveyor(&self, login: Login) -> Surveyor {
+        let mut inspector = self.inspector.clone();
+        inspector.settings.login = login;
+        Surveyor::new(inspector, self.seeds.clone())
     }
 
     /// Returns why `client` is not connected. One that never was may send plaintext to a TLS port.
@@ -80,27 +87,13 @@ impl Cluster {
         let (message, due) = &mut *self.tls_ports.lock().await;
         if Instant::now() >= *due {
             *message = find_tls_ports(&self.seeds, &self.inspector.settings).await.map(|it| it.1);
-            *due = Instant::now() + DISCOVERY_RETRY;
+            *due = Instant::now() + TLS_PROBE_INTERVAL;
         }
         Some(message.clone().unwrap_or(failure.message))
     }
 
-    /// Returns the members. The last complete list stays in use while the ensemble has no quorum.
     async fn members(&self) -> Rc<Members> {
-        let known = self.members.borrow().clone();
-        if let Some((members, due)) = &known
-            && Instant::now() < *due
-        {
-            return members.clone();
-        }
-        let found = self.inspector.discover(self.seeds.clone()).await;
-        let members = match known {
-            Some((members, _)) if members.is_complete && !found.is_complete => members,
-            _ => Rc::new(found),
-        };
-        let interval = if members.is_complete { DISCOVERY_INTERVAL } else { DISCOVERY_RETRY };
-        self.members.replace(Some((members.clone(), Instant::now() + interval)));
-        members
+        self.members.get(&self.inspector, &self.seeds).await
     }
 
     /// Returns the state of each member, with the result of the last comparison of their trees.

@@ -6,6 +6,7 @@ mod cluster;
 mod extent;
 mod helpers;
 mod session;
+mod sessions;
 mod subtree;
 mod tree;
 mod znode;
@@ -18,6 +19,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 pub(crate) use self::arguments::Arguments;
 use self::cluster::Cluster;
+use self::sessions::Surveyors;
 use crate::Options;
 use crate::error::ApiError;
 use crate::limits::Limits;
@@ -35,6 +37,7 @@ pub(crate) struct Api {
     options: Options,
     tabs: Tabs,
     cluster: Cluster,
+    surveyors: Surveyors,
     /// Subtree operations hold the subtree in memory, so one runs at a time.
     subtree_turn: Semaphore,
     /// Reads of many znodes have several large replies in flight, so one runs at a time.
@@ -51,6 +54,7 @@ impl Api {
             options,
             tabs: Tabs::default(),
             cluster,
+            surveyors: Surveyors::default(),
             subtree_turn: Semaphore::new(1),
             batch_turn: Semaphore::new(1),
             znode_turn: Semaphore::new(ZNODE_REQUESTS_MAX),
@@ -65,6 +69,7 @@ impl Api {
             "open" => return session::open(&self.options, &self.tabs, arguments).await,
             "close" => {
                 self.tabs.close(tab);
+                self.surveyors.remove(tab);
                 return Ok(json!({}));
             }
             "cluster" => return Ok(self.cluster.status(arguments.flag("withMetrics")).await),
@@ -77,7 +82,7 @@ impl Api {
             return Ok(session::status(&self.options, client.as_ref(), cause));
         }
         let client = client.ok_or_else(ApiError::refused)?;
-        let reply = self.run_in_session(operation, &client, arguments).await;
+        let reply = self.run_in_session(operation, tab, &client, arguments).await;
         if reply.as_ref().is_err_and(|error| error.kind == "AuthFailed") {
             self.tabs.record_refusal(tab);
         }
@@ -87,13 +92,16 @@ impl Api {
     async fn run_in_session(
         &self,
         operation: &str,
+        tab: &str,
         client: &Client,
         arguments: &Arguments,
     ) -> Reply {
         let _turn = match operation {
             "get" | "set" | "set-acl" => Some(take_turn(&self.znode_turn).await?),
             "scan" | "previews" => Some(take_turn(&self.batch_turn).await?),
-            "word" | "sample" => Some(take_turn(&self.report_turn).await?),
+            "word" | "sample" | "sessions" | "close-session" => {
+                Some(take_turn(&self.report_turn).await?)
+            }
             _ => None,
         };
         let _list_turn = match operation {
@@ -105,6 +113,8 @@ impl Api {
             "check-yaml" => helpers::check_yaml(arguments, limits.yaml_bytes),
             "identities" => session::identities(client).await,
             "word" => self.cluster.word(client, arguments).await,
+            "sessions" => self.list_sessions(tab, client, arguments).await,
+            "close-session" => self.close_session(tab, self.writable(client)?, arguments).await,
             "stats" => tree::stats(client, arguments).await,
             "children" => tree::children(client, arguments, limits).await,
             "scan" => tree::scan(client, arguments, limits).await,

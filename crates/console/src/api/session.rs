@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use rookeeper_client::{Client, ClientBuilder, Sasl, State};
+use ops::{Credentials, Login};
+use rookeeper_client::{Client, Sasl, State};
 use serde_json::{Value, json};
 
 use super::{Arguments, Reply};
@@ -22,9 +23,9 @@ pub(super) async fn open(options: &Options, tabs: &Tabs, arguments: &Arguments) 
         .connect_timeout(CONNECT_TIMEOUT)
         .response_bytes_max(options.settings.reply_bytes_max.unwrap_or(reply_bytes));
     if !arguments.has("scheme") {
-        return Ok(json!({ "tab": tabs.open(builder)? }));
+        return Ok(json!({ "tab": tabs.open(builder, Login::Anonymous)? }));
     }
-    let tab = tabs.open(with_credentials(builder, arguments)?)?;
+    let tab = tabs.open(builder, read_login(arguments)?)?;
     let client = tabs.client(&tab)?.ok_or_else(ApiError::refused)?;
     if let Err(error) = check_accepted(&client).await {
         tabs.close(&tab);
@@ -33,15 +34,15 @@ pub(super) async fn open(options: &Options, tabs: &Tabs, arguments: &Arguments) 
     Ok(json!({ "tab": tab }))
 }
 
-fn with_credentials(
-    builder: ClientBuilder,
-    arguments: &Arguments,
-) -> Result<ClientBuilder, ApiError> {
+fn read_login(arguments: &Arguments) -> Result<Login, ApiError> {
     let (user, password) = (arguments.text("user")?, arguments.text("password")?);
     match arguments.text("scheme")? {
-        "digest" => Ok(builder.credentials("digest", format!("{user}:{password}").as_bytes())),
+        "digest" => Ok(Login::Auth(Credentials {
+            scheme: "digest".into(),
+            id: format!("{user}:{password}"),
+        })),
         "sasl" => match Sasl::password(user, password).load() {
-            Ok(sasl) => Ok(builder.sasl(sasl)),
+            Ok(sasl) => Ok(Login::Sasl(sasl)),
             Err(error) => Err(ApiError::invalid(error.to_string())),
         },
         _ => Err(ApiError::invalid("scheme must be digest or sasl")),

@@ -41,6 +41,28 @@
  * @typedef {Outcome & { total: number, differences: Difference[] }} Comparison
  * @typedef {Comparison & { existing: number, fingerprint: string }} ImportPreview
  *
+ * @typedef {object} SessionRow A value that no member has reported is null or absent.
+ * @property {string} id
+ * @property {string} state
+ * @property {MaybeText} [address]
+ * @property {string[] | null} [identities]
+ * @property {number | null} [member]
+ * @property {number | null} [requestsPerSecond]
+ * @property {number | null} [bytesInPerSecond]
+ * @property {number | null} [bytesOutPerSecond]
+ * @property {number | null} [requests]
+ * @property {number | null} [queued]
+ * @property {number | null} [watches]
+ * @property {number | null} [ephemerals]
+ * @property {number | null} [idleMs]
+ * @property {number | null} [timeoutMs]
+ * @property {number | null} [connectedSinceMs]
+ * @property {string[]} [ephemeralPaths]
+ * @property {string[]} [watchPaths]
+ *
+ * @typedef {{ path: string, readsPerSecond: number, writesPerSecond: number }} PathRow
+ * @typedef {{ sessions: SessionRow[], total: number, paths: PathRow[], problems: string[], isDenied: boolean }} Survey
+ *
  * @typedef {object} Entry One result of a read of many paths.
  * @property {"NoNode" | "NoAuth"} [error]
  * @property {Stat} [stat]
@@ -57,6 +79,7 @@
  *   count: Extent, delete: { znodes: number }, copy: Outcome, import: Outcome,
  *   export: Outcome & { text: string }, compare: Comparison, "preview-import": ImportPreview,
  *   digest: { id: string }, "check-yaml": { problem: string | null },
+ *   sessions: Survey, "close-session": SessionRow,
  * }} Replies
  */
 

@@ -2,115 +2,118 @@
 
 import { call } from "../lib/api.js";
 import { fill, h, patch } from "../lib/dom.js";
-import { dateTime, number, visible } from "../lib/format.js";
+import { number } from "../lib/format.js";
 import { poll } from "../lib/poll.js";
-import { chroot, session } from "../lib/session.js";
 import {
-  badge,
   button,
   card,
   emptyState,
   errorNotice,
   showError,
-  facts,
   loading,
+  messageOf,
   notice,
+  select,
   sessionLink,
   table,
   textInput,
   truncation,
   znodeLink,
 } from "../lib/widgets.js";
-import { SessionsModel } from "./model.js";
+import { byteRate, identitiesOf, serverPathLink, sessionBadge } from "./cells.js";
+import { describeSession } from "./detail.js";
+import { ROWS_MAX, SessionsModel } from "./model.js";
 
 const REFRESH_MS = 2000;
-const ROWS_MAX = 200;
+const TYPING_MS = 250;
 const TOP_PATHS = 10;
+
+const ORDERS = {
+  requests: "Most requests",
+  bytes: "Most bytes",
+  watches: "Most watches",
+  ephemerals: "Most ephemerals",
+};
 
 /** @type {import("../lib/routes.js").Page} */
 export function sessionsPage(root, route, signal) {
-  const [model, problems, content] = [
-    new SessionsModel(),
-    h("div", { class: "stack" }),
-    h("div", { class: "stack" }, loading()),
-  ];
   const id = route.path.slice(1);
-  const draw = id ? () => patch(content, describeSession(model, id)) : overview(model, content, signal);
-  fill(root, problems, content);
-  async function update() {
-    await model.refresh(signal);
-    patch(
-      problems,
-      model.problems.map((text) => notice(text)),
-    );
-    draw();
-  }
-  poll(
+  const model = new SessionsModel(id || undefined);
+  const [problems, content] = [h("div", { class: "stack" }), h("div", { class: "stack" }, loading())];
+  const refresh = poll(
     signal,
     () => REFRESH_MS,
     update,
     (error) => showError(problems, error),
   );
-}
-
-/** Servers report paths without regard to the console's chroot. @param {string} path */
-function serverPathLink(path) {
-  const isInside = `${path}/`.startsWith(`${chroot()}/`);
-  return isInside ? znodeLink(path.slice(chroot().length) || "/", path) : h("span", { class: "mono" }, visible(path));
-}
-
-/** @param {string} id */
-const ownBadge = (id) => id === session.session && badge("this tab");
-
-/** @param {SessionsModel} model @param {HTMLElement} content @param {AbortSignal} signal */
-function overview(model, content, signal) {
-  const filter = textInput("", {
-    type: "search",
-    "aria-label": "Filter",
-    placeholder: "Filter by session, address or path",
-    oninput: draw,
-  });
-  const [list, namespaces, watched] = [h("div"), h("div"), h("div")];
-  function draw() {
-    if (!list.isConnected) {
-      const columns = h(
-        "div",
-        { class: "columns" },
-        card("Busiest subtrees", [], namespaces),
-        card("Most watched znodes", [], watched),
-      );
-      fill(content, card("Sessions, busiest first", [filter], list), columns, writeSampler(signal));
-    }
-    patch(list, listSessions(model, filter.value.trim()));
-    patch(namespaces, listNamespaces(model));
-    patch(watched, listWatched(model));
+  const draw = id ? () => patch(content, describeSession(model, id)) : overview(model, content, refresh, signal);
+  fill(root, problems, content);
+  async function update() {
+    await model.refresh(signal);
+    const lines = model.problems.flatMap((text, index) => [index > 0 && h("br"), messageOf(text)]);
+    patch(problems, lines.length > 0 && notice(h("span", {}, lines)));
+    draw();
   }
-  return draw;
 }
 
-/** @param {SessionsModel} model @param {string} text */
-function listSessions({ ids, connections, ephemerals, watches, requests }, text) {
-  const terms = (/** @type {string} */ id) => [
-    id,
-    connections.get(id)?.client,
-    ...(ephemerals.get(id) ?? []),
-    ...(watches.get(id) ?? []),
-  ];
-  const matching = text ? ids.filter((id) => terms(id).some((term) => term?.includes(text))) : ids;
-  if (matching.length === 0) return [emptyState(text ? "No session matches" : "No sessions are known")];
-  const rows = matching
+/** @param {SessionsModel} model @param {() => void} refresh */
+function controls(model, refresh) {
+  let timer = 0;
+  const placeholder = "Session, address, identity or path";
+  const [filter, sort] = [textInput("", { type: "search", "aria-label": "Filter", placeholder }), select(ORDERS)];
+  sort.ariaLabel = "Order";
+  filter.oninput = sort.oninput = () => {
+    [model.filter, model.sort] = [filter.value.trim(), sort.value];
+    clearTimeout(timer);
+    timer = setTimeout(refresh, TYPING_MS);
+  };
+  return [filter, sort];
+}
+
+/** @param {SessionsModel} model @param {HTMLElement} content @param {() => void} refresh @param {AbortSignal} signal */
+function overview(model, content, refresh, signal) {
+  const [list, columns] = [h("div"), h("div", { class: "columns" })];
+  return () => {
+    if (!list.isConnected) {
+      fill(content, card("Sessions", controls(model, refresh), list), columns, writeSampler(signal));
+    }
+    patch(list, listSessions(model));
+    patch(
+      columns,
+      (model.isComplete || model.survey.paths.length > 0) && card("Busiest znodes", [], listBusiest(model)),
+      model.has("mntr") && card("Busiest subtrees", [], listNamespaces(model)),
+      model.has("wchc") && card("Most watched znodes", [], listWatched(model)),
+    );
+  };
+}
+
+/** @param {SessionsModel} model */
+function listSessions({ rows, survey, filter }) {
+  if (rows.length === 0) return [emptyState(filter ? "No session matches" : "No sessions are known")];
+  const cells = rows
     .slice(0, ROWS_MAX)
-    .map((id) => [
-      h("span", { class: "nowrap" }, sessionLink(id), " ", ownBadge(id)),
-      h("span", { class: "mono nowrap" }, connections.get(id)?.client ?? "–"),
-      h("span", { class: "nowrap" }, connections.get(id)?.server ?? "–"),
-      number(requests.perSecond.get(id)),
-      number(requests.totals.get(id)),
-      number(ephemerals.get(id)?.size ?? 0),
-      number(watches.get(id)?.size ?? 0),
+    .map((row) => [
+      h("span", { class: "nowrap" }, sessionLink(row.id), " ", sessionBadge(row)),
+      h("span", { class: "mono nowrap" }, row.address ?? "–"),
+      identitiesOf(row),
+      String(row.member ?? "–"),
+      number(row.requestsPerSecond),
+      byteRate(row.bytesInPerSecond),
+      byteRate(row.bytesOutPerSecond),
+      number(row.ephemerals),
+      number(row.watches),
     ]);
-  const headings = ["Session", "Client", "Server", "#Requests/s", "#Requests", "#Ephemerals", "#Watches"];
-  return [table(headings, rows), truncation(rows.length, matching.length)];
+  const figures = ["#Requests/s", "#In/s", "#Out/s", "#Ephemerals", "#Watches"];
+  return [
+    table(["Session", "Client", "Identities", "Server", ...figures], cells),
+    truncation(cells.length, Math.max(survey.total, rows.length)),
+  ];
+}
+
+/** @param {SessionsModel} model */
+function listBusiest({ survey: { paths } }) {
+  const rows = paths.map((it) => [serverPathLink(it.path), number(it.readsPerSecond), number(it.writesPerSecond)]);
+  return rows.length > 0 ? table(["Path", "#Reads/s", "#Writes/s"], rows) : emptyState("No recent requests");
 }
 
 /** @param {SessionsModel} model */
@@ -153,51 +156,4 @@ function writeSampler(signal) {
     start.disabled = false;
   });
   return card("Most written znodes", [start], output);
-}
-
-/** @param {SessionsModel} model @param {string} id */
-function describeSession({ connections, ephemerals, watches, requests }, id) {
-  const connection = connections.get(id);
-  /** @param {Set<string> | undefined} paths @param {string} none */
-  function listPaths(paths, none) {
-    if (!paths?.size) return [emptyState(none)];
-    const shown = [...paths].sort().slice(0, ROWS_MAX);
-    return [
-      h(
-        "ul",
-        { class: "paths" },
-        shown.map((path) => h("li", {}, serverPathLink(path))),
-      ),
-      truncation(shown.length, paths.size),
-    ];
-  }
-  const details =
-    connection &&
-    facts([
-      ["Client", h("span", { class: "mono" }, connection.client)],
-      ["Connected to", connection.server],
-      ["Since", dateTime(connection.since)],
-      ["Timeout", `${number(connection.timeoutMs / 1000)} s`],
-      ["Requests", number(connection.requests)],
-      ["Requests/s", number(requests.perSecond.get(id))],
-      ["Average latency", `${number(connection.latencyMs)} ms`],
-      ["Last operation", connection.lastOperation],
-    ]);
-  return [
-    card(
-      h("span", {}, "Session ", h("span", { class: "mono" }, visible(id)), " ", ownBadge(id)),
-      [h("a", { href: "#/sessions" }, "All sessions")],
-      details ??
-        emptyState(
-          "No connection is known",
-          "The session has ended, is reconnecting, or is on a server that does not report it.",
-        ),
-    ),
-    h(
-      "div",
-      { class: "columns" },
-      card("Ephemeral znodes", [], listPaths(ephemerals.get(id), "No ephemeral znodes are known")),
-      card("Data watches", [], listPaths(watches.get(id), "No data watches are known")),
-    ),
-  ];
 }

@@ -2,34 +2,16 @@
 
 /** @import { WordResponse } from "../lib/api.js" */
 
-/**
- * @typedef {object} Connection
- * @property {string} client
- * @property {string} server
- * @property {number} requests
- * @property {number} since
- * @property {number} timeoutMs
- * @property {number} latencyMs
- * @property {string} lastOperation
- */
+/** @typedef {{ latencyMs: number, lastOperation: string }} Connection */
 
 /** The connection of each session, from `cons`. @param {WordResponse[]} responses */
 export function parseConnections(responses) {
   /** @type {Map<string, Connection>} */
   const connections = new Map();
-  for (const { id, address, text } of responses) {
-    for (const [, client = "", list = ""] of text.matchAll(/^ [^/\n]*\/(\S+)\[\d+\]\((.*)\)$/gm)) {
+  for (const { text } of responses) {
+    for (const [, list = ""] of text.matchAll(/\]\((.*)\)$/gm)) {
       const fields = Object.fromEntries(list.split(",").map((pair) => pair.split("=")));
-      if (!fields.sid) continue;
-      connections.set(fields.sid, {
-        client,
-        server: id === null ? address : `Server ${id}`,
-        requests: Number(fields.recved),
-        since: Number(fields.est),
-        timeoutMs: Number(fields.to),
-        latencyMs: Number(fields.avglat),
-        lastOperation: fields.lop,
-      });
+      if (fields.sid) connections.set(fields.sid, { latencyMs: Number(fields.avglat), lastOperation: fields.lop });
     }
   }
   return connections;

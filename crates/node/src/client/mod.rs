@@ -16,6 +16,7 @@ mod admission;
 mod queue;
 mod reply;
 mod sink;
+mod slow;
 mod table;
 
 // The gate names its atomics through this path, so that a model checker can replace them.
@@ -34,7 +35,9 @@ pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta};
 pub use read::{ReadContext, read};
 pub(crate) use reply::{error_of, write_outcome};
 pub use session::Handshake;
-pub use sink::{ClientWrite, Completion, Monitor, Sink};
+pub use sink::{ClientWrite, Completion, ForcedClose, Monitor, RejectedReconfig, Sink};
+pub(crate) use slow::first_path;
+pub use slow::{LARGE_REQUEST_BYTES, SlowRequest};
 pub use state::ConnectionState;
 pub(crate) use table::{Connection, Connections, LeaseState};
 pub use wrong_protocol::WrongProtocol;

@@ -19,6 +19,8 @@ pub(crate) struct RequestMeta {
     /// The share of the bulk window that it holds; 0 for a light request.
     pub(crate) bulk_cost: u16,
     pub(crate) received_ms: i64,
+    /// How long it has waited until the core started it.
+    pub(crate) queued_ms: u32,
 }
 
 impl RequestMeta {
@@ -61,6 +63,8 @@ pub(crate) enum PendingRequest {
     Read(RequestMeta, Bytes),
     /// A rejected request. It produces no transaction (C-011).
     Rejected(RequestMeta, ErrorCode),
+    /// An operator's request, with the body of its reply.
+    Answered(RequestMeta, Bytes),
     /// closeSession for a local session.
     CloseLocalSession(RequestMeta),
 }
@@ -81,13 +85,16 @@ impl PendingRequest {
         | PendingRequest::Sync(meta, _)
         | PendingRequest::Read(meta, _)
         | PendingRequest::Rejected(meta, _)
+        | PendingRequest::Answered(meta, _)
         | PendingRequest::CloseLocalSession(meta)) = self;
         meta.bulk_cost.into()
     }
 
     fn held_bytes(&self) -> usize {
         match self {
-            PendingRequest::Read(_, body) | PendingRequest::Sync(_, body) => body.len(),
+            PendingRequest::Read(_, body)
+            | PendingRequest::Sync(_, body)
+            | PendingRequest::Answered(_, body) => body.len(),
             PendingRequest::Write(meta, Some(_))
             | PendingRequest::Forwarded(meta, _)
             | PendingRequest::Held(meta, _) => meta.bytes,
@@ -179,6 +186,7 @@ impl RequestQueue {
                 | PendingRequest::Sync(..)
                 | PendingRequest::Read(..)
                 | PendingRequest::Rejected(..)
+                | PendingRequest::Answered(..)
                 | PendingRequest::CloseLocalSession(_) => pending,
             };
             is_complete &= pending.write_in_flight().is_none();
@@ -211,7 +219,9 @@ impl RequestQueue {
             | PendingRequest::Held(..)
             | PendingRequest::Sync(..) => None,
             PendingRequest::Read(_, body) => Some(&body[..]),
-            PendingRequest::Rejected(..) | PendingRequest::CloseLocalSession(_) => Some(&[][..]),
+            PendingRequest::Rejected(..)
+            | PendingRequest::Answered(..)
+            | PendingRequest::CloseLocalSession(_) => Some(&[][..]),
         })
     }
 

@@ -122,7 +122,7 @@ pub(super) fn is_read(op: OpCode) -> bool {
     );
     op.is_client_request()
         && !op.is_write()
-        && !matches!(op, OpCode::Sync | OpCode::Auth | OpCode::Sasl)
+        && !matches!(op, OpCode::Sync | OpCode::Auth | OpCode::Sasl | OpCode::Admin)
 }
 
 /// Answers one read: appends any missed watch events and then the reply to `out`. The caller must

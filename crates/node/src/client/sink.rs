@@ -4,10 +4,13 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use base::{SessionId, Zxid};
-use tree::{Change, ConnId, Outcome, Tree};
-use wire::{EventType, Id, LogEntry, OpCode, TxnHeader, WriteRequest};
+use tree::{Change, ConnId, Outcome, SessionTracker, Tree};
+use wire::admin::AdminRequest;
+use wire::{ErrorCode, EventType, Id, LogEntry, OpCode, ReconfigRequest, TxnHeader, WriteRequest};
 
 use super::admission::Decision;
+use super::slow::SlowRequest;
+use crate::replica::Replica;
 
 /// A completed request, for statistics and the connection's accounting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +41,33 @@ pub struct ClientWrite<'a> {
     pub op: OpCode,
     /// The request; `None` if it cannot be decoded.
     pub request: Option<&'a WriteRequest<'a>>,
+}
+
+/// A client's request to close another session.
+pub struct ForcedClose<'a> {
+    /// The session of the client that asks.
+    pub session: SessionId,
+    /// The identities of its connection.
+    pub identities: &'a Arc<[Id<'static>]>,
+    /// The session to close.
+    pub target: SessionId,
+    /// True if that session is local, so that it ends at once and without a transaction.
+    pub is_local: bool,
+    /// Whether the request was accepted.
+    pub result: Result<(), ErrorCode>,
+}
+
+/// A `reconfig` request that the primary rejects.
+#[derive(Clone, Copy)]
+pub struct RejectedReconfig<'a> {
+    /// The client's session.
+    pub session: SessionId,
+    /// The identities of its connection.
+    pub identities: &'a [Id<'static>],
+    /// The request.
+    pub request: &'a ReconfigRequest<'a>,
+    /// The cause, of which the client learns only an error code.
+    pub reason: &'static str,
 }
 
 /// The outboxes of the client connections.
@@ -73,8 +103,34 @@ pub trait Monitor {
     /// Called when this server expires a session, before it is closed.
     fn on_session_expired(&mut self, _session: SessionId, _timeout_ms: i32) {}
 
+    /// Called before a client is refused because it has seen a zxid after this server's own.
+    fn on_newer_zxid(&mut self, _conn: ConnId, _session: SessionId, _seen: Zxid, _own: Zxid) {}
+
+    /// Called when this server rejects a `reconfig` request.
+    fn on_reconfig_rejected(&mut self, _rejected: &RejectedReconfig<'_>) {}
+
+    /// Called for each request to close another session, also if it is refused.
+    fn on_forced_close(&mut self, _conn: ConnId, _close: &ForcedClose<'_>) {}
+
+    /// Returns the body of the reply to an authorized query, in bounded time. `local` has the
+    /// sessions that the tree lacks.
+    ///
+    /// # Errors
+    /// Returns the error code of the reply.
+    fn answer_query(
+        &mut self,
+        _query: &AdminRequest,
+        _replica: &Replica,
+        _local: &SessionTracker,
+    ) -> Result<Vec<u8>, ErrorCode> {
+        Err(ErrorCode::Unimplemented)
+    }
+
     /// Called after a reply has been appended.
     fn on_completed(&mut self, _conn: ConnId, _answered: Completion) {}
+
+    /// Called for an answered request that may have been slow.
+    fn on_slow_request(&mut self, _conn: ConnId, _request: &SlowRequest<'_>) {}
 
     /// Called after a read, with the bytes of data or child names that it returned. The request
     /// body starts with the node's path.

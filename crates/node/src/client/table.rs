@@ -113,6 +113,19 @@ impl Connection {
         self.complete(sink, meta, zxid, err);
     }
 
+    /// Answers a request with a body that is already encoded.
+    pub(crate) fn reply_with_body(
+        &self,
+        sink: &mut dyn Sink,
+        meta: RequestMeta,
+        zxid: Zxid,
+        body: &[u8],
+    ) {
+        let header = ReplyHeader { xid: meta.xid, zxid, err: 0 };
+        self.append_reply(sink, &mut |out| write_reply(out, header, |out| out.extend(body)));
+        self.complete(sink, meta, zxid, 0);
+    }
+
     /// Reports that a request has been answered.
     pub(crate) fn complete(&self, sink: &mut dyn Sink, meta: RequestMeta, zxid: Zxid, err: i32) {
         let RequestMeta { xid, op, bytes, received_ms, .. } = meta;

@@ -2,10 +2,12 @@
 
 use base::Zxid;
 use tree::{Change, ConnId, Outcome, Tree, Watches, permits};
-use wire::{ErrorCode, EventType, Id, LogEntry, OpCode, Perms, TxnHeader, WatcherEvent, path};
+use wire::{ErrorCode, EventType, Id, LogEntry, OpCode, Perms, WatcherEvent, path};
 
 use super::{ApplyContext, Context, ServerCore};
-use crate::client::{PendingRequest, ReadContext, Sink, error_of, read, write_outcome};
+use crate::client::{
+    PendingRequest, ReadContext, Sink, SlowRequest, error_of, first_path, read, write_outcome,
+};
 use crate::replica::Replica;
 use crate::replication::{ApplyStep, RestoreOutcome, Role, SyncWaiter};
 use crate::sessions::is_move;
@@ -116,7 +118,7 @@ impl ServerCore {
             self.handle_session_closed(cx, header.session, waiter);
         }
         if let Some(conn) = waiter {
-            self.reply_to_write(cx, conn, &header, &outcome, events);
+            self.reply_to_write(cx, conn, &entry, &outcome, events);
         } else if is_move(&header) {
             self.handle_move(cx, &header);
         }
@@ -162,11 +164,11 @@ impl ServerCore {
         &mut self,
         cx: &mut Context<'_>,
         conn: ConnId,
-        header: &TxnHeader,
+        entry: &LogEntry<'_>,
         outcome: &Outcome<'_>,
         events: usize,
     ) {
-        let (zxid, err) = (header.zxid, error_of(outcome));
+        let (zxid, err) = (entry.header.zxid, error_of(outcome));
         if err == ErrorCode::SessionMoved.code() {
             // The session has moved since. The xid alone does not tell which of its connections
             // sent this request, so close the connection instead of replying.
@@ -184,6 +186,10 @@ impl ServerCore {
             // On an established connection it is the upgrade of a local session, which gets no reply.
             connection.complete(cx.sink, meta, zxid, err);
             return self.establish(cx, conn);
+        }
+        if let Some(slow) = SlowRequest::check(&meta, 0, &self.settings, cx.now) {
+            let (path, zxid) = (first_path(&entry.txn), Some(zxid));
+            cx.sink.on_slow_request(conn, &SlowRequest { path, zxid, ..slow });
         }
         if meta.op == OpCode::CloseSession {
             // The client no longer relies on its session, so this reply needs no lease.
@@ -220,9 +226,18 @@ impl ServerCore {
                         cx.sink.on_read(&body, bytes);
                     }
                     connection.complete(cx.sink, meta, zxid, 0);
+                    if let Some(slow) =
+                        SlowRequest::check(&meta, reply_bytes, &self.settings, cx.now)
+                    {
+                        let path = path::first_of(meta.op, &body);
+                        cx.sink.on_slow_request(conn, &SlowRequest { path, ..slow });
+                    }
                 }
                 Some(PendingRequest::Rejected(meta, code)) => {
                     connection.reply_with_header(cx.sink, meta, zxid, code.code());
+                }
+                Some(PendingRequest::Answered(meta, body)) => {
+                    connection.reply_with_body(cx.sink, meta, zxid, &body);
                 }
                 Some(PendingRequest::CloseLocalSession(meta)) => {
                     connection.reply_with_header(cx.sink, meta, zxid, 0);

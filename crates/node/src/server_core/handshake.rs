@@ -32,7 +32,9 @@ impl ServerCore {
         if is_served && !is_new && matches!(self.role, Role::Learning(_)) {
             // Only the leader knows whether the session is alive.
             self.reconnect(cx, conn, handshake, timeout_ms);
-        } else if !is_served || handshake.last_zxid_seen > self.visible_zxid(&cx.replica.tree) {
+        } else if !is_served
+            || !self.check_zxid(cx, conn, handshake.session, handshake.last_zxid_seen)
+        {
             // A client that has seen a newer zxid than this server has must try another server.
             self.close_connection(cx, conn);
         } else if self.role.is_read_only()
@@ -50,6 +52,21 @@ impl ServerCore {
         }
     }
 
+    /// Reports a client that has seen a newer zxid than this server has, and returns false for it.
+    fn check_zxid(
+        &self,
+        cx: &mut Context<'_>,
+        conn: ConnId,
+        session: SessionId,
+        seen: Zxid,
+    ) -> bool {
+        let own = self.visible_zxid(&cx.replica.tree);
+        if seen > own {
+            cx.sink.on_newer_zxid(conn, session, seen, own);
+        }
+        seen <= own
+    }
+
     /// Creates a global session. Its transaction precedes all later requests of the connection.
     pub(super) fn create_global_session(
         &mut self,
@@ -64,6 +81,7 @@ impl ServerCore {
             bytes: 0,
             bulk_cost: 0,
             received_ms: cx.now.mono_ms,
+            queued_ms: 0,
         };
         self.sessions.track(session, timeout_ms, cx.now.mono_ms);
         if self.failover.lease_id().is_some() {
@@ -143,7 +161,7 @@ impl ServerCore {
         if self.role.preparer().is_none() {
             self.sessions.track(connection.session, connection.timeout_ms, cx.now.mono_ms);
         }
-        if last_zxid_seen > self.visible_zxid(&cx.replica.tree) {
+        if !self.check_zxid(cx, conn, connection.session, last_zxid_seen) {
             // This server is up to date by now, so the client's zxid is not from this history.
             return self.close_connection(cx, conn);
         }

@@ -1,6 +1,7 @@
 //! The leader's handling of forwarded requests, session revalidation and `sync`.
 
 use base::{Now, ServerId, mutant};
+use wire::admin::OPERATOR_CXID;
 use wire::{ErrorCode, OpCode, SessionTouch, WriteRequest};
 use zab::{Input, PeerFault};
 
@@ -13,7 +14,7 @@ impl ServerCore {
     /// if it fails, and the learner builds the reply from that transaction.
     pub(super) fn handle_forwarded(
         &mut self,
-        cx: &Context<'_>,
+        cx: &mut Context<'_>,
         from: ServerId,
         request: &ForwardedRequest,
     ) {
@@ -32,6 +33,9 @@ impl ServerCore {
                 let timeout_ms = request.body.first_chunk().map_or(0, |ms| i32::from_be_bytes(*ms));
                 self.sessions.track(session, timeout_ms, now.mono_ms);
                 preparer.prepare_session(tree, now, caller, timeout_ms);
+            }
+            Some(OpCode::CloseSession) if cxid == OPERATOR_CXID => {
+                self.prepare_forced_close(cx, session);
             }
             // closeSession is accepted from any server, and more than once.
             Some(OpCode::CloseSession) => {
@@ -56,7 +60,7 @@ impl ServerCore {
                 match (rejection, write) {
                     (Some(code), _) => preparer.prepare_error(now, caller, code),
                     (None, Some(WriteRequest::Reconfig(reconfig))) => {
-                        self.start_reconfig(tree, now, caller, reconfig.clone());
+                        self.start_reconfig(cx, caller, reconfig);
                     }
                     (None, _) => preparer.prepare_request(tree, now, caller, write),
                 }

@@ -17,6 +17,7 @@ mod apply;
 mod handshake;
 mod sessions;
 
+mod admin;
 mod grants;
 mod lead;
 mod learn;

@@ -1,11 +1,11 @@
 //! The leader's handling of `reconfig` requests.
 
-use base::{Now, Zxid, mutant};
-use tree::Tree;
+use base::{Zxid, mutant};
 use wire::{ErrorCode, ReconfigRequest, WriteRequest};
 use zab::{ConfigChange, ReconfigError};
 
-use super::ServerCore;
+use super::{Context, ServerCore};
+use crate::client::RejectedReconfig;
 use crate::primary::Caller;
 use crate::replication::Role;
 
@@ -14,11 +14,19 @@ impl ServerCore {
     /// change in progress. A server that cannot reconfigure rejects it like any other write.
     pub(super) fn start_reconfig(
         &mut self,
-        tree: &Tree,
-        now: Now,
+        cx: &mut Context<'_>,
         caller: Caller<'_>,
-        request: ReconfigRequest<'_>,
+        request: &ReconfigRequest<'_>,
     ) {
+        let (tree, now, Caller { session, identities, .. }) = (&cx.replica.tree, cx.now, caller);
+        let mut report = |reason| {
+            cx.sink.on_reconfig_rejected(&RejectedReconfig {
+                session,
+                identities,
+                request,
+                reason,
+            });
+        };
         if let Some(successor) = request.successor() {
             return self.start_transfer(tree, now, caller, successor);
         }
@@ -27,7 +35,11 @@ impl ServerCore {
         let Role::Leading(preparer, leader) = &mut self.role else { return };
         let member = self.replication.member_mut();
         let Some((rules, member)) = member.and_then(|it| Some((it.reconfig?, it))) else {
-            let request = WriteRequest::Reconfig(request);
+            report(match self.settings.rules.reconfig_enabled {
+                true => "this server is standalone",
+                false => "reconfigEnabled is not set on the leader",
+            });
+            let request = WriteRequest::Reconfig(request.clone());
             return preparer.prepare_request(tree, now, caller, Some(&request));
         };
         let change = ConfigChange {
@@ -39,11 +51,17 @@ impl ServerCore {
         mutant!(ReconfigIgnoresVersion, let change = ConfigChange { expected_version: None, ..change });
         let next = match member.peer.check_reconfig(&change, rules) {
             Ok(next) => next,
-            Err(error) => return preparer.prepare_error(now, caller, error_code(error)),
+            Err(error) => {
+                report(error.reason());
+                return preparer.prepare_error(now, caller, error_code(error));
+            }
         };
-        if preparer.prepare_reconfig(tree, now, caller, &next.to_text())
-            && let Some(batch) = preparer.batch.take(0)
-        {
+        if !preparer.prepare_reconfig(tree, now, caller, &next.to_text()) {
+            report(match self.may_write_config(tree, caller) {
+                true => "the configuration exceeds jute.maxbuffer",
+                false => "the client may not write /zookeeper/config",
+            });
+        } else if let Some(batch) = preparer.batch.take(0) {
             leader.proposed_bytes += batch.bytes.len();
             member.propose_reconfig(&mut self.role, now, batch.bytes, next);
         }
@@ -54,8 +72,8 @@ fn error_code(error: ReconfigError) -> ErrorCode {
     match error {
         ReconfigError::InProgress => ErrorCode::ReconfigInProgress,
         ReconfigError::BadVersion => ErrorCode::BadVersion,
-        ReconfigError::Undecodable => ErrorCode::MarshallingError,
-        ReconfigError::BadArguments => ErrorCode::BadArguments,
+        ReconfigError::Undecodable(_) => ErrorCode::MarshallingError,
+        ReconfigError::BadArguments(_) => ErrorCode::BadArguments,
         ReconfigError::NoQuorum => ErrorCode::NewConfigNoQuorum,
     }
 }

@@ -95,7 +95,9 @@ impl ServerCore {
                 }
             }
             ClientInput::Requested { conn, xid, op, body, received_ms } => {
-                let meta = RequestMeta { xid, op, bytes: body.len(), bulk_cost, received_ms };
+                let queued_ms = u32::try_from(cx.now.mono_ms - received_ms).unwrap_or(0);
+                let meta =
+                    RequestMeta { xid, op, bytes: body.len(), bulk_cost, received_ms, queued_ms };
                 let request = ClientRequest { conn, meta, body };
                 self.handle_request(cx, request, decision == Decision::Reject);
             }
@@ -122,6 +124,8 @@ impl ServerCore {
             pending
         } else if op == OpCode::Sync && self.replication.member().is_some() {
             return self.start_sync(request);
+        } else if op == OpCode::Admin {
+            self.handle_admin_request(cx, &request)
         } else if !op.is_write() {
             self.connections.enqueue(conn, PendingRequest::Read(meta, request.body));
             return self.drain_requests(cx, conn);
@@ -184,7 +188,7 @@ impl ServerCore {
             let identities = &identities.to_vec();
             connection.requests.push(PendingRequest::Write(meta, kept), totals);
             let caller = Caller { session, cxid: meta.xid, identities };
-            return self.start_reconfig(&cx.replica.tree, cx.now, caller, reconfig.clone());
+            return self.start_reconfig(cx, caller, reconfig);
         }
         let caller = Caller { session, cxid: meta.xid, identities };
         preparer.prepare_request(&cx.replica.tree, cx.now, caller, write);

@@ -58,6 +58,12 @@ impl ServerCore {
         self.sessions.local()
     }
 
+    /// The authentication schemes of this server.
+    #[must_use]
+    pub fn schemes(&self) -> &tree::Authenticator {
+        &self.settings.rules.schemes
+    }
+
     /// The connection that serves a session.
     #[must_use]
     pub fn connection_of(&self, session: SessionId) -> Option<ConnId> {

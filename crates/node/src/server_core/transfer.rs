@@ -16,6 +16,13 @@ use crate::primary::Caller;
 const CONFIG: &str = "/zookeeper/config";
 
 impl ServerCore {
+    pub(super) fn may_write_config(&self, tree: &Tree, caller: Caller<'_>) -> bool {
+        let rules = &self.settings.rules;
+        tree.node(CONFIG).is_some_and(|config| {
+            rules.skip_acl || permits(&rules.schemes, config.acl(), Perms::WRITE, caller.identities)
+        })
+    }
+
     pub(super) fn start_transfer(
         &mut self,
         tree: &Tree,
@@ -23,10 +30,7 @@ impl ServerCore {
         caller: Caller<'_>,
         successor: ServerId,
     ) {
-        let rules = &self.settings.rules;
-        let may_write = tree.node(CONFIG).is_some_and(|config| {
-            rules.skip_acl || permits(&rules.schemes, config.acl(), Perms::WRITE, caller.identities)
-        });
+        let may_write = self.may_write_config(tree, caller);
         let code = match self.replication.member_mut() {
             None => ErrorCode::Unimplemented,
             Some(_) if !may_write => ErrorCode::NoAuth,

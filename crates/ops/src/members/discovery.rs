@@ -16,6 +16,11 @@ pub struct Members {
 }
 
 impl Members {
+    /// True if a server has this id.
+    pub fn contains(&self, id: i64) -> bool {
+        self.targets.iter().any(|target| target.id == Some(id))
+    }
+
     /// The id and client address of each server whose address is known.
     pub fn addresses(&self) -> impl Iterator<Item = (Option<i64>, &Server)> {
         self.targets.iter().filter_map(|target| Some((target.id, target.server.as_ref()?)))

@@ -25,7 +25,7 @@ pub struct Row {
     /// How its tree is known to differ from the leader's.
     pub divergence: Option<String>,
     #[serde(skip)]
-    pub(super) server: Option<Server>,
+    pub(crate) server: Option<Server>,
 }
 
 impl Inspector {

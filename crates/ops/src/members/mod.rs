@@ -1,5 +1,6 @@
 //! Finds the members of an ensemble, and reads their state with four-letter words.
 
+mod cache;
 mod discovery;
 mod divergence;
 mod health;
@@ -7,6 +8,7 @@ mod inspector;
 mod replies;
 mod tls_port;
 
+pub use cache::MemberCache;
 pub use discovery::{Members, guess_client, low_byte, server_id_byte};
 pub use divergence::{Divergences, Probe};
 pub use health::{Row, assess};

@@ -16,6 +16,8 @@ mod interruptions;
 mod large_trees;
 mod local_cluster;
 mod scripts;
+mod session_logs;
+mod sessions;
 mod silent_changes;
 mod status;
 mod subtrees;

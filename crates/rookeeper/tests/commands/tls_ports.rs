@@ -19,7 +19,7 @@ const CONSOLE_STATUS: &str = r#"call() {
     until call status $tab | grep '"cause":"' >&2; do ((SECONDS < 60)); sleep 0.05; done"#;
 
 /// Creates certificates, and returns the lines of `zoo.cfg` that use them.
-fn create_stores(workspace: &Workspace) -> String {
+pub(crate) fn create_stores(workspace: &Workspace) -> String {
     workspace.stdout("rookeeper certs --member 127.0.0.1 --client app");
     format!(
         "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory\n\

@@ -37,6 +37,8 @@ pub(super) struct Event {
     pub(super) znode: Option<String>,
     pub(super) mode: Option<CreateMode>,
     pub(super) acl: Option<String>,
+    /// The session that an operator closes.
+    pub(super) target: Option<SessionId>,
 }
 
 impl Event {
@@ -44,7 +46,7 @@ impl Event {
     pub(super) const RECONFIG: &str = "reconfig";
 
     pub(super) fn new(operation: &'static str, znode: Option<&str>) -> Event {
-        Event { operation, znode: znode.map(str::to_owned), mode: None, acl: None }
+        Event { operation, znode: znode.map(str::to_owned), mode: None, acl: None, target: None }
     }
 
     /// The event of a request as it was sent, or `None` if it is not audited.
@@ -144,7 +146,7 @@ impl Record {
                 (Some(*session), users.join(","), address.and_then(|it| it.id.as_deref()))
             }
         };
-        let Event { operation, znode, mode, acl } = &self.event;
+        let Event { operation, znode, mode, acl, target } = &self.event;
         let result = match self.verdict {
             Verdict::Success => "success",
             Verdict::Failure => "failure",
@@ -158,6 +160,7 @@ impl Record {
             ("znode", znode.as_deref().map(escape)),
             ("znode_type", mode.map(|mode| mode_name(mode).to_owned())),
             ("acl", acl.as_deref().map(escape)),
+            ("target", target.map(|session| session.to_string())),
         ];
         let mut line = String::new();
         for (key, value) in fields.into_iter().filter_map(|(key, value)| Some((key, value?))) {

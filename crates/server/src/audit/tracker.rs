@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use base::SessionId;
-use node::ClientWrite;
+use node::{ClientWrite, ForcedClose};
 use tree::{Change, ChangeKind, Outcome, Tree};
+use wire::admin::OPERATOR_CXID;
 use wire::{CreateMode, LogEntry, OpCode, Txn, TxnHeader, WriteRequest};
 
 use super::queue::RecordQueue;
@@ -53,6 +54,8 @@ impl PendingWrite {
 pub(crate) struct Tracker {
     queue: Arc<RecordQueue>,
     pending: BTreeMap<SessionId, VecDeque<PendingWrite>>,
+    /// The operator who has asked to close each of these sessions.
+    forced: BTreeMap<SessionId, Actor>,
     bytes: usize,
     bytes_max: usize,
     /// The session whose ephemerals the current transaction deletes.
@@ -61,7 +64,8 @@ pub(crate) struct Tracker {
 
 impl Tracker {
     pub(super) fn new(queue: Arc<RecordQueue>, bytes_max: usize) -> Tracker {
-        Tracker { queue, pending: BTreeMap::new(), bytes: 0, bytes_max, closing: None }
+        let (pending, forced) = Default::default();
+        Tracker { queue, pending, forced, bytes: 0, bytes_max, closing: None }
     }
 
     /// Keeps a write that was prepared or forwarded. Without room, it is logged at once.
@@ -79,6 +83,21 @@ impl Tracker {
         if let Some(PendingWrite { actor, event, .. }) = PendingWrite::of(write) {
             self.queue.push(Record::new(actor, event, Verdict::Failure));
         }
+    }
+
+    /// Logs a request to close another session, or keeps it until that session has ended (C-196).
+    pub(crate) fn handle_forced_close(&mut self, close: &ForcedClose<'_>) {
+        let actor = Actor::Client(close.session, close.identities.clone());
+        if close.is_local || close.result.is_err() {
+            self.log_forced_close(actor, close.target, Verdict::of(close.result.is_ok()));
+        } else if let Some(earlier) = self.forced.insert(close.target, actor) {
+            self.log_forced_close(earlier, close.target, Verdict::Invoked);
+        }
+    }
+
+    fn log_forced_close(&self, actor: Actor, target: SessionId, verdict: Verdict) {
+        let event = Event { target: Some(target), ..Event::new("closeSession", None) };
+        self.queue.push(Record::new(actor, event, verdict));
     }
 
     pub(crate) fn handle_applying(&mut self, entry: &LogEntry<'_>, tree: &Tree) {
@@ -102,13 +121,18 @@ impl Tracker {
     }
 
     pub(crate) fn handle_applied(&mut self, header: &TxnHeader, outcome: &Outcome<'_>) {
+        let is_closed = header.op == OpCode::CloseSession.code();
+        if is_closed && let Some(actor) = self.forced.remove(&header.session) {
+            let is_forced = header.cxid == OPERATOR_CXID;
+            let verdict = if is_forced { Verdict::Success } else { Verdict::Invoked };
+            self.log_forced_close(actor, header.session, verdict);
+        }
         let Some(mut writes) = self.pending.remove(&header.session) else { return };
         let position = match outcome {
             Outcome::Session => None,
             _ => writes.iter().position(|write| write.xid == header.cxid),
         };
         // A session's writes are applied in order, so the skipped ones never will be.
-        let is_closed = header.op == OpCode::CloseSession.code();
         let count = if is_closed { writes.len() } else { position.map_or(0, |at| at + 1) };
         for (index, write) in writes.drain(..count).enumerate() {
             self.bytes -= write.bytes;
@@ -126,6 +150,9 @@ impl Tracker {
     /// never see their transactions: they can be discarded, or arrive within a snapshot (C-116).
     pub(crate) fn abandon_all(&mut self) {
         self.bytes = 0;
+        for (target, actor) in std::mem::take(&mut self.forced) {
+            self.log_forced_close(actor, target, Verdict::Invoked);
+        }
         for write in std::mem::take(&mut self.pending).into_values().flatten() {
             self.log_invoked(write);
         }

@@ -7,8 +7,8 @@ use std::time::Instant;
 
 use base::SessionId;
 use node::{
-    ClientError, ClientInput, ConnectionEvent, ConnectionHost, DirectReads, Handshake, Input,
-    SaslExchange, SaslStep, ServerMode, WordMatch,
+    ClientError, ClientInput, Completion, ConnectionEvent, ConnectionHost, DirectReads, Handshake,
+    Input, LARGE_REQUEST_BYTES, SaslExchange, SaslStep, ServerMode, WordMatch,
 };
 use wire::OpCode;
 
@@ -18,6 +18,7 @@ use crate::client::connection::{ConnectionContext, WorkerContext};
 use crate::driver::Message;
 use crate::metrics::{Counter, Recorder, Refusal, SampledRequest, Summary};
 use crate::net::connection_handle::{ConnectionHandle, TimedRequest};
+use crate::net::slow_log::{Subject, Timeline};
 use crate::net::throttle::ConnectKind;
 use crate::net::traffic::record_read;
 use crate::runtime::random_seed;
@@ -38,6 +39,21 @@ fn attribute(cx: &ConnectionContext, by: &ConnectionHandle, op: OpCode, body: &[
     let (client, session) = (by.peer.ip(), by.state.session());
     let request = SampledRequest { op, body, client, session, weight };
     cx.services.busiest.lock().record(&request, cx.driver.clock.mono_ms());
+}
+
+impl Host<'_> {
+    #[cold]
+    fn log_if_slow(&self, subject: &Subject<'_>, received_ms: i64, started_ms: i64) {
+        let (driver, limit_ms) =
+            (&self.context.driver, self.context.settings.throttle.slow_request_ms);
+        let answered_ms = driver.clock.mono_ms();
+        if (1..=answered_ms - received_ms).contains(&limit_ms.into())
+            && driver.slow_log.should_log(answered_ms)
+        {
+            let times = Timeline { received_ms, started_ms, answered_ms, ..Timeline::default() };
+            driver.slow_log.log(self.client, subject, &times);
+        }
+    }
 }
 
 fn refusal_of(error: &ClientError<'_>) -> Refusal {
@@ -70,16 +86,28 @@ impl ConnectionHost for Host<'_> {
 
     fn serve_reads(&mut self, mut reads: DirectReads<'_, '_>) {
         let driver = &*self.context.driver;
-        let replica = driver.shared.replica.read();
+        let (mut locked_ms, mut suspect) = (None, None);
+        let replica = driver.shared.replica.try_read().unwrap_or_else(|| {
+            let replica = driver.shared.replica.read();
+            locked_ms = Some(driver.clock.mono_ms());
+            replica
+        });
+        // Only a read that has waited for the lock, or is large, is worth a look at the clock.
+        let mut suspect_bytes = if locked_ms.is_some() { 0 } else { LARGE_REQUEST_BYTES };
         let (mut outbox, mut stats) = (self.client.outbox.lock(), self.client.stats.lock());
         let (WorkerContext { recorder, sampler, received, .. }, mut count) = (&mut *self.worker, 0);
         outbox.append(recorder, |out| {
             out.reserve(BATCH_BYTES);
+            let mut end = out.len();
             while let Some((answered, body, bytes_read)) = reads.serve_next(&replica, out) {
                 if let Some(bytes) = bytes_read {
                     record_read(recorder, body, bytes);
                 }
                 count += 1;
+                let bytes = body.len() + out.len() - std::mem::replace(&mut end, out.len());
+                if bytes >= suspect_bytes && answered.op != OpCode::Ping {
+                    (suspect, suspect_bytes) = (Some((answered, body)), bytes);
+                }
                 stats.record_response(answered, answered.received_ms);
                 recorder.count_request(answered.op);
                 if let Some(weight) = sampler.pick(answered.received_ms) {
@@ -92,6 +120,12 @@ impl ConnectionHost for Host<'_> {
         recorder.direct_reads_answered(count);
         if driver.links.is_some() {
             recorder.sample(Summary::ReadCommitProcIssued, count);
+        }
+        drop((stats, outbox, replica));
+        if let Some((Completion { op, received_ms, .. }, body)) = suspect {
+            let subject =
+                Subject { op, path: wire::path::first_of(op, body), bytes: suspect_bytes };
+            self.log_if_slow(&subject, received_ms, locked_ms.unwrap_or(received_ms));
         }
     }
 

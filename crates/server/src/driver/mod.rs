@@ -19,6 +19,7 @@ pub(crate) mod membership;
 mod monitor;
 mod quorum_metrics;
 mod restore;
+mod sessions;
 mod shell;
 mod state_log;
 pub(crate) mod timer;
@@ -38,15 +39,17 @@ use self::flush_queue::FlushQueue;
 use self::links::PeerLinks;
 use self::log_queue::LogQueue;
 use self::quorum_metrics::QuorumMetrics;
+use self::sessions::{Directory, LogTimes};
 use self::shell::{Connections, DriverShell};
 use self::state_log::StateLog;
 use self::turn_metrics::TurnMetrics;
 use crate::audit::Tracker;
 use crate::clock::Clock;
 use crate::memory::Memory;
-use crate::metrics::{Counter, Metrics, Recorder};
+use crate::metrics::{Busiest, Counter, Metrics, Recorder};
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::link::Link;
+use crate::net::slow_log::SlowLog;
 use crate::net::tls::stream::DeferEncryption;
 
 /// With at least this many requests in flight, the disk thread leaves the replies to an I/O thread.
@@ -75,6 +78,8 @@ pub(crate) type Message = engine::Message<Event>;
 pub(crate) struct DriverState {
     pub(crate) engine: Engine<Event>,
     pub(crate) clients: Connections,
+    sessions: Directory,
+    log_times: LogTimes,
     recorder: Recorder,
     pub(crate) quorum_metrics: QuorumMetrics,
     state_log: StateLog,
@@ -127,6 +132,8 @@ pub(crate) struct Driver {
     flush_queue: FlushQueue,
     pub(crate) clock: Clock,
     pub(crate) metrics: Metrics,
+    pub(crate) busiest: Arc<Mutex<Busiest>>,
+    pub(crate) slow_log: SlowLog,
     pub(crate) memory: Memory,
     pub(crate) restore: restore::RestoreSlot,
     next_timeout_ms: AtomicI64,
@@ -151,6 +158,8 @@ impl Driver {
         let shared = engine.shared().clone();
         let mode = watch::Sender::new(engine.core.mode());
         let state = DriverState {
+            sessions: Directory::new(engine.core.schemes().clone()),
+            log_times: LogTimes::default(),
             engine,
             clients: Connections::default(),
             recorder: metrics.recorder(),
@@ -167,6 +176,8 @@ impl Driver {
             flush_queue: FlushQueue::default(),
             clock,
             metrics,
+            busiest: Arc::new(Mutex::new(Busiest::new())),
+            slow_log: SlowLog::default(),
             memory: Memory::of_process(shared.backpressure.clone()),
             shared,
             restore: restore::RestoreSlot::default(),
@@ -299,12 +310,14 @@ impl Driver {
         started: Instant,
         dirty: &mut Vec<Arc<ConnectionHandle>>,
     ) {
-        let DriverState { engine, clients, recorder, quorum_metrics, state_log, audit } = state;
+        let DriverState { engine, clients, recorder, quorum_metrics, state_log, audit, .. } = state;
         let (now, recorder) = (self.clock.now_at(started), &*recorder);
         let shell = &mut DriverShell {
             driver: self,
             now,
             clients,
+            sessions: &mut state.sessions,
+            log_times: &mut state.log_times,
             recorder,
             quorum_metrics,
             turn: TurnMetrics::new(recorder, engine.core.mode(), started),

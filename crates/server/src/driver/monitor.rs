@@ -3,9 +3,12 @@
 use std::time::Duration;
 
 use base::{SessionId, Zxid};
-use node::{ClientWrite, Completion, Decision, Monitor};
-use tree::{Change, ConnId, Outcome, Tree};
-use wire::{EventType, LogEntry, OpCode, TxnHeader};
+use node::{
+    ClientWrite, Completion, Decision, ForcedClose, Monitor, RejectedReconfig, Replica, SlowRequest,
+};
+use tree::{Change, ConnId, Outcome, SessionTracker, Tree};
+use wire::admin::AdminRequest;
+use wire::{ErrorCode, EventType, LogEntry, OpCode, TxnHeader};
 
 use super::shell::DriverShell;
 use crate::audit::Tracker;
@@ -58,7 +61,29 @@ impl Monitor for DriverShell<'_> {
 
     fn on_session_expired(&mut self, session: SessionId, timeout_ms: i32) {
         self.recorder.add(Counter::StaleSessionsExpired, 1);
-        tracing::info!(%session, timeout_ms, myid = self.driver.myid(), "session expired");
+        self.log_expiry(session, timeout_ms);
+    }
+
+    fn on_newer_zxid(&mut self, conn: ConnId, session: SessionId, seen: Zxid, own: Zxid) {
+        self.log_newer_zxid(conn, session, seen, own);
+    }
+
+    fn on_reconfig_rejected(&mut self, rejected: &RejectedReconfig<'_>) {
+        self.log_rejected_reconfig(rejected);
+    }
+
+    fn on_forced_close(&mut self, conn: ConnId, close: &ForcedClose<'_>) {
+        self.audit(|tracker| tracker.handle_forced_close(close));
+        self.log_forced_close(conn, close);
+    }
+
+    fn answer_query(
+        &mut self,
+        query: &AdminRequest,
+        replica: &Replica,
+        local: &SessionTracker,
+    ) -> Result<Vec<u8>, ErrorCode> {
+        self.encode_answer(query, replica, local)
     }
 
     fn on_completed(&mut self, conn: ConnId, answered: Completion) {
@@ -80,6 +105,10 @@ impl Monitor for DriverShell<'_> {
         self.turn.record_answered(op, latency_ms, &client.state);
     }
 
+    fn on_slow_request(&mut self, conn: ConnId, request: &SlowRequest<'_>) {
+        self.log_if_slow(conn, request);
+    }
+
     fn on_read(&mut self, body: &[u8], bytes: usize) {
         record_read(self.recorder, body, bytes);
     }
@@ -98,6 +127,7 @@ impl Monitor for DriverShell<'_> {
 
     fn on_applying(&mut self, entry: &LogEntry<'_>, tree: &Tree) {
         self.audit(|tracker| tracker.handle_applying(entry, tree));
+        self.track_session_ends(&entry.header, tree);
     }
 
     fn on_applied(&mut self, header: &TxnHeader, outcome: &Outcome<'_>) {

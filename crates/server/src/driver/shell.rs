@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tree::ConnId;
 
 use super::quorum_metrics::{EffectContext, QuorumMetrics};
+use super::sessions::{Directory, LogTimes};
 use super::state_log::StateLog;
 use super::turn_metrics::TurnMetrics;
 use crate::audit::Tracker;
@@ -30,6 +31,8 @@ pub(crate) struct DriverShell<'d> {
     pub(crate) driver: &'d Driver,
     pub(crate) now: Now,
     pub(crate) clients: &'d mut Connections,
+    pub(crate) sessions: &'d mut Directory,
+    pub(crate) log_times: &'d mut LogTimes,
     pub(crate) recorder: &'d Recorder,
     pub(crate) quorum_metrics: &'d mut QuorumMetrics,
     pub(crate) turn: TurnMetrics<'d>,
@@ -81,6 +84,7 @@ impl Shell for DriverShell<'_> {
         }
         match (effect, &driver.links) {
             (Effect::Append(append), _) => {
+                self.log_times.appended.record(append.position.zxid, driver.clock.mono_ms());
                 self.recorder.add(Counter::SyncProcessorRequestQueued, append.entries.len() as u64);
                 driver.log.update(|queue| queue.push_append(append, now_ms));
             }
@@ -99,6 +103,7 @@ impl Shell for DriverShell<'_> {
 
     fn on_input(&mut self, input: &Input) {
         self.turn.record_input(input);
+        self.track_clients(input);
         if let Some(links) = &self.driver.links {
             if matches!(input, Input::Tick { .. }) {
                 self.driver.ticked_at_ms.store(self.now.mono_ms, Ordering::Relaxed);
@@ -131,6 +136,7 @@ impl Sink for DriverShell<'_> {
         if let Some(client) = self.clients.get(&conn) {
             let (session, timeout_ms) = (client.state.session(), client.state.timeout_ms());
             tracing::debug!(peer = %client.peer, %session, timeout_ms, "session established");
+            self.sessions.handle_established(client);
             client.waker.wake();
         }
     }
@@ -146,6 +152,7 @@ impl Sink for DriverShell<'_> {
     fn on_disconnected(&mut self, conn: ConnId) {
         if let Some(client) = self.clients.remove(&conn) {
             tracing::debug!(peer = %client.peer, "connection closed");
+            self.sessions.handle_disconnected(&client, self.now.mono_ms);
             self.recorder.add(Counter::StaleReplies, client.state.gate.in_flight() as u64);
         }
     }

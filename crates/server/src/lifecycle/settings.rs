@@ -15,7 +15,6 @@ use crate::client::connection::ConnectionContext;
 use crate::config::ServerConfig;
 use crate::driver::Driver;
 use crate::memory::MemoryBudget;
-use crate::metrics::Busiest;
 use crate::net::services::Services;
 use crate::net::throttle::{ConnectKind, ConnectionThrottle};
 use crate::net::tls::ServerTls;
@@ -163,7 +162,7 @@ pub(super) fn connection_context(
         ),
     };
     let throttle = ConnectionThrottle::new(config.connection_throttle, driver.clock.mono_ms());
-    let (throttle, busiest) = (throttle.into(), Busiest::new().into());
+    let (throttle, busiest) = (throttle.into(), driver.busiest.clone());
     let services = Arc::new(Services { tls, throttle, busiest, auth_failed: 0.into() });
     ConnectionContext {
         driver: driver.clone(),

@@ -45,6 +45,9 @@ impl MemoryBudget {
     /// Audit records that wait to be written. Beyond it, records are dropped. The writes that wait
     /// for their result, and the records that are being written, may each take as much.
     pub(crate) const AUDIT: MemoryBudget = MemoryBudget(64, 32);
+    /// The last addresses and identities of sessions that are not connected to this server. Beyond
+    /// it, further ones are not remembered.
+    pub(crate) const SESSION_DIRECTORY: MemoryBudget = MemoryBudget(128, 32);
     /// Client input between two memory checks, so that a flood is detected before the next tick.
     pub(crate) const CHECK_INTERVAL: MemoryBudget = MemoryBudget(512, UNLIMITED);
     /// How much the tree must shrink before it is compacted again.

@@ -11,6 +11,7 @@ use std::net::IpAddr;
 
 use base::SessionId;
 use serde::Serialize;
+use wire::admin::PathRate;
 use wire::{OpCode, path};
 
 use super::decimal::average;
@@ -21,8 +22,8 @@ const KEYS_MAX: usize = 512;
 /// Rates cover the previous period and the current one.
 const PERIOD_MS: i64 = 30_000;
 
-/// The bytes before the first operation of a multi: its type, a flag and an error code.
-const MULTI_HEADER_BYTES: usize = 9;
+/// The period of the paths in a live view.
+const RECENT_PERIOD_MS: i64 = 2000;
 
 /// A request that the sampler has picked.
 pub(crate) struct SampledRequest<'r> {
@@ -37,8 +38,7 @@ pub(crate) struct SampledRequest<'r> {
 impl SampledRequest<'_> {
     /// The request's first path, shortened to the length of a label.
     fn path(&self) -> Option<&str> {
-        let is_multi = matches!(self.op, OpCode::Multi | OpCode::MultiRead);
-        let path = path::leading(self.body.get(if is_multi { MULTI_HEADER_BYTES } else { 0 }..)?)?;
+        let path = path::first_of(self.op, self.body)?;
         let path = path[..path.len().min(LABEL_BYTES_MAX)].utf8_chunks().next()?.valid();
         path.starts_with('/').then_some(path)
     }
@@ -106,7 +106,8 @@ impl<K: Clone + Hash + Ord> Table<K> {
         self.0[1].clear();
     }
 
-    fn top(&self, limit: usize, window_ms: i64) -> Vec<(K, Rates)> {
+    /// The reads and writes of each key, in descending order.
+    fn sums(&self) -> Vec<(&K, (u64, u64))> {
         let mut sums = HashMap::<&K, (u64, u64)>::new();
         for (key, counts) in self.0.iter().flatten() {
             let sum = sums.entry(key).or_default();
@@ -114,12 +115,16 @@ impl<K: Clone + Hash + Ord> Table<K> {
         }
         let mut sums: Vec<_> = sums.into_iter().collect();
         sums.sort_unstable_by_key(|(key, (reads, writes))| (Reverse(reads + writes), *key));
+        sums
+    }
+
+    fn top(&self, limit: usize, window_ms: i64) -> Vec<(K, Rates)> {
         let rate = |count: u64| average(count * 1000, window_ms.unsigned_abs());
         let rates = |(reads, writes)| Rates {
             reads_per_second: rate(reads),
             writes_per_second: rate(writes),
         };
-        sums.into_iter().take(limit).map(|(key, sum)| (key.clone(), rates(sum))).collect()
+        self.sums().into_iter().take(limit).map(|(key, sum)| (key.clone(), rates(sum))).collect()
     }
 }
 
@@ -131,21 +136,32 @@ pub(crate) struct Busiest {
     paths: Table<String>,
     clients: Table<IpAddr>,
     sessions: Table<(SessionId, IpAddr)>,
+    recent_period: i64,
+    /// The paths of the last 2 to 4 seconds.
+    recent_paths: Table<String>,
 }
 
 impl Busiest {
     pub(crate) fn new() -> Busiest {
-        Busiest { period: 0, paths: Table::new(), clients: Table::new(), sessions: Table::new() }
+        Busiest {
+            period: 0,
+            paths: Table::new(),
+            clients: Table::new(),
+            sessions: Table::new(),
+            recent_period: 0,
+            recent_paths: Table::new(),
+        }
     }
 
-    /// Counts a request, unless it is a ping.
+    /// Counts a request, unless it is a ping or an operator's query.
     pub(crate) fn record(&mut self, request: &SampledRequest<'_>, now_ms: i64) {
-        if request.op == OpCode::Ping {
+        if matches!(request.op, OpCode::Ping | OpCode::Admin) {
             return;
         }
         self.advance(now_ms);
         if let Some(path) = request.path() {
             self.paths.add(path, request);
+            self.recent_paths.add(path, request);
         }
         self.clients.add(&request.client, request);
         self.sessions.add(&(request.session, request.client), request);
@@ -163,7 +179,25 @@ impl Busiest {
         }
     }
 
+    /// Returns the `limit` busiest paths of the last seconds.
+    pub(crate) fn recent_paths(&mut self, limit: usize, now_ms: i64) -> Vec<PathRate<'static>> {
+        self.advance(now_ms);
+        let window_ms = (now_ms - (self.recent_period - 1).max(0) * RECENT_PERIOD_MS).max(1);
+        let rate = |(path, (reads, writes)): (&String, (u64, u64))| PathRate {
+            path: path.clone().into(),
+            reads: reads.cast_signed(),
+            writes: writes.cast_signed(),
+            window_ms,
+        };
+        self.recent_paths.sums().into_iter().take(limit).map(rate).collect()
+    }
+
     fn advance(&mut self, now_ms: i64) {
+        let recent_period = self.recent_period.max(now_ms / RECENT_PERIOD_MS);
+        for _ in 0..(recent_period - self.recent_period).min(2) {
+            self.recent_paths.begin_period();
+        }
+        self.recent_period = recent_period;
         let period = self.period.max(now_ms / PERIOD_MS);
         for _ in 0..(period - self.period).min(2) {
             self.paths.begin_period();
@@ -179,7 +213,7 @@ mod tests {
     use super::*;
 
     fn record(busiest: &mut Busiest, op: OpCode, path: &[u8], now_ms: i64) {
-        let header = if op == OpCode::Multi { &[0; MULTI_HEADER_BYTES][..] } else { &[] };
+        let header = if op == OpCode::Multi { &[0; 9][..] } else { &[] };
         let body = &[header, &u32::try_from(path.len()).unwrap().to_be_bytes(), path].concat();
         let (client, session) = ([127, 0, 0, 1].into(), SessionId(1));
         busiest.record(&SampledRequest { op, body, client, session, weight: 10 }, now_ms);

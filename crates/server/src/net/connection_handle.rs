@@ -12,10 +12,14 @@ use parking_lot::Mutex;
 use wire::OpCode;
 
 use crate::clock::Clock;
+use crate::net::identities::Identities;
 use crate::net::outbox::{Flushed, Outbox};
 
 /// The limit on a connection's requests that are timed at once.
 const TIMED_MAX: usize = 256;
+
+/// A request's length, xid and opcode.
+const REQUEST_HEADER_BYTES: u64 = 12;
 
 /// The connection state that the connection's task, the driver and the four-letter words share.
 #[derive(Debug)]
@@ -23,6 +27,9 @@ pub(crate) struct ConnectionHandle {
     pub(crate) state: Arc<ConnectionState>,
     pub(crate) peer: SocketAddr,
     pub(crate) opened_wall_ms: i64,
+    pub(crate) opened_mono_ms: i64,
+    /// No other lock is taken while it is held.
+    pub(crate) identities: Mutex<Identities>,
     clock: Clock,
     pub(crate) outbox: Mutex<Outbox>,
     /// Wakes the connection's task, for example when the handshake completes or the socket is full.
@@ -34,6 +41,8 @@ pub(crate) struct ConnectionHandle {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ConnectionStats {
     pub(crate) received: u64,
+    /// The bodies of the answered requests.
+    body_bytes: u64,
     pub(crate) last: LastResponse,
     pub(crate) latency: Latency,
     /// The sampled requests in flight, oldest first.
@@ -88,6 +97,11 @@ impl Latency {
 }
 
 impl ConnectionStats {
+    /// The size of the answered requests on the wire.
+    pub(crate) fn request_bytes(&self) -> u64 {
+        self.body_bytes + self.latency.count * REQUEST_HEADER_BYTES
+    }
+
     pub(crate) fn begin_timing(&mut self, request: TimedRequest) {
         if self.timed.len() < TIMED_MAX {
             self.timed.push_back(request);
@@ -109,6 +123,7 @@ impl ConnectionStats {
     pub(crate) fn record_response(&mut self, answered: Completion, now_ms: i64) -> u64 {
         let latency_ms = u64::try_from(now_ms - answered.received_ms).unwrap_or(0);
         self.latency.add(latency_ms);
+        self.body_bytes += answered.bytes as u64;
         // As in Java, a failed request is not shown by name, unless it is a multi.
         let hides_op = answered.err != 0 && answered.op != OpCode::Multi;
         self.last = LastResponse {
@@ -132,6 +147,8 @@ impl ConnectionHandle {
             state: Arc::new(state),
             peer,
             opened_wall_ms: clock.now().wall_ms,
+            opened_mono_ms: clock.mono_ms(),
+            identities: Mutex::default(),
             clock,
             outbox: Mutex::new(outbox),
             waker: AtomicWaker::new(),

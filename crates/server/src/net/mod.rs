@@ -6,6 +6,7 @@
 pub(crate) mod buffer_pool;
 pub(crate) mod connection_handle;
 pub(crate) mod dialer;
+pub(crate) mod identities;
 pub(crate) mod link;
 pub(crate) mod link_stats;
 pub(crate) mod listen_address;
@@ -14,6 +15,7 @@ pub(crate) mod log_limits;
 pub(crate) mod outbox;
 pub(crate) mod send_buffer;
 pub(crate) mod services;
+pub(crate) mod slow_log;
 pub(crate) mod socket;
 pub(crate) mod throttle;
 pub(crate) mod tls;

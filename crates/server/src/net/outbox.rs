@@ -43,6 +43,8 @@ pub(crate) struct Outbox<S = Transport> {
     stage: Stage,
     /// Packets sent so far, for `cons`.
     pub(crate) packets: u64,
+    /// The size of the replies and events so far.
+    pub(crate) bytes: u64,
     /// True if the connection is already listed for flushing after the current batch.
     pub(crate) is_dirty: bool,
     /// True if the connection was closed because the client did not read its output.
@@ -75,6 +77,7 @@ impl<S: Socket> Outbox<S> {
             budget: budget.register(),
             stage: Stage::Open,
             packets: 0,
+            bytes: 0,
             is_dirty: false,
             is_evicted: false,
         }
@@ -86,6 +89,7 @@ impl<S: Socket> Outbox<S> {
         let start = self.buffer.len();
         let was_open = self.write(write);
         self.budget.total().record_length(self.buffer.len() - start);
+        self.bytes += (self.buffer.len() - start) as u64;
         self.packets += record_sent(recorder, &self.buffer.unsent()[start..]);
         was_open
     }

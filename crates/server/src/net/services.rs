@@ -1,5 +1,6 @@
 //! The state that connections share, and that the core's turn does not use.
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use parking_lot::Mutex;
@@ -12,6 +13,6 @@ pub(crate) struct Services {
     pub(crate) tls: ServerTls,
     pub(crate) throttle: Mutex<ConnectionThrottle>,
     /// Locked only for sampled requests. No other lock is taken while it is held.
-    pub(crate) busiest: Mutex<Busiest>,
+    pub(crate) busiest: Arc<Mutex<Busiest>>,
     pub(crate) auth_failed: AtomicU64,
 }

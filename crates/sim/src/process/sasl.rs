@@ -23,6 +23,7 @@ pub enum SaslPolicy {
 impl SaslPolicy {
     pub(super) fn auth_policy(self) -> AuthPolicy {
         AuthPolicy {
+            loopback_access: node::SessionAccess::None,
             required_schemes: Vec::from_iter((self == Self::Required).then(|| "sasl".into())),
             // Enforcement must override this.
             allow_sasl_failure: self != Self::Optional,

@@ -263,13 +263,16 @@ fn is_kerberos_name(id: &str) -> bool {
 }
 
 /// `address` or `address/bits`.
-struct IpRange {
+#[derive(Clone, Debug)]
+pub struct IpRange {
     address: Vec<u8>,
     bits: usize,
 }
 
 impl IpRange {
-    fn parse(text: &str) -> Option<IpRange> {
+    /// Parses `ADDRESS` or `ADDRESS/BITS`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<IpRange> {
         let (address, bits) = match text.split_once('/') {
             Some((address, bits)) => (address, Some(bits)),
             None => (text, None),
@@ -280,7 +283,9 @@ impl IpRange {
         (bits <= bits_max).then_some(IpRange { address, bits })
     }
 
-    fn contains(&self, address: &str) -> bool {
+    /// True if the text is an address in this range.
+    #[must_use]
+    pub fn contains(&self, address: &str) -> bool {
         let Some(address) = octets(address) else {
             return false;
         };

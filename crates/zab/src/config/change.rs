@@ -5,6 +5,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 
 use base::{ServerId, Zxid};
 
+use self::ReconfigError::{BadArguments, Undecodable};
 use super::parse::{ConfigError, TEXT_BYTES_MAX, number};
 use super::{MemberAddress, QuorumConfig};
 use crate::quorum::Quorum;
@@ -39,11 +40,26 @@ pub enum ReconfigError {
     /// The configuration does not have the expected version.
     BadVersion,
     /// A number is invalid, or a whole list has no voter. Java reports these as undecodable.
-    Undecodable,
+    Undecodable(&'static str),
     /// The request is malformed, or its result is not a valid configuration.
-    BadArguments,
+    BadArguments(&'static str),
     /// The leader and its synchronized followers are no quorum of the new configuration.
     NoQuorum,
+}
+
+impl ReconfigError {
+    /// The cause, for the log.
+    #[must_use]
+    pub fn reason(self) -> &'static str {
+        match self {
+            ReconfigError::InProgress => "an earlier change is not committed yet",
+            ReconfigError::BadVersion => "the configuration does not have the expected version",
+            ReconfigError::NoQuorum => {
+                "no quorum of the new configuration is connected and in sync"
+            }
+            Undecodable(reason) | BadArguments(reason) => reason,
+        }
+    }
 }
 
 impl From<ConfigError> for ReconfigError {
@@ -53,7 +69,7 @@ impl From<ConfigError> for ReconfigError {
             return ReconfigError::NoQuorum;
         }
         let is_undecodable = matches!(error, Number | PortRange | NoVoters);
-        if is_undecodable { ReconfigError::Undecodable } else { ReconfigError::BadArguments }
+        if is_undecodable { Undecodable(error.reason()) } else { BadArguments(error.reason()) }
     }
 }
 
@@ -74,18 +90,30 @@ impl QuorumConfig {
         };
         let next = QuorumConfig { version, ..next };
         let has_multi_address = next.addresses.values().any(|address| address.peers.len() > 1);
-        let is_valid = next.quorum.voters().count() >= rules.voters_min.max(1)
-            && (rules.allows_multi_address || !has_multi_address)
-            && next.to_text().len() <= TEXT_BYTES_MAX;
-        if is_valid { Ok(next) } else { Err(ReconfigError::BadArguments) }
+        match next.quorum.voters().count() {
+            0 => Err(BadArguments(ConfigError::NoVoters.reason())),
+            voters if voters < rules.voters_min => {
+                Err(BadArguments("a single participant needs standaloneEnabled=false"))
+            }
+            _ if has_multi_address && !rules.allows_multi_address => {
+                Err(BadArguments("several addresses for one server need multiAddress.enabled"))
+            }
+            _ if next.to_text().len() > TEXT_BYTES_MAX => Err(ConfigError::TooLong.into()),
+            _ => Ok(next),
+        }
     }
 
     fn changed_incrementally(
         &self,
         change: &ConfigChange<'_>,
     ) -> Result<QuorumConfig, ReconfigError> {
-        if matches!(self.quorum, Quorum::Hierarchical(_)) || change.joining.len() > TEXT_BYTES_MAX {
-            return Err(ReconfigError::BadArguments);
+        if matches!(self.quorum, Quorum::Hierarchical(_)) {
+            return Err(BadArguments(
+                "a configuration with groups can only be replaced as a whole",
+            ));
+        }
+        if change.joining.len() > TEXT_BYTES_MAX {
+            return Err(ConfigError::TooLong.into());
         }
         let id = |text| number(text).map(ServerId);
         let member = |(id, address): (&ServerId, &MemberAddress)| {
@@ -97,17 +125,21 @@ impl QuorumConfig {
         }
         let mut joiners = BTreeSet::new();
         for line in entries(change.joining) {
-            let (key, value) = line.split_once('=').ok_or(ReconfigError::BadArguments)?;
+            let (key, value) =
+                line.split_once('=').ok_or(BadArguments("write server.N=ADDRESS"))?;
             let server = id(key.rsplit('.').next().unwrap_or(key))?;
             let (address, is_observer) = MemberAddress::parse(value)?;
             if address.client.is_none() {
-                return Err(ReconfigError::BadArguments);
+                return Err(BadArguments("a joining server needs a client port"));
             }
             members.insert(server, (address, is_observer));
             joiners.insert(server);
         }
         let next = QuorumConfig::from_members(members);
-        if next.shares_port(&joiners) { Err(ReconfigError::BadArguments) } else { Ok(next) }
+        if next.shares_port(&joiners) {
+            return Err(BadArguments("a joining server has the host and port of another member"));
+        }
+        Ok(next)
     }
 
     /// True if one of the joiners has the same host and port as another member.

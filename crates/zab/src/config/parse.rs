@@ -43,7 +43,13 @@ pub enum ConfigError {
 
 impl fmt::Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
+        f.write_str(self.reason())
+    }
+}
+
+impl ConfigError {
+    pub(super) fn reason(self) -> &'static str {
+        match self {
             ConfigError::Key => "only server.N, group.N, weight.N and version are allowed",
             ConfigError::Number => "an id, a weight or the version is not a valid number",
             ConfigError::Address => {
@@ -53,9 +59,11 @@ impl fmt::Display for ConfigError {
             ConfigError::EqualPorts => "quorum port and election port must differ",
             ConfigError::Role => "the role must be participant or observer",
             ConfigError::Groups => "each participant must be in exactly one group",
-            ConfigError::NoVoters | ConfigError::NoWeight => "there is no participant with a weight",
+            ConfigError::NoVoters | ConfigError::NoWeight => {
+                "there is no participant with a weight"
+            }
             ConfigError::TooLong => "the configuration is longer than 128 KiB",
-        })
+        }
     }
 }
 

@@ -70,15 +70,20 @@ fn incremental_change_removes_before_it_adds() {
 fn invalid_changes_get_javas_errors() {
     use ReconfigError::{BadArguments, BadVersion, Undecodable};
     for (joining, leaving, error) in [
-        ("", "x", Undecodable),
-        ("server.4=d:1:70000;3", "", Undecodable),
-        ("", "2,3", BadArguments),
-        ("server.4=d:1:2", "", BadArguments),
-        ("server.4=a:1:9;3", "", BadArguments),
-        ("server.4=d:1:2|e:1:2;3", "", BadArguments),
-        ("server.4=d\nserver.5=e:1:2;3", "", BadArguments),
+        ("", "x", Undecodable("")),
+        ("server.4=d:1:70000;3", "", Undecodable("")),
+        ("", "2,3", BadArguments("")),
+        ("server.4=d:1:2", "", BadArguments("")),
+        ("server.4=a:1:9;3", "", BadArguments("")),
+        ("server.4=d:1:2|e:1:2;3", "", BadArguments("")),
+        ("server.4=d\nserver.5=e:1:2;3", "", BadArguments("")),
     ] {
-        assert_eq!(incremental(joining, leaving), Err(error), "{joining} {leaving}");
+        let kind = |error| core::mem::discriminant(&error);
+        assert_eq!(
+            incremental(joining, leaving).map_err(kind),
+            Err(kind(error)),
+            "{joining} {leaving}"
+        );
     }
     let stale =
         ConfigChange { expected_version: Some(Zxid(1)), leaving: "x", ..Default::default() };

@@ -98,7 +98,11 @@ impl Client {
             window: crate::WindowLimits::DEFAULT,
             throttle: RequestThrottle::default(),
             ensemble_names: None,
-            auth_policy: AuthPolicy { required_schemes, allow_sasl_failure },
+            auth_policy: AuthPolicy {
+                required_schemes,
+                allow_sasl_failure,
+                ..AuthPolicy::default()
+            },
         };
         let backpressure = Arc::new(Backpressure::new(LoadLimits::UNLIMITED));
         let state = Arc::new(ConnectionState::new(ConnId(1), backpressure, 0));

@@ -1,0 +1,23 @@
+// What the list of sessions and the view of one session share.
+
+import { h } from "../lib/dom.js";
+import { bytes, number, visible } from "../lib/format.js";
+import { chroot, session } from "../lib/session.js";
+import { badge, znodeLink } from "../lib/widgets.js";
+
+/** Servers report paths without regard to the console's chroot. @param {string} path */
+export function serverPathLink(path) {
+  const isInside = `${path}/`.startsWith(`${chroot()}/`);
+  return isInside ? znodeLink(path.slice(chroot().length) || "/", path) : h("span", { class: "mono" }, visible(path));
+}
+
+/** @param {import("../lib/api.js").SessionRow} row */
+export const sessionBadge = ({ id, state }) =>
+  id === session.session ? badge("this tab") : state === "disconnected" && badge("disconnected", "warn");
+
+/** @param {import("../lib/api.js").SessionRow} row */
+export const identitiesOf = ({ identities }) =>
+  h("div", { class: "mono" }, identities?.length ? identities.map((it) => h("div", {}, visible(it))) : "–");
+
+/** @param {number | null | undefined} value */
+export const byteRate = (value) => (typeof value === "number" ? bytes(Math.round(value)) : number(value));

@@ -1,0 +1,94 @@
+//! The surveyor's session on one member.
+
+use std::fmt;
+use std::time::Duration;
+
+use rookeeper_client::admin::{AdminReply, AdminRequest};
+use rookeeper_client::{Client, ErrorCode, RequestError, SessionId};
+
+use super::row::SessionRow;
+
+/// Why a member does not answer an operator's request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum LinkError {
+    Java,
+    OldRelease,
+    Denied,
+    /// The member does not serve this client at all, for this reason.
+    AuthFailed(String),
+    NoSession,
+    Unavailable(String),
+}
+
+impl LinkError {
+    /// True if the member would answer the same again.
+    pub(super) fn is_lasting(&self) -> bool {
+        !matches!(self, LinkError::NoSession | LinkError::Unavailable(_))
+    }
+}
+
+impl fmt::Display for LinkError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            LinkError::Java => "it is not a Rookeeper server",
+            LinkError::OldRelease => "it runs an older release of Rookeeper",
+            LinkError::Denied => "permission denied: this needs the superuser",
+            LinkError::NoSession => "no such session",
+            LinkError::AuthFailed(reason) | LinkError::Unavailable(reason) => reason,
+        })
+    }
+}
+
+impl From<RequestError> for LinkError {
+    fn from(error: RequestError) -> LinkError {
+        match error.code() {
+            Some(ErrorCode::Unimplemented) => LinkError::OldRelease,
+            Some(ErrorCode::NoAuth) => LinkError::Denied,
+            Some(ErrorCode::NoNode) => LinkError::NoSession,
+            Some(ErrorCode::AuthFailed | ErrorCode::SessionClosedRequireSaslAuth) => {
+                LinkError::AuthFailed("the server requires valid credentials".into())
+            }
+            _ => LinkError::Unavailable(error.to_string()),
+        }
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct Link {
+    pub(super) client: Client,
+    /// The limit for each request.
+    pub(super) timeout: Duration,
+}
+
+impl Link {
+    pub(super) async fn ask(&self, request: AdminRequest) -> Result<AdminReply, LinkError> {
+        let reply = tokio::time::timeout(self.timeout, self.client.admin(&request)).await;
+        let late =
+            |_| LinkError::Unavailable(format!("no reply within {} s", self.timeout.as_secs()));
+        match (reply.map_err(late).and_then(|it| Ok(it?)), self.client.last_connect_error()) {
+            (Err(LinkError::Unavailable(_)), Some(cause)) => Err(LinkError::Unavailable(cause)),
+            (Err(LinkError::AuthFailed(_)), Some(cause)) => Err(LinkError::AuthFailed(cause)),
+            (reply, _) => reply,
+        }
+    }
+
+    /// Returns `None` if the member knows no such session.
+    pub(super) async fn describe(
+        &self,
+        session: SessionId,
+    ) -> Result<Option<SessionRow>, LinkError> {
+        match self.ask(AdminRequest::DescribeSession { session }).await {
+            Err(LinkError::NoSession) => Ok(None),
+            reply => Ok(Some(SessionRow::from_detail(reply?.read()?))),
+        }
+    }
+
+    /// Waits until the member has caught up, or has connected again. A failure shows in the next
+    /// request.
+    pub(super) async fn sync(&self) {
+        let syncing = async {
+            while self.client.sync("/").await == Err(RequestError::ConnectionLost.into()) {}
+        };
+        let _ = tokio::time::timeout(self.timeout, syncing).await;
+    }
+}

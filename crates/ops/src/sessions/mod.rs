@@ -1,0 +1,15 @@
+//! Lists the sessions of all members, and closes one.
+//!
+//! A [`Surveyor`] has a session of its own on each member that supports this (C-195). Of any other
+//! member it knows only what `cons` shows, and says so.
+
+mod close;
+mod cons;
+mod link;
+mod owner;
+mod row;
+mod survey;
+
+pub use owner::{find_owner, sequence_number};
+pub use row::{Order, SessionRow, SessionState, parse_session_id};
+pub use survey::{PathRow, Problem, Survey, Surveyor};
