@@ -136,6 +136,24 @@ groups:
           summary: "{{ $labels.instance }} keeps refusing clients: {{ $labels.cause }}."
           description: "The metrics reference explains the cause, and the log names most of the clients."
 
+      - alert: RookeeperClientLimited
+        expr: rookeeper_limited_client{job=~"rookeeper.*", mode="enforce"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} keeps limiting {{ $labels.client }} by the rule {{ $labels.rule }}."
+          description: "The log names the session and the limit. Fix the client, or raise the limit."
+
+      - alert: RookeeperLimitsFileInvalid
+        expr: rookeeper_limits_file_valid{job=~"rookeeper.*"} == 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The limits file of {{ $labels.instance }} has an error."
+          description: "The previous rules apply, and the server would not start again. The log names the line."
+
       - alert: RookeeperSessionsExpire
         expr: increase(stale_sessions_expired{job=~"rookeeper.*"}[5m]) > 50
         labels:

@@ -14,7 +14,7 @@ use compat::{ChildProcess, Kind, ports, process, wait_until, workspace};
 use serde_json::Value;
 
 use crate::http::{CA, KEY};
-use crate::support::{DEADLINE, address, connect, get, prometheus_lines, settings};
+use crate::support::{DEADLINE, address, connect, get, limits_line, prometheus_lines, settings};
 
 fn shipped(name: &str) -> Result<String> {
     Ok(fs::read_to_string(workspace::root().join("deploy/monitoring").join(name))?)
@@ -115,13 +115,14 @@ fn start_members(folder: &Path) -> Result<Ensemble> {
     let mut certs = Command::new(workspace::binary());
     certs.args(["certs", "--member", "localhost"]).current_dir(folder);
     process::run_quiet(&mut certs, DEADLINE)?;
+    let limits = limits_line(folder, "closed path=/closed deny")?;
     let of_member = |member: &Path| {
         let tls = format!(
             "secureClientPortAddress=127.0.0.1 secureClientPort={} ssl.keyStore.location=../{KEY} \
              ssl.trustStore.location=../{CA}",
             ports::free(1)
         );
-        settings(member, &format!("{tls} {}", prometheus_lines()))
+        settings(member, &format!("{tls} {limits} {}", prometheus_lines()))
     };
     Ensemble::of(&vec![Kind::rookeeper(); 3]).folder(folder).settings(of_member).start()
 }
@@ -150,15 +151,16 @@ fn every_query_returns_data_and_killing_members_fires_the_alerts() -> Result<()>
         wait_until(&format!("{query} returns data"), DEADLINE, || {
             session.set_data("/", b"data")?;
             session.exists("/missing", false)?;
+            ensure!(session.exists("/closed", false).is_err());
             prometheus.has_data(query)
         })?;
     }
-    prometheus.wait_for_alerts(&[])?;
+    prometheus.wait_for_alerts(&["ClientLimited"])?;
 
     ensemble[order[2]].kill9()?;
-    prometheus.wait_for_alerts(&["MemberDown", "VoterMissing"])?;
+    prometheus.wait_for_alerts(&["ClientLimited", "MemberDown", "VoterMissing"])?;
     ensemble[order[0]].kill9()?;
-    prometheus.wait_for_alerts(&["MemberDown", "NoLeader", "NotServing"])?;
+    prometheus.wait_for_alerts(&["ClientLimited", "MemberDown", "NoLeader", "NotServing"])?;
     ensemble[order[1]].kill9()?;
     prometheus.wait_for_alerts(&["MemberDown", "NoLeader"])
 }

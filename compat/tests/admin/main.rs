@@ -2,6 +2,8 @@
 
 mod access;
 mod backup;
+mod client_limits;
+mod client_limits_libraries;
 mod commands;
 mod console_api;
 mod console_memory;

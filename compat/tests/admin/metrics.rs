@@ -96,6 +96,7 @@ fn use_the_tree(leader: &Server, follower: &Server) -> Result<()> {
     ] {
         session.create(path, data.as_bytes(), CreateMode::Persistent)?;
     }
+    session.get_data("/q", false)?;
     ensure!(session.create("/q/over", b"", CreateMode::Persistent).is_err());
     let mut session = session.reconnect_with_retry(follower.addr())?;
     session.queue(OpCode::Create, &create_body("/b", None, CreateMode::Persistent));
@@ -168,7 +169,9 @@ fn a_workload_moves_exactly_the_metrics_that_are_not_listed_as_zero() -> Result<
     ensure_dashboard_10465_is_served(&leader)?;
     let names: BTreeSet<_> = samples(&leader)?.into_keys().collect();
     let is_absent = |it: &&OwnMetric| !names.iter().any(|name| name.starts_with(it.name()));
-    ensure!(OwnMetric::ALL.iter().find(is_absent).is_none());
+    let of_limits_file =
+        [OwnMetric::LimitExceeded, OwnMetric::LimitedClient, OwnMetric::LimitsFileValid];
+    ensure!(OwnMetric::ALL.iter().filter(is_absent).eq(&of_limits_file));
     snapshot_and_restore(&leader, &follower)?;
 
     let mut moved = positive(&[&follower])?;

@@ -44,6 +44,13 @@ pub fn prometheus_lines() -> String {
     )
 }
 
+/// Writes `limits.conf` into the folder, and returns the line that configures it.
+pub fn limits_line(folder: &Path, rules: &str) -> Result<String> {
+    let path = folder.join("limits.conf");
+    std::fs::write(&path, rules)?;
+    Ok(format!("rookeeper.limitsFile={}", path.display()))
+}
+
 pub fn start(kind: Kind, lines: &str) -> Result<(TempDir, Server)> {
     let folder = tempfile::tempdir()?;
     let server = Server::start(kind, &settings(folder.path(), lines))?;

@@ -13,6 +13,7 @@ mod fixtures;
 mod host_env;
 mod jvm;
 mod key;
+pub mod limits_file;
 mod members;
 mod notice;
 mod origin;

@@ -23,6 +23,8 @@ pub struct ServerConfig {
     /// `rookeeper.memoryLimit`: the memory limit of the process, unless the system's limit is
     /// lower.
     pub memory_limit_bytes: Option<usize>,
+    /// `rookeeper.limitsFile`, which the server reads when it starts.
+    pub limits_file: Option<PathBuf>,
     pub request_throttle: RequestThrottle,
     pub connection_throttle: ConnectionThrottle,
     pub dirs: Dirs,
@@ -102,6 +104,7 @@ impl ServerConfig {
             request_throttle,
             connection_throttle,
             memory_limit_bytes,
+            limits_file: limits::limits_file(settings),
             txn_log,
             snapshots,
             purge: Purge::read(settings),

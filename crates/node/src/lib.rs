@@ -28,6 +28,7 @@ mod settings;
 mod client;
 mod failover;
 mod fairness;
+mod limits;
 mod primary;
 mod replication;
 mod server_core;
@@ -36,10 +37,12 @@ mod sessions;
 pub use client::{
     Backpressure, ClientConnection, ClientError, ClientInput, ClientWrite, Completion,
     ConnectionEvent, ConnectionHost, ConnectionState, Decision, DirectReads, ForcedClose,
-    Handshake, LARGE_REQUEST_BYTES, Load, LoadLimits, Monitor, ReadContext, ReadGate,
-    RejectedReconfig, SaslExchange, SaslStep, Sink, SlowRequest, WordMatch, WrongProtocol, read,
+    Handshake, LARGE_REQUEST_BYTES, LimitEvent, LimitHost, LimitStatus, Load, LoadLimits, Monitor,
+    ReadContext, ReadGate, RejectedReconfig, SaslExchange, SaslStep, Sink, SlowRequest, WordMatch,
+    WrongProtocol, read,
 };
 pub use fairness::{FairQueue, Ticket, WindowLimits};
+pub use limits::{ActiveRule, LimitKind, LimitRule, LimitScope, LimitTable};
 pub use primary::AppendBatch;
 pub use replica::{Replica, SharedWatches, WatchLock};
 pub use replication::{

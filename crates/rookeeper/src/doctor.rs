@@ -4,9 +4,10 @@ mod java_server;
 mod security;
 mod tls_peers;
 
+use std::path::Path;
 use std::process::ExitCode;
 
-use server::config::{ServerConfig, Severity};
+use server::config::{ServerConfig, Severity, limits_file};
 use server::{DoctorReport, Origin, Progress, ServerError};
 use tools::{escape_field, escape_lines, outln};
 
@@ -43,6 +44,10 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     if !security.lines.is_empty() {
         outln!("\nsecurity");
         security.lines.iter().for_each(|line| outln!("  {}", escape_field(line)));
+    }
+    if config.limits_file.as_deref().is_some_and(|path| !print_client_limits(path)) {
+        outln!("\nRookeeper would not start with this limits file. Nothing was changed.");
+        return ExitCode::FAILURE;
     }
     let examined = examine(&config);
     if let Some(report) = examined.as_ref().ok().filter(|it| !it.differences.is_empty()) {
@@ -115,6 +120,18 @@ fn print_configuration(config: &ServerConfig) {
         let mark = if notice.severity == Severity::Warning { "!" } else { "-" };
         outln!("  {mark} {}", escape_field(&notice.text));
     }
+}
+
+/// Returns false if the file is invalid.
+fn print_client_limits(path: &Path) -> bool {
+    outln!("\nclient limits in {}", escape_field(&path.to_string_lossy()));
+    let rules = limits_file::read(path).and_then(|bytes| limits_file::parse(&bytes));
+    match &rules {
+        Ok(rules) if rules.is_empty() => outln!("  no rules"),
+        Ok(rules) => rules.iter().for_each(|rule| outln!("  {}", limits_file::format_rule(rule))),
+        Err(error) => outln!("  refused: {error}"),
+    }
+    rules.is_ok()
 }
 
 fn print_data_report(report: &DoctorReport) {

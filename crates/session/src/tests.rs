@@ -236,6 +236,22 @@ fn idle_session_pings_and_silent_server_times_out() {
     assert_eq!(lost, 3000);
 }
 
+#[test]
+fn a_busy_client_pings_when_a_limit_delays_its_replies() {
+    for (xid, zxid) in [(1, 5), (ReplyHeader::PING_XID, -1)] {
+        let mut fixture = Fixture::connected();
+        for (id, now_ms) in [(1, 0), (2, 700), (3, 1400)] {
+            fixture.now_ms = now_ms;
+            fixture.submit(id, OpCode::GetData, data_watch("/a")).unwrap();
+        }
+        fixture.sent();
+        fixture.reply(xid, zxid, 0);
+        fixture.wait();
+        assert_eq!((fixture.now_ms, fixture.sent()), (1400, vec![(-2, OpCode::Ping)]));
+        assert!(!fixture.effects().contains(&Effect::Disconnect));
+    }
+}
+
 /// Events do not prove that the server receives from the client, which is what renews the session.
 #[test]
 fn watch_events_do_not_extend_read_deadline() {

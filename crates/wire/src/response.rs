@@ -57,6 +57,8 @@ impl ReplyHeader {
     pub const NOTIFICATION_XID: i32 = -1;
     /// Xid of ping replies.
     pub const PING_XID: i32 = -2;
+    /// A ping reply that answers no ping. Rookeeper sends it to a client that a limit delays.
+    pub const KEEP_ALIVE: ReplyHeader = ReplyHeader { xid: Self::PING_XID, zxid: Zxid(-1), err: 0 };
     /// Xid of auth packets.
     pub const AUTH_XID: i32 = -4;
     /// Xid of setWatches.

@@ -1,5 +1,7 @@
 //! Limits on memory, connections, frames and requests.
 
+use std::path::PathBuf;
+
 use super::connections::{MAX_CLIENT_CNXNS, MAX_CNXNS};
 use super::prelude::*;
 use crate::Ensemble;
@@ -11,6 +13,10 @@ topic! { "Memory and request limits";
     MEMORY_LIMIT: Raw = property("rookeeper.memoryLimit")
         .raw("bytes, or k, m, g", "the system's limit").min(32 << 20)
         .new_effect("the server keeps within this much memory");
+    /// A file of [client limits](../operations/client-limits.md), which is reloaded when it changes.
+    LIMITS_FILE: Raw = property("rookeeper.limitsFile").raw("path", "no limits")
+        .new_effect("clients are limited by the rules in this file")
+        .when(|it| it.limits_file.is_some());
     /// Largest request that the server accepts. Use the same value on all servers.
     MAX_BUFFER: Number = define("jute.maxbuffer").number("bytes", 1_048_575);
     // With less than the minimum, the server would reject records that it wrote itself.
@@ -78,15 +84,23 @@ fn describe_division(_: &Setting, config: &ServerConfig) -> Option<String> {
     Some(format!("is now divided among the followers: this server allows {limit}"))
 }
 
+pub(crate) fn limits_file(settings: &Settings) -> Option<PathBuf> {
+    let setting = settings.get(&LIMITS_FILE)?;
+    Some(setting.value.trim()).filter(|path| !path.is_empty()).map(PathBuf::from)
+}
+
 /// Parses a size in `-Xmx` syntax: bytes, or a number with k, m or g.
+pub(crate) fn parse_size(text: &str) -> Option<usize> {
+    let text = text.trim().to_ascii_lowercase();
+    let units = [("k", 1 << 10), ("m", 1 << 20), ("g", 1 << 30), ("", 1)];
+    units.into_iter().find_map(|(suffix, unit)| {
+        text.strip_suffix(suffix)?.parse::<usize>().ok()?.checked_mul(unit)
+    })
+}
+
 pub(crate) fn memory_limit(settings: &Settings) -> Result<Option<usize>, ConfigError> {
     let Some(setting) = settings.get(&MEMORY_LIMIT) else { return Ok(None) };
-    let text = setting.value.trim().to_ascii_lowercase();
-    let units = [("k", 1 << 10), ("m", 1 << 20), ("g", 1 << 30), ("", 1)];
-    let bytes = units.into_iter().find_map(|(suffix, unit)| {
-        text.strip_suffix(suffix)?.parse::<usize>().ok()?.checked_mul(unit)
-    });
-    let bytes = bytes.filter(|bytes| *bytes >= MEMORY_LIMIT.min as usize);
+    let bytes = parse_size(&setting.value).filter(|bytes| *bytes >= MEMORY_LIMIT.min as usize);
     bytes
         .map(Some)
         .ok_or_else(|| setting.invalid("write a size of at least 32m, such as 512m or 4g"))

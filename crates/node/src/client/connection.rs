@@ -30,6 +30,7 @@ use super::direct_reads::{DirectReads, READ_LOCK_COST_MAX, cost};
 use super::host::{
     ClientError, ClientInput, ConnectionEvent, ConnectionHost, SaslExchange, WordMatch,
 };
+use super::limited::{Limiter, Selection};
 use super::read::{ReadContext, is_read};
 use super::session::Handshake;
 use super::state::ConnectionState;
@@ -57,7 +58,7 @@ const HANDSHAKE_BYTES_MAX: usize = 1 << 10;
 
 /// The lifecycle of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+pub(super) enum Stage {
     /// Waiting for a handshake or a four-letter word.
     AwaitingHandshake,
     /// The core is processing the handshake. Further input is not processed yet.
@@ -90,16 +91,19 @@ pub struct ClientConnection {
     auth_deadline_ms: i64,
     /// Boxed to keep connections without SASL small.
     pub(super) sasl: Option<Box<SaslStage>>,
-    stage: Stage,
+    /// Set while client limits apply to the connection.
+    pub(super) limiter: Option<Box<Limiter>>,
+    pub(super) selection: Selection,
+    pub(super) stage: Stage,
     /// Unprocessed input: a partial frame, or frames deferred by backpressure or the budget.
     input: Vec<u8>,
     /// Bytes at the front of `input` that have been processed.
     consumed: usize,
     /// True if `input` may contain complete frames.
-    has_backlog: bool,
+    pub(super) has_backlog: bool,
     /// Reads submitted to the core since the connection last had nothing in flight.
     queued_reads: u16,
-    budget: u16,
+    pub(super) budget: u16,
     is_short_turn: bool,
 }
 
@@ -116,6 +120,8 @@ impl ClientConnection {
             may_request: settings.auth_policy.is_satisfied_by(&identities),
             auth_deadline_ms: i64::MAX,
             sasl: None,
+            limiter: None,
+            selection: Selection::None,
             settings,
             state,
             peer,
@@ -229,7 +235,7 @@ impl ClientConnection {
         (self.stage, self.input, self.consumed) = (Stage::Closing, Vec::new(), 0);
     }
 
-    fn can_read(&self, host: &impl ConnectionHost) -> bool {
+    pub(super) fn can_read(&self, host: &impl ConnectionHost) -> bool {
         let is_ready = match self.stage {
             Stage::AwaitingHandshake => true,
             Stage::Serving => self.has_room(host),
@@ -248,7 +254,7 @@ impl ClientConnection {
                 && !self.state.backpressure.is_over_soft_limit()
     }
 
-    fn spend(&mut self, cost: usize) {
+    pub(super) fn spend(&mut self, cost: usize) {
         self.budget = self.budget.saturating_sub(cost.try_into().unwrap_or(u16::MAX));
     }
 
@@ -269,6 +275,7 @@ impl ClientConnection {
         let mut frames = Frames::new(bytes, self.settings.limits);
         let result = match self.stage {
             Stage::AwaitingHandshake => self.process_first_frame(bytes, &mut frames, host),
+            Stage::Serving if self.limiter.is_some() => self.hold_requests(bytes, &mut frames),
             Stage::Serving => self.process_requests(bytes, &mut frames, host),
             Stage::Connecting | Stage::Closing => Ok(()),
         };
@@ -322,7 +329,7 @@ impl ClientConnection {
     }
 
     /// Processes complete requests until backpressure or the budget stops it.
-    fn process_requests(
+    pub(super) fn process_requests(
         &mut self,
         bytes: &[u8],
         frames: &mut Frames<'_>,

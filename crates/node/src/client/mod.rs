@@ -9,6 +9,7 @@ mod auth;
 mod connection;
 mod direct_reads;
 mod host;
+mod limited;
 mod read;
 mod wrong_protocol;
 
@@ -31,6 +32,7 @@ pub use gate::ReadGate;
 pub use host::{
     ClientError, ClientInput, ConnectionEvent, ConnectionHost, SaslExchange, SaslStep, WordMatch,
 };
+pub use limited::{LimitEvent, LimitHost, LimitStatus};
 pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta};
 pub use read::{ReadContext, read};
 pub(crate) use reply::{error_of, write_outcome};

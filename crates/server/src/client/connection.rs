@@ -16,6 +16,7 @@ use tokio::time::{Sleep, sleep};
 
 use crate::admin::status::StatusCollector;
 use crate::client::host::Host;
+use crate::client::limits::LimitTimer;
 use crate::client::scheduler::{Scheduler, Turn};
 use crate::driver::{Driver, Event, Message};
 use crate::memory::{InputPermit, MemoryBudget, UNCOUNTED_BYTES};
@@ -59,6 +60,8 @@ pub(crate) struct WorkerContext {
     pub(super) scheduler: Scheduler,
     pub(crate) recorder: Recorder,
     pub(crate) sampler: Sampler,
+    /// The size of the replies to the last direct reads, for client limits.
+    pub(super) reply_bytes: usize,
     /// The last clock reading of a connection: when the requests in hand were received.
     pub(crate) received: Cell<Instant>,
 }
@@ -74,6 +77,7 @@ impl WorkerContext {
             scheduler: Scheduler::default(),
             recorder,
             sampler: Sampler::new(random_seed()),
+            reply_bytes: 0,
             received: Cell::new(Instant::now()),
         }
     }
@@ -135,6 +139,7 @@ pub(crate) struct Connection {
     is_blocked: bool,
     /// Set once the connection is closing and its socket is full.
     linger: Option<Pin<Box<Sleep>>>,
+    limit_timer: LimitTimer,
 }
 
 impl Connection {
@@ -155,6 +160,7 @@ impl Connection {
             ticket: None,
             is_blocked: false,
             linger: None,
+            limit_timer: LimitTimer::default(),
         }
     }
 
@@ -179,12 +185,19 @@ impl Connection {
     fn poll_turn(&mut self, cx: &mut Context<'_>, worker: &mut WorkerContext) -> Poll<()> {
         while ready!(self.poll_flush(cx)) != Flushed::Ended {
             if !self.protocol.has_budget() {
-                // Pings stay unread until the next turn.
-                self.client.state.set_backpressured(true, || self.context.driver.clock.mono_ms());
+                // Pings stay unread until the next turn, unless a limit delays the connection.
+                let is_unread = !self.protocol.is_delayed();
+                self.client
+                    .state
+                    .set_backpressured(is_unread, || self.context.driver.clock.mono_ms());
                 return Poll::Pending;
             }
             let host = &mut Host { context: &self.context, client: &self.client, worker };
-            if self.protocol.check_paused(host) {
+            let is_paused = match self.context.services.limits {
+                None => self.protocol.check_paused(host),
+                Some(_) => self.limit_timer.apply_limits(cx, &mut self.protocol, host),
+            };
+            if is_paused {
                 return Poll::Pending;
             }
             let has_progress = match self.protocol.has_backlog() {

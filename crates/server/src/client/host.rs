@@ -95,7 +95,9 @@ impl ConnectionHost for Host<'_> {
         // Only a read that has waited for the lock, or is large, is worth a look at the clock.
         let mut suspect_bytes = if locked_ms.is_some() { 0 } else { LARGE_REQUEST_BYTES };
         let (mut outbox, mut stats) = (self.client.outbox.lock(), self.client.stats.lock());
-        let (WorkerContext { recorder, sampler, received, .. }, mut count) = (&mut *self.worker, 0);
+        let (WorkerContext { recorder, sampler, received, reply_bytes, .. }, mut count) =
+            (&mut *self.worker, 0);
+        let unsent_before = outbox.unsent_bytes();
         outbox.append(recorder, |out| {
             out.reserve(BATCH_BYTES);
             let mut end = out.len();
@@ -116,6 +118,7 @@ impl ConnectionHost for Host<'_> {
                 }
             }
         });
+        *reply_bytes = outbox.unsent_bytes().saturating_sub(unsent_before);
         stats.received += count;
         recorder.direct_reads_answered(count);
         if driver.links.is_some() {

@@ -4,6 +4,7 @@
 pub(crate) mod acceptor;
 pub(crate) mod connection;
 mod host;
+mod limits;
 mod scheduler;
 pub(crate) mod secure;
 pub(crate) mod startup_port;

@@ -20,6 +20,10 @@ const PAUSE_THRESHOLD: Duration = Duration::from_millis(500);
 /// timeouts must still expire.
 const PAUSES_MAX: usize = 3;
 
+/// How often the series of namespaces are compared with the tree. A snapshot removes znodes without
+/// a transaction.
+const NAMESPACE_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+
 /// Sleeps, and sleeps again after waking much too late. The process or its machine was then paused,
 /// and the pings received meanwhile must be read before sessions are expired (C-031).
 async fn sleep_detecting_pause(mut wait: Duration, metrics: &Metrics) {
@@ -42,6 +46,7 @@ async fn sleep_detecting_pause(mut wait: Duration, metrics: &Metrics) {
 /// Submits a tick when the core's timeout is due, and runs the periodic memory checks.
 pub(crate) async fn tick(driver: Arc<Driver>, mut stage: watch::Receiver<Stage>) {
     let mut compactor = Compactor::new();
+    let mut namespaces_checked = Instant::now();
     loop {
         let due_ms = driver.next_timeout_ms() - driver.clock.mono_ms();
         let wait = Duration::from_millis(u64::try_from(due_ms).unwrap_or(0).max(1)).min(TICK_MAX);
@@ -54,5 +59,13 @@ pub(crate) async fn tick(driver: Arc<Driver>, mut stage: watch::Receiver<Stage>)
         driver.drive();
         driver.enforce_memory_limits();
         compactor.check(&driver);
+        if namespaces_checked.elapsed() > NAMESPACE_CHECK_INTERVAL
+            && let Some(replica) = driver.shared.replica.try_read()
+        {
+            namespaces_checked = Instant::now();
+            driver
+                .metrics
+                .retain_namespaces(|name| replica.tree.node(&format!("/{name}")).is_some());
+        }
     }
 }

@@ -8,6 +8,7 @@ mod differences;
 pub(crate) mod doctor;
 mod http_thread;
 mod io_threads;
+mod limits_file;
 mod listeners;
 mod liveness;
 mod ports;
@@ -29,6 +30,7 @@ use tokio::sync::{mpsc, watch};
 
 use self::http_thread::HttpThread;
 use self::io_threads::{Listeners, io_threads};
+use self::limits_file::LimitsFile;
 use self::liveness::LivenessProbe;
 use self::ports::{bind_client_ports_during, bind_peer_ports};
 use self::recovery::recover;
@@ -87,6 +89,14 @@ pub enum ServerError {
         /// The operating system's error.
         source: std::io::Error,
     },
+    /// The file of client limits is missing or invalid.
+    #[error("{}: {error} (rookeeper.limitsFile)", path.display())]
+    LimitsFile {
+        /// The file.
+        path: std::path::PathBuf,
+        /// The problem, with its line.
+        error: String,
+    },
     /// A thread or runtime cannot be created.
     #[error("cannot start a thread: {0}")]
     Thread(#[from] std::io::Error),
@@ -103,6 +113,7 @@ impl ServerError {
             | ServerError::Listen { .. }
             | ServerError::Tls(_)
             | ServerError::AuditFile { .. }
+            | ServerError::LimitsFile { .. }
             | ServerError::Thread(_) => 1,
         }
     }
@@ -170,6 +181,7 @@ impl Server {
         let clock = Clock::start();
         let metrics = Metrics::new();
         let tls = ServerTls::load(&config.tls)?;
+        let limits_file = LimitsFile::load(config)?;
         let status = Arc::new(StatusSlot::new());
         let http = HttpThread::start(config, &tls, &metrics, &status)?;
         // Bind first, so that a port in use is reported before any data file is touched.
@@ -203,8 +215,12 @@ impl Server {
         let (stages, stage) = watch::channel(Stage::Serving);
         spawn_purge(config, &directory, stage.clone(), is_lost)?;
         spawn_space_monitor(&directory)?;
+        let limits = limits_file.as_ref().map(|file| file.limits.clone());
+        if let Some(file) = limits_file {
+            file.spawn_reloader(&driver, stage.clone())?;
+        }
         let connection_context =
-            Arc::new(connection_context(config, &driver, tls, settings.core, address));
+            Arc::new(connection_context(config, &driver, tls, limits, settings.core, address));
         let listeners = Listeners { runtime, ports: client_ports, members: tasks };
         let (threads, probe) = io_threads(config, &connection_context, listeners, &stage)?;
         status.get_or_init(|| connection_context.status.clone());

@@ -15,6 +15,7 @@ use crate::client::connection::ConnectionContext;
 use crate::config::ServerConfig;
 use crate::driver::Driver;
 use crate::memory::MemoryBudget;
+use crate::net::client_limits::ClientLimits;
 use crate::net::services::Services;
 use crate::net::throttle::{ConnectKind, ConnectionThrottle};
 use crate::net::tls::ServerTls;
@@ -139,6 +140,7 @@ pub(super) fn connection_context(
     config: &ServerConfig,
     driver: &Arc<Driver>,
     tls: ServerTls,
+    limits: Option<Arc<ClientLimits>>,
     settings: Settings,
     address: SocketAddr,
 ) -> ConnectionContext {
@@ -163,7 +165,7 @@ pub(super) fn connection_context(
     };
     let throttle = ConnectionThrottle::new(config.connection_throttle, driver.clock.mono_ms());
     let (throttle, busiest) = (throttle.into(), driver.busiest.clone());
-    let services = Arc::new(Services { tls, throttle, busiest, auth_failed: 0.into() });
+    let services = Arc::new(Services { tls, limits, throttle, busiest, auth_failed: 0.into() });
     ConnectionContext {
         driver: driver.clone(),
         services: services.clone(),

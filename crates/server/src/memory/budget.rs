@@ -17,6 +17,8 @@ impl MemoryBudget {
     pub(crate) const IN_FLIGHT_SOFT: MemoryBudget = MemoryBudget(64, 64);
     /// Requests in flight. Beyond it, no client is read.
     pub(crate) const IN_FLIGHT_HARD: MemoryBudget = MemoryBudget(16, 256);
+    /// Requests that wait for a client limit. Beyond half of it, the oldest ones can fail.
+    pub(crate) const DELAYED_REQUESTS: MemoryBudget = MemoryBudget(16, 256);
     /// Unsent replies and events of slow clients. Beyond it, slow clients are disconnected.
     pub(crate) const SLOW_CLIENT_OUTPUT: MemoryBudget = MemoryBudget(8, 512);
     /// All unsent replies and events. Beyond it, the clients that have lagged longest are

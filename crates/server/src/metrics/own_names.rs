@@ -46,6 +46,14 @@ metrics! {
         BusiestPaths = "rookeeper_busiest_path_requests_per_second",
         /// Estimated recent request rate of the ten busiest client addresses.
         BusiestClients = "rookeeper_busiest_client_requests_per_second",
+        /// With a limits file: requests and sessions beyond each limit of each rule. `mode` is
+        /// `enforce` or `report`.
+        LimitExceeded = "rookeeper_limit_exceeded_total",
+        /// 1 for each client address that has exceeded a rule in the last minute; at most 10 for a
+        /// rule, and 100 in all.
+        LimitedClient = "rookeeper_limited_client",
+        /// With a limits file: 0 while it has an error and the previous rules are in force, or else 1.
+        LimitsFileValid = "rookeeper_limits_file_valid",
     }
 }
 
@@ -67,9 +75,13 @@ impl OwnMetric {
             Self::DiskFreeBytes | Self::DiskSizeBytes => ("gauge", &["dir"]),
             Self::BusiestPaths => ("gauge", &["path", "kind"]),
             Self::BusiestClients => ("gauge", &["client", "kind"]),
-            Self::Epoch | Self::MemoryUsedBytes | Self::MemoryLimitBytes | Self::MemoryShort => {
-                ("gauge", &[])
-            }
+            Self::LimitExceeded => ("counter", &["rule", "limit", "mode"]),
+            Self::LimitedClient => ("gauge", &["rule", "client", "mode"]),
+            Self::Epoch
+            | Self::LimitsFileValid
+            | Self::MemoryUsedBytes
+            | Self::MemoryLimitBytes
+            | Self::MemoryShort => ("gauge", &[]),
         }
     }
 
@@ -200,5 +212,7 @@ metrics! {
         Failover = "failover",
         /// A connection with too many watches.
         WatchLimit = "watch_limit",
+        /// A request that failed because too many waited for a rate of the limits file.
+        LimitQueue = "limit_queue",
     }
 }

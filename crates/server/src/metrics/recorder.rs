@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::atomic::{
-    AtomicU64,
+    AtomicBool, AtomicU64,
     Ordering::{Acquire, Relaxed, Release},
 };
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -38,7 +38,9 @@ pub(super) struct Shard {
     pub(super) fractions_us: [AtomicU64; Summary::ALL.len()],
     pub(super) server: ServerCells,
     pub(super) own: OwnCells,
-    keyed: Mutex<Vec<Arc<Keyed>>>,
+    keyed: Mutex<KeyedSets>,
+    /// True if the recorder may still count released keys toward [`SET_KEYS_MAX`].
+    has_released: AtomicBool,
 }
 
 /// The statistics that `srvr` shows and `mntr` lists among the gauges.
@@ -50,6 +52,16 @@ pub(super) struct ServerCells {
     pub(super) last_response_bytes: AtomicU64,
 }
 
+/// The keys of each set.
+#[derive(Clone, Default)]
+pub(super) struct KeyedSets([Keys; SETS]);
+
+impl KeyedSets {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<Keyed>> {
+        self.0.iter().flat_map(Keys::values)
+    }
+}
+
 /// The cells of one key of a set.
 pub(super) struct Keyed {
     pub(super) set: Set,
@@ -57,6 +69,8 @@ pub(super) struct Keyed {
     /// A counter uses the sum only.
     pub(super) cells: Cells,
     pub(super) percentiles: Option<Histogram>,
+    /// True once the shard has dropped the key. The recorder must then start it anew.
+    is_released: AtomicBool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -66,6 +80,13 @@ pub(super) enum Set {
 }
 
 impl Set {
+    /// The sets whose keys are the names of top-level znodes.
+    const PER_NAMESPACE: [Set; 3] = [
+        Set::Summary(SummarySet::ReadPerNamespace),
+        Set::Summary(SummarySet::WritePerNamespace),
+        Set::Counter(CounterSet::QuotaExceededErrorPerNamespace),
+    ];
+
     const fn index(self) -> usize {
         match self {
             Set::Summary(set) => set.index(),
@@ -88,7 +109,8 @@ impl Shard {
             fractions_us: [const { AtomicU64::new(0) }; _],
             server: ServerCells::new(),
             own: OwnCells::new(),
-            keyed: Mutex::new(Vec::new()),
+            keyed: Mutex::default(),
+            has_released: AtomicBool::new(false),
         }
     }
 
@@ -97,8 +119,23 @@ impl Shard {
         self.generation.load(Acquire) == generation
     }
 
-    pub(super) fn keyed(&self) -> MutexGuard<'_, Vec<Arc<Keyed>>> {
+    pub(super) fn keyed(&self) -> MutexGuard<'_, KeyedSets> {
         self.keyed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn namespaces(&self) -> Vec<Box<str>> {
+        let sets = self.keyed();
+        Set::PER_NAMESPACE.iter().flat_map(|set| sets.0[set.index()].keys().cloned()).collect()
+    }
+
+    pub(super) fn release_namespace(&self, namespace: &str) {
+        let mut sets = self.keyed();
+        for keyed in
+            Set::PER_NAMESPACE.iter().filter_map(|set| sets.0[set.index()].remove(namespace))
+        {
+            keyed.is_released.store(true, Relaxed);
+            self.has_released.store(true, Release);
+        }
     }
 
     #[cold]
@@ -137,7 +174,7 @@ impl ServerCells {
 impl Keyed {
     fn new(set: Set, key: &str) -> Self {
         let percentiles = set.has_percentiles().then(Histogram::new);
-        Self { set, key: key.into(), cells: Cells::new(), percentiles }
+        Self { set, key: key.into(), cells: Cells::new(), percentiles, is_released: false.into() }
     }
 
     fn clear(&self) {
@@ -161,10 +198,7 @@ pub struct Recorder {
 impl Recorder {
     pub(super) fn new(registry: Arc<Registry>) -> Self {
         let shard = registry.take_shard();
-        let mut keys: [Keys; SETS] = std::array::from_fn(|_| Keys::default());
-        for keyed in shard.keyed().iter() {
-            keys[keyed.set.index()].insert(keyed.key.clone(), Arc::clone(keyed));
-        }
+        let KeyedSets(keys) = shard.keyed().clone();
         Self { registry, shard, keys: RefCell::new(keys) }
     }
 
@@ -221,6 +255,12 @@ impl Recorder {
     /// Adds `n` to the counter under a key of a set.
     pub fn add_set(&self, set: CounterSet, key: &str, n: u64) {
         self.with_key(Set::Counter(set), key, |keyed| bump(&keyed.cells.sum, n));
+    }
+
+    /// Removes the series of a deleted top-level znode, for all threads (C-112).
+    #[cold]
+    pub fn release_namespace(&self, namespace: &str) {
+        self.registry.release_namespace(namespace);
     }
 
     /// Counts a packet received from a client.
@@ -311,13 +351,19 @@ impl Recorder {
 
     fn with_key(&self, set: Set, key: &str, record: impl FnOnce(&Keyed)) {
         let shard = self.shard();
-        let keys = &mut self.keys.borrow_mut()[set.index()];
-        if let Some(keyed) = keys.get(key) {
-            record(keyed);
-        } else if keys.len() < SET_KEYS_MAX && key.len() <= super::LABEL_BYTES_MAX {
+        let is_live = |keyed: &Keyed| !keyed.is_released.load(Relaxed);
+        let mut sets = self.keys.borrow_mut();
+        if let Some(keyed) = sets[set.index()].get(key).filter(|keyed| is_live(keyed)) {
+            return record(keyed);
+        }
+        if sets[set.index()].len() >= SET_KEYS_MAX && shard.has_released.swap(false, Acquire) {
+            sets.iter_mut().for_each(|keys| keys.retain(|_, keyed| is_live(keyed)));
+        }
+        let keys = &mut sets[set.index()];
+        if keys.len() < SET_KEYS_MAX && key.len() <= super::LABEL_BYTES_MAX {
             let keyed = Arc::new(Keyed::new(set, key));
             record(&keyed);
-            shard.keyed().push(Arc::clone(&keyed));
+            shard.keyed().0[set.index()].insert(key.into(), Arc::clone(&keyed));
             keys.insert(key.into(), keyed);
         }
     }

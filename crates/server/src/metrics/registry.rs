@@ -1,6 +1,7 @@
 //! The registry, which owns the shards of all recorders.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::sync::atomic::{
     AtomicU64,
     Ordering::{Relaxed, Release},
@@ -127,6 +128,13 @@ impl Metrics {
         OwnCells::families(&live.map(|shard| &shard.own).collect::<Vec<_>>())
     }
 
+    /// Removes the series of the namespaces that do not `exist`.
+    pub fn retain_namespaces(&self, exists: impl Fn(&str) -> bool) {
+        let shards = self.0.shards().all.clone();
+        let known: BTreeSet<_> = shards.iter().flat_map(|shard| shard.namespaces()).collect();
+        known.iter().filter(|it| !exists(it)).for_each(|it| self.0.release_namespace(it));
+    }
+
     /// Resets all values to zero, for `srst`. The keys of sets remain.
     pub fn reset(&self) {
         self.0.generation.fetch_add(1, Release);
@@ -151,6 +159,10 @@ impl Registry {
 
     pub(super) fn release_shard(&self, shard: Arc<Shard>) {
         self.shards().free.push(shard);
+    }
+
+    pub(super) fn release_namespace(&self, namespace: &str) {
+        self.shards().all.iter().for_each(|shard| shard.release_namespace(namespace));
     }
 
     fn shards(&self) -> MutexGuard<'_, Shards> {

@@ -222,3 +222,15 @@ fn the_process_has_open_files_and_a_limit() {
     let files = FileDescriptors::of_process();
     assert!(files.open >= 3 && files.open <= files.max, "{files:?}");
 }
+
+#[test]
+fn a_released_namespace_makes_room_and_starts_anew() {
+    let (metrics, set) = (Metrics::new(), SummarySet::ReadPerNamespace);
+    let reader = metrics.recorder();
+    (0..SET_KEYS_MAX).for_each(|key| reader.sample_set(set, &key.to_string(), 1));
+    metrics.retain_namespaces(|name| name == "7");
+    ["7", "8", "new"].into_iter().for_each(|key| reader.sample_set(set, key, 1));
+    let snapshot = metrics.snapshot();
+    let counts = snapshot.summary_set(set).iter().map(|(key, it)| (&**key, it.count));
+    assert_eq!(counts.collect::<Vec<_>>(), [("7", 2), ("8", 1), ("new", 1)]);
+}

@@ -4,6 +4,7 @@
 //! client's `Outbox` and a peer's `Link` add their own limits to it. Nothing here calls the core.
 
 pub(crate) mod buffer_pool;
+pub(crate) mod client_limits;
 pub(crate) mod connection_handle;
 pub(crate) mod dialer;
 pub(crate) mod identities;

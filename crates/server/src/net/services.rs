@@ -5,12 +5,15 @@ use std::sync::atomic::AtomicU64;
 
 use parking_lot::Mutex;
 
+use super::client_limits::ClientLimits;
 use super::throttle::ConnectionThrottle;
 use super::tls::ServerTls;
 use crate::metrics::Busiest;
 
 pub(crate) struct Services {
     pub(crate) tls: ServerTls,
+    /// `None` without `rookeeper.limitsFile`.
+    pub(crate) limits: Option<Arc<ClientLimits>>,
     pub(crate) throttle: Mutex<ConnectionThrottle>,
     /// Locked only for sampled requests. No other lock is taken while it is held.
     pub(crate) busiest: Arc<Mutex<Busiest>>,

@@ -1,7 +1,7 @@
 //! Records traffic metrics for replies, events, reads and writes.
 
 use bstr::ByteSlice;
-use tree::Change;
+use tree::{Change, ChangeKind};
 use wire::{ReplyHeader, path};
 
 use crate::metrics::{Counter, Recorder, SummarySet};
@@ -56,6 +56,11 @@ pub(crate) fn record_read(recorder: &Recorder, body: &[u8], bytes: usize) {
 /// Records a change to a znode.
 pub(crate) fn record_write(recorder: &Recorder, change: &Change<'_>) {
     let path = change.path.as_bytes();
+    if change.kind == ChangeKind::Deleted
+        && let Some(namespace) = namespace(path).filter(|name| name.len() + 1 == path.len())
+    {
+        return recorder.release_namespace(namespace);
+    }
     let bytes = path.len() + change.data_bytes;
     record_namespace(recorder, SummarySet::WritePerNamespace, path, bytes);
 }

@@ -2,6 +2,8 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 
+use wire::ReplyHeader;
+
 #[derive(Debug, Default)]
 pub(super) struct KeepAlive {
     /// The negotiated session timeout.
@@ -56,8 +58,12 @@ impl KeepAlive {
         (self.last_reply_ms + self.timeout_ms * 2 / 3).min(self.session_deadline_ms())
     }
 
+    /// A ping is due when the client is idle, and when replies lag: a server that delays requests
+    /// answers it out of order, which confirms the session.
     pub(super) fn ping_due_ms(&self) -> i64 {
-        self.last_sent_ms + self.timeout_ms / 3
+        let is_lagging = self.last_reply_ms - self.confirmed_ms > self.timeout_ms / 3
+            && self.unnumbered_ms.get(&ReplyHeader::PING_XID).is_none_or(VecDeque::is_empty);
+        if is_lagging { self.last_reply_ms } else { self.last_sent_ms + self.timeout_ms / 3 }
     }
 
     /// Returns the earliest time at which the session can expire: the newest answered message may

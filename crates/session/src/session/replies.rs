@@ -158,6 +158,11 @@ impl Session {
         if header.xid == ReplyHeader::NOTIFICATION_XID {
             return self.handle_event(header.zxid, &mut input);
         }
+        if header == ReplyHeader::KEEP_ALIVE {
+            // The server is alive, but this does not show that it has received anything (C-199).
+            self.keep_alive.record_reply(now_ms, None);
+            return Some(());
+        }
         if header.xid < 0 {
             let sent_ms = self.keep_alive.take_unnumbered(header.xid)?;
             self.confirm(now_ms, sent_ms);

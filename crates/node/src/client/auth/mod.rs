@@ -175,6 +175,7 @@ impl ClientConnection {
     fn set_identities(&mut self, identities: Vec<Id<'static>>) {
         self.may_request = self.settings.auth_policy.is_satisfied_by(&identities);
         self.identities = identities.into();
+        self.invalidate_limits();
     }
 
     /// Sets the identities here and in the core, which forwards them to the leader with each write.
@@ -201,4 +202,4 @@ fn exceeds_limits(identities: &[Id<'_>]) -> bool {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -76,6 +76,11 @@ impl ConnectionHost for Host {
 
 struct Client(ClientConnection, Host);
 
+/// A connection with a session whose timeout is two seconds.
+pub(crate) fn open_connection() -> ClientConnection {
+    Client::open(&[], false).0
+}
+
 impl Client {
     fn accept(required: &[&str], allow_sasl_failure: bool) -> Client {
         let schemes = Authenticator {

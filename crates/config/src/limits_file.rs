@@ -1,0 +1,294 @@
+//! Reads `rookeeper.limitsFile`: one rule per line, split into words as a shell does.
+
+use std::fs::{self, File};
+use std::io::Read;
+use std::net::IpAddr;
+use std::num::NonZeroU64;
+use std::path::Path;
+
+use base::SessionId;
+use ipnet::IpNet;
+use node::{LimitRule, LimitScope};
+
+use crate::topics::limits::parse_size;
+
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// Each limit is a series of one metric. An exemption counts as one.
+const LIMITS_MAX: usize = 1000;
+
+const NAME_BYTES_MAX: usize = 64;
+
+/// The length of a word that an error repeats.
+const SHOWN_CHARS_MAX: usize = 80;
+
+const FLAGS: [&str; 3] = ["deny", "exempt", "reportOnly"];
+
+const SCOPES: [(&str, LimitScope); 4] = [
+    ("rule", LimitScope::Rule),
+    ("address", LimitScope::Address),
+    ("identity", LimitScope::Identity),
+    ("session", LimitScope::Session),
+];
+
+const UNKNOWN_WORD: &str = "write identity=, address=, sessionId=, path=, per=, \
+    requestsPerSecond=, bytesPerSecond=, watches=, ephemerals=, sessions=, deny, exempt or \
+    reportOnly, without spaces around =";
+
+/// Returns the content of a limits file.
+///
+/// # Errors
+/// Describes why the file cannot be read.
+pub fn read(path: &Path) -> Result<Vec<u8>, String> {
+    let unreadable = |error| format!("cannot be read: {error}");
+    // Opening a pipe would block.
+    if !fs::metadata(path).map_err(unreadable)?.is_file() {
+        return Err("not a regular file".into());
+    }
+    let (file, mut bytes) = (File::open(path).map_err(unreadable)?, Vec::new());
+    match file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)? as u64 {
+        ..=FILE_BYTES_MAX => Ok(bytes),
+        _ => Err(format!("larger than {FILE_BYTES_MAX} bytes")),
+    }
+}
+
+/// Parses the content of a limits file.
+///
+/// # Errors
+/// Names the first bad line, and its remedy.
+pub fn parse(bytes: &[u8]) -> Result<Vec<LimitRule>, String> {
+    let text = formats::text::decode_text(bytes)?.replace("\r\n", "\n");
+    let (mut rules, mut limits) = (Vec::<LimitRule>::new(), 0);
+    for (number, line) in (1..).zip(text.split(['\n', '\r'])) {
+        let at_line = |error: String| format!("line {number}: {error}");
+        let Some(rule) = parse_line(line).map_err(at_line)? else { continue };
+        if rules.iter().any(|other| other.name == rule.name) {
+            return Err(at_line(format!("another rule is already named {}", rule.name)));
+        }
+        limits += rule.kinds().count().max(1);
+        if limits > LIMITS_MAX {
+            return Err(at_line(format!("a file may have at most {LIMITS_MAX} limits")));
+        }
+        rules.push(rule);
+    }
+    Ok(rules)
+}
+
+/// Describes a rule in the words of the file, with control characters escaped.
+#[must_use]
+pub fn format_rule(rule: &LimitRule) -> String {
+    let mut words = vec![rule.name.clone()];
+    words
+        .extend(rule.identities.iter().map(|(scheme, name)| format!("identity={scheme}:{name:?}")));
+    words.extend(rule.addresses.iter().map(|range| format!("address={}", range.trunc())));
+    words.extend(rule.session_ids.iter().map(|id| format!("sessionId={id}")));
+    words.extend(rule.paths.iter().map(|path| format!("path={path:?}")));
+    let scope = SCOPES.iter().find(|it| it.1 == rule.scope && it.1 != LimitScope::default());
+    words.extend(scope.map(|(name, _)| format!("per={name}")));
+    words.extend(rule.requests_per_second.map(|rate| format!("requestsPerSecond={rate}")));
+    words.extend(rule.bytes_per_second.map(|rate| format!("bytesPerSecond={rate}")));
+    words.extend(rule.watches.map(|count| format!("watches={count}")));
+    words.extend(rule.ephemerals.map(|count| format!("ephemerals={count}")));
+    words.extend(rule.sessions.map(|count| format!("sessions={count}")));
+    let flags = FLAGS.into_iter().zip([rule.denies, rule.exempts, rule.is_report_only]);
+    words.extend(flags.filter(|(_, is_set)| *is_set).map(|(flag, _)| flag.into()));
+    words.join(" ")
+}
+
+fn parse_line(line: &str) -> Result<Option<LimitRule>, String> {
+    // Joined files keep their byte order marks, and text from a web page has no-break spaces.
+    let line = line.trim_start_matches('\u{feff}').replace('\u{a0}', " ");
+    let words =
+        shlex::split(line.trim()).ok_or("a quote is not closed, or the line ends with \\")?;
+    let Some((name, words)) = words.split_first() else { return Ok(None) };
+    let is_plain = name.chars().all(|it| it.is_alphanumeric() || "-_.".contains(it));
+    if !is_plain || !(1..=NAME_BYTES_MAX).contains(&name.len()) || FLAGS.contains(&name.as_str()) {
+        return Err(format!(
+            "{}: start the rule with a name of your choice, of up to {NAME_BYTES_MAX} letters, \
+             digits, -, _ and .",
+            show(name)
+        ));
+    }
+    let (mut rule, mut scope) = (LimitRule { name: name.clone(), ..LimitRule::default() }, None);
+    for word in words {
+        parse_word(word, &mut rule, &mut scope)
+            .map_err(|error| format!("{}: {error}", show(word)))?;
+    }
+    rule.scope = scope.unwrap_or_default();
+    find_conflict(&rule, scope).map_or(Ok(Some(rule)), |conflict| Err(conflict.into()))
+}
+
+/// Quotes a word for an error, without a password or hash after a digest user's name.
+fn show(word: &str) -> String {
+    let secret = word.match_indices(':').nth(1).filter(|_| word.to_lowercase().contains("digest"));
+    let word = secret.map_or(word, |(at, _)| &word[..=at]);
+    format!("{:?}", word.chars().take(SHOWN_CHARS_MAX).collect::<String>())
+}
+
+fn parse_word(
+    word: &str,
+    rule: &mut LimitRule,
+    scope: &mut Option<LimitScope>,
+) -> Result<(), &'static str> {
+    let count = |text: &str| text.parse().or(Err("write a whole number, 0 or more"));
+    match word.split_once('=') {
+        None if word == "deny" => rule.denies = true,
+        None if word == "exempt" => rule.exempts = true,
+        None if word == "reportOnly" => rule.is_report_only = true,
+        Some(("identity", text)) => rule.identities.push(parse_identity(text)?),
+        Some(("address", text)) => rule.addresses.push(parse_range(text)?),
+        Some(("sessionId", text)) => rule.session_ids.push(parse_session(text)?),
+        Some(("path", text)) => rule.paths.push(parse_subtree(text)?),
+        Some(("per", text)) => set_once(scope, parse_scope(text)?)?,
+        Some(("requestsPerSecond", text)) => {
+            let rate = text.parse().or(Err("write a whole number above 0, or use deny"))?;
+            set_once(&mut rule.requests_per_second, rate)?;
+        }
+        Some(("bytesPerSecond", text)) => {
+            let rate = parse_size(text).and_then(|bytes| NonZeroU64::new(bytes as u64));
+            let rate = rate.ok_or("write a size above 0, such as 5000, 64k or 2m")?;
+            set_once(&mut rule.bytes_per_second, rate)?;
+        }
+        Some(("watches", text)) => set_once(&mut rule.watches, count(text)?)?,
+        Some(("ephemerals", text)) => set_once(&mut rule.ephemerals, count(text)?)?,
+        Some(("sessions", text)) => set_once(&mut rule.sessions, count(text)?)?,
+        _ => return Err(UNKNOWN_WORD),
+    }
+    Ok(())
+}
+
+fn set_once<T>(field: &mut Option<T>, value: T) -> Result<(), &'static str> {
+    field.replace(value).map_or(Ok(()), |_| Err("the rule sets this twice"))
+}
+
+fn parse_identity(text: &str) -> Result<(String, String), &'static str> {
+    match text.split_once(':') {
+        Some(("digest" | "sasl", name)) if name.contains(',') && name.contains(':') => {
+            Err("repeat identity= for each identity")
+        }
+        Some(("digest", name)) if name.contains(':') => Err("write only the user's name"),
+        Some(("digest" | "sasl", name)) if name.contains('*') && name != "*" => {
+            Err("* stands only for a whole name")
+        }
+        Some((_, name)) if name.contains(['“', '”']) => Err("use straight quotes"),
+        Some((scheme @ ("digest" | "sasl" | "x509"), name)) if !name.is_empty() => {
+            Ok((scheme.into(), name.into()))
+        }
+        _ => Err("write digest:USER, sasl:NAME or x509:SUBJECT; select an address with address="),
+    }
+}
+
+fn parse_range(text: &str) -> Result<IpNet, &'static str> {
+    let range = text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from));
+    let range =
+        range.ok_or("write one IP address without a port, or a range such as 10.1.0.0/16")?;
+    // Clients never have an IPv4-mapped address.
+    let is_canonical = range.addr().to_canonical() == range.addr();
+    is_canonical.then_some(range).ok_or("write the IPv4 address without ::ffff:")
+}
+
+fn parse_session(text: &str) -> Result<SessionId, &'static str> {
+    let id = text.strip_prefix("0x").and_then(|digits| u64::from_str_radix(digits, 16).ok());
+    id.map(|id| SessionId(id.cast_signed())).ok_or("write a hexadecimal id, such as 0x100a3f20001")
+}
+
+fn parse_subtree(text: &str) -> Result<String, &'static str> {
+    let path = text.strip_suffix('/').filter(|path| path.len() > 1).unwrap_or(text);
+    let is_valid = LimitRule::is_valid_path(path) && !path.contains('*') && !path.contains(",/");
+    is_valid.then(|| path.into()).ok_or("write the root of one subtree, such as /app, without *")
+}
+
+fn parse_scope(text: &str) -> Result<LimitScope, &'static str> {
+    let scope = SCOPES.into_iter().find_map(|(name, scope)| (name == text).then_some(scope));
+    scope.ok_or("write rule, address, identity or session")
+}
+
+/// Finds a word that would have no effect, or not the expected one.
+fn find_conflict(rule: &LimitRule, scope: Option<LimitScope>) -> Option<&'static str> {
+    let selects_all =
+        rule.identities.is_empty() && rule.addresses.is_empty() && rule.session_ids.is_empty();
+    let (limits, has_path) = (rule.kinds().count(), !rule.paths.is_empty());
+    let is_shared =
+        rule.requests_per_second.or(rule.bytes_per_second).is_some() || rule.sessions.is_some();
+    let is_per_session = scope == Some(LimitScope::Session);
+    let conflicts = [
+        (
+            rule.exempts && (selects_all || limits > 0 || has_path || rule.is_report_only),
+            "exempt needs identity=, address= or sessionId=, and takes no other word",
+        ),
+        (
+            !rule.exempts && limits == 0,
+            "the rule has no limit; add one such as requestsPerSecond=100",
+        ),
+        (rule.denies && limits > 1, "deny takes no other limit"),
+        (
+            rule.denies && selects_all && !has_path,
+            "deny needs identity=, address=, sessionId= or path=",
+        ),
+        (
+            rule.sessions.is_some() && (has_path || is_per_session),
+            "sessions= cannot be combined with path= or per=session; give it a rule of its own",
+        ),
+        (
+            scope.is_some() && !is_per_session && !is_shared,
+            "per= applies to rates and sessions=; watches and ephemerals are counted per session",
+        ),
+        (
+            scope == Some(LimitScope::Identity) && rule.identities.is_empty(),
+            "per=identity needs a selector such as identity=sasl:*",
+        ),
+    ];
+    conflicts.into_iter().find_map(|(applies, text)| applies.then_some(text))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_way_to_save_a_file_gives_the_same_rules() {
+        let text = "# it's a comment\na identity=\"x509:CN=A B\" address=::1 path=/a/ bytesPerSecond=2k # b\n";
+        let rule = LimitRule {
+            name: "a".into(),
+            identities: vec![("x509".into(), "CN=A B".into())],
+            addresses: vec!["::1/128".parse().unwrap()],
+            paths: vec!["/a".into()],
+            bytes_per_second: NonZeroU64::new(2048),
+            ..LimitRule::default()
+        };
+        for bytes in [
+            text.trim().into(),
+            format_rule(&rule).into_bytes(),
+            format!("\u{feff}{}", text.replace('\n', "\r\n")).into_bytes(),
+            text.replace('\n', "\r").replace(" path", "\tpath").into_bytes(),
+            text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        ] {
+            assert_eq!(parse(&bytes), Ok(vec![rule.clone()]));
+        }
+    }
+
+    #[test]
+    fn a_bad_rule_names_its_line_and_the_remedy() {
+        for (line, remedy) in [
+            ("a watches=2", "already named a"),
+            ("deny address=::1", "a name of your choice"),
+            ("b deny", "deny needs"),
+            ("b address=::1", "has no limit"),
+            ("b requestsPer", "requestsPerSecond="),
+            ("b requestsPerSecond=0", "above 0"),
+            ("b watches=1 watches=2", "twice"),
+            ("b watches=1 per=address", "counted per session"),
+            ("b sessions=1 path=/a", "a rule of its own"),
+            ("b deny address=10.0.0.1:2181", "without a port"),
+            ("b deny address=10.0.0.0/33", "a range such as"),
+            ("b deny path=/a/*", "one subtree"),
+            ("b deny identity='x509:CN", "not closed"),
+            ("b deny identity=digest:bob:secret", "\"identity=digest:bob:\": write only"),
+        ] {
+            let error = parse(format!("a watches=1\r\n\r\n{line}").as_bytes()).unwrap_err();
+            assert!(error.starts_with("line 3: ") && error.contains(remedy), "{line}: {error}");
+        }
+        let many: String = (0..=LIMITS_MAX).map(|n| format!("r{n} watches=1\n")).collect();
+        assert!(parse(many.as_bytes()).unwrap_err().starts_with("line 1001: "));
+    }
+}

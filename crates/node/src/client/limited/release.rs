@@ -1,0 +1,212 @@
+//! Takes requests from a limited connection's queue, and starts or refuses them.
+
+use core::cell::LazyCell;
+
+use wire::{
+    ErrorCode, Frames, Limits, MultiResult, OpCode, Reader, ReplyHeader, RequestHeader, write_reply,
+};
+
+use super::{LimitEvent, LimitHost, Limiter};
+use crate::client::connection::{ClientConnection, Stage};
+use crate::client::direct_reads::cost;
+use crate::client::host::ConnectionEvent;
+use crate::client::read::is_read;
+use crate::limits::{Binding, Request};
+
+/// A full queue stops the reading for this fraction of the session timeout. kazoo gives up a write
+/// after the timeout divided by the number of servers.
+const PAUSE_DIVISOR: i64 = 16;
+
+/// Why the oldest request cannot be started.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Blocked {
+    /// A limit delays it until this time at least.
+    Until(i64),
+    /// The turn is over, or the connection is woken when its requests in flight allow more.
+    Busy,
+}
+
+/// A request with a valid header.
+#[derive(Clone, Copy)]
+struct Head<'a> {
+    xid: i32,
+    op: OpCode,
+    body: &'a [u8],
+    frame_bytes: usize,
+}
+
+impl<'a> Head<'a> {
+    fn parse(frame: &'a [u8], limits: Limits) -> Option<Head<'a>> {
+        let mut input = Reader::new(&frame[size_of::<u32>()..], limits);
+        let RequestHeader { xid, op } = input.read().ok()?;
+        let op = OpCode::from_code(op).filter(|op| op.is_client_request())?;
+        Some(Head { xid, op, body: input.rest(), frame_bytes: frame.len() })
+    }
+
+    fn is_exempt(&self) -> bool {
+        matches!(self.op, OpCode::Ping | OpCode::Auth | OpCode::Sasl | OpCode::CloseSession)
+    }
+
+    /// Most clients ignore an error in the reply to this, and would wait for events forever.
+    fn restores_watches(&self) -> bool {
+        matches!(self.op, OpCode::SetWatches | OpCode::SetWatches2)
+    }
+}
+
+impl ClientConnection {
+    /// Handles the queued requests, until one must wait.
+    pub(super) fn release_requests(
+        &mut self,
+        limiter: &mut Limiter,
+        now_ms: i64,
+        host: &mut impl LimitHost,
+    ) -> Result<(), Blocked> {
+        let pause_ms = i64::from(self.state.timeout_ms()) / PAUSE_DIVISOR;
+        while self.stage == Stage::Serving {
+            let overflow_ms = limiter.held.check_overflow(now_ms, pause_ms);
+            let Some(frame) = limiter.held.front() else { break };
+            if !self.has_budget() || self.state.gate.pause_unless(|| self.can_read(host)) {
+                return Err(Blocked::Busy);
+            }
+            let head = Head::parse(frame, self.settings.limits);
+            let is_ping = head.is_some_and(|head| head.op == OpCode::Ping);
+            if is_ping && limiter.answered_pings > 0 {
+                limiter.answered_pings -= 1;
+                self.spend(cost(frame.len()));
+                limiter.held.pop();
+                continue;
+            }
+            let bindings = &mut limiter.bindings[..];
+            let is_refused = match head.filter(|head| self.may_request && !head.is_exempt()) {
+                Some(head) => self.enforce(bindings, head, overflow_ms, now_ms, host)?,
+                None => false,
+            };
+            host.take_reply_bytes();
+            if is_refused || self.start_frame(frame, host) {
+                let reply_bytes = host.take_reply_bytes();
+                bindings.iter_mut().for_each(|it| it.finish(reply_bytes, now_ms));
+                limiter.unanswered_pings -= usize::from(is_ping);
+                limiter.held.pop();
+                limiter.record_reply(now_ms);
+            }
+        }
+        Ok(())
+    }
+
+    /// Processes a frame as on any connection. Returns false if it must wait for another turn.
+    fn start_frame(&mut self, frame: &[u8], host: &mut impl LimitHost) -> bool {
+        let mut frames = Frames::new(frame, self.settings.limits);
+        let had_backlog = self.has_backlog;
+        if let Err(error) = self.process_requests(frame, &mut frames, host) {
+            self.close(Some(error), host);
+        }
+        // The frame is not in the input buffer, and a backlog would keep the socket from being read.
+        self.has_backlog = had_backlog;
+        frames.consumed() > 0
+    }
+
+    /// Applies the rules to a request. Returns true if it has been refused. From `overflow_ms` on,
+    /// it may not wait for a limit.
+    fn enforce(
+        &mut self,
+        bindings: &mut [Binding],
+        head: Head<'_>,
+        overflow_ms: Option<i64>,
+        now_ms: i64,
+        host: &mut impl LimitHost,
+    ) -> Result<bool, Blocked> {
+        let overflow_ms = overflow_ms.unwrap_or(i64::MAX);
+        match self.wait_for_limits(bindings, head, now_ms, host) {
+            Err(Blocked::Until(at_ms)) if now_ms < overflow_ms => {
+                return Err(Blocked::Until(at_ms.min(overflow_ms)));
+            }
+            Err(Blocked::Until(_)) => {
+                if head.restores_watches() {
+                    // The client sends them again on its next connection.
+                    self.close(None, host);
+                } else {
+                    self.refuse(head, ErrorCode::OperationTimeout, host)?;
+                }
+                bindings.iter_mut().for_each(Binding::cancel);
+                host.on_limit_event(LimitEvent::Overflowed);
+                return Ok(true);
+            }
+            result => result?,
+        }
+        let refusal = bindings.iter_mut().find_map(|it| Some((it.check_request()?, it)));
+        let Some((code, binding)) = refusal else { return Ok(false) };
+        if head.restores_watches() {
+            self.close_session(binding.rule(), "its watches cannot be restored", host);
+        } else {
+            self.refuse(head, code, host)?;
+        }
+        Ok(true)
+    }
+
+    /// Succeeds once the request is paid for, and the counts that it may exceed are known.
+    fn wait_for_limits(
+        &mut self,
+        bindings: &mut [Binding],
+        head: Head<'_>,
+        now_ms: i64,
+        host: &impl LimitHost,
+    ) -> Result<(), Blocked> {
+        let limits = self.settings.limits;
+        let request = LazyCell::new(|| Request::decode(head.op, head.body, limits));
+        for binding in bindings.iter_mut().filter(|it| !it.is_charged()) {
+            binding.charge(&request, head.frame_bytes);
+        }
+        let covering = bindings.iter_mut().filter(|it| it.covers_request());
+        if let Some(at_ms) = covering.filter_map(|it| it.pay(now_ms)).min() {
+            return Err(Blocked::Until(at_ms));
+        }
+        for binding in bindings {
+            if binding.meters_reply() && is_read(head.op) {
+                // Only a direct read shows the size of its reply.
+                self.wait_for_replies()?;
+            }
+            let Some(due_ms) = binding.recount_due_ms() else { continue };
+            match (binding.is_enforced(), now_ms < due_ms) {
+                (true, true) => return Err(Blocked::Until(due_ms)),
+                (true, false) => self.wait_for_replies()?,
+                (false, true) => continue,
+                (false, false) => {}
+            }
+            let (request, owner) = (&*request, (self.state.id, self.state.session()));
+            host.with_replica(|replica| binding.recount(request, replica, owner, now_ms));
+        }
+        Ok(())
+    }
+
+    fn wait_for_replies(&self) -> Result<(), Blocked> {
+        let gate = &self.state.gate;
+        if gate.pause_unless(|| gate.is_open()) { Err(Blocked::Busy) } else { Ok(()) }
+    }
+
+    /// Answers with an error, after all earlier requests.
+    fn refuse(
+        &mut self,
+        head: Head<'_>,
+        code: ErrorCode,
+        host: &mut impl LimitHost,
+    ) -> Result<(), Blocked> {
+        self.wait_for_replies()?;
+        self.spend(cost(head.frame_bytes));
+        host.on_event(ConnectionEvent::PacketReceived);
+        // A failed multi has a result for each operation, and no error in its header.
+        let decode = || Request::decode(head.op, head.body, self.settings.limits);
+        let results = if head.op == OpCode::Multi { decode().writes().len() } else { 0 };
+        let zxid = host.with_replica(|replica| replica.tree.last_zxid());
+        let header =
+            ReplyHeader { xid: head.xid, zxid, err: if results > 0 { 0 } else { code.code() } };
+        host.append(|out| {
+            write_reply(out, header, |out| {
+                (0..results).for_each(|_| MultiResult::Error(code.code()).write(out));
+                if head.op == OpCode::Multi {
+                    MultiResult::write_end(out);
+                }
+            });
+        });
+        Ok(())
+    }
+}
