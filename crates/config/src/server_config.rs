@@ -62,7 +62,9 @@ impl ServerConfig {
     #[must_use]
     pub fn with_defaults(ip: Option<IpAddr>, port: u16, data_dir: PathBuf) -> Self {
         let config = Self::standalone(&Settings::default(), ip, port, data_dir, None);
-        Self { http: Http::default(), ..config.expect("the defaults are valid") }
+        let mut config = Self { http: Http::default(), ..config.expect("the defaults are valid") };
+        config.access.policy.loopback_access = node::SessionAccess::None;
+        config
     }
 
     /// Builds the configuration of a server whose address, directory and tick are not in a file.
