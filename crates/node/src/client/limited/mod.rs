@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use wire::{Frames, OpCode, Reader, ReplyHeader, RequestHeader, write_reply};
 
-use self::release::Blocked;
+use self::release::{Blocked, PAUSE_DIVISOR};
 use super::connection::{ClientConnection, Stage};
 use super::host::{ClientError, ClientInput, ConnectionEvent, ConnectionHost};
 use crate::limits::{Binding, Client, HeldRequests, LimitKind, LimitRule, LimitTable};
@@ -88,6 +88,8 @@ pub(super) struct Limiter {
     unanswered_pings: usize,
     /// When the client last got a reply, or a request of it was started.
     last_reply_ms: i64,
+    /// The earliest time at which a full queue causes another keep-alive.
+    next_keep_alive_ms: i64,
     has_output: bool,
     /// When the session ends, if a rule still refuses all of its requests.
     excluded_until_ms: Option<i64>,
@@ -102,6 +104,7 @@ impl Limiter {
             answered_pings: 0,
             unanswered_pings: 0,
             last_reply_ms,
+            next_keep_alive_ms: i64::MIN,
             has_output: false,
             excluded_until_ms: None,
         }
@@ -115,6 +118,8 @@ impl Limiter {
     /// so it gets a reply without one. Returns when the next of those is due.
     fn keep_alive(&mut self, timeout_ms: i64, now_ms: i64, host: &mut impl LimitHost) -> i64 {
         let pings = core::mem::take(&mut self.unanswered_pings);
+        // A ping may be unread, and kazoo accepts no other reply in place of the one to its ping.
+        let may_owe_reply = self.held.is_full() && now_ms >= self.next_keep_alive_ms;
         if pings > 0 {
             let zxid = host.with_replica(|replica| replica.tree.last_zxid());
             let header = ReplyHeader { zxid, ..ReplyHeader::KEEP_ALIVE };
@@ -122,7 +127,8 @@ impl Limiter {
             (0..pings).for_each(|_| host.on_event(ConnectionEvent::PacketReceived));
             self.answered_pings += pings;
             self.record_reply(now_ms);
-        } else if now_ms > self.last_reply_ms + timeout_ms / 2 {
+        } else if may_owe_reply || now_ms > self.last_reply_ms + timeout_ms / 2 {
+            self.next_keep_alive_ms = now_ms + timeout_ms / PAUSE_DIVISOR;
             host.append(|out| write_reply(out, ReplyHeader::KEEP_ALIVE, |_| {}));
             self.record_reply(now_ms);
         }

@@ -15,7 +15,7 @@ use crate::limits::{Binding, Request};
 
 /// A full queue stops the reading for this fraction of the session timeout. kazoo gives up a write
 /// after the timeout divided by the number of servers.
-const PAUSE_DIVISOR: i64 = 16;
+pub(super) const PAUSE_DIVISOR: i64 = 16;
 
 /// Why the oldest request cannot be started.
 #[derive(Clone, Copy, Debug)]

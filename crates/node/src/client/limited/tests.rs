@@ -242,6 +242,8 @@ fn a_full_queue_pauses_briefly_and_then_fails_its_oldest_requests() {
             sent += 1;
         }
         assert_eq!(sent, expected);
+        let keep_alives = peer.host.replies.extract_if(.., |it| it.1 == ReplyHeader::KEEP_ALIVE);
+        assert_eq!(keep_alives.count(), 1, "a ping may be unread during the pause");
         peer.advance(round * 125);
     }
     assert_eq!((peer.host.started, peer.host.replies.len()), (1, 22));
