@@ -3,8 +3,7 @@
 #     cargo xtask dist
 #     docker build -f deploy/docker/Dockerfile -t rookeeper .
 #
-# docs/operations/containers.md describes it. The tests follow this file without an engine, and
-# refuse syntax that compat/src/container/dockerfile.rs does not know.
+# docs/operations/containers.md describes it.
 
 FROM debian:12-slim AS archive
 COPY target/dist/rookeeper-*-linux-*.tar.gz /dist/
@@ -36,18 +35,25 @@ RUN groupadd --gid 1000 zookeeper \
     && useradd --uid 1000 --gid 1000 --home-dir / --no-create-home zookeeper \
     && useradd --uid 1001 --gid 0 --home-dir / --no-create-home bitnami \
     && install -d -o 1000 -g 1000 -m 1777 /conf /data /datalog /logs \
+        /var/lib/zookeeper /var/lib/zookeeper/data /var/lib/zookeeper/log \
     && install -d -o 1001 -g 0 -m 1777 /bitnami/zookeeper /bitnami/zookeeper/data \
         /opt/bitnami/zookeeper/conf /opt/bitnami/zookeeper/logs
 
 COPY --from=archive /opt/rookeeper /opt/rookeeper/
 COPY deploy/docker/scripts /usr/local/lib/rookeeper/
 
-# The paths of the official image, then those of Bitnami's.
+# The paths of the official image, then those of Bitnami's and of Confluent's.
 RUN lib=/usr/local/lib/rookeeper bitnami=/opt/bitnami/scripts/zookeeper \
     && ln -s /opt/rookeeper/bin/rookeeper /usr/local/bin/ \
+    && ln -s /opt/rookeeper/bin/rookeeper "$lib/" \
+    && mkdir /opt/rookeeper/libexec \
+    && ln -s ../bin/rookeeper /opt/rookeeper/libexec/ \
     && for script in /opt/rookeeper/bin/zk*.sh; do \
-        ln -s "$lib/zk-script.sh" "/usr/local/bin/${script##*/}"; \
+        mv "$script" /opt/rookeeper/libexec/ \
+        && ln -s "$lib/zk-script.sh" "$script" \
+        && ln -s "$lib/zk-script.sh" "/usr/local/bin/${script##*/}" || exit; \
     done \
+    && ln -sf ../libexec/zkEnv.sh /opt/rookeeper/bin/ \
     && ln -sf /opt/rookeeper/bin/zkEnv.sh /usr/local/bin/ \
     && ln -s "$lib/entrypoint.sh" /docker-entrypoint.sh \
     && ln -s "$lib/healthcheck.sh" /healthcheck.sh \
@@ -59,9 +65,19 @@ RUN lib=/usr/local/lib/rookeeper bitnami=/opt/bitnami/scripts/zookeeper \
     && ln -s "$lib/healthcheck.sh" "$bitnami/" \
     && ln -s "$lib/keytool.sh" /usr/local/bin/keytool \
     && ln -s /usr/local/bin /opt/bitnami/zookeeper/bin \
-    && ln -s /opt/rookeeper/conf /opt/bitnami/zookeeper/conf.default
+    && ln -s /opt/rookeeper/conf /opt/bitnami/zookeeper/conf.default \
+    && mkdir -p /etc/confluent/docker \
+    && ln -s "$lib/entrypoint.sh" /etc/confluent/docker/run \
+    && ln -s "$lib/zk-script.sh" /usr/local/bin/cub \
+    && ln -s "$lib/zk-script.sh" /usr/bin/zookeeper-shell
 
-# There is no USER, as in the official image. The volumes of the two images belong to different
+# With `cap_drop: ALL`, root can become the owner of a volume only through a set-user-ID program.
+# No other user can reach these two, and neither gives a privilege.
+RUN install -d -m 700 /usr/local/lib/rookeeper/setuid \
+    && install -o 1000 -g 1000 -m 6555 /usr/bin/setpriv /usr/local/lib/rookeeper/setuid/1000 \
+    && install -o 1001 -g 0 -m 4555 /usr/bin/setpriv /usr/local/lib/rookeeper/setuid/1001
+
+# There is no USER, as in the official image. The volumes of the images belong to different
 # users, so the entry point selects one and drops root before it starts the server.
 ENV ZOOCFGDIR=/conf
 WORKDIR /opt/rookeeper

@@ -23,7 +23,7 @@ const FLAGS: &[&str] = &["-C overflow-checks=on", "-C panic=abort"];
 
 /// Our crates that the release profile optimizes for size. The others are optimized for speed.
 const SMALL_CRATES: &[&str] =
-    &["cli", "config", "console", "ops", "rookeeper_recipes", "sasl", "tools"];
+    &["cli", "config", "console", "image", "ops", "rookeeper_recipes", "sasl", "tools"];
 
 const PACKAGE: &str = "package --workspace --allow-dirty";
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -35,6 +35,8 @@ impl Root {
         let scripts = workspace::root().join("deploy/docker/scripts/.");
         let copy = Command::new("cp").arg("-r").args([scripts, root.path(SCRIPTS)]).status();
         assert!(copy.unwrap().success());
+        let binary = workspace::binary().canonicalize().unwrap();
+        symlink(binary, root.path(SCRIPTS).join("rookeeper")).unwrap();
         for (name, content) in files {
             fs::create_dir_all(root.path(name).parent().unwrap()).unwrap();
             fs::write(root.path(name), content.replace('@', &root.prefix())).unwrap();
@@ -123,7 +125,7 @@ fn each_image_has_its_defaults() {
     let bitnami = split(
         "clientPort=2181 initLimit=10 syncLimit=5 maxCnxns=0 maxSessionTimeout=40000
          preAllocSize=65536 snapCount=100000 reconfigEnabled=false quorumListenOnAllIPs=false
-         admin.enableServer=false",
+         admin.enableServer=true admin.serverAddress=127.0.0.1",
     );
     let bitnami = [bitnami, vec!["4lw.commands.whitelist=srvr, mntr"]].concat();
     for (variables, lines) in [(vec![], official), (vec![ANONYMOUS, "ZOO_DATA_LOG_DIR="], bitnami)]
@@ -260,14 +262,17 @@ fn passwords_reach_private_files_unchanged() {
 fn invalid_variables_are_refused_before_zoo_cfg_is_written() {
     let auth = "ZOO_ENABLE_AUTH=yes ZOO_SERVER_USERS=a ZOO_SERVER_PASSWORDS=s3cr3t";
     for (variables, message) in [
-        ("ZOO_SERVER_ID=1", "ALLOW_ANONYMOUS_LOGIN=yes"),
+        ("ZOO_SERVER_ID=1 ZOO_SERVERS=a:1:2", "ALLOW_ANONYMOUS_LOGIN=yes"),
         ("ZOO_MY_ID=1 ALLOW_ANONYMOUS_LOGIN=no", "authentication is off"),
         ("ZOO_TICK_TIME=2s", "ZOO_TICK_TIME=2s: write a whole number"),
         ("ZOO_PORT_NUMBER=65536", "write a port"),
         ("ZOO_ENABLE_AUTH=on", "write yes, no"),
         ("ZOO_PEER_TYPE=*", "write one of participant, observer"),
         ("ZOO_DATA_DIR=data", "absolute path"),
-        ("ZOO_MY_ID=1 ZOO_SERVER_ID=2", "ZOO_MY_ID and ZOO_SERVER_ID are the same setting"),
+        (
+            "ZOO_MY_ID=1 ZOO_SERVER_ID=2 ZOO_SERVERS=a:1:2",
+            "ZOO_MY_ID and ZOO_SERVER_ID are the same setting",
+        ),
         ("ZOO_MY_ID=1 ZOO_MY_ID_FILE=@/two", "ZOO_MY_ID and ZOO_MY_ID_FILE differ"),
         ("ZOO_CLIENT_PASSWORD_FILE=s3cr3t", "ZOO_CLIENT_PASSWORD_FILE names no file"),
         ("ZOO_CFG_a_FILE=@/lines", "ZOO_CFG_a has a line break"),

@@ -108,6 +108,9 @@ enum Command {
     #[command(hide = true)]
     ReadSetting(read_setting::Arguments),
 
+    #[command(hide = true)]
+    Image(image::Arguments),
+
     /// Print a transaction log, repair its checksums, or truncate it, as zkTxnLogToolkit.sh does.
     // The toolkit prints its own help, as Apache's does.
     #[command(
@@ -261,6 +264,7 @@ fn run(command: Command) -> ExitCode {
             cli::recipes::run(&command, server::is_not_ignored(Signal::HUP.as_raw())).into()
         }
         Command::ReadSetting(arguments) => read_setting::run(&arguments),
+        Command::Image(arguments) => image::run(&arguments),
         Command::Guarded(command) => ExitCode::from(command.run()),
         Command::Bench(command) => report("error: ", bench::run(command)),
         Command::Completions(arguments) => {

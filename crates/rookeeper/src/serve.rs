@@ -1,5 +1,6 @@
 //! `rookeeper server`.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -163,5 +164,18 @@ fn start(words: &[String]) -> CommandResult<Server> {
     if let Some(console) = &config.http.console {
         web_console::start_in_server(console, address);
     }
+    log_binding(address);
     Ok(server)
+}
+
+/// Logs the line of Java that Testcontainers programs wait for, once the data is loaded (C-201).
+/// A member does not wait for a quorum, because those programs start one member after another.
+fn log_binding(address: SocketAddr) {
+    if address.ip().is_unspecified() {
+        // Java's spelling depends on the image and its version, and programs match either.
+        tracing::info!("binding to port /0.0.0.0:{}", address.port());
+        tracing::info!("binding to port 0.0.0.0/0.0.0.0:{}", address.port());
+    } else {
+        tracing::info!("binding to port /{address}");
+    }
 }

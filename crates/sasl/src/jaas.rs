@@ -131,7 +131,7 @@ impl Section {
     }
 
     /// The first value of an option in any module.
-    pub(crate) fn option(&self, key: &str) -> Option<&str> {
+    pub fn option(&self, key: &str) -> Option<&str> {
         self.modules.iter().find_map(|module| module.option(key))
     }
 

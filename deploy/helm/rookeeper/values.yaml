@@ -123,6 +123,13 @@ restore:
   # Options of `rookeeper restore`, such as --epoch=30000.
   args: []
 
+# Makes volumes that were copied from another release an ensemble of their own.
+adoptClonedVolumes: false
+
+# Annotations of the scaling and backup jobs, and of their pods.
+jobAnnotations: {}
+jobPodAnnotations: {}
+
 # The resources of the scaling and backup jobs.
 jobResources:
   requests:

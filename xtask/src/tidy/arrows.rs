@@ -36,11 +36,15 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("cli", &["ops", "config", "formats", "recipes", "tools", "client", "base"]),
     ("console", &["ops", "tools", "httpd", "client", "tls"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
+    ("image", &["config", "formats", "sasl", "storage", "tree", "zab", "base"]),
     ("devtools", &[]),
     ("scripts", &["tree", "wire", "base"]),
     ("fuzz", &[]),
     ("measure", &[]),
-    ("rookeeper", &["formats", "server", "cli", "bench", "tools", "console", "client", "tls"]),
+    (
+        "rookeeper",
+        &["formats", "image", "server", "cli", "bench", "tools", "console", "client", "tls"],
+    ),
 ];
 
 /// External libraries that only the listed crates may use.

@@ -2,6 +2,10 @@
 # Functions that the chart's scripts share. The CHART_* variables are set in the pod templates.
 # The pod with ordinal N runs server N + 1.
 
+# The image's part of the chart. That of 0.1.0 lacks it, and its pods get these scripts too.
+# shellcheck disable=SC2034
+readonly IMAGE_PROGRAM=/usr/local/lib/rookeeper/chart.sh
+
 log() {
   printf '%s %s: %s\n' "$(date -u +%FT%TZ)" "${0##*/}" "$*" >&2
 }

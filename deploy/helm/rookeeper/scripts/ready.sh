@@ -23,6 +23,7 @@ is_in_dns() {
   return 1
 }
 
+[[ ! -e /tmp/problem ]] || fail "$(</tmp/problem)"
 if [[ ! -s $EXPIRY ]]; then
   if [[ $(replica_count) == 1 ]]; then
     # No other member looks for this one.

@@ -18,6 +18,7 @@ readonly PODS=$((INSTALLED > COUNT ? INSTALLED : COUNT))
 # Tries each change that is missing. Succeeds if there was none.
 reconcile() {
   local members line id is_done=true
+  [[ $PHASE == before || ! -x $IMAGE_PROGRAM ]] || "$IMAGE_PROGRAM" check || return
   members=$(read_members "$PODS") || return
   for line in $members; do
     if [[ $line =~ ^server\.([0-9]+)= ]] && id=${BASH_REMATCH[1]} && ((id > COUNT)); then

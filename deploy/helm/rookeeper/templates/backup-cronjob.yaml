@@ -10,6 +10,10 @@ spec:
   schedule: {{ .Values.backup.schedule | quote }}
   concurrencyPolicy: Forbid
   jobTemplate:
+    {{- with .Values.jobAnnotations }}
+    metadata:
+      annotations: {{- toYaml . | nindent 8 }}
+    {{- end }}
     spec:
       backoffLimit: 2
       activeDeadlineSeconds: {{ .Values.backup.timeoutSeconds | int }}
@@ -21,6 +25,9 @@ spec:
             {{- with .Values.podLabels }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+          {{- with .Values.jobPodAnnotations }}
+          annotations: {{- toYaml . | nindent 12 }}
+          {{- end }}
         spec:
           {{- include "rookeeper.podSpec" . | nindent 10 }}
           restartPolicy: Never

@@ -7,4 +7,5 @@ metadata:
     {{- include "rookeeper.labels" . | nindent 4 }}
 data:
   replicaCount: {{ .Values.replicaCount | quote }}
+  adoptClonedVolumes: {{ .Values.adoptClonedVolumes | default false | quote }}
   {{- (.Files.Glob "scripts/*.sh").AsConfig | nindent 2 }}

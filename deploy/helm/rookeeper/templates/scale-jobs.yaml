@@ -17,6 +17,9 @@ metadata:
     helm.sh/hook: {{ $events }}
     # A failed job stays, with its log.
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    {{- with .Values.jobAnnotations }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 spec:
   backoffLimit: 0
   activeDeadlineSeconds: {{ add .Values.scaling.timeoutSeconds 60 }}
@@ -28,6 +31,9 @@ spec:
         {{- with .Values.podLabels }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+      {{- with .Values.jobPodAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       {{- include "rookeeper.podSpec" . | nindent 6 }}
       restartPolicy: Never

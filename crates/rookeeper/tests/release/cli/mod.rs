@@ -10,7 +10,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::fs::symlink;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use compat::{Server, ports, retry, workspace};
@@ -103,7 +103,7 @@ fn environment(folder: &Path, server: &Server) -> Result<Vec<(&'static str, OsSt
         ("PATH", path),
         ("HOME", folder.into()),
         ("SCRIPTS", workspace::root().join("bin").into()),
-        ("DEPLOY", workspace::root().join("deploy").into()),
+        ("DEPLOY", install_image_scripts(&bin)?.into()),
         ("ROOKEEPER", bin.join("rookeeper").into()),
         ("PORT", ports::free_with(3, &PEER_PORT_OFFSETS).to_string().into()),
         ("SERVER", address.to_string().into()),
@@ -112,6 +112,19 @@ fn environment(folder: &Path, server: &Server) -> Result<Vec<(&'static str, OsSt
         // If an option is no longer read, the command still must not reach the default address.
         ("ROOKEEPER_SERVER", address.to_string().into()),
     ])
+}
+
+/// Returns a copy of `deploy` in which the image's scripts have the binary beside them, as they do
+/// in the image.
+fn install_image_scripts(bin: &Path) -> Result<PathBuf> {
+    let (deploy, scripts) = (bin.join("deploy"), bin.join("deploy/docker/scripts"));
+    fs::create_dir_all(&scripts)?;
+    for script in fs::read_dir(workspace::root().join("deploy/docker/scripts"))? {
+        let script = script?;
+        fs::copy(script.path(), scripts.join(script.file_name()))?;
+    }
+    symlink(bin.join("rookeeper"), scripts.join("rookeeper"))?;
+    Ok(deploy)
 }
 
 struct Runner<'a> {

@@ -1,0 +1,65 @@
+//! What a pod tells the other pods about itself.
+
+use base::ServerId;
+use zab::{Identity, Roster};
+
+use crate::zoo_cfg::ZooCfg;
+
+/// The pods of 0.1.0 report that they are empty with a `dataDir` below this path.
+const EMPTY_PREFIX: &str = "/tmp/beacon/";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Report {
+    /// The pod's own name. An outdated DNS record can lead to any other pod.
+    pub host: String,
+    /// The number of founders that the pod expects, if it has no history and would be one.
+    pub founders: Option<u8>,
+    /// True if its volume is a copy from another release.
+    pub is_clone: bool,
+    pub identity: Option<Identity>,
+    /// True if its server is part of a quorum.
+    pub is_serving: bool,
+    /// Why the pod stays out of the Service.
+    pub problem: Option<String>,
+}
+
+impl Report {
+    /// Returns the reply to `conf`.
+    pub(crate) fn render(&self) -> String {
+        let Report { host, is_serving, is_clone, .. } = self;
+        let mut text = format!("host={host}\nserving={is_serving}\ncopied={is_clone}\n");
+        text.extend(
+            self.founders.map(|it| format!("dataDir={EMPTY_PREFIX}{host}/{it}/version-2\n")),
+        );
+        text.extend(self.problem.as_ref().map(|it| format!("problem={it}\n")));
+        text.extend(self.identity.as_ref().map(Identity::to_string));
+        text
+    }
+
+    pub(crate) fn parse(text: &str) -> Option<Report> {
+        let lines = ZooCfg::parse(text.as_bytes());
+        let empty =
+            lines.get("dataDir").and_then(|it| it.strip_prefix(EMPTY_PREFIX)?.split_once('/'));
+        Some(Report {
+            host: lines.get("host").or(empty.map(|(host, _)| host))?.into(),
+            founders: empty.and_then(|(_, rest)| rest.split_once('/')?.0.parse().ok()),
+            is_clone: lines.get("copied") == Some("true"),
+            identity: text.parse().ok(),
+            is_serving: lines.get("serving") == Some("true"),
+            problem: lines.get("problem").map(String::from),
+        })
+    }
+}
+
+/// True if two servers with history certainly belong to different ensembles. History without an id
+/// is foreign to an ensemble that knows all who have joined it (C-150).
+pub(super) fn are_foreign(a: (u8, Option<&Identity>), b: (u8, Option<&Identity>)) -> bool {
+    match (a, b) {
+        ((_, Some(a)), (_, Some(b))) => a.is_committed && b.is_committed && a.id != b.id,
+        ((_, Some(known)), (other, None)) | ((other, None), (_, Some(known))) => {
+            let server = ServerId(other.into());
+            known.is_committed && matches!(&known.roster, Roster::Only(it) if !it.contains(&server))
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,43 @@
+//! The programs of the container image, which the scripts in `deploy/docker/scripts` call.
+//!
+//! `plan` turns variables and existing files into the files to write, messages, or an error. It
+//! changes nothing, and sees the container only through `Host`. `founding` decides how a pod of
+//! the Helm chart starts. `run` has all I/O.
+
+mod founding;
+mod host;
+mod plan;
+mod run;
+mod zoo_cfg;
+
+pub use run::{Arguments, run};
+
+/// An error is the message for the container's log. It never has a password.
+type Result<T = ()> = std::result::Result<T, String>;
+
+/// The directory of the scripts. Tests install them below another root.
+const SCRIPTS: &str = "/usr/local/lib/rookeeper";
+
+/// The folder in the data directory for generated files, if their usual place is read-only.
+const FALLBACK_CONF: &str = "container-conf";
+
+/// The file in the data directory that names the user of the initial ACLs, until they are set.
+const ACLS_PENDING: &str = "initial-acls.pending";
+
+/// The JAAS file beside `zoo.cfg`.
+const JAAS_FILE: &str = "zoo_jaas.conf";
+
+/// Returns the last component of a path.
+fn file_name(path: &str) -> &str {
+    path.rsplit_once('/').map_or(path, |(_, name)| name)
+}
+
+/// Returns a path without its last component.
+fn parent(path: &str) -> &str {
+    path.rsplit_once('/').map_or(".", |(parent, _)| parent)
+}
+
+/// True if `path` is `dir` or below it.
+fn is_within(path: &str, dir: &str) -> bool {
+    std::path::Path::new(path).starts_with(dir)
+}

@@ -1,0 +1,145 @@
+//! The health check. It sends `srvr`, which no whitelist disables.
+
+use std::io::{self, Read, Write};
+use std::net::{TcpStream, ToSocketAddrs};
+use std::process::{Command, ExitCode};
+use std::time::{Duration, Instant};
+
+use formats::text::decode_lossy;
+
+use super::server::Server;
+use super::system::System;
+use super::{exec, variable};
+use crate::host::Host;
+use crate::zoo_cfg::ZooCfg;
+use crate::{ACLS_PENDING, Result};
+
+const DEFAULT_TIMEOUT_SECONDS: u32 = 5;
+const REPLY_BYTES_MAX: usize = 64 * 1024;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Level {
+    /// The server responds, even without a quorum. If it serves, its initial ACLs are set.
+    Alive,
+    /// It serves clients, and its initial ACLs are set.
+    Ready,
+    /// It serves clients, whatever its ACLs are.
+    Serving,
+}
+
+pub(super) fn run(system: &System<'_>, words: &[String]) -> ExitCode {
+    if let Some(mut again) = Server::find(system).and_then(|it| it.restart_as_owner(system)) {
+        return exec(&mut again);
+    }
+    let result = match words.join(" ").as_str() {
+        "" => check(system, Level::Alive),
+        "--ready" => check(system, Level::Ready),
+        "--serving" => check(system, Level::Serving),
+        _ => Err("usage: healthcheck.sh [--ready | --serving]".into()),
+    };
+    let code = if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+    // The exit code is the result, also if the output is closed.
+    let _ = writeln!(io::stdout(), "{}", result.unwrap_or_else(|it| format!("unhealthy: {it}")));
+    code
+}
+
+pub(super) fn check(system: &System<'_>, level: Level) -> Result<String> {
+    let file = variable("ZOO_HC_TIMEOUT_FILE").and_then(|path| system.read(&path));
+    let limit = file.map(|bytes| decode_lossy(&bytes)).or(variable("ZOO_HC_TIMEOUT"));
+    let seconds = match limit.and_then(|it| it.trim().parse().ok()) {
+        // As for `timeout`, which Bitnami's check uses, 0 leaves the limit to the engine.
+        Some(0) => 24 * 3600,
+        seconds => seconds.unwrap_or(DEFAULT_TIMEOUT_SECONDS),
+    };
+    let server = Server::find(system).ok_or("no server is running")?;
+    let config = match server.operand().unwrap_or("2181") {
+        port if port.parse::<u16>().is_ok() => {
+            ZooCfg::parse(format!("clientPort={port}").as_bytes())
+        }
+        path => ZooCfg::read(system, path).ok_or_else(|| format!("cannot read {path}"))?,
+    };
+    let (reply, address) = if let Some(address) = config.client_address(system) {
+        (
+            request("srvr", &address, Duration::from_secs(seconds.into())).unwrap_or_default(),
+            address,
+        )
+    } else {
+        let host = config.get("secureClientPortAddress").unwrap_or("localhost");
+        let address = format!("{host}:{}", config.get("secureClientPort").unwrap_or_default());
+        if level == Level::Alive {
+            return check_handshake(&address, seconds);
+        }
+        let words =
+            ["4lw", "srvr", "--tls", "--server", &address, "--timeout", &seconds.to_string()];
+        (output_of(system.program("rookeeper").args(words).stderr(io::stderr())), address)
+    };
+    let verdict = judge(&reply, level, system.exists(&config.in_data_dir(ACLS_PENDING)));
+    verdict.unwrap_or_else(|| Err(format!("no reply from {address} within {seconds} seconds")))
+}
+
+/// The server sends its certificate before it asks for one, so this needs no identity.
+fn check_handshake(address: &str, seconds: u32) -> Result<String> {
+    let words = [&seconds.to_string(), "openssl", "s_client", "-connect", address];
+    match output_of(Command::new("timeout").args(words)).contains("BEGIN CERTIFICATE") {
+        true => Ok("running".into()),
+        false => Err(format!("no TLS handshake with {address}")),
+    }
+}
+
+fn output_of(command: &mut Command) -> String {
+    command.output().map(|it| decode_lossy(&it.stdout)).unwrap_or_default()
+}
+
+/// Returns `None` if the text is not a server's reply.
+pub(super) fn judge(reply: &str, level: Level, are_acls_pending: bool) -> Option<Result<String>> {
+    Some(match reply.lines().find(|line| line.starts_with("Mode: ")) {
+        Some(_) if are_acls_pending && level != Level::Serving => {
+            Err("the initial ACLs are not set yet".into())
+        }
+        Some(mode) => Ok(mode.into()),
+        None if !reply.contains("not currently serving") => return None,
+        None if level == Level::Alive => Ok("running, but not serving".into()),
+        None => Err("the server has no quorum, or is loading or syncing".into()),
+    })
+}
+
+/// Sends a word in plaintext. `rookeeper 4lw` would take TLS settings from the server's variables.
+pub(super) fn request(word: &str, address: &str, timeout: Duration) -> Option<String> {
+    let deadline = Instant::now() + timeout;
+    let left = || deadline.saturating_duration_since(Instant::now());
+    let mut addresses = address.to_socket_addrs().ok()?;
+    let mut stream = addresses.find_map(|it| TcpStream::connect_timeout(&it, left()).ok())?;
+    stream.write_all(word.as_bytes()).ok()?;
+    let (mut reply, mut buffer) = (Vec::new(), [0; 4096]);
+    while reply.len() < REPLY_BYTES_MAX
+        && stream.set_read_timeout(Some(left())).is_ok()
+        && let Ok(count @ 1..) = stream.read(&mut buffer)
+    {
+        reply.extend(&buffer[..count]);
+    }
+    Some(decode_lossy(&reply))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_level_accepts_its_states() {
+        let serving = "Zxid: 0x1\nMode: leader\n";
+        let looking = "This ZooKeeper instance is not currently serving requests\n";
+        for (reply, are_acls_pending, expected) in [
+            (serving, false, [true, true, true]),
+            (serving, true, [false, false, true]),
+            (looking, true, [true, false, false]),
+            ("", false, [false, false, false]),
+        ] {
+            let passes = |level| matches!(judge(reply, level, are_acls_pending), Some(Ok(_)));
+            assert_eq!(
+                [Level::Alive, Level::Ready, Level::Serving].map(passes),
+                expected,
+                "{reply}"
+            );
+        }
+    }
+}

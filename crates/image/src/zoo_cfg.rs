@@ -1,0 +1,54 @@
+//! An existing `zoo.cfg`. Invalid lines are skipped, because the server reports them.
+
+use std::collections::BTreeMap;
+
+use formats::properties::logical_lines;
+use formats::server_line::split_client;
+use formats::text::decode_latin1;
+
+use crate::host::Host;
+
+#[derive(Default, PartialEq, Eq)]
+pub(crate) struct ZooCfg(BTreeMap<String, String>);
+
+impl ZooCfg {
+    pub(crate) fn parse(bytes: &[u8]) -> ZooCfg {
+        let lines = logical_lines(&decode_latin1(bytes));
+        ZooCfg(lines.iter().filter_map(|it| it.entry().ok()).map(|it| (it.key, it.value)).collect())
+    }
+
+    pub(crate) fn read(host: &dyn Host, path: &str) -> Option<ZooCfg> {
+        host.read(path).map(|bytes| ZooCfg::parse(&bytes))
+    }
+
+    /// Returns the value of a key, unless it is empty.
+    pub(crate) fn get(&self, key: &str) -> Option<&str> {
+        self.0.get(key).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    pub(crate) fn has_value(&self, value: &str) -> bool {
+        self.0.values().any(|it| it == value)
+    }
+
+    pub(crate) fn in_data_dir(&self, name: &str) -> String {
+        format!("{}/{name}", self.get("dataDir").unwrap_or_default())
+    }
+
+    /// Returns `HOST:PORT` of the plaintext client port, for a client in the container.
+    pub(crate) fn client_address(&self, host: &dyn Host) -> Option<String> {
+        let dynamic = self.get("dynamicConfigFile").and_then(|path| ZooCfg::read(host, path));
+        let id = self.get("dataDir").and_then(|dir| host.read_myid(dir)).unwrap_or_default();
+        let line = dynamic.as_ref().unwrap_or(self).get(&format!("server.{id}"));
+        let address = self.get("clientPortAddress").unwrap_or_default();
+        let (address, port) = match line.and_then(|line| line.split_once(';')) {
+            Some((_, client)) if client.contains(':') => split_client(client, |_| true).ok()?,
+            Some((_, port)) => (address, port),
+            None => (address, self.get("clientPort")?),
+        };
+        Some(match address.trim_matches(['[', ']']) {
+            "" | "0.0.0.0" | "::" | "0:0:0:0:0:0:0:0" => format!("127.0.0.1:{port}"),
+            address if address.contains(':') => format!("[{address}]:{port}"),
+            address => format!("{address}:{port}"),
+        })
+    }
+}
