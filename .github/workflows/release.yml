@@ -65,8 +65,39 @@ jobs:
           path: target/files
           if-no-files-found: error
 
+  deploy:
+    needs: dist
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: node:20-bookworm
+      options: >-
+        --privileged --init --shm-size=1g --ulimit nofile=65536:65536
+        --sysctl net.ipv6.conf.all.disable_ipv6=0
+    steps:
+      - name: Install the prerequisites
+        run: |
+          apt-get update --quiet
+          apt-get install --yes --no-install-recommends \
+            default-jdk-headless iproute2 lintian maven mmdebstrap python3-pip python3-venv rpmlint
+          curl --proto =https --fail --silent --show-error --output /tmp/rustup.sh https://sh.rustup.rs
+          sh /tmp/rustup.sh -y --default-toolchain none --profile minimal
+          echo "$HOME/.cargo/bin" >> "$GITHUB_PATH"
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+          # The upgrades start from earlier commits.
+          fetch-depth: 0
+      - uses: ./.github/actions/setup
+      - uses: actions/download-artifact@v5
+        with:
+          name: dist
+          path: target/dist
+      - run: cargo xtask release-check deploy
+
   publish:
-    needs: [ci, audit, dist]
+    needs: [ci, audit, dist, deploy]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     permissions:
@@ -98,6 +129,16 @@ jobs:
           fi
       - uses: docker/setup-qemu-action@v3
       - uses: docker/setup-buildx-action@v3
+      - name: Start the image on each platform
+        timeout-minutes: 30
+        run: |
+          for arch in amd64 arm64; do
+            docker buildx build --platform "linux/$arch" --file deploy/docker/Dockerfile --tag "rookeeper:$arch" --load .
+            docker run --detach --platform "linux/$arch" --read-only --name "$arch" "rookeeper:$arch"
+            docker exec "$arch" cub zk-ready localhost:2181 120 || { docker logs "$arch"; exit 1; }
+            docker exec "$arch" rookeeper create /started
+            docker rm --force --volumes "$arch"
+          done
       - name: Log in to the registry
         if: env.PUBLISH == 'true'
         run: |
@@ -106,7 +147,7 @@ jobs:
       - name: Build the image
         run: >-
           docker buildx build --platform linux/amd64,linux/arm64 --file deploy/docker/Dockerfile
-          --tag "ghcr.io/${GITHUB_REPOSITORY,,}:$VERSION" --push="$PUBLISH" .
+          --tag "ghcr.io/${GITHUB_REPOSITORY,,}:$VERSION" --provenance=mode=max --sbom=true --push="$PUBLISH" .
       - name: Push the chart
         if: env.PUBLISH == 'true'
         run: helm push target/dist/rookeeper-*.tgz "oci://ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/charts"

@@ -21,6 +21,7 @@ use anyhow::{Context, Result, bail};
 
 pub use self::conda::{conda_environment, is_on_path, program};
 pub use self::nextest::nextest;
+pub use self::python::python_with;
 use crate::process::run_quiet;
 use crate::workspace::cache;
 
@@ -47,6 +48,9 @@ struct Item {
 
 /// Fetches the missing items. Registries are used in parallel, with one item at a time from each.
 pub fn run() -> Result<()> {
+    if is_on_path("micromamba") {
+        program(&pins::HELM)?;
+    }
     fs::create_dir_all(cache())?;
     let _lock = lock()?;
     let families = [java::items()?, python::items(), debian::items(), node::items()];

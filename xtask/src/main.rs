@@ -65,6 +65,8 @@ enum ReleaseCheck {
     },
     /// Install the binary from the packages and from git, and check its build settings.
     Install,
+    /// Test the upgrades, the image, the chart and the packages of target/dist. Needs root.
+    Deploy,
 }
 
 /// Arguments for another program, which has its own `--help`.
@@ -102,6 +104,7 @@ fn run(command: Command) -> Result<()> {
         Command::ReleaseCheck(ReleaseCheck::Upgrade { release, old_binary }) => {
             release::check_upgrade(release.as_deref(), old_binary.as_deref())
         }
+        Command::ReleaseCheck(ReleaseCheck::Deploy) => release::check_deployments(),
         Command::ReleaseCheck(ReleaseCheck::Install) => package::check_install(),
     }
 }

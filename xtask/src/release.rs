@@ -1,4 +1,4 @@
-//! On-demand checks against each release: library API compatibility and a rolling upgrade.
+//! On-demand checks against each release: library API compatibility, upgrades and deployments.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -58,6 +58,10 @@ pub fn check_upgrade(only: Option<&str>, old_binary: Option<&Path>) -> Result<()
     if std::env::var_os(workspace::BIN).is_none() {
         workspace::build_release()?;
     }
+    upgrade_to(&workspace::binary(), only, old_binary)
+}
+
+fn upgrade_to(new: &Path, only: Option<&str>, old_binary: Option<&Path>) -> Result<()> {
     let driver = build_upgrade_driver()?;
     for commit in select(only) {
         let old = match old_binary {
@@ -65,8 +69,35 @@ pub fn check_upgrade(only: Option<&str>, old_binary: Option<&Path>) -> Result<()
             None => build_old_binary(commit)?,
         };
         println!("upgrading from {commit}");
-        let status = run(Command::new(&driver).arg(old).arg(workspace::binary()), DEADLINE)?;
+        let status = run(Command::new(&driver).arg(old).arg(new), DEADLINE)?;
         ensure!(status.success(), "the rolling upgrade from {commit} failed");
+    }
+    Ok(())
+}
+
+/// Runs every test of the files of `cargo xtask dist`. The upgrades come first, because the image
+/// and the chart are upgraded from the old binary that they build.
+pub fn check_deployments() -> Result<()> {
+    let name = format!("rookeeper-{}-linux-{}", env!("CARGO_PKG_VERSION"), std::env::consts::ARCH);
+    let archive = workspace::target().join(format!("dist/{name}.tar.gz"));
+    ensure!(archive.exists(), "{} is missing; run `cargo xtask dist`", archive.display());
+    let unpacked = workspace::target().join("release-check");
+    fs::create_dir_all(&unpacked)?;
+    let mut tar = Command::new("tar");
+    run_quiet(
+        tar.args(["--strip-components=1", "-xf"]).arg(&archive).current_dir(&unpacked),
+        DEADLINE,
+    )?;
+    crate::fetch::run()?;
+    let binary = unpacked.join("bin/rookeeper");
+    upgrade_to(&binary, None, None)?;
+    for (name, mut suite) in [
+        ("image", cargo::command("run --package compat --example image")),
+        ("chart", cargo::command("run --package compat --example helm")),
+        ("packages", Command::new(workspace::root().join("compat/packages/run.sh"))),
+    ] {
+        suite.env("ROOKEEPER_ARCHIVE", &archive).env(workspace::BIN, &binary);
+        ensure!(run(&mut suite, DEADLINE)?.success(), "the tests of the {name} failed");
     }
     Ok(())
 }

@@ -6,6 +6,7 @@ use std::fs;
 use std::io::Write;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
@@ -16,9 +17,9 @@ use compat::wait_until;
 use rustix::process::Signal;
 use yaml_rust2::Yaml;
 
-use crate::chart::{Manifest, entries, items, strings, text};
 use crate::storage::Storage;
 use crate::writer::Endpoints;
+use compat::container::chart::{Manifest, entries, items, strings, text};
 
 pub(crate) const DEADLINE: Duration = Duration::from_secs(90);
 
@@ -36,15 +37,14 @@ pub(crate) fn host_name(ordinal: usize) -> String {
     format!("{NAME}-{ordinal}.{DOMAIN}")
 }
 
-struct Pod {
-    container: Container,
+pub(crate) struct Pod {
+    pub(crate) container: Container,
     template: Yaml,
     /// The index of its address, which is also its uid.
     host: usize,
 }
 
 pub(crate) struct Cluster<'a> {
-    image: &'a Image,
     network: &'a Network,
     pub(crate) storage: Storage,
     pub(crate) endpoints: Endpoints,
@@ -55,17 +55,16 @@ pub(crate) struct Cluster<'a> {
     /// The number of pods of the stateful set so far.
     pub(crate) pods_created: usize,
     jobs_created: usize,
+    /// The domain of the pods.
+    domain: String,
+    /// The pods of other releases, by name.
+    pub(crate) others: BTreeMap<String, Pod>,
 }
 
 /// Runs `test` on an empty cluster, and prints the pods' logs if it fails.
-pub(crate) fn run(
-    image: &Image,
-    name: &str,
-    test: impl FnOnce(&mut Cluster<'_>) -> Result<()>,
-) -> Result<()> {
+pub(crate) fn run(name: &str, test: impl FnOnce(&mut Cluster<'_>) -> Result<()>) -> Result<()> {
     Network::run_isolated_as_root(name, HOSTS, |network| {
         let mut cluster = Cluster {
-            image,
             network,
             storage: Storage::new()?,
             endpoints: Endpoints::default(),
@@ -74,6 +73,8 @@ pub(crate) fn run(
             records: BTreeMap::new(),
             pods_created: 0,
             jobs_created: 0,
+            domain: DOMAIN.into(),
+            others: BTreeMap::new(),
         };
         cluster.update_network()?;
         let result = test(&mut cluster);
@@ -96,13 +97,33 @@ impl Cluster<'_> {
         self.deploy(manifest, "post-upgrade")
     }
 
+    /// Leaves the pods running, and continues in the namespace `staging` with copies of their
+    /// claims. Returns the storage of the original.
+    pub(crate) fn clone_to_staging(&mut self) -> Result<Storage> {
+        let claims: Vec<_> = self.pods.keys().map(|ordinal| self.volume(*ordinal)).collect();
+        let original = std::mem::replace(&mut self.storage, Storage::new()?);
+        for ((ordinal, pod), claim) in std::mem::take(&mut self.pods).into_iter().zip(claims) {
+            ensure!(
+                Command::new("cp")
+                    .arg("-a")
+                    .args([claim, self.volume(ordinal)])
+                    .status()?
+                    .success()
+            );
+            self.others.insert(host_name(ordinal), pod);
+        }
+        self.domain = DOMAIN.replace("prod", "staging");
+        self.unpublish()?;
+        Ok(original)
+    }
+
     /// Deletes all pods. Their claims and the chart's Secret stay.
     pub(crate) fn uninstall(&mut self) -> Result<()> {
         let ordinals: Vec<usize> = self.pods.keys().copied().collect();
         ordinals.into_iter().try_for_each(|ordinal| self.delete(ordinal))
     }
 
-    fn deploy(&mut self, manifest: Manifest, hook: &str) -> Result<()> {
+    pub(crate) fn deploy(&mut self, manifest: Manifest, hook: &str) -> Result<()> {
         let after = manifest.hook(hook)?.clone();
         self.apply(manifest)?;
         // Without --wait, Helm starts the hook before the pods exist.
@@ -287,17 +308,23 @@ impl Cluster<'_> {
             anonymous_volumes: false,
             read_only: container["securityContext"]["readOnlyRootFilesystem"].as_bool()
                 == Some(true),
+            options: vec!["--cap-drop=ALL", "--security-opt=no-new-privileges"],
         };
-        self.image.run(self.network, host, &spec)
+        let is_released = text(&container["image"]).ends_with(":0.1.0");
+        let image = if is_released { Image::Released } else { Image::Current };
+        image.run(self.network, host, &spec)
     }
 
     /// Writes the `/etc/hosts` of the pod `name`, which stands in for DNS. As with the kubelet's
     /// file, the pod's own name always has its address, unless it is written with a final dot.
     fn write_hosts(&self, host: usize, name: &str) -> Result<PathBuf> {
-        let own = format!("{name}.{DOMAIN}");
+        let own = format!("{name}.{}", self.domain);
         let mut names = format!("127.0.0.1 localhost\n{} {own}\n", Network::address(host));
+        for (name, pod) in &self.others {
+            writeln!(names, "{} {name}", Network::address(pod.host))?;
+        }
         for (ordinal, record) in &self.records {
-            let name = host_name(*ordinal);
+            let name = format!("{NAME}-{ordinal}.{}", self.domain);
             let alias = if name == own { "" } else { &name };
             writeln!(names, "{} {name}. {alias}", Network::address(*record))?;
         }
@@ -322,9 +349,10 @@ impl Cluster<'_> {
             self.write_hosts(pod.host, &format!("{NAME}-{ordinal}"))?;
         }
 
-        let used: Vec<usize> = self.pods.values().map(|pod| pod.host).collect();
+        let mut used: Vec<usize> = self.pods.values().map(|pod| pod.host).collect();
         let address = |host: &usize| SocketAddr::from((Network::address(*host), 2181));
         self.endpoints.set(used.iter().map(address).collect());
+        used.extend(self.others.values().map(|pod| pod.host));
         let retired = (1..=self.pods_created).filter(|host| !used.contains(host));
         let links = retired.flat_map(|to| used.iter().chain([&0]).map(move |from| (*from, to)));
         self.network.drop_packets(&links.collect::<Vec<_>>())

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 
 use crate::Scenario;
-use crate::chart::Manifest;
 use crate::cluster::{Cluster, DEADLINE, host_name};
 use crate::writer::Writer;
+use compat::container::chart::Manifest;
 
 pub(crate) const SCENARIOS: &[Scenario] = scenarios![
     pods_start_before_their_names_resolve,

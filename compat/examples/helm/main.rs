@@ -1,5 +1,5 @@
 //! Runs the Helm chart without a cluster: Helm renders it, and this suite does the work of
-//! Kubernetes. It needs root, overlayfs and `mmdebstrap`.
+//! Kubernetes. Podman runs the pods, which needs root on Debian 12.
 //!
 //! `cargo run -p compat --example helm` tests the release build, or the binary in `ROOKEEPER_BIN`.
 //! Arguments select tests, as with `cargo test`.
@@ -9,7 +9,6 @@ macro_rules! scenarios {
     ($($test:ident),* $(,)?) => { &[$((concat!(module_path!(), "::", stringify!($test)), $test)),*] };
 }
 
-mod chart;
 mod cluster;
 mod storage;
 mod writer;
@@ -17,13 +16,14 @@ mod writer;
 mod backup;
 mod lifecycle;
 mod scaling;
-mod templates;
 mod tls;
+mod upgrade;
+mod volumes;
 
 use std::process::ExitCode;
 
 use anyhow::Result;
-use compat::container::Image;
+use compat::container::enter_engine;
 use libtest_mimic::{Arguments, Trial};
 
 use crate::cluster::Cluster;
@@ -36,14 +36,21 @@ fn trial(name: &str, test: impl FnOnce() -> Result<()> + Send + 'static) -> Tria
 }
 
 fn main() -> Result<ExitCode> {
-    let image = Image::build()?;
-    let mut trials: Vec<_> =
-        templates::CHECKS.iter().map(|(name, test)| trial(name, *test)).collect();
-    for (name, test) in
-        [backup::SCENARIOS, lifecycle::SCENARIOS, scaling::SCENARIOS, tls::SCENARIOS].concat()
+    let arguments = Arguments::from_args();
+    xtask::fetch::program(&xtask::fetch::pins::HELM)?;
+    enter_engine()?;
+    let mut trials = Vec::new();
+    for (name, test) in [
+        backup::SCENARIOS,
+        lifecycle::SCENARIOS,
+        scaling::SCENARIOS,
+        tls::SCENARIOS,
+        upgrade::SCENARIOS,
+        volumes::SCENARIOS,
+    ]
+    .concat()
     {
-        let image = image.clone();
-        trials.push(trial(name, move || cluster::run(&image, name, test)));
+        trials.push(trial(name, move || cluster::run(name, test)));
     }
-    Ok(libtest_mimic::run(&Arguments::from_args(), trials).exit_code())
+    Ok(libtest_mimic::run(&arguments, trials).exit_code())
 }

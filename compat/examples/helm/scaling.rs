@@ -3,15 +3,16 @@
 use anyhow::{Result, ensure};
 
 use crate::Scenario;
-use crate::chart::Manifest;
 use crate::cluster::{Cluster, DEADLINE};
 use crate::writer::Writer;
+use compat::container::chart::Manifest;
 
 pub(crate) const SCENARIOS: &[Scenario] = scenarios![
     scaling_loses_no_write_and_restarts_no_pod,
     a_removed_pod_that_restarts_stays_removed,
     scaling_down_is_refused_if_it_would_lose_the_quorum,
     an_installation_on_old_volumes_gets_its_own_voters,
+    a_scale_down_without_hooks_can_be_taken_back,
 ];
 
 fn scaling_loses_no_write_and_restarts_no_pod(cluster: &mut Cluster<'_>) -> Result<()> {
@@ -71,6 +72,21 @@ fn scaling_down_is_refused_if_it_would_lose_the_quorum(cluster: &mut Cluster<'_>
     cluster.check_voters(1)?;
     cluster.upgrade(&[])?;
     cluster.check_voters(3).map(drop)
+}
+
+fn a_scale_down_without_hooks_can_be_taken_back(cluster: &mut Cluster<'_>) -> Result<()> {
+    cluster.install(&[])?;
+    let writer = Writer::start(&cluster.endpoints);
+    writer.check()?;
+    cluster.apply(Manifest::render(&["replicaCount=1"])?)?;
+    (1..3).try_for_each(|ordinal| cluster.delete(ordinal))?;
+    compat::wait_until("the quorum is lost", DEADLINE, || {
+        Ok(!cluster.passes(0, "readinessProbe")?)
+    })?;
+    cluster.upgrade(&[])?;
+    cluster.upgrade(&["replicaCount=1"])?;
+    cluster.check_voters(1)?;
+    writer.check()
 }
 
 fn an_installation_on_old_volumes_gets_its_own_voters(cluster: &mut Cluster<'_>) -> Result<()> {

@@ -9,7 +9,7 @@ use compat::container::Mount;
 use tempfile::TempDir;
 use yaml_rust2::Yaml;
 
-use crate::chart::{items, text};
+use compat::container::chart::{items, text};
 
 /// The `fsGroup` of the chart's default values.
 const FS_GROUP: u32 = 1000;

@@ -18,6 +18,7 @@ pub const SCENARIOS: &[Scenario] = &[
     ("bitnami::pods_with_authentication_and_tls", pods_with_authentication_and_tls),
     ("bitnami::required_login_without_scripts", required_login_without_scripts),
     ("bitnami::standalone_with_authentication", standalone_with_authentication),
+    ("bitnami::no_way_to_leave_root", no_way_to_leave_root),
     ("bitnami::wrapper_script", wrapper_script),
     ("bitnami::mounted_jaas_file", mounted_jaas_file),
 ];
@@ -59,9 +60,21 @@ fn three_members(engine: &Engine, user: Option<(u32, u32)>) -> Result<()> {
         expect_server(member, user.map_or(1001, |(uid, _)| uid))?;
         expect(member, "ls /bitnami/zookeeper/data/version-2", "log.")?;
         expect(member, "curl -s localhost:7000/metrics", "znode_count")?;
+        expect(member, "wget -qO- localhost:8080/commands/ruok; ! nc -z 127.0.0.2 8080", "ruok")?;
     }
     members.iter_mut().try_for_each(stop)?;
     expect_ensemble(&mut [start(0)?, start(1)?, start(2)?], "/first/second")
+}
+
+fn no_way_to_leave_root(engine: &Engine) -> Result<()> {
+    let server = engine.serve(&Spec {
+        env: variables(&[("ALLOW_ANONYMOUS_LOGIN", "yes")]),
+        mounts: vec![Mount::volume(engine.path("data"), "/bitnami/zookeeper")],
+        options: vec!["--cap-drop=ALL", "--security-opt=no-new-privileges"],
+        ..Spec::default()
+    })?;
+    ensure!(server.logs()?.contains("the server runs as root"));
+    expect_server(&server, 0)
 }
 
 fn standalone_with_authentication(engine: &Engine) -> Result<()> {

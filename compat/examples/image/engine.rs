@@ -16,16 +16,15 @@ const DEADLINE: Duration = Duration::from_secs(60);
 /// The exit code of a server after SIGTERM.
 pub const TERMINATED: i32 = 143;
 
-/// The image, a network with a shared `/etc/hosts`, and a folder for volumes.
+/// A network with a shared `/etc/hosts`, and a folder for volumes.
 pub struct Engine<'a> {
-    image: &'a Image,
     network: &'a Network,
     folder: TempDir,
 }
 
 impl<'a> Engine<'a> {
-    pub fn new(image: &'a Image, network: &'a Network) -> Result<Self> {
-        let engine = Engine { image, network, folder: tempfile::tempdir()? };
+    pub fn new(network: &'a Network) -> Result<Self> {
+        let engine = Engine { network, folder: tempfile::tempdir()? };
         engine.set_names(&[])?;
         Ok(engine)
     }
@@ -52,7 +51,7 @@ impl<'a> Engine<'a> {
 
     pub fn run(&self, host: usize, spec: &Spec) -> Result<Container> {
         let spec = Spec { hosts_file: Some(self.path("hosts")), ..spec.clone() };
-        self.image.run(self.network, host, &spec)
+        Image::Current.run(self.network, host, &spec)
     }
 
     /// Starts a standalone server, and waits until it serves.

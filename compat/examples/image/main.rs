@@ -1,9 +1,11 @@
-//! Runs the container image in namespaces. It needs root, overlayfs and `mmdebstrap`.
+//! Runs the container image with Podman. It needs root on Debian 12, and micromamba.
 //!
 //! `cargo run -p compat --example image` tests the release build, the binary in `ROOKEEPER_BIN` or
 //! the archive in `ROOKEEPER_ARCHIVE`. Arguments select tests, as with `cargo test`.
 
 mod bitnami;
+mod compose;
+mod confluent;
 mod engine;
 mod official;
 mod volumes;
@@ -11,7 +13,7 @@ mod volumes;
 use std::process::ExitCode;
 
 use anyhow::Result;
-use compat::container::Image;
+use compat::container::enter_engine;
 use compat::network::Network;
 use libtest_mimic::{Arguments, Trial};
 
@@ -23,15 +25,21 @@ type Scenario = (&'static str, fn(&Engine) -> Result<()>);
 /// Three members, and a second address for one of them.
 const HOSTS: usize = 4;
 
+fn trial(name: &str, test: impl FnOnce() -> Result<()> + Send + 'static) -> Trial {
+    Trial::test(name, || test().map_err(|error| format!("{error:#}").into()))
+}
+
 fn main() -> Result<ExitCode> {
-    let image = Image::build()?;
-    let scenarios = [official::SCENARIOS, bitnami::SCENARIOS, volumes::SCENARIOS].concat();
-    let trials = scenarios.into_iter().map(|(name, scenario)| {
-        let image = image.clone();
-        Trial::test(name, move || {
-            let run = |network: &Network| scenario(&Engine::new(&image, network)?);
-            Network::run_isolated_as_root(name, HOSTS, run).map_err(|it| format!("{it:#}").into())
-        })
-    });
-    Ok(libtest_mimic::run(&Arguments::from_args(), trials.collect()).exit_code())
+    let arguments = Arguments::from_args();
+    compose::fetch()?;
+    enter_engine()?;
+    let mut trials: Vec<_> =
+        compose::CHECKS.iter().map(|(name, test)| trial(name, *test)).collect();
+    for (name, scenario) in
+        [official::SCENARIOS, bitnami::SCENARIOS, confluent::SCENARIOS, volumes::SCENARIOS].concat()
+    {
+        let run = move |network: &Network| scenario(&Engine::new(network)?);
+        trials.push(trial(name, move || Network::run_isolated_as_root(name, HOSTS, run)));
+    }
+    Ok(libtest_mimic::run(&arguments, trials).exit_code())
 }

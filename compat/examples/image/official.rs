@@ -2,11 +2,9 @@
 
 use std::fs;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use compat::container::{Container, Mount, Spec};
-use compat::workspace;
 use rustix::process::Signal;
-use yaml_rust2::{Yaml, YamlLoader};
 
 use crate::Scenario;
 use crate::engine::{
@@ -18,14 +16,17 @@ pub const SCENARIOS: &[Scenario] = &[
     ("official::no_variables_as_root", |engine| no_variables(engine, None)),
     ("official::no_variables_as_uid_1000", |engine| no_variables(engine, Some((1000, 1000)))),
     ("official::no_variables_as_any_uid", |engine| no_variables(engine, Some((54321, 54321)))),
-    ("official::compose_file", |engine| compose_file(engine, None)),
-    ("official::compose_file_as_any_uid", |engine| compose_file(engine, Some((54321, 54321)))),
+    ("official::three_members_as_any_uid", three_members_as_any_uid),
+    ("official::stray_variable_of_bitnami", stray_variable_of_bitnami),
     ("official::mounted_configuration", mounted_configuration),
     ("official::wrapper_as_root_with_a_mounted_file", wrapper_as_root_with_a_mounted_file),
     ("official::server_line_without_a_client_port", server_line_without_a_client_port),
     ("official::reconfiguration_survives_a_new_container", reconfiguration),
     ("official::health_check_without_a_plaintext_port", health_check_without_a_plaintext_port),
 ];
+
+const SERVERS: &str =
+    "server.1=a:2888:3888;2181 server.2=b:2888:3888;2181 server.3=c:2888:3888;2181";
 
 fn no_variables(engine: &Engine, user: Option<(u32, u32)>) -> Result<()> {
     let mounts = ["data", "datalog"].map(|it| Mount::volume(engine.path(it), &format!("/{it}")));
@@ -34,7 +35,9 @@ fn no_variables(engine: &Engine, user: Option<(u32, u32)>) -> Result<()> {
     expect_server(&server, user.map_or(1000, |(uid, _)| uid))?;
     ensure!(server.is_healthy()?);
     expect(&server, "! touch /conf/file", "Read-only file system")?;
-    expect(&server, "zkServer.sh status", "Mode: standalone")?;
+    for dir in ["", "./bin/", "/apache-zookeeper-3.9.4-bin/bin/"] {
+        expect(&server, &format!("{dir}zkServer.sh status"), "Mode: standalone")?;
+    }
     expect(&server, "wget -qO- localhost:8080/commands/ruok", "ruok")?;
     expect(&server, "zkCli.sh create /kept value; ls /datalog/version-2", "log.1")?;
     // Orphans of probes must not pile up as zombies.
@@ -51,60 +54,37 @@ fn no_variables(engine: &Engine, user: Option<(u32, u32)>) -> Result<()> {
     expect(&server, "cat /conf/zoo.cfg", "dataLogDir=/datalog")
 }
 
-/// Returns a key of a mapping, or of the mapping that it merges.
-fn field<'a>(mapping: &'a Yaml, key: &str) -> &'a Yaml {
-    if mapping[key].is_badvalue() { &mapping["<<"][key] } else { &mapping[key] }
-}
-
-fn strings(list: &Yaml) -> Result<Vec<&str>> {
-    let strings = list.as_vec().and_then(|list| list.iter().map(Yaml::as_str).collect());
-    strings.with_context(|| format!("not a list of strings: {list:?}"))
-}
-
-/// Returns the container of a Compose service, and its health check.
-fn compose_service(engine: &Engine, service: &Yaml) -> Result<(Spec, String)> {
-    let environment = field(service, "environment");
-    let mappings = [&environment["<<"], environment].into_iter().filter_map(Yaml::as_hash);
-    let text = |value: &Yaml| value.as_str().map(String::from);
-    let env = mappings.flatten().filter_map(|(name, value)| text(name).zip(text(value))).collect();
-    let mut mounts: Vec<_> =
-        strings(field(service, "tmpfs"))?.into_iter().map(Mount::tmpfs).collect();
-    for volume in strings(field(service, "volumes"))? {
-        let (name, target) = volume.split_once(':').context("no target")?;
-        mounts.push(Mount::volume(engine.path(name), target));
+fn stray_variable_of_bitnami(engine: &Engine) -> Result<()> {
+    for (stray, message) in [
+        (("ALLOW_ANONYMOUS_LOGIN", "yes"), "ALLOW_ANONYMOUS_LOGIN selects the bitnami defaults"),
+        (("ZOO_SERVER_ID", "1"), "official defaults; data in /data, log in /datalog"),
+    ] {
+        let env = variables(&[("ZOO_TICK_TIME", "2000"), stray]);
+        let server = engine.serve(&Spec { env, read_only: false, ..Spec::default() })?;
+        ensure!(server.logs()?.contains(message), "{}", server.logs()?);
+        expect(&server, "./bin/zkServer.sh status", "Mode: standalone")?;
+        expect(&server, "wget -qO- localhost:8080/commands/ruok", "ruok")?;
     }
-    let user = field(service, "user").as_str().and_then(|it| it.split_once(':'));
-    let (uid, gid) = user.context("no user")?;
-    let spec = Spec {
-        user: Some((uid.parse()?, gid.parse()?)),
-        hostname: text(field(service, "hostname")).context("no hostname")?,
-        read_only: field(service, "read_only").as_bool().context("no read_only")?,
-        env,
-        mounts,
-        ..Spec::default()
-    };
-    Ok((spec, strings(&field(service, "healthcheck")["test"])?[1..].join(" ")))
+    Ok(())
 }
 
-fn compose_file(engine: &Engine, user: Option<(u32, u32)>) -> Result<()> {
-    let text = fs::read_to_string(workspace::root().join("deploy/docker/compose.yaml"))?;
-    let file = YamlLoader::load_from_str(&text)?.remove(0);
-    let (mut specs, mut names, mut check) = (Vec::new(), Vec::new(), String::new());
-    for (name, service) in file["services"].as_hash().context("no services")? {
-        let spec;
-        (spec, check) = compose_service(engine, service)?;
-        names.push((name.as_str().context("no name")?, specs.len()));
-        specs.push(Spec { user: user.or(spec.user), ..spec });
-    }
-    ensure!(specs.len() == 3);
-    engine.set_names(&names)?;
+fn three_members_as_any_uid(engine: &Engine) -> Result<()> {
+    engine.set_names(&[("a", 0), ("b", 1), ("c", 2)])?;
+    let specs = ["1", "2", "3"].map(|id| {
+        let volume = |it| Mount::volume(engine.path(&format!("{id}{it}")), it);
+        Spec {
+            user: Some((54321, 54321)),
+            env: variables(&[("ZOO_MY_ID", id), ("ZOO_SERVERS", SERVERS)]),
+            mounts: vec![Mount::tmpfs("/conf"), volume("/data"), volume("/datalog")],
+            ..Spec::default()
+        }
+    });
     let mut members = vec![engine.run(0, &specs[0])?];
     wait_for(&mut members[0], "/healthcheck.sh")?;
-    expect(&members[0], &format!("! {check}"), "no quorum")?;
+    expect(&members[0], "! /healthcheck.sh --ready", "no quorum")?;
     members.extend([engine.run(1, &specs[1])?, engine.run(2, &specs[2])?]);
     expect_ensemble(&mut members, "/first")?;
-    expect(&members[0], &check, "Mode: ")?;
-    expect_server(&members[0], user.map_or(1000, |(uid, _)| uid))?;
+    expect_server(&members[0], 54321)?;
     members.iter_mut().try_for_each(stop)?;
     let mut members = start_all(engine, &specs)?;
     expect_ensemble(&mut members, "/first/second")
@@ -159,11 +139,10 @@ fn server_line_without_a_client_port(engine: &Engine) -> Result<()> {
 /// On a read-only root without a mount on `/conf`, the members are stored with the data.
 fn reconfiguration(engine: &Engine) -> Result<()> {
     engine.set_names(&[("a", 0), ("b", 1), ("c", 2)])?;
-    let servers = "server.1=a:2888:3888;2181 server.2=b:2888:3888;2181 server.3=c:2888:3888;2181";
     let specs = ["1", "2", "3"].map(|id| Spec {
         env: variables(&[
             ("ZOO_MY_ID", id),
-            ("ZOO_SERVERS", servers),
+            ("ZOO_SERVERS", SERVERS),
             ("ZOO_CFG_EXTRA", "reconfigEnabled=true skipACL=yes"),
             ("ZOO_DATA_LOG_DIR", "/data"),
         ]),

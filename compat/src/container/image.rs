@@ -1,162 +1,110 @@
-//! Builds the image from its Dockerfile. Layers are cached by the hash of their inputs.
+//! Lays out the build contexts, and starts the engine.
 
-use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::hash::{DefaultHasher, Hash, Hasher};
-use std::path::{Path, PathBuf};
+use std::path::{self, Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+use std::{env, fs};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 
-use super::context;
-use super::dockerfile::{self, Instruction};
-use super::shell::{self, MOUNT_PROC_AND_DEV, quote, quote_path};
-use crate::harness::workspace;
+use crate::harness::{process, workspace};
 
-/// The root filesystem and the configuration of an image, or of a stage of its build.
-#[derive(Clone, Debug, Default)]
-pub struct Image {
-    /// The directories of the layers, base first.
-    layers: Vec<PathBuf>,
-    pub(super) env: BTreeMap<String, String>,
-    pub(super) workdir: String,
-    pub(super) volumes: Vec<String>,
-    pub(super) entrypoint: Vec<String>,
-    pub(super) command: Vec<String>,
-    pub(super) healthcheck: Vec<String>,
+/// Names an archive of `cargo xtask dist` to build from, instead of the binary under test.
+const ARCHIVE: &str = "ROOKEEPER_ARCHIVE";
+
+/// The variable that `engine.sh` sets.
+const IN_ENGINE: &str = "ROOKEEPER_IN_ENGINE";
+
+/// The commit of the first release with an image and a chart.
+const RELEASE: &str = "3c3acd05";
+
+const DEADLINE: Duration = Duration::from_secs(300);
+
+/// An image in the engine.
+#[derive(Clone, Copy, Debug)]
+pub enum Image {
+    /// The checkout's, with the binary under test or the archive in `ROOKEEPER_ARCHIVE`.
+    Current,
+    /// The Dockerfile and the scripts of 0.1.0. It has that release's binary once
+    /// `cargo xtask release-check upgrade` has built it, and until then the one under test.
+    Released,
 }
 
 impl Image {
-    /// Builds the image with the binary under test, or with the archive in `ROOKEEPER_ARCHIVE`.
-    ///
-    /// The first build installs Debian packages, so call this before entering a network namespace.
-    pub fn build() -> Result<Image> {
-        ensure!(rustix::process::geteuid().is_root(), "the container tests need root");
-        let cache = workspace::cache().join("image");
-        fs::create_dir_all(&cache)?;
-        let cache = cache.canonicalize()?;
-        let lock = File::create(cache.join("lock"))?;
-        lock.lock()?;
-        // Cargo follows links when it lists the root package's files, but skips other packages.
-        fs::write(cache.join("Cargo.toml"), "")?;
-        let context = tempfile::tempdir()?;
-        context::lay_out(context.path())?;
-        let text = fs::read_to_string(context.path().join("deploy/docker/Dockerfile"))?;
-        let mut builder = Builder { cache, context: context.path(), stages: Vec::new() };
-        for instruction in dockerfile::parse(&text)? {
-            builder.follow(instruction)?;
+    /// Returns the name and the tag.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Image::Current => "rookeeper:local",
+            Image::Released => "rookeeper:released",
         }
-        Ok(builder.stages.pop().context("the Dockerfile has no FROM")?.1)
-    }
-
-    /// Returns a script that mounts the layers at `$root`, with changes going to `$scratch/upper`.
-    pub(super) fn mount_script(&self) -> String {
-        let layers: Vec<_> = self.layers.iter().rev().map(|layer| quote_path(layer)).collect();
-        format!(
-            r#"mkdir -p "$root" "$scratch/upper" "$scratch/work"
-               mount -t overlay -o lowerdir={},"upperdir=$scratch/upper,workdir=$scratch/work" \
-                   overlay "$root""#,
-            layers.join(":")
-        )
     }
 }
 
-struct Builder<'a> {
-    cache: PathBuf,
-    context: &'a Path,
-    /// Each stage so far, with its name.
-    stages: Vec<(Option<String>, Image)>,
+fn contexts() -> PathBuf {
+    workspace::target().join("podman/contexts")
 }
 
-impl Builder<'_> {
-    fn follow(&mut self, instruction: Instruction) -> Result<()> {
-        match instruction {
-            Instruction::From { image, name } => {
-                let layers = vec![context::base(&image, &self.cache)?];
-                let env = [("PATH".into(), shell::PATH.into())].into();
-                let image = Image { layers, env, workdir: "/".into(), ..Image::default() };
-                self.stages.push((name, image));
-            }
-            Instruction::Run(command) => self.run(&command)?,
-            Instruction::Copy { stage, sources, target } => {
-                self.copy(stage.as_deref(), &sources, &target)?;
-            }
-            Instruction::Workdir(path) => {
-                self.add_layer(&format!(r#"mkdir -p "$root"{}"#, quote(&path)), "")?;
-                self.image()?.workdir = path;
-            }
-            Instruction::Env(pairs) => self.image()?.env.extend(pairs),
-            Instruction::Volume(paths) => self.image()?.volumes.extend(paths),
-            Instruction::Entrypoint(words) => self.image()?.entrypoint = words,
-            Instruction::Cmd(words) => self.image()?.command = words,
-            Instruction::Healthcheck(words) => self.image()?.healthcheck = words,
-            Instruction::Metadata => {}
+/// Returns a folder with `deploy` as 0.1.0 had it.
+#[must_use]
+pub fn released_files() -> PathBuf {
+    contexts().join("released")
+}
+
+/// Builds the images, and runs this program again with the engine. Only that second run returns.
+/// It has no network, so fetch what it needs beforehand.
+pub fn enter_engine() -> Result<()> {
+    if env::var_os(IN_ENGINE).is_some() {
+        return Ok(());
+    }
+    ensure!(rustix::process::geteuid().is_root(), "the container tests need root");
+    let state = workspace::target().join("podman");
+    fs::create_dir_all(&state)?;
+    let lock = fs::File::create(state.join("lock"))?;
+    lock.lock()?;
+    lay_out_contexts()?;
+    let mut engine = Command::new(workspace::root().join("compat/src/container/engine.sh"));
+    engine.args([state, contexts(), env::current_exe()?]).args(env::args_os().skip(1));
+    std::process::exit(engine.status()?.code().unwrap_or(1))
+}
+
+fn lay_out_contexts() -> Result<()> {
+    let (local, released, root) = (contexts().join("local"), released_files(), workspace::root());
+    if contexts().exists() {
+        fs::remove_dir_all(contexts())?;
+    }
+    run_in(&local, r#"cp -r "$1"/{bin,conf,deploy} ."#, &root)?;
+    run_in(
+        &released,
+        &format!(r#"git -C "$1" archive {RELEASE} bin conf deploy | tar -x"#),
+        &root,
+    )?;
+    match env::var_os(ARCHIVE) {
+        Some(archive) => {
+            let script = r#"cp "$1" target/dist/; tar -xf "$1" --strip-components=1 --wildcards '*/bin/rookeeper'"#;
+            run_in(&local, script, archive.as_ref())?;
         }
-        Ok(())
+        None => pack(&local, &workspace::binary())?,
     }
+    let old = workspace::cache().join("releases").join(RELEASE).join("rookeeper");
+    if old.exists() {
+        return pack(&released, &old);
+    }
+    println!("{} is missing, so the image of 0.1.0 gets the binary under test", old.display());
+    pack(&released, &local.join("bin/rookeeper"))
+}
 
-    fn image(&mut self) -> Result<&mut Image> {
-        Ok(&mut self.stages.last_mut().context("an instruction precedes FROM")?.1)
-    }
+/// Adds an archive like that of `cargo xtask dist`. It is reproducible, so its layers are reused.
+fn pack(context: &Path, binary: &Path) -> Result<()> {
+    let script = r#"strip -o bin/rookeeper "$1"
+        tar --sort=name --mtime=@0 -c ./bin ./conf |
+            gzip -1n > "target/dist/rookeeper-0.0.0-linux-$(uname -m).tar.gz""#;
+    run_in(context, script, binary)
+}
 
-    /// Runs a command in the image, with this machine's network and name resolution.
-    fn run(&mut self, command: &str) -> Result<()> {
-        let image = self.image()?;
-        let env: Vec<_> = image.env.iter().map(|(k, v)| quote(&format!("{k}={v}"))).collect();
-        let script = format!(
-            r#"{MOUNT_PROC_AND_DEV}
-               for file in /etc/hosts /etc/resolv.conf; do
-                   touch "$root$file"; mount --bind -o ro "$file" "$root$file"
-               done
-               chroot "$root" env -i -C {} {} /bin/sh -c {}"#,
-            quote(&image.workdir),
-            env.join(" "),
-            quote(command)
-        );
-        self.add_layer(&script, "")
-    }
-
-    /// Copies files, and the contents of directories. `sources` are shell patterns.
-    fn copy(&mut self, stage: Option<&str>, sources: &[String], target: &str) -> Result<()> {
-        let sources: Vec<_> = sources.iter().map(|source| format!("./{source}")).collect();
-        let sources = sources.join(" ");
-        let (enter, inputs) = if let Some(stage) = stage {
-            let found = self.stages.iter().find(|(name, _)| name.as_deref() == Some(stage));
-            let mount = found.with_context(|| format!("no stage {stage}"))?.1.mount_script();
-            let enter = format!(
-                r#"(scratch=$scratch/from; root=$scratch/root; {mount}); cd "$scratch/from/root""#
-            );
-            (enter, String::new())
-        } else {
-            let context = quote_path(self.context);
-            let digest = format!("cd {context}; tar --sort=name --mtime=@0 -c {sources} | cksum");
-            (r#"cd "$context""#.to_owned(), shell::run(&digest)?)
-        };
-        let script = format!(
-            r#"{enter}; target=$root{}; mkdir -p "$target"
-               for source in {sources}; do
-                   [ ! -d "$source" ] || source+=/.
-                   cp -a "$source" "$target"
-               done"#,
-            quote(target)
-        );
-        self.add_layer(&script, &inputs)
-    }
-
-    /// Adds the changes that `script` makes in `$root`. `inputs` identifies the files that it reads.
-    fn add_layer(&mut self, script: &str, inputs: &str) -> Result<()> {
-        let mut hasher = DefaultHasher::new();
-        (&self.image()?.layers, script, inputs).hash(&mut hasher);
-        let layer = self.cache.join(format!("{:016x}", hasher.finish()));
-        if !layer.exists() {
-            let scratch = tempfile::tempdir_in(&self.cache)?;
-            let (folder, context) = (quote_path(scratch.path()), quote_path(self.context));
-            let mount = self.image()?.mount_script();
-            shell::run(&format!(
-                "scratch={folder}; root=$scratch/root; context={context}\n{mount}\n{script}"
-            ))?;
-            fs::rename(scratch.path().join("upper"), &layer)?;
-        }
-        self.image()?.layers.push(layer);
-        Ok(())
-    }
+fn run_in(context: &Path, script: &str, argument: &Path) -> Result<()> {
+    fs::create_dir_all(context.join("target/dist"))?;
+    let mut bash = Command::new("bash");
+    bash.args(["-euo", "pipefail", "-c", script, "bash"]).arg(path::absolute(argument)?);
+    process::run_quiet(bash.current_dir(context), DEADLINE)
 }

@@ -1,16 +1,13 @@
-//! Builds and runs the container image without a container engine.
+//! Builds and runs the container image with Podman. It needs root on Debian 12.
 //!
-//! [`Image::build`] follows `deploy/docker/Dockerfile`, with one overlayfs layer per instruction.
-//! [`Image::run`] starts a command in new mount, pid, uts and ipc namespaces, on a host of a
-//! [`Network`](crate::faults::network::Network). Both need root, because the image has several
-//! users. There are no control groups, seccomp filters or DNS.
+//! [`enter_engine`] moves a test program into the namespaces of `engine.sh`. There [`Image::run`]
+//! starts a container on a host of a [`Network`](crate::faults::network::Network), and
+//! `DOCKER_HOST` names the engine's socket. There are no control groups, and health checks have no
+//! timer.
 
-mod shell;
-
-mod context;
-mod dockerfile;
+pub mod chart;
 mod image;
 mod run;
 
-pub use image::Image;
+pub use image::{Image, enter_engine, released_files};
 pub use run::{Container, Exit, Mount, Spec};

@@ -11,75 +11,42 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use super::image::Image;
-use super::shell::{MOUNT_PROC_AND_DEV, PATH, quote, quote_path};
 use crate::faults::network::Network;
 use crate::harness::process;
 use crate::harness::wait::wait_until;
 
 /// Time limit for a container to start or exit, and for a command in it.
-const DEADLINE: Duration = Duration::from_secs(60);
+const DEADLINE: Duration = Duration::from_secs(120);
 
-/// The capabilities that Docker Engine gives to root, except for devices and raw sockets.
-const ROOT_CAPABILITIES: &str =
-    "-all,+chown,+dac_override,+fowner,+fsetid,+kill,+setgid,+setuid,+setpcap,+net_bind_service";
-
-/// Something that is mounted in a container. The mount point is created if the image has none.
+/// Something that is mounted in a container, as an option of `podman run`.
 #[derive(Clone, Debug)]
-pub struct Mount {
-    source: Source,
-    target: String,
-}
-
-#[derive(Clone, Debug)]
-enum Source {
-    Bind { path: PathBuf, is_writable: bool },
-    Volume(PathBuf),
-    Tmpfs,
-}
+pub struct Mount(String);
 
 impl Mount {
     /// A file or directory of this machine, with its owner and mode.
-    pub fn bind(source: impl Into<PathBuf>, target: &str) -> Mount {
-        let source = Source::Bind { path: source.into(), is_writable: true };
-        Mount { source, target: target.into() }
+    pub fn bind(source: impl AsRef<Path>, target: &str) -> Mount {
+        Mount(format!("--volume={}:{target}", source.as_ref().display()))
     }
 
     /// A read-only file or directory of this machine.
-    pub fn bind_read_only(source: impl Into<PathBuf>, target: &str) -> Mount {
-        let source = Source::Bind { path: source.into(), is_writable: false };
-        Mount { source, target: target.into() }
+    pub fn bind_read_only(source: impl AsRef<Path>, target: &str) -> Mount {
+        Mount::bind(source, &format!("{target}:ro"))
     }
 
-    /// A Docker volume: a missing or empty directory gets the image's files, owner and mode.
-    pub fn volume(directory: impl Into<PathBuf>, target: &str) -> Mount {
-        Mount { source: Source::Volume(directory.into()), target: target.into() }
+    /// A volume of the engine. The path only makes its name unique.
+    pub fn volume(name: impl AsRef<Path>, target: &str) -> Mount {
+        Mount::bind(name_of(name.as_ref()), target)
     }
 
     /// An empty directory that every user can write to.
+    #[must_use]
     pub fn tmpfs(target: &str) -> Mount {
-        Mount { source: Source::Tmpfs, target: target.into() }
+        Mount(format!("--tmpfs={target}:mode=1777,notmpcopyup"))
     }
+}
 
-    fn script(&self) -> String {
-        let mount = match &self.source {
-            Source::Bind { path, is_writable } => format!(
-                r#"source={}
-                   if [ -d "$source" ]; then mkdir -p "$target"
-                   elif [ ! -e "$target" ]; then mkdir -p "${{target%/*}}"; touch "$target"; fi
-                   mount --bind -o {} "$source" "$target""#,
-                quote_path(path),
-                if *is_writable { "rw" } else { "ro" }
-            ),
-            Source::Volume(path) => format!(
-                r#"source={}; mkdir -p "$source" "$target"
-                   [ -n "$(ls -A "$source")" ] || cp -a "$target/." "$source"
-                   mount --bind "$source" "$target""#,
-                quote_path(path)
-            ),
-            Source::Tmpfs => r#"mkdir -p "$target"; mount -t tmpfs tmpfs "$target""#.into(),
-        };
-        format!("target=$root{}\n{mount}\n", quote(&self.target))
-    }
+fn name_of(path: &Path) -> String {
+    path.to_string_lossy().replace(|c: char| !c.is_ascii_alphanumeric(), "")
 }
 
 /// The options of a container.
@@ -105,6 +72,8 @@ pub struct Spec {
     pub anonymous_volumes: bool,
     /// Whether the root filesystem is read-only. The default is true.
     pub read_only: bool,
+    /// Further options of `podman run`.
+    pub options: Vec<&'static str>,
 }
 
 impl Default for Spec {
@@ -120,82 +89,60 @@ impl Default for Spec {
             hosts_file: None,
             anonymous_volumes: true,
             read_only: true,
+            options: Vec::new(),
         }
+    }
+}
+
+impl Spec {
+    fn to_options(&self) -> Result<Vec<String>> {
+        let mut options = vec![
+            format!("--hostname={}", self.hostname),
+            format!("--read-only={}", self.read_only),
+            format!("--image-volume={}", if self.anonymous_volumes { "bind" } else { "ignore" }),
+        ];
+        options.extend(self.user.map(|(uid, gid)| format!("--user={uid}:{gid}")));
+        options.extend(self.groups.iter().map(|gid| format!("--group-add={gid}")));
+        options.extend(self.env.iter().map(|(name, value)| format!("--env={name}={value}")));
+        options.extend(self.mounts.iter().map(|mount| mount.0.clone()));
+        options.extend(self.options.iter().map(|&option| option.into()));
+        if let Some(words) = &self.entrypoint {
+            options.push(format!("--entrypoint={}", serde_json::to_string(words)?));
+        }
+        if let Some(file) = &self.hosts_file {
+            options.extend(["--no-hosts".into(), Mount::bind_read_only(file, "/etc/hosts").0]);
+        }
+        Ok(options)
     }
 }
 
 impl Image {
     /// Starts a container on a host of `network`. Several containers may share a host.
-    pub fn run(&self, network: &Network, host: usize, spec: &Spec) -> Result<Container> {
+    pub fn run(self, network: &Network, host: usize, spec: &Spec) -> Result<Container> {
         let scratch = tempfile::tempdir()?;
-        let hosts = format!("127.0.0.1 localhost\n{} {}\n", Network::address(host), spec.hostname);
-        fs::write(scratch.path().join("hosts"), hosts)?;
-        let launcher = self.launcher(spec);
-        let entrypoint = spec.entrypoint.as_ref().unwrap_or(&self.entrypoint);
-        let command = spec.command.as_ref().or(spec.entrypoint.is_none().then_some(&self.command));
+        let (name, pid_file) = (name_of(scratch.path()), scratch.path().join("pid"));
         let log = File::create(scratch.path().join("log"))?;
-        let mut unshare = Command::new("env");
-        unshare.env("PATH", PATH).args(network.wrapper(host));
-        unshare.args(["unshare", "--mount", "--propagation=private", "--pid", "--uts", "--ipc"]);
-        unshare.args(["--fork", "--kill-child", "bash", "-euc"]);
-        unshare.args([&self.setup_script(spec, scratch.path()), "setup"]);
-        unshare.args(&launcher).args(entrypoint).args(command.into_iter().flatten());
-        let parent = unshare.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
-        let healthcheck = self.healthcheck.clone();
-        let mut container = Container { parent, pid: None, launcher, healthcheck, scratch };
+        let mut loopback = Command::new("env");
+        loopback.args(network.wrapper(host)).args(["ip", "link", "set", "lo", "up"]);
+        process::run_quiet(&mut loopback, DEADLINE)?;
+        let mut podman = Command::new("env");
+        podman.args(network.wrapper(host)).args(["podman", "run", "--rm", "--network=host"]);
+        // Unlike Docker, Podman would add a writable `/tmp` and an account for the user.
+        podman.args(["--read-only-tmpfs=false", "--passwd=false", "--name", &name, "--pidfile"]);
+        podman.arg(&pid_file).args(spec.to_options()?).arg(self.name());
+        podman.args(spec.command.iter().flatten());
+        let parent = podman.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
+        let mut container = Container { parent, pid: None, name, scratch };
         wait_until("the container has started", DEADLINE, || {
             let is_running = container.is_running()?;
-            let pid = fs::read_to_string(container.scratch.path().join("pid")).unwrap_or_default();
+            let pid = fs::read_to_string(&pid_file).unwrap_or_default();
             container.pid = pid.trim().parse().ok().and_then(Pid::from_raw);
             ensure!(is_running || container.pid.is_some(), "setup failed: {}", container.logs()?);
-            Ok(container.pid.is_some())
+            // The runtime writes the file before it executes the entry point.
+            let program = fs::read_link(format!("/proc/{}/exe", pid.trim())).unwrap_or_default();
+            Ok(container.pid.is_some() && !program.to_string_lossy().contains("crun"))
         })?;
         Ok(container)
-    }
-
-    /// Returns the script that enters the root filesystem, writes its own pid as this machine sees
-    /// it, and executes its arguments.
-    fn setup_script(&self, spec: &Spec, scratch: &Path) -> String {
-        let mut mounts = spec.mounts.clone();
-        let hosts = spec.hosts_file.clone().unwrap_or_else(|| scratch.join("hosts"));
-        mounts.push(Mount::bind_read_only(hosts, "/etc/hosts"));
-        mounts.push(Mount::bind_read_only("/dev/null", "/etc/resolv.conf"));
-        for (index, path) in self.volumes.iter().enumerate() {
-            if spec.anonymous_volumes && !mounts.iter().any(|mount| mount.target == *path) {
-                mounts.push(Mount::volume(scratch.join(format!("volume{index}")), path));
-            }
-        }
-        mounts.sort_by(|a, b| a.target.cmp(&b.target));
-        let mounts: String = mounts.iter().map(Mount::script).collect();
-        let (scratch, hostname) = (quote_path(scratch), quote(&spec.hostname));
-        let (mount_root, mode) = (self.mount_script(), if spec.read_only { "ro" } else { "rw" });
-        format!(
-            r#"umask 022; scratch={scratch}; root=$scratch/root
-               read -r pid _ < /proc/self/stat; exec 3> "$scratch/pid"
-               ip link set lo up; hostname {hostname}
-               {mount_root}{MOUNT_PROC_AND_DEV}{mounts}
-               mount -o remount,bind,{mode} "$root"
-               cd "$root"; pivot_root . mnt; hash -r; umount --lazy /mnt
-               echo "$pid" >&3; exec "$@" 3>&-"#
-        )
-    }
-
-    /// Returns the command prefix that sets the user, the environment and the working directory.
-    fn launcher(&self, spec: &Spec) -> Vec<String> {
-        let (uid, gid) = spec.user.unwrap_or_default();
-        let groups: Vec<_> = [gid].iter().chain(&spec.groups).map(u32::to_string).collect();
-        let (capabilities, home) =
-            if uid == 0 { (ROOT_CAPABILITIES, "/root") } else { ("-all", "/") };
-        let prefix = format!(
-            "setpriv --reuid={uid} --regid={gid} --groups={} --bounding-set={capabilities} \
-             --no-new-privs --pdeathsig=KILL env -i -C {} HOME={home} HOSTNAME={}",
-            groups.join(","),
-            self.workdir,
-            spec.hostname
-        );
-        let env = self.env.iter().chain(spec.env.iter().map(|(name, value)| (name, value)));
-        let env = env.map(|(name, value)| format!("{name}={value}"));
-        prefix.split(' ').map(String::from).chain(env).collect()
     }
 }
 
@@ -210,35 +157,37 @@ pub struct Exit {
     pub stderr: String,
 }
 
+impl Exit {
+    /// Runs a command to its end.
+    pub fn of(command: &mut Command) -> Result<Exit> {
+        let (stdout, stderr) = (tempfile::NamedTempFile::new()?, tempfile::NamedTempFile::new()?);
+        command.stdin(Stdio::null()).stdout(stdout.reopen()?).stderr(stderr.reopen()?);
+        let code = exit_code(process::run(command, DEADLINE)?);
+        Ok(Exit { code, stdout: fs::read_to_string(stdout)?, stderr: fs::read_to_string(stderr)? })
+    }
+}
+
 /// A container, which is killed on drop.
 #[derive(Debug)]
 pub struct Container {
-    /// `unshare`, which exits as its child does.
+    /// `podman run`, which exits as the container does.
     parent: Child,
-    /// The container's PID 1, as this machine numbers it.
+    /// The container's PID 1, as the engine numbers it.
     pid: Option<Pid>,
-    launcher: Vec<String>,
-    healthcheck: Vec<String>,
+    name: String,
     scratch: TempDir,
 }
 
 impl Container {
     /// Runs a command in the container, with its user, environment and working directory.
     pub fn exec(&self, command: &[impl AsRef<str>]) -> Result<Exit> {
-        let pid = self.pid.context("the container has not started")?.as_raw_nonzero();
-        let (stdout, stderr) = (tempfile::NamedTempFile::new()?, tempfile::NamedTempFile::new()?);
-        let mut nsenter = Command::new("nsenter");
-        nsenter.env("PATH", PATH).arg(format!("--target={pid}"));
-        nsenter.args(["--mount", "--pid", "--uts", "--ipc", "--net"]).args(&self.launcher);
-        nsenter.args(command.iter().map(AsRef::as_ref));
-        nsenter.stdin(Stdio::null()).stdout(stdout.reopen()?).stderr(stderr.reopen()?);
-        let code = exit_code(process::run(&mut nsenter, DEADLINE)?);
-        Ok(Exit { code, stdout: fs::read_to_string(stdout)?, stderr: fs::read_to_string(stderr)? })
+        let words = command.iter().map(AsRef::as_ref);
+        Exit::of(Command::new("podman").args(["exec", &self.name]).args(words))
     }
 
     /// Runs the image's `HEALTHCHECK` once.
     pub fn is_healthy(&self) -> Result<bool> {
-        Ok(self.exec(&self.healthcheck)?.code == 0)
+        Ok(Exit::of(Command::new("podman").args(["healthcheck", "run", &self.name]))?.code == 0)
     }
 
     /// Returns standard output and standard error so far.

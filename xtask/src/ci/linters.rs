@@ -19,7 +19,8 @@ const CLIENT_TARGETS: &[(&str, &[&str])] = &[
 
 /// Runs shellcheck on the shell scripts of the packages, the image, the chart and the release build.
 pub(super) fn shell_scripts(job: &mut Job) -> Result<()> {
-    let mut scripts: Vec<PathBuf> = files(&["deploy", "compat/packages", "compat/tls", "xtask"])?;
+    let mut scripts: Vec<PathBuf> =
+        files(&["deploy", "compat/packages", "compat/src", "compat/tls", "xtask"])?;
     scripts.retain(|path| is_shell_script(path, &fs::read(root().join(path)).unwrap_or_default()));
     job.check(program(&pins::SHELLCHECK)?.arg("--external-sources").args(scripts))
 }
@@ -31,6 +32,13 @@ fn is_shell_script(path: &Path, content: &[u8]) -> bool {
     path.extension().is_some_and(|it| it == "sh" || it == "bash")
         || first_line.starts_with(b"# shellcheck shell=")
         || first_line.starts_with(b"#!") && words.any(|word| word == b"sh" || word == b"bash")
+}
+
+/// Runs Ruff on the Python programs, except the two without type annotations.
+pub(super) fn python_programs(job: &mut Job) -> Result<()> {
+    let options = ["check", "--no-cache", "--select=E,F,ANN", "--line-length=100"];
+    let untyped = "--extend-exclude=compat/clients/client.py,compat/kazoo/recipes.py";
+    job.check(program(&pins::RUFF)?.args(options).args([untyped, "compat"]))
 }
 
 /// Runs actionlint, which passes each `run:` script to shellcheck.

@@ -54,6 +54,7 @@ macro_rules! conda_program {
 pub(super) const ACTIONLINT: Prerequisite = conda_program!("actionlint");
 pub(super) const CARGO_DENY: Prerequisite = conda_program!("cargo-deny");
 pub(super) const HELM: Prerequisite = conda_program!("helm");
+pub(super) const RUFF: Prerequisite = conda_program!("ruff");
 pub(super) const SHELLCHECK: Prerequisite = conda_program!("shellcheck");
 
 pub(super) const BUILD: &[Prerequisite] = &[CC, MAKE];

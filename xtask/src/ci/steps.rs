@@ -118,6 +118,13 @@ pub(super) const STEPS: &[Step] = &[
         ..CHECK
     },
     Step {
+        name: "python-lints",
+        description: "Ruff on the Python programs that have type annotations",
+        requires: &[tools::RUFF],
+        run: linters::python_programs,
+        ..CHECK
+    },
+    Step {
         name: "shell-lints",
         description: "shellcheck on the scripts of the packages and the image",
         requires: &[tools::SHELLCHECK],

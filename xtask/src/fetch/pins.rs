@@ -201,6 +201,15 @@ pub const CARGO_DENY: Program = Program { name: "cargo-deny", package: "cargo-de
 /// Helm, which checks and packages the chart.
 pub const HELM: Program = Program { name: "helm", package: "kubernetes-helm=4.2.0" };
 
+/// Docker Compose, for the tests of the image.
+pub const COMPOSE: Program = Program { name: "docker-compose", package: "docker-compose=5.5.1" };
+
+/// Testcontainers for Python, for the tests of the image.
+pub const TESTCONTAINERS: &str = "testcontainers==4.15.0";
+
+/// The linter of Python programs.
+pub const RUFF: Program = Program { name: "ruff", package: "ruff=0.16.9" };
+
 /// The linter of shell scripts.
 pub const SHELLCHECK: Program = Program { name: "shellcheck", package: "shellcheck=0.11.0" };
 

@@ -1,12 +1,12 @@
 //! Fetches kazoo's source package with pip, and creates an environment for its suite.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
 use super::pins::{KAZOO, PYTHON};
-use super::{Item, client, text};
+use super::{Item, client, ensure_fetched, is_fetched, lock, text};
 use crate::workspace::cache;
 
 pub(super) fn items() -> Vec<Item> {
@@ -16,13 +16,30 @@ pub(super) fn items() -> Vec<Item> {
         recipe: KAZOO.into(),
         make: Box::new(unpack_kazoo),
     };
-    let environment = Item {
+    vec![source, environment("venv", PYTHON)]
+}
+
+fn environment(name: &str, packages: &'static [&str]) -> Item {
+    Item {
         name: "Python environment (PyPI)".into(),
-        folder: cache().join("venv"),
-        recipe: PYTHON.join(" "),
-        make: Box::new(make_environment),
-    };
-    vec![source, environment]
+        folder: cache().join(name),
+        recipe: packages.join(" "),
+        make: Box::new(|folder| make_environment(folder, packages)),
+    }
+}
+
+/// Installs packages in `.cache/NAME` unless they are there, and returns its interpreter.
+///
+/// # Errors
+/// Returns an error if the download fails.
+pub fn python_with(name: &str, packages: &'static [&str]) -> Result<PathBuf> {
+    let item = environment(name, packages);
+    if !is_fetched(&item) {
+        fs::create_dir_all(cache())?;
+        let _lock = lock()?;
+        ensure_fetched(&item)?;
+    }
+    Ok(item.folder.join("bin/python"))
 }
 
 fn unpack_kazoo(folder: &Path) -> Result<()> {
@@ -35,9 +52,9 @@ fn unpack_kazoo(folder: &Path) -> Result<()> {
     client("tar", folder, &["--extract", "--strip-components=1", "--file", text(&archive)?])
 }
 
-fn make_environment(folder: &Path) -> Result<()> {
+fn make_environment(folder: &Path, packages: &[&str]) -> Result<()> {
     client("python3", folder, &["-m", "venv", "."])?;
     let install =
-        [&["-m", "pip", "install", "--quiet", "--disable-pip-version-check"], PYTHON].concat();
+        [&["-m", "pip", "install", "--quiet", "--disable-pip-version-check"], packages].concat();
     client(text(&folder.join("bin/python"))?, folder, &install)
 }

@@ -6,20 +6,9 @@ use anyhow::{Result, ensure};
 use compat::workspace;
 use yaml_rust2::Yaml;
 
-use crate::chart::{Manifest, entries, items, text};
+use compat::container::chart::{Manifest, entries, items, text};
 
-/// A test that needs no pod, and its name.
-type Check = (&'static str, fn() -> Result<()>);
-
-pub(crate) const CHECKS: &[Check] = scenarios![
-    invalid_values_are_refused,
-    the_rules_select_the_job_of_the_service_monitor,
-    two_ensembles_of_one_release_select_only_their_own_pods,
-    the_secret_is_kept,
-    the_first_hook_needs_no_object_of_the_upgrade,
-    global_values_take_effect,
-];
-
+#[test]
 fn invalid_values_are_refused() -> Result<()> {
     for (value, cause) in [
         ("replicaCount=0", "replicaCount"),
@@ -40,6 +29,7 @@ fn invalid_values_are_refused() -> Result<()> {
     Ok(())
 }
 
+#[test]
 fn the_rules_select_the_job_of_the_service_monitor() -> Result<()> {
     let manifest = Manifest::render(&[
         "metrics.enabled=true",
@@ -75,6 +65,7 @@ fn selectors(value: &Yaml) -> Vec<&Yaml> {
     found
 }
 
+#[test]
 fn two_ensembles_of_one_release_select_only_their_own_pods() -> Result<()> {
     let render = |name| {
         Manifest::render(&[name, "metrics.enabled=true,metrics.serviceMonitor.enabled=true"])
@@ -100,6 +91,7 @@ fn two_ensembles_of_one_release_select_only_their_own_pods() -> Result<()> {
     Ok(())
 }
 
+#[test]
 fn the_secret_is_kept() -> Result<()> {
     let manifest = Manifest::render(&[])?;
     let annotations = &manifest.first("Secret")?["metadata"]["annotations"];
@@ -107,6 +99,7 @@ fn the_secret_is_kept() -> Result<()> {
     Ok(())
 }
 
+#[test]
 fn the_first_hook_needs_no_object_of_the_upgrade() -> Result<()> {
     let values = "serviceAccountName=new,priorityClassName=new,\
         extraEnv[0].name=A,extraEnv[0].valueFrom.secretKeyRef.name=new,\
@@ -136,6 +129,7 @@ fn count_required(value: &Yaml) -> usize {
         + children.chain(items(value)).map(count_required).sum::<usize>()
 }
 
+#[test]
 fn global_values_take_effect() -> Result<()> {
     let values = "global.imageRegistry=mirror.example.com,global.storageClass=fast,\
         global.imagePullSecrets[0]=b,global.imagePullSecrets[1].name=c,\
@@ -150,6 +144,27 @@ fn global_values_take_effect() -> Result<()> {
         }
         let claim = &manifest.servers()?["volumeClaimTemplates"][0]["spec"];
         ensure!(text(&claim["storageClassName"]) == "fast");
+    }
+    Ok(())
+}
+
+#[test]
+fn values_for_openshift_and_meshes_reach_every_pod() -> Result<()> {
+    let manifest = Manifest::render(&[
+        "--values=deploy/helm/rookeeper/values-openshift.yaml",
+        "--values=deploy/helm/rookeeper/values-istio.yaml",
+        "backup.enabled=true,backup.claimName=a,jobAnnotations.job=b,jobPodAnnotations.pod=c",
+    ])?;
+    let mut pods = vec![&manifest.servers()?["template"]];
+    for job in manifest.all("Job").chain([&manifest.first("CronJob")?["spec"]["jobTemplate"]]) {
+        let pod = &job["spec"]["template"];
+        ensure!(text(&job["metadata"]["annotations"]["job"]) == "b");
+        ensure!(text(&pod["metadata"]["annotations"]["pod"]) == "c");
+        pods.push(pod);
+    }
+    for context in pods.iter().map(|pod| &pod["spec"]["securityContext"]) {
+        ensure!(["runAsUser", "runAsGroup", "fsGroup"].iter().all(|it| context[*it].is_badvalue()));
+        ensure!(context["runAsNonRoot"].as_bool() == Some(true));
     }
     Ok(())
 }
