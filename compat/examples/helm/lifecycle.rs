@@ -14,6 +14,7 @@ pub(crate) const SCENARIOS: &[Scenario] = scenarios![
     pods_start_before_their_names_resolve,
     restarts_keep_the_members_and_the_data,
     a_pod_is_not_ready_while_its_old_address_may_be_cached,
+    client_limits_apply_without_a_restart,
     a_pod_that_lost_its_volume_does_not_vote,
     an_empty_majority_founds_no_second_ensemble,
     any_uid_runs_with_sasl_metrics_and_its_own_password,
@@ -91,6 +92,20 @@ fn a_pod_is_not_ready_while_its_old_address_may_be_cached(cluster: &mut Cluster<
     // An outage of DNS takes no pod out of the service.
     cluster.unpublish()?;
     ensure!(cluster.passes(2, "readinessProbe")?);
+    Ok(())
+}
+
+fn client_limits_apply_without_a_restart(cluster: &mut Cluster<'_>) -> Result<()> {
+    cluster.install(&["replicaCount=1"])?;
+    for (rules, is_served) in
+        [("clientLimits=# Nobody.\nall path=/ deny", false), ("clientLimits=", true)]
+    {
+        cluster.upgrade(&["replicaCount=1", rules])?;
+        compat::wait_until(rules, DEADLINE, || {
+            Ok((cluster.exec(0, &["rookeeper", "ls", "/"])?.code == 0) == is_served)
+        })?;
+    }
+    ensure!(cluster.pods_created == 1);
     Ok(())
 }
 

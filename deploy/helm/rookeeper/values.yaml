@@ -26,6 +26,9 @@ config:
   autopurge.snapRetainCount: 3
   4lw.commands.whitelist: srvr,mntr
 
+# The rules of docs/operations/client-limits.md, one per line. A change restarts no pod.
+clientLimits: ""
+
 auth:
   # A Secret whose key `password` is the super user's password. By default the chart creates one.
   # Set this if the chart is rendered without access to the cluster, as by Argo CD.

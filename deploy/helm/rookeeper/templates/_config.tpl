@@ -7,6 +7,7 @@
   "db.autocreate" false
   "quorumListenOnAllIPs" true
   "clientPort" 2181
+  "rookeeper.limitsFile" "/chart/limits.conf"
   "admin.enableServer" .Values.backup.enabled
 -}}
 {{- if not (include "rookeeper.hasPlaintext" .) }}

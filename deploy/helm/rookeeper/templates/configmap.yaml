@@ -8,4 +8,6 @@ metadata:
 data:
   replicaCount: {{ .Values.replicaCount | quote }}
   adoptClonedVolumes: {{ .Values.adoptClonedVolumes | default false | quote }}
+  {{- /* A running server takes an empty file for a half-written one. */}}
+  limits.conf: {{ printf "# Client limits\n%s\n" (.Values.clientLimits | default "" | trimPrefix "\ufeff") | quote }}
   {{- (.Files.Glob "scripts/*.sh").AsConfig | nindent 2 }}
