@@ -134,6 +134,7 @@ impl<E> Engine<E> {
         now: Now,
         shell: &mut impl Shell<Event = E>,
     ) {
+        self.shared.backpressure.set_deferred(self.core.deferred());
         let load = self.core.load();
         let bytes = load.bytes.max(self.shared.disk_queue.lock().bytes());
         if !inbox.update_load(Load { bytes, ..load }) {

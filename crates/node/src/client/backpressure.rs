@@ -51,6 +51,7 @@ pub struct Backpressure {
     requests: AtomicUsize,
     bytes: AtomicUsize,
     large_bytes: AtomicUsize,
+    deferred: AtomicUsize,
     is_memory_short: AtomicBool,
 }
 
@@ -58,8 +59,15 @@ impl Backpressure {
     /// Starts without load.
     #[must_use]
     pub fn new(limits: LoadLimits) -> Backpressure {
-        let [requests, bytes, large_bytes] = [0; 3].map(AtomicUsize::new);
-        Backpressure { limits, requests, bytes, large_bytes, is_memory_short: false.into() }
+        let [requests, bytes, large_bytes, deferred] = [0; 4].map(AtomicUsize::new);
+        Backpressure {
+            limits,
+            requests,
+            bytes,
+            large_bytes,
+            deferred,
+            is_memory_short: false.into(),
+        }
     }
 
     /// The current load.
@@ -74,6 +82,16 @@ impl Backpressure {
     pub fn set_load(&self, load: Load) {
         self.requests.store(load.requests, Ordering::SeqCst);
         self.bytes.store(load.bytes, Ordering::SeqCst);
+    }
+
+    /// Publishes the number of requests that wait for their share. Only their bytes are in the load.
+    pub fn set_deferred(&self, requests: usize) {
+        self.deferred.store(requests, Ordering::Relaxed);
+    }
+
+    /// The number of unanswered requests, for monitoring.
+    pub fn outstanding(&self) -> usize {
+        self.load().requests + self.deferred.load(Ordering::Relaxed)
     }
 
     /// True if no client may be read.

@@ -34,6 +34,12 @@ impl ServerCore {
         self.connections.queued() + self.admission.held_load() + Load { requests: 0, bytes }
     }
 
+    /// The number of requests that wait for their share.
+    #[must_use]
+    pub fn deferred(&self) -> usize {
+        self.deferred.load().requests
+    }
+
     /// The number of transactions that wait for [`ServerCore::propose`].
     #[must_use]
     pub fn prepared(&self) -> usize {

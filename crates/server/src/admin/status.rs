@@ -406,7 +406,7 @@ pub(crate) fn log_status(driver: &Driver) {
 }
 
 fn outstanding(driver: &Driver) -> u64 {
-    driver.shared.backpressure.load().requests as u64
+    driver.shared.backpressure.outstanding() as u64
 }
 
 fn connection(client: &ConnectionHandle, is_requester: bool) -> ConnectionView {
