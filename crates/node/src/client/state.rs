@@ -31,6 +31,8 @@ pub struct ConnectionState {
     is_backpressured: AtomicBool,
     /// True while requests wait in the core for their share.
     is_deferred: AtomicBool,
+    /// The requests that wait for a client limit.
+    delayed_requests: AtomicUsize,
     is_closed: AtomicBool,
     /// When the lease ends, on the monotonic clock; [`NO_LEASE`] if output needs none.
     lease_until_ms: AtomicI64,
@@ -54,6 +56,7 @@ impl ConnectionState {
             last_seen_ms: AtomicI64::new(now_ms),
             is_backpressured: AtomicBool::new(false),
             is_deferred: AtomicBool::new(false),
+            delayed_requests: AtomicUsize::new(0),
             is_closed: AtomicBool::new(false),
             lease_until_ms: AtomicI64::new(NO_LEASE),
             has_withheld: AtomicBool::new(false),
@@ -103,6 +106,15 @@ impl ConnectionState {
             self.touch(now_ms());
             self.is_backpressured.store(is_backpressured, Ordering::Release);
         }
+    }
+
+    /// The requests that have been read and not answered, including those that a limit delays.
+    pub fn queued_requests(&self) -> usize {
+        self.gate.in_flight() + self.delayed_requests.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_delayed_requests(&self, count: usize) {
+        self.delayed_requests.store(count, Ordering::Relaxed);
     }
 
     pub(crate) fn is_deferred(&self) -> bool {

@@ -30,6 +30,7 @@ pub(crate) struct HeldRequests {
     /// The offset of the first frame in the first chunk.
     start: usize,
     bytes: usize,
+    count: usize,
     budget: Arc<HeldBudget>,
     /// When the queue was found full, and the bytes that it has accepted since.
     overflow: Option<(i64, usize)>,
@@ -37,10 +38,23 @@ pub(crate) struct HeldRequests {
 
 impl HeldRequests {
     pub(super) fn new(budget: Arc<HeldBudget>) -> HeldRequests {
-        HeldRequests { chunks: VecDeque::new(), start: 0, bytes: 0, budget, overflow: None }
+        HeldRequests {
+            chunks: VecDeque::new(),
+            start: 0,
+            bytes: 0,
+            count: 0,
+            budget,
+            overflow: None,
+        }
     }
 
-    pub(crate) fn push(&mut self, frames: &[u8]) {
+    pub(crate) fn count(&self) -> usize {
+        self.count
+    }
+
+    /// Appends `count` frames.
+    pub(crate) fn push(&mut self, frames: &[u8], count: usize) {
+        self.count += count;
         match self.chunks.back_mut() {
             _ if frames.is_empty() => return,
             Some(last) if last.len() + frames.len() <= CHUNK_BYTES => {
@@ -65,6 +79,7 @@ impl HeldRequests {
     }
 
     pub(crate) fn pop(&mut self) {
+        self.count = self.count.saturating_sub(1);
         self.start += self.front().map_or(0, <[u8]>::len);
         let Some(chunk) = self.chunks.pop_front_if(|it| it.len() == self.start) else { return };
         (self.start, self.bytes) = (0, self.bytes - chunk.len());
@@ -76,8 +91,10 @@ impl HeldRequests {
 
     pub(crate) fn is_full(&self) -> bool {
         let HeldBudget { bytes, bytes_max } = &*self.budget;
-        self.bytes > CHUNK_BYTES
-            && (self.bytes > bytes_max / 4 || bytes.load(Relaxed) > bytes_max / 2)
+        // The queues of other clients must not make one large request fail.
+        let is_long = self.bytes > self.chunks.front().map_or(0, Vec::len) + CHUNK_BYTES;
+        let shared_max = if is_long { bytes_max / 2 } else { *bytes_max };
+        self.bytes > CHUNK_BYTES && (self.bytes > bytes_max / 4 || bytes.load(Relaxed) > shared_max)
     }
 
     /// If the queue is full, returns from when its oldest requests must make room: after a pause of
@@ -95,5 +112,24 @@ impl HeldRequests {
 impl Drop for HeldRequests {
     fn drop(&mut self) {
         self.budget.bytes.fetch_sub(self.bytes, Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn other_queues_leave_room_for_one_large_request() {
+        let budget = Arc::new(HeldBudget::new(10_000_000));
+        let [mut flood, mut other] = [(); 2].map(|()| HeldRequests::new(budget.clone()));
+        let frame = [&500_000_u32.to_be_bytes()[..], &alloc::vec![0; 500_000]].concat();
+        (0..11).for_each(|_| flood.push(&frame, 1));
+        other.push(&frame, 1);
+        assert!(flood.is_full() && !other.is_full());
+        other.push(&frame, 1);
+        assert!(other.is_full());
+        flood.pop();
+        assert_eq!((flood.count(), other.count()), (10, 2));
     }
 }

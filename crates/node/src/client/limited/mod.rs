@@ -155,6 +155,8 @@ impl ClientConnection {
             return LimitStatus { is_paused: self.check_paused(host), ..LimitStatus::default() };
         };
         let status = self.run_limiter(&mut limiter, host);
+        self.state
+            .set_delayed_requests(limiter.held.count().saturating_sub(limiter.answered_pings));
         let is_needed = !limiter.bindings.is_empty() || limiter.held.front().is_some();
         self.limiter = (is_needed && self.stage == Stage::Serving).then_some(limiter);
         status
@@ -182,12 +184,14 @@ impl ClientConnection {
         frames: &mut Frames<'_>,
     ) -> Result<(), ClientError<'static>> {
         let Some(limiter) = &mut self.limiter else { return Ok(()) };
+        let mut count = 0;
         while let Some(payload) = frames.next_frame().map_err(ClientError::BadFrame)? {
+            count += 1;
             let header = Reader::new(payload, self.settings.limits).read::<RequestHeader>();
             limiter.unanswered_pings +=
                 usize::from(header.is_ok_and(|it| it.op == OpCode::Ping.code()));
         }
-        limiter.held.push(&bytes[..frames.consumed()]);
+        limiter.held.push(&bytes[..frames.consumed()], count);
         Ok(())
     }
 

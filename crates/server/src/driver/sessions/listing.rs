@@ -109,7 +109,7 @@ impl Listing<'_> {
             requests: signed(stats.received),
             bytes_in: signed(stats.request_bytes()),
             bytes_out: signed(bytes_out),
-            queued: signed(client.state.gate.in_flight()),
+            queued: signed(client.state.queued_requests()),
             watches: signed(watches),
         }
     }
