@@ -1,8 +1,10 @@
 //! Applies committed transactions, triggers watches and sends replies.
 
+use alloc::collections::BTreeMap;
+
 use base::Zxid;
-use tree::{Change, ConnId, Outcome, Tree, Watches, permits};
-use wire::{ErrorCode, EventType, Id, LogEntry, OpCode, Perms, WatcherEvent, path};
+use tree::{AclCache, Change, ConnId, Outcome, Tree, Watches, permits};
+use wire::{ErrorCode, EventType, LogEntry, OpCode, Perms, WatcherEvent, path};
 
 use super::{ApplyContext, Context, ServerCore};
 use crate::client::{
@@ -11,6 +13,9 @@ use crate::client::{
 use crate::replica::Replica;
 use crate::replication::{ApplyStep, RestoreOutcome, Role, SyncWaiter};
 use crate::sessions::is_move;
+
+/// The watchers' checks of long ACLs in one batch, during which no identities change.
+type WatcherAcls = BTreeMap<ConnId, AclCache>;
 
 impl ServerCore {
     /// Applies the committed transactions, triggers watches and replies to clients. The caller must
@@ -66,11 +71,12 @@ impl ServerCore {
 
     fn apply_entries(&mut self, cx: &mut ApplyContext<'_, '_>, upto: Zxid) {
         let entries = self.replication.take_entries(cx.replica.tree.last_zxid(), upto);
+        let mut acls = WatcherAcls::new();
         for chunk in entries.chunks(Tree::PREFETCH_MAX) {
             cx.replica
                 .tree
                 .prefetch(chunk.iter().filter_map(|entry| LogEntry::leading_path(entry)));
-            chunk.iter().for_each(|entry| self.apply_entry(cx, entry));
+            chunk.iter().for_each(|entry| self.apply_entry(cx, entry, &mut acls));
         }
         if let Role::Leading(preparer, leader) = &mut self.role {
             preparer.handle_applied(upto);
@@ -79,7 +85,7 @@ impl ServerCore {
         }
     }
 
-    fn apply_entry(&mut self, cx: &mut ApplyContext<'_, '_>, entry: &[u8]) {
+    fn apply_entry(&mut self, cx: &mut ApplyContext<'_, '_>, entry: &[u8], acls: &mut WatcherAcls) {
         let entry = LogEntry::decode(entry, cx.replica.tree.options().limits);
         let entry = entry.expect("a transaction is decoded before it is logged");
         if self.is_holding_clients() {
@@ -93,7 +99,7 @@ impl ServerCore {
         let mut events = 0;
         let outcome = tree.apply(&header, &entry.txn, &mut |change| {
             sink.on_change(&change);
-            events += self.trigger_watches(watches, &change, zxid, sink);
+            events += self.trigger_watches(watches, &change, zxid, acls, sink);
         });
         sink.on_applied(&header, &outcome);
         if let Some(digest) = entry.digest {
@@ -131,6 +137,7 @@ impl ServerCore {
         watches: &mut Watches,
         change: &Change<'_>,
         zxid: Zxid,
+        acls: &mut WatcherAcls,
         sink: &mut dyn Sink,
     ) -> usize {
         if watches.is_empty() {
@@ -141,17 +148,16 @@ impl ServerCore {
             if watchers.is_empty() {
                 return;
             }
-            let permits = |identities: &[Id<'_>]| {
-                rules.skip_acl || permits(&rules.schemes, acl, Perms::READ, identities)
-            };
             // Most nodes are world-readable, which saves looking up each watcher's identities.
-            let is_open = permits(&[]);
-            let may_read = |conn: &ConnId| {
-                let connection = || self.connections.get(*conn);
-                is_open || connection().is_some_and(|connection| permits(&connection.identities))
+            let is_open = rules.skip_acl || permits(&rules.schemes, acl, Perms::READ, &[]);
+            let mut may_read = |conn| match self.connections.get(conn).map(|it| &it.identities) {
+                Some(ids) if AclCache::is_worthwhile(acl, ids) => {
+                    acls.entry(conn).or_default().permits(&rules.schemes, acl, Perms::READ, ids)
+                }
+                ids => ids.is_some_and(|ids| permits(&rules.schemes, acl, Perms::READ, ids)),
             };
             let notification = WatcherEvent::new(event, path);
-            for conn in watchers.iter().copied().filter(may_read) {
+            for conn in watchers.iter().copied().filter(|conn| is_open || may_read(*conn)) {
                 sink.append(conn, &mut |out| notification.write_framed(zxid, out));
             }
             sink.on_watches_fired(event, watchers.len());

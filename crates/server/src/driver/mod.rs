@@ -139,6 +139,8 @@ pub(crate) struct Driver {
     next_timeout_ms: AtomicI64,
     /// When the core last ran its timers, on the monotonic clock.
     pub(crate) ticked_at_ms: AtomicI64,
+    /// Set when a change triggers watches, and cleared by the keepalive thread.
+    pub(crate) has_progress: AtomicBool,
     /// Notified when the core's next timeout moves earlier.
     pub(crate) timer_changed: Notify,
     /// The mode, for tasks that read it without the lock or wait for it to change.
@@ -183,6 +185,7 @@ impl Driver {
             restore: restore::RestoreSlot::default(),
             next_timeout_ms: AtomicI64::new(0),
             ticked_at_ms: AtomicI64::new(clock.mono_ms()),
+            has_progress: AtomicBool::new(false),
             timer_changed: Notify::new(),
             mode,
             links,

@@ -1,5 +1,6 @@
 //! Turns what the core reports into logs, metrics and audit records.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use base::{SessionId, Zxid};
@@ -158,6 +159,7 @@ impl Monitor for DriverShell<'_> {
     }
 
     fn on_watches_fired(&mut self, event: EventType, watches: usize) {
+        self.driver.has_progress.store(true, Ordering::Relaxed);
         let summary = match event {
             EventType::NodeCreated => Summary::NodeCreatedWatchCount,
             EventType::NodeDeleted => Summary::NodeDeletedWatchCount,

@@ -2,7 +2,8 @@
 //!
 //! A thread sends them in the core's place, if the core's timers are late and the process is using
 //! the CPU. A core that is blocked uses none, and is replaced after the failover timeout. One that
-//! loops is covered for only half of `syncLimit`.
+//! loops is covered for only half of `syncLimit`. Watch events are the one cost that the size of a
+//! transaction does not bound, so they count as progress.
 //!
 //! # Invariant
 //! A keepalive belongs to no ping round, so it renews no lease and completes no `sync`.
@@ -30,20 +31,22 @@ struct Sample {
     now_ms: i64,
     cpu_ms: i64,
     ticked_at_ms: i64,
+    has_progress: bool,
 }
 
 struct BusyDetector {
     limit_ms: i64,
-    /// The first sample after the core's last tick.
+    /// The first sample after the core's last tick or progress.
     since: Sample,
 }
 
 impl BusyDetector {
     /// Returns true if the core needs keepalives.
     fn check(&mut self, sample: Sample) -> bool {
-        if sample.ticked_at_ms != self.since.ticked_at_ms {
+        let has_ticked = sample.ticked_at_ms != self.since.ticked_at_ms;
+        if has_ticked || sample.has_progress {
             self.since = sample;
-            return false;
+            return !has_ticked;
         }
         let (late_ms, cpu_ms) =
             (sample.now_ms - self.since.now_ms, sample.cpu_ms - self.since.cpu_ms);
@@ -70,6 +73,7 @@ fn run(driver: &Weak<Driver>, interval: Duration, mut detector: BusyDetector) {
             now_ms: driver.clock.mono_ms(),
             cpu_ms: cpu.tv_sec * 1000 + cpu.tv_nsec / 1_000_000,
             ticked_at_ms: driver.ticked_at_ms.load(Ordering::Relaxed),
+            has_progress: driver.has_progress.swap(false, Ordering::Relaxed),
         };
         let Some(links) = driver.links.as_ref().filter(|_| detector.check(sample)) else {
             continue;
@@ -93,9 +97,17 @@ mod tests {
         let mut detector = BusyDetector { limit_ms: 400, since: Sample::default() };
         let is_covered = |&now_ms: &i64| {
             let (cpu_ms, ticked_at_ms) = (now_ms * cpu_percent / 100, ticked_at_ms(now_ms));
-            detector.check(Sample { now_ms, cpu_ms, ticked_at_ms })
+            detector.check(Sample { now_ms, cpu_ms, ticked_at_ms, has_progress: false })
         };
         (100..10_000).step_by(100).filter(is_covered).collect()
+    }
+
+    #[test]
+    fn a_core_that_makes_progress_is_covered_beyond_the_limit() {
+        let mut detector = BusyDetector { limit_ms: 400, since: Sample::default() };
+        let sample =
+            |now_ms| Sample { now_ms, cpu_ms: now_ms, ticked_at_ms: 0, has_progress: true };
+        assert!((100..10_000).step_by(100).all(|now_ms| detector.check(sample(now_ms))));
     }
 
     #[test]

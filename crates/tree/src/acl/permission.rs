@@ -24,7 +24,13 @@ pub struct AclCache(RefCell<BTreeMap<(usize, i32), (AclList, bool)>>);
 
 impl AclCache {
     /// Checks with at most this many comparisons are not cached.
-    const UNCACHED_MAX: usize = 256;
+    const UNCACHED_MAX: usize = 16;
+
+    /// True if a check is long enough to be cached.
+    #[must_use]
+    pub fn is_worthwhile(acl: &AclList, identities: &[Id<'_>]) -> bool {
+        acl.len() * identities.len() > AclCache::UNCACHED_MAX
+    }
 
     /// Like [`permits`], but cached. Every call must pass the same `schemes` and `identities`.
     #[must_use]
@@ -35,7 +41,7 @@ impl AclCache {
         required: i32,
         identities: &[Id<'_>],
     ) -> bool {
-        if acl.len() * identities.len() <= AclCache::UNCACHED_MAX {
+        if !AclCache::is_worthwhile(acl, identities) {
             return permits(schemes, acl, required, identities);
         }
         // The cache holds a reference to the list, so no other list can get the same address.

@@ -37,9 +37,9 @@ pub struct Change<'a> {
     /// The node's path.
     pub path: &'a str,
     /// The node's ACL; for a deleted node, its last one.
-    pub acl: &'a [Acl<'static>],
-    /// Its parent's ACL. Empty for a change of data, which the parent's child watchers do not see.
-    pub parent_acl: &'a [Acl<'static>],
+    pub acl: &'a AclList,
+    /// The parent's ACL. A data change does not notify the parent, and repeats `acl` here.
+    pub parent_acl: &'a AclList,
     /// The length of the written data in bytes; 0 for a deleted node.
     pub data_bytes: usize,
     /// The node's id; for a deleted node, its last one.
@@ -367,7 +367,7 @@ impl Tree {
             kind: ChangeKind::DataChanged,
             path: &set.path,
             acl: node.acl(),
-            parent_acl: &[],
+            parent_acl: node.acl(),
             data_bytes: set.data.map_or(0, <[u8]>::len),
             node: id,
             parent,

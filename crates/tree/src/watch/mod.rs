@@ -20,8 +20,9 @@ use alloc::vec::Vec;
 
 use base::mutant;
 use roaring::RoaringBitmap;
-use wire::{Acl, AddWatchMode, EventType, WatchedKind};
+use wire::{AddWatchMode, EventType, WatchedKind};
 
+use crate::acl::table::AclList;
 use crate::paged::PagedVec;
 use crate::sharded::ShardedMap;
 use crate::state::tree::Tree;
@@ -223,7 +224,7 @@ impl Watches {
     pub fn fire<'c>(
         &mut self,
         change: &Change<'c>,
-        mut notify: impl FnMut(&[ConnId], EventType, &'c str, &'c [Acl<'static>]),
+        mut notify: impl FnMut(&[ConnId], EventType, &'c str, &'c AclList),
     ) {
         let path = change.path;
         let (event, target) = match change.kind {

@@ -10,8 +10,6 @@ use wire::{CreateTxn, Txn};
 const A: ConnId = ConnId(1);
 const B: ConnId = ConnId(2);
 
-const OPEN: &[wire::Acl<'static>] = &[];
-
 /// A tree with `/a` and `/a/b`, and its watches. Each change returns the events that it triggers.
 struct Fixture {
     tree: Tree,
@@ -39,7 +37,6 @@ impl Fixture {
         };
         let (watches, mut notified) = (&mut self.watches, vec![]);
         self.tree.apply(&header, txn, &mut |change| {
-            let change = Change { acl: OPEN, parent_acl: OPEN, ..change };
             watches.fire(&change, |conns, event, path, _| {
                 notified.extend(conns.iter().map(|conn| (conn.0, event, String::from(path))));
             });
