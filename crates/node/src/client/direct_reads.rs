@@ -31,10 +31,12 @@ type Read<'b> = (i32, OpCode, &'b [u8]);
 pub struct DirectReads<'c, 'b> {
     frames: &'c mut Frames<'b>,
     context: ReadContext<'c>,
-    /// The next read, and the frames after it.
-    next: Option<(Read<'b>, Frames<'b>)>,
-    /// In a short turn, the cost that the reads must stay within.
-    strict_budget: Option<usize>,
+    next: Option<Read<'b>>,
+    /// In a short turn, the frames to go back to if the first read costs too much.
+    rewind: Option<Frames<'b>>,
+    budget: usize,
+    /// In a short turn, the estimate for the first read. The others are likely to cost as much.
+    cost_min: usize,
     received_ms: i64,
     served: usize,
     spent: &'c mut usize,
@@ -42,6 +44,7 @@ pub struct DirectReads<'c, 'b> {
 
 impl<'c, 'b> DirectReads<'c, 'b> {
     /// Returns `None` unless the next frame is a read. The cost of the reads is added to `spent`.
+    /// A short turn passes its `strict_budget`, which a costly read uses up without being served.
     pub(super) fn take(
         frames: &'c mut Frames<'b>,
         context: ReadContext<'c>,
@@ -49,8 +52,20 @@ impl<'c, 'b> DirectReads<'c, 'b> {
         strict_budget: Option<usize>,
         spent: &'c mut usize,
     ) -> Option<DirectReads<'c, 'b>> {
-        let next = Some(peek_read(frames, context.limits)?);
-        Some(DirectReads { frames, context, next, strict_budget, received_ms, served: 0, spent })
+        let rewind = strict_budget.map(|_| frames.clone());
+        let budget = strict_budget.unwrap_or(READ_LOCK_COST_MAX);
+        let next = Some(take_read(frames, context.limits, false)?);
+        Some(DirectReads {
+            frames,
+            context,
+            next,
+            rewind,
+            budget,
+            cost_min: 0,
+            received_ms,
+            served: 0,
+            spent,
+        })
     }
 
     /// Appends the reply to the next read to `out`. Returns its completion, and its body with the
@@ -61,45 +76,47 @@ impl<'c, 'b> DirectReads<'c, 'b> {
         replica: &Replica,
         out: &mut Vec<u8>,
     ) -> Option<(Completion, &'b [u8], Option<usize>)> {
-        let (((xid, op, body), rest), limits) = (self.next.take()?, self.context.limits);
+        let ((xid, op, body), limits) = (self.next.take()?, self.context.limits);
         if self.served.is_multiple_of(Tree::PREFETCH_MAX) {
-            let mut ahead = rest.clone();
-            let later = iter::from_fn(|| {
-                let read;
-                (read, ahead) = peek_read(&ahead, limits)?;
-                Some(read.2)
-            });
+            if self.served == 0
+                && let Some(rewind) = &self.rewind
+            {
+                self.cost_min =
+                    fairness::cost::of_read(&replica.tree, op, body).unwrap_or(usize::MAX);
+                if self.cost_min > self.budget {
+                    (*self.frames, *self.spent) = (rewind.clone(), self.budget);
+                    return None;
+                }
+            }
+            let (mut ahead, is_short) = (self.frames.clone(), self.rewind.is_some());
+            let later = iter::from_fn(|| Some(take_read(&mut ahead, limits, is_short)?.2));
             let bodies = iter::once(body).chain(later).take(Tree::PREFETCH_MAX);
             replica.tree.prefetch(bodies.filter_map(path::leading));
         }
-        if let Some(budget) = self.strict_budget
-            && fairness::cost::of_read(&replica.tree, op, body)
-                .is_none_or(|it| *self.spent + it > budget)
-        {
-            *self.spent = budget;
-            return None;
-        }
-        *self.frames = rest;
         self.served += 1;
         let before = out.len();
         let bytes_read = read(replica, &self.context, xid, op, body, out);
         // The size of its reply says nothing about a search of the ephemerals.
-        let is_search = op == OpCode::GetEphemerals;
-        *self.spent +=
-            if is_search { READ_LOCK_COST_MAX } else { cost(body.len() + out.len() - before) };
-        if *self.spent < READ_LOCK_COST_MAX {
-            self.next = peek_read(self.frames, limits);
+        let cost_min = if op == OpCode::GetEphemerals { READ_LOCK_COST_MAX } else { self.cost_min };
+        *self.spent += cost(body.len() + out.len() - before).max(cost_min);
+        if *self.spent < self.budget {
+            // Only the first read is estimated, so any that may be costly starts another batch.
+            self.next = take_read(self.frames, limits, self.rewind.is_some());
         }
         let (zxid, bytes, received_ms) = (replica.tree.last_zxid(), body.len(), self.received_ms);
         Some((Completion { xid, op, zxid, err: 0, bytes, received_ms }, body, bytes_read))
     }
 }
 
-/// Returns the next frame if it is a read, and the frames after it.
-fn peek_read<'b>(frames: &Frames<'b>, limits: Limits) -> Option<(Read<'b>, Frames<'b>)> {
+/// Takes the next frame if it is a read; with `only_plain`, a read of one znode's data or stat.
+#[inline]
+fn take_read<'b>(frames: &mut Frames<'b>, limits: Limits, only_plain: bool) -> Option<Read<'b>> {
     let mut ahead = frames.clone();
     let mut input = Reader::new(ahead.next_frame().ok()??, limits);
     let header: RequestHeader = input.read().ok()?;
-    let op = OpCode::from_code(header.op).filter(|op| is_read(*op))?;
-    Some(((header.xid, op, input.rest()), ahead))
+    let op = OpCode::from_code(header.op).filter(|op| {
+        matches!(op, OpCode::GetData | OpCode::Exists) || !only_plain && is_read(*op)
+    })?;
+    *frames = ahead;
+    Some((header.xid, op, input.rest()))
 }

@@ -5,9 +5,10 @@ use wire::{OpCode, path};
 
 // The amounts that cost one unit.
 const WRITTEN_BYTES: usize = 1 << 10;
-const LIST_BYTES: usize = 64;
+const LIST_BYTES: usize = 128;
 const REPLY_BYTES: usize = 4 << 10;
 const CHILDREN: usize = 64;
+const ACL_ENTRIES: usize = 8;
 const EVENTS: usize = 8;
 
 /// The cost of a request, without the data that it reads and the watches that it triggers.
@@ -27,9 +28,12 @@ pub(crate) fn of_request(tree: &Tree, op: OpCode, body: &[u8]) -> usize {
 
 /// The whole cost of a read; `None` if only running it would tell.
 pub(crate) fn of_read(tree: &Tree, op: OpCode, body: &[u8]) -> Option<usize> {
-    let data = if op == OpCode::GetData { find(tree, body).and_then(|it| it.data()) } else { None };
+    let of_node = find(tree, body).map_or(0, |node| {
+        let data = node.data().filter(|_| op == OpCode::GetData);
+        data.map_or(0, <[u8]>::len) / REPLY_BYTES + node.acl().len() / ACL_ENTRIES
+    });
     let is_known = !matches!(op, OpCode::MultiRead | OpCode::GetEphemerals);
-    is_known.then(|| of_request(tree, op, body) + data.map_or(0, <[u8]>::len) / REPLY_BYTES)
+    is_known.then(|| of_request(tree, op, body) + of_node)
 }
 
 fn find<'t>(tree: &'t Tree, body: &[u8]) -> Option<NodeRef<'t>> {

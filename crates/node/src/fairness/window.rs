@@ -28,7 +28,7 @@ pub struct WindowLimits {
 
 impl WindowLimits {
     /// The server's limits.
-    pub const DEFAULT: WindowLimits = WindowLimits { light: 32, bulk_min: 768 };
+    pub const DEFAULT: WindowLimits = WindowLimits { light: 64, bulk_min: 512 };
     /// Limits under which no request waits.
     pub const UNLIMITED: WindowLimits = WindowLimits { light: usize::MAX, bulk_min: usize::MAX };
 }

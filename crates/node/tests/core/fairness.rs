@@ -117,5 +117,5 @@ fn a_write_costs_the_events_that_it_triggers() {
     set(&mut harness, HEAVY, 1, 1);
     assert_eq!(replies(&mut harness, 1), [1, 0]);
     set(&mut harness, HEAVY, 1, 100);
-    assert_eq!(replies(&mut harness, 1), [8, 0]);
+    assert_eq!(replies(&mut harness, 1), [6, 0]);
 }
