@@ -3,7 +3,10 @@
 use base::SessionId;
 use node::{ClientInput, Settings, WindowLimits};
 use tree::{ConnId, Options};
-use wire::{AddWatchMode, AddWatchRequest, OpCode, Record, SetDataRequest, WatchRequest};
+use wire::{
+    Acl, AddWatchMode, AddWatchRequest, Id, OpCode, Perms, Record, SetAclRequest, SetDataRequest,
+    WatchRequest,
+};
 
 use crate::closing::{commit, connect, send};
 use crate::world::{Harness, Request, settings};
@@ -118,4 +121,26 @@ fn a_write_costs_the_events_that_it_triggers() {
     assert_eq!(replies(&mut harness, 1), [1, 0]);
     set(&mut harness, HEAVY, 1, 100);
     assert_eq!(replies(&mut harness, 1), [6, 0]);
+}
+
+#[test]
+fn cached_checks_of_a_long_acl_are_per_watcher_and_follow_its_changes() {
+    let mut harness = with_connections(3);
+    let identities = [Id::new("ip", "10.0.0.2")].into();
+    harness.client(OTHER).state.gate.enter();
+    harness.handle(ClientInput::Authenticated { conn: OTHER, identities });
+    let body = encoded(&AddWatchRequest { path: "/".into(), mode: AddWatchMode::Persistent });
+    for conn in [HEAVY, OTHER] {
+        harness.take(conn, &Request { xid: 1, op: OpCode::AddWatch, body: body.clone() });
+    }
+    replies(&mut harness, 1);
+    for (reader, sets) in [(1, 2), (2, 5)] {
+        let may_read = |it| Acl { perms: Perms::READ, id: Id::new("ip", format!("10.0.0.{it}")) };
+        let mut acl = Vec::from_iter((10..60).chain([reader]).map(may_read));
+        acl.push(Acl::world(Perms::WRITE | Perms::ADMIN));
+        let body = encoded(&SetAclRequest { path: "/".into(), acl: Some(acl), version: -1 });
+        send(&mut harness, ConnId(3), OpCode::SetAcl, body);
+        set(&mut harness, ConnId(3), 1, sets);
+    }
+    assert_eq!(replies(&mut harness, 1), [2, 5]);
 }

@@ -126,11 +126,7 @@ impl Peer {
 
     fn send(&mut self, op: OpCode, body: &[u8], count: usize) {
         assert!(!self.status.is_paused);
-        let (mut payload, mut frame) = (Vec::new(), Vec::new());
-        RequestHeader { xid: 1, op: op.code() }.write(&mut payload);
-        payload.extend_from_slice(body);
-        Some(&payload[..]).write(&mut frame);
-        self.connection.receive(&frame.repeat(count), &mut self.host);
+        self.connection.receive(&frame(op, body).repeat(count), &mut self.host);
         self.poll();
     }
 
@@ -142,6 +138,14 @@ impl Peer {
         }
         self.host.now_ms = now_ms;
     }
+}
+
+fn frame(op: OpCode, body: &[u8]) -> Vec<u8> {
+    let (mut payload, mut frame) = (Vec::new(), Vec::new());
+    RequestHeader { xid: 1, op: op.code() }.write(&mut payload);
+    payload.extend_from_slice(body);
+    Some(&payload[..]).write(&mut frame);
+    frame
 }
 
 const GET_ROOT: &[u8] = b"\0\0\0\x01/\0";
@@ -271,4 +275,29 @@ fn the_state_of_former_clients_is_released() {
         Binding::new(table, rule, group, 0).acquire_slot(table, session, false);
     }
     assert!(table.entry_count() < 100);
+}
+
+#[test]
+fn delayed_requests_count_as_queued() {
+    let mut peer = Peer::connect(&table(requests(10)));
+    peer.send(OpCode::GetData, GET_ROOT, 25);
+    peer.advance(1);
+    assert_eq!(peer.connection.state.queued_requests(), 15);
+    peer.advance(2000);
+    assert_eq!(peer.connection.state.queued_requests(), 0);
+}
+
+#[test]
+fn without_limits_a_short_turn_leaves_a_search_to_the_next_full_turn() {
+    let Peer { mut connection, mut host, .. } =
+        Peer::connect(&Rc::new(LimitTable::new(4 << 20).into()));
+    let ops = [OpCode::GetData, OpCode::GetChildren, OpCode::GetEphemerals, OpCode::GetData];
+    connection.begin_short_turn();
+    connection.receive(&ops.map(|op| frame(op, GET_ROOT)).concat(), &mut host);
+    assert_eq!((host.started, connection.has_budget(), connection.has_backlog()), (2, false, true));
+    while connection.has_backlog() {
+        connection.begin_turn();
+        connection.resume(&mut host);
+    }
+    assert_eq!(host.started, 4);
 }
