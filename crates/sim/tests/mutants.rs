@@ -54,7 +54,7 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::DiffInsteadOfTrunc, 18),
     (Mutant::LeaderCountsEarly, 4),
     (Mutant::TouchesNotReported, 2),
-    (Mutant::DamagedServerVotes, 666),
+    (Mutant::DamagedServerVotes, 1),
     (Mutant::MovedSessionWrites, 498),
     (Mutant::SyncSkipsLeader, 30),
     (Mutant::SyncUnconfirmed, 720),

@@ -3,6 +3,7 @@
 use base::{Mutant, plant};
 
 use crate::checkers::Violation;
+use crate::model::partition::PartitionShape;
 use crate::model::sync_step::SyncStep;
 use crate::plan::fault::{Fault, TriggeredFault};
 use crate::plan::{Failover, Plan, Recipe};
@@ -115,6 +116,7 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
         None if mutant == Mutant::ReadOnlyClientsStay => Plan::for_read_only_mode(seed),
         None if ONLINE_RESTORE_MUTANTS.contains(&mutant) => Plan::for_online_restore(seed),
         None if mutant == Mutant::AbortedSnapKeepsHistory => interrupted_syncs(seed),
+        None if mutant == Mutant::DamagedServerVotes => damage_beside_a_lagging_member(seed),
         None => Plan::from_seed(seed),
     };
     // Fast failover repeats some of the rules that these mutants break, and would hide them.
@@ -141,6 +143,19 @@ fn interrupted_syncs(seed: u64) -> Plan {
         faults: faults.collect(),
         ..Plan::from_seed(seed << 1)
     }
+}
+
+/// A plan in which all members restart, while one lags and the leader's files are damaged. Those two
+/// must wait for the third.
+fn damage_beside_a_lagging_member(seed: u64) -> Plan {
+    let round = [
+        (0, Fault::Partition { shape: PartitionShape::Isolated, for_us: 2_000_000 }),
+        (1_900_000, Fault::AtLeader(&Fault::BitRot)),
+        (1_900_001, Fault::Blackout),
+    ];
+    let faults = (1..=4)
+        .flat_map(|number| round.map(|(after_us, fault)| (number * 9_000_000 + after_us, fault)));
+    Plan { voters: 3, faults: faults.collect(), ..Plan::from_seed(seed << 1) }
 }
 
 /// Returns the first of these seeds whose run detects the mutant.
