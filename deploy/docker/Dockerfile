@@ -42,10 +42,12 @@ RUN groupadd --gid 1000 zookeeper \
 COPY --from=archive /opt/rookeeper /opt/rookeeper/
 COPY deploy/docker/scripts /usr/local/lib/rookeeper/
 
-# The paths of the official image, then those of Bitnami's and of Confluent's.
+# The paths of the official image, then those of Bitnami's and of Confluent's. The link
+# chart-tasks.sh shows the chart that this image has its jobs and probes.
 RUN lib=/usr/local/lib/rookeeper bitnami=/opt/bitnami/scripts/zookeeper \
     && ln -s /opt/rookeeper/bin/rookeeper /usr/local/bin/ \
     && ln -s /opt/rookeeper/bin/rookeeper "$lib/" \
+    && ln -s chart.sh "$lib/chart-tasks.sh" \
     && mkdir /opt/rookeeper/libexec \
     && ln -s ../bin/rookeeper /opt/rookeeper/libexec/ \
     && for script in /opt/rookeeper/bin/zk*.sh; do \
@@ -69,6 +71,8 @@ RUN lib=/usr/local/lib/rookeeper bitnami=/opt/bitnami/scripts/zookeeper \
     && mkdir -p /etc/confluent/docker \
     && ln -s "$lib/entrypoint.sh" /etc/confluent/docker/run \
     && ln -s "$lib/zk-script.sh" /usr/local/bin/cub \
+    && ln -s "$lib/zk-script.sh" /usr/local/bin/dub \
+    && ln -s "$lib/zk-script.sh" /usr/bin/zookeeper-server-start \
     && ln -s "$lib/zk-script.sh" /usr/bin/zookeeper-shell
 
 # With `cap_drop: ALL`, root can become the owner of a volume only through a set-user-ID program.

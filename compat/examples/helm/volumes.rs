@@ -12,9 +12,13 @@ use crate::cluster::{Cluster, DEADLINE};
 
 pub(crate) const SCENARIOS: &[Scenario] = scenarios![
     two_ensembles_never_share_the_service,
+    old_volumes_without_an_id_stay_out,
+    two_running_ensembles_without_ids_leave_the_service,
     a_clone_becomes_an_ensemble_of_its_own,
     a_pod_purges_its_full_volume,
 ];
+
+const OLD_IMAGE: &str = "image.tag=0.1.0";
 
 /// Runs a script outside the containers, with the directory of a pod's claim as `$0`.
 fn on_volume(cluster: &Cluster<'_>, ordinal: usize, script: &str) -> Result<String> {
@@ -76,6 +80,36 @@ fn two_ensembles_never_share_the_service(cluster: &mut Cluster<'_>) -> Result<()
     cluster.upgrade(&[])?;
     ensure!(cluster.admin(&["get", "/first"])? == "value");
     cluster.check_voters(3).map(drop)
+}
+
+/// With the image of 0.1.0, replaces the first volume of a running release with that of another
+/// ensemble. Then upgrades the image, and scales to three.
+fn split_and_upgrade(cluster: &mut Cluster<'_>) -> Result<Vec<String>> {
+    cluster.destroy(0)?;
+    cluster.uninstall()?;
+    cluster.install(&[OLD_IMAGE, "replicaCount=1"])?;
+    cluster.upgrade(&["replicaCount=1"])?;
+    let before = checksums(cluster)?;
+    cluster.apply(Manifest::render(&[])?)?;
+    (1..3).try_for_each(|ordinal| cluster.create(ordinal))?;
+    cluster.publish()?;
+    Ok(before)
+}
+
+fn old_volumes_without_an_id_stay_out(cluster: &mut Cluster<'_>) -> Result<()> {
+    cluster.install(&[OLD_IMAGE])?;
+    let before = split_and_upgrade(cluster)?;
+    expect_problem(cluster, &[1, 2], &[], "belongs to another ensemble than")?;
+    ensure!(cluster.passes(0, "readinessProbe")? && checksums(cluster)? == before);
+    Ok(())
+}
+
+/// The configurations have different versions, so the volumes alone prove nothing.
+fn two_running_ensembles_without_ids_leave_the_service(cluster: &mut Cluster<'_>) -> Result<()> {
+    cluster.install(&[OLD_IMAGE, "replicaCount=1"])?;
+    cluster.upgrade(&[OLD_IMAGE])?;
+    split_and_upgrade(cluster)?;
+    expect_problem(cluster, &[1, 2], &[], "belongs to another ensemble than")
 }
 
 fn a_clone_becomes_an_ensemble_of_its_own(cluster: &mut Cluster<'_>) -> Result<()> {

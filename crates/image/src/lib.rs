@@ -2,15 +2,17 @@
 //!
 //! `plan` turns variables and existing files into the files to write, messages, or an error. It
 //! changes nothing, and sees the container only through `Host`. `founding` decides how a pod of
-//! the Helm chart starts. `run` has all I/O.
+//! the Helm chart starts, and `tasks` what its jobs and probes do. `run` has all I/O.
 
 mod founding;
 mod host;
+mod kafka_tls;
 mod plan;
 mod run;
+mod tasks;
 mod zoo_cfg;
 
-pub use run::{Arguments, run};
+pub use run::{Arguments, restart_with_server_flags, run};
 
 /// An error is the message for the container's log. It never has a password.
 type Result<T = ()> = std::result::Result<T, String>;

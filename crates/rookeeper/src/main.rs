@@ -244,7 +244,9 @@ fn run(command: Command) -> ExitCode {
         Command::Server(arguments) => serve::run(&arguments),
         Command::Ensemble(it) => report_failure("rookeeper ensemble: ", ensemble::run(&it)),
         Command::Console(it) => report("rookeeper console: ", web_console::run(*it)),
-        Command::Doctor(it) => doctor::run(&it),
+        Command::Doctor(it) => {
+            image::restart_with_server_flags().unwrap_or_else(|| doctor::run(&it))
+        }
         Command::Certs(it) => report_failure("error: ", certs::run(&it)),
         Command::Backup(it) => report_failure("backup failed: ", backup::run(&it)),
         Command::Restore(it) => {

@@ -8,10 +8,13 @@
 //!   the pods of another release.
 //! - A pod never changes the membership; only the chart's jobs do.
 
+mod membership;
 mod report;
 #[cfg(test)]
 mod tests;
 
+use membership::Membership;
+pub(crate) use membership::server_ids;
 pub(crate) use report::Report;
 use report::are_foreign;
 use zab::Identity;
@@ -82,6 +85,10 @@ impl Volume {
             founders: is_founder.then_some(release.count),
             is_clone: release.is_stranger_to(&self.lines),
             identity: self.identity.clone(),
+            membership: match &self.source {
+                Source::Dynamic(path) if self.has_history => Membership::of_file(path, &self.lines),
+                _ => None,
+            },
             ..Report::default()
         }
     }
@@ -136,7 +143,7 @@ pub(crate) fn decide(
             release.host(id)
         ));
     } else if is_member && !is_clone {
-        let conflict = find_conflict(release, id, volume.identity.as_ref(), reports);
+        let conflict = find_conflict(release, id, &volume.report(release, id, false), reports);
         return conflict.filter(|_| volume.has_history).map_or(Decision::Resume, Decision::Stop);
     }
     // Server 1 adopts its copy only if no pod has history of this release.
@@ -166,15 +173,18 @@ pub(crate) fn decide(
     }
 }
 
-/// Returns the problem and its remedy, if another pod serves an ensemble other than `own`.
+/// Returns the problem and its remedy, if another pod serves an ensemble other than that of `own`.
 pub(crate) fn find_conflict(
     release: &Release,
     id: u8,
-    own: Option<&Identity>,
+    own: &Report,
     reports: &[Report],
 ) -> Option<String> {
     let (_, other) = release.identify(reports).find(|&(other, it)| {
-        other != id && it.is_serving && are_foreign((id, own), (other, it.identity.as_ref()))
+        let is_foreign = are_foreign((id, own.identity.as_ref()), (other, it.identity.as_ref()));
+        other != id
+            && it.is_serving
+            && (is_foreign || have_foreign_members(release, [own, it], reports))
     })?;
     Some(format!(
         "the volume of {} belongs to another ensemble than the one that {} serves; back up both, \
@@ -182,4 +192,18 @@ pub(crate) fn find_conflict(
         release.host(id),
         other.host
     ))
+}
+
+/// True if the member lists show two ensembles where the ids cannot. A different list alone proves
+/// nothing, because a server may have missed a reconfiguration.
+fn have_foreign_members(release: &Release, pair: [&Report; 2], reports: &[Report]) -> bool {
+    let has_id = |it: &&Report| it.identity.as_ref().is_some_and(|it| it.is_committed);
+    let [Some(own), Some(other)] = pair.map(|it| it.membership.as_ref()) else { return false };
+    let is_running = |members: &Membership| {
+        let serves = |it: &Report| it.is_serving && it.membership.as_ref() == Some(members);
+        let pods = Vec::from_iter(release.identify(reports).filter(|(_, it)| serves(it)));
+        pods.iter().any(|(_, it)| it.is_leader) && members.is_quorum(pods.iter().map(|(id, _)| *id))
+    };
+    !pair.iter().all(has_id)
+        && (own.contradicts(other) || own != other && is_running(own) && is_running(other))
 }

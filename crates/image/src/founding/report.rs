@@ -3,6 +3,7 @@
 use base::ServerId;
 use zab::{Identity, Roster};
 
+use super::membership::Membership;
 use crate::zoo_cfg::ZooCfg;
 
 /// The pods of 0.1.0 report that they are empty with a `dataDir` below this path.
@@ -17,6 +18,8 @@ pub(crate) struct Report {
     /// True if its volume is a copy from another release.
     pub is_clone: bool,
     pub identity: Option<Identity>,
+    pub membership: Option<Membership>,
+    pub is_leader: bool,
     /// True if its server is part of a quorum.
     pub is_serving: bool,
     /// Why the pod stays out of the Service.
@@ -26,11 +29,13 @@ pub(crate) struct Report {
 impl Report {
     /// Returns the reply to `conf`.
     pub(crate) fn render(&self) -> String {
-        let Report { host, is_serving, is_clone, .. } = self;
-        let mut text = format!("host={host}\nserving={is_serving}\ncopied={is_clone}\n");
+        let Report { host, is_serving, is_leader, is_clone, .. } = self;
+        let mut text =
+            format!("host={host}\nserving={is_serving}\nleader={is_leader}\ncopied={is_clone}\n");
         text.extend(
             self.founders.map(|it| format!("dataDir={EMPTY_PREFIX}{host}/{it}/version-2\n")),
         );
+        text.extend(self.membership.as_ref().map(|it| format!("members={it}\n")));
         text.extend(self.problem.as_ref().map(|it| format!("problem={it}\n")));
         text.extend(self.identity.as_ref().map(Identity::to_string));
         text
@@ -45,6 +50,8 @@ impl Report {
             founders: empty.and_then(|(_, rest)| rest.split_once('/')?.0.parse().ok()),
             is_clone: lines.get("copied") == Some("true"),
             identity: text.parse().ok(),
+            membership: lines.get("members").and_then(Membership::parse),
+            is_leader: lines.get("leader") == Some("true"),
             is_serving: lines.get("serving") == Some("true"),
             problem: lines.get("problem").map(String::from),
         })

@@ -68,6 +68,38 @@ fn a_member_stops_only_beside_a_pod_that_serves_another_ensemble() {
 }
 
 #[test]
+fn member_lists_tell_ensembles_without_ids_apart() {
+    let zk = release("zk", 3);
+    // Each pod leads (L), follows (F) or starts (S), with a version and its members.
+    for (pods, expected) in [
+        ("L1[1] S1[1,2,3] S1[1,2,3]", [false, true, true]),
+        ("L1[1] F1[1,2,3] L1[1,2,3]", [true; 3]),
+        ("L1[1] F7[1,2,3] L7[1,2,3]", [true; 3]),
+        // Servers that have missed a reconfiguration, have yet to apply it, or are deposed.
+        ("L7[1] S1[1,2,3] S1[1,2,3]", [false; 3]),
+        ("L7[1] F1[1,2,3] F1[1,2,3]", [false; 3]),
+        ("L7[1,2] F7[1,2] L1[1,2,3]", [false; 3]),
+        ("L1[1,2,3] F1[1,2,3] L1[1,2,3]", [false; 3]),
+        ("L0[1] S0[1,2,3] S0[1,2,3]", [false; 3]),
+    ] {
+        let reports = Vec::from_iter((1..).zip(pods.split(' ')).map(|(id, pod)| {
+            let (role, members) = pod.split_at(1);
+            let report = Report {
+                host: zk.host(id),
+                identity: identity(1, "any").filter(|_| id == 1),
+                membership: Membership::parse(members),
+                is_leader: role == "L",
+                is_serving: role != "S",
+                ..Report::default()
+            };
+            Report::parse(&report.render()).unwrap()
+        }));
+        let found = zk.identify(&reports).map(|(id, it)| find_conflict(&zk, id, it, &reports));
+        assert_eq!(Vec::from_iter(found.map(|it| it.is_some())), expected, "{pods}");
+    }
+}
+
+#[test]
 fn a_clone_never_starts_with_its_own_lines() {
     let (mut staging, volume) = (release("staging", 2), member(&release("zk", 2), None));
     let clones = [1, 2].map(|id| Report { founders: None, is_clone: true, ..empty(&staging, id) });

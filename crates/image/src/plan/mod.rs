@@ -12,6 +12,7 @@ mod context;
 mod defaults;
 mod exports;
 mod jaas;
+mod kafka_start;
 mod layout;
 mod places;
 mod provisional;
@@ -46,10 +47,29 @@ pub(crate) fn plan(
     environment: &Environment,
     command: &[String],
 ) -> Plan {
+    collect(host, root, environment, |context| decide(context, command))
+}
+
+/// Plans `zookeeper-server-start` with the file at `path`.
+pub(crate) fn plan_kafka_start(
+    host: &dyn Host,
+    root: &str,
+    environment: &Environment,
+    path: &str,
+) -> Plan {
+    collect(host, root, environment, |context| kafka_start::decide(context, path))
+}
+
+fn collect(
+    host: &dyn Host,
+    root: &str,
+    environment: &Environment,
+    decide: impl FnOnce(&Context<'_>) -> Result,
+) -> Plan {
     let variables = Variables::read(host, environment);
     let context =
         Context { host, root, variables, actions: Vec::new().into(), messages: Vec::new().into() };
-    let actions = decide(&context, command).map(|()| context.actions.take());
+    let actions = decide(&context).map(|()| context.actions.take());
     Plan { messages: context.messages.take(), actions }
 }
 
@@ -61,8 +81,9 @@ fn decide(context: &Context<'_>, command: &[String]) -> Result {
         ("rookeeper", "doctor") => (true, false),
         ("zkServer.sh", _) => (true, operand.starts_with("start") || operand == "restart"),
         // Tools need no configuration, and the other images' scripts come back here.
-        ("rookeeper" | "zkCli.sh" | "cub" | "zookeeper-shell", _) => return Ok(()),
+        ("rookeeper" | "zkCli.sh" | "cub" | "dub" | "zookeeper-shell", _) => return Ok(()),
         _ if mentions("/etc/confluent/docker/run")
+            || mentions("zookeeper-server-start")
             || context.host.is_same(path, &context.path(&format!("{SCRIPTS}/bitnami.sh"))) =>
         {
             return Ok(());

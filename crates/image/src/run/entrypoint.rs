@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use super::system::System;
-use super::{exec, initial_acls, log, lossy};
+use super::{environment, exec, initial_acls, log, lossy};
 use crate::host::{Host, User};
 use crate::plan::{Action, plan};
 use crate::{Result, parent};
@@ -16,9 +16,7 @@ use crate::{Result, parent};
 pub(super) fn run(system: &System<'_>, words: &[OsString]) -> Result<ExitCode> {
     let default = ["zkServer.sh", "start-foreground"].map(OsString::from);
     let words = if words.is_empty() { &default } else { words };
-    let text = |it: OsString| it.to_string_lossy().into_owned();
-    let environment = std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect();
-    let plan = plan(system, system.root, &environment, &lossy(words));
+    let plan = plan(system, system.root, &environment(), &lossy(words));
     for message in &plan.messages {
         log(message);
     }
@@ -42,7 +40,7 @@ pub(super) fn run(system: &System<'_>, words: &[OsString]) -> Result<ExitCode> {
     Ok(exec(command.args(words)))
 }
 
-fn apply(system: &System<'_>, action: &Action, command: &mut Command) -> Result {
+pub(super) fn apply(system: &System<'_>, action: &Action, command: &mut Command) -> Result {
     let check = |path: &str, result: io::Result<()>| {
         result.map_err(|error| format!("uid {} cannot write {path}: {error}", system.uid()))
     };

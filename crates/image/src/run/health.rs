@@ -86,7 +86,7 @@ fn check_handshake(address: &str, seconds: u32) -> Result<String> {
     }
 }
 
-fn output_of(command: &mut Command) -> String {
+pub(super) fn output_of(command: &mut Command) -> String {
     command.output().map(|it| decode_lossy(&it.stdout)).unwrap_or_default()
 }
 

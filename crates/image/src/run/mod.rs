@@ -1,11 +1,13 @@
 //! The command line of `rookeeper image`, and what its programs share.
 
 mod chart;
+mod confluent;
 mod entrypoint;
 mod health;
 mod initial_acls;
 mod keytool;
 mod server;
+mod server_flags;
 mod system;
 mod wrappers;
 
@@ -13,9 +15,13 @@ use std::ffi::OsString;
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
+use std::str::FromStr;
+use std::time::{Duration, Instant};
 
+pub use self::server_flags::restart_with_server_flags;
 use self::system::System;
-use crate::SCRIPTS;
+use crate::plan::Environment;
+use crate::{Result, SCRIPTS};
 
 /// The server's exit code for an invalid configuration. Docker reserves it in a health check.
 const EXIT_INVALID: u8 = 2;
@@ -53,7 +59,7 @@ pub fn run(Arguments { program, scripts, words }: &Arguments) -> ExitCode {
     }
     let system = System { root: scripts.strip_suffix(SCRIPTS).unwrap_or_default(), scripts };
     let result = match program {
-        Program::Chart => Ok(chart::run(&system, &lossy(words))),
+        Program::Chart => Ok(chart::run(&system, words)),
         Program::Entrypoint => entrypoint::run(&system, words),
         Program::Healthcheck => Ok(health::run(&system, &lossy(words))),
         Program::InitialAcls => initial_acls::run(&system, &lossy(words).concat()),
@@ -69,6 +75,31 @@ pub fn run(Arguments { program, scripts, words }: &Arguments) -> ExitCode {
 fn log(text: &str) {
     // A closed log must not stop a start.
     let _ = io::stderr().write_all(format!("rookeeper image: {text}\n").as_bytes());
+}
+
+fn log_failure<T>(result: Result<T>) -> Option<T> {
+    result.inspect_err(|error| log(error)).ok()
+}
+
+/// Repeats an attempt until it succeeds, or `seconds` have passed. It runs at least once.
+fn poll(seconds: u32, backoff: Duration, mut attempt: impl FnMut() -> bool) -> bool {
+    let deadline = Instant::now() + Duration::from_secs(seconds.into());
+    while !attempt() {
+        if Instant::now() >= deadline {
+            return false;
+        }
+        std::thread::sleep(backoff);
+    }
+    true
+}
+
+fn parse_number<T: FromStr>(word: &str) -> Result<T> {
+    word.parse().map_err(|_| format!("{word:?} is not a whole number, or is out of range"))
+}
+
+fn environment() -> Environment {
+    let text = |it: OsString| it.to_string_lossy().into_owned();
+    std::env::vars_os().map(|(name, value)| (text(name), text(value))).collect()
 }
 
 fn lossy(words: &[OsString]) -> Vec<String> {

@@ -8,6 +8,7 @@ use std::process::Command;
 
 use sasl::Jaas;
 
+use super::health::output_of;
 use super::system::System;
 use super::variable;
 use crate::host::{Host, User};
@@ -17,6 +18,7 @@ use crate::{FALLBACK_CONF, JAAS_FILE, file_name};
 
 pub(super) struct Server {
     arguments: Vec<String>,
+    pid: String,
     uid: u32,
 }
 
@@ -30,7 +32,7 @@ impl Server {
                 return None;
             }
             let uid = system.metadata(&format!("/proc/{pid}"))?.owner;
-            Some(Server { arguments: words.map(String::from).collect(), uid })
+            Some(Server { arguments: words.map(String::from).collect(), pid: pid.clone(), uid })
         })
     }
 
@@ -46,11 +48,22 @@ impl Server {
     pub(super) fn restart_as_owner(&self, system: &System<'_>) -> Option<Command> {
         let is_denied =
             File::open(self.arguments.last()?).err()?.kind() == ErrorKind::PermissionDenied;
-        let user = [User::ZOOKEEPER, User::BITNAMI].into_iter().find(|it| it.uid == self.uid)?;
-        let switch = (is_denied && system.uid() == 0).then(|| system.find_switch(user))??;
-        let mut command = system.as_user(user, switch);
+        let mut command = is_denied.then(|| self.as_owner(system))??;
         command.args(std::env::args_os()).env("HOME", "/");
         Some(command)
+    }
+
+    /// Returns its variables, with a NUL after each. A container's root may not read them itself.
+    pub(super) fn read_environment(&self, system: &System<'_>) -> Option<String> {
+        let path = format!("/proc/{}/environ", self.pid);
+        let as_owner = || Some(output_of(self.as_owner(system)?.args(["cat", &path])));
+        system.read_text(&path).or_else(as_owner)
+    }
+
+    fn as_owner(&self, system: &System<'_>) -> Option<Command> {
+        let user = [User::ZOOKEEPER, User::BITNAMI].into_iter().find(|it| it.uid == self.uid)?;
+        let switch = (system.uid() == 0).then(|| system.find_switch(user))??;
+        Some(system.as_user(user, switch))
     }
 }
 

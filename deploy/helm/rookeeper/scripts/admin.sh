@@ -1,9 +1,5 @@
 #!/bin/bash
-# Runs a client command as the super user, with the ensemble's addresses and certificates:
-#
-#   /chart/admin.sh cluster list
-set -euo pipefail
-# shellcheck source-path=SCRIPTDIR
-source "${0%/*}/common.sh"
-
-as_super_user "$(replica_count)" "$@"
+# Runs a client command as the super user. Example: /chart/admin.sh cluster list
+program=/usr/local/lib/rookeeper/chart-tasks.sh
+[[ -x $program ]] || exec "${0%/*}/admin-older-image.sh" "$@"
+exec "$program" admin "$@"

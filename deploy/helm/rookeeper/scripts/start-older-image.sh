@@ -3,7 +3,7 @@
 # restarts during an upgrade. It detects neither a second ensemble nor a cloned volume.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR
-source "${0%/*}/common.sh"
+source "${0%/*}/common-older-image.sh"
 umask 007
 
 readonly DIR=/data/member

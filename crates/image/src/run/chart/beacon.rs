@@ -37,11 +37,12 @@ pub(super) fn ask_all(release: &Release) -> Vec<Report> {
 
 fn own_report(has_server: bool) -> Result<Report> {
     let status = has_server.then(|| request("srvr", "127.0.0.1:2181", LOCAL_TIMEOUT)).flatten();
+    let is_leader = status.as_ref().is_some_and(|it| it.contains("\nMode: leader"));
     let is_serving =
         status.is_some_and(|it| it.contains("\nMode: ") && !it.contains("Mode: read-only"));
     // The volume is read last, so that it has the identity of the ensemble that is served.
     let report = volume::read()?.report(&pod::release()?, pod::server_id()?, has_server);
-    Ok(Report { is_serving, problem: pod::read(pod::PROBLEM).ok(), ..report })
+    Ok(Report { is_serving, is_leader, problem: pod::read(pod::PROBLEM).ok(), ..report })
 }
 
 /// Answers on a thread, until this process ends or executes the server.
@@ -77,7 +78,7 @@ pub(super) fn watch() -> Result<ExitCode> {
     let compare = || {
         let (release, id, own) = (pod::release()?, pod::server_id()?, own_report(true)?);
         let reports = if own.is_serving { ask_all(&release) } else { Vec::new() };
-        pod::set_problem(find_conflict(&release, id, own.identity.as_ref(), &reports).as_deref())
+        pod::set_problem(find_conflict(&release, id, &own, &reports).as_deref())
     };
     loop {
         thread::sleep(WATCH_INTERVAL);

@@ -1,37 +1,53 @@
 //! The programs of the Helm chart's pods. The pod templates set the `CHART_` variables.
 
+mod admin;
+mod backup;
 mod beacon;
 mod pod;
+mod probes;
+mod scale;
 mod start;
 mod volume;
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
-use super::log;
-use super::system::System;
-use crate::Result;
-use crate::founding::find_conflict;
+use clap::ValueEnum;
 
-pub(super) fn run(system: &System<'_>, words: &[String]) -> ExitCode {
-    let result = match words.split_first().map(|(first, rest)| (first.as_str(), rest)) {
-        Some(("start", restore_options)) => start::run(system, restore_options),
-        Some(("watch", [])) => beacon::watch(),
-        Some(("check", [])) => check(),
-        _ => Err("usage: chart.sh start [RESTORE_OPTION]... | watch | check".into()),
-    };
-    result.unwrap_or_else(|error| {
+use super::system::System;
+use super::{exec, log, lossy, parse_number};
+use crate::Result;
+use crate::tasks::scaling::Phase;
+
+const USAGE: &str = "usage: chart.sh start [RESTORE_OPTION]... | watch | check | live | \
+    ready DNS_CACHE_SECONDS | admin COMMAND... | scale before|after COUNT SECONDS | \
+    backup KEEP RETRY_SECONDS";
+
+pub(super) fn run(system: &System<'_>, words: &[OsString]) -> ExitCode {
+    dispatch(system, words).unwrap_or_else(|error| {
         log(&format!("error: {error}"));
         ExitCode::FAILURE
     })
 }
 
-/// For a job: fails if a pod reports a problem, or two pods serve different ensembles.
-fn check() -> Result<ExitCode> {
-    let release = pod::release()?;
-    let reports = beacon::ask_all(&release);
-    let problem = release.identify(&reports).find_map(|(id, it)| {
-        let conflict = || find_conflict(&release, id, it.identity.as_ref(), &reports);
-        it.problem.clone().or_else(|| conflict().filter(|_| it.is_serving))
-    });
-    problem.map_or(Ok(ExitCode::SUCCESS), Err)
+fn dispatch(system: &System<'_>, words: &[OsString]) -> Result<ExitCode> {
+    let text = lossy(words);
+    let (name, arguments) = text.split_first().ok_or(USAGE)?;
+    match (name.as_str(), arguments) {
+        ("start", restore_options) => start::run(system, restore_options),
+        ("watch", []) => beacon::watch(),
+        // The scale job of earlier charts calls this.
+        ("check", []) => scale::check_pods().map(|()| ExitCode::SUCCESS),
+        ("live", []) => Ok(probes::live(system)),
+        ("ready", [seconds]) => probes::ready(system, parse_number(seconds)?),
+        ("admin", _) => Ok(exec(admin::command(system, &pod::release()?)?.args(&words[1..]))),
+        ("scale", [phase, count, seconds]) => {
+            let phase = Phase::from_str(phase, false).map_err(|_| USAGE)?;
+            scale::run(system, phase, parse_number(count)?, parse_number(seconds)?)
+        }
+        ("backup", [keep, seconds]) => {
+            backup::run(system, parse_number(keep)?, parse_number(seconds)?)
+        }
+        _ => Err(USAGE.into()),
+    }
 }

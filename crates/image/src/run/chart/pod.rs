@@ -1,7 +1,9 @@
 //! A pod's variables, and its files outside the data volume. `/tmp` outlasts the container.
 
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
-use std::{fs, io};
 
 use crate::Result;
 use crate::founding::Release;
@@ -9,6 +11,9 @@ use crate::run::{log, variable};
 
 /// While this file exists, the readiness probe fails with its text.
 pub(super) const PROBLEM: &str = "/tmp/problem";
+
+/// While this file exists, the liveness probe passes without a server.
+pub(super) const PREPARING: &str = "/tmp/preparing";
 
 pub(super) fn require(name: &str) -> Result<String> {
     variable(name).ok_or_else(|| format!("{name} is not set"))
@@ -39,6 +44,14 @@ pub(super) fn server_id() -> Result<u8> {
     id.ok_or_else(|| format!("the pod {name} has no ordinal"))
 }
 
+/// Returns `super:PASSWORD`.
+pub(super) fn super_user() -> Result<String> {
+    match read("/auth/password")?.trim_end_matches('\n') {
+        "" => Err("the super user's password is empty".into()),
+        password => Ok(format!("super:{password}")),
+    }
+}
+
 /// Records why the pod must stay out of the Service, and logs a new reason.
 pub(super) fn set_problem(problem: Option<&str>) -> Result {
     match problem {
@@ -54,14 +67,16 @@ pub(super) fn set_problem(problem: Option<&str>) -> Result {
 /// Joins the key and the certificate of each Secret. The server reloads a store that has changed.
 pub(super) fn write_key_stores() -> Result {
     for name in ["client", "quorum"] {
-        let (key, new) = (format!("/tls/{name}/tls.key"), format!("/tmp/{name}.new"));
+        let key = format!("/tls/{name}/tls.key");
+        // Several processes of a pod can do this at once.
+        let new = format!("/tmp/{name}.{}", std::process::id());
         let write = || {
             // The kubelet replaces a Secret by changing one link, so both are read from its target.
             let key = fs::canonicalize(&key)?;
-            fs::write(
-                &new,
-                [fs::read(&key)?, fs::read(key.with_file_name("tls.crt"))?].join(&b'\n'),
-            )?;
+            let parts = [fs::read(&key)?, fs::read(key.with_file_name("tls.crt"))?];
+            let mut file =
+                File::options().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
+            file.write_all(&parts.join(&b'\n'))?;
             fs::rename(&new, format!("/tmp/{name}.pem"))
         };
         if Path::new(&key).exists() {

@@ -1,25 +1,23 @@
 //! Carries out a pod's decision, writes `zoo.cfg`, and becomes the server.
 
-use std::io::{ErrorKind, Write};
+use std::io::ErrorKind;
 use std::path::Path;
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{ExitCode, Stdio};
 use std::time::Duration;
 use std::{fs, io, thread};
 
 use storage::ENSEMBLE_FILE;
 use tree::DigestScheme;
 
+use super::admin::{self, succeed};
 use super::beacon;
-use super::pod::{self, at};
+use super::pod::{self, PREPARING, at};
 use super::volume::{self, CONFIG, FOUNDERS, MEMBER, NEW, RESTORED, if_exists};
 use crate::Result;
 use crate::founding::{Decision, Members, Release, Source, decide, lists};
 use crate::run::system::System;
-use crate::run::{exec, log, variable};
+use crate::run::{exec, log, log_failure, variable};
 use crate::zoo_cfg::ZooCfg;
-
-/// While this file exists, the liveness probe passes without a server.
-const PREPARING: &str = "/tmp/preparing";
 
 /// Holds the reason of a [`Decision::Stop`] until the pod is deleted.
 const STOPPED: &str = "/tmp/stopped";
@@ -40,11 +38,7 @@ pub(super) fn run(system: &System<'_>, restore_options: &[String]) -> Result<Exi
             None => thread::sleep(BACKOFF),
         }
     };
-    let password = pod::read("/auth/password")?;
-    let digest = match password.trim_end_matches('\n') {
-        "" => return Err("the super user's password is empty".into()),
-        password => DigestScheme::default().identity(&format!("super:{password}")),
-    };
+    let digest = DigestScheme::default().identity(&pod::super_user()?);
     let config = format!(
         "{}\ndataDir={MEMBER}\nDigestAuthenticationProvider.superDigest={digest}\n{membership}",
         pod::require("CHART_CONFIG")?
@@ -60,6 +54,7 @@ pub(super) fn run(system: &System<'_>, restore_options: &[String]) -> Result<Exi
 /// Returns the membership part of `zoo.cfg`, unless the pod has to wait.
 fn select_membership(system: &System<'_>, id: u8) -> Result<Option<String>> {
     let (release, volume) = (pod::release()?, volume::read()?);
+    let read_members = || log_failure(admin::read_members(system, &release));
     let decision = match pod::read(STOPPED) {
         Ok(reason) => Decision::Hold(reason),
         Err(_) => decide(&release, id, &volume, &beacon::ask_all(&release), read_members),
@@ -128,25 +123,6 @@ fn join(
     Ok(format!("dynamicConfigFile={file}\n"))
 }
 
-/// Reads the committed configuration after a sync.
-fn read_members() -> Option<Members> {
-    let admin = |arguments: [&str; 2], input: &str| -> io::Result<String> {
-        let (reader, mut writer) = io::pipe()?;
-        writer.write_all(input.as_bytes())?;
-        drop(writer);
-        let output = Command::new("/chart/admin.sh").args(arguments).stdin(reader).output()?;
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        if output.status.success() { Ok(text) } else { Err(io::Error::other(text.trim())) }
-    };
-    // Unlike the shell, `stat` fails at once if no server accepts it.
-    let reply = admin(["stat", "/zookeeper/config"], "")
-        .and_then(|_| admin(["shell", "--stop-on-error"], "sync /\nconfig\n"));
-    let reply =
-        reply.inspect_err(|error| log(&format!("cannot read the members: {error}"))).ok()?;
-    let version = reply.lines().find_map(|line| line.strip_prefix("version="))?.into();
-    Some(Members { lines: volume::server_lines(&reply), version })
-}
-
 /// On a full volume, does the server's purge ahead of it, and tries again.
 fn write_or_purge(system: &System<'_>, path: &str, text: &str) -> Result {
     let result = volume::write(path, text);
@@ -198,10 +174,4 @@ fn restore_to_new(system: &System<'_>, source: &str, options: &[String]) -> Resu
         succeed(restore.arg(source))?;
     }
     at(NEW, volume::write(&format!("{NEW}/restored"), &format!("{source}\n")))
-}
-
-fn succeed(command: &mut Command) -> Result {
-    let status = at("rookeeper", command.status())?;
-    let name = command.get_args().next().unwrap_or_default().display();
-    if status.success() { Ok(()) } else { Err(format!("rookeeper {name} ended with {status}")) }
 }

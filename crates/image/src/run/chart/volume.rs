@@ -75,7 +75,7 @@ fn rename(from: &str, to: &str) -> io::Result<()> {
     [parent(to), "/data"].iter().try_for_each(|dir| File::open(dir)?.sync_all())
 }
 
-fn remove_dir(dir: &str) -> Result {
+pub(super) fn remove_dir(dir: &str) -> Result {
     if_exists(dir, fs::remove_dir_all(dir)).map(drop)
 }
 

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# Functions that the chart's scripts share. The CHART_* variables are set in the pod templates.
+# Functions that the *-older-image.sh scripts share. Those run only in an image that lacks the
+# program for their task, and get no new features. The pod templates set the CHART_* variables.
 # The pod with ordinal N runs server N + 1.
 
 # The image's part of the chart. That of 0.1.0 lacks it, and its pods get these scripts too.

@@ -1,0 +1,5 @@
+//! The decisions of the Helm chart's jobs and probes.
+
+pub(crate) mod archives;
+pub(crate) mod readiness;
+pub(crate) mod scaling;
