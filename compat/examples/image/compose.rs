@@ -1,5 +1,6 @@
 //! Compose files and Testcontainers programs, through the engine's socket, networks and DNS.
 
+use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -17,6 +18,7 @@ pub const CHECKS: &[Check] = &[
     ("compose::confluent_members_form_an_ensemble", confluent_members_form_an_ensemble),
     ("compose::an_upgrade_merges_no_standalone_servers", an_upgrade_merges_no_standalone_servers),
     ("compose::testcontainers_waits_for_the_line_of_java", testcontainers),
+    ("compose::an_upgrade_after_a_rollback_merges_none", an_upgrade_after_a_rollback_merges_none),
 ];
 
 const DEADLINE: Duration = Duration::from_secs(120);
@@ -39,12 +41,12 @@ fn output(command: &mut Command) -> Result<String> {
 }
 
 /// A project with the services `zoo1` to `zoo3`. It is removed on drop.
-struct Project {
+struct Project<'a> {
     name: &'static str,
-    file: &'static str,
+    file: &'a str,
 }
 
-impl Project {
+impl Project<'_> {
     fn compose(&self, image: Image, arguments: &str) -> Result<String> {
         let mut compose = program(&pins::COMPOSE)?;
         compose
@@ -86,7 +88,7 @@ impl Project {
     }
 }
 
-impl Drop for Project {
+impl Drop for Project<'_> {
     fn drop(&mut self) {
         // The engine ends what remains.
         let _ = self.compose(Image::Current, "down --volumes");
@@ -118,7 +120,22 @@ fn confluent_members_form_an_ensemble() -> Result<()> {
 
 /// C-202. Compose passes the anonymous volumes on to the new containers.
 fn an_upgrade_merges_no_standalone_servers() -> Result<()> {
-    let project = Project { name: "upgrade", file: CONFLUENT };
+    expect_no_merge(&Project { name: "upgrade", file: CONFLUENT })
+}
+
+fn an_upgrade_after_a_rollback_merges_none() -> Result<()> {
+    let text = fs::read_to_string(workspace::root().join(CONFLUENT))?;
+    let file = tempfile::NamedTempFile::new()?;
+    fs::write(
+        &file,
+        text.replace("/var/lib/zookeeper/log", "/datalog").replace("/var/lib/zookeeper", ""),
+    )?;
+    let project = Project { name: "rollback", file: &file.path().to_string_lossy() };
+    project.expect_healthy_ensemble()?;
+    expect_no_merge(&project)
+}
+
+fn expect_no_merge(project: &Project<'_>) -> Result<()> {
     ensure!(project.up(Image::Released)? == ["standalone"; 3]);
     for id in 1..=3 {
         project.exec(id, &format!("rookeeper create /own {id}"))?;

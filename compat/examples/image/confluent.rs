@@ -15,8 +15,8 @@ pub const SCENARIOS: &[Scenario] = &[
     ("confluent::dub_and_doctor", dub_and_doctor),
 ];
 
-const DOCTOR: &str =
-    r#"out=$(rookeeper doctor /data/*/zoo.cfg || :); echo "$out"; [[ $out != *"not read"* ]]"#;
+const DOCTOR: &str = r#"out=$(rookeeper doctor /data/container-conf/zoo.cfg || :)
+    echo "$out"; [[ $out != *"not read"* ]]"#;
 
 fn required_sasl_in_kafka_opts(engine: &Engine) -> Result<()> {
     let module = "org.apache.zookeeper.server.auth.DigestLoginModule required";

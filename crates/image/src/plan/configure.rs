@@ -3,10 +3,10 @@
 use super::context::{Action, Context};
 use super::defaults::{Image, SELECTOR, check_synonyms, take_either};
 use super::jaas::Logins;
-use super::layout::{ADOPTED, Layout};
+use super::layout::Layout;
 use super::settings::Settings;
 use super::translate::Translator;
-use super::{catalog, confluent, exports, provisional, security, users};
+use super::{adoption, catalog, confluent, exports, provisional, security, users};
 use crate::zoo_cfg::ZooCfg;
 use crate::{FALLBACK_CONF, Result};
 
@@ -16,11 +16,7 @@ pub(super) fn configure(context: &Context<'_>, layout: &Layout, starts_server: b
     users::require_writable(context, data_dir)?;
     users::require_writable(context, log_dir)?;
     layout.report_unused(context);
-    if layout.is_adopted {
-        // The file is empty, so that a full volume has room for it.
-        let path = format!("{data_dir}/{ADOPTED}");
-        context.add(Action::Write { path, text: String::new(), is_private: false });
-    }
+    confluent::check_template(context, defaults.image)?;
 
     // Members that a reconfiguration has stored with the data must not be forgotten.
     let fallback = format!("{data_dir}/{FALLBACK_CONF}");
@@ -53,6 +49,10 @@ pub(super) fn configure(context: &Context<'_>, layout: &Layout, starts_server: b
     }
     if starts_server {
         context.remove(&provisional::record_of(&path));
+    }
+    if layout.is_adopted {
+        adoption::record(context, data_dir, starts_server);
+    } else if starts_server {
         context.remove(&provisional::record_of(&format!("{data_dir}/myid")));
     }
 

@@ -3,6 +3,8 @@
 use config::table::{self, Scope};
 use formats::properties::{escape_unicode, unescape};
 use formats::server_line::parse_peer;
+use formats::text::decode_lossy;
+use sasl::Jaas;
 
 use super::catalog::Kind;
 use super::context::Context;
@@ -62,11 +64,38 @@ pub(super) fn is_security(name: &str) -> bool {
     find_key(name).is_some_and(|(_, is_security)| is_security)
 }
 
-pub(super) fn has_security(variables: &Variables<'_>) -> bool {
-    let flags = variables.join(&FLAG_VARIABLES).to_ascii_lowercase();
-    let mut properties = flags.split_whitespace().filter(|it| !it.contains("jmxremote"));
-    variables.names().any(is_security)
-        || properties.any(|it| ["auth", "sasl", "ssl"].iter().any(|part| it.contains(part)))
+pub(super) fn has_security(context: &Context<'_>) -> bool {
+    let (flags, jaas) = (context.variables.join(&FLAG_VARIABLES), format!("-D{}=", Jaas::PROPERTY));
+    // A JAAS file that is not in this container is that of a broker with the same variables.
+    let is_foreign = |flag: &str| {
+        flag.contains("jmxremote")
+            || flag.strip_prefix(&jaas).is_some_and(|it| !context.host.exists(it))
+    };
+    context.variables.names().any(is_security)
+        || flags.split_whitespace().any(|it| !is_foreign(it) && mentions_security(it))
+}
+
+fn mentions_security(text: &str) -> bool {
+    ["auth", "sasl", "ssl", "secure"].iter().any(|part| text.to_ascii_lowercase().contains(part))
+}
+
+/// Deployments add the keys that have no variable to Confluent's template, which is not rendered.
+pub(super) fn check_template(context: &Context<'_>, image: Image) -> Result {
+    let path = context.path("/etc/confluent/docker/zookeeper.properties.template");
+    if !context.host.exists(&path) {
+        return Ok(());
+    }
+    let text = decode_lossy(&context.host.read(&path).unwrap_or_default());
+    let message = format!("{path} is not used; remove it, and put its settings into ZOO_CFG_EXTRA");
+    let keys = text.lines().filter_map(|line| Some(line.split_once('=')?.0.trim()));
+    let mut keys = keys.filter(|key| !key.contains(['{', '#', ' ']));
+    if image == Image::Confluent
+        && let Some(key) = keys.find(|key| key.starts_with("server.") || mentions_security(key))
+    {
+        return Err(format!("{key:?} would be lost: {message}"));
+    }
+    context.warn(message);
+    Ok(())
 }
 
 /// True if [`SERVERS`] names quorum ports. Applications use that name for a connect string.
@@ -117,7 +146,7 @@ pub(super) fn translate(context: &Context<'_>, layout: &Layout, settings: &mut S
         }
     }
     if !keeps_mode {
-        return translate_members(variables, settings);
+        return translate_members(context, settings);
     }
     let members = LISTS.iter().map(|(name, _)| *name).chain([ID]);
     withheld.extend(members.filter(|name| variables.take(name).is_some()));
@@ -148,13 +177,17 @@ fn check_value(name: &str, key: &str, value: &str) -> Result {
     kind.normalize(name, value).map(drop)
 }
 
-fn translate_members(variables: &Variables<'_>, settings: &mut Settings) -> Result {
-    if variables.has(SERVERS) && variables.has("ZOO_SERVERS") {
+fn translate_members(context: &Context<'_>, settings: &mut Settings) -> Result {
+    let variables = &context.variables;
+    if lists_members(variables) && variables.has("ZOO_SERVERS") {
         return Err(format!("{SERVERS} and ZOO_SERVERS both list the members; set only one"));
     }
     for (name, prefix) in LISTS {
         let entries = variables.take(name).map(entries).unwrap_or_default();
-        if let Some(entry) = entries.iter().find(|entry| name == SERVERS && !is_peer(entry)) {
+        if name == SERVERS && entries.len() == 1 && !lists_members(variables) {
+            context.warn(format!("{name} has no effect: it names no quorum ports"));
+        } else if let Some(entry) = entries.iter().find(|entry| name == SERVERS && !is_peer(entry))
+        {
             return Err(format!(
                 "{name} has {entry:?}; write HOST:2888:3888 for each member, and separate them \
                  with semicolons"

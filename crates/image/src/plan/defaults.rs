@@ -64,9 +64,12 @@ pub(super) fn select(context: &Context<'_>) -> Defaults {
 /// Returns the variable which shows that the deployment is for Confluent's image, and not `other`.
 pub(super) fn find_confluent(context: &Context<'_>, other: &Defaults) -> Option<&'static str> {
     let variables = &context.variables;
+    let servers = variables.get("ZOO_SERVERS").unwrap_or_default().replace(',', " ");
+    let is_other_ensemble = servers.split_whitespace().count() > 1
+        || variables.has_bitnami_servers() && servers.trim_end_matches(';').contains(';');
     if variables.has(SELECTOR) {
         return (other.image == Image::Confluent).then_some(SELECTOR);
-    } else if variables.has("ZOO_SERVERS") {
+    } else if is_other_ensemble && !context.is_provided(CONFLUENT_DATA) {
         return None;
     } else if confluent::lists_members(variables) {
         return Some(confluent::SERVERS);
@@ -75,8 +78,9 @@ pub(super) fn find_confluent(context: &Context<'_>, other: &Defaults) -> Option<
     let port = variables.first(&["ZOOKEEPER_CLIENT_PORT", "ZOOKEEPER_SECURE_CLIENT_PORT"])?;
     let is_bitnami =
         context.is_provided(BITNAMI_DATA) || variables.get("ZOO_ENABLE_AUTH") == Some("true");
-    let has_evidence = context.is_provided(CONFLUENT_DATA) || confluent::has_security(variables);
-    (other.cause.is_none() || has_evidence && !is_bitnami).then_some(port)
+    let has_evidence = context.is_provided(CONFLUENT_DATA) || confluent::has_security(context);
+    let is_other = other.cause.is_some() || !context.wurstmeister_dirs("data").is_empty();
+    (!is_other || has_evidence && !is_bitnami).then_some(port)
 }
 
 /// Refuses invalid values, except in stray variables that the replaced image would not have read.

@@ -7,6 +7,7 @@ use super::confluent::FLAG_VARIABLES;
 use super::context::{Action, Context};
 use super::defaults::Image;
 use super::layout::Layout;
+use super::translate::WORDS_OF_3_4;
 use crate::JAAS_FILE;
 
 /// A `java.env` may replace `JVMFLAGS`, and leaves this variable alone.
@@ -23,6 +24,14 @@ pub(super) fn export_properties(context: &Context<'_>, layout: &Layout, jaas_fil
         context
             .note("the data has no snapshot yet, as with ZooKeeper 3.4; replaying the whole log");
         flags.push("-Dzookeeper.snapshot.trust.empty=true".to_owned());
+    }
+    let lacks_words =
+        layout.existing.as_ref().is_some_and(|it| it.get("4lw.commands.whitelist").is_none());
+    if lacks_words
+        && layout.is_adopted
+        && context.wurstmeister_dirs("conf").contains(&layout.conf_dir)
+    {
+        flags.push(format!("-Dzookeeper.4lw.commands.whitelist={WORDS_OF_3_4}"));
     }
     if let Some(file) = jaas_file {
         // The file of an earlier pass through the entry point may be elsewhere.

@@ -6,6 +6,7 @@
 //!   variables and wurstmeister's `zoo.cfg`, so the "members" may be standalone servers, of which
 //!   an election would keep only one's data (C-202).
 
+use super::adoption;
 use super::context::Context;
 use super::defaults::{self, Defaults, Image, SELECTOR};
 use super::places::{
@@ -15,15 +16,12 @@ use super::places::{
 use crate::zoo_cfg::ZooCfg;
 use crate::{Result, file_name, is_within};
 
-/// The file in a data directory that is served with the settings that 0.1.0 ignored.
-pub(super) const ADOPTED: &str = "container-settings.adopted";
-
 pub(super) struct Layout {
     pub defaults: Defaults,
     /// True if Confluent's security variables and JVM flags apply. Its other variables also need
     /// Confluent's defaults.
     pub reads_confluent: bool,
-    /// True if the data directory needs the file [`ADOPTED`].
+    /// True if the data directory is served with the settings that 0.1.0 ignored.
     pub is_adopted: bool,
     pub conf_dir: String,
     /// The `zoo.cfg` in `conf_dir`.
@@ -69,7 +67,7 @@ pub(super) fn select(
     let log_dir = match log_dir {
         Some(dir) => dir,
         None if existing.is_some() => data_dir.clone(),
-        None => select_log_dir(context, defaults.image, &data_dir, is_secondary),
+        None => select_log_dir(context, defaults.image, &data_dir, is_secondary)?,
     };
     let official_log = context.path(OFFICIAL_LOG);
     if !context.host.has_logs(&log_dir) && context.host.has_logs(&official_log) {
@@ -120,14 +118,14 @@ fn configured_dirs(context: &Context<'_>, existing: Option<&ZooCfg>) -> [Option<
     })
 }
 
-/// Returns the directory whose data 0.1.0 would serve, unless it has the file [`ADOPTED`].
+/// Returns the directory whose data 0.1.0 would serve, unless it is adopted.
 fn find_earlier_data(context: &Context<'_>, existing: Option<&ZooCfg>) -> Option<String> {
     let [data_dir, log_dir] = configured_dirs(context, existing);
     let dir = match data_dir {
         Some(dir) => context.host.has_data(&dir).then_some(dir),
         None => with_data(context, context.primary_dirs(), log_dir.as_deref()).pop(),
     };
-    dir.filter(|dir| !context.host.exists(&format!("{dir}/{ADOPTED}")))
+    dir.filter(|dir| !adoption::is_adopted(context, dir))
 }
 
 /// Returns the distinct directories that have data, apart from a mere log directory.
@@ -146,7 +144,7 @@ fn select_data_dir(
     log_dir: Option<&str>,
 ) -> Result<String> {
     let mut found = with_data(context, context.primary_dirs(), log_dir);
-    if found.is_empty() && configured.is_none() {
+    if found.is_empty() && (configured.is_none() || defaults.image == Image::Confluent) {
         found = with_data(context, context.secondary_dirs(), log_dir);
     }
     match (configured, &found[..]) {
@@ -184,18 +182,28 @@ fn select_log_dir(
     image: Image,
     data_dir: &str,
     is_secondary: bool,
-) -> String {
+) -> Result<String> {
     let official = context.path(OFFICIAL_LOG);
     let is_bitnami = image == Image::Bitnami || is_within(data_dir, &context.path(BITNAMI_VOLUME));
     let is_confluent = data_dir == context.path(CONFLUENT_DATA);
-    if context.host.has_logs(data_dir) {
-        data_dir.into()
-    } else if is_secondary && is_confluent && context.is_provided(CONFLUENT_LOG) {
-        context.path(CONFLUENT_LOG)
-    } else if !is_secondary && (context.host.has_logs(&official) || !is_bitnami) {
-        official
+    let (host, confluent) = (context.host, context.path(CONFLUENT_LOG));
+    let has_confluent_log = is_secondary && context.is_provided(CONFLUENT_LOG)
+        || host.has_logs(&confluent) && !host.has_logs(&official);
+    if host.has_logs(data_dir) {
+        Ok(data_dir.into())
+    } else if is_confluent && has_confluent_log {
+        Ok(confluent)
+    } else if !is_secondary && (host.has_logs(&official) || !is_bitnami) {
+        Ok(official)
+    } else if is_secondary && host.has_files(data_dir, "rookeeper.synced") {
+        // The server misses a log only in a directory of its own.
+        Err(format!(
+            "the transaction log of the data in {data_dir} is missing; mount its volume, such as \
+             {CONFLUENT_LOG}, or set ZOO_DATA_LOG_DIR={data_dir} to give up the writes after the \
+             last snapshot"
+        ))
     } else {
-        data_dir.into()
+        Ok(data_dir.into())
     }
 }
 

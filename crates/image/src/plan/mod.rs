@@ -5,6 +5,7 @@
 //! - A variable that looks meant for ZooKeeper has an effect, or is named in a message.
 //! - No message has a password.
 
+mod adoption;
 mod catalog;
 mod configure;
 mod confluent;

@@ -99,6 +99,8 @@ impl Fake {
                     all += &format!("{path}: {text}\n");
                     self.files.extend((!path.contains("/conf/")).then_some((path, text)));
                 }
+                Action::TryWrite(path, text) => _ = self.files.insert(path, text.into()),
+                Action::Remove(path) => _ = self.files.remove(&path),
                 Action::Export(name, Some(value)) => all += &format!("{name}={value}\n"),
                 other => all += &format!("{other:?}\n"),
             }
@@ -210,6 +212,49 @@ fn a_member_stays_one_once_it_has_data() {
         fake.add(SERVED);
         fake.start(variables, expected);
     }
+}
+
+#[test]
+fn servers_that_a_rollback_made_standalone_are_not_merged() {
+    let mut fake = Fake::new("");
+    fake.start(MEMBER, "server.2=b");
+    fake.add(SERVED);
+    fake.start(MEMBER, "server.2=b");
+    // The entry point of 0.1.0 does this.
+    fake.files.remove("/data/myid.provisional").unwrap();
+    for _ in 0..2 {
+        fake.start(MEMBER, "!server.2=b|does not join");
+    }
+    fake.start(&format!("{MEMBER} ROOKEEPER_IMAGE_DEFAULTS=confluent"), "server.2=b");
+    fake.start(MEMBER, "server.2=b");
+    Fake::new(&format!("{SERVED} /data/container-settings.adopted")).start(MEMBER, "server.2=b");
+}
+
+#[test]
+fn mixed_deployments_lose_neither_data_nor_protection() {
+    let no_log = "/var/lib/zookeeper/data//snapshot.0 /var/lib/zookeeper/data//rookeeper.synced";
+    let template = "/etc/confluent/docker/zookeeper.properties.template";
+    let (single, jaas) = ("ZOO_SERVERS=server.1=a:1:2", "-Djava.security.auth.login.config=/jaas");
+    for (files, variables, expected) in [
+        (no_log, "", "error|log of the data in /var/lib/zookeeper/data is missing"),
+        (no_log, "ZOO_DATA_LOG_DIR=/var/lib/zookeeper/data", "log in /var/lib/zookeeper/data"),
+        (CONFLUENT, "ZOO_DATA_DIR=/data", "error|/var/lib/zookeeper/data has data"),
+        ("", &format!("{single} KAFKA_OPTS=-Dsasl"), "SERVER_JVMFLAGS=-Dsasl"),
+        ("/var/lib/zookeeper/", single, "data in /var/lib/zookeeper/data"),
+        ("", &format!("{single} {MEMBER}"), "error|both list the members"),
+        (SERVED, &format!("{single} {MEMBER}"), "does not join"),
+        (&format!("{template}=sessionRequireClientSASLAuth=true"), "", "error|would be lost"),
+        (&format!("{template}=snapCount=9,#ssl=1"), "", "template is not used"),
+        ("", "ZOOKEEPER_SERVERS=a:2181", "ZOOKEEPER_SERVERS has no effect"),
+        (SERVED, &format!("ZOO_MY_ID=1 KAFKA_OPTS={jaas}"), "KAFKA_OPTS has no effect"),
+        ("/jaas", &format!("ZOO_MY_ID=1 KAFKA_OPTS={jaas}"), "KAFKA_OPTS takes effect"),
+        ("/opt/zookeeper-3.4.13/data/", "", ";2181|ZOOKEEPER_CLIENT_PORT has no effect"),
+        ("/opt/zookeeper-3.4.13/conf/zoo.cfg=dataDir=/data", "", "whitelist=conf,"),
+    ] {
+        Fake::new(files).start(&format!("{PORT} {variables}"), expected);
+    }
+    Fake::new(CONFLUENT)
+        .start("ZOO_DATA_DIR=/var/lib/zookeeper/data", "log in /var/lib/zookeeper/log");
 }
 
 #[test]

@@ -31,7 +31,8 @@ const BASICS: [(&str, &str, [&str; 3]); 14] = [
 ];
 
 /// The four-letter words that ZooKeeper 3.4 answers by default.
-const WORDS_OF_3_4: &str = "conf,cons,crst,dump,envi,gtmk,isro,mntr,ruok,srst,srvr,stat,stmk,wchs";
+pub(super) const WORDS_OF_3_4: &str =
+    "conf,cons,crst,dump,envi,gtmk,isro,mntr,ruok,srst,srvr,stat,stmk,wchs";
 
 pub(super) struct Translator<'a> {
     pub context: &'a Context<'a>,
