@@ -196,11 +196,11 @@ fn select_log_dir(
     } else if !is_secondary && (host.has_logs(&official) || !is_bitnami) {
         Ok(official)
     } else if is_secondary && host.has_files(data_dir, "rookeeper.synced") {
-        // The server misses a log only in a directory of its own.
+        // Unlike the server's refusal, this one names the volume.
         Err(format!(
             "the transaction log of the data in {data_dir} is missing; mount its volume, such as \
-             {CONFLUENT_LOG}, or set ZOO_DATA_LOG_DIR={data_dir} to give up the writes after the \
-             last snapshot"
+             {CONFLUENT_LOG}, or remove {data_dir}/version-2/rookeeper.synced to give up the writes \
+             after the last snapshot"
         ))
     } else {
         Ok(data_dir.into())

@@ -88,6 +88,11 @@ impl Watermark {
         Watermark { log, bytes: 0, last, fingerprint: 0 }
     }
 
+    /// True for the record of [`record_log_name`].
+    pub(crate) fn is_name_only(&self) -> bool {
+        *self == Watermark::at_zxid(self.log, Zxid::ZERO)
+    }
+
     /// Reads the watermark in `dir`. Returns `None` if it is missing or unreadable.
     ///
     /// # Errors

@@ -145,7 +145,7 @@ cases! {
 
     LogAbsent "log-absent" Refuse
         "the newest transaction log file is missing";
-        "mount the disk of dataLogDir, or restore the log; if it was removed on purpose, and no other server should keep \
+        "set dataLogDir and mount its disk, or restore the log; if it was removed on purpose, and no other server should keep \
          what it held, remove the file `rookeeper.synced` beside the snapshots"
 
     // The content of the log (C-016).

@@ -211,9 +211,11 @@ pub fn recover(
     mutant!(DamageTakenForCopy, let is_copy = true);
     let may_end_early = is_copy && !options.is_member;
     mutant!(ShortCopyVotes, let may_end_early = is_copy);
+    // The log directory was copied first, or the copy is meant to hold only the snapshots.
+    let may_lack_log =
+        may_end_early && (!survey.logs.is_empty() || layout.log_dir == layout.snap_dir);
     let absent_log = match survey.check_log_present(disk, layout) {
-        // The log directory was copied first.
-        Err(Error::Refused(finding)) if may_end_early && !survey.logs.is_empty() => Some(finding),
+        Err(Error::Refused(finding)) if may_lack_log => Some(finding),
         checked => checked.map(|()| None)?,
     };
     let mut recovery = Recovery {

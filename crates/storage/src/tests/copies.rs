@@ -98,6 +98,24 @@ fn log_directory_may_be_copied_before_the_snapshots_but_not_left_out() {
 }
 
 #[test]
+fn forgotten_log_directory_is_refused_but_a_copy_of_the_snapshots_starts() {
+    let disk = FakeDisk::new();
+    let images = run(&disk, "/logs");
+    assert_eq!(start(&disk, "/data", false), Err(Case::LogAbsent));
+    assert_eq!(start(&disk, "/logs", false), Ok((8, false)));
+
+    let snapshots = copy(&Image::new(), &images[7], |path| path.starts_with("/logs"));
+    assert_eq!(start(&snapshots, "/data", true), Err(Case::LogAbsent));
+    assert_eq!(start(&snapshots, "/data", false), Ok((5, true)));
+    assert_eq!(start(&snapshots, "/data", false), Ok((5, false)));
+
+    for (path, content) in images[7].iter().filter(|(path, _)| is_log(path)) {
+        disk.put_copy(&at(path.file_name().unwrap().to_str().unwrap()), content);
+    }
+    assert_eq!(start(&disk, "/data", false), Ok((8, false)), "the logs were moved");
+}
+
+#[test]
 fn member_refuses_a_short_copy_until_it_is_accepted() {
     let images = run(&FakeDisk::new(), "/data");
     let disk = copy(&images[6], &images[7], is_log);
