@@ -6,8 +6,9 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 use compat::client::Session;
+use compat::ensemble::Ensemble;
 use compat::faults::strace;
-use compat::{ChildProcess, Kind, Release, Server, Settings};
+use compat::{ChildProcess, JAVA, Kind, Release, Server, Settings, ours};
 use wire::CreateMode;
 
 use super::our_shell;
@@ -58,6 +59,34 @@ fn counters_are_kept_on_rookeeper() -> Result<()> {
 #[test]
 fn counters_are_kept_on_apache_zookeeper() -> Result<()> {
     check_counters(Kind::Java(Release::V3_9))
+}
+
+// C-209
+#[test]
+fn java_follows_and_replays_a_counter_that_was_raised_in_one_step() -> Result<()> {
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    let members = ensemble.leader_first()?;
+    let (leader, follower) = (members[0], members[1]);
+    ensemble[follower].kill9()?;
+    ensemble[follower].restart_as(JAVA)?;
+    ensemble.wait_for_write(follower)?;
+    let file = ensemble.folder(leader).join("export.json").display().to_string();
+    fs::write(&file, r#"[{"path":"","text":""},{"path":"/n-0299999999","text":""}]"#)?;
+    run(&ensemble[follower], &format!("import {file} /a\nmv /a /q"))?;
+    ensemble.assert_same_tree(&members)?;
+    ensure!(ensemble.metric(follower, "zk_digest_mismatches_count")? == 0, "{}", ensemble.logs());
+    ensemble.kill_all()?;
+
+    // Java compares its digest with that of each transaction that it replays.
+    let folder = tempfile::tempdir()?;
+    let settings = Settings::new(folder.path()).data_dir(ensemble[leader].data_dir());
+    let java = Server::start(JAVA, &settings)?;
+    ensure!(run(&java, "create -s /q/n-")?.contains("/q/n-0300000000"));
+    ensure!(java.metric("zk_digest_mismatches_count")? == 0, "{}", java.log_tail());
+    let refusal = our_shell(&java).args(["cp", "/q", "/r"]).output()?.stderr;
+    ensure!(String::from_utf8(refusal)?.contains("too large to reach without a Rookeeper leader"));
+    ensure!(run(&java, "stat /r").is_err());
+    Ok(())
 }
 
 // C-146

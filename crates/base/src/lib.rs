@@ -7,12 +7,14 @@
 #[cfg(rookeeper_mutants)]
 extern crate std;
 
+mod capabilities;
 mod host;
 mod ids;
 mod mutant;
 mod now;
 mod prng;
 
+pub use capabilities::Capabilities;
 pub use host::resolvable_host;
 pub use ids::{Epoch, ServerId, SessionId, Zxid};
 pub use mutant::{HAS_MUTANTS, Mutant, is_planted, plant};

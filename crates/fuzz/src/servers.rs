@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use base::{Epoch, ServerId, SessionId, Zxid};
+use base::{Capabilities, Epoch, ServerId, SessionId, Zxid};
 use bytes::Bytes;
 use node::zab::{Input, LearnerInfo, Notification, Packet, QuorumConfig, State, Vote};
 use node::{Entry, ForwardedRequest, PeerInput, PeerMessage};
@@ -121,7 +121,7 @@ pub fn quorums() -> Vec<Vec<u8>> {
     let proposal = || Packet::Proposal(first, Entry::from(create_txn(first, "/a")));
     let leader_stream = |history: Packet<Entry>| {
         let packets = [
-            Packet::LeaderInfo(Epoch(1)),
+            Packet::LeaderInfo(Epoch(1), Capabilities::NONE),
             history,
             Packet::NewLeader(Epoch(1), None),
             Packet::UpToDate,
@@ -203,7 +203,8 @@ fn reconfig_leader_streams(members: (&[i64], &[i64])) -> Vec<Vec<u8>> {
     ];
     let stream = |ending: Vec<Packet<Entry>>| {
         let create = Packet::Proposal(first, Entry::from(create_txn(first, "/a")));
-        let start = [Packet::LeaderInfo(Epoch(1)), Packet::Diff(Zxid::ZERO), create];
+        let start =
+            [Packet::LeaderInfo(Epoch(1), Capabilities::NONE), Packet::Diff(Zxid::ZERO), create];
         let packets = start.into_iter().chain(ending).chain([Packet::Ping(1)]);
         encode(RECONFIG | 1, 3, &packets.map(PeerMessage::Zab).collect::<Vec<_>>())
     };

@@ -315,7 +315,7 @@ fn fmt_peer_message(peer_message: &PeerMessage, f: &mut fmt::Formatter<'_>) -> f
 fn fmt_packet(packet: &Packet<node::Entry>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     match packet {
         Packet::LearnerInfo(info) => write!(f, "FOLLOWERINFO acceptedEpoch={}", info.accepted),
-        Packet::LeaderInfo(epoch) => write!(f, "LEADERINFO epoch={epoch}"),
+        Packet::LeaderInfo(epoch, _) => write!(f, "LEADERINFO epoch={epoch}"),
         Packet::AckEpoch { current: Some(current), last } => {
             write!(f, "ACKEPOCH currentEpoch={current} lastZxid={last}")
         }

@@ -1,6 +1,6 @@
 //! Directed tests of one follower. The test plays its leaders.
 
-use base::{Epoch, ServerId, Zxid};
+use base::{Capabilities, Epoch, ServerId, Zxid};
 use node::zab::{Input, Notification, Packet, State, Vote};
 use node::{Entry, PeerInput, PeerMessage};
 use sim::{MemberHarness, create_txn};
@@ -29,7 +29,7 @@ fn begin_sync(server: &mut MemberHarness, epoch: Epoch, sync: Packet<Entry>) {
     }
     // Outlasts the backoff after a failed attempt to follow.
     server.wait(1000);
-    send(server, Packet::LeaderInfo(epoch));
+    send(server, Packet::LeaderInfo(epoch, Capabilities::NONE));
     send(server, sync);
 }
 

@@ -490,3 +490,36 @@ fn multi_in_a_large_tree_accepts_deep_missing_and_invalid_paths() {
         assert_eq!(parts.iter().all(|part| *part == Outcome::Checked), is_valid, "{extra:?}");
     }
 }
+
+// C-209
+#[test]
+fn a_counter_is_raised_in_one_step_by_an_admin_and_never_overflows() {
+    use ErrorCode::{BadArguments, InvalidAcl, NoAuth};
+    const CHILD: &str = "/q/rookeeper-interim";
+    let mut server = Server::new();
+    for (perms, path, data, error, counter) in [
+        (15, CHILD, "counter=300000000", Some(NoAuth), 0_i32),
+        (31, "/q/other", "counter=300000000", Some(InvalidAcl), 0),
+        (31, CHILD, "300000000", Some(InvalidAcl), 0),
+        (31, CHILD, "counter=-1", Some(BadArguments), 0),
+        (31, CHILD, "counter=2147483648", Some(BadArguments), 0),
+        (31, CHILD, "counter=300000000", None, 300_000_000),
+        (31, CHILD, "counter=7", None, 300_000_001),
+        (31, CHILD, "counter=2147483647", None, i32::MAX),
+        (31, CHILD, "counter=2147483647", Some(BadArguments), i32::MAX),
+    ] {
+        let request = |path: &'static str, acl| {
+            let (op, path, data) = (OpCode::Create2, path.into(), Some(data.as_bytes()));
+            WriteRequest::Create(CreateRequest { op, path, data, acl, flags: 0, ttl_ms: 0 })
+        };
+        if counter == 0 {
+            server.run(1, &delete("/q"));
+            server.run(1, &request("/q", Some(vec![Acl::world(perms)])));
+        }
+        let outcome = server.run(1, &request(path, Some(vec![])));
+        assert_eq!(Some(outcome).filter(|it| matches!(it, Outcome::Failed(_))), error.map(failed));
+        server.run(1, &delete(path));
+        let cversion = server.tree.node("/q").unwrap().stat().cversion;
+        assert_eq!(cversion, counter.wrapping_mul(2), "{data}");
+    }
+}

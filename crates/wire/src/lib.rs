@@ -14,6 +14,7 @@ mod jute;
 mod acl;
 pub mod admin;
 mod connect;
+pub mod counter;
 mod election;
 mod error_code;
 mod frame;

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use base::{ServerId, SessionId, Zxid};
+use base::{Capabilities, ServerId, SessionId, Zxid};
 
 use crate::acl::Id;
 use crate::jute::{Buffer, DecodeError, Limits, Reader, Record};
@@ -178,6 +178,13 @@ impl QuorumPacket<'_> {
     #[must_use]
     pub fn announces_fast_failover(&self) -> bool {
         self.split_learner_data().is_ok_and(|(_, rest)| rest.starts_with(FAST_FAILOVER))
+    }
+
+    /// The capabilities in LEADERINFO: 64 bits after [`EXTENSIONS`], unless there are none.
+    #[must_use]
+    pub fn capabilities(&self) -> Capabilities {
+        let bits = self.announced().and_then(<[u8]>::first_chunk);
+        bits.map_or(Capabilities::NONE, |bits| Capabilities(u64::from_be_bytes(*bits)))
     }
 
     /// What the first packet of a learner says about its data, if it says anything.

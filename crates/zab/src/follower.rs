@@ -84,7 +84,7 @@ impl Follower {
             | Packet::AckEpoch { .. }
             | Packet::Ack(_)
             | Packet::Pong(_)
-            | Packet::LeaderInfo(_)
+            | Packet::LeaderInfo(..)
             | Packet::Diff(_)
             | Packet::Trunc(_)
             | Packet::Snap(_)

@@ -149,7 +149,7 @@ impl Learner {
                 }
             }
             (_, Packet::Identity(report)) => self.handle_identity(&report, history, ctx)?,
-            (Phase::AwaitingLeaderInfo, Packet::LeaderInfo(epoch)) => {
+            (Phase::AwaitingLeaderInfo, Packet::LeaderInfo(epoch, _)) => {
                 self.handle_leader_info(epoch, history, ctx)?
             }
             (Phase::AwaitingLeaderInfo | Phase::AwaitingSync, Packet::Rejected(end)) => {
@@ -224,7 +224,7 @@ impl Learner {
             | Packet::AckEpoch { .. }
             | Packet::Ack(_)
             | Packet::Pong(_)
-            | Packet::LeaderInfo(_)
+            | Packet::LeaderInfo(..)
             | Packet::Diff(_)
             | Packet::Trunc(_)
             | Packet::Snap(_)

@@ -77,7 +77,7 @@ impl ObserverMaster {
                 Ok(())
             }
             // Only a leader or a master sends these.
-            Packet::LeaderInfo(_)
+            Packet::LeaderInfo(..)
             | Packet::Diff(_)
             | Packet::Trunc(_)
             | Packet::Snap(_)

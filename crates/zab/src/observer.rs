@@ -47,7 +47,7 @@ impl Observer {
             | Packet::AckEpoch { .. }
             | Packet::Ack(_)
             | Packet::Pong(_)
-            | Packet::LeaderInfo(_)
+            | Packet::LeaderInfo(..)
             | Packet::Diff(_)
             | Packet::Trunc(_)
             | Packet::Snap(_)

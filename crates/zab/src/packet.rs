@@ -3,7 +3,7 @@
 use alloc::sync::Arc;
 use core::iter;
 
-use base::{Epoch, ServerId, Zxid};
+use base::{Capabilities, Epoch, ServerId, Zxid};
 
 use crate::config::QuorumConfig;
 use crate::failover::FailoverStatus;
@@ -89,7 +89,8 @@ pub enum Packet<P> {
 
     // Leader to learner.
     /// LEADERINFO, leader to learner. The new epoch, which the leader has durably accepted.
-    LeaderInfo(Epoch),
+    /// ZAB ignores the capabilities; the caller fills them in and reads them.
+    LeaderInfo(Epoch, Capabilities),
     /// DIFF, leader to learner. The learner's log is a prefix of the leader's, and the missing
     /// transactions follow. Carries the commit point.
     Diff(Zxid),

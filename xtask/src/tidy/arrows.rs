@@ -32,7 +32,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("recipes", &["client"]),
     ("tools", &["formats", "storage", "tree", "wire", "base"]),
     ("bench", &["tls", "sasl", "wire", "base"]),
-    ("ops", &["tools", "client", "base"]),
+    ("ops", &["tools", "wire", "client", "base"]),
     ("cli", &["ops", "config", "formats", "recipes", "tools", "client", "base"]),
     ("console", &["ops", "tools", "httpd", "client", "tls"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),

@@ -7,7 +7,7 @@ use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use base::{Epoch, ServerId, SessionId, Zxid};
+use base::{Capabilities, Epoch, ServerId, SessionId, Zxid};
 use bytes::Bytes;
 use wire::{
     DecodeError, EXTENSIONS, ElectionNotification, FAST_FAILOVER, Id, LEARNER_DATA, LearnerData,
@@ -214,7 +214,9 @@ impl PeerMessage {
         let zxid = packet.zxid;
         let data = packet.data.unwrap_or_default();
         Ok(match kind(packet)? {
-            PacketKind::LeaderInfo => PeerMessage::Zab(Packet::LeaderInfo(zxid.epoch())),
+            PacketKind::LeaderInfo => {
+                PeerMessage::Zab(Packet::LeaderInfo(zxid.epoch(), packet.capabilities()))
+            }
             PacketKind::Diff => PeerMessage::Zab(Packet::Diff(zxid)),
             PacketKind::Trunc => PeerMessage::Zab(Packet::Trunc(zxid)),
             PacketKind::Snap => PeerMessage::Zab(Packet::Snap(zxid)),
@@ -385,8 +387,11 @@ fn write_packet(packet: &Packet<Entry>, me: ServerId, out: &mut Vec<u8>) {
         }
         Packet::Ack(zxid) => write(out, PacketKind::Ack, *zxid, None),
         Packet::Pong(ping_seq) => write_pong(*ping_seq, &[], out),
-        Packet::LeaderInfo(epoch) => {
-            let data = [&LearnerInfo::PROTOCOL.to_be_bytes(), EXTENSIONS].concat();
+        Packet::LeaderInfo(epoch, capabilities) => {
+            let mut data = [&LearnerInfo::PROTOCOL.to_be_bytes(), EXTENSIONS].concat();
+            if *capabilities != Capabilities::NONE {
+                data.extend(capabilities.0.to_be_bytes());
+            }
             write(out, PacketKind::LeaderInfo, epoch.start_zxid(), Some(&data));
         }
         Packet::Diff(zxid) => write(out, PacketKind::Diff, *zxid, None),
@@ -567,7 +572,8 @@ mod tests {
     fn leader_messages_round_trip() {
         let (zxid, entry) = (Zxid(5 << 32 | 1), Bytes::from_static(b"entry"));
         for message in [
-            PeerMessage::Zab(Packet::LeaderInfo(Epoch(6))),
+            PeerMessage::Zab(Packet::LeaderInfo(Epoch(6), Capabilities::NONE)),
+            PeerMessage::Zab(Packet::LeaderInfo(Epoch(6), Capabilities(1 << 63 | 1))),
             PeerMessage::Zab(Packet::Diff(zxid)),
             PeerMessage::Zab(Packet::Trunc(zxid)),
             PeerMessage::Zab(Packet::Snap(zxid)),

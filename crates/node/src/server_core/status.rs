@@ -1,6 +1,6 @@
 //! What the core shows to the shell: for backpressure, logs and monitoring.
 
-use base::{ServerId, SessionId, Zxid};
+use base::{Capabilities, ServerId, SessionId, Zxid};
 use tree::{ConnId, SessionTracker, Tree};
 use zab::{LearnerStatus, Membership};
 
@@ -144,6 +144,16 @@ impl ServerCore {
     #[must_use]
     pub fn leader(&self) -> Option<ServerId> {
         self.replication.member()?.peer.followed_leader()
+    }
+
+    /// What the leader can prepare for this server's clients; nothing while there is no leader.
+    #[must_use]
+    pub fn leader_capabilities(&self) -> Capabilities {
+        match (&self.role, self.replication.member()) {
+            (Role::Leading(..), _) => Capabilities::SUPPORTED,
+            (Role::Learning(_), Some(member)) => member.leader_capabilities,
+            (Role::Learning(_) | Role::Looking { .. } | Role::ReadOnly, _) => Capabilities::NONE,
+        }
     }
 
     /// The current timeout for a silent leader; `None` unless this server serves with fast

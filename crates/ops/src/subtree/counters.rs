@@ -1,29 +1,57 @@
 //! Sequence counters: which ones a copy keeps, and how it raises them (C-145).
 //!
-//! No request sets a counter. Every create advances its parent's counter and a delete does not, so
-//! a copy creates and deletes an interim child as often as needed. Both are in one multi, so no
-//! read sees the child and an interruption leaves none behind.
+//! Every create advances its parent's counter and a delete does not, so a copy creates and deletes
+//! an interim child. Both are in one multi, so no read sees the child and an interruption leaves
+//! none behind. On Rookeeper one such pair can jump to any counter (C-209). Elsewhere each pair is
+//! a step of one.
 
 use std::collections::BTreeMap;
 use std::iter::repeat_n;
 use std::ops::Range;
 
-use rookeeper_client::{Acl, Client, Create, Delete, MultiError, Perms};
-use tools::CommandResult;
+use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, MultiError, Perms};
+use tools::{CommandError, CommandResult};
+use wire::counter::{INTERIM_CHILD, request_data};
 
-use super::walk::batch_length;
+use super::walk::{batch_length, error_of, for_each};
 use super::znode::{Znodes, join};
 use crate::Progress;
 use crate::error::PathContext;
 
-/// The most that one copy adds to all its counters together. Each step is a logged create and
+/// The most that one copy adds to all its counters in single steps. Each is a logged create and
 /// delete.
 pub(crate) const STEPS_MAX: u32 = 10_000_000;
 
 /// The number of steps in one multi. Writes of other clients wait for it.
 const STEPS_PER_MULTI: usize = 500;
 
-const INTERIM_CHILD: &str = "/rookeeper-interim";
+/// The highest counter. The next create makes it negative.
+const COUNTER_MAX: u32 = i32::MAX.cast_unsigned();
+
+/// How the counter of one parent is raised.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Raise {
+    pub(crate) parent: String,
+    /// The present counter; `None` if the parent has yet to be created.
+    pub(crate) from: Option<u32>,
+    pub(crate) steps: u32,
+    /// The children that are created afterward, and advance the counter further.
+    pub(crate) new_children: u32,
+    /// True if one request takes all the steps.
+    pub(crate) jumps: bool,
+}
+
+impl Raise {
+    /// The permissions that it takes on the parent.
+    pub(crate) fn perms(&self) -> i32 {
+        Perms::CREATE | Perms::DELETE | if self.jumps { Perms::ADMIN } else { 0 }
+    }
+
+    /// The counter after the steps.
+    pub(crate) fn to(&self) -> u32 {
+        self.from.unwrap_or(0).saturating_add(self.steps)
+    }
+}
 
 /// Unix times from 2008 to 2033. They have ten digits, as sequence numbers do.
 const UNIX_TIMES: Range<u32> = 1_200_000_000..2_000_000_000;
@@ -59,7 +87,7 @@ fn sequence_number(path: &str) -> Option<u32> {
     digits.bytes().all(|digit| digit.is_ascii_digit()).then_some(number.cast_unsigned())
 }
 
-/// True if `number`, which ends `path`, is out of reach and is more likely a time or the end of a
+/// True if `number`, which ends `path`, is large and is more likely a time or the end of a
 /// longer id than a sequence number.
 fn is_other_number(path: &str, number: u32) -> bool {
     let is_in_id = path[..path.len() - 10].ends_with(|last: char| last.is_ascii_hexdigit());
@@ -103,12 +131,95 @@ pub(super) fn interim_child(parent: &str) -> String {
     join(parent, INTERIM_CHILD)
 }
 
-/// Advances the counter of each parent by its number of steps.
-pub(super) async fn raise(client: &Client, parents: &[(String, u32)]) -> CommandResult {
+/// Decides which counters jump, and fails if a counter is out of reach. It changes no znode.
+pub(crate) async fn choose_jumps(client: &Client, mut all: Vec<&mut Raise>) -> CommandResult {
+    if let Some(raise) = all.iter().find(|it| it.to().saturating_add(it.new_children) > COUNTER_MAX)
+    {
+        return Err(CommandError::new(format!(
+            "the sequence counter of {} would overflow: the highest is {COUNTER_MAX}; nothing was \
+             written\n--no-counters leaves the counters out",
+            raise.parent
+        )));
+    }
+    let single_steps = |all: &[&mut Raise]| -> u64 {
+        all.iter().filter(|it| !it.jumps).map(|it| u64::from(it.steps)).sum()
+    };
+    // A few steps are as quick as a jump, and need no ADMIN permission.
+    let is_far = single_steps(&all) > STEPS_PER_MULTI as u64;
+    // Only a leader that knows the request objects to its number.
+    let is_supported = is_far
+        && try_jump(client, &all[0].parent, u32::MAX).await? == Some(ErrorCode::BadArguments);
+    if is_supported {
+        let mut progress = Progress::new("checking counters", all.len());
+        let raises = all.iter().map(|it| Raise::clone(it)).collect();
+        let permitted = for_each(&mut progress, raises, error_of, |raise| {
+            let client = client.clone();
+            async move {
+                Ok(raise.from.is_none() || try_jump(&client, &raise.parent, 0).await?.is_none())
+            }
+        });
+        for (raise, is_permitted) in all.iter_mut().zip(permitted.await) {
+            raise.jumps = is_permitted?;
+        }
+    }
+    let total = single_steps(&all);
+    let needed =
+        if is_supported { "ADMIN permission on it" } else { "a Rookeeper leader since 0.1.1" };
+    match all.iter().filter(|it| !it.jumps).max_by_key(|it| it.steps) {
+        Some(Raise { parent, steps, .. }) if total > u64::from(STEPS_MAX) => {
+            Err(CommandError::new(format!(
+                "the sequence counter of {parent} is too large to reach without {needed}: it takes \
+                 {steps} creates and all counters {total}, but the limit is {STEPS_MAX}; nothing \
+                 was written\nbackup and restore keep any counter; --no-counters leaves them out"
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the error that a jump would get. Two contradictory checks roll it back.
+async fn try_jump(client: &Client, parent: &str, to: u32) -> CommandResult<Option<ErrorCode>> {
+    let (child, data) = (interim_child(parent), request_data(to));
+    match client.multi().create(jump(&child, &data)).check(parent, 0).check(parent, 1).await {
+        Err(MultiError::Part { part, code }) => Ok((part == 0).then_some(code)),
+        tried => tried.for_path(parent).map(|_| None),
+    }
+}
+
+/// The create of an interim child that jumps to the counter in `data`.
+pub(crate) fn jump<'a>(child: &'a str, data: &'a str) -> Create<'a> {
+    Create::new(child, data.as_bytes()).acl(&[])
+}
+
+/// Raises the counters.
+pub(crate) async fn raise(client: &Client, all: Vec<Raise>) -> CommandResult {
+    let (jumping, stepping): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| it.jumps);
+    let mut progress = Progress::new("raising counters", jumping.len());
+    let jumped = for_each(&mut progress, jumping, error_of, |raise| {
+        let client = client.clone();
+        async move {
+            let (child, data) = (interim_child(&raise.parent), request_data(raise.to()));
+            let multi = client.multi().create(jump(&child, &data)).delete(Delete::new(&child));
+            multi.await.for_path(&child).map(drop).map_err(explain)
+        }
+    });
+    jumped.await.into_iter().collect::<CommandResult>()?;
+    drop(progress);
+    step(client, &stepping).await.map_err(explain)
+}
+
+fn explain(error: CommandError) -> CommandError {
+    if error.code == Some(ErrorCode::InvalidAcl) {
+        return error.with_line("the new leader cannot raise a sequence counter in one step");
+    }
+    error.with_line("a sequence counter could not be raised; --no-counters skips that")
+}
+
+async fn step(client: &Client, all: &[Raise]) -> CommandResult {
     // Servers since 3.8.4 and 3.9.2 send an event only to watchers that may read the znode.
     let unreadable = [Acl::world(Perms::DELETE)];
     let children: Vec<(String, usize)> =
-        parents.iter().map(|(parent, steps)| (interim_child(parent), *steps as usize)).collect();
+        all.iter().map(|it| (interim_child(&it.parent), it.steps as usize)).collect();
     let mut progress = Progress::new("raising counters", children.iter().map(|it| it.1).sum());
     let mut steps = children.iter().flat_map(|(child, steps)| repeat_n(child.as_str(), *steps));
     loop {
@@ -123,9 +234,7 @@ pub(super) async fn raise(client: &Client, parents: &[(String, u32)]) -> Command
         });
         let raised = multi.await;
         let part = if let Err(MultiError::Part { part, .. }) = raised { part } else { 0 };
-        raised.for_path(batch.get(part / 2).unwrap_or(&"")).map_err(|error| {
-            error.with_line("a sequence counter could not be raised; --no-counters skips that")
-        })?;
+        raised.for_path(batch.get(part / 2).unwrap_or(&""))?;
         progress.advance(batch.len(), 0);
     }
 }

@@ -11,7 +11,7 @@ use super::{Counters, NodeCopy, Znodes};
 use crate::NodeContent;
 use crate::acl;
 
-/// Formats znodes. Also returns a notice if their counters will keep an import from succeeding.
+/// Formats znodes. Also returns a notice if their counters may keep an import from succeeding.
 pub fn format(znodes: &Znodes, counters: Counters) -> CommandResult<(String, Option<String>)> {
     let (parents, mut steps) = (children_by_parent(znodes), 0);
     let mut all = Vec::with_capacity(znodes.len());
@@ -34,8 +34,8 @@ pub fn format(znodes: &Znodes, counters: Counters) -> CommandResult<(String, Opt
     }
     let notice = (steps > u64::from(STEPS_MAX)).then(|| {
         format!(
-            "the sequence counters are too large to reach ({steps} creates; the limit is \
-             {STEPS_MAX}), so an import will need --no-counters"
+            "the sequence counters are too large to reach on Apache ZooKeeper and on Rookeeper 0.1.0 \
+             ({steps} creates; the limit is {STEPS_MAX}), so an import there will need --no-counters"
         )
     });
     let text = serde_json::to_string_pretty(&all);

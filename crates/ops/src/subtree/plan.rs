@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use rookeeper_client::{Client, ErrorCode, ReadError};
 use tools::{CommandError, CommandResult};
 
-use super::counters::{Children, Counters, STEPS_MAX, children_by_parent};
+use super::counters::{Children, Counters, Raise, children_by_parent, choose_jumps};
 use super::walk::{error_of, for_each};
 use super::znode::{NodeCopy, Znodes, counter_of, join};
 use crate::Progress;
@@ -42,8 +42,8 @@ pub(super) struct Step {
     pub(super) node: NodeCopy,
     pub(super) existing: Option<Existing>,
     pub(super) new_children: u32,
-    /// What the counter must advance by before the new children are created.
-    pub(super) counter_steps: u32,
+    /// How the counter must advance before the new children are created.
+    pub(super) raise: Option<Raise>,
 }
 
 /// Returns the steps level by level, parents first.
@@ -81,13 +81,22 @@ pub(super) async fn plan(
     });
     let counts: Vec<(u32, u32)> = counts.collect();
     let mut levels: BTreeMap<usize, Vec<Step>> = BTreeMap::new();
-    for ((below, node), (new_children, counter_steps)) in znodes.into_iter().zip(counts) {
+    for ((below, node), (new_children, steps)) in znodes.into_iter().zip(counts) {
         let (path, existing) = (join(target, &below), existing.get(&below).copied());
-        let step = Step { path, node, existing, new_children, counter_steps };
+        let from = existing.map(|it| it.counter);
+        let raise = (steps > 0).then(|| Raise {
+            parent: path.clone(),
+            from,
+            steps,
+            new_children,
+            jumps: false,
+        });
+        let step = Step { path, node, existing, new_children, raise };
         levels.entry(below.matches('/').count()).or_default().push(step);
     }
-    let levels: Vec<Vec<Step>> = levels.into_values().collect();
-    check_counters_reachable(&levels)?;
+    let mut levels: Vec<Vec<Step>> = levels.into_values().collect();
+    let raises = levels.iter_mut().flatten().filter_map(|step| step.raise.as_mut());
+    choose_jumps(client, raises.collect()).await?;
     Ok(levels)
 }
 
@@ -121,20 +130,6 @@ fn counter_steps(
         (options.notify)(&format!("{}: {notice}", join(target, below)));
     }
     wanted.saturating_sub(reached)
-}
-
-fn check_counters_reachable(levels: &[Vec<Step>]) -> CommandResult {
-    let total: u64 = levels.iter().flatten().map(|step| u64::from(step.counter_steps)).sum();
-    match levels.iter().flatten().max_by_key(|step| step.counter_steps) {
-        Some(Step { path, counter_steps, .. }) if total > u64::from(STEPS_MAX) => {
-            Err(CommandError::new(format!(
-                "the sequence counter of {path} is too large to reach: it takes {counter_steps} \
-                 creates and the whole copy {total}, but the limit is {STEPS_MAX}; nothing was \
-                 written\nbackup and restore keep any counter; --no-counters copies without them"
-            )))
-        }
-        _ => Ok(()),
-    }
 }
 
 /// Returns the znodes that exist at the target, by relative path.

@@ -15,7 +15,7 @@ use rookeeper_client::{
 use tokio::sync::OnceCell;
 use tools::{CommandError, CommandResult};
 
-use super::counters;
+use super::counters::{self, Raise};
 use super::plan::{Step, WriteOptions, plan};
 use super::read::read_znode;
 use super::walk::{error_of, for_each};
@@ -106,10 +106,9 @@ impl Writer<'_> {
                 complete.push(step.path.clone());
             }
         }
-        let raised = level.iter().filter(|step| step.counter_steps > 0);
-        let raised: Vec<_> = raised.map(|step| (step.path.clone(), step.counter_steps)).collect();
+        let raises = level.iter().filter_map(|step| step.raise.clone()).collect();
         self.write_znodes(level).await?;
-        counters::raise(self.client, &raised).await?;
+        counters::raise(self.client, raises).await?;
         self.set_final_acls(complete).await
     }
 
@@ -183,9 +182,12 @@ fn needed_perms(step: &Step) -> i32 {
     let needs = [
         (step.existing.is_some_and(|existing| existing.data_differs), Perms::WRITE),
         (step.new_children > 0, Perms::CREATE),
-        (step.counter_steps > 0, Perms::CREATE | Perms::DELETE),
     ];
-    needs.iter().filter(|(is_needed, _)| *is_needed).fold(0, |all, (_, perms)| all | perms)
+    let for_counter = step.raise.as_ref().map_or(0, Raise::perms);
+    needs
+        .iter()
+        .filter(|(is_needed, _)| *is_needed)
+        .fold(for_counter, |all, (_, perms)| all | perms)
 }
 
 /// Asks the server whether `acl` grants `perms`, with a multi that ends in two contradictory checks
@@ -197,6 +199,7 @@ async fn try_writes(
     perms: i32,
 ) -> CommandResult<bool> {
     let (path, child) = (step.path.as_str(), counters::interim_child(&step.path));
+    let counter = wire::counter::request_data(0);
     let (mut multi, mut writes) = (client.multi(), 0);
     if step.existing.is_none() {
         (multi, writes) = (multi.create(Create::new(path, b"").acl(acl)), writes + 1);
@@ -204,7 +207,9 @@ async fn try_writes(
     if perms & Perms::WRITE != 0 {
         (multi, writes) = (multi.set(Set::new(path, b"")), writes + 1);
     }
-    if perms & Perms::CREATE != 0 {
+    if perms & Perms::ADMIN != 0 {
+        (multi, writes) = (multi.create(counters::jump(&child, &counter)), writes + 1);
+    } else if perms & Perms::CREATE != 0 {
         (multi, writes) = (multi.create(Create::new(&child, b"")), writes + 1);
     }
     if perms & Perms::DELETE != 0 {

@@ -108,17 +108,35 @@ fn a_file_without_counters_gets_them_above_its_highest_children() {
     assert_eq!(["/a", "/b", ""].map(|it| next_number(&here, it)), [1201; 3]);
 }
 
+// C-209
+#[test]
+fn a_large_counter_is_raised_in_one_step_with_admin_permission() {
+    let here = Workspace::new();
+    let item = r#"{"path":"/n-0299999999","text":""}"#;
+    here.write(
+        "large.json",
+        format!(r#"[{{"path":"","text":"","acl":["world:anyone:cdrw"]}},{item}]"#),
+    );
+    here.stdout("rookeeper import large.json /a; rookeeper mv /a /b");
+    assert_eq!(next_number(&here, "/b"), 300_000_000);
+
+    here.stdout("rookeeper create --acl world:anyone:cdrw /c ''");
+    here.expect("rookeeper import -f large.json /c", 1, "too large to reach without ADMIN");
+    here.write("small.json", r#"[{"path":"","text":"","counter":600}]"#);
+    here.stdout("rookeeper import -f small.json /c");
+    assert_eq!(next_number(&here, "/c"), 600);
+}
+
 // C-145
 #[test]
 fn a_counter_out_of_reach_is_refused_before_the_first_write() {
     let here = Workspace::new();
     for entries in [
-        r#"{"path":"/q","text":"","counter":10000001}"#,
-        r#"{"path":"/q","text":"","counter":6000001},{"path":"/r","text":"","counter":6000000}"#,
-        r#"{"path":"/q","text":""},{"path":"/q/n-2000000000","text":""}"#,
+        r#"{"path":"/q","text":"","counter":2147483648}"#,
+        r#"{"path":"/q","text":""},{"path":"/q/n-2147483647","text":""}"#,
     ] {
         here.write("file.json", format!(r#"[{{"path":"","text":""}},{entries}]"#));
-        here.expect("rookeeper shell import file.json /t", 1, "/t/q is too large to reach");
+        here.expect("rookeeper shell import file.json /t", 1, "/t/q would overflow");
         assert_eq!(here.stdout("rookeeper ls /"), "zookeeper\n");
     }
     // In a live source, a number above the counter is only a name.

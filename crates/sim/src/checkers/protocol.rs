@@ -92,7 +92,7 @@ mod tests {
     fn packets() -> Vec<Packet<()>> {
         vec![
             Packet::LearnerInfo(node::zab::LearnerInfo::follower(Epoch::ZERO)),
-            Packet::LeaderInfo(Epoch(1)),
+            Packet::LeaderInfo(Epoch(1), base::Capabilities::NONE),
             Packet::AckEpoch { current: Some(Epoch::ZERO), last: Zxid::ZERO },
             Packet::Diff(Zxid::ZERO),
             Packet::NewLeader(Epoch(1), None),

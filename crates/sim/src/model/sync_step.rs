@@ -36,7 +36,7 @@ impl SyncStep {
     pub(crate) fn of<P>(packet: &Packet<P>) -> Result<SyncStep, SyncStep> {
         match packet {
             Packet::LearnerInfo { .. } => Ok(SyncStep::LearnerInfo),
-            Packet::LeaderInfo(_) => Ok(SyncStep::LeaderInfo),
+            Packet::LeaderInfo(..) => Ok(SyncStep::LeaderInfo),
             Packet::AckEpoch { .. } => Ok(SyncStep::AckEpoch),
             Packet::Diff(_) | Packet::Trunc(_) | Packet::Snap(_) => Ok(SyncStep::History),
             Packet::NewLeader(..) => Ok(SyncStep::NewLeader),

@@ -10,10 +10,10 @@ use alloc::vec::Vec;
 
 use base::{SessionId, Zxid};
 use wire::{
-    CheckTxn, CheckVersionRequest, CloseSessionTxn, CreateContainerTxn, CreateMode, CreateRequest,
-    CreateTtlTxn, CreateTxn, DeleteRequest, DeleteTxn, ErrorCode, Id, OpCode, Perms, Record,
-    SetAclRequest, SetAclTxn, SetDataRequest, SetDataTxn, StatPersisted, Text, Txn, TxnDigest,
-    TxnHeader, WriteRequest,
+    Acl, CheckTxn, CheckVersionRequest, CloseSessionTxn, CreateContainerTxn, CreateMode,
+    CreateRequest, CreateTtlTxn, CreateTxn, DeleteRequest, DeleteTxn, ErrorCode, Id, OpCode, Perms,
+    Record, SetAclRequest, SetAclTxn, SetDataRequest, SetDataTxn, StatPersisted, Text, Txn,
+    TxnDigest, TxnHeader, WriteRequest,
 };
 
 use crate::acl::auth::Authenticator;
@@ -260,8 +260,13 @@ impl Preparer<'_> {
         let zxid = self.context.zxid;
         let mode = self.create_mode(create)?;
         let parent_path = parent_of(&create.path)?;
-        let acl =
-            effective_acl(&self.rules.schemes, create.acl.as_deref(), self.context.identities)?;
+        let counter = wire::counter::requested(create)?;
+        let (schemes, identities) = (&self.rules.schemes, self.context.identities);
+        let acl = match counter {
+            // No watcher may read the interim child, so none is told of it.
+            Some(_) => Vec::from([Acl::world(Perms::DELETE)]),
+            None => effective_acl(schemes, create.acl.as_deref(), identities)?,
+        };
         let mut parent = overlay.node(self.tree, parent_path)?;
         self.check_permission(Perms::CREATE, &parent.acl)?;
         let path = match mode.is_sequential() {
@@ -278,7 +283,7 @@ impl Preparer<'_> {
         let data_len = create.data.map_or(0, length);
         self.check_quota(overlay, &path, data_len, 1)?;
 
-        parent.stat.cversion = parent.stat.cversion.wrapping_add(1);
+        parent.stat.cversion = self.next_counter(&parent, counter)?;
         parent.stat.pzxid = zxid;
         parent.children += 1;
         let parent_cversion = parent.stat.cversion;
@@ -310,6 +315,15 @@ impl Preparer<'_> {
             }
             (_, _) => Txn::Create2(CreateTxn { path, data, acl, ephemeral, parent_cversion }),
         })
+    }
+
+    /// Returns the parent's counter after a create, which may ask for a higher one (C-209).
+    fn next_counter(&self, parent: &PendingNode, requested: Option<i32>) -> Result<i32, ErrorCode> {
+        let next = parent.stat.cversion.wrapping_add(1);
+        let Some(requested) = requested else { return Ok(next) };
+        self.check_permission(Perms::ADMIN, &parent.acl)?;
+        // Past the overflow, Java and Rookeeper disagree on which of two counters is the higher.
+        if next > 0 { Ok(next.max(requested)) } else { Err(ErrorCode::BadArguments) }
     }
 
     /// Returns the create mode if it is valid for the operation. Java accepts a createTTL with a

@@ -7,7 +7,7 @@
 //! - The confirmed ping number only rises, and never passes the last ping sent.
 //! - A learner is rejected only after a quorum has answered a later ping.
 
-use base::{ServerId, Zxid, mutant};
+use base::{Capabilities, ServerId, Zxid, mutant};
 
 use super::{Leader, StepDownReason, has_quorum};
 use crate::ahead::{Rejection, is_ahead};
@@ -63,7 +63,7 @@ impl Leader {
             ctx.send(learner, Packet::Rejected(rejection.end));
             if rejection.awaits_epoch {
                 // A Java server sees only this, logs that the epoch is too old, and leaves.
-                ctx.send(learner, Packet::LeaderInfo(self.epoch));
+                ctx.send(learner, Packet::LeaderInfo(self.epoch, Capabilities::NONE));
             }
         }
     }

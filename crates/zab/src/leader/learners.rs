@@ -15,7 +15,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use base::{Epoch, ServerId, Zxid, mutant};
+use base::{Capabilities, Epoch, ServerId, Zxid, mutant};
 
 use super::is_standalone_zxid;
 use crate::failover::FailoverStatus;
@@ -341,7 +341,7 @@ impl LearnerSet {
         ctx: &mut Context<'_, P>,
     ) {
         self.send_identity(server, ctx);
-        ctx.send(server, Packet::LeaderInfo(epoch));
+        ctx.send(server, Packet::LeaderInfo(epoch, Capabilities::NONE));
     }
 
     /// Records the end of a learner's log, from its ACKEPOCH.

@@ -219,7 +219,7 @@ impl Leader {
                 self.update_identity(ctx);
             }
             // Only a leader sends these.
-            Packet::LeaderInfo(_)
+            Packet::LeaderInfo(..)
             | Packet::Diff(_)
             | Packet::Trunc(_)
             | Packet::Snap(_)

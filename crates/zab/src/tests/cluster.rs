@@ -98,7 +98,7 @@ impl Server {
             Packet::AckEpoch { current: Some(current), .. } => {
                 assert!(self.epochs.accepted > *current, "{packet:?}: {self:?}");
             }
-            Packet::LeaderInfo(epoch) => {
+            Packet::LeaderInfo(epoch, _) => {
                 assert!(self.epochs.accepted >= *epoch, "{packet:?}: {self:?}");
             }
             _ => {}

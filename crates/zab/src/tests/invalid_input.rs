@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use base::{Epoch, Prng, ServerId, Zxid};
+use base::{Capabilities, Epoch, Prng, ServerId, Zxid};
 
 use super::random::TIMING;
 use crate::*;
@@ -40,7 +40,7 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
         7 | 8 => Packet::AckEpoch { current: pick(prng, &[None, Some(Epoch::ZERO)]), last: zxid },
         9 | 10 => Packet::Ack(zxid),
         11 => pick(prng, &[Packet::Pong as fn(_) -> _, Packet::Ping])(zxid.0),
-        12 => Packet::LeaderInfo(epoch),
+        12 => Packet::LeaderInfo(epoch, Capabilities::NONE),
         13 => Packet::Diff(zxid),
         14 => Packet::Trunc(zxid),
         15 => Packet::Snap(zxid),

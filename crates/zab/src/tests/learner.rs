@@ -3,7 +3,7 @@
 
 use std::vec::Vec;
 
-use base::{Epoch, ServerId, Zxid};
+use base::{Capabilities, Epoch, ServerId, Zxid};
 
 use super::random::TIMING;
 use crate::*;
@@ -66,8 +66,10 @@ fn a_leader_that_is_idle_can_be_joined() {
     for missing in [0, 2] {
         let last = 5 << 32 | 12;
         let mut peer = learner(Zxid(last));
-        let mut packets =
-            Vec::from([Packet::LeaderInfo(Epoch(6)), Packet::Diff(Epoch(6).start_zxid())]);
+        let mut packets = Vec::from([
+            Packet::LeaderInfo(Epoch(6), Capabilities::NONE),
+            Packet::Diff(Epoch(6).start_zxid()),
+        ]);
         for zxid in (1..=missing).map(|more| Zxid(last + more)) {
             packets.extend([Packet::Proposal(zxid, 7), Packet::Commit(zxid)]);
         }
@@ -85,14 +87,17 @@ fn a_leader_that_is_idle_can_be_joined() {
 fn a_gap_in_a_diff_makes_the_learner_ask_for_a_snapshot() {
     let last = 5 << 32 | 12;
     let mut peer = learner(Zxid(last));
-    receive(&mut peer, Packet::LeaderInfo(Epoch(6)));
+    receive(&mut peer, Packet::LeaderInfo(Epoch(6), Capabilities::NONE));
     receive(&mut peer, Packet::Diff(Zxid(last + 2)));
     receive(&mut peer, Packet::Proposal(Zxid(last + 2), 7));
     join(&mut peer);
     peer.handle(TIMING.backoff_ms_max + 1, Input::Tick);
     handle(&mut peer, Input::Connected(LEADER));
     let empty = Packet::AckEpoch { current: None, last: Zxid::NONE };
-    assert_eq!(receive(&mut peer, Packet::LeaderInfo(Epoch(6))), [Effect::Send(LEADER, empty)]);
+    assert_eq!(
+        receive(&mut peer, Packet::LeaderInfo(Epoch(6), Capabilities::NONE)),
+        [Effect::Send(LEADER, empty)]
+    );
 }
 
 /// Proposals may arrive faster than the disk fsyncs. Only the entries before NEWLEADER must be
@@ -102,7 +107,7 @@ fn a_learner_need_not_catch_up_with_the_load() {
     let last = 5 << 32 | 12;
     let mut peer = learner(Zxid(last));
     let propose = |peer: &mut _, more| receive(peer, Packet::Proposal(Zxid(last + more), 7));
-    receive(&mut peer, Packet::LeaderInfo(Epoch(6)));
+    receive(&mut peer, Packet::LeaderInfo(Epoch(6), Capabilities::NONE));
     receive(&mut peer, Packet::Diff(Zxid(last + 1)));
     let missing = propose(&mut peer, 1);
     receive(&mut peer, Packet::Commit(Zxid(last + 1)));
@@ -140,9 +145,12 @@ fn servers_that_follow_each_other_restart_the_election() {
 fn a_learner_leaves_a_leader_that_sends_a_negative_epoch_or_snapshot() {
     let negative = Zxid::NONE.epoch();
     for (packets, reason) in [
-        (&[Packet::LeaderInfo(negative)][..], LeaderLostReason::OldEpoch(negative)),
         (
-            &[Packet::LeaderInfo(Epoch(6)), Packet::Snap(Zxid::NONE)],
+            &[Packet::LeaderInfo(negative, Capabilities::NONE)][..],
+            LeaderLostReason::OldEpoch(negative),
+        ),
+        (
+            &[Packet::LeaderInfo(Epoch(6), Capabilities::NONE), Packet::Snap(Zxid::NONE)],
             LeaderLostReason::ProtocolViolation,
         ),
     ] {
@@ -159,7 +167,7 @@ fn a_learner_leaves_a_leader_that_sends_a_negative_epoch_or_snapshot() {
 fn a_proposal_below_the_target_of_a_trunc_is_acknowledged_only_once_durable() {
     let (last, next) = (Zxid(5 << 32 | 1), Zxid(5 << 32 | 2));
     let mut peer = learner(last);
-    receive(&mut peer, Packet::LeaderInfo(Epoch(6)));
+    receive(&mut peer, Packet::LeaderInfo(Epoch(6), Capabilities::NONE));
     let effects = receive(&mut peer, Packet::Trunc(Epoch(6).start_zxid()));
     let [Effect::Truncate(position)] = effects[..] else { panic!("{effects:?}") };
     handle(&mut peer, Input::Persisted(position));
@@ -192,7 +200,7 @@ fn new_leader_discards_only_the_pending_change_of_an_earlier_leader() {
         let mut peer = with_pending_change(Epoch(epoch).start_zxid().next());
         let committed = peer.membership().committed.clone();
         join(&mut peer);
-        receive(&mut peer, Packet::LeaderInfo(Epoch(6)));
+        receive(&mut peer, Packet::LeaderInfo(Epoch(6), Capabilities::NONE));
         let effects = receive(&mut peer, Packet::Snap(Zxid(4 << 32 | 1)));
         let [Effect::ReceiveSnapshot(position)] = effects[..] else { panic!("{effects:?}") };
         handle(&mut peer, Input::SnapshotReceived(position));

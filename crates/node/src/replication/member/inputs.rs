@@ -5,7 +5,7 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use base::{Now, ServerId, SessionId};
+use base::{Capabilities, Now, ServerId, SessionId};
 use tree::Tree;
 use wire::{LeaseId, LeaseRequest, LogEntry, SessionTouch, Txn};
 use zab::{Input, Packet, PeerFault, QuorumConfig};
@@ -130,6 +130,10 @@ impl QuorumMember {
     ) {
         if matches!(packet, Packet::Ping(_)) {
             self.request_resync(now);
+        } else if let Packet::LeaderInfo(_, announced) = packet
+            && self.peer.followed_leader().is_none()
+        {
+            self.leader_capabilities = announced.intersection(Capabilities::SUPPORTED);
         }
         match check_packet(tree, self, &packet) {
             PacketCheck::Valid => {}

@@ -16,7 +16,7 @@ use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use base::{Epoch, Now, ServerId, Zxid, mutant};
+use base::{Capabilities, Epoch, Now, ServerId, Zxid, mutant};
 use tree::Tree;
 use zab::{
     ConfigState, InitialState, Input, LogPosition, Membership, Packet, Peer, QuorumConfig,
@@ -100,6 +100,8 @@ pub(crate) struct QuorumMember {
     /// The start zxid of the serving epoch. Java servers show it to clients as if it were a
     /// transaction.
     pub(crate) epoch_start: Zxid,
+    /// What the last leader or observer master of this server announced, and this release knows.
+    pub(crate) leader_capabilities: Capabilities,
     pub(crate) leader_serves: bool,
     /// False for `rookeeper.failoverTimeout=0`.
     pub(crate) supports_failover: bool,
@@ -143,6 +145,7 @@ impl QuorumMember {
             tree_stage: TreeStage::Loaded,
             next_heartbeat_ms: 0,
             epoch_start: Zxid::ZERO,
+            leader_capabilities: Capabilities::NONE,
             leader_serves: settings.leader_serves,
             supports_failover: timing.failover_ms.is_some(),
             sync_limit_ms: timing.sync_ms,
@@ -390,6 +393,11 @@ impl QuorumMember {
     fn send_packet(&mut self, role: &mut Role, to: ServerId, mut packet: Packet<Entry>) {
         if let Packet::LearnerInfo(info) = &mut packet {
             info.tree = self.reported_tree;
+        } else if let Packet::LeaderInfo(_, capabilities) = &mut packet {
+            // An observer master prepares nothing, so it announces what its leader can prepare.
+            let is_master = self.peer.followed_leader().is_some();
+            *capabilities =
+                if is_master { self.leader_capabilities } else { Capabilities::SUPPORTED };
         }
         if let Packet::Pong(ping_seq) = packet {
             let touched = role.learner_mut().map(LearnerState::take_touched).unwrap_or_default();
@@ -549,6 +557,24 @@ mod tests {
             Packet::LearnerInfo(LearnerInfo::follower(Epoch(1))),
         ]
         .map(message);
-        assert_eq!(sent_packets(&mut member, reconnect), [Packet::LeaderInfo(Epoch(1))]);
+        assert_eq!(
+            sent_packets(&mut member, reconnect),
+            [Packet::LeaderInfo(Epoch(1), Capabilities::SUPPORTED)]
+        );
+    }
+
+    #[test]
+    fn a_learner_has_the_capabilities_that_it_shares_with_its_leader() {
+        let (tree, role) =
+            (Tree::new(tree::Options::default()), &mut Role::Looking { since_ms: 0 });
+        for (announced, shared) in [(0, Capabilities::NONE), (u64::MAX, Capabilities::SUPPORTED)] {
+            let mut member = one_of_two();
+            let vote = Vote { epoch: Epoch::ZERO, zxid: Zxid(1), leader: OTHER };
+            let elected = Notification { state: State::Looking, vote, round: 1 };
+            sent_packets(&mut member, [Input::Notified(OTHER, elected), Input::Connected(OTHER)]);
+            let info = PeerMessage::Zab(Packet::LeaderInfo(Epoch(1), Capabilities(announced)));
+            member.handle_input(role, &tree, NOW, crate::PeerInput::Message(OTHER, info));
+            assert_eq!(member.leader_capabilities, shared);
+        }
     }
 }
