@@ -46,6 +46,7 @@ pub use topics::access::{Access, Secret};
 pub use topics::admin::{Admin, Scheme};
 pub use topics::connection_throttle::{ConnectionThrottle, ConnectionWeights};
 pub use topics::connections::{Listen, SecureAddress};
+pub use topics::history::History;
 pub use topics::sasl::{ClientSasl, SaslLogin};
 pub use topics::snapshots::{Purge, Snapshots};
 pub use topics::tls::{ClientTls, QuorumTls, Tls};

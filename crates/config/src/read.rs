@@ -87,6 +87,7 @@ impl ServerConfig {
 
 /// The last step of every constructor: collects the notices and the upgrade notes.
 fn finish(mut config: ServerConfig, settings: Settings, line: &CommandLine) -> ServerConfig {
+    crate::topics::history::warn_if_unused(&settings, &config);
     let diagnostics = diagnostics(&settings, config.ensemble.is_some());
     config.upgrade_notes = upgrade_notes(&settings, &config);
     let unread = unread_settings(line, &settings);

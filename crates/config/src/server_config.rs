@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use crate::settings::{Setting, Settings};
 use crate::topics::{admin, console, limits, prometheus, request_throttle, sessions};
 use crate::{
-    Access, Admin, Audit, ConfigError, ConnectionThrottle, Dirs, Ensemble, Features, Limits,
-    Listen, Notice, Prometheus, Purge, Reaper, RequestThrottle, Sessions, Snapshots, Tls, TxnLog,
-    WebConsole, Whitelist,
+    Access, Admin, Audit, ConfigError, ConnectionThrottle, Dirs, Ensemble, Features, History,
+    Limits, Listen, Notice, Prometheus, Purge, Reaper, RequestThrottle, Sessions, Snapshots, Tls,
+    TxnLog, WebConsole, Whitelist,
 };
 
 /// The complete configuration of a server.
@@ -31,6 +31,7 @@ pub struct ServerConfig {
     pub txn_log: TxnLog,
     pub snapshots: Snapshots,
     pub purge: Purge,
+    pub history: History,
     pub access: Access,
     /// The audit log; `None` if it is disabled.
     pub audit: Option<Audit>,
@@ -110,6 +111,7 @@ impl ServerConfig {
             txn_log,
             snapshots,
             purge: Purge::read(settings),
+            history: History::read(settings)?,
             access,
             audit,
             reaper: Reaper::read(settings),

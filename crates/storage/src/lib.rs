@@ -29,10 +29,12 @@ mod policy;
 mod purge;
 mod read_ahead;
 mod recovery;
+mod retention;
 mod snapshot;
 mod staging;
 #[cfg(test)]
 mod tests;
+mod writers;
 
 pub use backup::{
     BackupFile, BackupFiles, BackupQuery, BackupRange, BackupStart, LogLocation, Rebuild,
@@ -57,9 +59,14 @@ pub use purge::purge;
 pub use recovery::{
     Case, Epochs, Finding, LogTail, Origin, Progress, Recovered, RecoveryOptions, Verdict, recover,
 };
+pub use retention::HistoryRetention;
 pub use snapshot::{
     ChunkSynced, FrozenTree, HasRoom, SharedDiskThrottle, SnapshotContent, SnapshotFile,
     SnapshotOptions, SnapshotSource, Throttle, ThrottleStep, Unthrottled, load_snapshot,
     load_snapshot_within, receive_snapshot, send_snapshot, valid_snapshots, write_snapshot,
 };
 pub use staging::{OldFiles, StagedSnapshot, StagingArea, has_unique_txns};
+pub use writers::{
+    Attribution, WRITERS_BYTES_MAX, WRITERS_FILE, Writer, WriterEnd, Writers, WritersError,
+    WritersFile, read_writers,
+};

@@ -2,13 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use base::Zxid;
-
 use crate::directory::Layout;
 use crate::disk::Disk;
 use crate::error::Error;
-use crate::file_name::FileName;
 use crate::log::list_logs;
+use crate::retention::{HistoryRetention, count_logs_before, log_path};
 use crate::snapshot::{SnapshotFile, candidates, valid_snapshots, verify_snapshot};
 use crate::staging::remove_if_exists;
 
@@ -31,8 +29,19 @@ pub fn purge(
     retain: usize,
     on_remove: &mut dyn FnMut(&Path),
 ) -> Result<Vec<PathBuf>, Error> {
+    purge_keeping(disk, layout, retain, None, on_remove)
+}
+
+/// Like [`purge`], but also keeps the files that `history` needs.
+pub(crate) fn purge_keeping(
+    disk: &dyn Disk,
+    layout: &Layout,
+    retain: usize,
+    history: Option<HistoryRetention>,
+    on_remove: &mut dyn FnMut(&Path),
+) -> Result<Vec<PathBuf>, Error> {
     let retained = valid_snapshots(disk, &layout.snap_dir, retain)?;
-    let purgeable = purgeable(disk, layout, &retained)?;
+    let purgeable = purgeable(disk, layout, &retained, history)?;
     if !purgeable.is_empty() {
         verify_one(disk, &retained)?;
     }
@@ -45,13 +54,14 @@ pub(crate) fn purge_with_loaded(
     disk: &dyn Disk,
     layout: &Layout,
     retain: usize,
+    history: Option<HistoryRetention>,
     loaded: &Path,
 ) -> Result<Vec<PathBuf>, Error> {
     let retained = valid_snapshots(disk, &layout.snap_dir, retain)?;
     if retained.iter().all(|snapshot| snapshot.path != loaded) {
         return Ok(Vec::new());
     }
-    remove_all(disk, purgeable(disk, layout, &retained)?, &mut |_| {})
+    remove_all(disk, purgeable(disk, layout, &retained, history)?, &mut |_| {})
 }
 
 fn remove_all(
@@ -71,15 +81,19 @@ fn purgeable(
     disk: &dyn Disk,
     layout: &Layout,
     retained: &[SnapshotFile],
+    history: Option<HistoryRetention>,
 ) -> Result<Vec<PathBuf>, Error> {
-    let Some(oldest) = retained.last().map(|snapshot| snapshot.zxid) else {
+    let space = || [&layout.snap_dir, &layout.log_dir].map(|dir| disk.space(dir));
+    let oldest = match history {
+        Some(history) => history.oldest_kept(disk, layout, retained, space())?,
+        None => retained.last().map(|snapshot| snapshot.zxid),
+    };
+    let Some(oldest) = oldest else {
         return Ok(Vec::new());
     };
     let logs = list_logs(disk, &layout.log_dir)?;
-    // The newest log that starts at or before the snapshot may extend past it.
-    let needed = logs.partition_point(|first| *first <= oldest).saturating_sub(1);
-    let name = |zxid: &Zxid| layout.log_dir.join(FileName::Log(*zxid).to_string());
-    let mut purgeable: Vec<PathBuf> = logs[..needed].iter().map(name).collect();
+    let old_logs = &logs[..count_logs_before(&logs, oldest)];
+    let mut purgeable: Vec<PathBuf> = old_logs.iter().map(|it| log_path(layout, *it)).collect();
     let older = candidates(disk, &layout.snap_dir)?.into_iter().rev();
     purgeable.extend(
         older.filter(|candidate| candidate.file.zxid < oldest).map(|candidate| candidate.file.path),

@@ -10,6 +10,7 @@ pub mod connections;
 pub mod console;
 pub mod directories;
 pub mod ensemble;
+pub mod history;
 pub mod inactive;
 pub mod limits;
 pub mod membership;
@@ -40,6 +41,7 @@ pub const TOPICS: &[(&str, &[prelude::Key])] = &[
     connection_throttle::TOPIC,
     txn_log::TOPIC,
     snapshots::TOPIC,
+    history::TOPIC,
     znodes::TOPIC,
     access::TOPIC,
     sasl::TOPIC,

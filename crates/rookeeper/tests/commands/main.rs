@@ -15,6 +15,7 @@ mod import;
 mod interruptions;
 mod large_trees;
 mod local_cluster;
+mod records;
 mod scripts;
 mod session_logs;
 mod sessions;

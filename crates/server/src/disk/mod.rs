@@ -8,6 +8,7 @@ mod membership_files;
 pub(crate) mod purge;
 pub(crate) mod space;
 mod watermark_schedule;
+pub(crate) mod writers;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

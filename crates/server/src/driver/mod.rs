@@ -40,6 +40,7 @@ use self::links::PeerLinks;
 use self::log_queue::LogQueue;
 use self::quorum_metrics::QuorumMetrics;
 use self::sessions::{Directory, LogTimes};
+pub(crate) use self::sessions::{WriterQueue, WriterTracker};
 use self::shell::{Connections, DriverShell};
 use self::state_log::StateLog;
 use self::turn_metrics::TurnMetrics;
@@ -79,6 +80,7 @@ pub(crate) struct DriverState {
     pub(crate) engine: Engine<Event>,
     pub(crate) clients: Connections,
     sessions: Directory,
+    writers: WriterTracker,
     log_times: LogTimes,
     recorder: Recorder,
     pub(crate) quorum_metrics: QuorumMetrics,
@@ -155,12 +157,14 @@ impl Driver {
         clock: Clock,
         metrics: Metrics,
         audit: Option<Arc<Mutex<Tracker>>>,
+        writers: WriterTracker,
         links: Option<PeerLinks>,
     ) -> Driver {
         let shared = engine.shared().clone();
         let mode = watch::Sender::new(engine.core.mode());
         let state = DriverState {
             sessions: Directory::new(engine.core.schemes().clone()),
+            writers,
             log_times: LogTimes::default(),
             engine,
             clients: Connections::default(),
@@ -320,6 +324,7 @@ impl Driver {
             now,
             clients,
             sessions: &mut state.sessions,
+            writers: &mut state.writers,
             log_times: &mut state.log_times,
             recorder,
             quorum_metrics,

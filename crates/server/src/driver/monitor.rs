@@ -115,10 +115,12 @@ impl Monitor for DriverShell<'_> {
     }
 
     fn on_commit(&mut self, header: &TxnHeader) {
+        self.writers.applied = header.zxid;
         self.turn.record_commit(self.now.wall_ms.saturating_sub(header.time_ms).try_into().ok());
     }
 
     fn on_write_started(&mut self, write: &ClientWrite<'_>) {
+        self.writers.handle_write(write, self.sessions);
         self.audit(|tracker| tracker.handle_started(write));
     }
 

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tree::ConnId;
 
 use super::quorum_metrics::{EffectContext, QuorumMetrics};
-use super::sessions::{Directory, LogTimes};
+use super::sessions::{Directory, LogTimes, WriterTracker};
 use super::state_log::StateLog;
 use super::turn_metrics::TurnMetrics;
 use crate::audit::Tracker;
@@ -32,6 +32,7 @@ pub(crate) struct DriverShell<'d> {
     pub(crate) now: Now,
     pub(crate) clients: &'d mut Connections,
     pub(crate) sessions: &'d mut Directory,
+    pub(crate) writers: &'d mut WriterTracker,
     pub(crate) log_times: &'d mut LogTimes,
     pub(crate) recorder: &'d Recorder,
     pub(crate) quorum_metrics: &'d mut QuorumMetrics,
@@ -152,6 +153,7 @@ impl Sink for DriverShell<'_> {
     fn on_disconnected(&mut self, conn: ConnId) {
         if let Some(client) = self.clients.remove(&conn) {
             tracing::debug!(peer = %client.peer, "connection closed");
+            self.writers.handle_disconnected(&client, self.sessions);
             self.sessions.handle_disconnected(&client, self.now.mono_ms);
             self.recorder.add(Counter::StaleReplies, client.state.gate.in_flight() as u64);
         }

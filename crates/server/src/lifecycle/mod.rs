@@ -45,6 +45,7 @@ use crate::config::ServerConfig;
 use crate::disk::DiskThread;
 use crate::disk::purge::spawn_purge;
 use crate::disk::space::spawn_space_monitor;
+use crate::disk::writers::WritersThread;
 use crate::driver::Driver;
 use crate::metrics::Metrics;
 use crate::net::tls::ServerTls;
@@ -122,6 +123,8 @@ impl ServerError {
 /// A running server. It runs until [`Server::stop`] is called or its disk fails.
 pub struct Server {
     address: SocketAddr,
+    /// Dropped before the driver, which holds the lock of the directory.
+    _writers: Option<WritersThread>,
     driver: Arc<Driver>,
     stages: watch::Sender<Stage>,
     failed: mpsc::Receiver<storage::Error>,
@@ -195,6 +198,8 @@ impl Server {
         let no_port = || std::io::Error::other("no client port is configured");
         let address = client_ports.first().ok_or_else(no_port)?.listener.local_addr()?;
         let is_lost = recovered.origin == Origin::Unformatted;
+        let zxid = recovered.tree.last_zxid();
+        let (writers, writers_thread) = WritersThread::start(config, &directory, zxid)?;
         let (engine, worker) =
             engine::boot(directory.clone(), &settings, recovered, clock.now(), random_seed())?;
         let tasks = config.ensemble.as_ref().zip(ports);
@@ -202,7 +207,7 @@ impl Server {
         let (links, tasks) =
             tasks.map(|(it, ports)| QuorumTasks::new(it, tick_ms, ports, shared)).unzip();
         let tracker = audit.map(|audit| audit.tracker.clone());
-        let driver = Arc::new(Driver::new(engine, clock, metrics, tracker, links));
+        let driver = Arc::new(Driver::new(engine, clock, metrics, tracker, writers, links));
 
         let (fail, failed) = mpsc::channel(1);
         let disk = DiskThread::new(driver.clone(), config);
@@ -226,6 +231,7 @@ impl Server {
         status.get_or_init(|| connection_context.status.clone());
         Ok(Server {
             address,
+            _writers: writers_thread,
             driver,
             stages,
             failed,

@@ -106,6 +106,7 @@ pub(super) fn recovery_options(config: &ServerConfig) -> RecoveryOptions {
         is_member: config.ensemble.is_some(),
         is_running: false,
         purge_retain: config.purge.interval_hours.map(|_| config.purge.snap_retain_count as usize),
+        purge_history: config.history.retention_at(crate::clock::wall_ms()),
     }
 }
 

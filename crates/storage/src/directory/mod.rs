@@ -32,8 +32,9 @@ use crate::log::{
     truncate_log,
 };
 use crate::placement::Placement;
-use crate::purge::purge;
+use crate::purge::{purge, purge_keeping};
 use crate::recovery::{Origin, Progress, Recovered, RecoveryOptions, recover, start_empty};
+use crate::retention::HistoryRetention;
 use crate::snapshot::{
     Candidate, SnapshotFile, SnapshotOptions, SnapshotSource, Throttle, candidates,
     valid_snapshots, write_snapshot,
@@ -58,7 +59,7 @@ pub struct DataDirectory {
     pub(crate) disk: Arc<dyn Disk>,
     layout: Layout,
     locks: Vec<Lock>,
-    placement: Arc<Placement>,
+    pub(crate) placement: Arc<Placement>,
     pub(crate) logs: Exclusive,
     pub(crate) snapshots: Exclusive,
     pub(crate) newest_snapshot: NewestSnapshot,
@@ -223,6 +224,18 @@ impl DataDirectory {
     /// See [`purge`].
     pub fn purge(&self, retain: usize) -> Result<Vec<PathBuf>, Error> {
         purge(&*self.disk, &self.layout, retain, &mut |_| {})
+    }
+
+    /// Like [`DataDirectory::purge`], but also keeps the files that `history` needs.
+    ///
+    /// # Errors
+    /// See [`purge`].
+    pub fn purge_keeping(
+        &self,
+        retain: usize,
+        history: Option<HistoryRetention>,
+    ) -> Result<Vec<PathBuf>, Error> {
+        purge_keeping(&*self.disk, &self.layout, retain, history, &mut |_| {})
     }
 
     /// Reads the entries after `since` up to `upto`, for a learner whose log ends at `since`.

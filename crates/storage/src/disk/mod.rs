@@ -108,6 +108,14 @@ pub trait DiskFile: fmt::Debug + Send {
     /// Returns the I/O error.
     fn length(&self) -> io::Result<u64>;
 
+    /// The disk space that the file takes, in bytes. The padding of a log takes none.
+    ///
+    /// # Errors
+    /// Returns the I/O error.
+    fn used_bytes(&self) -> io::Result<u64> {
+        self.length()
+    }
+
     /// Reads up to `into.len()` bytes at `offset`. Returns 0 only at the end of the file.
     ///
     /// # Errors

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::sync::Once;
 
@@ -100,6 +100,12 @@ impl From<File> for Box<dyn DiskFile> {
 impl DiskFile for RealFile {
     fn length(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
+    }
+
+    fn used_bytes(&self) -> io::Result<u64> {
+        let metadata = self.0.metadata()?;
+        // Some virtual file systems report no blocks at all.
+        Ok(if metadata.blocks() == 0 { metadata.len() } else { metadata.blocks() * 512 })
     }
 
     fn read_at(&self, into: &mut [u8], offset: u64) -> io::Result<usize> {

@@ -31,6 +31,7 @@ use crate::epochs::EpochFile;
 use crate::error::Error;
 use crate::log::{UNSYNCED_BYTES_MAX, Watermark, lower_watermark, read_fingerprint};
 use crate::purge::purge_with_loaded;
+use crate::retention::HistoryRetention;
 use crate::snapshot::{FrozenTree, SnapshotOptions, Unthrottled, load_snapshot, write_snapshot};
 use crate::staging::{finish_install, is_staged};
 pub use case::{Case, Finding, Verdict};
@@ -64,6 +65,8 @@ pub struct RecoveryOptions {
     /// With `autopurge`, the number of snapshots to retain. A start then purges before its first
     /// write, which may need the space.
     pub purge_retain: Option<usize>,
+    /// What that purge keeps in addition.
+    pub purge_history: Option<HistoryRetention>,
 }
 
 impl Default for RecoveryOptions {
@@ -78,6 +81,7 @@ impl Default for RecoveryOptions {
             tail_bytes_max: usize::MAX,
             is_running: false,
             purge_retain: None,
+            purge_history: None,
         }
     }
 }
@@ -574,7 +578,7 @@ impl Recovery<'_> {
         let Some((retain, loaded)) = retain.zip(self.loaded.as_ref()) else {
             return Ok(Vec::new());
         };
-        purge_with_loaded(self.disk, self.layout, retain, loaded)
+        purge_with_loaded(self.disk, self.layout, retain, self.options.purge_history, loaded)
     }
 
     fn remove_empty_logs(&self, replay: &Replay) -> Result<(), Error> {

@@ -9,8 +9,10 @@ mod damage;
 mod log;
 mod purge;
 mod recovery;
+mod retention;
 mod snapshot;
 mod staging;
+mod writers;
 
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};

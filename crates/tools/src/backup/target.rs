@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use storage::{
     DataDirectory, DirectoryOptions, Disk, ENSEMBLE_FILE, EpochFile, FileName, FrozenTree,
-    LOCK_FILE, Layout, RESTORING_FILE, RealDisk, SnapshotOptions, Unthrottled,
+    LOCK_FILE, Layout, RESTORING_FILE, RealDisk, SnapshotOptions, Unthrottled, WRITERS_FILE,
 };
 use tree::Tree;
 
@@ -30,6 +30,12 @@ fn is_provisioned(path: &Path) -> bool {
     ["myid", "lost+found", "initialize", "zookeeper_server.pid"].contains(&&*name)
         || name.ends_with(".cfg")
         || name.contains(".cfg.dynamic")
+}
+
+/// True for the files in `version-2` that say nothing about the data.
+fn is_side_file(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    [LOCK_FILE, WRITERS_FILE].contains(&name.trim_end_matches(".tmp"))
 }
 
 /// True for what [`Target::write`] creates. A server that ignores the marker leaves other files.
@@ -54,7 +60,7 @@ fn check_empty(dirs: &DirectoryOptions) -> Result<bool> {
     for dir in own.into_iter().chain([&dirs.data_dir, &dirs.data_log_dir]) {
         let is_leftover = |it: &Path| is_unfinished && *dir == layout.snap_dir && is_restored(it);
         let is_allowed = |it: &PathBuf| match own.contains(&dir) {
-            true => it.ends_with(LOCK_FILE) || *it == marker || is_leftover(it),
+            true => is_side_file(it) || *it == marker || is_leftover(it),
             false => is_provisioned(it) || leads_to_own(it),
         };
         if let Some(found) = list(dir)?.into_iter().filter(|path| !is_allowed(path)).min() {

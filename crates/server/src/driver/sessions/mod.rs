@@ -1,10 +1,13 @@
 //! Tells an operator who the clients are: the `directory` of sessions, its `listing` for
 //! `rookeeper sessions`, and the `log` lines that name a client, also for a `slow` request.
+//! `writers` feeds the record that `rookeeper history` reads.
 
 mod directory;
 mod listing;
 mod log;
 mod slow;
+mod writers;
 
 pub(crate) use directory::Directory;
 pub(crate) use slow::LogTimes;
+pub(crate) use writers::{WriterQueue, WriterTracker};
