@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use server::config::{ServerConfig, Severity, limits_file};
-use server::{DoctorReport, Origin, Progress, ServerError};
+use server::{DoctorReport, Origin, Progress};
 use tools::{escape_field, escape_lines, outln};
 
 use self::security::SecurityReport;
@@ -49,7 +49,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         outln!("\nRookeeper would not start with this limits file. Nothing was changed.");
         return ExitCode::FAILURE;
     }
-    let examined = examine(&config);
+    let examined = with_progress(|progress| DoctorReport::collect(&config, progress));
     if let Some(report) = examined.as_ref().ok().filter(|it| !it.differences.is_empty()) {
         outln!("\ndifferences from Apache ZooKeeper");
         report.differences.iter().for_each(|line| outln!("  ! {line}"));
@@ -153,9 +153,9 @@ fn print_data_report(report: &DoctorReport) {
 }
 
 /// Loads the data, with a progress line on a terminal, since a large database takes long to read.
-fn examine(config: &ServerConfig) -> Result<DoctorReport, ServerError> {
+pub(crate) fn with_progress<T>(load: impl FnOnce(&mut dyn FnMut(Progress)) -> T) -> T {
     let mut line = tools::Progress::message();
-    DoctorReport::collect(config, &mut |progress| {
+    load(&mut |progress| {
         line.set_label(match progress {
             Progress::Snapshot { read, of } => format!("  snapshot: {}%", read * 100 / of.max(1)),
             Progress::Log { txns, .. } => format!("  log: {txns} transactions"),

@@ -1,5 +1,7 @@
 //! `rookeeper recover`: an operator's decisions about the files of a stopped server.
 
+mod lost_quorum;
+
 use std::error::Error;
 
 use server::config::ServerConfig;
@@ -38,6 +40,20 @@ pub(crate) enum Command {
     /// Example: rookeeper recover keep-history conf/zoo.cfg
     KeepHistory(Configuration),
 
+    /// Found a new ensemble from this member, after a majority is gone for good.
+    ///
+    /// Prints which writes may be lost, and changes nothing without --yes. All sessions end, the
+    /// old files are kept as replaced.*, and the old members cannot join with their data. Stop all
+    /// members first, and apply this on one only.
+    ///
+    /// Example: rookeeper recover lost-quorum --yes conf/zoo.cfg
+    LostQuorum {
+        #[command(flatten)]
+        options: lost_quorum::Options,
+        #[command(flatten)]
+        configuration: Configuration,
+    },
+
     /// Give a cloned member a new ensemble id, so that it cannot join the original.
     ///
     /// Run this with the same name on every member of the clone, before its first start. The data
@@ -72,6 +88,11 @@ pub(crate) fn run(command: &Command) -> CommandResult {
         Command::AcceptRestored(configuration) => run_on(configuration, accept_restored),
         Command::Resync(configuration) => run_on(configuration, resync),
         Command::KeepHistory(configuration) => run_on(configuration, keep_history),
+        Command::LostQuorum { options, configuration } => {
+            let mut words = configuration.words.clone();
+            let options = options.with_trailing(&mut words);
+            run_on(&Configuration { words }, |config, it| lost_quorum::run(&options, config, it))
+        }
         Command::NewId { name, configuration } => {
             run_on(configuration, |config, directory| new_id(name, config, directory))
         }

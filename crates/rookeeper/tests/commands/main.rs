@@ -16,6 +16,7 @@ mod interruptions;
 mod large_trees;
 mod local_cluster;
 mod records;
+mod runbooks;
 mod scripts;
 mod session_logs;
 mod sessions;

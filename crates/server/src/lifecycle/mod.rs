@@ -13,8 +13,10 @@ mod listeners;
 mod liveness;
 mod ports;
 mod recovery;
+pub(crate) mod running_members;
 mod settings;
 pub(crate) mod signals;
+pub(crate) mod survivor;
 mod systemd;
 
 use std::net::SocketAddr;
