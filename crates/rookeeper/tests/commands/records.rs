@@ -21,10 +21,10 @@ fn writers_are_recorded_without_secrets_also_after_the_file_is_removed() -> Resu
     let _connected = crate::sessions::owner(server.addr(), "ann", 60_000)?;
     workspace.stdout(
         "rookeeper ls / --auth digest:reader:p
-         rookeeper create /a --auth digest:bob:secret --auth digest:secret",
+         printf 'create /a\\naddauth digest secret\\nset /a 0\\n' | rookeeper shell --auth digest:bob:secret",
     );
     wait(" digest:bob digest:(hidden)\n")?;
-    assert!(read().contains(" 127.0.0.1:"));
+    assert!(read().contains(" 127.0.0.1:") && read().contains(" digest:bob\n"), "{}", read());
     assert!(!read().contains("reader") && !read().contains("secret"), "{}", read());
 
     fs::remove_file(&path)?;

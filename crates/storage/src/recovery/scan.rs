@@ -15,6 +15,7 @@ use crate::file_name::{FileName, UNFINISHED_PREFIX};
 use crate::log::{LogReader, LogStep, WATERMARK_FILE, Watermark, needed_logs};
 use crate::snapshot::{Candidate, candidates};
 use crate::staging::{REPLACED_PREFIX, STAGED_PREFIX};
+use crate::writers::WRITERS_FILE;
 
 const INITIALIZE_MARKER: &str = "initialize";
 
@@ -145,6 +146,7 @@ fn is_known(entry: &Entry) -> bool {
         WATERMARK_FILE,
         QUARANTINE_FILE,
         ENSEMBLE_FILE,
+        WRITERS_FILE,
         EpochFile::Accepted.name(),
         EpochFile::Current.name(),
     ];
