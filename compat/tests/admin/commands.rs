@@ -125,6 +125,7 @@ fn a_standalone_server_answers_as_java_does() -> Result<()> {
     }
     let link = |name| format!("<a href=\"/commands/{name}\">{name}</a>\n<br/>\n");
     let index = command(&ours, "")?.text().replace(&link("shed_connections"), "");
+    let index = index.replace(&link("history"), "");
     ensure!(index.replace(&link("busiest"), "") == command(&java, "")?.text());
     Ok(())
 }

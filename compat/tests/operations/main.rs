@@ -23,5 +23,6 @@ mod dynamic_file;
 mod file_systems;
 mod full_disk;
 mod live_copy;
+mod past_states;
 mod snapshot_backup;
 mod support;

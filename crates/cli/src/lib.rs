@@ -14,6 +14,7 @@ mod editor;
 mod events;
 mod export_file;
 pub mod fuzz;
+pub mod history;
 mod invocation;
 mod output;
 mod quota;

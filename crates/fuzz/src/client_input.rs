@@ -16,6 +16,30 @@ pub(crate) fn backups() -> Vec<Vec<u8>> {
     vec![archive[..archive.len() - 1024].into(), manifest.collect()]
 }
 
+pub(crate) fn history(bytes: &[u8]) {
+    let _ = (tools::history::fuzz(bytes), tools::history::fuzz(&[bytes, &[0; 2048]].concat()));
+}
+
+pub(crate) fn histories() -> Vec<Vec<u8>> {
+    let response = concat!(
+        r#"{"change":{"zxid":"0x2","time_ms":1,"session":"0x1","cxid":1,"operation":"setData","#,
+        r#""cause":"multi","path":"/a","before":{"data":{"text":"a\nb"},"acl":["ip:::1:r"]},"#,
+        r#""after":{"data":{"base64":"/w=="}}}}"#,
+        "\n",
+        r#"{"end":{"from":{"zxid":"0x1"},"to":{"zxid":"0x2"},"missing":[],"notes":[]}}"#,
+        "\n",
+    );
+    let texts = [
+        response,
+        "path=%2Fa&depth=subtree&since=1h30m&values=true",
+        "path=/&at=2026-12-26T14:00:00.5Z",
+        "Sat Dec 26 14:00:00 UTC 2026",
+        "@1798290000",
+    ];
+    assert!(texts.iter().all(|it| tools::history::fuzz(it.as_bytes())), "an example is invalid");
+    texts.into_iter().map(Vec::from).chain(backups().into_iter().take(1)).collect()
+}
+
 pub(crate) fn exports() -> Vec<Vec<u8>> {
     let text = r#"[{"path": "/", "text": "a\u00e9", "counter": 3},
         {"path": "/n-0000000001", "base64": "/w==", "acl": ["ip:10.0.0.0/8:r", "world:anyone:cdrwa"]}]"#;

@@ -104,6 +104,7 @@ pub const TARGETS: &[Target] = &[
         examples: sasl_input::quorum_auth_examples,
     },
     Target { name: "backup", run: client_input::backup, examples: client_input::backups },
+    Target { name: "history", run: client_input::history, examples: client_input::histories },
     Target { name: "export", run: ops::subtree::export::fuzz, examples: client_input::exports },
     Target {
         name: "settings",

@@ -9,15 +9,16 @@ use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::{JoinHandle, spawn_blocking};
 
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// The body of a response. Its length is known in advance.
+/// The body of a response.
 pub struct Body {
     source: Source,
     sent: u64,
+    /// `u64::MAX` for a channel, whose length is unknown.
     len: u64,
     /// This body's share of the port's budget for unsent responses.
     reservation: Option<OwnedSemaphorePermit>,
@@ -25,6 +26,7 @@ pub struct Body {
 
 enum Source {
     Memory(Bytes),
+    Channel(mpsc::Receiver<Vec<u8>>),
     File { file: Arc<File>, reading: Option<JoinHandle<io::Result<Bytes>>> },
 }
 
@@ -42,6 +44,11 @@ impl Body {
         Body { source, sent: 0, len, reservation: None }
     }
 
+    /// The chunks that arrive until the sender is dropped. An empty one also ends the body.
+    pub fn from_channel(chunks: mpsc::Receiver<Vec<u8>>) -> Body {
+        Body { source: Source::Channel(chunks), sent: 0, len: u64::MAX, reservation: None }
+    }
+
     /// Takes a permit for each byte in memory. Returns false if there are too few. A body of one
     /// chunk is free, so that stalled downloads fail no health check.
     pub(crate) fn reserve(&mut self, budget: &Arc<Semaphore>) -> bool {
@@ -51,7 +58,7 @@ impl Body {
                 self.reservation = budget.clone().try_acquire_many_owned(permits).ok();
                 self.reservation.is_some()
             }
-            Source::Memory(_) | Source::File { .. } => true,
+            Source::Memory(_) | Source::Channel(_) | Source::File { .. } => true,
         }
     }
 
@@ -60,6 +67,9 @@ impl Body {
             usize::try_from(self.len - self.sent).map_or(CHUNK_BYTES, |it| it.min(CHUNK_BYTES));
         let (file, reading) = match &mut self.source {
             Source::Memory(bytes) => return Poll::Ready(Ok(bytes.split_to(len))),
+            Source::Channel(chunks) => {
+                return chunks.poll_recv(cx).map(|chunk| Ok(chunk.unwrap_or_default().into()));
+            }
             Source::File { file, reading } => (file, reading),
         };
         let task = reading.get_or_insert_with(|| {
@@ -85,7 +95,7 @@ impl hyper::body::Body for Body {
         }
         let chunk = ready!(self.poll_chunk(cx))?;
         self.sent += chunk.len() as u64;
-        Poll::Ready(Some(Ok(Frame::data(chunk))))
+        Poll::Ready((!chunk.is_empty()).then(|| Ok(Frame::data(chunk))))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -93,7 +103,10 @@ impl hyper::body::Body for Body {
     }
 
     fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.len - self.sent)
+        match self.source {
+            Source::Channel(_) => SizeHint::new(),
+            Source::Memory(_) | Source::File { .. } => SizeHint::with_exact(self.len - self.sent),
+        }
     }
 }
 

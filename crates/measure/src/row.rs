@@ -60,6 +60,8 @@ pub enum Section {
     Tls,
     /// The cost of monitoring and backups. Its servers open their HTTP ports.
     Operations,
+    /// The speed, memory and cost of `rookeeper history`.
+    History,
     /// A light client beside a heavy one.
     Isolation,
     /// Leader faults, beside etcd.
@@ -170,6 +172,8 @@ pub enum Work {
     ConsoleDirectory,
     /// Compares a load with and without a task.
     Overhead(Traffic, Task),
+    /// Scans and replays a log of this many operations.
+    History(Traffic, u64),
     /// A workload that starts its own ensemble.
     Trial(Trial),
     /// Measures a light client's latency beside a heavy client.
@@ -254,6 +258,10 @@ pub enum Task {
     BackupOfFiles,
     /// `rookeeper backup` from the admin server.
     BackupByHttp,
+    /// `rookeeper history` on the server's data directory.
+    HistoryOfFiles,
+    /// `rookeeper history` on the admin server.
+    HistoryByHttp,
     /// The requests of the web console's pages every second, to the server's own console.
     Console,
 }

@@ -112,6 +112,20 @@ static TLS: Setup = Setup {
 };
 static TLS_IDLE: Setup = Setup { name: "idle TLS sessions", tree: None, lines: LONG_QUEUE, ..TLS };
 
+const QUERIED: Setup = Setup {
+    name: "100k znodes of 10 B, for history",
+    tree: flat(100_000, 10),
+    // The digest of bench:bench.
+    lines: &["DigestAuthenticationProvider.superDigest=bench:4886CvLdoHxFb52wcO5FIwJyJCU="],
+    subjects: &[Rookeeper],
+    rounds: 3,
+    section: Section::History,
+    ..EMPTY
+};
+const SHORT_LOG: Setup =
+    Setup { name: "100k znodes of 10 B, a short log", lines: &["snapCount=1000000000"], ..QUERIED };
+static LONG_LOG: Setup = Setup { name: "100k znodes of 10 B, a long log", rounds: 1, ..SHORT_LOG };
+
 static OPERATED: Setup = Setup {
     name: "1M znodes of 100 B, HTTP ports open",
     tree: flat(1_000_000, 100),
@@ -249,6 +263,13 @@ const BACKUP: &[Metric] = &[
     metric("peak_bytes", "peak memory", Bytes),
     metric("task_s", "time per backup", Seconds),
 ];
+const SCAN: &[Metric] = &[
+    metric("list_s", "time for one znode", Seconds),
+    metric("export_s", "time for an export", Seconds),
+    metric("list_bytes", "memory for one znode", Bytes),
+    metric("export_bytes", "memory for an export", Bytes),
+];
+const QUERY: &[Metric] = &[THROUGHPUT, metric("task_s", "time per query", Seconds)];
 const INTERFERENCE: &[Metric] =
     &[THROUGHPUT, P50, metric("others_p99_us", "p99 latency of another client", Microseconds)];
 const PER_SESSION: &[Metric] = &[metric("bytes_each", "memory per session", Bytes)];
@@ -564,6 +585,34 @@ pub static ROWS: &[Row] = &[
     overhead("W3-scrape", "set 32×16, a scrape every second", SET, Task::Scrape),
     overhead("W3-backup", "set 32×16, `backup --data-dir`", SET, Task::BackupOfFiles),
     overhead("W3-backup-url", "set 32×16, `backup --url`", SET, Task::BackupByHttp),
+    row(
+        "H-1M",
+        "a log of 1M sets",
+        &SHORT_LOG,
+        Work::History(traffic(SET, 32, 64), 1_000_000),
+        SCAN,
+    ),
+    row(
+        "H-10M",
+        "a log of 10M sets",
+        &LONG_LOG,
+        Work::History(traffic(SET, 32, 64), 10_000_000),
+        SCAN,
+    ),
+    row(
+        "W3-history",
+        "set 32×16, `history --data-dir`",
+        &QUERIED,
+        Work::Overhead(traffic(SET, 32, 16), Task::HistoryOfFiles),
+        QUERY,
+    ),
+    row(
+        "W3-history-url",
+        "set 32×16, `history --url`",
+        &QUERIED,
+        Work::Overhead(traffic(SET, 32, 16), Task::HistoryByHttp),
+        QUERY,
+    ),
     row(
         "UI-open",
         "console on 100k children",

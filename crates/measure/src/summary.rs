@@ -166,6 +166,7 @@ pub fn table(section: Section, summaries: &[Summary]) -> String {
         }
         Section::GrayFailures => unreachable!("no setup belongs to this section"),
         Section::Isolation => return isolation_table(summaries),
+        Section::History => (&["baseline", "history", "change"], Summary::overhead_cells),
         Section::Operations => (&["without", "with", "change"], Summary::overhead_cells),
         Section::Etcd | Section::Failover => {
             (&["Apache ZooKeeper", "etcd", "Rookeeper", "ratio"], Summary::cells_with_etcd)

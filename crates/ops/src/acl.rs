@@ -2,15 +2,9 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use rookeeper_client::{Acl, Id, Perms};
-
-const PERMISSION_LETTERS: [(char, i32); 5] = [
-    ('c', Perms::CREATE),
-    ('d', Perms::DELETE),
-    ('r', Perms::READ),
-    ('w', Perms::WRITE),
-    ('a', Perms::ADMIN),
-];
+use rookeeper_client::{Acl, Id};
+use tools::acl::PERMISSION_LETTERS;
+pub use tools::acl::{letters, text};
 
 /// The lengths of the hashes that a server's `digestAlg` can yield: MD5, SHA-1, SHA-2 and SHA-3.
 const HASH_BYTES: [usize; 6] = [16, 20, 28, 32, 48, 64];
@@ -74,23 +68,10 @@ fn parse_entry(text: &str, mut report: impl FnMut(&str)) -> Option<Acl<'static>>
     Some(Acl { perms, id: Id::new(scheme.to_owned(), id.to_owned()) })
 }
 
-/// Formats an entry as `scheme:id:cdrwa`.
-#[must_use]
-pub fn text(entry: &Acl<'_>) -> String {
-    format!("{}:{}:{}", entry.id.scheme(), entry.id.name(), letters(entry.perms))
-}
-
-/// Formats permission bits as letters from `cdrwa`.
-pub fn letters(perms: i32) -> String {
-    PERMISSION_LETTERS
-        .iter()
-        .filter(|(_, perm)| perms & perm != 0)
-        .map(|(letter, _)| letter)
-        .collect()
-}
-
 #[cfg(test)]
 mod tests {
+    use rookeeper_client::Perms;
+
     use super::*;
 
     #[test]

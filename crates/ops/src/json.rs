@@ -46,7 +46,8 @@ pub struct NodeContent {
 }
 
 impl NodeContent {
-    pub(crate) fn new(path: &str, data: Option<&[u8]>) -> NodeContent {
+    /// The content with this data; `None` is null data.
+    pub fn new(path: &str, data: Option<&[u8]>) -> NodeContent {
         let bytes = data.unwrap_or_default();
         let text = std::str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
         NodeContent {

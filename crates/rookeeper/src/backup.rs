@@ -3,15 +3,17 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use cli::ConnectionOptions;
 use server::config::ServerConfig;
 use tls::rustls::StreamOwned;
 use tools::backup::{
-    AdminUrl, Backup, BackupStart, Directory, DirectoryOptions, Download, Members, Output, Result,
-    Source, Stream, Synced,
+    AdminUrl, Backup, BackupStart, Directory, DirectoryOptions, Members, Output, Result, Source,
+    Stream, Synced,
 };
+use tools::history::Server;
 
 use crate::serve::configure;
 
@@ -72,6 +74,10 @@ pub(crate) struct Location {
 }
 
 impl Location {
+    pub(crate) fn names_log_dir(&self) -> bool {
+        self.config.is_some() || self.data_log_dir.is_some()
+    }
+
     /// The configuration, if one is named, and the directories.
     pub(crate) fn resolve(&self) -> Result<(Option<ServerConfig>, Option<DirectoryOptions>)> {
         if let Some(path) = &self.config {
@@ -97,21 +103,17 @@ pub(crate) fn run(arguments: &Arguments) -> Result<()> {
     let began = SystemTime::now();
     let (config, dirs) = arguments.location.resolve()?;
     let connection = &arguments.connection;
-    if let Some(url) = &arguments.url
-        && url.is_https != connection.settings.security.tls().is_some()
-    {
-        return Err("an https URL needs --tls or --trust-store, and they need one".into());
-    }
+    let admin = arguments.url.as_ref().map(|url| admin_port(url, connection)).transpose()?;
     let directory = dirs.map(|dirs| Directory {
         dirs,
-        is_log_dir_named: config.is_some() || arguments.location.data_log_dir.is_some(),
+        is_log_dir_named: arguments.location.names_log_dir(),
         members: config.as_ref().map(members),
         start: if arguments.history { BackupStart::Oldest } else { BackupStart::Newest },
     });
     let server = match &config {
         _ if arguments.no_sync => None,
         _ if connection.is_server_named => Some(connection.server.clone()),
-        Some(config) if config.ensemble.is_some() => running_member(config, arguments),
+        Some(config) if config.ensemble.is_some() => running(client_address(config, connection)),
         _ => None,
     };
     let Some(server) = server else {
@@ -120,30 +122,25 @@ pub(crate) fn run(arguments: &Arguments) -> Result<()> {
                 "note: without --server, a lagging member's snapshot lacks recent writes",
             );
         }
-        return write(arguments, directory, began, None);
+        return write(arguments, admin.as_ref(), directory, began, None);
     };
     let mut options = connection.clone();
     options.server = server;
-    cli::direct::while_synced(&options, |synced| write(arguments, directory, began, Some(synced)))
-        .map_err(|error| error.advise("to back up whatever this server has, pass --no-sync").text)?
+    cli::direct::while_synced(&options, |synced| {
+        write(arguments, admin.as_ref(), directory, began, Some(synced))
+    })
+    .map_err(|error| error.advise("to back up whatever this server has, pass --no-sync").text)?
 }
 
 fn write(
     arguments: &Arguments,
+    admin: Option<&Server>,
     directory: Option<Directory>,
     began: SystemTime,
     synced: Option<Synced>,
 ) -> Result<()> {
-    let secure = |socket| secure(socket, arguments);
-    let source = match (&arguments.url, directory) {
-        (Some(url), _) => {
-            let auth = arguments.connection.settings.auth.as_ref();
-            // Without --auth, the caller's certificate or address is its identity.
-            let fallback = if url.is_https { "x509" } else { "ip" };
-            let authorization =
-                auth.map_or_else(|| fallback.into(), |it| format!("{} {}", it.scheme, it.id));
-            Source::Server(Download { url: url.clone(), authorization, secure: &secure })
-        }
+    let source = match (admin, directory) {
+        (Some(admin), _) => Source::Server(admin.download()),
         (None, Some(directory)) => Source::Directory(directory),
         (None, None) => return Err("name --config, --data-dir or --url".into()),
     };
@@ -155,25 +152,43 @@ fn write(
     tools::backup::backup(&Backup { source, output, began, synced, is_paced, version })
 }
 
-/// The member's client address, or `None` if it refuses connections and so is stopped.
-fn running_member(config: &ServerConfig, arguments: &Arguments) -> Option<String> {
-    let (listen, has_tls) =
-        (&config.listen, arguments.connection.settings.security.tls().is_some());
+/// The client address of the server with this configuration, on its own machine.
+pub(crate) fn client_address(config: &ServerConfig, connection: &ConnectionOptions) -> SocketAddr {
+    let (listen, has_tls) = (&config.listen, connection.settings.security.tls().is_some());
     let (ip, port) = match listen.secure {
         Some(secure) if has_tls || !listen.has_plain_port => (secure.ip, secure.port),
         _ => (listen.ip, listen.port),
     };
     let ip = ip.filter(|ip| !ip.is_unspecified()).unwrap_or(Ipv4Addr::LOCALHOST.into());
-    let address = SocketAddr::new(ip, port);
+    SocketAddr::new(ip, port)
+}
+
+/// The address, or `None` if its server refuses connections and so is stopped.
+pub(crate) fn running(address: SocketAddr) -> Option<String> {
     match TcpStream::connect_timeout(&address, PROBE_TIMEOUT) {
         Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => None,
         _ => Some(address.to_string()),
     }
 }
 
-fn secure(socket: TcpStream, arguments: &Arguments) -> io::Result<Box<dyn Stream>> {
-    let tls = arguments.connection.settings.security.tls();
-    let Some((tls, url)) = tls.zip(arguments.url.as_ref()) else { return Ok(Box::new(socket)) };
-    let connection = tls.context().connect(&url.host, socket.peer_addr()?.ip());
-    Ok(Box::new(StreamOwned::new(connection.map_err(io::Error::other)?, socket)))
+/// An admin port, with the credentials and the TLS settings of `connection`.
+pub(crate) fn admin_port<const HAS_AUTH: bool>(
+    url: &AdminUrl,
+    connection: &ConnectionOptions<HAS_AUTH>,
+) -> Result<Server> {
+    let (security, host) = (connection.settings.security.clone(), url.host.clone());
+    if url.is_https != security.tls().is_some() {
+        return Err("an https URL needs --tls or --trust-store, and they need one".into());
+    }
+    let secure = move |socket: TcpStream| -> io::Result<Box<dyn Stream>> {
+        let Some(tls) = security.tls() else { return Ok(Box::new(socket)) };
+        let connection = tls.context().connect(&host, socket.peer_addr()?.ip());
+        Ok(Box::new(StreamOwned::new(connection.map_err(io::Error::other)?, socket)))
+    };
+    // Without --auth, the caller's certificate or address is its identity.
+    let fallback = if url.is_https { "x509" } else { "ip" };
+    let auth = connection.settings.auth.as_ref();
+    let authorization =
+        auth.map_or_else(|| fallback.into(), |it| format!("{} {}", it.scheme, it.id));
+    Ok(Server { url: url.clone(), authorization, secure: Arc::new(secure), is_paced: true })
 }

@@ -7,6 +7,8 @@ mod certs;
 mod doctor;
 mod ensemble;
 mod help;
+mod history;
+mod history_source;
 mod logging;
 mod quorum_dump;
 mod read_setting;
@@ -67,6 +69,12 @@ enum Command {
     /// The first run creates one CA for members and one for clients, and later runs add
     /// certificates from them. No file is overwritten. Apache ZooKeeper reads the files too.
     Certs(certs::Arguments),
+
+    /// Show who changed a znode or a subtree, and what it held at an earlier moment.
+    ///
+    /// Reads the snapshots and logs of a data directory, also while its server runs, of an archive
+    /// of `rookeeper backup`, or of a server through its AdminServer.
+    History(Box<history::Arguments>),
 
     /// Write a verified archive of a server's data.
     ///
@@ -252,6 +260,7 @@ fn run(command: Command) -> ExitCode {
         Command::Restore(it) => {
             report_failure("restore failed, and changed nothing: ", restore::run(&it))
         }
+        Command::History(it) => report("error: ", history::run(&it)),
         Command::Recover(command) => report("", recover::run(&command)),
         Command::QuorumDump(it) => report_failure("", quorum_dump::run(&it)),
         Command::Txnlog(it) => report("", tools::txnlog(&it.arguments)),

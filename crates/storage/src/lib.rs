@@ -23,6 +23,7 @@ mod epochs;
 mod error;
 mod exclusive;
 mod file_name;
+mod history;
 mod log;
 mod placement;
 mod policy;
@@ -37,8 +38,8 @@ mod tests;
 mod writers;
 
 pub use backup::{
-    BackupFile, BackupFiles, BackupQuery, BackupRange, BackupStart, LogLocation, Rebuild,
-    RestorePoint,
+    BackupFile, BackupFiles, BackupQuery, BackupRange, BackupStart, LogLocation, LogStream,
+    Rebuild, RestorePoint,
 };
 pub use directory::{
     DataDirectory, DirectoryOptions, ENSEMBLE_FILE, JavaProcess, LOCK_FILE, Layout,
@@ -50,6 +51,7 @@ pub use disk::{Access, Disk, DiskFile, DiskSpace, Entry, FileIdentity, OverlayDi
 pub use epochs::EpochFile;
 pub use error::Error;
 pub use file_name::{Compression, FileName};
+pub use history::{HistoryFiles, LogStop, VisitEntry, history_start};
 pub use log::{
     LogEnd, LogEntryBytes, LogOptions, LogRange, LogReader, LogStep, LogWriter, NEEDED_LOGS_MAX,
     frame_entry, truncate_log,
@@ -61,9 +63,10 @@ pub use recovery::{
 };
 pub use retention::HistoryRetention;
 pub use snapshot::{
-    ChunkSynced, FrozenTree, HasRoom, SharedDiskThrottle, SnapshotContent, SnapshotFile,
-    SnapshotOptions, SnapshotSource, Throttle, ThrottleStep, Unthrottled, load_snapshot,
-    load_snapshot_within, receive_snapshot, send_snapshot, valid_snapshots, write_snapshot,
+    ChunkSynced, FrozenTree, HasRoom, Seen, SharedDiskThrottle, SnapshotContent, SnapshotEnd,
+    SnapshotFile, SnapshotOptions, SnapshotSource, Throttle, ThrottleStep, Unthrottled,
+    load_snapshot, load_snapshot_within, receive_snapshot, send_snapshot, valid_snapshots,
+    verify_snapshot_stream, write_snapshot,
 };
 pub use staging::{OldFiles, StagedSnapshot, StagingArea, has_unique_txns};
 pub use writers::{

@@ -1,11 +1,13 @@
 //! Tools for the data files of Rookeeper and Apache ZooKeeper: print logs and snapshots, repair and
 //! truncate logs, and purge old files. Arguments, output and exit codes match ZooKeeper's toolkits.
-//! [`backup`] writes and restores archives.
+//! [`backup`] writes and restores archives, and [`history`] reads past changes and states.
 
+pub mod acl;
 pub mod backup;
 pub mod dates;
 mod error;
 mod escape;
+pub mod history;
 mod new_file;
 pub mod options;
 mod progress;

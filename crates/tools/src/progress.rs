@@ -71,6 +71,26 @@ impl Progress {
         self.bar.inc_length(count);
     }
 
+    /// Erases the bar while `print` runs.
+    pub fn suspend(&self, print: impl FnOnce()) {
+        self.bar.suspend(print);
+    }
+
+    /// A bar that is never drawn, for a caller that reports its progress elsewhere.
+    pub(crate) fn hidden() -> Progress {
+        Progress { bar: ProgressBar::hidden(), is_shown: true }
+    }
+
+    /// The total; 0 if it is unknown.
+    pub(crate) fn total(&self) -> u64 {
+        self.bar.length().unwrap_or(0)
+    }
+
+    /// Replaces the total.
+    pub fn set_total(&mut self, total: u64) {
+        self.bar.set_length(total);
+    }
+
     /// Replaces the text before the bar.
     pub fn set_label(&mut self, label: impl Into<Cow<'static, str>>) {
         self.bar.set_message(label);

@@ -25,7 +25,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("config", &["formats", "httpd", "node", "sasl", "storage", "tls", "tree", "base"]),
     (
         "server",
-        &["config", "engine", "httpd", "node", "sasl", "storage", "tls", "tree", "wire", "base"],
+        &[
+            "config", "engine", "httpd", "node", "sasl", "storage", "tls", "tools", "tree", "wire",
+            "base",
+        ],
     ),
     ("session", &["wire", "base"]),
     ("client", &["formats", "session", "tls", "sasl", "wire", "base"]),

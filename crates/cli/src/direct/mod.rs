@@ -4,7 +4,7 @@
 
 mod cluster;
 mod four_letter;
-mod read;
+pub(crate) mod read;
 mod sessions;
 mod status;
 mod subtree;

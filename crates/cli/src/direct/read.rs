@@ -13,6 +13,15 @@ use tools::{
 use super::{Operation, Options, parse_path};
 use crate::output::CommandOutput;
 
+/// Prints a znode's data: unchanged for a pipe or a file, and escaped for a terminal.
+pub(crate) fn print_data(data: &[u8]) {
+    if !io::stdout().is_terminal() {
+        write_output(data);
+    } else if !data.is_empty() {
+        print_line(&escape_bytes(data.strip_suffix(b"\n").unwrap_or(data)));
+    }
+}
+
 #[derive(clap::Args)]
 pub struct Get {
     /// Path of the znode.
@@ -31,10 +40,8 @@ impl Operation for Get {
             CommandOutput::json_only(json!(NodeContent::from_node(path, &node)))
                 .with_stat(&node.stat, false)
                 .print(true);
-        } else if !io::stdout().is_terminal() {
-            write_output(&node.data);
-        } else if !node.data.is_empty() {
-            print_line(&escape_bytes(node.data.strip_suffix(b"\n").unwrap_or(&node.data)));
+        } else {
+            print_data(&node.data);
         }
         Ok(())
     }

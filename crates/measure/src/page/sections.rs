@@ -17,6 +17,7 @@ const TEMPLATES: &[(Section, &str)] = &[
     (Section::Etcd, include_str!("etcd.md")),
     (Section::Tls, include_str!("tls.md")),
     (Section::Operations, include_str!("operations.md")),
+    (Section::History, include_str!("history.md")),
     (Section::Isolation, include_str!("isolation.md")),
     (Section::Failover, include_str!("failover.md")),
     (Section::GrayFailures, include_str!("gray-failures.md")),

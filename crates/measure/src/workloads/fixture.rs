@@ -141,6 +141,7 @@ impl<'a> Fixture<'a> {
                 console::open_directory(self.address(), path, &self.folder)
             }
             Work::Isolation(heavy, placement) => self.isolation(*heavy, *placement),
+            Work::History(traffic, count) => self.history(traffic, *count),
             Work::Overhead(traffic, task) => self.overhead(traffic, *task),
         }
     }

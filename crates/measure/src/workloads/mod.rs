@@ -10,6 +10,7 @@ mod tool;
 mod console;
 mod failover;
 mod fixture;
+mod history;
 mod isolation;
 mod loads;
 mod overhead;

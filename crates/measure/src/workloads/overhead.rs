@@ -1,4 +1,4 @@
-//! Measures what monitoring, a backup or the console costs a saturated server.
+//! Measures what monitoring, a backup, a history query or the console costs a saturated server.
 //!
 //! One load runs throughout. Windows with and without the task form pairs, in alternating order, so
 //! that a drift of the machine affects both sides alike. Requests are counted by the server.
@@ -107,7 +107,15 @@ pub fn compare(
         }
         length = with.add(server, || {
             if is_backup {
-                return process::run_quiet(backup(server, task)?.arg(&archive), DEADLINE);
+                return process::run_quiet(
+                    with_source(&["backup"], server, task)?.arg(&archive),
+                    DEADLINE,
+                );
+            }
+            if matches!(task, Task::HistoryOfFiles | Task::HistoryByHttp) {
+                let mut command =
+                    with_source(&["history", "/", "--diff", "--since=1s"], server, task)?;
+                return process::run_quiet(&mut command, DEADLINE);
             }
             let end = Instant::now() + interval;
             pages.as_ref().map_or_else(|| scrape(server), OpenPages::refresh)?;
@@ -158,11 +166,11 @@ fn scrape(server: &Server) -> Result<()> {
     Ok(())
 }
 
-/// Returns the backup command of `task`, without its archive.
-fn backup(server: &Server, task: Task) -> Result<Command> {
+/// Returns a command with the source of `task`.
+fn with_source(arguments: &[&str], server: &Server, task: Task) -> Result<Command> {
     let mut command = Command::new(workspace::binary());
-    command.args(["backup", "--server", &server.addr().to_string()]);
-    if task == Task::BackupByHttp {
+    command.args(arguments).args(["--server", &server.addr().to_string()]);
+    if matches!(task, Task::BackupByHttp | Task::HistoryByHttp) {
         command.arg(format!("--url=http://{}", address(server, ADMIN_PORT)?));
         command.arg("--auth=digest:bench:bench");
     } else {

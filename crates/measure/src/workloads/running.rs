@@ -22,7 +22,7 @@ pub fn settings(setup: &Setup, folder: &Path) -> Settings {
     let mut settings =
         Settings { jvm: vec![format!("-Xmx{}", setup.heap)], ..Settings::new(folder) };
     settings.lines.extend(setup.lines.iter().map(|&line| line.to_owned()));
-    if setup.section == Section::Operations {
+    if matches!(setup.section, Section::Operations | Section::History) {
         settings.lines.extend(overhead::http_lines());
     }
     if setup.sync_delay_us > 0 {

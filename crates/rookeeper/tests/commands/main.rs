@@ -11,6 +11,7 @@ mod connection;
 mod copies;
 mod differences;
 mod help;
+mod history;
 mod import;
 mod interruptions;
 mod large_trees;

@@ -24,6 +24,8 @@ pub(crate) enum Lane {
     Connections,
     /// The watches, the ephemerals and the sessions.
     Paths,
+    /// The snapshots and logs.
+    History,
 }
 
 /// Why a report has no result.
@@ -49,7 +51,7 @@ impl Lane {
         wait: Duration,
         report: impl FnOnce() -> R + Send + 'static,
     ) -> Result<R, ReportError> {
-        static TURNS: [Semaphore; 4] = [const { Semaphore::const_new(1) }; 4];
+        static TURNS: [Semaphore; 5] = [const { Semaphore::const_new(1) }; 5];
         let turn =
             timeout(wait, TURNS[self as usize].acquire()).await.map_err(|_| ReportError::Busy)?;
         // The turn travels with the result, so it lasts even if this future is dropped.

@@ -35,6 +35,8 @@ impl MemoryBudget {
     /// One response to a four-letter word or an admin command. The large responses that wait for
     /// the clients of one HTTP port may take as much together.
     pub(crate) const ANSWER: MemoryBudget = MemoryBudget(16, 64);
+    /// The znodes that the `history` command keeps during its scan.
+    pub(crate) const PAST_SUBTREE: MemoryBudget = MemoryBudget(8, 1024);
     /// The quotas that the metrics show. Each is then copied about eight times.
     pub(crate) const QUOTA_GAUGES: MemoryBudget = MemoryBudget(128, 8);
     /// Transactions kept in memory, or read from the log, for a DIFF. A learner that lacks more

@@ -7,6 +7,10 @@
 mod rebuild;
 mod select;
 mod sequence;
+mod stream;
 
 pub use rebuild::{Rebuild, RestorePoint};
+pub(crate) use select::refusal;
 pub use select::{BackupFile, BackupFiles, BackupQuery, BackupRange, BackupStart, LogLocation};
+pub(crate) use sequence::Sequence;
+pub use stream::LogStream;

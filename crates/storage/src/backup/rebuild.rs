@@ -6,10 +6,9 @@ use std::path::Path;
 use base::Zxid;
 use tree::{Replayed, Tree};
 
-use super::sequence::Sequence;
+use super::stream::LogStream;
 use crate::error::Error;
 use crate::file_name::Compression;
-use crate::log::{END_OF_ENTRY, LogEntryBytes, MAGIC, PREFIX_LEN, VERSION, checksum};
 use crate::snapshot::{SnapshotFile, load_snapshot_stream};
 
 /// Where a restore stops.
@@ -35,7 +34,7 @@ pub struct Rebuild {
     /// False if the last recorded digest differs from the tree's.
     pub matches_digest: bool,
     missing_acls: Vec<String>,
-    sequence: Sequence,
+    log: LogStream,
     point: RestorePoint,
     has_stopped: bool,
 }
@@ -76,7 +75,7 @@ impl Rebuild {
             tree: loaded.tree,
             exact_from,
             missing_acls: loaded.missing_acls,
-            sequence: Sequence::after(zxid),
+            log: LogStream::after(zxid),
             point,
             has_stopped: false,
         })
@@ -87,33 +86,9 @@ impl Rebuild {
     /// # Errors
     /// Returns an error if the stream fails, is damaged, or does not continue the earlier ones.
     pub fn replay(&mut self, input: impl Read) -> io::Result<()> {
-        let invalid = |text: String| io::Error::new(io::ErrorKind::InvalidData, text);
-        let mut input = io::BufReader::new(input);
-        let mut header = [0; 16];
-        input.read_exact(&mut header)?;
-        if header[..4] != MAGIC || header[4..8] != VERSION {
-            return Err(invalid("it is not a transaction log".into()));
-        }
-        let mut payload = Vec::new();
-        while !io::BufRead::fill_buf(&mut input)?.is_empty() {
-            let mut prefix = [0; PREFIX_LEN];
-            input.read_exact(&mut prefix)?;
-            let [written @ .., a, b, c, d] = prefix;
-            let length = u64::from(u32::from_be_bytes([a, b, c, d]));
-            payload.clear();
-            let read = input.by_ref().take(length + 1).read_to_end(&mut payload)?;
-            let is_whole = read as u64 > length && payload.pop() == Some(END_OF_ENTRY);
-            let sum = checksum(&payload);
-            if !is_whole || sum.to_be_bytes() != written {
-                let last = self.sequence.last();
-                return Err(invalid(format!("the entry after {last} fails its checksum")));
-            }
-            let entry = self.sequence.accept(LogEntryBytes { offset: 0, payload: &payload, sum });
-            let (entry, is_new) = entry.map_err(|(_, detail)| invalid(detail))?;
-            if is_new {
-                self.apply(&entry);
-            }
-        }
+        let mut log = self.log;
+        log.read(input, &mut |entry| self.apply(entry))?;
+        self.log = log;
         Ok(())
     }
 
@@ -132,7 +107,7 @@ impl Rebuild {
     /// The last transaction that was read, whether applied or not.
     #[must_use]
     pub fn last_read(&self) -> Zxid {
-        self.sequence.last()
+        self.log.last()
     }
 
     /// The znodes that deny all access, because neither snapshot nor log has their ACL.

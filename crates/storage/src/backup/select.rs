@@ -325,8 +325,12 @@ impl LogScan {
         let first =
             verify_snapshot_stream(&mut base, snapshot, &mut report, &mut |seen| match seen {
                 Seen::Session(open) => has_session |= Some(open) == session,
-                Seen::Config(data) => config = String::from_utf8_lossy(data).into_owned(),
-            })?;
+                Seen::Node { path: "/zookeeper/config", data, .. } => {
+                    config = String::from_utf8_lossy(data.unwrap_or_default()).into_owned();
+                }
+                Seen::Node { .. } | Seen::Acl(..) => {}
+            })?
+            .zxid;
         Ok(LogScan {
             sequence: Sequence::after(snapshot.zxid),
             first,
@@ -357,7 +361,7 @@ impl LogScan {
         let OpenLog { name, mut reader, torn_from } = log;
         let (path, last, before) =
             (reader.path().to_owned(), self.sequence.last(), reader.prev_zxid());
-        if name > last && !self.sequence.continues_with(name) || last < before && before < name {
+        if self.sequence.has_gap_before(name, before) {
             let detail = format!("the log before this file ends at {last}");
             return Err(refusal(Case::LogGap, &path, None, detail));
         }
@@ -403,6 +407,6 @@ impl LogScan {
     }
 }
 
-fn refusal(case: Case, file: &Path, offset: Option<u64>, detail: String) -> Error {
+pub(crate) fn refusal(case: Case, file: &Path, offset: Option<u64>, detail: String) -> Error {
     Finding { case, file: PathBuf::from(file), offset, zxid: None, detail }.into()
 }

@@ -7,29 +7,35 @@ use crate::log::LogEntryBytes;
 use crate::recovery::Case;
 
 /// The position in a log that is read after a snapshot.
-pub(super) struct Sequence {
+#[derive(Clone, Copy)]
+pub(crate) struct Sequence {
     start: Zxid,
     last: Zxid,
     last_checksum: u64,
 }
 
 impl Sequence {
-    pub(super) fn after(start: Zxid) -> Sequence {
+    pub(crate) fn after(start: Zxid) -> Sequence {
         Sequence { start, last: start, last_checksum: 0 }
     }
 
     /// The last accepted transaction, or else the snapshot's zxid.
-    pub(super) fn last(&self) -> Zxid {
+    pub(crate) fn last(&self) -> Zxid {
         self.last
     }
 
     /// True if `zxid` may come next. A standalone server lets the counter overflow into the epoch.
-    pub(super) fn continues_with(&self, zxid: Zxid) -> bool {
+    pub(crate) fn continues_with(&self, zxid: Zxid) -> bool {
         zxid == self.last.next() || zxid.follows(self.last)
     }
 
+    /// True if transactions are missing before the log file `name`, whose header names `before`.
+    pub(crate) fn has_gap_before(&self, name: Zxid, before: Zxid) -> bool {
+        name > self.last && !self.continues_with(name) || self.last < before && before < name
+    }
+
     /// Decodes the next entry. The flag is false if the snapshot or an earlier entry covers it.
-    pub(super) fn accept<'a>(
+    pub(crate) fn accept<'a>(
         &mut self,
         entry: LogEntryBytes<'a>,
     ) -> Result<(LogEntry<'a>, bool), (Case, String)> {

@@ -106,6 +106,18 @@ fn lock_file(dir: &Path, path: &Path) -> Result<(Option<File>, bool), Error> {
     }
 }
 
+/// True if a server holds the lock on `dir`. Taking the lock as a test could fail a server's start,
+/// so that is done only if the file names a process that the kernel's table does not show, as in
+/// another container.
+pub(super) fn is_held(dir: &Path) -> bool {
+    let path = dir.join(LOCK_FILE);
+    let is_locked = |file: File| {
+        file.metadata().is_ok_and(|it| it.len() > 0)
+            && matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock))
+    };
+    is_in_lock_table(&path) || File::open(&path).is_ok_and(is_locked)
+}
+
 /// True if the kernel lists a lock on the file, as `MAJOR:MINOR:INODE`.
 fn is_in_lock_table(path: &Path) -> bool {
     let (Ok(file), Ok(table)) = (fs::metadata(path), fs::read_to_string("/proc/locks")) else {

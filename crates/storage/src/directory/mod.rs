@@ -107,6 +107,13 @@ impl DataDirectory {
         java_process::is_java_running_on(&Layout::new(&options.data_dir, &options.data_log_dir))
     }
 
+    /// True if a server of either implementation is seen to run on the directories.
+    #[must_use]
+    pub fn is_in_use(options: &DirectoryOptions) -> bool {
+        lock::is_held(&Layout::new(&options.data_dir, &options.data_log_dir).snap_dir)
+            || DataDirectory::is_used_by_java(options)
+    }
+
     /// Opens the directories on the caller's private disk, without locking.
     ///
     /// # Errors

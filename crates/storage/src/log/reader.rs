@@ -93,6 +93,11 @@ impl LogReader {
     /// [`Error::Io`] if the file cannot be read.
     pub fn open(disk: &dyn Disk, path: &Path) -> Result<LogReader, Error> {
         let file = disk.open(path, Access::Read).map_err(Error::io("open", path))?;
+        LogReader::from_file(file, path)
+    }
+
+    /// Like [`open`](Self::open), for a file that is already open.
+    pub(crate) fn from_file(file: Box<dyn DiskFile>, path: &Path) -> Result<LogReader, Error> {
         let len = file.length().map_err(Error::io("read", path))?;
         let mut reader = LogReader {
             file,

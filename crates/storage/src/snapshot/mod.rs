@@ -27,9 +27,12 @@ mod writer;
 
 pub(crate) use files::{Candidate, candidates};
 pub use files::{SnapshotFile, valid_snapshots};
-pub(crate) use parts::Seen;
-pub use reader::{HasRoom, SnapshotContent, load_snapshot, load_snapshot_within, receive_snapshot};
-pub(crate) use reader::{load_snapshot_stream, verify_snapshot, verify_snapshot_stream};
+pub use parts::Seen;
+pub use reader::{
+    HasRoom, SnapshotContent, SnapshotEnd, load_snapshot, load_snapshot_within, receive_snapshot,
+    verify_snapshot_stream,
+};
+pub(crate) use reader::{load_snapshot_stream, verify_snapshot};
 pub use throttle::{ChunkSynced, SharedDiskThrottle, Throttle, ThrottleStep, Unthrottled};
 pub use tree_source::{FrozenTree, SnapshotSource};
 pub(crate) use writer::write_snapshot_with_prefix;

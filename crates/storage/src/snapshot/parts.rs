@@ -29,22 +29,33 @@ pub(super) enum Part {
     NodeBatch(NodeBatch),
 }
 
-/// What a check of a snapshot reports about the installation that wrote it.
-pub(crate) enum Seen<'a> {
+/// An item of a snapshot that is read without building its tree.
+pub enum Seen<'a> {
     /// An open session.
     Session(SessionId),
-    /// The data of `/zookeeper/config`.
-    Config(&'a [u8]),
+    /// An ACL with its id. All of them precede the znodes.
+    Acl(i64, &'a [Acl<'static>]),
+    /// A znode.
+    Node {
+        /// Its path; empty for the root.
+        path: &'a str,
+        /// Its data.
+        data: Option<&'a [u8]>,
+        /// The id of its ACL; -1 for the open one.
+        acl_id: i64,
+        /// Its metadata.
+        stat: &'a StatPersisted,
+    },
 }
 
 impl Part {
     pub(super) fn report(&self, see: &mut dyn FnMut(Seen<'_>)) {
         match self {
             Part::Session(session, _) => see(Seen::Session(*session)),
-            Part::Acl(..) => {}
+            Part::Acl(id, list) => see(Seen::Acl(*id, list)),
             Part::NodeBatch(nodes) => {
-                if let Some(data) = nodes.data_of("/zookeeper/config") {
-                    see(Seen::Config(data));
+                for (path, data, node) in nodes.iter() {
+                    see(Seen::Node { path, data, acl_id: node.acl_id, stat: &node.stat });
                 }
             }
         }
@@ -111,31 +122,19 @@ impl NodeBatch {
         Ok(true)
     }
 
-    fn data_of(&self, path: &str) -> Option<&[u8]> {
-        let (mut path_at, mut data_at) = (0, 0);
-        for node in &self.nodes {
-            let data_len = node.data_len.unwrap_or(0);
-            if self.paths[path_at..][..node.path_len] == *path {
-                return Some(&self.data[data_at..][..data_len]);
-            }
-            (path_at, data_at) = (path_at + node.path_len, data_at + data_len);
-        }
-        None
-    }
-
-    fn load(&self, loader: &mut Loader) -> Result<(), LoadError> {
+    fn iter(&self) -> impl Iterator<Item = (&str, Option<&[u8]>, &ReadNode)> {
         let (mut paths, mut data) = (self.paths.as_str(), self.data.as_slice());
-        for node in &self.nodes {
+        self.nodes.iter().map(move |node| {
             let (path, node_data);
             (path, paths) = paths.split_at(node.path_len);
             (node_data, data) = data.split_at(node.data_len.unwrap_or(0));
-            loader.node(
-                path,
-                node.data_len.map(|_| node_data),
-                node.acl_id,
-                node.stat,
-                node.digest,
-            )?;
+            (path, node.data_len.map(|_| node_data), node)
+        })
+    }
+
+    fn load(&self, loader: &mut Loader) -> Result<(), LoadError> {
+        for (path, data, node) in self.iter() {
+            loader.node(path, data, node.acl_id, node.stat, node.digest)?;
         }
         Ok(())
     }

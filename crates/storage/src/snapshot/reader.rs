@@ -131,23 +131,37 @@ pub fn receive_snapshot(
 /// # Errors
 /// See [`load_snapshot`].
 pub(crate) fn verify_snapshot(disk: &dyn Disk, snapshot: &SnapshotFile) -> Result<(), Error> {
-    verify_snapshot_stream(open(disk, snapshot)?, snapshot, &mut |_| {}, &mut |_| {}).map(|_| ())
+    verify_snapshot_stream(&mut open(disk, snapshot)?, snapshot, &mut |_| {}, &mut |_| {})
+        .map(|_| ())
 }
 
-/// Like [`verify_snapshot`], for a stream. Returns the highest zxid in its name and trailer, up to
-/// which a fuzzy snapshot may hold parts of transactions.
-pub(crate) fn verify_snapshot_stream(
-    input: impl Read + Send,
+/// What the end of a snapshot records.
+#[derive(Clone, Copy, Debug)]
+pub struct SnapshotEnd {
+    /// The highest zxid in its name and trailer, up to which a fuzzy snapshot may hold parts of
+    /// transactions.
+    pub zxid: Zxid,
+    /// The tree's digest. Without one, a fuzzy snapshot may reach beyond `zxid`.
+    pub digest: Option<u64>,
+}
+
+/// Verifies the content of `snapshot` in a stream, and passes its items to `see`.
+///
+/// # Errors
+/// See [`load_snapshot`].
+pub fn verify_snapshot_stream(
+    input: &mut (dyn Read + Send),
     snapshot: &SnapshotFile,
     progress: &mut dyn FnMut(u64),
     see: &mut dyn FnMut(Seen<'_>),
-) -> Result<Zxid, Error> {
+) -> Result<SnapshotEnd, Error> {
     let (trailer, _) = read_file(input, snapshot, progress, &|_| true, |part| {
         part.report(see);
         Ok(())
     })?;
     let recorded = trailer.digest.map(|(zxid, _)| zxid).max(trailer.last_zxid);
-    Ok(recorded.map_or(snapshot.zxid, |zxid| zxid.max(snapshot.zxid)))
+    let zxid = recorded.map_or(snapshot.zxid, |zxid| zxid.max(snapshot.zxid));
+    Ok(SnapshotEnd { zxid, digest: trailer.digest.map(|(_, digest)| digest) })
 }
 
 fn open(disk: &dyn Disk, snapshot: &SnapshotFile) -> Result<FileSource, Error> {

@@ -16,7 +16,7 @@ use crate::progress::Progress;
 const MANIFEST: &str = "manifest.json";
 const CHECKSUMS: &str = "SHA256SUMS";
 /// The folder of the snapshot and the logs. An unpacked archive is thus a data directory.
-pub(super) const DATA_PREFIX: &str = "version-2/";
+pub(crate) const DATA_PREFIX: &str = "version-2/";
 
 const BLOCK_BYTES: u64 = 512;
 const MANIFEST_BYTES_MAX: u64 = 1 << 20;
@@ -87,13 +87,13 @@ impl<W: Write> ArchiveWriter<W> {
 }
 
 /// Reads an archive once, from its start to its end.
-pub(super) struct ArchiveReader<R> {
+pub(crate) struct ArchiveReader<R> {
     input: R,
     checksums: String,
     progress: Progress,
 }
 
-pub(super) fn damaged(what: impl std::fmt::Display) -> String {
+pub(crate) fn damaged(what: impl std::fmt::Display) -> String {
     format!("the archive is damaged: {what}")
 }
 
@@ -108,7 +108,7 @@ fn read_error(error: io::Error) -> String {
 
 impl<R: Read + Send> ArchiveReader<R> {
     /// Reads the manifest. Its checksum is verified with all others, at the end.
-    pub(super) fn open(input: R, progress: Progress) -> Result<(Self, Manifest)> {
+    pub(crate) fn open(input: R, progress: Progress) -> Result<(Self, Manifest)> {
         let mut reader = ArchiveReader { input, checksums: String::new(), progress };
         let is_manifest =
             |(name, bytes): &(String, u64)| name == MANIFEST && *bytes <= MANIFEST_BYTES_MAX;
@@ -122,7 +122,7 @@ impl<R: Read + Send> ArchiveReader<R> {
     }
 
     /// Passes each data file to `consume`, and then verifies the checksums and the archive's end.
-    pub(super) fn read_files(
+    pub(crate) fn read_files(
         mut self,
         mut consume: impl FnMut(&str, &mut (dyn Read + Send)) -> Result<()>,
     ) -> Result<()> {

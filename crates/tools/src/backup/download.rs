@@ -85,7 +85,7 @@ pub struct Download<'a> {
 impl Download<'_> {
     /// Writes the snapshot to `file`, and describes it.
     pub(super) fn save_to(&self, file: &mut File) -> io::Result<SnapshotFile> {
-        let (head, body) = self.request()?.into_parts();
+        let (head, body) = self.request("snapshot?streaming=true")?.into_parts();
         let header = |name| head.headers.get(name)?.to_str().ok();
         let mut body = body.into_reader();
         // A server without a quorum answers with status 200 and an error.
@@ -126,7 +126,8 @@ impl Download<'_> {
         }
     }
 
-    fn request(&self) -> io::Result<Response<ureq::Body>> {
+    /// Runs a command, which is given with its query string.
+    pub(crate) fn request(&self, command: &str) -> io::Result<Response<ureq::Body>> {
         let AdminUrl { host, port, authority, commands, .. } = &self.url;
         if self.authorization.contains(char::is_control) {
             return Err(io::Error::other("the credentials contain a control character"));
@@ -141,7 +142,7 @@ impl Download<'_> {
         let config = ureq::Agent::config_builder().proxy(None).max_redirects(0);
         let config = config.http_status_as_error(false).max_response_header_size(TEXT_BYTES_MAX);
         agent(config.build(), (self.secure)(socket)?, &self.authorization)
-            .get(format!("http://{authority}{commands}/snapshot?streaming=true"))
+            .get(format!("http://{authority}{commands}/{command}"))
             .header("connection", "close")
             .call()
             .map_err(|it| explain(it, "no HTTP response; check the port and the URL's scheme"))
@@ -156,11 +157,14 @@ fn explain(error: ureq::Error, text: &str) -> io::Error {
     }
 }
 
+/// The `error` of a command's JSON response.
+pub(crate) fn read_reason(body: impl Read) -> Option<String> {
+    let json: serde_json::Value = serde_json::from_reader(body.take(TEXT_BYTES_MAX as u64)).ok()?;
+    Some(escape_lines(json["error"].as_str()?).into_owned())
+}
+
 fn refusal(status: u16, body: impl Read) -> io::Error {
-    let json: Option<serde_json::Value> =
-        serde_json::from_reader(body.take(TEXT_BYTES_MAX as u64)).ok();
-    let reason = json.as_ref().and_then(|json| json["error"].as_str());
-    let reason = reason.map(|it| format!(" ({})", escape_lines(it))).unwrap_or_default();
+    let reason = read_reason(body).map(|it| format!(" ({it})")).unwrap_or_default();
     let advice = match status {
         401 | 403 => "; pass --auth with credentials that have all permissions on /",
         404 => "; the URL's path must be admin.commandURL",

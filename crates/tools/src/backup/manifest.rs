@@ -12,9 +12,9 @@ pub(super) const FORMAT: u32 = 1;
 
 /// The content of `manifest.json`. Readers ignore unknown keys.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Manifest {
+pub(crate) struct Manifest {
     pub(super) format: u32,
-    pub(super) created_ms: i64,
+    pub(crate) created_ms: i64,
     pub(super) created_by: String,
     pub(super) source: String,
     /// Missing in archives of version 0.1.0, as `members` is.
@@ -23,10 +23,10 @@ pub(super) struct Manifest {
     /// The text of the source's `rookeeper.ensemble`, if it has one.
     pub(super) ensemble: Option<String>,
     pub(super) epoch: u32,
-    pub(super) first_zxid: HexZxid,
-    pub(super) last_zxid: HexZxid,
+    pub(crate) first_zxid: HexZxid,
+    pub(crate) last_zxid: HexZxid,
     /// Later transactions may not have been committed. `None` if nothing is known.
-    pub(super) committed_zxid: Option<HexZxid>,
+    pub(crate) committed_zxid: Option<HexZxid>,
     pub(super) first_time_ms: Option<i64>,
     pub(super) last_time_ms: Option<i64>,
 }
@@ -34,7 +34,7 @@ pub(super) struct Manifest {
 /// A zxid as a string, because many JSON readers round large numbers.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
-pub(super) struct HexZxid(pub(super) Zxid);
+pub(crate) struct HexZxid(pub(crate) Zxid);
 
 impl From<HexZxid> for String {
     fn from(zxid: HexZxid) -> String {
@@ -67,7 +67,7 @@ impl Manifest {
     }
 
     /// The points that can be restored, for messages.
-    pub(super) fn coverage(&self) -> String {
+    pub(crate) fn coverage(&self) -> String {
         let (first, last) = (self.first_zxid.0, self.last_zxid.0);
         let zxids = match first < last {
             true => format!("zxids {first} to {last}"),

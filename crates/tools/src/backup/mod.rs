@@ -6,13 +6,13 @@
 //! - A restore writes data only after it has verified the whole archive, and no server starts on
 //!   an unfinished one.
 
-mod archive;
+pub(crate) mod archive;
 mod create;
-mod download;
+pub(crate) mod download;
 mod installation;
-mod manifest;
-mod pacer;
-mod restore;
+pub(crate) mod manifest;
+pub(crate) mod pacer;
+pub(crate) mod restore;
 mod source;
 mod target;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Paces a backup, so that it leaves the CPU and the disk to a server on the same machine.
+//! Paces a backup or a scan, so that it leaves the CPU and the disk to a server on the same machine.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -15,18 +15,18 @@ const PAUSE_FACTOR: u32 = 11;
 const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// Lets a backup work for a twelfth of the time, or all of it.
-pub(super) struct Pacer {
+pub(crate) struct Pacer {
     /// When the last pause ended; `None` at full speed.
     resumed: Option<Mutex<Instant>>,
 }
 
 impl Pacer {
-    pub(super) fn new(is_paced: bool) -> Pacer {
+    pub(crate) fn new(is_paced: bool) -> Pacer {
         Pacer { resumed: is_paced.then(|| Mutex::new(Instant::now())) }
     }
 
     /// Sleeps if a slice of work is done.
-    pub(super) fn pause(&self) {
+    pub(crate) fn pause(&self) {
         let Some(resumed) = &self.resumed else { return };
         let mut resumed = resumed.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(pause) = pause_after(resumed.elapsed()) {
@@ -42,7 +42,7 @@ fn pause_after(work: Duration) -> Option<Duration> {
 
 /// A reader that pauses, or a file that is fsynced after each write. An fsync of the server's log
 /// may wait for all dirty pages of the archive.
-pub(super) struct Paced<'p, T>(pub(super) T, pub(super) &'p Pacer);
+pub(crate) struct Paced<'p, T>(pub(crate) T, pub(crate) &'p Pacer);
 
 impl<R: Read> Read for Paced<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {

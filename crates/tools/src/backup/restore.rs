@@ -144,7 +144,7 @@ fn report_source(restore: &Restore, manifest: &Manifest, tree: &Tree) {
 }
 
 /// Opens the archive, and decompresses it if it starts as gzip does.
-fn open(archive: Option<&Path>) -> Result<(Box<dyn Read + Send>, Progress)> {
+pub(crate) fn open(archive: Option<&Path>) -> Result<(Box<dyn Read + Send>, Progress)> {
     let (mut input, bytes): (Box<dyn Read + Send>, _) = match archive {
         None if io::stdin().is_terminal() => {
             return Err("standard input is a terminal; redirect it, or name a file".into());

@@ -7,6 +7,7 @@ mod auth;
 mod busiest;
 mod clients;
 mod ensemble;
+mod history;
 mod rate_limit;
 mod reply;
 mod restore;
@@ -97,6 +98,7 @@ impl AdminServer {
         let reply = Reply(primary);
         let result = match (command, mode) {
             (Command::Snapshot, _) => self.snapshot(status, request, reply).await,
+            (Command::History, _) => self.history(status, request).await,
             (Command::Restore, _) => self.restore(status, request, reply).await,
             (Command::ShedConnections, _) => shed::shed_connections(status, request, reply).await,
             (Command::Environment, _) => Ok(reply

@@ -14,6 +14,7 @@ pub(super) enum Command {
     Environment,
     GetTraceMask,
     Hash,
+    History,
     InitialConfiguration,
     IsReadOnly,
     LastSnapshot,
@@ -48,6 +49,7 @@ pub(super) const COMMANDS: &[(Command, &str, &[&str])] = &[
     (Command::Environment, "environment", &["env", "envi"]),
     (Command::GetTraceMask, "get_trace_mask", &["gtmk"]),
     (Command::Hash, "hash", &[]),
+    (Command::History, "history", &[]),
     (Command::InitialConfiguration, "initial_configuration", &["icfg"]),
     (Command::IsReadOnly, "is_read_only", &["isro"]),
     (Command::LastSnapshot, "last_snapshot", &["lsnp"]),
@@ -119,7 +121,7 @@ impl Command {
     pub(super) fn access(self) -> Option<Access> {
         match self {
             Command::Snapshot | Command::ShedConnections => Some(Access::Root),
-            Command::Restore => Some(Access::NamedRoot),
+            Command::History | Command::Restore => Some(Access::NamedRoot),
             _ => None,
         }
     }

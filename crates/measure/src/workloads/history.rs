@@ -1,0 +1,62 @@
+//! Compares `rookeeper history` with the server's replay of the same log.
+
+use std::process::{Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use compat::harness::usage::Usage;
+use compat::workspace;
+
+use super::Fixture;
+use super::running::RunningServer;
+use super::tool::RunLength;
+use crate::record::{BASELINE, Measurements};
+use crate::row::Traffic;
+
+const DEADLINE: Duration = Duration::from_secs(300);
+/// The interval at which the command's peak memory is read.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(2);
+
+impl Fixture<'_> {
+    /// Logs `count` operations and kills the server. Then scans the log, and starts the server on it.
+    pub(super) fn history(&mut self, traffic: &Traffic, count: u64) -> Result<Measurements> {
+        let path = self.path().context("the setup has no tree")?.to_owned();
+        self.tool().load(
+            traffic,
+            RunLength::Operations(self.scale.operations(count)),
+            Some(&path),
+        )?;
+        let RunningServer::Standalone(server) = &mut self.running else {
+            bail!("a scan is measured on a standalone server");
+        };
+        server.kill9()?;
+        let mut found = Measurements::new();
+        for (name, options) in [("list", &["--diff"][..]), ("export", &["--recursive", "--at=now"])]
+        {
+            let mut command = Command::new(workspace::binary());
+            command.args(["history", &path, "--data-dir"]).arg(server.data_dir()).args(options);
+            let (took, peak_bytes) = run(&mut command)?;
+            found.insert(format!("{name}_s"), took.as_secs_f64());
+            found.insert(format!("{name}_bytes"), peak_bytes as f64);
+        }
+        let replay_s = server.respawn_timed()?.as_secs_f64();
+        found.extend(["list_s", "export_s"].map(|key| (format!("{BASELINE}{key}"), replay_s)));
+        Ok(found)
+    }
+}
+
+/// Returns the command's time and peak memory.
+fn run(command: &mut Command) -> Result<(Duration, u64)> {
+    let (begun, mut peak_bytes) = (Instant::now(), 0);
+    let mut child = command.stdin(Stdio::null()).stdout(Stdio::null()).spawn()?;
+    while child.try_wait()?.is_none() {
+        peak_bytes = peak_bytes.max(Usage::of(child.id()).map_or(0, |it| it.peak_bytes));
+        if begun.elapsed() > DEADLINE {
+            child.kill()?;
+        }
+        thread::sleep(SAMPLE_INTERVAL);
+    }
+    ensure!(child.wait()?.success(), "{command:?} failed");
+    Ok((begun.elapsed(), peak_bytes))
+}

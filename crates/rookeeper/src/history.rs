@@ -1,0 +1,63 @@
+//! `rookeeper history`: its arguments and sources.
+
+use cli::ConnectionOptions;
+use tools::backup::DirectoryOptions;
+use tools::history::{Directory, Result, Source};
+use tools::{CommandError, CommandResult};
+
+use crate::backup::admin_port;
+use crate::history_source::SourceOptions;
+
+#[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper history /app --recursive --since 1h --config conf/zoo.cfg
+  rookeeper history /app/db --diff --url http://zk1:8080 --auth digest:root:secret
+  rookeeper history /app --recursive --at 10m --archive backup.tar > app.json")]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    question: cli::history::Question,
+
+    /// Also look up clients on another member: its AdminServer or its dataDir. Can be repeated.
+    #[arg(long, value_name = "URL|DIR", conflicts_with = "at")]
+    clients_from: Vec<String>,
+
+    #[command(flatten, next_help_heading = "Source")]
+    source: SourceOptions,
+
+    #[command(flatten, next_help_heading = "Connection")]
+    connection: ConnectionOptions,
+}
+
+pub(crate) fn run(
+    Arguments { question, clients_from, source, connection }: &Arguments,
+) -> CommandResult {
+    let source = source.open(connection).map_err(CommandError::new)?;
+    let others: Result<Vec<_>> =
+        clients_from.iter().map(|it| open_member(it, connection)).collect();
+    let others =
+        others.map_err(|it| CommandError::usage(format!("invalid --clients-from: {it}")))?;
+    if connection.server.trim_end_matches('/').contains('/') {
+        tools::eprint_line(
+            "note: the chroot of --server does not apply; history has absolute paths",
+        );
+    }
+    question.answer(&source, others)
+}
+
+fn open_member(place: &str, connection: &ConnectionOptions) -> Result<Source> {
+    if place.contains("://") {
+        return admin_port(&place.parse()?, connection).map(Source::Server);
+    }
+    let dirs =
+        DirectoryOptions { data_dir: place.into(), data_log_dir: place.into(), autocreate: false };
+    if !dirs.data_dir.join("version-2").is_dir() {
+        return Err(format!("{place} is neither a URL nor a dataDir"));
+    }
+    Ok(Source::Directory(Directory {
+        dirs,
+        is_member: None,
+        is_log_dir_named: false,
+        sync: None,
+        is_paced: false,
+    }))
+}

@@ -1,0 +1,175 @@
+//! `rookeeper history` on a directory, an archive and an admin port.
+
+use compat::client::Session;
+use compat::ensemble::Ensemble;
+use compat::{ours, ports};
+use serde_json::{Value, json};
+use tools::history::{Event, Query, ScanOptions, scan_directory};
+use wire::{CreateMode, DeleteRequest, WriteRequest};
+
+use crate::Workspace;
+
+/// A server with an admin port, and the options that name that port.
+fn with_admin_port(line: &str) -> (Workspace, String) {
+    let (port, digest) = (ports::free(1), tools::DigestScheme::default().identity("super:s"));
+    let workspace = Workspace::with(|settings| {
+        let settings =
+            settings.line("admin.enableServer=true").line("admin.serverAddress=127.0.0.1");
+        let superuser = format!("zookeeper.DigestAuthenticationProvider.superDigest={digest}");
+        settings.line(format!("admin.serverPort={port}")).line(line).property(superuser)
+    });
+    (workspace, format!("--url http://127.0.0.1:{port}"))
+}
+
+fn rows(workspace: &Workspace, arguments: &str, exit_code: i32) -> Vec<Value> {
+    let lines = workspace.run(&format!("rookeeper history --json {arguments}"), exit_code).stdout;
+    lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+fn text<'a>(row: &'a Value, key: &str) -> &'a str {
+    row[key].as_str().unwrap()
+}
+
+#[test]
+fn every_source_shows_who_changed_what_and_what_it_held() {
+    let (workspace, url) = with_admin_port("");
+    let mut session = Session::open(workspace.address.parse().unwrap(), 30_000).unwrap();
+    session.auth_digest("alice:secret").unwrap();
+    for path in ["/app", "/app/db", "/apple"] {
+        session.create(path, b"host=a\nport=1", CreateMode::Persistent).unwrap();
+    }
+    session.create("/app/lock", b"", CreateMode::Ephemeral).unwrap();
+    let set = session.set_data("/app/db", b"host=\x1b[2J\nport=1").unwrap().mzxid;
+    let export = workspace.stdout("rookeeper export /app");
+    session.delete("/app").unwrap_err();
+    let delete = WriteRequest::Delete(DeleteRequest { path: "/app/db".into(), version: -1 });
+    for count in [2, 1] {
+        session.write(&WriteRequest::Multi(vec![delete.clone(); count])).unwrap();
+    }
+    session.close().unwrap();
+    workspace.stdout("rookeeper backup --config zoo.cfg --history - | gzip > backup.tgz");
+    compat::assert_soon("the writer is recorded", || {
+        workspace.stdout("rookeeper history /app --data-dir data").contains("digest:alice")
+    });
+    let url = format!("{url} --auth digest:super:s");
+    for source in ["--config zoo.cfg", "--archive - < backup.tgz", &url] {
+        let others = if source.contains("archive") { "--clients-from data" } else { "" };
+        let rows = rows(&workspace, &format!("/app -r --since 1h {source} {others}"), 0);
+        let brief = |row| ["operation", "path", "cause"].map(|key| text(row, key)).join(" ");
+        let expected = [
+            "create /app request",
+            "create /app/db request",
+            "create /app/lock request",
+            "setData /app/db request",
+            "delete /app/db multi",
+            "delete /app/lock sessionEnd",
+        ];
+        assert_eq!(rows.iter().map(brief).collect::<Vec<_>>(), expected, "{source}");
+        assert_eq!(rows[4]["client"]["identities"], json!(["digest:alice"]));
+        let history = |arguments: &str| format!("rookeeper history {source} {arguments}");
+        let diff = workspace.stdout(&history(&format!("/app/db --diff --since {set}")));
+        assert!(diff.contains("\n@@ -1,2 +1,2 @@\n-host=a\n+host=\\u{1b}[2J\n port=1\n"), "{diff}");
+        assert!(!diff.contains("create"), "{diff}");
+        assert_eq!(workspace.stdout(&history(&format!("/app -r --at {set}"))), export);
+        let at_time = history(&format!("/app/db --at {}", text(&rows[3], "time")));
+        assert_eq!(workspace.stdout(&at_time), "host=\x1b[2J\nport=1");
+        let before = workspace.json(&history(&format!("/app/db --json --at {}", set.0 - 1)), 0);
+        assert_eq!(before["text"], "host=a\nport=1");
+        workspace.expect(&history("/app/db --at 0x1"), 1, "did not exist");
+        for moment in ["1d", "0xfffff"] {
+            workspace.expect(&history(&format!("/app --at {moment}")), 1, "earliest moment is 0x0");
+        }
+    }
+    workspace.expect("rookeeper history /app --data-dir data --at 2999-01-01", 1, "in the future");
+    workspace.expect("TZ=EST5 rookeeper history /app --data-dir data", 0, "-05:00); time zone EST");
+    workspace.expect(
+        "zcat backup.tgz | head -c -1200 | rookeeper history /app --at 0x2 --archive -",
+        1,
+        "damaged",
+    );
+}
+
+/// C-206
+#[test]
+fn the_admin_port_needs_what_a_restore_needs() {
+    let (workspace, url) = with_admin_port("admin.restore.enabled=false");
+    let history = format!("rookeeper history / {url}");
+    workspace.expect(&history, 1, "Not authorized; history needs the credentials");
+    workspace.expect(&format!("{history} --auth digest:super:wrong"), 1, "Not authorized");
+    workspace.expect(&format!("{history} --auth digest:super:s"), 1, "admin.restore.enabled");
+}
+
+#[test]
+fn missing_and_damaged_files_are_errors_and_later_history_stays_readable() {
+    let mut workspace = Workspace::with(|settings| settings.line("preAllocSize=64"));
+    // Each run logs three transactions, and the next starts with a snapshot.
+    for write in ["create /a one", "set /a two", "set /a three"] {
+        workspace.stdout(&format!("rookeeper {write}"));
+        let server = workspace.server.as_mut().unwrap();
+        server.terminate().and_then(|_| server.restart()).unwrap();
+    }
+    workspace.server.as_mut().unwrap().terminate().unwrap();
+    let history = |options: &str| format!("rookeeper history /a --data-dir data {options}");
+    workspace.stdout("printf X | dd of=data/version-2/log.4 bs=1 seek=50 conv=notrunc");
+    workspace.expect(&history(""), 1, "log.4 is damaged");
+    assert_eq!(workspace.stdout(&history("--at 0x2")), "one");
+    workspace.stdout("rm data/version-2/log.4");
+    workspace.expect(&history(""), 1, "gap between 0x3");
+    assert_eq!(rows(&workspace, "/a --data-dir data", 1).len(), 2);
+    workspace.expect(&history("--at 0x5"), 1, "does not cover 0x5");
+    workspace.stdout("rm data/version-2/{log.1,snapshot.0,snapshot.3}");
+    workspace.expect(&history("--at 0x2"), 1, "the earliest moment is 0x6");
+    workspace.expect(&history("--since 1h"), 1, "the earliest moment is 0x7");
+    assert_eq!(rows(&workspace, "/a --data-dir data --since 0x7", 0).len(), 1);
+    assert_eq!(workspace.stdout(&history("--at 0x6")), "two");
+    assert_eq!(workspace.stdout(&history("--at now")), "three");
+}
+
+#[test]
+fn a_scan_keeps_its_bounds_and_outlives_a_purge() {
+    let mut workspace = Workspace::new();
+    workspace.stdout("rookeeper create /a");
+    let server = workspace.server.as_mut().unwrap();
+    server.terminate().and_then(|_| server.restart()).unwrap();
+    let layout = storage::Layout::new(server.data_dir(), server.data_dir());
+    workspace.stdout("rookeeper set /a committed; rookeeper set /a logged");
+    let (query, is_paced) = Query::decode("path=/a&values=true").unwrap();
+    let committed = tools::backup::parse_zxid("0x7").ok();
+    let small =
+        ScanOptions { committed, session: None, is_current: true, is_paced, bytes_max: 200 };
+    let error = scan_directory(&layout, &query, small, &mut |_| Ok(())).unwrap_err();
+    assert!(error.contains("name a smaller one"), "{error}");
+    let (options, mut zxids) = (ScanOptions { bytes_max: usize::MAX, ..small }, Vec::new());
+    let scanned = scan_directory(&layout, &query, options, &mut |event| {
+        if let Event::Change(change) = event {
+            workspace.stdout("rm -f data/version-2/{log,snapshot}.*");
+            zxids.push(change.zxid.0);
+        }
+        Ok(())
+    });
+    assert_eq!((zxids, scanned.unwrap().to.zxid.0), (vec![2, 5], 7));
+}
+
+#[test]
+fn a_member_counts_only_what_is_committed_and_names_the_member_to_ask() {
+    let (mut ensemble, workspace) =
+        (Ensemble::of(&ours(3)).start().unwrap(), Workspace::without_server());
+    workspace.stdout(&format!("rookeeper create /a --server {}", ensemble.addr(2)));
+    let config = ensemble.folder(1).join("zoo.cfg");
+    let history = format!("rookeeper history /a --config {}", config.display());
+    assert!(workspace.stdout(&format!("{history} --since 1h")).contains("unknown; ask member 2"));
+    let joined = format!("{history} --clients-from {}", ensemble[2].data_dir().display());
+    compat::assert_soon("the client is named", || workspace.stdout(&joined).contains("127.0.0.1:"));
+    let unnamed = format!(
+        "unset ROOKEEPER_SERVER; rookeeper history /a --data-dir {}",
+        ensemble[1].data_dir().display()
+    );
+    workspace.expect(&unnamed, 1, "do not tell what is committed");
+    let named = workspace.run(&format!("{unnamed} --at now --server {}", ensemble.addr(3)), 0);
+    assert!(!named.stderr.contains("warning"), "{}", named.stderr);
+    ensemble.kill(&[2, 3]).unwrap();
+    workspace.expect(&format!("{history} --timeout 1"), 1, "pass --no-sync");
+    workspace.expect(&format!("{history} --no-sync"), 0, "never committed");
+    ensemble.kill(&[1]).unwrap();
+    workspace.expect(&format!("{history} --at now"), 1, "does not cover");
+}

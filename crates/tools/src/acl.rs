@@ -1,0 +1,27 @@
+//! Formats ACLs in the shell's syntax.
+
+use wire::{Acl, Perms};
+
+/// The letter of each permission.
+pub const PERMISSION_LETTERS: [(char, i32); 5] = [
+    ('c', Perms::CREATE),
+    ('d', Perms::DELETE),
+    ('r', Perms::READ),
+    ('w', Perms::WRITE),
+    ('a', Perms::ADMIN),
+];
+
+/// Formats an entry as `scheme:id:cdrwa`.
+#[must_use]
+pub fn text(entry: &Acl<'_>) -> String {
+    format!("{}:{}:{}", entry.id.scheme(), entry.id.name(), letters(entry.perms))
+}
+
+/// Formats permission bits as letters from `cdrwa`.
+pub fn letters(perms: i32) -> String {
+    PERMISSION_LETTERS
+        .iter()
+        .filter(|(_, perm)| perms & perm != 0)
+        .map(|(letter, _)| letter)
+        .collect()
+}

@@ -1,0 +1,137 @@
+//! The two questions that every source answers. Both block.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use jiff::Timestamp;
+
+use super::change::{Change, Znode};
+use super::directory::Directory;
+use super::event::{Emit, Event, Summary};
+use super::moment::{Moment, Point, show_time};
+use super::query::{Listing, Query, Selection};
+use super::server::Server;
+use super::subtree::{check_memory, weigh};
+use super::{Result, archive};
+use crate::backup::restore::open;
+use crate::progress::Progress;
+
+const UNEXPECTED: &str = "the source sent something that the query did not ask for";
+
+/// Where the history comes from.
+#[derive(Clone)]
+pub enum Source {
+    /// A server's directories.
+    Directory(Directory),
+    /// An archive of `rookeeper backup`; `-` is standard input.
+    Archive(PathBuf),
+    /// A server's admin port.
+    Server(Server),
+}
+
+/// The selected znodes at a moment.
+#[derive(Clone, Debug)]
+pub struct State {
+    /// The last transaction up to that moment.
+    pub at: Point,
+    /// The znodes by absolute path, ephemerals included. Empty if the topmost one did not exist.
+    pub znodes: BTreeMap<String, Znode>,
+    /// What the operator should know about the source.
+    pub notes: Vec<String>,
+}
+
+impl Source {
+    /// Returns the znodes at a moment. `progress` receives the bytes read and their total.
+    ///
+    /// # Errors
+    /// Returns an error if the source cannot be read, or does not cover the moment.
+    pub fn state_at(
+        &self,
+        selection: &Selection,
+        moment: Moment,
+        progress: &mut dyn FnMut(u64, u64),
+    ) -> Result<State> {
+        self.state_within(selection, moment, usize::MAX, progress)
+    }
+
+    /// Like [`state_at`](Self::state_at), with a limit on the memory of the znodes.
+    ///
+    /// # Errors
+    /// Also returns an error if they need more than `bytes_max`.
+    pub fn state_within(
+        &self,
+        selection: &Selection,
+        moment: Moment,
+        bytes_max: usize,
+        progress: &mut dyn FnMut(u64, u64),
+    ) -> Result<State> {
+        let (mut znodes, mut bytes) = (Vec::new(), 0);
+        let summary =
+            self.scan(&Query::State(selection.clone(), moment), bytes_max, &mut |event| {
+                match event {
+                    Event::Progress(done, total) => progress(done, total),
+                    Event::Znode(path, znode) if selection.contains(&path) => {
+                        bytes += weigh(&path, &znode);
+                        check_memory(bytes, bytes_max)?;
+                        znodes.push((path, znode));
+                    }
+                    _ => return Err(UNEXPECTED.to_owned()),
+                }
+                Ok(())
+            })?;
+        Ok(State { at: summary.to, znodes: znodes.into_iter().collect(), notes: summary.notes })
+    }
+
+    /// Passes the changes to `each`, oldest first.
+    ///
+    /// # Errors
+    /// Returns an error if the source cannot be read, or `each` fails.
+    pub fn changes(
+        &self,
+        listing: &Listing,
+        progress: &mut dyn FnMut(u64, u64),
+        each: &mut dyn FnMut(Change) -> Result<()>,
+    ) -> Result<Summary> {
+        self.scan(&Query::Changes(listing.clone()), usize::MAX, &mut |event| {
+            match event {
+                Event::Progress(done, total) => progress(done, total),
+                Event::Change(change) => each(change)?,
+                _ => return Err(UNEXPECTED.to_owned()),
+            }
+            Ok(())
+        })
+    }
+
+    fn scan(&self, query: &Query, bytes_max: usize, emit: Emit<'_>) -> Result<Summary> {
+        query.selection().validate()?;
+        let now_ms = Timestamp::now().as_millisecond();
+        if let Some(Moment::Time(ms)) = query.moment()
+            && ms > now_ms
+        {
+            return Err(format!(
+                "{} is in the future; it is now {}",
+                show_time(ms),
+                show_time(now_ms)
+            ));
+        }
+        match self {
+            Source::Directory(directory) => directory.scan(query, bytes_max, emit),
+            Source::Archive(path) => archive::scan(
+                open(Some(path.as_path()).filter(|it| it.as_os_str() != "-"))?,
+                query,
+                bytes_max,
+                emit,
+            ),
+            Source::Server(server) => server.scan(query, emit),
+        }
+    }
+}
+
+/// Returns a `progress` function that draws a bar until it is dropped.
+pub fn progress_bar() -> impl FnMut(u64, u64) {
+    let mut bar = Progress::bytes("scanning", 0);
+    move |done, total| {
+        bar.set_total(total);
+        bar.set_position(done);
+    }
+}
