@@ -66,3 +66,26 @@ fn server_warns_before_the_disk_is_full() -> Result<()> {
     disk.free_space()?;
     server.wait_for_log("disk space recovered")
 }
+
+/// C-213
+#[test]
+fn retained_files_make_room_before_the_next_purge_is_due() -> Result<()> {
+    let (folder, mut written) = (tempfile::tempdir()?, Written::default());
+    let disk = SmallDisk::mount(&folder.path().join("small"), 20)?;
+    let settings = settings(folder.path())
+        .data_dir(disk.path())
+        .line("snapCount=10\nautopurge.purgeInterval=24\nrookeeper.historyRetention=7d");
+    let mut server = Server::start(Kind::rookeeper(), &settings)?;
+    let snapshots = || files(&disk.path().join("version-2"), "snapshot.").map(|it| it.len());
+    wait_until("there are files to purge", TIMEOUT, || {
+        written.add(server.addr(), 5, 10)?;
+        Ok(snapshots()? > 5)
+    })?;
+    server.restart()?;
+    ensure!(snapshots()? > 5, "{}", server.log());
+    std::fs::write(disk.path().join("other"), vec![1; 17 << 20])?;
+    server.wait_for_log("limit=\"free disk space\"")?;
+    wait_until("only the counted snapshots remain", TIMEOUT, || Ok(snapshots()? == 3))?;
+    server.restart()?;
+    written.check(&server)
+}

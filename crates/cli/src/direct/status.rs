@@ -30,6 +30,7 @@ impl Status {
         let members = inspector.discover(connection.servers()?).await;
         let mut rows = inspector.survey(&members).await;
         inspector.find_divergences(&rows, Probe::UnlessEqual).await.mark(&mut rows);
+        inspector.find_history_starts(&mut rows).await;
         let (health, exit_code) = assess(&rows, members.is_complete);
         if self.options.json {
             CommandOutput::json_only(json!({ "health": health, "members": rows })).print(true);
@@ -57,6 +58,12 @@ fn cells(row: &Row) -> [String; 8] {
     ]
 }
 
+fn describe_history(row: &Row) -> Option<String> {
+    let (start, [_, address, ..]) = (row.history.as_ref()?, cells(row));
+    let time = start.time_ms.map(|ms| format!("{}, ", tools::dates::plain(ms))).unwrap_or_default();
+    Some(format!("history on {address} goes back to {time}zxid {}\n", start.zxid))
+}
+
 /// Formats the table, the problem of each member, and the summary.
 fn report(rows: &[Row], health: &str, has_members: bool) -> String {
     let paint = |color: Color, text: &str| tools::paint(color, text, &io::stdout());
@@ -71,6 +78,7 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
         text += "\n";
     }
     text += "\n";
+    text.extend(rows.iter().filter_map(describe_history));
     for row in rows {
         if let Some(error) = row.error.as_ref().or(row.divergence.as_ref()) {
             let [id, address, ..] = cells(row);

@@ -188,8 +188,7 @@ impl Inspector {
     /// A word that fails leaves its part of the sample empty.
     async fn sample(&self, row: &Row, server: &Server) -> Sample {
         // Java resets a connection that has unread bytes.
-        let is_ours = row.srvr.version.as_ref().is_some_and(|it| it.contains("-rookeeper."));
-        let word: &[u8] = if is_ours { b"srvrdigest" } else { b"srvr" };
+        let word: &[u8] = if row.srvr.is_rookeeper() { b"srvrdigest" } else { b"srvr" };
         let mut sample = Sample::parse(&self.send(server, word).await.unwrap_or_default());
         if sample.mismatches.is_none() {
             let mntr = self.mntr(server).await.ok();

@@ -6,7 +6,7 @@ use serde::Serialize;
 use tools::CommandError;
 
 use super::discovery::Target;
-use super::{Inspector, Members, Mode, Srvr, WordError};
+use super::{HistoryStart, Inspector, Members, Mode, Srvr, WordError};
 
 /// The state of one server.
 #[derive(Default, Serialize)]
@@ -24,6 +24,8 @@ pub struct Row {
     pub error: Option<String>,
     /// How its tree is known to differ from the leader's.
     pub divergence: Option<String>,
+    /// How far back its history goes, if it was asked and has told.
+    pub history: Option<HistoryStart>,
     #[serde(skip)]
     pub(crate) server: Option<Server>,
 }

@@ -83,6 +83,11 @@ pub struct Srvr {
 }
 
 impl Srvr {
+    /// True if the server accepts more text after `srvr`.
+    pub(super) fn is_rookeeper(&self) -> bool {
+        self.version.as_ref().is_some_and(|it| it.contains("-rookeeper."))
+    }
+
     pub(super) fn parse(srvr: &str) -> Srvr {
         let number = |name| field(srvr, name)?.parse().ok();
         let latency = |n| field(srvr, "Latency min/avg/max")?.split('/').nth(n)?.parse().ok();

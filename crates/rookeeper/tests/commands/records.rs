@@ -44,13 +44,14 @@ fn writers_are_recorded_without_secrets_also_after_the_file_is_removed() -> Resu
 #[test]
 fn a_start_purges_only_the_files_before_the_retention() -> Result<()> {
     let workspace = Workspace::without_server();
-    let start = |retention: &str| {
+    let start = |hours: u8, retention: &str| {
         let settings = Settings::new(workspace.folder.path())
-            .line("snapCount=2\nautopurge.purgeInterval=1\nrookeeper.recordWriters=false")
+            .line("snapCount=2\nrookeeper.recordWriters=false")
+            .line(format!("autopurge.purgeInterval={hours}"))
             .line(format!("rookeeper.historyRetention={retention}"));
         Server::start(Kind::rookeeper(), &settings)
     };
-    let server = start("7d")?;
+    let server = start(0, "0")?;
     let files = server.files();
     workspace.stdout(&format!(
         "for i in $(seq 500); do
@@ -60,14 +61,21 @@ fn a_start_purges_only_the_files_before_the_retention() -> Result<()> {
         server.addr(),
         files.display()
     ));
+    let history = |server: &Server| {
+        let status = format!("rookeeper status --json --timeout 60 --server {}", server.addr());
+        workspace.json(&status, 0)["members"][0]["history"].take()
+    };
+    let first = history(&server);
+    assert!(first["zxid"] == "0x0" && first["timeMs"].is_i64(), "{first}");
     drop(server);
-    let server = start("7d")?;
+    let server = start(1, "7d")?;
     // The disk under this test may itself be short of space.
-    if !files.join("snapshot.0").exists() {
+    if history(&server) != first {
         server.wait_for_log("limit=\"free disk space\"")?;
     }
     drop(server);
-    let _server = start("1ms")?;
+    let server = start(1, "1ms")?;
+    assert!(history(&server)["timeMs"].as_i64() > first["timeMs"].as_i64());
     assert!(!files.join("snapshot.0").exists() && !files.join("rookeeper.writers").exists());
     Ok(())
 }

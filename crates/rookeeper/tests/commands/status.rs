@@ -62,7 +62,7 @@ fn a_standalone_server_is_healthy_and_a_closed_port_is_not() {
     let workspace = Workspace::new();
     let table = workspace.stdout("rookeeper status --timeout 30");
     assert!(table.starts_with("ID  ADDRESS") && table.contains(" standalone  0x0 "), "{table}");
-    assert!(table.ends_with("healthy: 1 of 1 serving\n"), "{table}");
+    assert!(table.ends_with(" goes back to zxid 0x0\nhealthy: 1 of 1 serving\n"), "{table}");
     assert!(
         workspace
             .run("rookeeper status --server $CLOSED", 125)

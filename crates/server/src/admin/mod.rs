@@ -9,6 +9,7 @@ pub(crate) mod restore;
 pub(crate) mod status;
 
 mod environment;
+pub(crate) mod history_start;
 mod lanes;
 mod listings;
 mod own_gauges;

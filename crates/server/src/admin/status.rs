@@ -17,6 +17,7 @@ use super::views::{
     ExpirySet, ExpirySets, LatencyView, MemberView, Mode, MonitorView, QuorumConf, ServerView,
     SessionEntry, SessionView, Sessions, WatchSummary,
 };
+use crate::admin::history_start::HistoryStartCache;
 use crate::config::Whitelist;
 use crate::driver::membership::MembershipView;
 use crate::driver::{Driver, DriverState};
@@ -58,6 +59,7 @@ pub(crate) struct StatusCollector {
     /// `dump`.
     pub(crate) idle_bucket_ms: i64,
     pub(crate) trace_mask: AtomicI64,
+    pub(crate) history_start: HistoryStartCache,
 }
 
 impl StatusCollector {

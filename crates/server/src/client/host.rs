@@ -184,7 +184,7 @@ impl ConnectionHost for Host<'_> {
             return WordMatch::Incomplete;
         }
         self.on_event(ConnectionEvent::PacketReceived);
-        if is_slow_word(status, word) {
+        if is_slow_word(status, word, &bytes[4..]) {
             tokio::task::spawn_local(answer_later(status.clone(), self.client.clone(), word));
             return WordMatch::Deferred;
         }

@@ -10,6 +10,7 @@ use storage::{LogOptions, RecoveryOptions, SnapshotOptions};
 use tree::{Authenticator, DigestScheme, ExtendedTypes, Rules, X509Scheme};
 
 use crate::admin::four_letter::{self, Environment};
+use crate::admin::history_start::HistoryStartCache;
 use crate::admin::status::{StatusCollector, quorum_conf};
 use crate::client::connection::ConnectionContext;
 use crate::config::ServerConfig;
@@ -186,6 +187,7 @@ pub(super) fn connection_context(
             client_ip: config.listen.ip,
             idle_bucket_ms: i64::from(config.listen.sessionless_cnxn_timeout_ms).max(1),
             trace_mask: AtomicI64::new(four_letter::TRACE_MASK),
+            history_start: HistoryStartCache::default(),
         }),
     }
 }

@@ -17,6 +17,9 @@ use crate::admin::views::{DumpView, Mode, MonitorView};
 use crate::memory::headroom;
 use crate::metrics::Counter;
 
+/// The text after `srvr` that asks for the start of the history. No other `srvr` is a slow word.
+const HISTORY: &[u8] = b"history";
+
 fn lane(word: Word) -> Option<Lane> {
     match word {
         Word::Mntr => Some(Lane::Metrics),
@@ -28,8 +31,9 @@ fn lane(word: Word) -> Option<Lane> {
 }
 
 /// True if an I/O thread must use [`answer_slow_word`] for the word.
-pub(crate) fn is_slow_word(status: &StatusCollector, word: Word) -> bool {
-    status.whitelist.allows(word) && (word == Word::Wchs || lane(word).is_some())
+pub(crate) fn is_slow_word(status: &StatusCollector, word: Word, after: &[u8]) -> bool {
+    let is_history = word == Word::Srvr && after.starts_with(HISTORY);
+    status.whitelist.allows(word) && (is_history || word == Word::Wchs || lane(word).is_some())
 }
 
 /// Returns the response to a word without holding up the calling thread.
@@ -41,8 +45,12 @@ pub(crate) async fn answer_slow_word(
     if word == Word::Wchs {
         status.wait_for_reclaim().await;
     }
-    let report = move || answer_word(&status, requester, word, &[]);
-    let Some(lane) = lane(word) else { return report() };
+    let (lane, after) = match word {
+        Word::Srvr => (Some(Lane::Files), HISTORY),
+        _ => (lane(word), &[][..]),
+    };
+    let report = move || answer_word(&status, requester, word, after);
+    let Some(lane) = lane else { return report() };
     lane.run(report).await.unwrap_or_else(|error| format!("{error}\n{}", truncation_notice(0)))
 }
 
@@ -80,6 +88,10 @@ pub(crate) fn answer_word(
             srvr(out, &status.server(mode))?;
             write_digest(status, out)
         }),
+        (Word::Srvr, Some(mode)) if after == HISTORY => answer(bytes_max, |out| {
+            srvr(out, &status.server(mode))?;
+            write_history_start(status, out)
+        }),
         (_, Some(mode)) => answer(bytes_max, |out| write(status, mode, requester, word, out)),
     }
 }
@@ -92,6 +104,14 @@ fn write_digest(status: &StatusCollector, out: &mut BoundedText) -> fmt::Result 
     }
     let mismatches = status.driver.metrics.snapshot().counter(Counter::DigestMismatchesCount);
     writeln!(out, "Digest mismatches: {mismatches}")
+}
+
+/// The lines that `srvrhistory` adds to `srvr`, unless the files cannot be read (C-213).
+fn write_history_start(status: &StatusCollector, out: &mut BoundedText) -> fmt::Result {
+    let start = status.history_start.get(status.driver.shared.directory.layout());
+    let Some((zxid, time_ms)) = start else { return Ok(()) };
+    writeln!(out, "History zxid: {zxid}")?;
+    time_ms.map_or(Ok(()), |ms| writeln!(out, "History time: {ms}"))
 }
 
 fn write(
