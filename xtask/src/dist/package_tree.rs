@@ -11,19 +11,22 @@ use super::{Staged, output_folder, output_of};
 use crate::fetch::is_on_path;
 use crate::workspace::root;
 
-/// Files and folders of the staged installation, and their installed paths. They include the files
-/// that the manual links to, except `LICENSE`, which each format has in its own place.
+/// The manual and the files that it links to, except `LICENSE`, which each format has in its own
+/// place.
+const MANUAL: &[&str] = &[
+    "README.md",
+    "README.zh-CN.md",
+    "CHANGELOG.md",
+    "docs",
+    "deploy/helm/rookeeper/values.yaml",
+    "deploy/helm/rookeeper/values-istio.yaml",
+    "deploy/helm/rookeeper/values-openshift.yaml",
+    "deploy/monitoring",
+];
+
+/// The other folders of the staged installation, and their installed paths.
 const STAGED: &[(&str, &str)] = &[
     ("bin", "usr/share/rookeeper/bin"),
-    ("README.md", "usr/share/doc/rookeeper/README.md"),
-    ("README.zh-CN.md", "usr/share/doc/rookeeper/README.zh-CN.md"),
-    ("CHANGELOG.md", "usr/share/doc/rookeeper/CHANGELOG.md"),
-    (
-        "deploy/helm/rookeeper/values.yaml",
-        "usr/share/doc/rookeeper/deploy/helm/rookeeper/values.yaml",
-    ),
-    ("docs", "usr/share/doc/rookeeper/docs"),
-    ("deploy/monitoring", "usr/share/doc/rookeeper/deploy/monitoring"),
     ("share/bash-completion", "usr/share/bash-completion"),
     ("share/fish", "usr/share/fish"),
     ("share/man", "usr/share/man"),
@@ -51,6 +54,9 @@ impl PackageTree {
             fs::remove_dir_all(&work)?;
         }
         let tree = PackageTree { root: work.join("root"), work };
+        for path in MANUAL {
+            tree.add(&staged.folder.join(path), &format!("usr/share/doc/rookeeper/{path}"))?;
+        }
         for (from, to) in STAGED {
             tree.add(&staged.folder.join(from), to)?;
         }
