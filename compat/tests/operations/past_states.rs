@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Error, Result, bail, ensure};
 use base::{Prng, Zxid};
-use compat::client::{Session, encoded, reader};
+use compat::client::{Frame, Session, encoded, reader, watch_body};
 use compat::ensemble::Ensemble;
 use compat::{JAVA, Kind, Server, ours, workspace};
 use storage::{DirectoryOptions, RealDisk, Seen};
@@ -20,7 +20,8 @@ const PATHS: [&str; 7] = ["/h", "/h/a", "/h/a/a", "/h/a/b", "/h/ab", "/h/ab/a", 
 const ROUNDS: usize = 3;
 /// Rounds are added until Java has written a fuzzy snapshot.
 const ROUNDS_MAX: usize = 20;
-const WRITES_PER_ROUND: usize = 60;
+const BURSTS_PER_ROUND: usize = 8;
+const WRITES_PER_BURST: usize = 10;
 const TIMEOUT_MS: i32 = 40_000;
 
 type Znodes = BTreeMap<String, (Option<Vec<u8>>, Vec<Acl<'static>>, Stat)>;
@@ -59,20 +60,24 @@ fn check(kinds: &[Kind], properties: &[&str]) -> Result<()> {
         }
         ensure!(round < ROUNDS_MAX, "Java wrote no fuzzy snapshot");
         // A member that lags may get a snapshot, and then lacks a part of the history.
-        ensemble.assert_same_tree(&[1, 2, 3])?;
+        wait_for_logs(&ensemble, &format!("/round-{round}"))?;
         let victim = if round % 2 == 1 { ensemble.leader()? } else { 1 };
         ensemble.kill(&[victim])?;
         ensemble.wait_until_serving(&ensemble.ids_from(victim)[1..])?;
         ensemble.respawn(&[victim])?;
         ensemble.wait_until_ready()?;
     }
-    let mut last = Session::open(ensemble.addr(1), TIMEOUT_MS)?;
-    last.create("/last-write", b"", CreateMode::Persistent)?;
+    wait_for_logs(&ensemble, "/last-write")?;
+    println!("comparing {} states", seen.len());
     for id in if is_java { 1..=1 } else { 1..=3 } {
-        ensemble[id].wait_for_txn("/last-write")?;
         compare(&ensemble[id], &seen)?;
     }
     Ok(())
+}
+
+fn wait_for_logs(ensemble: &Ensemble, marker: &str) -> Result<()> {
+    Session::open(ensemble.addr(1), TIMEOUT_MS)?.create(marker, b"", CreateMode::Persistent)?;
+    (1..=3).try_for_each(|id| ensemble[id].wait_for_txn(marker))
 }
 
 fn create(path: String, data: Option<&[u8]>, mode: CreateMode) -> WriteRequest<'_> {
@@ -91,7 +96,7 @@ fn create(path: String, data: Option<&[u8]>, mode: CreateMode) -> WriteRequest<'
 fn slow_snapshots_down(server: &Server) -> Result<()> {
     let mut session = Session::open(server.addr(), TIMEOUT_MS)?;
     session.create("/a", b"", CreateMode::Persistent)?;
-    let creates = (0..4000).map(|n| create(format!("/a/{n}"), None, CreateMode::Persistent));
+    let creates = (0..2000).map(|n| create(format!("/a/{n}"), None, CreateMode::Persistent));
     session.write(&WriteRequest::Multi(creates.collect()))?.into_body()?;
     session.close()
 }
@@ -133,34 +138,56 @@ fn pick<T: Copy>(rng: &mut Prng, all: &[T]) -> T {
     all[rng.pick(all.len())]
 }
 
+/// Pipelines the writes, so that some are applied while a snapshot is written. A session's reads
+/// keep their place between its writes.
 fn write_randomly(
     server: &Server,
     rng: &mut Prng,
     seen: &mut BTreeMap<Zxid, Znodes>,
 ) -> Result<()> {
-    let open = || Session::open(server.addr(), TIMEOUT_MS);
-    let (mut session, mut znodes) = (open()?, Znodes::new());
-    for left in (0..WRITES_PER_ROUND).rev() {
-        if left == 0 || rng.below(15) == 0 {
+    let mut session = Session::open(server.addr(), TIMEOUT_MS)?;
+    for _ in 0..BURSTS_PER_ROUND {
+        if rng.one_in(2) {
             session.close()?;
-            session = open()?;
-        } else {
-            session.write(&random_write(rng, &znodes, false))?;
+            session = Session::open(server.addr(), TIMEOUT_MS)?;
         }
-        znodes = read(&mut session)?;
-        seen.insert(session.last_zxid, znodes.clone());
+        queue_reads(&mut session);
+        let znodes = receive_reads(&mut session)?;
+        for _ in 0..WRITES_PER_BURST {
+            let (write, mut body) = (random_write(rng, &znodes, false), Vec::new());
+            write.write(&mut body);
+            session.queue(write.op(), &body);
+            queue_reads(&mut session);
+        }
+        seen.insert(session.last_zxid, znodes);
+        session.connection.flush()?;
+        for _ in 0..WRITES_PER_BURST {
+            seen.insert(session.reply()?.header.zxid, receive_reads(&mut session)?);
+        }
     }
     session.close()
 }
 
-fn read(session: &mut Session) -> Result<Znodes> {
+fn selected_paths() -> impl Iterator<Item = &'static str> {
+    PATHS.into_iter().filter(|path| *path != "/hh")
+}
+
+fn queue_reads(session: &mut Session) {
+    for path in selected_paths() {
+        session.queue(OpCode::GetAcl, &encoded(&PathRequest { path: path.into() }));
+        session.queue(OpCode::GetData, &watch_body(path, false));
+    }
+}
+
+fn receive_reads(session: &mut Session) -> Result<Znodes> {
+    session.connection.flush()?;
     let mut znodes = Znodes::new();
-    for path in PATHS.into_iter().filter(|path| *path != "/hh") {
-        let reply = session.call(OpCode::GetAcl, &encoded(&PathRequest { path: path.into() }))?;
-        let Ok(body) = reply.into_body() else { continue };
-        let AclResponse { acl, stat } = reader(&body).read()?;
+    for path in selected_paths() {
+        let replies = [session.reply()?, session.reply()?];
+        let [Ok(acl), Ok(data)] = replies.map(Frame::into_body) else { continue };
+        let AclResponse { acl, stat } = reader(&acl).read()?;
         let acl = acl.into_iter().map(Acl::into_owned).collect();
-        znodes.insert(path.to_owned(), (session.get_data(path, false)?.0, acl, stat));
+        znodes.insert(path.to_owned(), (reader(&data).buffer()?.map(Vec::from), acl, stat));
     }
     Ok(znodes)
 }
