@@ -230,7 +230,10 @@ impl<'a> Subtree<'a> {
             if let Some(acl) = acl {
                 (znode.acl, znode.stat.aversion) = (acl, edit.version);
             } else {
-                znode.data = edit.data.map(<[u8]>::to_vec);
+                match (&mut znode.data, edit.data) {
+                    (Some(old), Some(new)) if old.len() == new.len() => old.copy_from_slice(new),
+                    (old, new) => *old = new.map(<[u8]>::to_vec),
+                }
                 znode.stat = StatPersisted {
                     version: edit.version,
                     mzxid: zxid,
