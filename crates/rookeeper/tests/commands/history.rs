@@ -173,3 +173,16 @@ fn a_member_counts_only_what_is_committed_and_names_the_member_to_ask() {
     ensemble.kill(&[1]).unwrap();
     workspace.expect(&format!("{history} --at now"), 1, "does not cover");
 }
+
+#[test]
+fn the_history_of_a_restored_server_starts_at_the_restore() {
+    let mut workspace = Workspace::new();
+    workspace.stdout("rookeeper create /a old; rookeeper backup --config zoo.cfg backup.tar");
+    workspace.server.as_mut().unwrap().terminate().unwrap();
+    workspace.stdout("mv data old; rookeeper restore --config zoo.cfg backup.tar");
+    workspace.server.as_mut().unwrap().restart().unwrap();
+    workspace.stdout("rookeeper set /a new");
+    let history = "unset ROOKEEPER_SERVER; rookeeper history /a --data-dir data";
+    assert!(workspace.stdout(&format!("{history} --diff")).ends_with("\n-old\n+new\n"));
+    workspace.expect(&format!("{history} --at 0x2"), 1, "the earliest moment is 0x271");
+}

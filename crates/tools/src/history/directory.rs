@@ -66,7 +66,9 @@ impl Directory {
             }
             notes.push(format!("{problem}; check dataLogDir"));
         }
-        let is_member = self.is_member.unwrap_or_else(|| files.current_epoch().is_some());
+        // A restored standalone server has epoch files too. No member runs without an id.
+        let may_have_id = !is_running || self.dirs.data_dir.join("myid").exists();
+        let is_member = self.is_member.unwrap_or(may_have_id && files.current_epoch().is_some());
         let synced = match &self.sync {
             Some(sync) if is_member => check_synced(sync(is_running)?, &files, is_running)?,
             _ => None,
@@ -82,7 +84,9 @@ impl Directory {
         }
         let options = ScanOptions {
             committed,
-            session: synced.and_then(|it| it.session).filter(|_| self.is_member.is_none()),
+            session: synced
+                .and_then(|it| it.session)
+                .filter(|_| self.is_member.is_none() || !is_running),
             is_current: committed.is_some() || !is_member && !files.logs.is_empty(),
             is_paced: self.is_paced && (is_running || committed.is_some()),
             bytes_max,
