@@ -111,6 +111,7 @@ impl Model {
             }
             WriteRequest::Check(_)
             | WriteRequest::Reconfig(_)
+            | WriteRequest::Keeper(_)
             | WriteRequest::DeleteContainer(_) => {}
         }
     }

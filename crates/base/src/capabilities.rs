@@ -11,13 +11,22 @@ impl Capabilities {
     /// Raises a sequence counter in one step (C-209).
     pub const RAISE_COUNTER: Capabilities = Capabilities(1);
 
+    /// Prepares ClickHouse Keeper's writes (C-220).
+    pub const KEEPER_WRITES: Capabilities = Capabilities(2);
+
     /// Those of this release.
-    pub const SUPPORTED: Capabilities = Capabilities::RAISE_COUNTER;
+    pub const SUPPORTED: Capabilities = Capabilities(Self::RAISE_COUNTER.0 | Self::KEEPER_WRITES.0);
 
     /// True if this set has all of `other`.
     #[must_use]
     pub const fn contains(self, other: Capabilities) -> bool {
         self.0 & other.0 == other.0
+    }
+
+    /// The capabilities of this set that `other` lacks.
+    #[must_use]
+    pub const fn without(self, other: Capabilities) -> Capabilities {
+        Capabilities(self.0 & !other.0)
     }
 
     /// The capabilities that both sets have.

@@ -9,6 +9,7 @@ mod client_input;
 mod corpus;
 mod files;
 mod http_input;
+mod keeper;
 #[cfg(feature = "campaign")]
 mod libfuzzer;
 mod mutate;
@@ -60,6 +61,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "connect", run: requests::connect, examples: requests::connects },
     Target { name: "frames", run: requests::frames, examples: requests::streams },
     Target { name: "request", run: requests::request, examples: requests::request_examples },
+    Target { name: "keeper", run: keeper::connection, examples: keeper::connections },
     Target { name: "election", run: servers::election, examples: servers::elections },
     Target { name: "quorum", run: servers::quorum, examples: servers::quorums },
     Target { name: "jaas", run: sasl_input::jaas, examples: sasl_input::jaas_examples },

@@ -37,9 +37,9 @@ mod sessions;
 pub use client::{
     Backpressure, ClientConnection, ClientError, ClientInput, ClientWrite, Completion,
     ConnectionEvent, ConnectionHost, ConnectionState, Decision, DirectReads, ForcedClose,
-    Handshake, LARGE_REQUEST_BYTES, LimitEvent, LimitHost, LimitStatus, Load, LoadLimits, Monitor,
-    ReadContext, ReadGate, RejectedReconfig, SaslExchange, SaslStep, Sink, SlowRequest, WordMatch,
-    WrongProtocol, read,
+    Handshake, KeeperOffer, LARGE_REQUEST_BYTES, LimitEvent, LimitHost, LimitStatus, Load,
+    LoadLimits, Monitor, ReadContext, ReadGate, RejectedReconfig, SaslExchange, SaslStep, Sink,
+    SlowRequest, WideReplies, WordMatch, WrongProtocol, read,
 };
 pub use fairness::{FairQueue, Ticket, WindowLimits};
 pub use limits::{ActiveRule, LimitKind, LimitRule, LimitScope, LimitTable};

@@ -4,6 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use base::Capabilities;
 use tree::Rules;
 use wire::{Id, Limits};
 
@@ -38,6 +39,18 @@ pub struct Settings {
     pub ensemble_names: Option<Vec<String>>,
     /// What happens to clients that do not authenticate.
     pub auth_policy: AuthPolicy,
+    /// Whether ClickHouse Keeper's extensions are served (`rookeeper.keeperExtensions`).
+    pub keeper_extensions: bool,
+}
+
+impl Settings {
+    /// What this server prepares when it leads.
+    pub(crate) fn capabilities(&self) -> Capabilities {
+        match self.keeper_extensions {
+            true => Capabilities::SUPPORTED,
+            false => Capabilities::SUPPORTED.without(Capabilities::KEEPER_WRITES),
+        }
+    }
 }
 
 /// What happens to clients that do not authenticate.

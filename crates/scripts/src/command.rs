@@ -70,6 +70,7 @@ pub fn body(op: OpCode, words: &[&str]) -> Vec<u8> {
     let args = Words::new(words);
     match op {
         OpCode::Multi | OpCode::MultiRead => multi(words, &mut out),
+        _ if op.is_keeper() => return crate::keeper::body(op, words),
         _ if op.is_write() || op == OpCode::Check => write(op, args).write(&mut out),
         _ => write_read(op, args, &mut out),
     }

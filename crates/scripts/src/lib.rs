@@ -3,4 +3,5 @@
 
 pub mod command;
 pub mod golden;
+mod keeper;
 pub mod reply;

@@ -4,8 +4,8 @@ use std::fmt::Write;
 
 use base::{SessionId, Zxid};
 use wire::{
-    Acl, ClientInfo, ConnectResponse, ErrorCode, Limits, MultiResult, OpCode, Reader, ReplyHeader,
-    Stat, Text, WatcherEvent, read_results, session_password,
+    Acl, ClientInfo, ConnectResponse, ErrorCode, Limits, MultiHeader, OpCode, Reader, ReplyHeader,
+    Stat, Text, WatcherEvent, session_password,
 };
 
 /// Maps a session id to its name in a script.
@@ -82,7 +82,7 @@ pub fn error(code: i32) -> &'static str {
 
 fn show_body(input: &mut Reader<'_>, op: OpCode, style: Style<'_>, line: &mut String) {
     match op {
-        OpCode::Create => show_path(input, line),
+        OpCode::Create | OpCode::CreateIfNotExists => show_path(input, line),
         OpCode::Create2 | OpCode::CreateContainer | OpCode::CreateTtl => {
             show_path(input, line);
             show_stat(input, style, line);
@@ -97,8 +97,11 @@ fn show_body(input: &mut Reader<'_>, op: OpCode, style: Style<'_>, line: &mut St
             show_acl(&input.read::<Vec<Acl<'_>>>().unwrap(), line);
             show_stat(input, style, line);
         }
-        OpCode::GetChildren | OpCode::GetEphemerals => show_names(input.read().unwrap(), line),
-        OpCode::GetChildren2 => {
+        OpCode::GetChildren | OpCode::GetEphemerals | OpCode::ListRecursive => {
+            show_names(input.read().unwrap(), line)
+        }
+        OpCode::ListWithData => show_children(input, style, line),
+        OpCode::GetChildren2 | OpCode::FilteredList => {
             show_names(input.read().unwrap(), line);
             show_stat(input, style, line);
         }
@@ -121,6 +124,7 @@ fn show_path(input: &mut Reader<'_>, line: &mut String) {
 fn show_data(data: Option<&[u8]>, line: &mut String) {
     match data {
         None => line.push_str(" null"),
+        Some(data) if str::from_utf8(data).is_err() => write!(line, " {data:02x?}").unwrap(),
         Some(data) => write!(line, " \"{}\"", String::from_utf8_lossy(data)).unwrap(),
     }
 }
@@ -168,35 +172,35 @@ pub fn show_stat_of(stat: &Stat, style: Style<'_>, line: &mut String) {
 }
 
 fn show_results(input: &mut Reader<'_>, style: Style<'_>, line: &mut String) {
-    let results = read_results(input).unwrap();
-    if results.is_empty() {
-        line.push_str("; no results");
-    }
-    for result in results {
-        line.push_str("; ");
-        match result {
-            MultiResult::Create(path) => write!(line, "create {path}").unwrap(),
-            MultiResult::Create2(path, stat) => {
-                write!(line, "create2 {path}").unwrap();
-                show_stat_of(&stat, style, line);
-            }
-            MultiResult::Delete => line.push_str("delete"),
-            MultiResult::SetData(stat) => {
-                line.push_str("setData");
-                show_stat_of(&stat, style, line);
-            }
-            MultiResult::Check => line.push_str("check"),
-            MultiResult::Children(names) => {
-                line.push_str("getChildren");
-                show_names(names, line);
-            }
-            MultiResult::Data(data, stat) => {
-                line.push_str("getData");
-                show_data(data, line);
-                show_stat_of(&stat, style, line);
-            }
-            MultiResult::Error(0) => line.push_str("undone"),
-            MultiResult::Error(code) => line.push_str(error(code)),
+    let start = line.len();
+    while let MultiHeader { op, done: false, err } = input.read().unwrap() {
+        let op = OpCode::from_code(op).unwrap();
+        if op == OpCode::Error {
+            assert_eq!(input.read(), Ok(err));
+            write!(line, "; {}", if err == 0 { "undone" } else { error(err) }).unwrap();
+            continue;
+        }
+        let name = format!("{op:?}");
+        write!(line, "; {}{}", name[..1].to_lowercase(), &name[1..]).unwrap();
+        match err {
+            0 => show_body(input, op, style, line),
+            _ => write!(line, " {}", error(err)).unwrap(),
         }
     }
+    if line.len() == start {
+        line.push_str("; no results");
+    }
+}
+
+/// Prints the children in the order of their names, each with its stat and data if there are any.
+fn show_children(input: &mut Reader<'_>, style: Style<'_>, line: &mut String) {
+    let mut children: Vec<Text<'_>> = input.read().unwrap();
+    show_stat(input, style, line);
+    for (index, stat) in input.read::<Vec<Stat>>().unwrap().iter().enumerate() {
+        show_stat_of(stat, style, children[index].to_mut());
+    }
+    for (index, data) in input.read::<Vec<_>>().unwrap().into_iter().enumerate() {
+        show_data(data, children[index].to_mut());
+    }
+    show_names(children, line);
 }

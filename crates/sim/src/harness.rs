@@ -45,6 +45,20 @@ impl StandaloneHarness {
         StandaloneHarness { disk, process, prng, now }
     }
 
+    /// Starts a server with ClickHouse Keeper's extensions, and opens a connection.
+    ///
+    /// # Panics
+    /// Panics if the in-memory disk fails.
+    #[must_use]
+    pub fn with_keeper_extensions() -> StandaloneHarness {
+        let (disk, now, mut prng) = (FakeDisk::new(), START, Prng::new(1));
+        let profile = Profile { has_keeper: true, ..Profile::DEFAULT };
+        let mut process =
+            Process::start(&disk, now, &mut prng, None, profile).expect("a disk in memory");
+        process.open(CONN, now);
+        StandaloneHarness { disk, process, prng, now }
+    }
+
     /// Feeds bytes from the client in two parts, runs the server until it is idle, and returns its
     /// output.
     ///

@@ -58,6 +58,9 @@ struct Arguments {
     /// Enable read-only mode
     #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
     read_only: bool,
+    /// Use ClickHouse Keeper's operations
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
+    keeper: bool,
     /// Restore backups into running servers
     #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
     online_restore: bool,
@@ -102,6 +105,7 @@ fn main() -> ExitCode {
         None if arguments.gray_failures => Plan::for_gray_failures(seed),
         None if arguments.local_sessions => Plan::for_local_sessions(seed),
         None if arguments.read_only => Plan::for_read_only_mode(seed),
+        None if arguments.keeper => Plan::for_keeper(seed),
         None if arguments.online_restore => Plan::for_online_restore(seed),
         None if arguments.all => Plan::for_any_kind(seed),
         None => Plan::from_seed(seed),

@@ -75,6 +75,11 @@ fn read_only_mode_passes_all_checks_under_faults() {
 }
 
 #[test]
+fn keepers_operations_pass_all_checks_under_faults() {
+    run_seeds(Plan::for_keeper, " --keeper", seeds((run_count(RUNS) / 20).max(4)));
+}
+
+#[test]
 fn an_online_restore_takes_effect_wholly_or_not_at_all() {
     run_seeds(Plan::for_online_restore, " --online-restore", seeds((run_count(RUNS) / 20).max(4)));
 }

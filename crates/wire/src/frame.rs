@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::jute::Limits;
+use crate::op::OpCode;
 
 /// A frame's length is negative or above the limit. The receiver closes the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -20,13 +21,25 @@ pub struct Frames<'a> {
     bytes: &'a [u8],
     consumed: usize,
     limit: u32,
+    multi_read_limit: u32,
 }
 
 impl<'a> Frames<'a> {
     /// Creates a reader of the frames in `bytes` that enforces the frame size limit.
     #[must_use]
     pub fn new(bytes: &'a [u8], limits: Limits) -> Frames<'a> {
-        Frames { bytes, consumed: 0, limit: limits.frame_bytes_max }
+        Frames { bytes, consumed: 0, limit: limits.frame_bytes_max, multi_read_limit: 0 }
+    }
+
+    /// Accepts multiRead requests up to this size, even if that exceeds the limit of other frames.
+    #[must_use]
+    pub fn with_multi_read_limit(self, multi_read_limit: u32) -> Frames<'a> {
+        Frames { multi_read_limit, ..self }
+    }
+
+    /// Passes over bytes that the caller has processed itself.
+    pub fn skip(&mut self, bytes: usize) {
+        self.consumed = self.bytes.len().min(self.consumed + bytes);
     }
 
     /// The total size of the frames returned so far, including their length prefixes.
@@ -44,9 +57,16 @@ impl<'a> Frames<'a> {
             return Ok(None);
         };
         let length = i32::from_be_bytes(*head);
-        let Some(len) = u32::try_from(length).ok().filter(|len| *len <= self.limit) else {
-            return Err(FrameError { length, limit: self.limit });
-        };
+        let len = length.cast_unsigned();
+        if length < 0 || len > self.limit {
+            // The opcode follows the xid, and may have yet to arrive.
+            let is_read =
+                rest.get(4..8).is_none_or(|op| op == OpCode::MultiRead.code().to_be_bytes());
+            let limit = self.limit.max(if is_read { self.multi_read_limit } else { 0 });
+            if length < 0 || len > limit {
+                return Err(FrameError { length, limit });
+            }
+        }
         let Some(payload) = rest.get(..len as usize) else {
             return Ok(None);
         };

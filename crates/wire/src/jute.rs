@@ -166,7 +166,7 @@ macro_rules! integer {
         }
     )*};
 }
-integer!(i8, i32, i64);
+integer!(i8, i32, u32, i64);
 
 impl<'a> Record<'a> for bool {
     fn read(input: &mut Reader<'a>) -> Result<Self, DecodeError> {

@@ -18,6 +18,7 @@ pub mod counter;
 mod election;
 mod error_code;
 mod frame;
+pub mod keeper;
 mod lease;
 mod multi;
 mod op;

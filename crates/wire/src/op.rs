@@ -100,6 +100,28 @@ ops! {
     AddWatch = 106, "ADDW";
     /// List the connection's identities.
     WhoAmI = 107, "HOMI";
+    /// List the persistent or the ephemeral children. This and the next seven are ClickHouse
+    /// Keeper's (C-215).
+    FilteredList = 500, "GETC";
+    /// Check that a node is absent.
+    CheckNotExists = 501, "CHEC";
+    /// Create a node unless it exists.
+    CreateIfNotExists = 502, "CREA";
+    /// Delete a subtree.
+    RemoveRecursive = 503, "DELE";
+    /// Compare fields of a stat.
+    CheckStat = 504, "CHEC";
+    /// Delete a node if that is possible.
+    TryRemove = 505, "DELE";
+    /// List the children with their stats and data.
+    ListWithData = 506, "GETC";
+    /// List the descendants.
+    ListRecursive = 507, "GETC";
+    /// A multi with one of Keeper's operations. Internal to servers: a member forwards this opcode
+    /// only if it can build the reply.
+    KeeperMulti = 598, "MULT";
+    /// A multiRead in Keeper's form. Internal to servers.
+    KeeperMultiRead = 599, "MLTR";
     /// List or close sessions. It is Rookeeper's own, and spells `RK` in ASCII (C-195).
     Admin = 21067, "ADMN";
 }
@@ -111,12 +133,41 @@ impl OpCode {
         self as i32
     }
 
-    /// True if a client may send this as a top-level request. `check` is valid only within a multi,
+    /// True if any client may send this as a top-level request. `check` is valid only within a multi,
     /// and `createSession` only through the handshake (C-010).
     #[must_use]
     pub const fn is_client_request(self) -> bool {
         use OpCode::{Check, CreateSession, Error, Notification};
-        !matches!(self, Error | Notification | Check | CreateSession)
+        !matches!(self, Error | Notification | Check | CreateSession) && !self.is_keeper()
+    }
+
+    /// True for ClickHouse Keeper's extensions.
+    #[must_use]
+    pub const fn is_keeper(self) -> bool {
+        matches!(self.code(), 500..=599)
+    }
+
+    /// True for those of Keeper's extensions that become a transaction.
+    #[must_use]
+    pub const fn is_keeper_write(self) -> bool {
+        use OpCode::{
+            CheckNotExists, CheckStat, CreateIfNotExists, KeeperMulti, RemoveRecursive, TryRemove,
+        };
+        matches!(
+            self,
+            CheckNotExists
+                | CreateIfNotExists
+                | RemoveRecursive
+                | CheckStat
+                | TryRemove
+                | KeeperMulti
+        )
+    }
+
+    /// True for a multi of writes, in either protocol.
+    #[must_use]
+    pub const fn is_multi(self) -> bool {
+        matches!(self, OpCode::Multi | OpCode::KeeperMulti)
     }
 
     /// True if the operation becomes a transaction.
@@ -140,6 +191,6 @@ impl OpCode {
                 | Reconfig
                 | CreateSession
                 | CloseSession
-        )
+        ) || self.is_keeper_write()
     }
 }

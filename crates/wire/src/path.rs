@@ -128,7 +128,8 @@ pub fn leading(body: &[u8]) -> Option<&[u8]> {
 pub fn first_of(op: crate::OpCode, body: &[u8]) -> Option<&[u8]> {
     /// An operation's type, a flag and an error code.
     const MULTI_HEADER_BYTES: usize = 9;
-    let is_multi = matches!(op, crate::OpCode::Multi | crate::OpCode::MultiRead);
+    let is_multi =
+        op.is_multi() || matches!(op, crate::OpCode::MultiRead | crate::OpCode::KeeperMultiRead);
     leading(body.get(if is_multi { MULTI_HEADER_BYTES } else { 0 }..)?)
 }
 

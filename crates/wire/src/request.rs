@@ -1,11 +1,13 @@
 //! Requests from client to server.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use base::Zxid;
 
 use crate::acl::Acl;
 use crate::jute::{Buffer, DecodeError, Limits, Reader, Record, Text};
+use crate::keeper::KeeperWrite;
 use crate::multi::{read_ops, write_ops};
 use crate::op::OpCode;
 
@@ -334,6 +336,8 @@ pub enum WriteRequest<'a> {
     Reconfig(ReconfigRequest<'a>),
     /// closeSession.
     CloseSession,
+    /// One of ClickHouse Keeper's operations.
+    Keeper(Box<KeeperWrite<'a>>),
 }
 
 impl<'a> WriteRequest<'a> {
@@ -349,6 +353,7 @@ impl<'a> WriteRequest<'a> {
             OpCode::SetAcl => Ok(WriteRequest::SetAcl(input.read()?)),
             OpCode::DeleteContainer => Ok(WriteRequest::DeleteContainer(input.read()?)),
             OpCode::Reconfig => Ok(WriteRequest::Reconfig(input.read()?)),
+            _ if op.is_keeper_write() => KeeperWrite::read_request(op, &mut input),
             _ => WriteRequest::read_simple(op, &mut input),
         }
     }
@@ -369,13 +374,23 @@ impl<'a> WriteRequest<'a> {
     /// True if the request creates an ephemeral node.
     #[must_use]
     pub fn makes_ephemeral(&self) -> bool {
+        let mode = |part: &Self| CreateMode::from_code(part.as_create()?.flags);
+        self.parts().iter().filter_map(mode).any(CreateMode::is_ephemeral)
+    }
+
+    /// The operations of a multi, or this single one.
+    #[must_use]
+    pub fn parts(&self) -> &[WriteRequest<'a>] {
+        if let WriteRequest::Multi(parts) = self { parts } else { core::slice::from_ref(self) }
+    }
+
+    /// The arguments, if this operation can create a node.
+    #[must_use]
+    pub fn as_create(&self) -> Option<&CreateRequest<'a>> {
         match self {
-            WriteRequest::Create(create) => {
-                let mode = CreateMode::from_code(create.flags);
-                mode.is_some_and(CreateMode::is_ephemeral)
-            }
-            WriteRequest::Multi(parts) => parts.iter().any(WriteRequest::makes_ephemeral),
-            _ => false,
+            WriteRequest::Create(create) => Some(create),
+            WriteRequest::Keeper(write) => write.as_create(),
+            _ => None,
         }
     }
 
@@ -392,6 +407,7 @@ impl<'a> WriteRequest<'a> {
             WriteRequest::Multi(_) => OpCode::Multi,
             WriteRequest::Reconfig(_) => OpCode::Reconfig,
             WriteRequest::CloseSession => OpCode::CloseSession,
+            WriteRequest::Keeper(write) => write.op(),
         }
     }
 
@@ -405,6 +421,7 @@ impl<'a> WriteRequest<'a> {
             WriteRequest::SetData(set) => Some(&set.path),
             WriteRequest::SetAcl(set) => Some(&set.path),
             WriteRequest::Check(check) => Some(&check.path),
+            WriteRequest::Keeper(write) => Some(write.path()),
             WriteRequest::Multi(_) | WriteRequest::Reconfig(_) | WriteRequest::CloseSession => None,
         }
     }
@@ -421,6 +438,7 @@ impl<'a> WriteRequest<'a> {
             WriteRequest::Multi(ops) => write_ops(ops, out),
             WriteRequest::Reconfig(reconfig) => reconfig.write(out),
             WriteRequest::CloseSession => {}
+            WriteRequest::Keeper(write) => write.write(out),
         }
     }
 }

@@ -21,6 +21,8 @@ topic! { "Znodes and transactions";
     DIGEST: Flag = property("digest.enabled").flag(true);
     /// List a session's ephemeral znodes in its `closeSession` transaction.
     CLOSE_SESSION_TXN: Flag = property("closeSessionTxn.enabled").flag(true);
+    /// Serve [ClickHouse Keeper's extensions](../internals/keeper-extensions.md) of the client protocol.
+    KEEPER_EXTENSIONS: Flag = property("rookeeper.keeperExtensions").flag(false);
 }
 
 /// Feature flags for the tree and its transactions.
@@ -34,6 +36,7 @@ pub struct Features {
     /// `reconfigEnabled`: an ensemble accepts `reconfig`. A standalone server always rejects it.
     pub reconfig: bool,
     pub read_only_mode: bool,
+    pub keeper_extensions: bool,
 }
 
 impl Features {
@@ -46,6 +49,7 @@ impl Features {
             enforce_quota: settings.get(&ENFORCE_QUOTA),
             reconfig: settings.get(&RECONFIG),
             read_only_mode: settings.get(&READ_ONLY_MODE),
+            keeper_extensions: settings.get(&KEEPER_EXTENSIONS),
         }
     }
 }

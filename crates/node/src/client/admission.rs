@@ -150,7 +150,8 @@ fn may_grow(tree: &Tree, write: &WriteRequest<'_>) -> bool {
         |path: &str, data| tree.node(path).is_none_or(|node| len(data) > len(node.data()));
     match write {
         // Applications create their parent znodes at startup, and must still get `NodeExists`.
-        WriteRequest::Create(create) => {
+        WriteRequest::Create(_) | WriteRequest::Keeper(_) => {
+            let Some(create) = write.as_create() else { return false };
             let is_sequential =
                 CreateMode::from_code(create.flags).is_some_and(CreateMode::is_sequential);
             // The node may be deleted first, so a create with another ACL or more data can still

@@ -19,8 +19,9 @@ use alloc::vec::Vec;
 use core::mem;
 use core::net::IpAddr;
 
-use base::{Zxid, mutant};
+use base::{SessionId, Zxid, mutant};
 use bytes::Bytes;
+use wire::keeper::KeeperConnect;
 use wire::{
     ConnectRequest, ErrorCode, Frames, Id, OpCode, Reader, ReplyHeader, RequestHeader,
     password_matches, write_reply,
@@ -30,6 +31,7 @@ use super::direct_reads::{DirectReads, READ_LOCK_COST_MAX, cost};
 use super::host::{
     ClientError, ClientInput, ConnectionEvent, ConnectionHost, SaslExchange, WordMatch,
 };
+use super::keeper::WideRequests;
 use super::limited::{Limiter, Selection};
 use super::read::{ReadContext, is_read};
 use super::session::Handshake;
@@ -95,6 +97,10 @@ pub struct ClientConnection {
     pub(super) limiter: Option<Box<Limiter>>,
     pub(super) selection: Selection,
     pub(super) stage: Stage,
+    /// True until a new session's first request has shown whether the client is ClickHouse.
+    pub(super) awaits_first_request: bool,
+    /// Set if the client sends 64-bit xids.
+    pub(super) wide_requests: Option<Box<WideRequests>>,
     /// Unprocessed input: a partial frame, or frames deferred by backpressure or the budget.
     input: Vec<u8>,
     /// Bytes at the front of `input` that have been processed.
@@ -127,6 +133,8 @@ impl ClientConnection {
             peer,
             identities: identities.into(),
             stage: Stage::AwaitingHandshake,
+            awaits_first_request: false,
+            wide_requests: None,
             input: Vec::new(),
             consumed: 0,
             has_backlog: false,
@@ -189,6 +197,10 @@ impl ClientConnection {
         }
         self.state.touch(now_ms);
         self.spend(cost(bytes.len()));
+        if self.wide_requests.is_some() {
+            self.buffer_wide_requests(bytes, host);
+            return self.resume(host);
+        }
         let has_progress = if self.input.is_empty() {
             let consumed = self.process(bytes, host);
             self.input.extend_from_slice(&bytes[consumed..]);
@@ -199,8 +211,20 @@ impl ClientConnection {
         };
         if self.is_awaiting_handshake() && self.input.len() > HANDSHAKE_BYTES_MAX {
             self.close(Some(ClientError::HandshakeTooLong), host);
+        } else if self.wide_requests.is_some() {
+            // These requests have arrived together with the handshake.
+            let rest = mem::take(&mut self.input).split_off(mem::take(&mut self.consumed));
+            self.buffer_wide_requests(&rest, host);
         }
         has_progress
+    }
+
+    #[cold]
+    fn buffer_wide_requests(&mut self, bytes: &[u8], host: &mut impl ConnectionHost) {
+        if let Some((frames, xids)) = self.wide_requests.as_mut().map(|it| it.narrow(bytes)) {
+            host.expect_wide_xids(&xids);
+            self.input.extend_from_slice(&frames);
+        }
     }
 
     /// Processes buffered input. Returns true if it has consumed any.
@@ -272,7 +296,7 @@ impl ClientConnection {
     /// Processes the frames at the front of `bytes`. Returns the number of bytes consumed.
     fn process(&mut self, bytes: &[u8], host: &mut impl ConnectionHost) -> usize {
         self.has_backlog = false;
-        let mut frames = Frames::new(bytes, self.settings.limits);
+        let mut frames = self.frames(bytes);
         let result = match self.stage {
             Stage::AwaitingHandshake => self.process_first_frame(bytes, &mut frames, host),
             Stage::Serving if self.limiter.is_some() => self.hold_requests(bytes, &mut frames),
@@ -303,11 +327,24 @@ impl ClientConnection {
                 return Ok(());
             }
         }
+        if self.settings.keeper_extensions
+            && let Some(connect) = KeeperConnect::detect(bytes)
+        {
+            return self.connect_as_keeper(connect, host).map(|consumed| frames.skip(consumed));
+        }
         let explain = |error| {
             WrongProtocol::detect(bytes)
                 .map_or(ClientError::BadFrame(error), ClientError::WrongProtocol)
         };
         let Some(payload) = frames.next_frame().map_err(explain)? else { return Ok(()) };
+        self.connect(payload, host)
+    }
+
+    pub(super) fn connect(
+        &mut self,
+        payload: &[u8],
+        host: &mut impl ConnectionHost,
+    ) -> Result<(), ClientError<'static>> {
         host.on_event(ConnectionEvent::PacketReceived);
         let request = ConnectRequest::decode(payload, self.settings.limits)
             .map_err(ClientError::Malformed)?;
@@ -318,6 +355,7 @@ impl ClientConnection {
             password_matches: password_matches(request.session, request.password),
             read_only: request.read_only,
         };
+        self.awaits_first_request = request.session == SessionId::NONE;
         if host.admit_handshake(&handshake) {
             self.stage = Stage::Connecting;
             let (state, identities) = (self.state.clone(), self.identities.clone());
@@ -396,7 +434,7 @@ impl ClientConnection {
         host.on_event(ConnectionEvent::PacketReceived);
         let mut input = Reader::new(payload, self.settings.limits);
         let RequestHeader { xid, op } = input.read().map_err(ClientError::Malformed)?;
-        match OpCode::from_code(op).filter(|op| op.is_client_request()) {
+        match self.state.keeper.resolve(op, input.rest(), self.settings.limits) {
             Some(OpCode::Auth) => self.authenticate(xid, input, host),
             Some(OpCode::Sasl) => self.exchange_sasl(xid, input, host),
             _ if !self.may_request => Err(Self::refuse_unauthenticated(xid, host)),

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::iter;
 
 use tree::Tree;
-use wire::{Frames, Limits, OpCode, Reader, RequestHeader, path};
+use wire::{Frames, OpCode, Reader, RequestHeader, path};
 
 use super::read::{ReadContext, is_read, read};
 use super::sink::Completion;
@@ -54,7 +54,7 @@ impl<'c, 'b> DirectReads<'c, 'b> {
     ) -> Option<DirectReads<'c, 'b>> {
         let rewind = strict_budget.map(|_| frames.clone());
         let budget = strict_budget.unwrap_or(READ_LOCK_COST_MAX);
-        let next = Some(take_read(frames, context.limits, false)?);
+        let next = Some(take_read(frames, &context, false)?);
         Some(DirectReads {
             frames,
             context,
@@ -76,7 +76,7 @@ impl<'c, 'b> DirectReads<'c, 'b> {
         replica: &Replica,
         out: &mut Vec<u8>,
     ) -> Option<(Completion, &'b [u8], Option<usize>)> {
-        let ((xid, op, body), limits) = (self.next.take()?, self.context.limits);
+        let ((xid, op, body), context) = (self.next.take()?, &self.context);
         if self.served.is_multiple_of(Tree::PREFETCH_MAX) {
             if self.served == 0
                 && let Some(rewind) = &self.rewind
@@ -89,19 +89,25 @@ impl<'c, 'b> DirectReads<'c, 'b> {
                 }
             }
             let (mut ahead, is_short) = (self.frames.clone(), self.rewind.is_some());
-            let later = iter::from_fn(|| Some(take_read(&mut ahead, limits, is_short)?.2));
+            let later = iter::from_fn(|| Some(take_read(&mut ahead, context, is_short)?.2));
             let bodies = iter::once(body).chain(later).take(Tree::PREFETCH_MAX);
             replica.tree.prefetch(bodies.filter_map(path::leading));
         }
         self.served += 1;
         let before = out.len();
         let bytes_read = read(replica, &self.context, xid, op, body, out);
-        // The size of its reply says nothing about a search of the ephemerals.
-        let cost_min = if op == OpCode::GetEphemerals { READ_LOCK_COST_MAX } else { self.cost_min };
+        // The size of its reply says nothing about a search of the ephemerals, or about a filter.
+        let cost_min = if op == OpCode::GetEphemerals {
+            READ_LOCK_COST_MAX
+        } else if op.is_keeper() {
+            fairness::cost::of_request(&replica.tree, op, body)
+        } else {
+            self.cost_min
+        };
         *self.spent += cost(body.len() + out.len() - before).max(cost_min);
         if *self.spent < self.budget {
             // Only the first read is estimated, so any that may be costly starts another batch.
-            self.next = take_read(self.frames, limits, self.rewind.is_some());
+            self.next = take_read(self.frames, context, self.rewind.is_some());
         }
         let (zxid, bytes, received_ms) = (replica.tree.last_zxid(), body.len(), self.received_ms);
         Some((Completion { xid, op, zxid, err: 0, bytes, received_ms }, body, bytes_read))
@@ -110,13 +116,21 @@ impl<'c, 'b> DirectReads<'c, 'b> {
 
 /// Takes the next frame if it is a read; with `only_plain`, a read of one znode's data or stat.
 #[inline]
-fn take_read<'b>(frames: &mut Frames<'b>, limits: Limits, only_plain: bool) -> Option<Read<'b>> {
+fn take_read<'b>(
+    frames: &mut Frames<'b>,
+    context: &ReadContext<'_>,
+    only_plain: bool,
+) -> Option<Read<'b>> {
     let mut ahead = frames.clone();
-    let mut input = Reader::new(ahead.next_frame().ok()??, limits);
+    let mut input = Reader::new(ahead.next_frame().ok()??, context.limits);
     let header: RequestHeader = input.read().ok()?;
-    let op = OpCode::from_code(header.op).filter(|op| {
-        matches!(op, OpCode::GetData | OpCode::Exists) || !only_plain && is_read(*op)
-    })?;
+    let mut op = OpCode::from_code(header.op)?;
+    if !matches!(op, OpCode::GetData | OpCode::Exists) {
+        if only_plain || !is_read(op) {
+            return None;
+        }
+        op = context.conn.keeper.resolve(header.op, input.rest(), context.limits)?;
+    }
     *frames = ahead;
     Some((header.xid, op, input.rest()))
 }

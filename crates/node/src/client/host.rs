@@ -28,6 +28,11 @@ pub trait ConnectionHost {
     /// returns `None`. Does nothing if the connection is closing.
     fn serve_reads(&mut self, reads: DirectReads<'_, '_>);
 
+    /// Passes 64-bit xids to the outbox's [`WideReplies`](crate::WideReplies), which the first call
+    /// creates. It must widen all output after the connect response. A shell without Keeper's
+    /// extensions is never called.
+    fn expect_wide_xids(&mut self, _xids: &[i64]) {}
+
     /// Queues an input for the core.
     fn submit(&mut self, input: ClientInput);
 
@@ -128,6 +133,9 @@ pub enum ClientError<'a> {
     /// The connect request is far longer than any that clients send.
     #[error("connect request too large")]
     HandshakeTooLong,
+    /// The connect request asks for the extension that this setting of ClickHouse turns on.
+    #[error("ClickHouse's {0} is not supported; turn it off in the client's <zookeeper> section")]
+    KeeperSetting(&'static str),
     /// The client has sent a request that only a server may issue.
     #[error("deleteContainer is internal to servers; use delete")]
     InternalRequest,

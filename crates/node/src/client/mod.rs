@@ -9,6 +9,7 @@ mod auth;
 mod connection;
 mod direct_reads;
 mod host;
+pub(crate) mod keeper;
 mod limited;
 mod read;
 mod wrong_protocol;
@@ -32,6 +33,7 @@ pub use gate::ReadGate;
 pub use host::{
     ClientError, ClientInput, ConnectionEvent, ConnectionHost, SaslExchange, SaslStep, WordMatch,
 };
+pub use keeper::{KeeperOffer, WideReplies};
 pub use limited::{LimitEvent, LimitHost, LimitStatus};
 pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta};
 pub use read::{ReadContext, read};

@@ -78,6 +78,14 @@ impl PendingRequest {
         Some(meta)
     }
 
+    /// The body of a write in flight, if it was kept.
+    pub(crate) fn kept_body(&self) -> Option<&[u8]> {
+        let (PendingRequest::Write(_, kept) | PendingRequest::Forwarded(_, kept)) = self else {
+            return None;
+        };
+        Some(&kept.as_ref()?.body)
+    }
+
     fn bulk_cost(&self) -> usize {
         let (PendingRequest::Write(meta, _)
         | PendingRequest::Forwarded(meta, _)

@@ -13,6 +13,7 @@ use wire::{
     SetWatchesRequest, Text, WatcherEvent, WriteRequest, write_reply,
 };
 
+use super::keeper;
 use super::state::ConnectionState;
 use crate::replica::Replica;
 use crate::settings::Settings;
@@ -32,7 +33,7 @@ const MULTI_READ_UNMEASURED_BYTES: usize = 4 << 20;
 const REUSED_CHILDREN_MIN: i32 = 16;
 
 /// The error for a reply that exceeds its limit (C-026).
-const TOO_LONG: ErrorCode = ErrorCode::MarshallingError;
+pub(super) const TOO_LONG: ErrorCode = ErrorCode::MarshallingError;
 
 /// After a refused reply of this size, the output buffer is shrunk.
 const LONG_REPLY_BYTES: usize = 1 << 20;
@@ -45,7 +46,7 @@ const UNRESERVED_DIVISOR: usize = 32;
 #[derive(Clone, Copy)]
 pub struct ReadContext<'a> {
     /// The connection, which owns the watches that the read sets.
-    conn: &'a ConnectionState,
+    pub(super) conn: &'a ConnectionState,
     session: SessionId,
     identities: &'a [Id<'static>],
     /// Cached ACL decisions, for a request that reads many nodes.
@@ -53,7 +54,7 @@ pub struct ReadContext<'a> {
     schemes: &'a Authenticator,
     skip_acl: bool,
     pub(super) limits: Limits,
-    list_bytes_max: usize,
+    pub(super) list_bytes_max: usize,
     /// True once the memory for a long list is reserved.
     is_reserved: bool,
 }
@@ -82,15 +83,19 @@ impl<'a> ReadContext<'a> {
         }
     }
 
+    pub(super) fn with_acl_cache(self, acl_cache: &'a AclCache) -> ReadContext<'a> {
+        ReadContext { acl_cache: Some(acl_cache), ..self }
+    }
+
     /// The size of the longest list that may be written now.
-    fn list_bytes(&self) -> usize {
+    pub(super) fn list_bytes(&self) -> usize {
         if self.is_reserved {
             return self.list_bytes_max;
         }
         (self.list_bytes_max / UNRESERVED_DIVISOR).max(LONG_REPLY_BYTES).min(self.list_bytes_max)
     }
 
-    fn write_children(
+    pub(super) fn write_children(
         &self,
         node: NodeRef<'_>,
         bytes_max: usize,
@@ -100,7 +105,7 @@ impl<'a> ReadContext<'a> {
         node.write_children(out, bytes_max, may_cache).ok_or(TOO_LONG)
     }
 
-    fn check_acl(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {
+    pub(super) fn check_acl(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {
         let (schemes, acl, identities) = (self.schemes, node.acl(), self.identities);
         let permitted = self.skip_acl
             || match self.acl_cache {
@@ -120,8 +125,8 @@ pub(super) fn is_read(op: OpCode) -> bool {
             return true;
         }
     );
-    op.is_client_request()
-        && !op.is_write()
+    !op.is_write()
+        && (op.is_client_request() || op.is_keeper())
         && !matches!(op, OpCode::Sync | OpCode::Auth | OpCode::Sasl | OpCode::Admin)
 }
 
@@ -162,6 +167,15 @@ pub fn read(
                 Err(ErrorCode::MarshallingError)
             }
         }
+        Err(_) if op.is_keeper() => {
+            let mut outcome = Ok(None);
+            write_reply(out, ReplyHeader { xid, zxid, err: 0 }, |out| {
+                let body_start = out.len();
+                outcome = keeper::read(replica, context, op, body, out)
+                    .map(|()| (op != OpCode::KeeperMultiRead).then(|| out.len() - body_start));
+            });
+            outcome
+        }
         Err(_) => Err(ErrorCode::MarshallingError),
     };
     if let Err(code) = outcome {
@@ -169,6 +183,12 @@ pub fn read(
         out.truncate(start);
         if was_long {
             out.shrink_to_fit();
+        }
+        if code == ErrorCode::NoNode
+            && let Some(flags) = keeper::read_flags(&replica.tree, context, op, body)
+        {
+            write_reply(out, ReplyHeader { xid, zxid, err: 0 }, |out| out.extend(flags));
+            return None;
         }
         let writes_in_multi_read = op == OpCode::MultiRead
             && WriteRequest::decode(OpCode::Multi, body, context.limits).is_ok();
@@ -320,7 +340,7 @@ fn find<'t>(tree: &'t Tree, path: &str) -> Result<NodeRef<'t>, ErrorCode> {
     tree.node(path).ok_or(ErrorCode::NoNode)
 }
 
-fn readable<'t>(
+pub(super) fn readable<'t>(
     tree: &'t Tree,
     context: &ReadContext<'_>,
     path: &str,
@@ -330,7 +350,7 @@ fn readable<'t>(
     Ok(node)
 }
 
-fn exists<'t>(
+pub(super) fn exists<'t>(
     tree: &'t Tree,
     context: &ReadContext<'_>,
     path: &str,
@@ -399,7 +419,7 @@ fn multi_read(
         if context.is_reserved { MULTI_READ_BYTES_MAX } else { MULTI_READ_UNMEASURED_BYTES };
     let end = out.len() + bytes_max.min(context.list_bytes());
     let (acl_cache, mut lists) = (AclCache::default(), BTreeMap::new());
-    let context = ReadContext { acl_cache: Some(&acl_cache), ..*context };
+    let context = context.with_acl_cache(&acl_cache);
     for part in parts {
         write_part(tree, &context, part, &mut lists, end - out.len(), out)?;
         if out.len() > end {
@@ -484,7 +504,7 @@ fn set_watches(
 ) {
     let (tree, conn) = (&replica.tree, context.conn.id);
     let acl_cache = AclCache::default();
-    let context = ReadContext { acl_cache: Some(&acl_cache), ..*context };
+    let context = context.with_acl_cache(&acl_cache);
     let mut notify = |event: EventType, path: &str| {
         if tree.node(path).is_none_or(|node| context.check_acl(Perms::READ, node).is_ok()) {
             WatcherEvent::new(event, path).write_framed(Zxid(-1), out);

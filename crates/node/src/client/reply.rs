@@ -40,7 +40,7 @@ pub(crate) fn write_outcome(out: &mut Vec<u8>, xid: i32, zxid: Zxid, outcome: &O
     });
 }
 
-fn write_part(out: &mut Vec<u8>, part: &Outcome<'_>) {
+pub(super) fn write_part(out: &mut Vec<u8>, part: &Outcome<'_>) {
     match part {
         Outcome::Created { path, plain: true, .. } => MultiResult::Create(path.clone()).write(out),
         Outcome::Created { path, stat, .. } => {

@@ -9,6 +9,7 @@ use wire::admin::AdminRequest;
 use wire::{ErrorCode, EventType, Id, LogEntry, OpCode, ReconfigRequest, TxnHeader, WriteRequest};
 
 use super::admission::Decision;
+use super::keeper::KeeperOffer;
 use super::slow::SlowRequest;
 use crate::replica::Replica;
 
@@ -92,6 +93,9 @@ pub trait Sink: Monitor {
 pub trait Monitor {
     /// Called before fast failover closes a connection that it cannot keep.
     fn on_abandoned(&mut self, _conn: ConnId, _reason: &'static str) {}
+
+    /// Called when the Keeper extensions that new connections get have changed.
+    fn on_keeper_offer(&mut self, _offer: KeeperOffer) {}
 
     /// Called when the server has closed all connections. It may never see the outcome of their
     /// writes.

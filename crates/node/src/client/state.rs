@@ -9,6 +9,7 @@ use tree::ConnId;
 
 use super::backpressure::Backpressure;
 use super::gate::ReadGate;
+use super::keeper::KeeperState;
 
 const NO_LEASE: i64 = i64::MAX;
 
@@ -22,6 +23,7 @@ pub struct ConnectionState {
     /// Makes room for a long reply in a buffer. Returns false if the memory is not available.
     pub reserve_reply: fn(&mut Vec<u8>, usize) -> bool,
     pub(crate) backpressure: Arc<Backpressure>,
+    pub(crate) keeper: KeeperState,
     /// Zero until the handshake is complete.
     session: AtomicI64,
     timeout_ms: AtomicI32,
@@ -51,6 +53,7 @@ impl ConnectionState {
             gate: ReadGate::default(),
             reserve_reply: |_, _| true,
             backpressure,
+            keeper: KeeperState::default(),
             session: AtomicI64::new(SessionId::NONE.0),
             timeout_ms: AtomicI32::new(0),
             last_seen_ms: AtomicI64::new(now_ms),

@@ -3,6 +3,8 @@
 use tree::{NodeRef, Tree};
 use wire::{OpCode, path};
 
+use crate::client::keeper;
+
 // The amounts that cost one unit.
 const WRITTEN_BYTES: usize = 1 << 10;
 const LIST_BYTES: usize = 128;
@@ -21,6 +23,8 @@ pub(crate) fn of_request(tree: &Tree, op: OpCode, body: &[u8]) -> usize {
         body.len() / LIST_BYTES
     } else if matches!(op, OpCode::GetChildren | OpCode::GetChildren2) {
         find(tree, body).map_or(0, |node| node.child_count().unsigned_abs() as usize / CHILDREN)
+    } else if op.is_keeper() {
+        body.len() / LIST_BYTES + keeper::cost_of(tree, op, body)
     } else {
         body.len() / WRITTEN_BYTES
     }
@@ -32,7 +36,14 @@ pub(crate) fn of_read(tree: &Tree, op: OpCode, body: &[u8]) -> Option<usize> {
         let data = node.data().filter(|_| op == OpCode::GetData);
         data.map_or(0, <[u8]>::len) / REPLY_BYTES + node.acl().len() / ACL_ENTRIES
     });
-    let is_known = !matches!(op, OpCode::MultiRead | OpCode::GetEphemerals);
+    let is_known = !matches!(
+        op,
+        OpCode::MultiRead
+            | OpCode::GetEphemerals
+            | OpCode::KeeperMultiRead
+            | OpCode::ListWithData
+            | OpCode::ListRecursive
+    );
     is_known.then(|| of_request(tree, op, body) + of_node)
 }
 

@@ -2,9 +2,9 @@
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use core::slice;
 
 use tree::ConnId;
+use wire::keeper::KeeperRead;
 use wire::{AddWatchMode, Limits, MultiReadPart, OpCode, ReadRequest, WatchedKind, WriteRequest};
 
 use super::rule::LimitRule;
@@ -25,10 +25,21 @@ enum WatchTable {
     Child,
 }
 
+/// True if a read starts above the rule's paths, and shows something of them.
+fn reaches_into(read: &KeeperRead<'_>, rule: &LimitRule) -> bool {
+    let depth = match read {
+        KeeperRead::Exists(_) | KeeperRead::GetData(_) => 0,
+        KeeperRead::List(list) => list.reads_children().into(),
+        KeeperRead::ListRecursive(_) => usize::MAX,
+    };
+    !rule.covers(read.path()) && rule.covers_down_to(read.path(), depth)
+}
+
 /// A decoded request.
 pub(crate) enum Request<'a> {
     Read(ReadRequest<'a>),
     Write(WriteRequest<'a>),
+    KeeperReads(Vec<KeeperRead<'a>>),
     /// Malformed, or of a kind without a path.
     Other,
 }
@@ -37,6 +48,8 @@ impl<'a> Request<'a> {
     pub(crate) fn decode(op: OpCode, body: &'a [u8], limits: Limits) -> Request<'a> {
         if op.is_write() {
             WriteRequest::decode(op, body, limits).map_or(Request::Other, Request::Write)
+        } else if op.is_keeper() {
+            Request::KeeperReads(KeeperRead::parts(op, body, limits).flatten().collect())
         } else {
             ReadRequest::decode(op, body, limits).map_or(Request::Other, Request::Read)
         }
@@ -45,15 +58,18 @@ impl<'a> Request<'a> {
     /// The operations of a multi, or the single write.
     pub(crate) fn writes(&self) -> &[WriteRequest<'a>] {
         match self {
-            Request::Write(WriteRequest::Multi(parts)) => parts,
-            Request::Write(write) => slice::from_ref(write),
-            Request::Read(_) | Request::Other => &[],
+            Request::Write(write) => write.parts(),
+            Request::Read(_) | Request::KeeperReads(_) | Request::Other => &[],
         }
     }
 
     pub(super) fn demand(&self, rule: &LimitRule, frame_bytes: usize) -> Demand {
         let mut demand = Demand::default();
-        for write in self.writes().iter().filter(|it| it.path().is_some_and(|it| rule.covers(it))) {
+        let is_covered = |write: &&WriteRequest<'_>| {
+            let depth = if write.op() == OpCode::RemoveRecursive { usize::MAX } else { 0 };
+            write.path().is_some_and(|path| rule.covers_down_to(path, depth))
+        };
+        for write in self.writes().iter().filter(is_covered) {
             demand.operations += 1;
             demand.ephemerals += usize::from(write.makes_ephemeral());
         }
@@ -63,6 +79,9 @@ impl<'a> Request<'a> {
                 demand.watches += tables.len();
             }
         });
+        if let Request::KeeperReads(parts) = self {
+            demand.operations += parts.iter().filter(|part| reaches_into(part, rule)).count();
+        }
         if matches!(self, Request::Read(ReadRequest::SetWatches(_))) {
             // Each watch was charged when it was set. A failover must not stall its client.
             demand.operations = demand.operations.min(1);
@@ -98,6 +117,12 @@ impl<'a> Request<'a> {
     /// Calls `visit` with each path of a read, and the tables in which it sets a watch.
     fn visit_reads<'s>(&'s self, mut visit: impl FnMut(&'s str, &[WatchTable])) {
         use WatchTable::{Child, Data};
+        if let Request::KeeperReads(parts) = self {
+            for part in parts {
+                let table = if matches!(part, KeeperRead::List(_)) { Child } else { Data };
+                visit(part.path(), part.has_watch().then_some(table).as_slice());
+            }
+        }
         let Request::Read(read) = self else { return };
         match read {
             ReadRequest::Exists(it) | ReadRequest::GetData(it) => {

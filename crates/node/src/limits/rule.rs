@@ -160,4 +160,13 @@ impl LimitRule {
         };
         self.paths.is_empty() || self.paths.iter().any(is_within)
     }
+
+    /// True if the rule covers `path`, or a path up to `depth` levels below it.
+    pub(super) fn covers_down_to(&self, path: &str, depth: usize) -> bool {
+        let is_reached = |root: &String| {
+            let rest = root.trim_end_matches('/').strip_prefix(path.trim_end_matches('/'));
+            rest.is_some_and(|rest| rest.starts_with('/') && rest.matches('/').count() <= depth)
+        };
+        self.covers(path) || depth > 0 && self.paths.iter().any(is_reached)
+    }
 }

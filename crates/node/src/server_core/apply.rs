@@ -182,9 +182,11 @@ impl ServerCore {
         }
         let Some((connection, totals)) = self.connections.get_mut(conn) else { return };
         let meta = *connection.requests.next_write().expect("the waiter's next request is a write");
-        connection.requests.pop(totals);
+        let write = connection.requests.pop(totals);
         connection.output.record_events(events);
-        if meta.op != OpCode::CreateSession {
+        if meta.op.is_keeper() {
+            connection.reply_as_keeper(cx.sink, meta, write, zxid, outcome);
+        } else if meta.op != OpCode::CreateSession {
             connection
                 .append_reply(cx.sink, &mut |out| write_outcome(out, meta.xid, zxid, outcome));
             connection.complete(cx.sink, meta, zxid, err);

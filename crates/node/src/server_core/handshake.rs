@@ -18,6 +18,7 @@ impl ServerCore {
         conn: ConnId,
         handshake: &Handshake,
     ) {
+        self.report_keeper_offer(cx);
         let is_new = handshake.session == SessionId::NONE;
         let is_served = match self.role {
             Role::Looking { .. } => false,
@@ -177,8 +178,11 @@ impl ServerCore {
             // The client could not ping while it waited, and a release counts from its last activity.
             connection.state.touch(cx.now.mono_ms);
         }
+        if let Some(offer) = self.keeper_offer(&cx.replica.tree) {
+            connection.state.keeper.accept(offer);
+        }
         let response = ConnectResponse {
-            protocol_version: 0,
+            protocol_version: connection.state.keeper.protocol_version(),
             timeout_ms,
             session,
             password: session_password(session),

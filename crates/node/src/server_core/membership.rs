@@ -145,6 +145,7 @@ impl ServerCore {
             let learner = LearnerState { touched_ms: now.mono_ms, ..LearnerState::default() };
             self.role.enter(Role::Learning(learner));
         }
+        self.renew_keeper_offers(cx);
         let held_since = self.failover.suspension().map(|suspension| suspension.epoch);
         if has_failover {
             self.start_lease(cx, preceding);

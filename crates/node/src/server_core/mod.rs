@@ -19,6 +19,7 @@ mod sessions;
 
 mod admin;
 mod grants;
+mod keeper;
 mod lead;
 mod learn;
 mod leases;
@@ -37,7 +38,7 @@ use base::{Now, ServerId, Zxid};
 use tree::Tree;
 use zab::LogPosition;
 
-use crate::client::{Admission, ClientInput, Connections, Sink};
+use crate::client::{Admission, ClientInput, Connections, KeeperOffer, Sink};
 use crate::failover::{Failover, LeaseTerms};
 use crate::fairness::{DeferredInputs, Window};
 use crate::primary::Preparer;
@@ -110,6 +111,7 @@ pub struct ServerCore {
     failover: Failover,
     /// True while the watches of closed connections are freed, one slice per tick.
     is_reclaiming: bool,
+    reported_keeper_offer: Option<KeeperOffer>,
 }
 
 impl ServerCore {
@@ -138,6 +140,7 @@ impl ServerCore {
             LeaseTerms { tick_ms: quorum.timing.tick_ms, sync_limit_ms: quorum.timing.sync_ms };
         let failover = Failover::new(quorum.me, now.wall_ms, terms);
         let mut member = Box::new(QuorumMember::new(quorum, state, now));
+        member.own_capabilities = settings.capabilities();
         member.adopt_tree(tree, now);
         ServerCore::new(settings, tree, now, Replication::Quorum(member), failover)
     }
@@ -161,6 +164,7 @@ impl ServerCore {
             replication,
             restore: restore::Restore::Idle,
             is_reclaiming: false,
+            reported_keeper_offer: None,
             failover,
             settings,
         }

@@ -156,7 +156,7 @@ impl ServerCore {
 
     /// Prepares a write, forwards it to the leader, or holds it until there is one. `kept` is set if
     /// the write has been started before. With fast failover a new write is kept, for the next
-    /// leader.
+    /// leader. One of Keeper's is always kept, for its reply.
     pub(super) fn start_write(
         &mut self,
         cx: &mut Context<'_>,
@@ -164,13 +164,17 @@ impl ServerCore {
         write: Option<&WriteRequest<'_>>,
         mut kept: Option<KeptWrite>,
     ) {
+        let is_keeper = request.meta.op.is_keeper();
+        if is_keeper {
+            self.check_keeper_write(cx, request.conn);
+        }
         let Some((connection, totals)) = self.connections.get_mut(request.conn) else { return };
         let (session, meta) = (connection.session, request.meta);
         if kept.is_none() {
             let (identities, xid, op) = (&connection.identities, meta.xid, meta.op);
             cx.sink.on_write_started(&ClientWrite { session, identities, xid, op, request: write });
             let keep = || KeptWrite { body: request.body.clone(), identities: identities.clone() };
-            kept = (!self.failover.is_off()).then(keep);
+            kept = (!self.failover.is_off() || is_keeper).then(keep);
         }
         if meta.op == OpCode::CloseSession {
             self.sessions.set_closing(session);

@@ -32,6 +32,7 @@ impl ServerCore {
     /// TTL nodes.
     pub(super) fn tick(&mut self, cx: &mut Context<'_>, is_expiry_suspended: bool) {
         self.tick_member(cx);
+        self.report_keeper_offer(cx);
         self.check_suspension(cx);
         self.close_ended_leases(cx);
         if self.is_reclaiming {

@@ -150,7 +150,7 @@ impl ServerCore {
     #[must_use]
     pub fn leader_capabilities(&self) -> Capabilities {
         match (&self.role, self.replication.member()) {
-            (Role::Leading(..), _) => Capabilities::SUPPORTED,
+            (Role::Leading(..), _) => self.settings.capabilities(),
             (Role::Learning(_), Some(member)) => member.leader_capabilities,
             (Role::Learning(_) | Role::Looking { .. } | Role::ReadOnly, _) => Capabilities::NONE,
         }

@@ -41,6 +41,7 @@ pub fn settings() -> Settings {
         reap_per_minute: 10_000,
         never_used_ms: 0,
         list_bytes_max: 1 << 30,
+        keeper_extensions: false,
         window: WindowLimits::UNLIMITED,
         throttle: RequestThrottle {
             throttled_op_wait_time_ms: THROTTLED_AFTER_MS,

@@ -14,6 +14,7 @@ mod help;
 mod history;
 mod import;
 mod interruptions;
+mod keeper;
 mod large_trees;
 mod local_cluster;
 mod records;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use base::SessionId;
 use jiff::Timestamp;
+use wire::keeper::KeeperWrite;
 use wire::{Acl, CreateMode, Id, Perms, WriteRequest};
 
 /// The `result` field.
@@ -62,6 +63,15 @@ impl Event {
             WriteRequest::SetAcl(set) => Event {
                 acl: Some(set.acl.iter().flatten().map(acl_text).collect()),
                 ..Event::new("setAcl", Some(&set.path))
+            },
+            WriteRequest::Keeper(write) => match &**write {
+                KeeperWrite::CreateIfNotExists(create) => {
+                    Event::of(&WriteRequest::Create(create.clone()))?
+                }
+                KeeperWrite::RemoveRecursive(_) | KeeperWrite::TryRemove(_) => {
+                    Event::new("delete", request.path())
+                }
+                KeeperWrite::CheckNotExists(_) | KeeperWrite::CheckStat(..) => return None,
             },
             WriteRequest::Multi(_) => Event::new(Event::MULTI, None),
             WriteRequest::Reconfig(_) => Event::new(Event::RECONFIG, None),

@@ -10,7 +10,7 @@ use base::SessionId;
 use node::{ClientWrite, ForcedClose};
 use tree::{Change, ChangeKind, Outcome, Tree};
 use wire::admin::OPERATOR_CXID;
-use wire::{CreateMode, LogEntry, OpCode, Txn, TxnHeader, WriteRequest};
+use wire::{CreateMode, LogEntry, OpCode, SubTxn, Txn, TxnHeader, WriteRequest};
 
 use super::queue::RecordQueue;
 use super::record::{Actor, Event, Record, Verdict};
@@ -19,6 +19,7 @@ const EPHEMERAL_DELETION: &str = "ephemeralZNodeDeletionOnSessionCloseOrExpire";
 
 struct PendingWrite {
     xid: i32,
+    is_keeper: bool,
     actor: Actor,
     event: Event,
     /// The operations of a multi; `None` for a check.
@@ -31,12 +32,24 @@ impl PendingWrite {
         let event = match (write.request, write.op) {
             (Some(request), _) => Event::of(request)?,
             // The request could not be decoded.
-            (None, OpCode::Multi) => Event::new(Event::MULTI, None),
+            (None, OpCode::Multi | OpCode::KeeperMulti) => Event::new(Event::MULTI, None),
             (None, OpCode::Reconfig) => Event::new(Event::RECONFIG, None),
             (None, OpCode::SetData) => Event::new("setData", None),
             (None, OpCode::SetAcl) => Event::new("setAcl", None),
-            (None, OpCode::Delete | OpCode::DeleteContainer) => Event::new("delete", None),
-            (None, OpCode::CloseSession | OpCode::CreateSession) => return None,
+            (
+                None,
+                OpCode::Delete
+                | OpCode::DeleteContainer
+                | OpCode::TryRemove
+                | OpCode::RemoveRecursive,
+            ) => Event::new("delete", None),
+            (
+                None,
+                OpCode::CloseSession
+                | OpCode::CreateSession
+                | OpCode::CheckNotExists
+                | OpCode::CheckStat,
+            ) => return None,
             (None, _) => Event::new("create", None),
         };
         let parts: Vec<Option<Event>> = match write.request {
@@ -46,7 +59,36 @@ impl PendingWrite {
         let bytes = parts.iter().map(|part| part.as_ref().unwrap_or(&event).bytes()).sum::<usize>();
         let (bytes, actor) =
             (bytes + event.bytes(), Actor::Client(write.session, write.identities.clone()));
-        Some(PendingWrite { xid: write.xid, actor, event, parts, bytes })
+        Some(PendingWrite {
+            xid: write.xid,
+            is_keeper: write.op.is_keeper(),
+            actor,
+            event,
+            parts,
+            bytes,
+        })
+    }
+
+    /// Replaces the operations with the records of their transaction. One of Keeper's can change
+    /// many znodes, or none (C-216).
+    fn adopt_records(&mut self, records: &[SubTxn<'_>], tree: &Tree) {
+        let requested = std::mem::take(&mut self.parts);
+        let events = requested.iter().flatten().chain([&self.event]);
+        let modes: BTreeMap<_, _> =
+            events.filter_map(|it| it.znode.as_deref().zip(it.mode)).collect();
+        let created = |path: &str| Event {
+            mode: modes.get(path).copied(),
+            ..Event::new("create", Some(path))
+        };
+        let event = |record: &SubTxn<'_>| match record.txn(tree.options().limits).ok()? {
+            Txn::Create(it) | Txn::Create2(it) => Some(created(&it.path)),
+            Txn::CreateContainer(it) => Some(created(&it.path)),
+            Txn::CreateTtl(it) => Some(created(&it.path)),
+            Txn::Delete(it) => Some(Event::new("delete", Some(&it.path))),
+            Txn::SetData(it) => Some(Event::new("setData", Some(&it.path))),
+            _ => None,
+        };
+        self.parts = records.iter().map(event).collect();
     }
 }
 
@@ -101,6 +143,13 @@ impl Tracker {
     }
 
     pub(crate) fn handle_applying(&mut self, entry: &LogEntry<'_>, tree: &Tree) {
+        if let Txn::Multi(records) = &entry.txn
+            && let Some(writes) = self.pending.get_mut(&entry.header.session)
+            && let Some(write) = writes.iter_mut().find(|write| write.xid == entry.header.cxid)
+            && write.is_keeper
+        {
+            write.adopt_records(records, tree);
+        }
         self.closing = match &entry.txn {
             Txn::CloseSession(_) => Some(entry.header.session),
             // A session with very many ephemerals loses them in the server's own multis (C-051).

@@ -62,6 +62,7 @@ fn refusal_of(error: &ClientError<'_>) -> Refusal {
         | ClientError::Malformed(_)
         | ClientError::WrongProtocol(_)
         | ClientError::InternalRequest
+        | ClientError::KeeperSetting(_)
         | ClientError::HandshakeTooLong => Refusal::BadRequest,
         ClientError::TooLarge(_) => Refusal::LargeRequest,
         ClientError::AuthFailed(..)
@@ -130,6 +131,10 @@ impl ConnectionHost for Host<'_> {
                 Subject { op, path: wire::path::first_of(op, body), bytes: suspect_bytes };
             self.log_if_slow(&subject, received_ms, locked_ms.unwrap_or(received_ms));
         }
+    }
+
+    fn expect_wide_xids(&mut self, xids: &[i64]) {
+        self.client.outbox.lock().wide_replies.get_or_insert_default().expect(xids);
     }
 
     fn submit(&mut self, input: ClientInput) {

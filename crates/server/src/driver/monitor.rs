@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use base::{SessionId, Zxid};
 use node::{
-    ClientWrite, Completion, Decision, ForcedClose, Monitor, RejectedReconfig, Replica, SlowRequest,
+    ClientWrite, Completion, Decision, ForcedClose, KeeperOffer, Monitor, RejectedReconfig,
+    Replica, SlowRequest,
 };
 use tree::{Change, ConnId, Outcome, SessionTracker, Tree};
 use wire::admin::AdminRequest;
@@ -34,6 +35,18 @@ impl Monitor for DriverShell<'_> {
         self.recorder.refused(Refusal::Failover);
         if let Some(client) = self.clients.get(&conn) {
             tracing::info!(peer = %client.peer, session = %client.state.session(), reason, "closing the connection");
+        }
+    }
+
+    fn on_keeper_offer(&mut self, offer: KeeperOffer) {
+        match offer {
+            KeeperOffer::All => tracing::info!("Keeper extensions are on"),
+            KeeperOffer::Reads => tracing::warn!(
+                "Keeper extensions are limited to reads; writes need a leader with rookeeper.keeperExtensions=true"
+            ),
+            KeeperOffer::Shadowed => tracing::warn!(
+                "Keeper extensions are off because the znode /keeper exists; move or delete it"
+            ),
         }
     }
 

@@ -78,6 +78,7 @@ fn core_settings(config: &ServerConfig) -> Settings {
         throttle: config.request_throttle,
         ensemble_names: config.access.ensemble_names.clone(),
         auth_policy: config.access.policy.clone(),
+        keeper_extensions: config.features.keeper_extensions,
     }
 }
 

@@ -19,7 +19,7 @@ const BOUNDS_US: [u64; 19] = [
 /// ZooKeeper's error codes are negative, and above the negative of this.
 const ERROR_CODES: usize = 128;
 
-const OPCODE_SLOTS: usize = 128;
+const OPCODE_SLOTS: usize = 1024;
 
 /// Opcodes differ in their low bits, so counting a request needs no lookup.
 #[inline]

@@ -146,18 +146,27 @@ impl Operation {
     #[inline]
     pub(super) const fn of(op: OpCode) -> Operation {
         match op {
-            OpCode::Create | OpCode::Create2 | OpCode::CreateContainer | OpCode::CreateTtl => {
-                Self::Create
-            }
-            OpCode::Delete | OpCode::DeleteContainer => Self::Delete,
+            OpCode::Create
+            | OpCode::Create2
+            | OpCode::CreateContainer
+            | OpCode::CreateTtl
+            | OpCode::CreateIfNotExists => Self::Create,
+            OpCode::Delete
+            | OpCode::DeleteContainer
+            | OpCode::TryRemove
+            | OpCode::RemoveRecursive => Self::Delete,
             OpCode::SetData => Self::SetData,
             OpCode::SetAcl => Self::SetAcl,
-            OpCode::Multi => Self::Multi,
+            OpCode::Multi | OpCode::KeeperMulti => Self::Multi,
             OpCode::Exists => Self::Exists,
             OpCode::GetData => Self::GetData,
-            OpCode::GetChildren | OpCode::GetChildren2 => Self::GetChildren,
+            OpCode::GetChildren
+            | OpCode::GetChildren2
+            | OpCode::FilteredList
+            | OpCode::ListWithData
+            | OpCode::ListRecursive => Self::GetChildren,
             OpCode::GetAcl => Self::GetAcl,
-            OpCode::MultiRead => Self::MultiRead,
+            OpCode::MultiRead | OpCode::KeeperMultiRead => Self::MultiRead,
             OpCode::Sync => Self::Sync,
             OpCode::AddWatch
             | OpCode::CheckWatches

@@ -125,7 +125,7 @@ impl ConnectionStats {
         self.latency.add(latency_ms);
         self.body_bytes += answered.bytes as u64;
         // As in Java, a failed request is not shown by name, unless it is a multi.
-        let hides_op = answered.err != 0 && answered.op != OpCode::Multi;
+        let hides_op = answered.err != 0 && !answered.op.is_multi();
         self.last = LastResponse {
             op: (!hides_op).then_some(answered.op),
             xid: Some(answered.xid).filter(|xid| *xid >= 0).or(self.last.xid),

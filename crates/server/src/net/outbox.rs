@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use node::WideReplies;
 use rustix::net::Shutdown;
 
 use crate::memory::{OutputBudget, OutputUsage};
@@ -41,6 +42,8 @@ pub(crate) struct Outbox<S = Transport> {
     pool: BufferPool,
     budget: OutputUsage,
     stage: Stage,
+    /// Set if the client expects 64-bit xids.
+    pub(crate) wide_replies: Option<Box<WideReplies>>,
     /// Packets sent so far, for `cons`.
     pub(crate) packets: u64,
     /// The size of the replies and events so far.
@@ -76,6 +79,7 @@ impl<S: Socket> Outbox<S> {
             pool: pool.clone(),
             budget: budget.register(),
             stage: Stage::Open,
+            wide_replies: None,
             packets: 0,
             bytes: 0,
             is_dirty: false,
@@ -91,6 +95,10 @@ impl<S: Socket> Outbox<S> {
         self.budget.total().record_length(self.buffer.len() - start);
         self.bytes += (self.buffer.len() - start) as u64;
         self.packets += record_sent(recorder, &self.buffer.unsent()[start..]);
+        if let Some(wide_replies) = &mut self.wide_replies {
+            let sent = self.buffer.bytes.len() - self.buffer.len();
+            wide_replies.widen(&mut self.buffer.bytes, sent + start);
+        }
         was_open
     }
 

@@ -10,9 +10,9 @@ use wire::{
     Stat, Text, read_results,
 };
 
-use super::Violation;
 use super::model::{Model, Node, WriteResult, parent};
 use super::sessions::is_refusal;
+use super::{Violation, keeper};
 use crate::history::operation::Operation;
 use crate::history::{History, SessionEvent, SessionHistory};
 use crate::model::members::MemberList;
@@ -67,6 +67,11 @@ pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(usize, M
         }
         last = next;
         let zxid = next.0;
+        let is_extended = |it: &Operation| it.is_write() && keeper::is_extended(it);
+        if let Some(seen) = replies.next_if(|it| it.reply.zxid == next && is_extended(it.operation))
+        {
+            check_keeper_write(&model, &seen, entry)?;
+        }
         // The sort above puts this transaction's write before the reads at the same zxid.
         let write =
             replies.peek().filter(|seen| seen.reply.zxid.0 == zxid && seen.operation.is_write());
@@ -92,6 +97,21 @@ pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(usize, M
     match replies.next() {
         Some(seen) => Err(mismatch(&seen, "that its zxid does not exist")),
         None => Ok((count, model)),
+    }
+}
+
+fn check_keeper_write(
+    model: &Model,
+    seen: &Exchange<'_>,
+    entry: &LogEntry<'_>,
+) -> Result<(), Violation> {
+    let Exchange { session_history, operation, reply } = seen;
+    let expected =
+        keeper::expected_reply(model, operation, session_history.is_authenticated, entry);
+    let is_own = session_history.session() == Some(entry.header.session);
+    match expected {
+        Some((err, body)) if is_own && err == reply.err && body == reply.body => Ok(()),
+        _ => Err(mismatch(seen, &format!("{entry:?}, and the model {expected:?}"))),
     }
 }
 
@@ -190,6 +210,11 @@ fn check_read(model: &Model, seen: &Exchange<'_>) -> Result<(), Violation> {
         | Operation::CountDescendants { path } => path,
         Operation::GetEphemerals { prefix } => return check_ephemerals(model, seen, prefix),
         Operation::MultiRead(parts) => return check_multi_read(model, seen, parts),
+        Operation::Keeper(list)
+            if keeper::is_list_correct(model, list, seen.reply) != Some(true) =>
+        {
+            return Err(mismatch(seen, &format!("{:?}", model.nodes)));
+        }
         _ => return Ok(()),
     };
     let Some(node) = model.nodes.get(path) else {

@@ -10,6 +10,7 @@ use wire::{ErrorCode, EventType, WatchedKind};
 
 use super::Violation;
 use super::model::Change;
+use crate::history::keeper::KeeperOperation;
 use crate::history::operation::Operation;
 use crate::history::{History, SessionEvent, SessionHistory};
 
@@ -224,6 +225,10 @@ impl<'c> WatchChecker<'c> {
             Operation::Exists { path, watch: true } if err == 0 || is_absent => (Table::Data, path),
             Operation::GetData { path, watch: true } if err == 0 => (Table::Data, path),
             Operation::GetChildren { path, watch: true } if err == 0 => (Table::Children, path),
+            Operation::Keeper(operation) if err == 0 => match &**operation {
+                KeeperOperation::List { path, watch: true, .. } => (Table::Children, path),
+                _ => return,
+            },
             Operation::AddWatch { path, recursive } if err == 0 => {
                 self.persistent.watches.entry((path, *recursive)).or_insert(zxid);
                 return;

@@ -15,6 +15,7 @@ pub(crate) mod protocol;
 
 mod answers;
 mod events;
+mod keeper;
 mod model;
 mod order;
 mod reconfigs;

@@ -118,6 +118,11 @@ impl Model {
         Model { nodes, sessions: BTreeSet::new(), written: HashSet::new(), changes: Vec::new() }
     }
 
+    /// A copy of the nodes and sessions, for trying out a transaction.
+    pub(super) fn fork(&self) -> Model {
+        Model { nodes: self.nodes.clone(), sessions: self.sessions.clone(), ..Model::new() }
+    }
+
     /// Applies the next log entry.
     pub(crate) fn apply(&mut self, entry: &LogEntry<'_>) -> Result<WriteResult, Violation> {
         self.apply_txn(&entry.header, &entry.txn)
@@ -135,7 +140,11 @@ impl Model {
         below.map(|(path, _)| path.as_str()).filter(|path| *path != "/")
     }
 
-    fn apply_txn(&mut self, header: &TxnHeader, txn: &Txn<'_>) -> Result<WriteResult, Violation> {
+    pub(super) fn apply_txn(
+        &mut self,
+        header: &TxnHeader,
+        txn: &Txn<'_>,
+    ) -> Result<WriteResult, Violation> {
         let zxid = header.zxid;
         Ok(match txn {
             Txn::Create(create) | Txn::Create2(create) => {

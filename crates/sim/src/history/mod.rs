@@ -1,5 +1,6 @@
 //! The input of the checkers: what clients observed, the log, and the final tree.
 
+pub mod keeper;
 pub mod operation;
 pub mod reconfig;
 pub(crate) mod trace;

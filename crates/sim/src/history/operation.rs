@@ -11,6 +11,7 @@ use wire::{
     SetAclRequest, SetDataRequest, WatchRequest, WatchedKind, WriteRequest,
 };
 
+use super::keeper::KeeperOperation;
 use super::reconfig::Reconfig;
 
 /// The znode that publishes the membership.
@@ -37,7 +38,7 @@ impl Permissions {
 
     /// Usually all permissions. READ and ADMIN are always granted, so that clients can make
     /// progress.
-    fn random(prng: &mut Prng) -> Permissions {
+    pub(super) fn random(prng: &mut Prng) -> Permissions {
         let lacking = [0, 0, 0, 0, 0, Perms::WRITE, Perms::CREATE, Perms::DELETE];
         let drawn = usize::try_from(prng.below(lacking.len() as u64)).unwrap_or(0);
         let user = if prng.one_in(2) { lacking[drawn] } else { 0 };
@@ -180,6 +181,8 @@ pub enum Operation {
     Reconfig(Reconfig),
     /// getData of `/zookeeper/config`.
     GetConfig,
+    /// One of ClickHouse Keeper's operations.
+    Keeper(Box<KeeperOperation>),
 }
 
 const PATHS: &[&str] = &["/a", "/b", "/c", "/a/x", "/a/y", "/b/x", "/a/x/z", "/a/x/w"];
@@ -240,7 +243,7 @@ impl Operation {
         }
     }
 
-    fn random_write(prng: &mut Prng, name: &str) -> Operation {
+    pub(super) fn random_write(prng: &mut Prng, name: &str) -> Operation {
         let (path, data) = (random_path(prng), name.to_owned());
         let version = if prng.one_in(4) { i32::from(prng.one_in(2)) } else { -1 };
         match prng.below(20) {
@@ -310,6 +313,7 @@ impl Operation {
             | Operation::Check { .. }
             | Operation::Reconfig(_)
             | Operation::Multi(_) => true,
+            Operation::Keeper(operation) => operation.is_write(),
             Operation::Exists { .. }
             | Operation::GetData { .. }
             | Operation::GetChildren { .. }
@@ -378,6 +382,7 @@ impl Operation {
                 OpCode::RemoveWatches
             }
             Operation::Sync => return path_request(OpCode::Sync, "/"),
+            Operation::Keeper(operation) => return operation.request(),
             write => {
                 let write = write.write_request();
                 write.write(&mut body);
@@ -387,7 +392,7 @@ impl Operation {
         Request { op, body, watching }
     }
 
-    fn write_request(&self) -> WriteRequest<'_> {
+    pub(super) fn write_request(&self) -> WriteRequest<'_> {
         match self {
             Operation::Create { path, data, mode, permissions } => {
                 WriteRequest::Create(CreateRequest {
@@ -421,6 +426,7 @@ impl Operation {
             Operation::Check { path, version } => {
                 WriteRequest::Check(CheckVersionRequest { path: path.into(), version: *version })
             }
+            Operation::Keeper(write) => write.write_request(),
             Operation::Reconfig(reconfig) => WriteRequest::Reconfig(reconfig.request()),
             Operation::Multi(parts) => {
                 WriteRequest::Multi(parts.iter().map(Operation::write_request).collect())
@@ -461,7 +467,7 @@ fn path_request(op: OpCode, path: &str) -> Request {
     Request { op, body, watching: Watching::Unchanged }
 }
 
-fn random_path(prng: &mut Prng) -> String {
+pub(super) fn random_path(prng: &mut Prng) -> String {
     one_of(prng, PATHS)
 }
 
@@ -503,6 +509,7 @@ impl fmt::Display for Operation {
             Operation::RemoveWatches { path, kind } => write!(f, "removeWatches {path} {kind:?}"),
             Operation::Sync => write!(f, "sync"),
             Operation::Reconfig(reconfig) => reconfig.fmt(f),
+            Operation::Keeper(operation) => write!(f, "{operation:?}"),
             Operation::GetConfig => write!(f, "get {CONFIG_PATH}"),
         }
     }

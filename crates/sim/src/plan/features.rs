@@ -16,6 +16,8 @@ pub enum Feature {
     LocalSessions(LocalSessions),
     /// `readonlymode.enabled`.
     ReadOnlyMode,
+    /// `rookeeper.keeperExtensions`, and clients that use them.
+    KeeperExtensions,
 }
 
 /// What a probe does on its server.
@@ -39,7 +41,7 @@ impl Plan {
                 &[ProbeRole::Writer, ProbeRole::Watcher, ProbeRole::Dying]
             }
             Some(Feature::ReadOnlyMode) => &[ProbeRole::ReadOnly],
-            Some(Feature::LocalSessions(_)) | None => &[],
+            Some(Feature::LocalSessions(_) | Feature::KeeperExtensions) | None => &[],
         }
     }
 
@@ -76,6 +78,17 @@ impl Plan {
         }
         plan.faults.sort_by_key(|(at_us, _)| *at_us);
         Plan { seed, feature: Some(Feature::ReadOnlyMode), ..plan }
+    }
+
+    /// A run with ClickHouse Keeper's operations. With an even seed, it has many failovers.
+    #[must_use]
+    pub fn for_keeper(seed: u64) -> Plan {
+        let plan = if seed.is_multiple_of(2) { Plan::for_failover } else { Plan::from_seed };
+        Plan { feature: Some(Feature::KeeperExtensions), ..plan(seed >> 1) }
+    }
+
+    pub(crate) fn has_keeper(&self) -> bool {
+        self.feature == Some(Feature::KeeperExtensions)
     }
 
     /// A run with online restores, most of which a fault interrupts. One in four is standalone.

@@ -205,6 +205,7 @@ impl Plan {
             has_short_history: has_short_history || self.forces_snapshots,
             forces_snapshots: self.forces_snapshots,
             sasl: self.sasl,
+            has_keeper: self.has_keeper(),
             log_bytes_max: self.log_bytes_max,
             has_autopurge: self.has_autopurge,
             ticks: if self.has_gray_failures() { Ticks::USUAL } else { Ticks::SHORT },

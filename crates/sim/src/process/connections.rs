@@ -6,7 +6,7 @@ use std::sync::Arc;
 use engine::{Inbox, Message, Shared};
 use node::{
     ClientConnection, ClientError, ClientInput, ConnectionHost, ConnectionState, DirectReads,
-    Input, SaslExchange,
+    Input, SaslExchange, WideReplies,
 };
 use tree::ConnId;
 
@@ -29,10 +29,20 @@ pub(crate) struct Outbox {
     pub(crate) bytes: Vec<u8>,
     /// True if the connection closes once its output is sent.
     pub(crate) is_closing: bool,
+    wide_replies: Option<WideReplies>,
 }
 
 impl Outbox {
     pub(super) fn append(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
+        let start = self.bytes.len();
+        self.append_raw(write);
+        if let Some(wide_replies) = &mut self.wide_replies {
+            wide_replies.widen(&mut self.bytes, start);
+        }
+    }
+
+    /// Appends output without a reply header.
+    pub(super) fn append_raw(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
         if !self.is_closing {
             write(&mut self.bytes);
         }
@@ -79,6 +89,10 @@ impl ConnectionHost for Host<'_> {
     fn serve_reads(&mut self, mut reads: DirectReads<'_, '_>) {
         let replica = self.shared.replica.read();
         self.outbox.append(|out| while reads.serve_next(&replica, out).is_some() {});
+    }
+
+    fn expect_wide_xids(&mut self, xids: &[i64]) {
+        self.outbox.wide_replies.get_or_insert_default().expect(xids);
     }
 
     fn submit(&mut self, input: ClientInput) {

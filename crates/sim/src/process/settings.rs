@@ -61,6 +61,8 @@ pub(crate) struct Profile {
     pub(crate) log_bytes_max: Option<u64>,
     pub(crate) has_autopurge: bool,
     pub(crate) ticks: Ticks,
+    /// `rookeeper.keeperExtensions`.
+    pub(crate) has_keeper: bool,
 }
 
 impl Profile {
@@ -72,6 +74,7 @@ impl Profile {
         log_bytes_max: None,
         has_autopurge: true,
         ticks: Ticks::SHORT,
+        has_keeper: false,
     };
 }
 
@@ -82,7 +85,16 @@ pub(super) fn tree_options(hash_seed: u64) -> tree::Options {
 
 pub(super) fn settings(
     topology: Option<&Topology>,
-    Profile { capacity, has_short_history, sasl, log_bytes_max, has_autopurge, ticks, .. }: Profile,
+    Profile {
+        capacity,
+        has_short_history,
+        sasl,
+        log_bytes_max,
+        has_autopurge,
+        ticks,
+        has_keeper,
+        ..
+    }: Profile,
     hash_seed: u64,
 ) -> EngineSettings {
     let reconfig_enabled = topology.is_some_and(|topology| topology.mode.is_reconfigured());
@@ -112,6 +124,7 @@ pub(super) fn settings(
             reap_per_minute: 10_000,
             never_used_ms: 0,
             list_bytes_max: 1 << 30,
+            keeper_extensions: has_keeper,
             window: if capacity == Capacity::Small { SMALL_WINDOW } else { WindowLimits::DEFAULT },
             throttle: RequestThrottle { max_requests, ..RequestThrottle::default() },
             ensemble_names: None,

@@ -162,7 +162,10 @@ impl Shell for SimShell {
 impl Sink for SimShell {
     fn append(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>)) {
         if let Some(connection) = self.connections.get_mut(&conn) {
-            connection.outbox.append(write);
+            match connection.state.is_established() {
+                true => connection.outbox.append(write),
+                false => connection.outbox.append_raw(write),
+            }
         }
     }
 

@@ -252,7 +252,9 @@ impl Simulation {
                 (None, Some(policy)) => {
                     Box::new(SaslClient::new(number, servers, policy, prng.bits()))
                 }
-                (None, None) => Box::new(Client::new(number, servers, prng.bits(), 0)),
+                (None, None) => Box::new(
+                    Client::new(number, servers, prng.bits(), 0).with_keeper(plan.has_keeper()),
+                ),
             }
         };
         let mut clients: Vec<_> = (0..plan.clients).map(user).map(ClientSlot::new).collect();

@@ -7,6 +7,7 @@ use base::{Prng, Zxid};
 use session::{Effect, Input, RequestId, Session, Settings, State};
 use wire::{Limits, Record, RequestHeader, begin_frame, end_frame};
 
+use crate::history::keeper::KeeperOperation;
 use crate::history::operation::{Operation, USER_CREDENTIALS};
 use crate::history::reconfig::OPERATOR_CREDENTIALS;
 use crate::history::{SessionEvent, SessionHistory};
@@ -31,6 +32,7 @@ pub struct Client {
     link: Option<LinkId>,
     prng: Prng,
     is_for_java: bool,
+    uses_keeper: bool,
     request_count: u64,
     /// A request to send after closeSession, which a well-behaved client would not do.
     after_close: Vec<u8>,
@@ -86,6 +88,11 @@ impl Client {
         Client { is_for_java: true, ..self }
     }
 
+    /// Sets whether half of the operations are ClickHouse Keeper's.
+    pub(crate) fn with_keeper(self, uses_keeper: bool) -> Client {
+        Client { uses_keeper, ..self }
+    }
+
     /// Creates a client of the super user, which by itself only reads the configuration.
     pub(crate) fn operator(number: usize, servers: usize, seed: u64) -> Client {
         Client::with_credentials(number, servers, Some(OPERATOR_CREDENTIALS), seed, 0)
@@ -108,6 +115,7 @@ impl Client {
             link: None,
             prng,
             is_for_java: false,
+            uses_keeper: false,
             request_count: 0,
             after_close: Vec::new(),
             protocol_errors: 0,
@@ -232,7 +240,10 @@ impl SimClient for Client {
             return;
         }
         let name = self.next_name();
-        let mut operation = Operation::random(&mut self.prng, &name);
+        let mut operation = match self.uses_keeper && self.prng.one_in(2) {
+            true => KeeperOperation::random(&mut self.prng, &name),
+            false => Operation::random(&mut self.prng, &name),
+        };
         while (self.number == READ_ONLY_CLIENT && operation.is_write())
             || (self.is_for_java && matches!(operation, Operation::SetAcl { .. } | Operation::Sync))
         {

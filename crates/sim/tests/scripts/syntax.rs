@@ -5,7 +5,8 @@ use node::LocalSessions;
 use rookeeper_scripts::command::Words;
 use sim::{ScriptedCluster, ServerConfig};
 
-const SETTINGS: [&str; 13] = [
+const SETTINGS: [&str; 14] = [
+    "keeper",
     "smallQueues",
     "usualTiming",
     "autopurge",
@@ -82,6 +83,7 @@ pub fn config(own: usize, words: &[String]) -> ServerConfig {
         has_autopurge: switch("autopurge", true),
         has_usual_timing: switch("usualTiming", false),
         has_small_queues: switch("smallQueues", false),
+        has_keeper: switch("keeper", false),
         has_read_only_mode: switch("readOnly", false),
         local_sessions: match args.value("localSessions") {
             Some("upgradable") => LocalSessions::Upgradable,

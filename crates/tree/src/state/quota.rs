@@ -29,7 +29,7 @@ pub struct Limits {
 
 /// True if the request creates a stats node, which triggers a recount of the subtree.
 pub(crate) fn triggers_recount(request: &WriteRequest<'_>) -> bool {
-    let WriteRequest::Create(create) = request else { return false };
+    let Some(create) = request.as_create() else { return false };
     create
         .path
         .rsplit_once('/')

@@ -533,6 +533,18 @@ impl<'t> NodeRef<'t> {
         self.tree.store.children(self.id).map(Node::name)
     }
 
+    /// The children, in no order.
+    pub fn child_nodes(&self) -> impl Iterator<Item = NodeRef<'t>> + use<'t> {
+        let tree = self.tree;
+        tree.store.child_ids(self.id).map(|id| tree.node_ref(id))
+    }
+
+    /// The last component of the node's path.
+    #[must_use]
+    pub fn name(&self) -> &'t str {
+        self.node.name()
+    }
+
     /// The number of bytes that [`NodeRef::write_children`] appends.
     #[must_use]
     pub fn children_bytes(&self) -> usize {

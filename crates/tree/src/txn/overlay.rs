@@ -201,6 +201,12 @@ impl Overlay {
         }
     }
 
+    /// The paths that pending transactions change and that will exist, in no order.
+    pub(crate) fn surviving_paths(&self) -> impl Iterator<Item = &str> {
+        let last_changes = self.index.iter().map(|number| self.changes.get(*number));
+        last_changes.filter(|change| change.node.exists).map(|change| &*change.path)
+    }
+
     fn last_change(&self, path: &str) -> Option<&Change> {
         let is_match = |number: &usize| *self.changes.get(*number).path == *path;
         let number = self.index.find(self.hasher.hash_one(path), is_match)?;

@@ -24,6 +24,7 @@ use crate::state::owner::{Owner, TTL_MS_MAX};
 use crate::state::quota;
 use crate::state::tree::{CONFIG, PROTECTED, Tree, length};
 use crate::store::PREFETCH_MAX;
+use crate::txn::keeper::Removals;
 use crate::txn::overlay::{Overlay, PendingNode};
 
 /// The settings that decide whether a request is accepted.
@@ -76,8 +77,8 @@ impl TxnContext<'_> {
 const RECOUNTS_MAX: usize = 16;
 
 /// The read-only inputs for preparing one request.
-struct Preparer<'p> {
-    tree: &'p Tree,
+pub(super) struct Preparer<'p> {
+    pub(super) tree: &'p Tree,
     rules: &'p Rules,
     context: &'p TxnContext<'p>,
     acl_cache: AclCache,
@@ -97,11 +98,12 @@ impl Overlay {
         out: &mut Vec<u8>,
     ) {
         let start = out.len();
-        context.header(request.op()).write(out);
+        let is_multi = matches!(request, WriteRequest::Multi(_) | WriteRequest::Keeper(_));
+        context.header(if is_multi { OpCode::Multi } else { request.op() }).write(out);
         let preparer = Preparer { tree, rules, context, acl_cache: AclCache::default() };
         self.begin();
-        let prepared = if let WriteRequest::Multi(parts) = request {
-            self.multi(&preparer, parts, out)
+        let prepared = if is_multi {
+            self.multi(&preparer, request.parts(), out)
         } else {
             preparer.single(self, request).map(|txn| txn.write(out))
         };
@@ -189,31 +191,38 @@ impl Overlay {
         if recounted.count() > RECOUNTS_MAX {
             return Err(ErrorCode::BadArguments);
         }
-        let (mut has_failed, begin) = (false, out.len());
-        // A multi decoded from a frame always has a count that fits.
-        i32::try_from(parts.len()).unwrap_or(i32::MAX).write(out);
+        let (mut has_failed, begin, mut removals) = (false, out.len(), None);
+        0i32.write(out);
         for (index, part) in parts.iter().enumerate() {
             if index % PREFETCH_MAX == 0 {
                 let next = parts[index..].iter().take(PREFETCH_MAX);
                 preparer.tree.prefetch(next.filter_map(|part| part.path().map(str::as_bytes)));
             }
-            let prepared = match preparer.single_unless_failed(has_failed, self, part) {
-                Err(ErrorCode::MarshallingError) => return Err(ErrorCode::MarshallingError),
-                prepared => prepared,
+            let prepared = if has_failed {
+                Err(ErrorCode::RuntimeInconsistency)
+            } else if let WriteRequest::Keeper(write) = part {
+                let removals = removals.get_or_insert_with(|| Removals::new(preparer.rules, parts));
+                preparer.keeper_write(self, write, removals, out)
+            } else {
+                preparer.single(self, part)
             };
+            if matches!(prepared, Err(ErrorCode::MarshallingError)) {
+                return Err(ErrorCode::MarshallingError);
+            }
             let txn = prepared.unwrap_or_else(|code| {
                 has_failed = true;
                 Txn::Error(code.code())
             });
-            txn.op().code().write(out);
-            let start = wire::begin_frame(out);
-            txn.write(out);
-            wire::end_frame(out, start);
+            write_part(&txn, out);
             let bytes_max = preparer.rules.entry_bytes_max;
             if bytes_max > 0 && out.len() - begin > bytes_max {
                 return Err(ErrorCode::BadArguments);
             }
         }
+        // A multi decoded from a frame always has a count that fits.
+        let count = parts.len() + removals.map_or(0, |it| it.extra_records);
+        let count = i32::try_from(count).unwrap_or(i32::MAX).to_be_bytes();
+        out[begin..][..count.len()].copy_from_slice(&count);
         if has_failed {
             self.rollback(preparer.tree);
         }
@@ -222,16 +231,6 @@ impl Overlay {
 }
 
 impl Preparer<'_> {
-    /// Prepares one operation of a multi. Operations after a failed one are not evaluated.
-    fn single_unless_failed<'a>(
-        &self,
-        has_failed: bool,
-        overlay: &mut Overlay,
-        part: &WriteRequest<'a>,
-    ) -> Result<Txn<'a>, ErrorCode> {
-        if has_failed { Err(ErrorCode::RuntimeInconsistency) } else { self.single(overlay, part) }
-    }
-
     fn single<'a>(
         &self,
         overlay: &mut Overlay,
@@ -248,11 +247,13 @@ impl Preparer<'_> {
             WriteRequest::Reconfig(_) if !self.rules.reconfig_enabled => {
                 Err(ErrorCode::ReconfigDisabled)
             }
-            WriteRequest::Reconfig(_) | WriteRequest::Multi(_) => Err(ErrorCode::Unimplemented),
+            WriteRequest::Reconfig(_) | WriteRequest::Multi(_) | WriteRequest::Keeper(_) => {
+                Err(ErrorCode::Unimplemented)
+            }
         }
     }
 
-    fn create<'a>(
+    pub(super) fn create<'a>(
         &self,
         overlay: &mut Overlay,
         create: &CreateRequest<'a>,
@@ -368,7 +369,7 @@ impl Preparer<'_> {
         }
     }
 
-    fn delete<'a>(
+    pub(super) fn delete<'a>(
         &self,
         overlay: &mut Overlay,
         delete: &DeleteRequest<'a>,
@@ -405,7 +406,13 @@ impl Preparer<'_> {
         Ok(Txn::DeleteContainer(DeleteTxn { path: path.clone() }))
     }
 
-    fn remove(&self, overlay: &mut Overlay, path: &str, parent_path: &str, node: PendingNode) {
+    pub(super) fn remove(
+        &self,
+        overlay: &mut Overlay,
+        path: &str,
+        parent_path: &str,
+        node: PendingNode,
+    ) {
         let zxid = self.context.zxid;
         overlay.change(self.tree, path, zxid, PendingNode { exists: false, ..node });
         if let Ok(mut parent) = overlay.node(self.tree, parent_path) {
@@ -467,7 +474,7 @@ impl Preparer<'_> {
         Ok(Txn::SetAcl(SetAclTxn { path: set.path.clone(), acl: Some(acl), version }))
     }
 
-    fn check<'a>(
+    pub(super) fn check<'a>(
         &self,
         overlay: &Overlay,
         check: &CheckVersionRequest<'a>,
@@ -492,7 +499,7 @@ impl Preparer<'_> {
         Txn::CloseSession((!without).then(|| CloseSessionTxn { paths: listed() }))
     }
 
-    fn owner_of(&self, node: &PendingNode) -> Owner {
+    pub(super) fn owner_of(&self, node: &PendingNode) -> Owner {
         Owner::read(node.stat.ephemeral_owner, self.tree.options().types)
     }
 
@@ -500,7 +507,7 @@ impl Preparer<'_> {
         if self.tree.is_in_digest(path) { digest::prefix(path, data) } else { 0 }
     }
 
-    fn check_permission(&self, perms: i32, acl: &AclList) -> Result<(), ErrorCode> {
+    pub(super) fn check_permission(&self, perms: i32, acl: &AclList) -> Result<(), ErrorCode> {
         let (schemes, identities) = (&self.rules.schemes, self.context.identities);
         let permitted =
             self.rules.skip_acl || self.acl_cache.permits(schemes, acl, perms, identities);
@@ -542,19 +549,27 @@ impl Preparer<'_> {
     }
 }
 
-fn validate(path: &str) -> Result<(), ErrorCode> {
+/// Appends one record of a multi.
+pub(super) fn write_part(txn: &Txn<'_>, out: &mut Vec<u8>) {
+    txn.op().code().write(out);
+    let start = wire::begin_frame(out);
+    txn.write(out);
+    wire::end_frame(out, start);
+}
+
+pub(super) fn validate(path: &str) -> Result<(), ErrorCode> {
     wire::path::validate(path).map_err(|_| ErrorCode::BadArguments)
 }
 
 /// The part before the last slash. Empty for the root and its children.
-fn parent_of(path: &str) -> Result<&str, ErrorCode> {
+pub(super) fn parent_of(path: &str) -> Result<&str, ErrorCode> {
     match path.rsplit_once('/') {
         Some((parent, _)) if !path.contains('\0') => Ok(parent),
         Some(_) | None => Err(ErrorCode::BadArguments),
     }
 }
 
-fn deletable_parent_of(path: &str) -> Result<&str, ErrorCode> {
+pub(super) fn deletable_parent_of(path: &str) -> Result<&str, ErrorCode> {
     match parent_of(path) {
         Ok(_) if PROTECTED.contains(&path) => Err(ErrorCode::BadArguments),
         parent => parent,

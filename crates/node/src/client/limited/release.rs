@@ -3,13 +3,14 @@
 use core::cell::LazyCell;
 
 use wire::{
-    ErrorCode, Frames, Limits, MultiResult, OpCode, Reader, ReplyHeader, RequestHeader, write_reply,
+    ErrorCode, Limits, MultiResult, OpCode, Reader, ReplyHeader, RequestHeader, write_reply,
 };
 
 use super::{LimitEvent, LimitHost, Limiter};
 use crate::client::connection::{ClientConnection, Stage};
 use crate::client::direct_reads::cost;
 use crate::client::host::ConnectionEvent;
+use crate::client::keeper::KeeperState;
 use crate::client::read::is_read;
 use crate::limits::{Binding, Request};
 
@@ -36,10 +37,10 @@ struct Head<'a> {
 }
 
 impl<'a> Head<'a> {
-    fn parse(frame: &'a [u8], limits: Limits) -> Option<Head<'a>> {
+    fn parse(frame: &'a [u8], keeper: &KeeperState, limits: Limits) -> Option<Head<'a>> {
         let mut input = Reader::new(&frame[size_of::<u32>()..], limits);
         let RequestHeader { xid, op } = input.read().ok()?;
-        let op = OpCode::from_code(op).filter(|op| op.is_client_request())?;
+        let op = keeper.resolve(op, input.rest(), limits)?;
         Some(Head { xid, op, body: input.rest(), frame_bytes: frame.len() })
     }
 
@@ -68,7 +69,7 @@ impl ClientConnection {
             if !self.has_budget() || self.state.gate.pause_unless(|| self.can_read(host)) {
                 return Err(Blocked::Busy);
             }
-            let head = Head::parse(frame, self.settings.limits);
+            let head = Head::parse(frame, &self.state.keeper, self.settings.limits);
             let is_ping = head.is_some_and(|head| head.op == OpCode::Ping);
             if is_ping && limiter.answered_pings > 0 {
                 limiter.answered_pings -= 1;
@@ -95,7 +96,7 @@ impl ClientConnection {
 
     /// Processes a frame as on any connection. Returns false if it must wait for another turn.
     fn start_frame(&mut self, frame: &[u8], host: &mut impl LimitHost) -> bool {
-        let mut frames = Frames::new(frame, self.settings.limits);
+        let mut frames = self.frames(frame);
         let had_backlog = self.has_backlog;
         if let Err(error) = self.process_requests(frame, &mut frames, host) {
             self.close(Some(error), host);
@@ -195,14 +196,14 @@ impl ClientConnection {
         host.on_event(ConnectionEvent::PacketReceived);
         // A failed multi has a result for each operation, and no error in its header.
         let decode = || Request::decode(head.op, head.body, self.settings.limits);
-        let results = if head.op == OpCode::Multi { decode().writes().len() } else { 0 };
+        let results = if head.op.is_multi() { decode().writes().len() } else { 0 };
         let zxid = host.with_replica(|replica| replica.tree.last_zxid());
         let header =
             ReplyHeader { xid: head.xid, zxid, err: if results > 0 { 0 } else { code.code() } };
         host.append(|out| {
             write_reply(out, header, |out| {
                 (0..results).for_each(|_| MultiResult::Error(code.code()).write(out));
-                if head.op == OpCode::Multi {
+                if head.op.is_multi() {
                     MultiResult::write_end(out);
                 }
             });

@@ -102,6 +102,8 @@ pub(crate) struct QuorumMember {
     pub(crate) epoch_start: Zxid,
     /// What the last leader or observer master of this server announced, and this release knows.
     pub(crate) leader_capabilities: Capabilities,
+    /// What this server announces when it leads.
+    pub(crate) own_capabilities: Capabilities,
     pub(crate) leader_serves: bool,
     /// False for `rookeeper.failoverTimeout=0`.
     pub(crate) supports_failover: bool,
@@ -146,6 +148,7 @@ impl QuorumMember {
             next_heartbeat_ms: 0,
             epoch_start: Zxid::ZERO,
             leader_capabilities: Capabilities::NONE,
+            own_capabilities: Capabilities::SUPPORTED,
             leader_serves: settings.leader_serves,
             supports_failover: timing.failover_ms.is_some(),
             sync_limit_ms: timing.sync_ms,
@@ -397,7 +400,7 @@ impl QuorumMember {
             // An observer master prepares nothing, so it announces what its leader can prepare.
             let is_master = self.peer.followed_leader().is_some();
             *capabilities =
-                if is_master { self.leader_capabilities } else { Capabilities::SUPPORTED };
+                if is_master { self.leader_capabilities } else { self.own_capabilities };
         }
         if let Packet::Pong(ping_seq) = packet {
             let touched = role.learner_mut().map(LearnerState::take_touched).unwrap_or_default();

@@ -166,7 +166,13 @@ impl Directory {
             Some(OpCode::CreateSession) => {
                 self.record_move(from, SessionTouch { session, timeout_ms: 0 }, now_ms);
             }
-            Some(OpCode::Create | OpCode::Create2 | OpCode::Multi) => {
+            Some(
+                OpCode::Create
+                | OpCode::Create2
+                | OpCode::Multi
+                | OpCode::CreateIfNotExists
+                | OpCode::KeeperMulti,
+            ) => {
                 if let Some(Entry::Absent(seen)) = self.get(session)
                     && (seen.ip.is_none() || seen.identities.is_empty() && identities.len() > 1)
                 {

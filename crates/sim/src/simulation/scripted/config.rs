@@ -32,6 +32,8 @@ pub struct ServerConfig {
     pub has_small_queues: bool,
     /// `readonlymode.enabled`.
     pub has_read_only_mode: bool,
+    /// `rookeeper.keeperExtensions`.
+    pub has_keeper: bool,
     /// Whether new sessions are local.
     pub local_sessions: LocalSessions,
     /// The number of zxids in an epoch.
@@ -62,10 +64,17 @@ impl ServerConfig {
     }
 
     pub(super) fn profile(&self) -> Profile {
-        let ServerConfig { has_short_history, has_autopurge, .. } = *self;
+        let ServerConfig { has_short_history, has_autopurge, has_keeper, .. } = *self;
         let ticks = if self.has_usual_timing { Ticks::USUAL } else { Ticks::SHORT };
         let capacity = if self.has_small_queues { Capacity::Small } else { Capacity::Unlimited };
-        Profile { capacity, has_short_history, has_autopurge, ticks, ..Profile::DEFAULT }
+        Profile {
+            capacity,
+            has_short_history,
+            has_autopurge,
+            ticks,
+            has_keeper,
+            ..Profile::DEFAULT
+        }
     }
 
     /// The topology, with the `stored` lists in place of the configured one.
