@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use base::Zxid;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
-use jiff::{Span, Timestamp, Zoned};
+use jiff::{SignedDuration, Span, Timestamp, Zoned};
 use serde::{Deserialize, Serialize};
 use wire::TxnHeader;
 
@@ -51,10 +51,16 @@ impl Moment {
 
 fn parse_absolute(text: &str) -> Option<Timestamp> {
     if let Some(seconds) = text.strip_prefix('@') {
-        return Timestamp::strptime("%s", seconds).ok();
+        return Timestamp::UNIX_EPOCH
+            .checked_add(format!("PT{seconds}S").parse::<SignedDuration>().ok()?)
+            .ok();
     }
     let zoned = text.parse::<Zoned>().or_else(|_| jiff::fmt::rfc2822::parse(text));
-    let attached = text.replace(" +", "+").replace(" -", "-");
+    // Go prints the zone's name after the offset.
+    let named = text
+        .rsplit_once(' ')
+        .filter(|(_, name)| name.len() > 2 && name.bytes().all(|it| it.is_ascii_uppercase()));
+    let attached = named.map_or(text, |(time, _)| time).replace(" +", "+").replace(" -", "-");
     zoned.map(|it| it.timestamp()).or_else(|_| attached.parse()).ok()
 }
 
@@ -71,7 +77,8 @@ fn parse_age(text: &str, now: &Zoned) -> Option<Timestamp> {
 /// Parses a date, a time of day or both, with an optional name of a zone.
 fn parse_civil(text: &str, now: &Zoned) -> Result<Timestamp> {
     let mut words: Vec<&str> = text.split(' ').collect();
-    let clock = words.iter().position(|word| word.contains(':'));
+    let is_half_day = |word: &str| ["am", "pm"].iter().any(|it| word.eq_ignore_ascii_case(it));
+    let clock = words.iter().rposition(|word| word.contains(':') || is_half_day(word));
     let is_name =
         |index: &usize| words.get(*index).is_some_and(|it| it.starts_with(char::is_alphabetic));
     let name = clock.map(|index| index + 1).filter(is_name).map(|index| words.remove(index));
@@ -84,6 +91,11 @@ fn parse_civil(text: &str, now: &Zoned) -> Result<Timestamp> {
     let zone = named.unwrap_or_else(|| now.time_zone().clone());
     let today = zone.to_datetime(now.timestamp()).date();
     let civil = parse_date_time(&words.join(" "), today).ok_or(EXPECTED)?;
+    if zone.is_unknown() && std::env::var_os("TZ").is_some() {
+        return Err(
+            "TZ names no known time zone; correct it, or add an offset, such as +01:00".into()
+        );
+    }
     let candidates = zone.to_ambiguous_timestamp(civil);
     let Some(name) = abbreviation else {
         let advice = "that time is repeated or skipped in its zone; add an offset, such as +01:00";
@@ -93,19 +105,21 @@ fn parse_civil(text: &str, now: &Zoned) -> Result<Timestamp> {
     let found = times.find(|it| {
         zone.to_datetime(*it) == civil && zone.to_offset_info(*it).abbreviation() == name
     });
-    found.ok_or_else(|| {
-        format!(
-            "{name} is not the local time zone; use the 24-hour clock and an offset, such as +01:00"
-        )
-    })
+    found.ok_or_else(|| format!("{name} is not the local time zone; use an offset, such as +01:00"))
 }
 
 fn parse_date_time(text: &str, today: Date) -> Option<DateTime> {
-    // The form of Java's `Date`, which `stat` prints, and of date(1).
-    if let Ok(civil) = DateTime::strptime("%a %b %d %H:%M:%S %Y", text) {
+    // The forms of Java's `Date`, which `stat` prints, and of date(1). Syslog's has no year.
+    let forms = ["%a %b %d %H:%M:%S %Y", "%a %b %d %I:%M:%S %p %Y", "%a %d %b %Y %I:%M:%S %p"];
+    let syslog =
+        || DateTime::strptime("%Y %b %d %H:%M:%S", format!("{} {text}", today.year())).ok();
+    if let Some(civil) =
+        forms.iter().find_map(|it| DateTime::strptime(it, text).ok()).or_else(syslog)
+    {
         return Some(civil);
     }
     let text = text.to_ascii_lowercase().replace('/', "-").replace(',', ".");
+    let text = text.replace(" am", "am").replace(" pm", "pm");
     let separator = if text.starts_with("today") || text.contains("yesterday") || text.contains(' ')
     {
         ' '
@@ -123,8 +137,8 @@ fn parse_date_time(text: &str, today: Date) -> Option<DateTime> {
         _ if day.find('-') == Some(4) => Date::strptime("%Y-%m-%d", day).ok()?,
         _ => return None,
     };
-    let time = Time::strptime("%H:%M:%S%.f", clock).or_else(|_| Time::strptime("%H:%M", clock));
-    Some(date.to_datetime(time.ok()?))
+    let forms = ["%H:%M:%S%.f", "%H:%M", "%I:%M:%S%p", "%I:%M%p"];
+    Some(date.to_datetime(forms.iter().find_map(|it| Time::strptime(it, clock).ok())?))
 }
 
 impl FromStr for Moment {
@@ -205,6 +219,13 @@ mod tests {
             "14:00",
             "14:00:00",
             "today 14:00",
+            "2026-12-26 2:00 PM",
+            "2:00pm",
+            "Sat Dec 26 01:00:00 PM UTC 2026",
+            "Sat 26 Dec 2026 02:00:00 PM CET",
+            "2026-12-26 13:00:00 +0000 UTC",
+            "Dec 26 14:00:00",
+            "@1798290000.0",
             "90m",
             "-1h30m",
             "1.5h",
@@ -231,7 +252,7 @@ mod tests {
             "2026-10-25 02:30",
             "2026-03-29 02:30",
             "2026-12-26 14:00 CST",
-            "2026-12-26 2:00 PM",
+            "2026-12-26 14:00 PM",
             "2026-12-26T14:00[No/Zone]",
             "99999y",
         ] {
