@@ -123,6 +123,9 @@ fn missing_and_damaged_files_are_errors_and_later_history_stays_readable() {
     assert_eq!(rows(&workspace, "/a --data-dir data --since 0x7", 0).len(), 1);
     assert_eq!(workspace.stdout(&history("--at 0x6")), "two");
     assert_eq!(workspace.stdout(&history("--at now")), "three");
+    workspace.expect(&history("--at now"), 0, "if it is a copy");
+    workspace.expect(&format!("TZ=Europe/Berln {}", history("--at 0:00")), 2, "no known time zone");
+    workspace.expect("rookeeper history /a --data-dir data/version-2", 1, "contains version-2");
 }
 
 #[test]
@@ -185,4 +188,27 @@ fn the_history_of_a_restored_server_starts_at_the_restore() {
     let history = "unset ROOKEEPER_SERVER; rookeeper history /a --data-dir data";
     assert!(workspace.stdout(&format!("{history} --diff")).ends_with("\n-old\n+new\n"));
     workspace.expect(&format!("{history} --at 0x2"), 1, "the earliest moment is 0x271");
+}
+
+#[test]
+fn the_end_of_a_log_that_a_snapshot_of_a_later_epoch_has_replaced_is_not_trusted() {
+    let mut workspace = Workspace::new();
+    workspace.server.as_mut().unwrap().terminate().unwrap();
+    // A restore starts an epoch, as a leader does.
+    workspace.stdout(
+        "rookeeper backup --no-sync --config zoo.cfg 0.tar; mv data old
+         rookeeper restore --config zoo.cfg --epoch 5 0.tar",
+    );
+    workspace.server.as_mut().unwrap().restart().unwrap();
+    workspace.stdout(
+        "rookeeper create /a kept; rookeeper backup --no-sync --config zoo.cfg 1.tar
+         rookeeper set /a lost; rookeeper restore --data-dir new --epoch 9 1.tar",
+    );
+    workspace.server.as_mut().unwrap().kill9().unwrap();
+    workspace.stdout("cp new/version-2/snapshot.* data/version-2");
+    let history = "rookeeper history /a --data-dir data";
+    assert_eq!(workspace.stdout(&format!("{history} --at 0x500000002")), "kept");
+    for options in ["", "--at 0x500000005"] {
+        workspace.expect(&format!("{history} {options}"), 1, "may never have been committed");
+    }
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use base::{SessionId, Zxid};
 use storage::{
     DataDirectory, DirectoryOptions, HistoryFiles, Layout, LogStop, QUARANTINE_FILE, RealDisk,
-    SnapshotFile,
+    Seen, SnapshotFile,
 };
 
 use super::Result;
@@ -57,6 +57,9 @@ impl Directory {
 
     pub(super) fn scan(&self, query: &Query, bytes_max: usize, emit: Emit<'_>) -> Result<Summary> {
         let layout = self.layout();
+        if !layout.snap_dir.exists() && self.dirs.data_dir.ends_with("version-2") {
+            return Err("name the directory that contains version-2, as dataDir does".to_owned());
+        }
         let (files, is_running) = (list(&layout)?, DataDirectory::is_in_use(&self.dirs));
         let mut notes = Vec::new();
         if files.logs.is_empty() {
@@ -92,6 +95,16 @@ impl Directory {
             bytes_max,
         };
         let mut summary = scan_directory(&layout, query, options, emit)?;
+        if let Some(Moment::Time(ms)) = query.moment()
+            && !is_member
+            && !is_running
+            && summary.to.time_ms < Some(ms)
+        {
+            notes.push(
+                "no server runs on this directory; if it is a copy, it lacks later writes"
+                    .to_owned(),
+            );
+        }
         summary.notes.extend(notes);
         Ok(summary)
     }
@@ -171,6 +184,9 @@ pub fn scan_directory(
             drop(scan);
             return Err(format!("{shortfall}; {}", reader.describe_earliest(query)?));
         } else {
+            if matches!(query, Query::State(..)) {
+                reader.check_committed(scan.at.zxid)?;
+            }
             let mut summary = scan.finish(&mut |event| {
                 pacer.pause();
                 (reader.meter.emit)(event)
@@ -319,6 +335,41 @@ impl Reader<'_> {
             ControlFlow::Break(())
         });
         outcome.map(|()| stop.map_err(describe_error))
+    }
+
+    /// A member that gets a snapshot in a later epoch keeps the uncommitted end of its old log.
+    /// That snapshot proves a transaction only by showing it, or a later one of the same epoch.
+    fn check_committed(&mut self, zxid: Zxid) -> Result<()> {
+        let (Reader { files, meter, .. }, epoch) = (self, zxid.epoch());
+        let next = files.snapshots.iter().find(|it| it.zxid >= zxid);
+        let Some(next) = next.filter(|it| epoch.0 > 0 && it.zxid.epoch() > epoch) else {
+            return Ok(());
+        };
+        let mut is_proven = false;
+        // Whatever else ends the read, the snapshot decides.
+        let _ = files.read_log(zxid, &mut |entry, position| {
+            is_proven = entry.header.zxid.epoch() > epoch;
+            let is_done = is_proven || meter.advance_to(position).is_err();
+            if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        });
+        if !is_proven {
+            let mut input = Paced(files.open_snapshot(next).map_err(describe_error)?, meter.pacer);
+            let mut see = |seen: Seen<'_>| {
+                if let Seen::Node { stat, .. } = seen {
+                    let shown = [stat.czxid, stat.mzxid, stat.pzxid];
+                    is_proven |= shown.iter().any(|it| it.epoch() == epoch && *it >= zxid);
+                }
+            };
+            storage::verify_snapshot_stream(&mut input, next, &mut |_| {}, &mut see)
+                .map_err(describe_error)?;
+        }
+        is_proven.then_some(()).ok_or_else(|| {
+            format!(
+                "{zxid} may never have been committed, because the snapshot {} replaced this log; \
+                 ask another member, or name an earlier moment",
+                next.zxid
+            )
+        })
     }
 
     fn describe_earliest(&mut self, query: &Query) -> Result<String> {

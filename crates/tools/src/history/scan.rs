@@ -228,6 +228,10 @@ impl<'q> Scan<'q> {
             return Ok(summary);
         };
         summary.missing.extend(self.gaps.iter().map(|Gap { after, until }| match after {
+            Some(after) if after.zxid.epoch() < until.zxid.epoch() => format!(
+                "the history has a gap between {after} and {until}, and the last changes before it \
+                 may never have been committed; ask another member"
+            ),
             Some(after) => format!("the history has a gap between {after} and {until}"),
             None => {
                 format!("the history does not go back that far; the earliest moment is {until}")
