@@ -9,6 +9,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 
 use super::tree;
+use crate::ensemble::CONFIG_NODE;
 use crate::{Kind, Server, Status};
 
 /// The result of opening the other implementation's data directory.
@@ -26,13 +27,13 @@ pub struct CrossOpenReport {
 /// Returns an error if the tree, including timestamps, or a digest that both servers report
 /// differs.
 pub fn cross_open(server: &mut Server, kind: Kind) -> Result<CrossOpenReport> {
-    let before = tree::read(server.addr())?;
+    let before = read_tree(server)?;
     let reported = digests(&server.four_letter("hash")?)?;
     server.terminate()?;
     remove_snapshots(server.data_dir())?;
     let name = kind.to_string();
     server.restart_as(kind)?;
-    let after = tree::read(server.addr())?;
+    let after = read_tree(server)?;
     let differences =
         tree::differences(&before, &after, |node| format!("{node:?}"), |node| format!("{node:?}"));
     ensure!(differences.is_empty(), "{name} serves a different tree\n{}", differences.join("\n"));
@@ -45,6 +46,15 @@ pub fn cross_open(server: &mut Server, kind: Kind) -> Result<CrossOpenReport> {
         digests_compared += 1;
     }
     Ok(CrossOpenReport { mismatches: mismatches(server)?, digests_compared })
+}
+
+/// Omits the time at which a member has written its own [`CONFIG_NODE`].
+fn read_tree(server: &Server) -> Result<BTreeMap<String, tree::ObservedNode>> {
+    let mut nodes = tree::read(server.addr())?;
+    if let Some(config) = nodes.get_mut(CONFIG_NODE) {
+        config.stat.mtime = 0;
+    }
+    Ok(nodes)
 }
 
 /// Returns the number of digest mismatches since the server started.

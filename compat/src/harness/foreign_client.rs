@@ -42,6 +42,17 @@ impl ForeignClient {
         ForeignClient::start(&mut python, servers)
     }
 
+    /// Starts `compat/clients/clickhouse.py`, whose commands are SQL, with its data in `folder`.
+    /// `settings` is XML for the `zookeeper` element.
+    ///
+    /// # Errors
+    /// Returns an error if the program fails to start.
+    pub fn on_clickhouse(servers: &str, folder: &Path, settings: &str) -> Result<ForeignClient> {
+        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/clickhouse.py");
+        let mut python = Command::new(workspace::cache().join("chdb/bin/python"));
+        ForeignClient::start(python.arg(source).arg(folder).arg(settings), servers)
+    }
+
     fn in_java(jars: &str, class: &str, servers: &str, folder: &Path) -> Result<ForeignClient> {
         let mut java = java(&javac::compile(&class_path(jars), &[class])?, class);
         java.current_dir(folder);

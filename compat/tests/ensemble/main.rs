@@ -3,6 +3,7 @@
 
 mod addresses;
 mod backups;
+mod clickhouse;
 mod curator;
 mod deployments;
 mod digests;

@@ -104,6 +104,9 @@ pub const MAVEN_DEPENDENCY: &str =
 /// kazoo, whose source package includes its test suite.
 pub const KAZOO: &str = "kazoo==2.11.0";
 
+/// Embedded ClickHouse, without the data frame libraries.
+pub const CHDB: &[&str] = &["--no-deps", "chdb-core==26.11.1"];
+
 /// The dependencies of kazoo's suite. Its harness creates certificates with an API that pyOpenSSL
 /// 26 removed.
 pub const PYTHON: &[&str] = &[

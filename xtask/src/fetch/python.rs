@@ -1,11 +1,11 @@
-//! Fetches kazoo's source package with pip, and creates an environment for its suite.
+//! Fetches kazoo's source package with pip, and creates the Python environments.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-use super::pins::{KAZOO, PYTHON};
+use super::pins::{CHDB, KAZOO, PYTHON};
 use super::{Item, client, ensure_fetched, is_fetched, lock, text};
 use crate::workspace::cache;
 
@@ -16,12 +16,12 @@ pub(super) fn items() -> Vec<Item> {
         recipe: KAZOO.into(),
         make: Box::new(unpack_kazoo),
     };
-    vec![source, environment("venv", PYTHON)]
+    vec![source, environment("venv", PYTHON), environment("chdb", CHDB)]
 }
 
 fn environment(name: &str, packages: &'static [&str]) -> Item {
     Item {
-        name: "Python environment (PyPI)".into(),
+        name: format!("Python {name} (PyPI)"),
         folder: cache().join(name),
         recipe: packages.join(" "),
         make: Box::new(|folder| make_environment(folder, packages)),
