@@ -13,7 +13,7 @@ const DEFAULT_CASES: usize = 2000;
 
 /// These take far longer for an input than the others, so they get a tenth of the mutations.
 const SLOW_TARGETS: &[&str] =
-    &["backup", "certificate-path", "client-properties", "encrypted-pem", "krb-cipher"];
+    &["backup", "certificate-path", "client-properties", "encrypted-pem", "keeper", "krb-cipher"];
 
 /// Prints the target's name and the input if the test panics.
 struct Shown<'b>(&'static str, &'b [u8]);
