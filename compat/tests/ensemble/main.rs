@@ -21,6 +21,7 @@ mod reads;
 mod restores;
 mod resync;
 mod sessions;
+mod undo;
 
 use std::fs;
 use std::iter;

@@ -10,6 +10,7 @@ mod progress;
 mod session;
 pub mod sessions;
 pub mod subtree;
+pub mod undo;
 
 pub use error::{PathContext, check_path, is_connection_error, keeper_error, request_error};
 pub use json::{NodeContent, stat_json};

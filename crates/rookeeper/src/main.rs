@@ -17,6 +17,7 @@ mod reference;
 mod restore;
 mod secrets;
 mod serve;
+mod undo;
 mod web_console;
 
 use std::ffi::OsString;
@@ -75,6 +76,13 @@ enum Command {
     /// Reads the snapshots and logs of a data directory, also while its server runs, of an archive
     /// of `rookeeper backup`, or of a server through its AdminServer.
     History(Box<history::Arguments>),
+
+    /// Bring a subtree back to an earlier moment, while the ensemble serves.
+    ///
+    /// Restores data, ACLs and sequence counters with ordinary writes, and leaves ephemeral znodes
+    /// alone. It prints the plan, and applies it only with --yes. The exit code is 1 if a znode is
+    /// skipped or a concurrent change stops it, and 125 if the connection fails.
+    Undo(Box<undo::Arguments>),
 
     /// Write a verified archive of a server's data.
     ///
@@ -261,6 +269,9 @@ fn run(command: Command) -> ExitCode {
             report_failure("restore failed, and changed nothing: ", restore::run(&it))
         }
         Command::History(it) => report("error: ", history::run(&it)),
+        Command::Undo(it) => {
+            undo::run(*it).map_or_else(|error| report("rookeeper: ", Err(error)), ExitCode::from)
+        }
         Command::Recover(command) => report("", recover::run(&command)),
         Command::QuorumDump(it) => report_failure("", quorum_dump::run(&it)),
         Command::Txnlog(it) => report("", tools::txnlog(&it.arguments)),

@@ -9,6 +9,7 @@ mod sessions;
 mod status;
 mod subtree;
 mod sync;
+mod undo;
 mod write;
 
 use ops::{close_session, is_connection_error};
@@ -23,6 +24,7 @@ use crate::connection::{
 pub use cluster::allow_local_reconfig;
 pub use subtree::SubtreeCommand;
 pub use sync::while_synced;
+pub use undo::Undo;
 
 /// The subcommands.
 #[derive(clap::Subcommand)]

@@ -29,7 +29,7 @@ const STEPS_PER_MULTI: usize = 500;
 const COUNTER_MAX: u32 = i32::MAX.cast_unsigned();
 
 /// How the counter of one parent is raised.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug)]
 pub(crate) struct Raise {
     pub(crate) parent: String,
     /// The present counter; `None` if the parent has yet to be created.
@@ -81,7 +81,7 @@ impl Counters {
 }
 
 /// Returns the ten digits at the end of a path, if a counter can have that value.
-fn sequence_number(path: &str) -> Option<u32> {
+pub(crate) fn sequence_number(path: &str) -> Option<u32> {
     let digits = path.get(path.len().checked_sub(10)?..)?;
     let number: i32 = digits.parse().ok()?;
     digits.bytes().all(|digit| digit.is_ascii_digit()).then_some(number.cast_unsigned())
@@ -127,7 +127,7 @@ pub fn lacks_counters(znodes: &Znodes) -> bool {
 }
 
 /// Returns the path of the interim child of `parent`.
-pub(super) fn interim_child(parent: &str) -> String {
+pub(crate) fn interim_child(parent: &str) -> String {
     join(parent, INTERIM_CHILD)
 }
 

@@ -1,6 +1,6 @@
 //! Walks, compares, copies and deletes subtrees.
 
-mod counters;
+pub(crate) mod counters;
 pub mod export;
 mod moving;
 mod pattern;
@@ -22,3 +22,6 @@ pub use recorded::copy_recorded;
 pub use walk::{DELETE_BATCH, Subtree, delete_all, error_of, for_each};
 pub use write::{WriteSummary, write_subtree};
 pub use znode::{NodeCopy, Znodes, differences};
+
+pub(crate) use write::{own_entry, try_writes};
+pub(crate) use znode::counter_of;

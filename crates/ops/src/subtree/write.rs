@@ -159,7 +159,8 @@ impl Writer<'_> {
         if step.existing.is_some_and(|existing| existing.acl_differs) {
             return Ok(true);
         }
-        let is_permitted = try_writes(self.client, step, acl, perms).await?;
+        let new_acl = step.existing.is_none().then_some(acl.as_slice());
+        let is_permitted = try_writes(self.client, &step.path, new_acl, perms).await?;
         self.permitted.insert(key, is_permitted);
         Ok(!is_permitted)
     }
@@ -190,18 +191,19 @@ fn needed_perms(step: &Step) -> i32 {
         .fold(for_counter, |all, (_, perms)| all | perms)
 }
 
-/// Asks the server whether `acl` grants `perms`, with a multi that ends in two contradictory checks
-/// and so changes nothing. Only the server knows super users and the hashes of passwords.
-async fn try_writes(
+/// Asks the server whether a znode, or a new one with `new_acl`, grants `perms`. The multi ends in
+/// two contradictory checks and so changes nothing. Only the server knows super users and the hashes
+/// of passwords.
+pub(crate) async fn try_writes(
     client: &Client,
-    step: &Step,
-    acl: &[Acl<'static>],
+    path: &str,
+    new_acl: Option<&[Acl<'static>]>,
     perms: i32,
 ) -> CommandResult<bool> {
-    let (path, child) = (step.path.as_str(), counters::interim_child(&step.path));
+    let child = counters::interim_child(path);
     let counter = wire::counter::request_data(0);
     let (mut multi, mut writes) = (client.multi(), 0);
-    if step.existing.is_none() {
+    if let Some(acl) = new_acl {
         (multi, writes) = (multi.create(Create::new(path, b"").acl(acl)), writes + 1);
     }
     if perms & Perms::WRITE != 0 {
@@ -279,7 +281,7 @@ async fn fill_root(client: &Client, node: &NodeCopy) -> CommandResult<bool> {
 
 /// Returns an entry that grants everything to this client's identity. Returns `None` for servers
 /// before 3.7, which lack `whoAmI`.
-async fn own_entry(client: &Client) -> CommandResult<Option<Acl<'static>>> {
+pub(crate) async fn own_entry(client: &Client) -> CommandResult<Option<Acl<'static>>> {
     let ids = match client.who_am_i().await {
         Err(error) if error.code() == Some(ErrorCode::Unimplemented) => return Ok(None),
         ids => ids.for_path("")?,

@@ -43,7 +43,7 @@ impl NodeCopy {
 
 /// Returns the number of a znode's next sequential child, which is the number of children that were
 /// ever created. The `cversion` that clients see counts both creates and deletes.
-pub(super) fn counter_of(stat: &Stat) -> u32 {
+pub(crate) fn counter_of(stat: &Stat) -> u32 {
     stat.cversion.wrapping_add(stat.num_children).cast_unsigned() / 2
 }
 

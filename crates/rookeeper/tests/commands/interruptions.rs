@@ -52,7 +52,10 @@ impl Scenario<'_> {
         let script = |script: &str| format!("{root}\n{script}");
         here.stdout(&script(&format!("rookeeper create $R ''\n{}", self.prepare)));
         let command = script(&format!("exec rookeeper {}", self.command));
-        let (output, is_signaled) = run_with_signal(here, &command, signal, write);
+        let (output, is_signaled) = run_disturbed(here, &command, write, move |pid| {
+            // A command that does not wait for this reply may have exited.
+            let _ = kill_process(pid, signal);
+        });
         if !output.status.success() {
             assert!(is_signaled, "{command}: {}", String::from_utf8_lossy(&output.stderr));
             here.write("stderr", &output.stderr);
@@ -79,9 +82,14 @@ fn read_frame(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
     Ok(frame)
 }
 
-/// Runs a script behind a proxy, which sends `signal` just before it forwards the write with this
-/// index. Then ends the script's session, as its timeout would.
-fn run_with_signal(here: &Workspace, script: &str, signal: Signal, write: usize) -> (Output, bool) {
+/// Runs a script behind a proxy, which calls `disturb` with the script's process just before it
+/// forwards the write with this index. Then ends the script's session, as its timeout would.
+pub(crate) fn run_disturbed(
+    here: &Workspace,
+    script: &str,
+    write: usize,
+    mut disturb: impl FnMut(Pid) + Send + 'static,
+) -> (Output, bool) {
     let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
     let (proxy_address, address) = (proxy.local_addr().unwrap(), here.address.parse().unwrap());
     let mut command = here.command(script);
@@ -101,8 +109,7 @@ fn run_with_signal(here: &Workspace, script: &str, signal: Signal, write: usize)
         while let Ok(frame) = read_frame(&mut client) {
             let is_write = WRITES.iter().any(|op| frame[8..12] == op.code().to_be_bytes());
             if is_write && writes == write {
-                // A command that does not wait for this reply may have exited.
-                let _ = kill_process(pid, signal);
+                disturb(pid);
             }
             writes += usize::from(is_write);
             // The server disconnects after the session is closed.
@@ -171,6 +178,17 @@ fn mv() {
         command: "shell mv $R/from $R/to",
         finish: "! rookeeper stat $R/from || rookeeper shell mv -f $R/from $R/to",
         check_finished: &format!("{TARGET_IS_COMPLETE}; test $(rookeeper ls $R) = to"),
+        ..copying()
+    }
+    .run(&with_model());
+}
+
+#[test]
+fn undo() {
+    Scenario {
+        prepare: "rookeeper cp /model $R/to; rookeeper create $R/mark ''; rookeeper rm -r $R/to
+                  rookeeper stat $R/mark | grep -o -m1 '0x.*' > zxid",
+        command: "undo $R/to --to $(cat zxid) --config zoo.cfg --full-speed --yes",
         ..copying()
     }
     .run(&with_model());

@@ -26,6 +26,7 @@ mod silent_changes;
 mod status;
 mod subtrees;
 mod tls_ports;
+mod undo;
 mod znodes;
 
 use std::fs;

@@ -1,0 +1,65 @@
+//! Gives an interim ACL to each znode whose old ACL would forbid the rest of the undo: the old one
+//! plus an entry for this client. An ACL that the undo does not restore is never widened.
+
+use std::collections::HashMap;
+
+use rookeeper_client::{Acl, Client, Perms};
+use tokio::sync::OnceCell;
+use tools::CommandResult;
+
+use super::present::Present;
+use super::write::{AclWrite, Kind, Write};
+use super::{Plan, ancestors, parent_of};
+use crate::acl;
+use crate::subtree::counters::interim_child;
+use crate::subtree::{own_entry, try_writes};
+
+impl Plan {
+    pub(super) async fn add_interim_acls(
+        &mut self,
+        client: &Client,
+        now: &Present,
+    ) -> CommandResult {
+        let mut needs: HashMap<String, i32> = HashMap::new();
+        for (path, perms) in self.writes.iter().map(Write::needs) {
+            *needs.entry(path.to_owned()).or_default() |= perms;
+        }
+        // The root's parent is outside of the subtree, and exists.
+        let outside =
+            self.writes.first().and_then(|it| parent_of(&it.path)).unwrap_or("/").to_owned();
+        let set = self
+            .first_acls
+            .iter_mut()
+            .map(|it| (&it.path, &mut it.acl, it.version.wrapping_add(1)));
+        let created = self.writes.iter_mut().filter_map(|Write { path, kind }| {
+            if let Kind::Create { acl, .. } = kind { Some((&*path, acl, 0)) } else { None }
+        });
+        let (own, mut verdicts) = (OnceCell::new(), HashMap::new());
+        for (path, acl, version) in set.chain(created) {
+            let perms = needs.get(path).copied().unwrap_or(0);
+            let is_open = |it: &Acl<'_>| *it == Acl::world(it.perms) && it.perms & perms == perms;
+            if perms == 0 || acl.iter().any(is_open) {
+                continue;
+            }
+            let key = (acl.iter().map(acl::text).collect::<Vec<_>>(), perms);
+            if !verdicts.contains_key(&key) {
+                let mut above = std::iter::once(path.as_str()).chain(ancestors(path));
+                let base = above.find(|it| now.znodes.contains_key(*it)).unwrap_or(&outside);
+                // A trial can delete only a child that it has created.
+                let perms = if perms & Perms::DELETE == 0 { perms } else { perms | Perms::CREATE };
+                let verdict = try_writes(client, &interim_child(base), Some(acl), perms).await?;
+                verdicts.insert(key.clone(), verdict);
+            }
+            if verdicts[&key] {
+                continue;
+            }
+            let Some(own) = own.get_or_try_init(|| own_entry(client)).await? else { continue };
+            self.notes.push(format!(
+                "{path} gets an interim ACL, which also grants this client all permissions"
+            ));
+            self.final_acls.push(AclWrite { path: path.clone(), acl: acl.clone(), version });
+            *acl = acl.iter().chain([own]).cloned().collect();
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,29 @@
+//! Brings a subtree back to an earlier state, with ordinary versioned writes.
+//!
+//! # Invariants
+//! - A plan has only the differences between the past and the present. So a new plan completes an
+//!   undo that stopped at any point.
+//! - No ephemeral znode is written, and no counter is lowered.
+//! - A znode has its old ACL before it has its old data.
+
+mod access;
+mod apply;
+mod past;
+mod plan;
+mod present;
+mod write;
+
+pub use past::{Chroot, Past};
+pub use plan::{Action, Plan, Row, UndoOptions};
+pub use wire::counter::INTERIM_CHILD;
+
+/// The parent of a path other than `/`.
+fn parent_of(path: &str) -> Option<&str> {
+    let (parent, _) = path.rsplit_once('/').filter(|_| path != "/")?;
+    Some(if parent.is_empty() { "/" } else { parent })
+}
+
+/// The ancestors of a path, nearest first.
+fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(parent_of(path), |path| parent_of(path))
+}

@@ -1,0 +1,92 @@
+//! The state that an undo returns to.
+
+use std::collections::BTreeMap;
+
+use tools::history::{Change, Depth, Listing, Moment, Owner, Point, Selection, Source, Znode};
+
+use super::parent_of;
+
+/// The chroot of a connect string. History has the server's paths, and a session has the client's.
+#[derive(Clone, Debug)]
+pub struct Chroot(pub(super) String);
+
+impl Chroot {
+    /// Takes the chroot from a connect string.
+    #[must_use]
+    pub fn of(servers: &str) -> Chroot {
+        let path = servers.find('/').map_or("", |start| &servers[start..]);
+        Chroot(path.trim_end_matches('/').to_owned())
+    }
+
+    /// Returns the server's path for one of the client.
+    #[must_use]
+    pub fn to_server(&self, path: &str) -> String {
+        if path == "/" && !self.0.is_empty() { self.0.clone() } else { format!("{}{path}", self.0) }
+    }
+
+    /// Returns the client's path for one of the server that is inside the chroot.
+    #[must_use]
+    pub fn to_client<'p>(&self, path: &'p str) -> &'p str {
+        path.strip_prefix(&self.0).filter(|rest| !rest.is_empty()).unwrap_or("/")
+    }
+
+    /// True if the client's path is in `/zookeeper`, which belongs to the ensemble.
+    pub(super) fn is_reserved(&self, path: &str) -> bool {
+        self.to_server(path).split('/').nth(1) == Some("zookeeper")
+    }
+}
+
+/// A subtree at a moment, without its ephemeral znodes.
+pub struct Past {
+    pub(super) root: String,
+    pub(super) chroot: Chroot,
+    pub(super) at: Point,
+    /// By the client's path. Each has the highest counter that its path has had since.
+    pub(super) znodes: BTreeMap<String, Znode>,
+    pub(super) notes: Vec<String>,
+}
+
+impl Past {
+    /// Reads the subtree at the client's path `root`, if it fits in `bytes_max`. This blocks.
+    pub fn read(
+        source: &Source,
+        chroot: Chroot,
+        root: &str,
+        moment: Moment,
+        bytes_max: usize,
+        progress: &mut dyn FnMut(u64, u64),
+    ) -> Result<Past, String> {
+        if chroot.is_reserved(root) {
+            return Err("/zookeeper belongs to the ensemble, and cannot be undone".to_owned());
+        }
+        let selection = Selection { path: chroot.to_server(root), depth: Depth::Subtree };
+        let state = source.state_within(&selection, moment, bytes_max, progress)?;
+        let (at, mut znodes, mut notes) = (state.at, state.znodes, state.notes);
+        let count = znodes.len();
+        znodes.retain(|_, znode| !matches!(znode.owner(), Owner::Session(_)));
+        if let ephemerals @ 1.. = count - znodes.len() {
+            notes.push(format!("ephemeral znodes are not restored; there were {ephemerals}"));
+        }
+        // A parent may have given out more numbers between the moment and its deletion.
+        let listing = Listing { selection, since: Some(Moment::Zxid(at.zxid)), has_values: false };
+        let mut raise_parent = |change: Change| {
+            let parent = parent_of(&change.path).and_then(|parent| znodes.get_mut(parent));
+            if let Some((parent, counter)) = parent.zip(change.parent_counter) {
+                parent.stat.cversion = parent.stat.cversion.max(counter);
+            }
+            Ok(())
+        };
+        let later = match source {
+            Source::Archive(path) if !path.is_file() || path.as_os_str() == "-" => {
+                Err("an archive from a pipe is read only up to the moment".to_owned())
+            }
+            _ => source.changes(&listing, progress, &mut raise_parent),
+        };
+        // Damage after the moment must not prevent the undo.
+        let gaps = later.map_or_else(|error| vec![error], |summary| summary.missing);
+        notes.extend(gaps.iter().map(|gap| format!("later sequence numbers may recur: {gap}")));
+        let znodes = znodes.into_iter().map(|(path, it)| (chroot.to_client(&path).to_owned(), it));
+        let znodes = znodes.filter(|(path, _)| !chroot.is_reserved(path)).collect();
+        Ok(Past { root: root.to_owned(), chroot, at, znodes, notes })
+    }
+}

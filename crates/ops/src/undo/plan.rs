@@ -1,0 +1,297 @@
+//! Compares the past with the present, and lists the writes of an undo.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base::Zxid;
+use rookeeper_client::{Acl, Client, Stat};
+use serde::Serialize;
+use tools::CommandResult;
+use tools::history::{Owner, Point, Znode};
+use wire::Limits;
+use wire::counter::request_data;
+
+use super::present::{Current, Present};
+use super::write::{AclWrite, Capacity, Kind, Write};
+use super::{Past, ancestors, parent_of};
+use crate::subtree::counter_of;
+use crate::subtree::counters::{Raise, choose_jumps, interim_child, sequence_number};
+use crate::{PathContext, acl};
+
+/// The room that a multi leaves for the headers of its request and transaction.
+const HEADER_BYTES: u32 = 256;
+
+/// What an undo does.
+#[derive(Clone, Copy, Debug)]
+pub struct UndoOptions {
+    /// True if znodes that did not exist then are deleted.
+    pub prunes: bool,
+    /// True if sequence counters are raised.
+    pub raises_counters: bool,
+    /// The servers' `jute.maxbuffer`, which matters if it is below the default.
+    pub request_bytes_max: Option<u32>,
+}
+
+/// What happens to a znode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(into = "&str")]
+pub enum Action {
+    /// It is created.
+    Create,
+    /// It gets its old data.
+    SetData,
+    /// It gets its old ACL.
+    SetAcl,
+    /// Its sequence counter is raised.
+    Counter,
+    /// It is newer, and is deleted.
+    Delete,
+    /// It is newer, and stays.
+    Keep,
+    /// It cannot be restored, so the undo is incomplete.
+    Skip,
+}
+
+impl From<Action> for &'static str {
+    fn from(action: Action) -> &'static str {
+        match action {
+            Action::Create => "create",
+            Action::SetData => "setData",
+            Action::SetAcl => "setAcl",
+            Action::Counter => "counter",
+            Action::Delete => "delete",
+            Action::Keep => "keep",
+            Action::Skip => "skip",
+        }
+    }
+}
+
+/// One line of a plan.
+#[derive(Clone, Debug, Serialize)]
+pub struct Row {
+    /// What happens.
+    pub action: Action,
+    /// The client's path.
+    pub path: String,
+    /// The sizes, ACLs or numbers, or the reason.
+    pub detail: String,
+    /// The last data change and the ACL version of a znode that is overwritten or deleted.
+    #[serde(skip)]
+    pub seen: Option<(Zxid, i32)>,
+}
+
+/// The writes that bring a subtree back.
+pub struct Plan {
+    /// The point that the subtree returns to.
+    pub to: Point,
+    /// A zxid before the first write. An undo to it reverts this one.
+    pub before: Zxid,
+    /// In the order of their paths.
+    pub rows: Vec<Row>,
+    /// The ways in which the result may surprise the user.
+    pub notes: Vec<String>,
+    pub(super) first_acls: Vec<AclWrite>,
+    pub(super) writes: Vec<Write>,
+    /// These replace the interim ACLs.
+    pub(super) final_acls: Vec<AclWrite>,
+    pub(super) capacity: Capacity,
+}
+
+impl Plan {
+    /// Reads the subtree and plans its return to `past`. It changes no znode.
+    pub async fn new(client: &Client, past: Past, options: UndoOptions) -> CommandResult<Plan> {
+        client.sync(&past.root).await.for_path(&past.root)?;
+        let before = client.last_zxid();
+        let present = Present::read(client, &past).await?;
+        let Past { root, chroot, at: to, mut znodes, mut notes } = past;
+        if znodes.is_empty() {
+            notes.push(format!("{root} did not exist then, or was ephemeral"));
+        }
+        if to.zxid > before {
+            notes.push(format!("the servers are only at {before}; is this another ensemble?"));
+        }
+        let default = Limits::default().frame_bytes_max;
+        let bytes = options.request_bytes_max.unwrap_or(default).min(default);
+        let bytes = bytes.saturating_sub(HEADER_BYTES) as usize;
+        let capacity = Capacity { bytes, chroot_bytes: chroot.0.len() };
+        let (rows, first_acls, writes, final_acls) = Default::default();
+        let mut plan = Plan { to, before, rows, notes, first_acls, writes, final_acls, capacity };
+        plan.list_skipped(&znodes, &present);
+        znodes.retain(|path, _| !present.is_blocked(path));
+        for (path, then) in &mut znodes {
+            match present.znodes.get(path) {
+                Some(now) => plan.overwrite(path, then, now),
+                None => plan.create(path, then),
+            }
+        }
+        if options.raises_counters {
+            let mut raises = plan.find_low_counters(&znodes, &present);
+            choose_jumps(client, raises.iter_mut().collect()).await?;
+            plan.add_counters(raises);
+        }
+        plan.handle_newer(&znodes, &present, options.prunes);
+        plan.add_interim_acls(client, &present).await?;
+        plan.rows.sort_by(|one, other| one.path.cmp(&other.path));
+        Ok(plan)
+    }
+
+    /// The number of write requests. With one, the undo is atomic.
+    #[must_use]
+    pub fn requests(&self) -> usize {
+        self.first_acls.len() + self.capacity.batches(&self.writes).count() + self.final_acls.len()
+    }
+
+    /// Says how the plan is applied.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        let how = match self.requests() {
+            0 => return "Nothing to write.".to_owned(),
+            1 => "One atomic request".to_owned(),
+            count => format!("{count} requests, so not atomic; repeat an undo that is interrupted"),
+        };
+        format!("{how}. Watches fire. Versions, zxids and times will be new.")
+    }
+
+    fn list(&mut self, action: Action, path: &str, detail: impl Into<String>, seen: Option<Stat>) {
+        let seen = seen.map(|stat| (stat.mzxid, stat.aversion));
+        self.rows.push(Row { action, path: path.to_owned(), detail: detail.into(), seen });
+    }
+
+    fn list_skipped(&mut self, past: &BTreeMap<String, Znode>, present: &Present) {
+        for path in present.ephemerals.iter().filter(|path| past.contains_key(*path)) {
+            self.list(Action::Skip, path, "an ephemeral znode has taken its place", None);
+        }
+        for path in &present.unreadable {
+            self.list(Action::Skip, path, "this client may not read it", None);
+        }
+    }
+
+    fn create(&mut self, path: &str, then: &mut Znode) {
+        let (data, acl, owner) = (then.data.take(), then.acl.clone(), then.owner());
+        let lifetime = match owner {
+            Owner::Container => ", container".to_owned(),
+            Owner::Ttl(ttl_ms) => format!(", TTL {ttl_ms} ms"),
+            Owner::Persistent | Owner::Session(_) => String::new(),
+        };
+        let detail = format!("{}, {}{lifetime}", size_text(data.as_deref()), acl_text(&acl));
+        self.list(Action::Create, path, detail, None);
+        let mut write = Write { path: path.to_owned(), kind: Kind::Create { data, acl, owner } };
+        // Data that filled a setData request does not fit in a create.
+        let is_too_long = self.capacity.size_of(&write) > self.capacity.bytes;
+        let mut set = None;
+        if is_too_long && let Kind::Create { data, .. } = &mut write.kind {
+            set = Some(Kind::Set { data: data.take(), seen: None });
+        }
+        self.writes.push(write);
+        self.writes.extend(set.map(|kind| Write { path: path.to_owned(), kind }));
+    }
+
+    fn overwrite(&mut self, path: &str, then: &mut Znode, now: &Current) {
+        let seen = Some(now.stat);
+        match now.has_acl_of(then) {
+            Some(true) => {}
+            Some(false) => {
+                let detail = format!("{} -> {}", acl_text(&now.acl), acl_text(&then.acl));
+                self.list(Action::SetAcl, path, detail, seen);
+                let (acl, version) = (then.acl.clone(), now.stat.aversion);
+                self.first_acls.push(AclWrite { path: path.to_owned(), acl, version });
+            }
+            None => {
+                return self.list(
+                    Action::Skip,
+                    path,
+                    "comparing its ACL needs ADMIN permission",
+                    None,
+                );
+            }
+        }
+        if now.data != then.data {
+            let [from, to] = [&now.data, &then.data].map(|data| size_text(data.as_deref()));
+            self.list(Action::SetData, path, format!("{from} -> {to}"), seen);
+            let kind = Kind::Set { data: then.data.take(), seen };
+            self.writes.push(Write { path: path.to_owned(), kind });
+        }
+    }
+
+    fn find_low_counters(
+        &mut self,
+        past: &BTreeMap<String, Znode>,
+        present: &Present,
+    ) -> Vec<Raise> {
+        // The number of new children, and one more than their highest sequence number.
+        let mut created: BTreeMap<&str, (u32, u32)> = BTreeMap::new();
+        for path in past.keys().filter(|path| !present.znodes.contains_key(*path)) {
+            let (count, above) = created.entry(parent_of(path).unwrap_or_default()).or_default();
+            *count += 1;
+            *above = sequence_number(path).map_or(0, |number| number + 1).max(*above);
+        }
+        let is_split = self.capacity.batches(&self.writes).nth(1).is_some();
+        let mut raises = Vec::new();
+        for (path, then) in past {
+            let Ok(wanted) = u32::try_from(then.stat.cversion) else {
+                self.notes
+                    .push(format!("the counter of {path} had overflowed, and is not restored"));
+                continue;
+            };
+            let (new_children, above) = created.get(path.as_str()).copied().unwrap_or_default();
+            // Between two multis, another client must not get the name of a child that is to come.
+            let floor = if is_split { above.min(wanted) } else { 0 };
+            let from = present.znodes.get(path).map(|now| counter_of(&now.stat));
+            let to = wanted.saturating_sub(new_children).max(floor);
+            if let steps @ 1.. = to.saturating_sub(from.unwrap_or(0)) {
+                raises.push(Raise {
+                    parent: path.clone(),
+                    from,
+                    steps,
+                    new_children,
+                    jumps: false,
+                });
+            }
+        }
+        raises
+    }
+
+    /// Puts each raise after the writes to its parent, and so before those to the children.
+    fn add_counters(&mut self, raises: Vec<Raise>) {
+        let mut others = std::mem::take(&mut self.writes).into_iter().peekable();
+        for raise in raises {
+            while let Some(write) = others.next_if(|write| write.path <= raise.parent) {
+                self.writes.push(write);
+            }
+            let detail = format!("next sequence number {}", raise.to() + raise.new_children);
+            self.list(Action::Counter, &raise.parent, detail, None);
+            let (path, request) = (interim_child(&raise.parent), request_data(raise.to()));
+            self.writes.push(Write { path, kind: Kind::Counter { raise, request } });
+        }
+        self.writes.extend(others);
+    }
+
+    fn handle_newer(&mut self, past: &BTreeMap<String, Znode>, present: &Present, prunes: bool) {
+        let staying = present.ephemerals.iter().chain(&present.unreadable);
+        let needed: BTreeSet<&str> = staying.flat_map(|path| ancestors(path)).collect();
+        let newer = present.znodes.iter().filter(|(path, _)| !past.contains_key(*path));
+        for (path, now) in newer.rev() {
+            if !prunes {
+                self.list(Action::Keep, path, "newer", None);
+            } else if needed.contains(path.as_str()) {
+                let why = "newer, but above an ephemeral or unreadable znode";
+                self.list(Action::Keep, path, why, None);
+            } else {
+                self.list(Action::Delete, path, size_text(now.data.as_deref()), Some(now.stat));
+                self.writes
+                    .push(Write { path: path.clone(), kind: Kind::Delete { seen: now.stat } });
+            }
+        }
+    }
+}
+
+fn size_text(data: Option<&[u8]>) -> String {
+    match data.map(<[u8]>::len) {
+        None => "null".to_owned(),
+        Some(1) => "1 byte".to_owned(),
+        Some(bytes) => format!("{bytes} bytes"),
+    }
+}
+
+fn acl_text(entries: &[Acl<'_>]) -> String {
+    entries.iter().map(acl::text).collect::<Vec<_>>().join(",")
+}

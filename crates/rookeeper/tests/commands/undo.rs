@@ -1,0 +1,153 @@
+//! `rookeeper undo`. `compat/tests/ensemble/undo.rs` has random workloads, and Apache ZooKeeper.
+
+use compat::client::Session;
+use wire::CreateMode;
+
+use crate::Workspace;
+use crate::interruptions::run_disturbed;
+
+fn open(here: &Workspace) -> Session {
+    Session::open(here.address.parse().unwrap(), 30_000).unwrap()
+}
+
+/// Runs a script, and returns the command that undoes whatever follows it.
+fn undo_after(here: &Workspace, script: &str) -> String {
+    here.stdout(script);
+    let zxid = open(here).ping().unwrap().header.zxid;
+    format!("rookeeper undo --config zoo.cfg --full-speed --to {zxid}")
+}
+
+#[test]
+fn a_plan_is_applied_on_request_in_one_transaction_and_can_be_reverted() {
+    let here = Workspace::new();
+    let undo = undo_after(&here, "rookeeper create -p /app/a/b old; rookeeper create /app/db one");
+    here.stdout(
+        "rookeeper rm -r /app/a; rookeeper set /app/db other; rookeeper create /app/new ''",
+    );
+    let damaged = here.stdout("rookeeper export /app");
+    let plan = here.stdout(&format!("unset ROOKEEPER_SERVER; {undo} /app"));
+    for part in ["create   /app/a/b", "(5 bytes -> 3 bytes)", "keep     /app/new", "will be new"] {
+        assert!(plan.contains(part), "{plan}");
+    }
+    assert_eq!(here.stdout("rookeeper export /app"), damaged);
+
+    let outcome = here.json(&format!("{undo} /app --yes --json"), 0);
+    let mut session = open(&here);
+    let [created, set] = ["/app/a/b", "/app/db"].map(|it| session.get_data(it, false).unwrap());
+    assert_eq!([created.0.unwrap(), set.0.unwrap()], [b"old", b"one"]);
+    assert_eq!(created.1.czxid, set.1.mzxid);
+    assert!(here.stdout(&format!("{undo} /app --yes")).contains("Nothing to write"));
+
+    let before = &outcome["before"];
+    here.stdout(&format!("rookeeper undo /app --data-dir data --to {before} --prune --yes"));
+    assert_eq!(here.stdout("rookeeper export /app"), damaged);
+}
+
+// C-209
+#[test]
+fn a_restored_queue_repeats_no_number() {
+    let here = Workspace::new();
+    here.write("q.json", r#"[{"path":"","text":""},{"path":"/n-0299999999","text":""}]"#);
+    let undo = undo_after(&here, "rookeeper import q.json /q");
+    here.stdout("rookeeper create -s /q/n- ''; rookeeper rm -r /q");
+    assert!(!here.stdout(&format!("{undo} /q --no-counters")).contains("counter"));
+    assert_eq!(here.json(&format!("{undo} /q --yes --json"), 0)["requests"], 1);
+    here.stdout("rookeeper create -s /q/n- ''");
+    assert_eq!(here.stdout("rookeeper ls /q"), "n-0299999999\nn-0300000001\n");
+}
+
+#[test]
+fn ephemeral_and_unreadable_znodes_are_left_alone_and_reported() {
+    let here = Workspace::new();
+    let undo = undo_after(&here, "for p in a/child b c; do rookeeper create -p /app/$p old; done");
+    here.stdout(
+        "rookeeper rm -r /app; rookeeper create -p /app/lock ''; rookeeper shell create -e /app/a new
+         rookeeper shell create -e /app/lock/e; rookeeper create --acl world:anyone:w /app/b new",
+    );
+    here.expect(&format!("{undo} /app --prune --yes"), 1, "has taken its place (2 skipped in all)");
+    let left = "rookeeper get /app/a; rookeeper get /app/c; rookeeper ls /app/lock";
+    assert_eq!(here.stdout(left), "newolde\n");
+}
+
+#[test]
+fn a_concurrent_change_stops_the_undo_and_is_named() {
+    let here = Workspace::new();
+    let undo = undo_after(&here, "rookeeper create -p /app/gone old; rookeeper create /app/db old");
+    here.stdout("rookeeper rm /app/gone; rookeeper set /app/db bad; rookeeper create /app/new ''");
+    for (change, message) in [
+        ("set /app/db other", "/app/db was changed"),
+        ("create /app/gone other", "/app/gone was created"),
+        ("create /app/new/child other", "/app/new got a child"),
+        ("rm /app/new/child", "/app/new/child was deleted"),
+    ] {
+        let mut change = here.command(&format!("rookeeper {change}"));
+        let change = move |_| assert!(change.output().unwrap().status.success());
+        let (output, _) = run_disturbed(&here, &format!("{undo} /app --prune --yes"), 0, change);
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(stderr.contains(message) && stderr.contains("nothing was written"), "{stderr}");
+        assert_eq!(
+            (output.status.code(), &*here.stdout("rookeeper get /app/db")),
+            (Some(1), "other")
+        );
+    }
+}
+
+#[test]
+fn a_large_undo_is_split_and_keeps_its_names_from_other_clients() {
+    let here = Workspace::new();
+    let mut session = open(&here);
+    session.create("/q", b"", CreateMode::Persistent).unwrap();
+    let item = session.create("/q/n-", b"", CreateMode::PersistentSequential).unwrap();
+    session.create("/q/n-", b"", CreateMode::PersistentSequential).unwrap();
+    let longest = vec![7; 0xf_ffff - 20 - item.len()];
+    session.set_data(&item, &longest).unwrap();
+    let undo = undo_after(&here, "");
+    here.stdout("rookeeper rm -r /q");
+    let mut put = here.command("rookeeper create -s /q/n- ''");
+    let put = move |_| assert!(put.output().unwrap().status.success());
+    let (output, _) = run_disturbed(&here, &format!("{undo} /q --yes"), 1, put);
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(session.children("/q", false).unwrap().len(), 3);
+    assert!(session.get_data(&item, false).unwrap().0 == Some(longest));
+}
+
+#[test]
+fn acls_and_lifetimes_return_below_a_chroot() {
+    let here = Workspace::with(|settings| settings.line("extendedTypesEnabled=true"));
+    let login = "export ROOKEEPER_AUTH=digest:u:p";
+    let create = "rookeeper create -p --acl auth::cdrwa /app/own ''; rookeeper shell create -c /app/own/c
+                  rookeeper shell create -t 600000 /app/own/t; rookeeper shell setAcl /app auth::ra";
+    let undo = undo_after(&here, &format!("{login}; {create}; rookeeper export /app then.json"));
+    here.stdout(&format!(
+        "{login}; rookeeper shell setAcl /app auth::cdrwa; rookeeper rm -r /app/own"
+    ));
+    here.expect(&format!("{undo} /app --yes"), 1, "Insufficient permission");
+    let output = here.run(&format!("{login}; {undo} / --server $ROOKEEPER_SERVER/app --yes"), 0);
+    assert!(output.stdout.contains("container)") && output.stdout.contains("TTL 600000 ms)"));
+    assert_eq!(output.stderr.matches("gets an interim ACL").count(), 1, "{}", output.stderr);
+    here.stdout(&format!("{login}; rookeeper export /app | cmp - then.json"));
+    let log = here.stdout("rookeeper txnlog data/version-2/log.1");
+    assert_eq!(["createContainer", "createTTL"].map(|it| log.matches(it).count()), [2, 2], "{log}");
+}
+
+#[test]
+fn old_data_is_not_written_under_an_acl_that_may_be_another() {
+    let here = Workspace::new();
+    let create = "rookeeper create --acl auth::rw /secret";
+    let undo = undo_after(&here, &format!("{create} old --auth digest:u:first"));
+    here.stdout(&format!("rookeeper rm /secret; {create} new --auth digest:u:second"));
+    here.expect(&format!("{undo} /secret --yes --auth digest:u:second"), 1, "needs ADMIN");
+    assert_eq!(here.stdout("rookeeper get /secret --auth digest:u:second"), "new");
+}
+
+#[test]
+fn what_cannot_be_undone_is_refused_with_its_cause() {
+    let here = Workspace::new();
+    let undo = undo_after(&here, "rookeeper create -p /a/b/c ''");
+    here.stdout("rookeeper rm -r /a");
+    here.expect(&format!("{undo} /a/b/c --yes"), 1, "because /a does not exist");
+    here.expect(&format!("{undo} /zookeeper/config --yes"), 1, "belongs to the ensemble");
+    here.expect(&format!("{undo} /a --server $CLOSED --yes"), 125, &here.closed);
+    let remote = "unset ROOKEEPER_SERVER; rookeeper undo /a --to 1m --url http://$CLOSED";
+    here.expect(remote, 2, "--url needs --server");
+}
