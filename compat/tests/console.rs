@@ -46,6 +46,21 @@ fn console_lists_and_closes_sessions_without_a_configuration() -> Result<()> {
     run("sessions.js", &arguments, &mut Mocks, 3)
 }
 
+#[test]
+fn console_shows_history_and_undoes_it() -> Result<()> {
+    let (folder, port) = (tempfile::tempdir()?, compat::ports::free(2));
+    let admin = format!("http://127.0.0.1:{}", port + 1);
+    let settings = Settings::new(folder.path())
+        .line(format!("rookeeper.consolePort={port}"))
+        .line("admin.enableServer=true\nadmin.serverAddress=127.0.0.1")
+        .line(format!("admin.serverPort={}", port + 1))
+        .line("DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
+    let mut server = Server::start(Kind::rookeeper(), &settings)?;
+    server.wait_for_log("console is at")?;
+    let arguments = [server.addr().to_string(), format!("http://127.0.0.1:{port}/"), admin];
+    run("history.js", &arguments, &mut server, 5)
+}
+
 /// C-143
 #[test]
 fn console_reports_a_member_with_another_tree() -> Result<()> {

@@ -9,6 +9,7 @@ macro_rules! embed {
 const FILES: &[(&str, &str)] = embed! {
     "icon.svg" "index.html" "main.js" "style.css"
     "cluster/chart.js" "cluster/monitor.js" "cluster/page.js"
+    "history/undo.js" "history/view.js"
     "lib/api.js" "lib/dialog.js" "lib/dom.js" "lib/format.js" "lib/paths.js" "lib/poll.js"
     "lib/routes.js" "lib/session.js" "lib/walk.js" "lib/widgets.js"
     "recipes/page.js" "recipes/recognize.js" "recipes/view.js"

@@ -41,6 +41,8 @@ pub struct Options {
     pub servers: String,
     /// TLS and SASL for the connections to the servers.
     pub settings: ClientSettings,
+    /// The members' admin ports, which serve their history.
+    pub admin_ports: Vec<tools::history::Server>,
     /// Refuse every write.
     pub is_read_only: bool,
     /// The host names, besides `localhost`, under which browsers may reach the console.
@@ -65,6 +67,7 @@ impl Options {
             listen: SocketAddr::from(([127, 0, 0, 1], port)),
             servers,
             settings: ClientSettings::default(),
+            admin_ports: Vec::new(),
             is_read_only: false,
             allowed_hosts: Vec::new(),
             token: None,

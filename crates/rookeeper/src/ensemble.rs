@@ -9,7 +9,7 @@ mod supervisor;
 use std::ffi::OsString;
 use std::fs;
 use std::io::{self, Read, Write};
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, SyncSender};
 use std::time::Duration;
@@ -98,6 +98,7 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
     crate::web_console::start_for_ensemble(
         console_port,
         addresses.join(","),
+        admin_addresses(arguments),
         arguments.java.is_some(),
     );
     outln!("{}", control::USAGE);
@@ -170,6 +171,17 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFi
     let config = ConfigFile { path: folder.join("zoo.cfg"), initial: text };
     config.reset()?;
     Ok(config)
+}
+
+/// The admin ports that the members will get. The console sends passwords there, so a port that
+/// another program has is left out.
+fn admin_addresses(arguments: &Arguments) -> Vec<SocketAddr> {
+    let is_java = |id| arguments.java.is_some() && id == arguments.servers;
+    let ids = (1..=arguments.servers + arguments.observers)
+        .filter(|id| arguments.port == CLIENT_PORT && !is_java(*id));
+    let if_free =
+        |id| TcpListener::bind((Ipv4Addr::LOCALHOST, ADMIN_PORT + id - 1)).ok()?.local_addr().ok();
+    ids.filter_map(if_free).collect()
 }
 
 /// Each server logs the address of its admin server.

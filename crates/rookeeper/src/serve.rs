@@ -162,7 +162,11 @@ fn start(words: &[String]) -> CommandResult<Server> {
         ),
     }
     if let Some(console) = &config.http.console {
-        web_console::start_in_server(console, address);
+        web_console::start_in_server(
+            console,
+            address,
+            config.http.admin.as_ref().zip(server.admin_address()),
+        );
     }
     log_binding(address);
     Ok(server)

@@ -3,12 +3,17 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use cli::ConnectionOptions;
 use console::{Console, DEFAULT_PORT, Options, StartError};
-use server::config::WebConsole;
+use server::config::{Admin, Scheme, WebConsole};
 use server::memory_limit_bytes;
+use tools::backup::AdminUrl;
+use tools::history::Server;
 use tools::{CommandError, CommandResult, eprint_line, outln};
+
+use crate::backup::admin_port;
 
 const TOKEN: &str = "ROOKEEPER_CONSOLE_TOKEN";
 const TOKEN_LENGTH_MIN: usize = 16;
@@ -29,6 +34,10 @@ pub(crate) struct Arguments {
     /// The address to serve on. Port 0 lets the system choose.
     #[arg(long, value_name = "IP:PORT", default_value_t = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT)))]
     listen: SocketAddr,
+
+    /// A member's AdminServer, for the history tab. Repeat it to name the clients of all members.
+    #[arg(long, value_name = "URL")]
+    admin_url: Vec<AdminUrl>,
 
     /// Refuse every write.
     #[arg(long)]
@@ -51,7 +60,9 @@ fn parse_host(name: &str) -> Result<String, &'static str> {
 }
 
 pub(crate) fn run(arguments: Arguments) -> CommandResult {
+    let admin_ports = arguments.admin_url.iter().map(|url| admin_port(url, &arguments.connection));
     let options = Options {
+        admin_ports: admin_ports.collect::<Result<_, _>>().map_err(CommandError::usage)?,
         listen: arguments.listen,
         servers: arguments.connection.server,
         settings: arguments.connection.settings,
@@ -97,6 +108,23 @@ fn load_https(key_store: PathBuf) -> Result<tls::Context, String> {
     settings.and_then(tls::Context::load).map_err(|error| format!("--https: {error}"))
 }
 
+/// The address at which a local program reaches a listener.
+fn reachable(mut address: SocketAddr) -> SocketAddr {
+    if address.ip().is_unspecified() {
+        address.set_ip(Ipv4Addr::LOCALHOST.into());
+    }
+    address
+}
+
+fn local_admin_port(address: SocketAddr, path: &str) -> Option<Server> {
+    Some(Server {
+        url: format!("http://{}{path}", reachable(address)).parse().ok()?,
+        authorization: "ip".to_owned(),
+        secure: Arc::new(|socket| Ok(Box::new(socket))),
+        is_paced: true,
+    })
+}
+
 /// Opens the port of a console that runs beside its servers.
 fn bind_embedded(options: Options) -> Result<Console, String> {
     // A template that has no value for the variable leaves it empty.
@@ -111,15 +139,20 @@ fn bind_embedded(options: Options) -> Result<Console, String> {
 
 /// Starts the console of the server whose plain client port is `address`. It is on loopback only
 /// (C-124). A failure does not stop the server.
-pub(crate) fn start_in_server(config: &WebConsole, mut address: SocketAddr) {
-    if address.ip().is_unspecified() {
-        address.set_ip(Ipv4Addr::LOCALHOST.into());
-    }
+pub(crate) fn start_in_server(
+    config: &WebConsole,
+    address: SocketAddr,
+    admin: Option<(&Admin, SocketAddr)>,
+) {
+    let address = reachable(address);
+    let admin = admin.filter(|(admin, _)| admin.scheme != Scheme::Https);
+    let admin = admin.and_then(|(admin, address)| local_admin_port(address, &admin.command_url));
     let options = Options::on_loopback(config.port, address.to_string(), memory_limit_bytes() / 4);
     match bind_embedded(Options {
         is_read_only: config.is_read_only,
         allowed_hosts: config.allowed_hosts.clone(),
         has_own_servers: true,
+        admin_ports: Vec::from_iter(admin),
         available_memory: server::available_memory,
         ..options
     }) {
@@ -134,10 +167,16 @@ pub(crate) fn start_in_server(config: &WebConsole, mut address: SocketAddr) {
 }
 
 /// Starts the console of `rookeeper ensemble`. It runs in the supervisor, so it outlives any member.
-pub(crate) fn start_for_ensemble(port: u16, servers: String, has_java_member: bool) {
+pub(crate) fn start_for_ensemble(
+    port: u16,
+    servers: String,
+    admins: Vec<SocketAddr>,
+    has_java_member: bool,
+) {
+    let admin_ports = admins.into_iter().filter_map(|it| local_admin_port(it, "")).collect();
     let report: fn(&io::Error) = |error| eprint_line(&format!("no console: {error}"));
     let options = Options::on_loopback(port, servers, memory_limit_bytes() / 4);
-    match bind_embedded(Options { has_own_servers: !has_java_member, ..options }) {
+    match bind_embedded(Options { has_own_servers: !has_java_member, admin_ports, ..options }) {
         Ok(console) => {
             outln!("console is at {}", console.url());
             console.spawn(report);

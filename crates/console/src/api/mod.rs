@@ -5,17 +5,20 @@ mod arguments;
 mod cluster;
 mod extent;
 mod helpers;
+mod history;
 mod session;
 mod sessions;
 mod subtree;
+mod timeline;
 mod tree;
 mod znode;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use rookeeper_client::Client;
 use serde_json::{Value, json};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{AcquireError, Semaphore, SemaphorePermit};
 
 pub(crate) use self::arguments::Arguments;
 use self::cluster::Cluster;
@@ -42,6 +45,8 @@ pub(crate) struct Api {
     subtree_turn: Semaphore,
     /// Reads of many znodes have several large replies in flight, so one runs at a time.
     batch_turn: Semaphore,
+    /// A scan of the history has a thread, which can outlive its request.
+    scan_turn: Arc<Semaphore>,
     znode_turn: Semaphore,
     list_turn: Semaphore,
     report_turn: Semaphore,
@@ -57,6 +62,7 @@ impl Api {
             surveyors: Surveyors::default(),
             subtree_turn: Semaphore::new(1),
             batch_turn: Semaphore::new(1),
+            scan_turn: Arc::new(Semaphore::new(1)),
             znode_turn: Semaphore::new(ZNODE_REQUESTS_MAX),
             list_turn: Semaphore::new((limits.reads_in_flight / 2).clamp(1, ZNODE_REQUESTS_MAX)),
             report_turn: Semaphore::new(limits.reports),
@@ -124,13 +130,15 @@ impl Api {
             "set" => znode::set(self.writable(client)?, arguments).await,
             "set-acl" => znode::set_acl(self.writable(client)?, arguments).await,
             "create" => znode::create(self.writable(client)?, arguments).await,
-            _ => self.run_on_subtree(operation, client, arguments).await,
+            "history" => self.history(tab, arguments).await,
+            _ => self.run_on_subtree(operation, tab, client, arguments).await,
         }
     }
 
     async fn run_on_subtree(
         &self,
         operation: &str,
+        tab: &str,
         client: &Client,
         arguments: &Arguments,
     ) -> Reply {
@@ -143,6 +151,7 @@ impl Api {
             "import" => subtree::import(self.writable(client)?, arguments, limits).await,
             "copy" => subtree::copy(self.writable(client)?, arguments, limits).await,
             "delete" => subtree::delete(self.writable(client)?, arguments, limits).await,
+            "undo" => self.undo(tab, self.writable(client)?, arguments, limits).await,
             _ => Err(ApiError::invalid("unknown operation")),
         }
     }
@@ -162,7 +171,13 @@ impl Api {
 }
 
 pub(crate) async fn take_turn(turn: &Semaphore) -> Result<SemaphorePermit<'_>, ApiError> {
-    let permit = tokio::time::timeout(TURN_TIMEOUT, turn.acquire()).await;
+    wait_for_turn(turn.acquire()).await
+}
+
+async fn wait_for_turn<P>(
+    turn: impl Future<Output = Result<P, AcquireError>>,
+) -> Result<P, ApiError> {
+    let permit = tokio::time::timeout(TURN_TIMEOUT, turn).await;
     let busy = || ApiError::new("Busy", "another large operation is running; try again");
     permit.ok().and_then(Result::ok).ok_or_else(busy)
 }

@@ -63,6 +63,30 @@
  * @typedef {{ path: string, readsPerSecond: number, writesPerSecond: number }} PathRow
  * @typedef {{ sessions: SessionRow[], total: number, paths: PathRow[], problems: string[], isDenied: boolean }} Survey
  *
+ * @typedef {object} PastChange
+ * @property {string} zxid
+ * @property {string} before The zxid to which an undo of the change returns.
+ * @property {number} timeMs
+ * @property {string} operation
+ * @property {string} cause
+ * @property {string} path
+ * @property {string} session
+ * @property {string} client
+ * @property {string} [diff] A unified diff.
+ *
+ * @typedef {{ changes: PastChange[], total: number, deleted: PastChange[], notes: string[] }} Timeline
+ *
+ * @typedef {object} UndoPlan
+ * @property {string} to
+ * @property {string} toText
+ * @property {{ action: string, path: string, detail: string, seen: MaybeText }[]} rows
+ * @property {number} total
+ * @property {string[]} notes
+ * @property {number} requests
+ * @property {string} summary
+ * @property {string} fingerprint
+ * @property {boolean} [isApplied]
+ *
  * @typedef {object} Entry One result of a read of many paths.
  * @property {"NoNode" | "NoAuth"} [error]
  * @property {Stat} [stat]
@@ -79,7 +103,7 @@
  *   count: Extent, delete: { znodes: number }, copy: Outcome, import: Outcome,
  *   export: Outcome & { text: string }, compare: Comparison, "preview-import": ImportPreview,
  *   digest: { id: string }, "check-yaml": { problem: string | null },
- *   sessions: Survey, "close-session": SessionRow,
+ *   sessions: Survey, "close-session": SessionRow, history: Timeline, undo: UndoPlan,
  * }} Replies
  */
 
@@ -92,7 +116,17 @@ export const NO_OWNER = "0x0";
 /** Deadlines of a request. Operations on subtrees take longer. */
 const TIMEOUT_MS = 30_000;
 const SUBTREE_TIMEOUT_MS = 600_000;
-const SUBTREE_OPERATIONS = ["count", "delete", "copy", "import", "export", "compare", "preview-import"];
+const SUBTREE_OPERATIONS = [
+  "count",
+  "delete",
+  "copy",
+  "import",
+  "export",
+  "compare",
+  "preview-import",
+  "history",
+  "undo",
+];
 
 export class ApiError extends Error {
   /** @param {string} kind @param {string} message */

@@ -13,6 +13,9 @@ import { normalize } from "./paths.js";
 /** @param {string} path */
 export const znodeUrl = (path) => `#/tree${path.split("/").map(encodeURIComponent).join("/")}`;
 
+/** @param {string} path */
+export const historyUrl = (path) => `${znodeUrl(path)}?history`;
+
 /** @param {string} id */
 export const sessionUrl = (id) => `#/sessions/${encodeURIComponent(id)}`;
 

@@ -2,7 +2,8 @@
 
 import { h, patch } from "./dom.js";
 import { visible } from "./format.js";
-import { sessionUrl, znodeUrl } from "./routes.js";
+import { ancestors, nameOf } from "./paths.js";
+import { historyUrl, sessionUrl, znodeUrl } from "./routes.js";
 
 /** @import { Child } from "./dom.js" */
 
@@ -43,6 +44,16 @@ export function showError(slot, error) {
 
 /** @param {string} path @param {string} [label] */
 export const znodeLink = (path, label = path) => h("a", { href: znodeUrl(path), class: "mono" }, visible(label));
+
+/** The path of a znode, its actions and its tabs. @param {string} path @param {Child} actions */
+export function znodeHeader(path, actions, isHistory = false) {
+  const crumbs = [...ancestors(path), path].flatMap((it, depth) => [depth > 1 && "/", znodeLink(it, nameOf(it))]);
+  const tabs = [
+    h("a", { href: znodeUrl(path), "aria-current": !isHistory && "page" }, "Current"),
+    h("a", { href: historyUrl(path), "aria-current": isHistory && "page" }, "History"),
+  ];
+  return h("header", {}, h("h1", {}, crumbs), actions, h("nav", { "aria-label": "Znode" }, tabs));
+}
 
 /** @param {string} id */
 export const sessionLink = (id) => h("a", { href: sessionUrl(id), class: "mono nowrap" }, id);

@@ -1,8 +1,9 @@
 // The tree page: the tree beside the selected znode.
 
+import { showHistory } from "../history/view.js";
 import { fill, h } from "../lib/dom.js";
 import { normalize } from "../lib/paths.js";
-import { znodeUrl } from "../lib/routes.js";
+import { currentRoute, znodeUrl } from "../lib/routes.js";
 import { textInput } from "../lib/widgets.js";
 import { showZnode } from "../znode/view.js";
 import { TreeView } from "./view.js";
@@ -20,7 +21,8 @@ export function treePage(root, route, signal) {
     shown = new AbortController();
     address.value = path;
     tree.select(path);
-    showZnode(detail, path, shown.signal, tree.refresh);
+    const showTab = currentRoute().query.has("history") ? showHistory : showZnode;
+    showTab(detail, path, shown.signal, tree.refresh);
   }
 
   /** @param {string} path @param {boolean} isBrowsing True for a key, which adds no entry to the history. */

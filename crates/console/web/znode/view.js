@@ -3,10 +3,10 @@
 import { NO_OWNER, call, isKind } from "../lib/api.js";
 import { fill, h, patch } from "../lib/dom.js";
 import { bytes, dateTime, number } from "../lib/format.js";
-import { ancestors, join, nameOf } from "../lib/paths.js";
+import { join, nameOf } from "../lib/paths.js";
 import { poll } from "../lib/poll.js";
 import { canWrite } from "../lib/session.js";
-import { button, card, emptyState, showError, facts, loading, sessionLink, znodeLink } from "../lib/widgets.js";
+import { button, card, emptyState, showError, facts, loading, sessionLink, znodeHeader } from "../lib/widgets.js";
 import { readRecipe } from "../recipes/recognize.js";
 import { recipeCard } from "../recipes/view.js";
 import { aclView, editAcl } from "./acl.js";
@@ -33,8 +33,7 @@ const RECIPE_CHILDREN_MAX = 10_000;
 export function showZnode(root, path, signal, onWrite) {
   const [problem, actions, body] = [h("div"), h("div", { class: "actions" }), h("div", { class: "stack" }, loading())];
   const [recipe, statCard, aclCard] = [recipePanel(path, signal), h("div"), h("div")];
-  const crumbs = [...ancestors(path), path].flatMap((it, depth) => [depth > 1 && "/", znodeLink(it, nameOf(it))]);
-  fill(root, h("header", {}, h("h1", {}, crumbs), actions), problem, body);
+  fill(root, znodeHeader(path, actions), problem, body);
   /** @type {Znode | undefined} */
   let shown;
   /** Identifies the shown data and ACL, or the error in their place. */

@@ -2,6 +2,7 @@
 //! is loaded, so that liveness probes are answered meanwhile.
 
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -23,7 +24,10 @@ use crate::runtime::single_threaded;
 const METRICS_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The running thread. Dropping it closes the ports and their connections.
-pub(super) struct HttpThread(Option<(oneshot::Sender<()>, JoinHandle<()>)>);
+pub(super) struct HttpThread {
+    running: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
+    pub(super) admin_address: Option<SocketAddr>,
+}
 
 impl HttpThread {
     /// Opens the configured ports. Without any, there is no thread.
@@ -34,7 +38,7 @@ impl HttpThread {
         status: &Arc<StatusSlot>,
     ) -> io::Result<HttpThread> {
         if config.http.admin.is_none() && config.http.prometheus.is_none() {
-            return Ok(HttpThread(None));
+            return Ok(HttpThread { running: None, admin_address: None });
         }
         let runtime = single_threaded()?;
         let admin = config.http.admin.as_ref().map(|admin| {
@@ -47,6 +51,8 @@ impl HttpThread {
             let handler = AdminServer::new(admin.clone(), authorizer, status.clone());
             (runtime.block_on(port.open()), port, handler)
         });
+        let admin_address =
+            admin.as_ref().and_then(|(listener, ..)| listener.as_ref()?.local_addr().ok());
         let exporter = config.http.prometheus.as_ref().map(|prometheus| {
             let port = metrics_port(prometheus);
             let handler = Exporter::new(prometheus, metrics.clone(), status.clone());
@@ -66,13 +72,13 @@ impl HttpThread {
             drop(tasks);
             runtime.shutdown_background();
         })?;
-        Ok(HttpThread(Some((stop, thread))))
+        Ok(HttpThread { running: Some((stop, thread)), admin_address })
     }
 }
 
 impl Drop for HttpThread {
     fn drop(&mut self) {
-        if let Some((stop, thread)) = self.0.take() {
+        if let Some((stop, thread)) = self.running.take() {
             drop(stop);
             // A thread that panicked has already printed its message.
             let _ = thread.join();

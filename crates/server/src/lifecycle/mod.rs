@@ -135,7 +135,7 @@ pub struct Server {
     probe: LivenessProbe,
     systemd: Option<Arc<ServiceManager>>,
     audit: Option<AuditLog>,
-    _http: HttpThread,
+    http: HttpThread,
 }
 
 /// The reason that the server stopped serving.
@@ -242,7 +242,7 @@ impl Server {
             probe,
             systemd,
             audit: None,
-            _http: http,
+            http,
         })
     }
 
@@ -250,6 +250,12 @@ impl Server {
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// The address of the admin server, if its port could be opened at the start.
+    #[must_use]
+    pub fn admin_address(&self) -> Option<SocketAddr> {
+        self.http.admin_address
     }
 
     /// Serves until SIGTERM, SIGINT or SIGHUP and then stops cleanly, or until the disk thread

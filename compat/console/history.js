@@ -1,0 +1,82 @@
+// Scenarios for the history tab and its undo.
+
+const assert = require("node:assert/strict");
+const { commandLine, runScenarios } = require("./harness.js");
+
+/** @typedef {{ tab: import("./harness.js").Tab, page: import("playwright-core").Page }} Context */
+
+const [servers, consoleUrl, adminUrl] = process.argv.slice(2);
+const cli = commandLine(servers);
+
+/** Calls the API in the page's session. @param {Context["page"]} page @param {string} operation */
+const failureOf = (page, operation) =>
+  page.evaluate(async (name) => {
+    const { call } = await import("/lib/api.js");
+    return call(name, { path: "/app", to: "0x3" }).catch((error) => `${error.kind}: ${error.message}`);
+  }, operation);
+
+/** @type {Record<string, (context: Context) => Promise<void>>} */
+const scenarios = {
+  async "history needs what a restore needs"({ tab, page }) {
+    await tab.show("/app");
+    await page.getByRole("link", { name: "History" }).click();
+    await tab.see(".notice", "sign in with digest as the superuser");
+    assert.match(await failureOf(page, "undo"), /^NoAuth/);
+    await tab.signIn("digest", "super", "wrong");
+    await tab.see(".notice", "Not authorized");
+    assert.match(await failureOf(page, "undo"), /Not authorized/);
+    await page.evaluate("sessionStorage.clear()");
+    await page.reload();
+    await tab.signIn("digest", "super", "test");
+    await tab.seeNo("dialog");
+  },
+
+  async "a change shows its client and its difference, as text"({ tab }) {
+    await tab.see(".change", /setData\/app\/db.*digest:<i>ann.*- host=db1\+ host=<b>db2 {2}port=5432/);
+    await tab.seeNo(".change :is(b, i)");
+  },
+
+  async "a child that was deleted in several requests is restored whole"({ tab }) {
+    await tab.see("tr", /\/app\/jobs.*digest:bob/);
+    await tab.press("Restore");
+    await tab.see("dialog", /Versions, zxids and times will be new.*create\/app\/jobs\/a\/b/);
+    await tab.confirm("Apply");
+    assert.equal(cli.get("/app/jobs/a/b"), "nightly");
+    await tab.see(".change", /create\/app\/jobs.*digest:super/);
+    await tab.seeNo(".card", "Recently deleted");
+  },
+
+  async "a change after the plan stops the undo"({ tab, page }) {
+    await page.locator(".change", { hasText: "setData" }).getByRole("button").click();
+    await tab.see("dialog tr", "setData/app/db");
+    cli.set("/app/db", "host=<b>db3\nport=5432");
+    await tab.press("Apply");
+    await tab.see("dialog .notice", "Nothing was written: /app/db has changed");
+    assert.match(cli.get("/app/db"), /db3/);
+    cli.create("/app/db/newer");
+    await tab.press("Back");
+    await page.getByLabel("Delete newer znodes").check();
+    await tab.press("Show plan");
+    await tab.see("dialog tr", "delete/app/db/newer");
+    await tab.confirm("Apply");
+    assert.equal(cli.get("/app/db"), "host=db1\nport=5432");
+    assert.equal(cli.run(["ls", "/app/db"]).length, 0);
+  },
+
+  async "a read-only console with a chroot shows history, and refuses an undo"({ tab, page }) {
+    const { url } = await commandLine(`${servers}/app`).startConsole("--read-only", "--admin-url", adminUrl);
+    await page.goto(`${url}#/tree/db?history`);
+    await tab.signIn("digest", "super", "test");
+    await tab.see(".change", "setData/db");
+    await tab.seeNo(".change button");
+    assert.match(await failureOf(page, "undo"), /^ReadOnly/);
+  },
+};
+
+runScenarios(scenarios, async (/** @type {Context["tab"]} */ tab) => {
+  cli.create("/app/db", "host=db1\nport=5432");
+  cli.create("/app/jobs/a/b", "nightly");
+  cli.run(["shell", "--auth", "digest:bob:secret", "deleteall", "-b", "1", "/app/jobs"]);
+  cli.run(["set", "--auth", "digest:<i>ann:secret", "/app/db"], "host=<b>db2\nport=5432");
+  await tab.page.goto(consoleUrl);
+});

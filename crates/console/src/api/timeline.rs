@@ -1,0 +1,123 @@
+//! Reduces the changes of a subtree to the latest ones, and to its deleted root and children.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use ops::undo::Chroot;
+use rookeeper_client::{SessionId, Zxid};
+use serde_json::{Value, json};
+use tools::history::{Cause, Change, Clients, Operation};
+
+/// The length of each list.
+const ENTRIES_MAX: usize = 200;
+
+/// The bytes of one difference that a reply has.
+const DIFF_BYTES_MAX: usize = 16 << 10;
+
+/// Deletes of one session belong to one recursive delete unless it pauses for this long.
+const PAUSE_MS: i64 = 10_000;
+
+/// The number of recursive deletes that are followed at a time.
+const RUNS_MAX: usize = 10_000;
+
+/// Consecutive deletes of one session in one subtree.
+struct Run {
+    session: SessionId,
+    first: Zxid,
+    last_ms: i64,
+}
+
+pub(super) struct Timeline {
+    root: String,
+    latest: VecDeque<Change>,
+    bytes: usize,
+    bytes_max: usize,
+    total: usize,
+    /// By the path of the root or of one of its children.
+    runs: BTreeMap<String, Run>,
+    /// Each with the first zxid of its recursive delete, before which it had all its descendants.
+    deleted: VecDeque<(Change, Zxid)>,
+}
+
+impl Timeline {
+    pub(super) fn new(root: &str, bytes_max: usize) -> Timeline {
+        let (latest, runs, deleted) = Default::default();
+        Timeline { root: root.to_owned(), latest, bytes: 0, bytes_max, total: 0, runs, deleted }
+    }
+
+    pub(super) fn add(&mut self, change: Change) {
+        if change.path.ends_with(ops::undo::INTERIM_CHILD) {
+            return;
+        }
+        let (path, root_bytes) = (&change.path, self.root.len());
+        let Some(root) = path.get(..root_bytes) else { return };
+        self.track_deletions(root, &change);
+        if path != root {
+            let end = path.match_indices('/').map(|(at, _)| at).find(|at| *at > root_bytes);
+            self.track_deletions(&path[..end.unwrap_or(path.len())], &change);
+        }
+        self.total += 1;
+        self.bytes += size_of_change(&change);
+        self.latest.push_back(change);
+        while self.latest.len() > if self.bytes > self.bytes_max { 1 } else { ENTRIES_MAX } {
+            self.bytes -= self.latest.pop_front().as_ref().map_or(0, size_of_change);
+        }
+    }
+
+    /// Follows the subtree of `top`, which has the change.
+    fn track_deletions(&mut self, top: &str, change: &Change) {
+        let Change { session, zxid, time_ms, operation, .. } = *change;
+        let run =
+            self.runs.remove(top).filter(|run| time_ms.saturating_sub(run.last_ms) < PAUSE_MS);
+        let is_delete = operation == Operation::Delete && change.cause != Cause::SessionEnd;
+        let first = run.as_ref().filter(|run| run.session == session).map_or(zxid, |run| run.first);
+        if change.path != top {
+            let others = run.filter(|run| run.session != session);
+            let next =
+                if is_delete { Some(Run { session, first, last_ms: time_ms }) } else { others };
+            self.runs.extend(next.map(|run| (top.to_owned(), run)));
+        } else if is_delete {
+            self.deleted.truncate(ENTRIES_MAX - 1);
+            let bare = Change { path: change.path.clone(), before: None, after: None, ..*change };
+            self.deleted.push_front((bare, first));
+        } else if operation == Operation::Create {
+            self.deleted.retain(|(deleted, _)| deleted.path != top);
+        }
+        if self.runs.len() > RUNS_MAX {
+            self.runs.pop_last();
+        }
+    }
+
+    /// Both lists have the newest entry first.
+    pub(super) fn describe(&self, clients: &Clients, chroot: &Chroot) -> Value {
+        let entry = |change: &Change, first: Zxid| {
+            json!({
+                "zxid": change.zxid.to_string(),
+                "before": Zxid(first.0.saturating_sub(1)).to_string(),
+                "timeMs": change.time_ms,
+                "operation": change.operation,
+                "cause": change.cause,
+                "path": chroot.to_client(&change.path),
+                "session": format!("{:#x}", change.session.0),
+                "client": clients.describe(change),
+            })
+        };
+        let changes = self.latest.iter().rev().map(|change| {
+            let (mut entry, diff) = (entry(change, change.zxid), change.diff());
+            let (shown, rest) = diff.split_at(diff.floor_char_boundary(DIFF_BYTES_MAX));
+            let more =
+                if rest.is_empty() { "" } else { "\n\\ rookeeper history --diff shows the rest" };
+            entry["diff"] = format!("{shown}{more}").into();
+            entry
+        });
+        let deleted: Value =
+            self.deleted.iter().map(|(change, first)| entry(change, *first)).collect();
+        json!({ "changes": changes.collect::<Value>(), "total": self.total, "deleted": deleted })
+    }
+}
+
+fn size_of_change(change: &Change) -> usize {
+    let values = || change.before.iter().chain(&change.after);
+    let data = values().filter_map(|it| it.data.as_ref()?.0.as_ref()).map(Vec::len);
+    let acls = values().flat_map(|it| it.acl.iter().flatten()).map(String::len);
+    change.path.len() + data.chain(acls).sum::<usize>()
+}
