@@ -7,6 +7,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
@@ -15,6 +16,7 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.TopicExistsException;
 import org.apache.kafka.common.serialization.IntegerDeserializer;
 import org.apache.kafka.common.serialization.IntegerSerializer;
@@ -25,10 +27,12 @@ import org.apache.kafka.common.serialization.IntegerSerializer;
  * message through each. Any failed request ends the program.
  *
  * <p>The input line "progress" waits for more work of all three, and prints "progressed". The line "finish" stops them,
- * reads all topics from the start, and prints "verified" if each acknowledged message is there exactly once.
+ * reads all topics from the start, and prints "verified" if each acknowledged message is there exactly once. No topic is
+ * created between "hold" and "release". "setting N" waits until Kafka reports N as min.insync.replicas of "steady".
  */
 public final class KafkaLoad {
     private static final String STEADY = "steady";
+    private static final String SETTING = "min.insync.replicas";
     private static final int PARTITIONS = 3;
     private static final int MESSAGES_PER_PROGRESS = 200;
     private static final int TOPICS_PER_PROGRESS = 3;
@@ -39,6 +43,7 @@ public final class KafkaLoad {
     private static final AtomicInteger consumed = new AtomicInteger();
     private static final AtomicInteger topics = new AtomicInteger();
     private static final Map<String, Object> config = new HashMap<>();
+    private static final Semaphore creation = new Semaphore(1, true);
     private static volatile boolean isStopped;
 
     private interface Task {
@@ -73,15 +78,12 @@ public final class KafkaLoad {
 
     private static void run() throws Exception {
         Admin admin = Admin.create(config);
-        createTopic(admin, new NewTopic(STEADY, PARTITIONS, (short) 3).configs(Map.of("min.insync.replicas", "2")));
+        createTopic(admin, new NewTopic(STEADY, PARTITIONS, (short) 3).configs(Map.of(SETTING, "2")));
         List<Thread> writers = List.of(start(KafkaLoad::produce), start(() -> createTopics(admin)));
         start(KafkaLoad::consume);
         BufferedReader input = new BufferedReader(new InputStreamReader(System.in));
-        while ("progress".equals(input.readLine())) {
-            int messages = produced.get() + MESSAGES_PER_PROGRESS;
-            waitFor(topics, topics.get() + TOPICS_PER_PROGRESS);
-            waitFor(consumed, messages);
-            System.out.println("progressed to " + topics + " topics and " + consumed + " messages");
+        for (String line = input.readLine(); line != null && !line.equals("finish"); line = input.readLine()) {
+            System.out.println(answer(admin, line.split(" ")));
         }
         isStopped = true;
         for (Thread writer : writers) {
@@ -90,6 +92,29 @@ public final class KafkaLoad {
         waitFor(consumed, produced.get());
         verify();
         System.out.println("verified " + topics + " topics and " + produced + " messages: none lost or doubled");
+    }
+
+    private static String answer(Admin admin, String[] words) throws Exception {
+        switch (words[0]) {
+            case "hold":
+                creation.acquire();
+                return "held";
+            case "release":
+                creation.release();
+                return "released";
+            case "setting":
+                ConfigResource topic = new ConfigResource(ConfigResource.Type.TOPIC, STEADY);
+                while (!admin.describeConfigs(List.of(topic)).all().get().get(topic).get(SETTING).value()
+                        .equals(words[1])) {
+                    Thread.sleep(10);
+                }
+                return "reported by Kafka: " + SETTING + "=" + words[1];
+            default:
+                int messages = produced.get() + MESSAGES_PER_PROGRESS;
+                waitFor(topics, topics.get() + TOPICS_PER_PROGRESS);
+                waitFor(consumed, messages);
+                return "progressed to " + topics + " topics and " + consumed + " messages";
+        }
     }
 
     /** The caller of the program enforces the deadline. */
@@ -132,8 +157,10 @@ public final class KafkaLoad {
         KafkaConsumer<Integer, Integer> consumer = consumer(config);
         for (int number = 0; !isStopped; number = topics.incrementAndGet()) {
             TopicPartition partition = partitionOfTopic(number);
+            creation.acquire();
             // Two replicas, so that topics can still be created while one of the three brokers is down.
             createTopic(admin, new NewTopic(partition.topic(), 1, (short) 2));
+            creation.release();
             producer.send(new ProducerRecord<>(partition.topic(), number)).get();
             consumer.assign(List.of(partition));
             List<Integer> values = new ArrayList<>();

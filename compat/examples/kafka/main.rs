@@ -1,9 +1,11 @@
-//! Runs three Kafka brokers on three members through a leader kill and a controller failover.
+//! Runs three Kafka brokers on three members through an undo, a leader kill and a controller
+//! failover.
 //!
 //! `cargo run -p compat --example kafka` fetches Kafka and builds the release binary, unless
 //! `ROOKEEPER_BIN` names one. With `ROOKEEPER_UNDER_TEST=java`, the members are Apache ZooKeeper's.
 
 mod broker;
+mod undo;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -66,6 +68,8 @@ fn run(class_path: &str, folder: &Path) -> Result<()> {
 
     let before = read_registrations(&ensemble)?;
     ensure!(before.brokers.len() == BROKERS, "a broker is not registered: {before:?}");
+    undo::lose_topic_settings(&ensemble, &mut load)?;
+    wait_for_progress(&mut load, "after the undo")?;
     kill_leader(&mut ensemble, &mut load, &before)?;
 
     drop(brokers.remove(&before.controller));
