@@ -2,7 +2,6 @@
 
 use cli::ConnectionOptions;
 use cli::direct::Undo;
-use tools::history::Source;
 use tools::{CommandError, CommandResult};
 
 use crate::backup::client_address;
@@ -30,13 +29,10 @@ pub(crate) fn run(arguments: Arguments) -> CommandResult<u8> {
     let source = options.open(&connection).map_err(CommandError::new)?;
     // The default, localhost:2181, may belong to another ensemble than the source.
     if !connection.is_server_named {
-        if let (Some(config), _) = options.location.resolve().map_err(CommandError::new)? {
-            connection.server = client_address(&config, &connection).to_string();
-        } else if matches!(source, Source::Server(_)) {
-            return Err(CommandError::usage(
-                "--url needs --server, which names the servers to change",
-            ));
-        }
+        let (Some(config), _) = options.location.resolve().map_err(CommandError::new)? else {
+            return Err(CommandError::usage("without --config, name the servers with --server"));
+        };
+        connection.server = client_address(&config, &connection).to_string();
     }
     Ok(undo.run(&source, &connection))
 }

@@ -20,7 +20,7 @@ pub struct Undo {
     path: String,
 
     /// The moment to return to: a zxid, whose change is included, a time, or an age such as 10m.
-    #[arg(long, value_name = "MOMENT")]
+    #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     to: Moment,
 
     /// Also delete the znodes that did not exist then, except ephemerals and their ancestors.

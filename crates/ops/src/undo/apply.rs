@@ -119,6 +119,9 @@ fn name_conflict(error: CommandError, path: &str) -> CommandError {
         Some(ErrorCode::NodeExists) => conflict(path, "was created"),
         Some(ErrorCode::NoNode) => conflict(path, "was deleted"),
         Some(ErrorCode::NotEmpty) => conflict(path, "got a child"),
+        Some(ErrorCode::QuotaExceeded) => {
+            error.advise("an undo adds before it deletes, so raise the quota while it runs")
+        }
         _ => error,
     }
 }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::Zxid;
 use rookeeper_client::{Acl, Client, Stat};
 use serde::Serialize;
-use tools::CommandResult;
 use tools::history::{Owner, Point, Znode};
+use tools::{CommandError, CommandResult};
 use wire::Limits;
 use wire::counter::request_data;
 
@@ -104,10 +104,18 @@ impl Plan {
         let present = Present::read(client, &past).await?;
         let Past { root, chroot, at: to, mut znodes, mut notes } = past;
         if znodes.is_empty() {
-            notes.push(format!("{root} did not exist then, or was ephemeral"));
+            let note = format!("{root} did not exist at {to}, or was ephemeral");
+            if !options.prunes {
+                return Err(CommandError::new(note).advise("there is nothing to restore"));
+            }
+            notes.push(note);
         }
         if to.zxid > before {
-            notes.push(format!("the servers are only at {before}; is this another ensemble?"));
+            let note = format!("the servers are only at {before}, so {to} is not in their history");
+            if options.prunes {
+                return Err(CommandError::new(note).advise("refusing to prune"));
+            }
+            notes.push(note);
         }
         let default = Limits::default().frame_bytes_max;
         let bytes = options.request_bytes_max.unwrap_or(default).min(default);

@@ -148,6 +148,13 @@ fn what_cannot_be_undone_is_refused_with_its_cause() {
     here.expect(&format!("{undo} /a/b/c --yes"), 1, "because /a does not exist");
     here.expect(&format!("{undo} /zookeeper/config --yes"), 1, "belongs to the ensemble");
     here.expect(&format!("{undo} /a --server $CLOSED --yes"), 125, &here.closed);
-    let remote = "unset ROOKEEPER_SERVER; rookeeper undo /a --to 1m --url http://$CLOSED";
-    here.expect(remote, 2, "--url needs --server");
+    let remote = "unset ROOKEEPER_SERVER; rookeeper undo /a --to -1m --url http://$CLOSED";
+    here.expect(remote, 2, "name the servers with --server");
+    here.expect(&format!("{undo} /typo --yes"), 1, "nothing to restore");
+    let other = Workspace::new();
+    here.expect(
+        &format!("{undo} / --prune --yes --server {}", other.address),
+        1,
+        "refusing to prune",
+    );
 }
