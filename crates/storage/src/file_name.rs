@@ -44,12 +44,20 @@ pub enum FileName {
 /// every name that starts with `snapshot.` as a snapshot.
 pub(crate) const UNFINISHED_PREFIX: &str = "unfinished.";
 
+/// The name prefix of the snapshots and logs that only history reads.
+pub(crate) const HISTORY_PREFIX: &str = "history.";
+
 impl FileName {
     /// Parses a name. Returns `None` unless it is exactly one that a server writes.
     #[must_use]
     pub fn parse(name: &str) -> Option<FileName> {
         let parsed = Self::parse_lenient(name)?;
         (parsed.to_string() == name).then_some(parsed)
+    }
+
+    /// Parses a name with [`HISTORY_PREFIX`].
+    pub(crate) fn parse_history(name: &str) -> Option<FileName> {
+        Self::parse(name.strip_prefix(HISTORY_PREFIX)?)
     }
 
     fn parse_lenient(name: &str) -> Option<FileName> {

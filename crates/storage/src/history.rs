@@ -16,7 +16,7 @@ use wire::{Limits, LogEntry, Reader, TxnHeader};
 
 use crate::backup::{Sequence, refusal};
 use crate::directory::Layout;
-use crate::disk::{Access, Disk, DiskFile, FileSource};
+use crate::disk::{Access, Disk, DiskFile, FileSource, WithHistory};
 use crate::epochs::EpochFile;
 use crate::error::Error;
 use crate::log::{LogReader, LogStep, Watermark, list_logs};
@@ -43,7 +43,7 @@ pub enum LogStop {
 
 /// The snapshots and logs that a directory had at one time.
 pub struct HistoryFiles<'a> {
-    disk: &'a dyn Disk,
+    disk: WithHistory<'a>,
     layout: &'a Layout,
     /// The snapshots that look complete, oldest first.
     pub snapshots: Vec<SnapshotFile>,
@@ -65,6 +65,7 @@ impl<'a> HistoryFiles<'a> {
                 remedy: "let it finish, or ask another member",
             });
         }
+        let disk = &WithHistory(disk);
         // The logs are listed last, because they only grow beyond the snapshots and watermarks.
         let mut snapshots = valid_snapshots(disk, &layout.snap_dir, usize::MAX)?;
         snapshots.reverse();
@@ -76,14 +77,14 @@ impl<'a> HistoryFiles<'a> {
         {
             return Err(refusal(Case::LogAbsent, &layout.log(named), None, String::new()));
         }
-        Ok(HistoryFiles { disk, layout, snapshots, logs, watermark })
+        Ok(HistoryFiles { disk: *disk, layout, snapshots, logs, watermark })
     }
 
     /// The epoch of the last leader with which the log was synchronized; `None` unless the
     /// directory is a member's.
     #[must_use]
     pub fn current_epoch(&self) -> Option<Epoch> {
-        EpochFile::Current.read(self.disk, self.layout).ok().flatten().map(Epoch::clamped)
+        EpochFile::Current.read(&self.disk, self.layout).ok().flatten().map(Epoch::clamped)
     }
 
     /// Opens a snapshot.
@@ -106,7 +107,7 @@ impl<'a> HistoryFiles<'a> {
 
     /// The header of the first entry after `after` in the log `name`.
     fn next_header(&self, name: Zxid, after: Zxid) -> Option<TxnHeader> {
-        let mut reader = LogReader::open(self.disk, &self.layout.log(name)).ok()?;
+        let mut reader = LogReader::open(&self.disk, &self.layout.log(name)).ok()?;
         reader.skip_through(after);
         let LogStep::Entry(entry) = reader.step().ok()? else { return None };
         Reader::new(entry.payload, Limits::default()).read().ok()
@@ -176,7 +177,7 @@ impl<'a> HistoryFiles<'a> {
             self.logs.last() == Some(&name) && it.log == name && offset >= Some(it.bytes)
         };
         let watermark = self.watermark.filter(is_before);
-        watermark.map_or(Ok(false), |it| it.matches_log(self.disk, &self.layout.log(name)))
+        watermark.map_or(Ok(false), |it| it.matches_log(&self.disk, &self.layout.log(name)))
     }
 }
 

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::directory::Layout;
-use crate::disk::Disk;
+use crate::disk::{Disk, WithHistory};
 use crate::error::Error;
 use crate::log::list_logs;
 use crate::retention::{HistoryRetention, count_logs_before, log_path};
@@ -72,7 +72,7 @@ fn remove_all(
     for path in &paths {
         on_remove(path);
         // Another process may be purging too.
-        remove_if_exists(disk, path)?;
+        remove_if_exists(&WithHistory(disk), path)?;
     }
     Ok(paths)
 }
@@ -83,6 +83,7 @@ fn purgeable(
     retained: &[SnapshotFile],
     history: Option<HistoryRetention>,
 ) -> Result<Vec<PathBuf>, Error> {
+    let disk = &WithHistory(disk);
     let space = || [&layout.snap_dir, &layout.log_dir].map(|dir| disk.space(dir));
     let oldest = match history {
         Some(history) => history.oldest_kept(disk, layout, retained, space())?,

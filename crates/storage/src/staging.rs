@@ -11,7 +11,8 @@
 //! Writing the journal is the commit point. WORD says whether the old files are removed, or kept as
 //! `replaced.*`. L and S are the newest old log and snapshot. If recovery finds newer ones, a Java
 //! server has run on the old files since and has reported their content to its peers. The old files
-//! then win, and the staged ones are dropped. Z is the last staged zxid, for the watermark.
+//! then win, and the staged ones are dropped. Z is the last staged zxid, for the watermark. A last
+//! word `history` keeps the removed files as `history.*`; earlier releases ignore it.
 //!
 //! While `taken.epoch` exists, installation is idempotent, and recovery completes it before it
 //! reads anything else. Java ignores all of these names.
@@ -29,7 +30,7 @@ use crate::disk::{Access, Disk, DiskFile};
 use crate::epochs::{EpochFile, write_atomically};
 use crate::error::Error;
 use crate::exclusive::Exclusive;
-use crate::file_name::FileName;
+use crate::file_name::{FileName, HISTORY_PREFIX};
 use crate::log::{NewestSnapshot, Watermark, assert_appendable, header};
 use crate::snapshot::{
     SnapshotFile, SnapshotOptions, SnapshotSource, Unthrottled, write_snapshot_with_prefix,
@@ -66,6 +67,8 @@ pub enum OldFiles {
     /// They are kept for inspection, because they are corrupt or hold transactions that no other
     /// server has.
     Kept,
+    /// They are kept as `history.*` until a purge. They must end before the snapshot.
+    History,
 }
 
 /// True if a server whose last zxid is `own` may lose the only copy of a transaction by installing
@@ -79,7 +82,7 @@ pub fn has_unique_txns(own: Zxid, received: Zxid) -> bool {
 impl OldFiles {
     const fn as_str(self) -> &'static str {
         match self {
-            OldFiles::Removed => "removed",
+            OldFiles::Removed | OldFiles::History => "removed",
             OldFiles::Kept => "kept",
         }
     }
@@ -88,7 +91,7 @@ impl OldFiles {
         [OldFiles::Removed, OldFiles::Kept].into_iter().find(|old| old.as_str() == word)
     }
 
-    /// Removes the file `name`, or renames it to `replaced.*`. `names` lists all files in `dir`.
+    /// Removes the file `name`, or renames it. `names` lists all files in `dir`.
     pub(crate) fn dispose(
         self,
         disk: &dyn Disk,
@@ -100,9 +103,10 @@ impl OldFiles {
         if self == OldFiles::Removed {
             return remove_if_exists(disk, &path);
         }
-        let (mut kept, mut number) = (format!("{REPLACED_PREFIX}{name}"), 1);
+        let prefix = if self == OldFiles::History { HISTORY_PREFIX } else { REPLACED_PREFIX };
+        let (mut kept, mut number) = (format!("{prefix}{name}"), 1);
         // Never overwrite a file that was kept earlier.
-        while names.contains(&kept) {
+        while self == OldFiles::Kept && names.contains(&kept) {
             number += 1;
             kept = format!("{REPLACED_PREFIX}{number}.{name}");
         }
@@ -202,6 +206,12 @@ impl StagedSnapshot {
         Ok(StagedSnapshot { disk, layout, number, snapshot, log: None, last, replaced, newest })
     }
 
+    /// The zxid of the snapshot, without its log.
+    #[must_use]
+    pub fn zxid(&self) -> Zxid {
+        self.snapshot.zxid()
+    }
+
     /// Appends framed entries to the staged log. `zxids` are those of the first and the last.
     ///
     /// # Errors
@@ -265,13 +275,14 @@ impl StagedSnapshot {
         let dir = &self.layout.snap_dir;
         let [last_log, last_snapshot] = newest_files(&*self.disk, &self.layout)?;
         let text = format!(
-            "{epoch} {} {} {log} {} {} {} {}",
+            "{epoch} {} {} {log} {} {} {} {}{}",
             self.number,
             self.snapshot,
             old.as_str(),
             last_log.map_or_else(|| "-".to_owned(), |name| name.to_string()),
             last_snapshot.map_or_else(|| "-".to_owned(), |name| name.to_string()),
             self.last.0,
+            if old == OldFiles::History { " history" } else { "" },
         );
         assert!(text.len() <= JOURNAL_BYTES_MAX, "journal too long to be read back: {text}");
         write_atomically(&*self.disk, &dir.join(JOURNAL_TMP), &dir.join(JOURNAL), &text)?;
@@ -361,6 +372,7 @@ impl Journal {
             None => None,
         };
         let last = words.next().map(str::parse).transpose().ok()?.map(Zxid);
+        let old = if words.next() == Some("history") { OldFiles::History } else { old };
         Some(Journal { epoch, number, snapshot, log, old, newest_replaced: before, last })
     }
 
@@ -411,7 +423,9 @@ impl Journal {
         for name in &names {
             // A file with the new name is the new file, unless the new file is still staged.
             let is_old = |found| is_kind(found) && (staged.is_some() || Some(found) != new);
-            if FileName::parse(name).is_some_and(is_old) {
+            let is_old_history = self.old != OldFiles::History
+                && FileName::parse_history(name).is_some_and(&is_kind);
+            if is_old_history || FileName::parse(name).is_some_and(is_old) {
                 self.old.dispose(disk, dir, name, &names)?;
             }
         }

@@ -61,7 +61,7 @@ pub(crate) fn warn_if_unused(settings: &Settings, config: &ServerConfig) {
             settings.warn(&RETENTION_SIZE, "has no effect without rookeeper.historyRetention");
         }
     } else if config.purge.interval_hours.is_none() {
-        let text = "has no effect without autopurge.purgeInterval; the server removes no files";
+        let text = "sets no limit without autopurge.purgeInterval; the server removes no files";
         settings.warn(&RETENTION, text);
     }
 }

@@ -86,6 +86,12 @@ impl DiskWorker {
         self.log.roll()?;
         let (staged, last) =
             self.staged.take().expect("a snapshot is staged before it is installed");
+        let keeps_history = self.recovery.purge_history.is_some()
+            && Zxid::ZERO < self.durable
+            && self.durable < staged.zxid();
+        if keeps_history && self.old_files == OldFiles::Removed {
+            self.old_files = OldFiles::History;
+        }
         staged.install(epoch.into(), self.old_files)?;
         (self.durable, self.since_snapshot) = (last, (0, 0));
         // A leader's snapshot may end with transactions that it has not committed yet. A standalone

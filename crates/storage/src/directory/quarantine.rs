@@ -81,8 +81,10 @@ impl DataDirectory {
         let mut count = 0;
         for dir in self.layout.dirs() {
             let all = names(&*self.disk, dir)?;
-            let is_data =
-                |name: &&String| FileName::parse(name).is_some() || name.starts_with(STAGED_PREFIX);
+            let is_data = |name: &&String| {
+                FileName::parse(name).or(FileName::parse_history(name)).is_some()
+                    || name.starts_with(STAGED_PREFIX)
+            };
             for name in all.iter().filter(is_data) {
                 OldFiles::Kept.dispose(&*self.disk, dir, name, &all)?;
                 count += 1;

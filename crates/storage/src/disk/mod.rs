@@ -12,6 +12,7 @@ mod inode;
 mod overlay;
 mod real;
 mod stream;
+mod with_history;
 #[cfg(target_os = "linux")]
 mod writeback;
 
@@ -20,6 +21,7 @@ pub(crate) use inode::is_at;
 pub use overlay::OverlayDisk;
 pub use real::RealDisk;
 pub(crate) use stream::{FileSink, FileSource};
+pub(crate) use with_history::WithHistory;
 
 /// A directory entry.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -152,7 +152,8 @@ fn is_known(entry: &Entry) -> bool {
     ];
     // The epoch files are written through these temporary names, as in Java.
     let name = entry.name.strip_suffix(".tmp").unwrap_or(&entry.name);
-    entry.is_file && (FileName::parse(&entry.name).is_some() || ours.contains(&name))
+    let data = FileName::parse(&entry.name).or(FileName::parse_history(&entry.name));
+    entry.is_file && (data.is_some() || ours.contains(&name))
 }
 
 fn new_finding(case: Case, file: PathBuf) -> Finding {

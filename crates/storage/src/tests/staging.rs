@@ -248,3 +248,33 @@ fn lost_entries_are_reported_after_an_installation() {
     }
     assert!(tried > 10, "{tried}");
 }
+
+/// C-213
+#[test]
+fn files_for_history_survive_a_crash_and_go_with_a_purge() {
+    let install = |disk: &FakeDisk, zxid, old| {
+        let (mut tree, options) = (tree_at(zxid), SnapshotOptions::default());
+        open(disk)?.stage_snapshot(7, &mut FrozenTree::new(&mut tree), options)?.install(1, old)
+    };
+    let count = |disk: &FakeDisk| {
+        let layout = super::layout();
+        let files = crate::HistoryFiles::list(disk, &layout).unwrap();
+        (files.snapshots.len(), files.logs.len())
+    };
+    for call in 0.. {
+        let disk = diverged_disk();
+        disk.fail(call, Fault::Stop);
+        let is_done = install(&disk, 9, OldFiles::History).is_ok();
+        disk.power_cut(Some(&mut Prng::new(call)));
+        let found = (start(&disk).unwrap().tree.last_zxid().0, count(&disk));
+        assert!(found == (9, (3, 2)) || !is_done && found == (6, (2, 2)), "{call}: {found:?}");
+        if is_done {
+            assert!(disk.content(&at("log.1")).is_none());
+            open(&disk).unwrap().purge(3).unwrap();
+            assert_eq!(count(&disk), (1, 1));
+            install(&disk, 12, OldFiles::Kept).unwrap();
+            assert_eq!(count(&disk), (1, 0));
+            break;
+        }
+    }
+}

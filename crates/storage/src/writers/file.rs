@@ -12,7 +12,7 @@ use base::Zxid;
 use super::selection::Selection;
 use super::{WRITERS_BYTES_MAX, WRITERS_FILE, Writer, WriterEnd, WritersError, line};
 use crate::directory::{DataDirectory, Layout};
-use crate::disk::{Access, Disk, DiskFile};
+use crate::disk::{Access, Disk, DiskFile, WithHistory};
 use crate::error::Error;
 use crate::file_name::FileName;
 use crate::log::list_logs;
@@ -85,7 +85,7 @@ impl WritersFile {
     /// # Errors
     /// As for [`WritersFile::append`].
     pub fn purge(&mut self) -> Result<(), Error> {
-        let exists = |path: &PathBuf| self.disk.open(path, Access::Read).is_ok();
+        let exists = |path: &PathBuf| WithHistory(&*self.disk).open(path, Access::Read).is_ok();
         let log = |first| self.layout.log_dir.join(FileName::Log(first).to_string());
         if self.oldest_log.map(log).as_ref().is_some_and(exists) || !exists(&self.path) {
             return Ok(());
@@ -98,7 +98,7 @@ impl WritersFile {
     }
 
     fn find_oldest_log(&self) -> Result<Option<Zxid>, Error> {
-        Ok(list_logs(&*self.disk, &self.layout.log_dir)?.first().copied())
+        Ok(list_logs(&WithHistory(&*self.disk), &self.layout.log_dir)?.first().copied())
     }
 
     fn check_disk(&self) -> Result<(), Error> {
