@@ -48,7 +48,8 @@ pub(super) fn run(
         .map_err(|error| format!("{error}; run this command again before you start the server"))?;
     outln!(
         "\nThe new ensemble has the id {id}. Start this member first. Then start the replacements, \
-         without data:\nonly as many as a quorum needs, and the rest once it serves."
+         without data:\nonly as many as a quorum needs, and the rest once it serves.\n\
+         Keep the old members off: a majority of them would serve the old data as a second ensemble."
     );
     Ok(())
 }

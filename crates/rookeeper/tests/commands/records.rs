@@ -4,7 +4,8 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::Result;
-use compat::{Kind, Server, Settings, wait_until};
+use compat::ensemble::Ensemble;
+use compat::{Kind, Server, Settings, ours, wait_until};
 
 use crate::Workspace;
 
@@ -78,4 +79,41 @@ fn a_start_purges_only_the_files_before_the_retention() -> Result<()> {
     assert!(history(&server)["timeMs"].as_i64() > first["timeMs"].as_i64());
     assert!(!files.join("snapshot.0").exists() && !files.join("rookeeper.writers").exists());
     Ok(())
+}
+
+/// C-213
+#[test]
+fn retention_keeps_the_history_before_a_snapshot_from_the_leader() -> Result<()> {
+    let lines = "rookeeper.historyRetention=7d\ncommitLogCount=500\nsnapshotSizeFactor=-1";
+    let mut ensemble = Ensemble::of(&ours(3)).customize(|_, it| it.line(lines)).start()?;
+    let (mut workspace, order) = (Workspace::without_server(), ensemble.leader_first()?);
+    let (leader, id) = (order[0], order[1]);
+    workspace.address = ensemble.addr(id).to_string();
+    workspace.stdout("rookeeper create /a old --auth digest:ann:p; rookeeper create /marker");
+    ensemble[id].wait_for_txn("/marker")?;
+    ensemble[id].terminate()?;
+    workspace.address = ensemble.addr(leader).to_string();
+    workspace.stdout("seq -f 'set /a %g' 600 | rookeeper shell");
+    ensemble.respawn(&[id])?;
+    ensemble.wait_for_write(id)?;
+
+    let history =
+        format!("rookeeper history /a --config {}/zoo.cfg", ensemble.folder(id).display());
+    workspace.expect(&history, 1, "has a gap");
+    let created = workspace.json(&format!("{history} --json"), 1);
+    assert_eq!(created["client"]["identities"][0], "digest:ann");
+    assert_eq!(workspace.stdout(&format!("{history} --at {}", created["zxid"])), "old");
+    assert_eq!(workspace.stdout(&format!("{history} --at now")), "600");
+    Ok(())
+}
+
+#[test]
+fn a_restore_accepts_the_copies_of_a_configuration() {
+    let workspace = Workspace::new();
+    workspace.stdout(&format!(
+        "rookeeper create /a; rookeeper backup --data-dir {}/.. b.tar
+         mkdir new; touch new/zoo.cfg.bak new/zoo.cfg~; rookeeper restore --data-dir new b.tar
+         ls new/zoo.cfg.bak new/version-2/snapshot.*",
+        workspace.server.as_ref().unwrap().files().display()
+    ));
 }

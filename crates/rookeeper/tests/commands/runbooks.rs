@@ -66,7 +66,7 @@ fn the_last_member_founds_an_ensemble_that_keeps_the_old_ones_out() -> Result<()
         assert!(plan.contains(part), "{plan}");
     }
     assert_eq!(workspace.stdout(&list), before);
-    workspace.stdout(&format!("{apply}; {apply}"));
+    assert!(workspace.stdout(&format!("{apply}; {apply}")).contains("Keep the old members off"));
 
     // The old member 2 returns with newer data, before the replacement of member 3 starts.
     fs::remove_dir_all(ensemble[3].files())?;

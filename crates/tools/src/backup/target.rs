@@ -28,8 +28,8 @@ fn list(dir: &Path) -> Result<Vec<PathBuf>> {
 fn is_provisioned(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     ["myid", "lost+found", "initialize", "zookeeper_server.pid"].contains(&&*name)
-        || name.ends_with(".cfg")
-        || name.contains(".cfg.dynamic")
+        || name.trim_end_matches('~').ends_with(".cfg")
+        || name.contains(".cfg.")
 }
 
 /// True for the files in `version-2` that say nothing about the data.
