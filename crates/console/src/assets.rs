@@ -8,6 +8,8 @@ macro_rules! embed {
 
 const FILES: &[(&str, &str)] = embed! {
     "icon.svg" "index.html" "main.js" "style.css"
+    "lib/i18n.js" "cluster/zh.js" "history/zh.js" "lib/zh.js" "recipes/zh.js" "sessions/zh.js"
+    "shell/zh.js" "tree/zh.js" "znode/zh.js"
     "cluster/chart.js" "cluster/monitor.js" "cluster/page.js"
     "history/undo.js" "history/view.js"
     "lib/api.js" "lib/dialog.js" "lib/dom.js" "lib/format.js" "lib/paths.js" "lib/poll.js"

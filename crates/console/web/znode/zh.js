@@ -1,0 +1,3 @@
+// The Chinese text of this folder.
+
+export default {};
