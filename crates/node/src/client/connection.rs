@@ -44,7 +44,7 @@ const IN_FLIGHT_MAX: usize = 4096;
 
 /// Maximum reads of one connection that are queued after its writes. Their reply sizes are unknown,
 /// and all replies are produced at once.
-const QUEUED_READS_MAX: u16 = 128;
+pub(super) const QUEUED_READS_MAX: u16 = 128;
 
 /// The [`cost`] that a connection may spend in one turn.
 const TURN_BUDGET: u16 = 512;
@@ -382,7 +382,8 @@ impl ClientConnection {
             if self.serve_direct_reads(frames, batch.received_ms, host) {
                 continue;
             }
-            let Some(payload) = frames.next_frame().map_err(ClientError::BadFrame)? else {
+            let explain = |error| ClientError::of_frame(error, self.settings.limits);
+            let Some(payload) = frames.next_frame().map_err(explain)? else {
                 // Reject a large request that does not fit before its body is read.
                 let length = bytes[frames.consumed()..].first_chunk();
                 let length = length.map_or(0, |length| u32::from_be_bytes(*length) as usize);
@@ -446,7 +447,10 @@ impl ClientConnection {
                     return Err(ClientError::TooLarge(bytes));
                 }
                 let before = if self.state.gate.is_open() { 0 } else { self.queued_reads };
-                self.queued_reads = before + u16::from(is_read(op));
+                self.queued_reads = match op == OpCode::KeeperMultiRead {
+                    true => before + self.count_batched_reads(input.rest()),
+                    false => before + u16::from(is_read(op)),
+                };
                 let (conn, body, received_ms) =
                     (self.state.id, batch.last(bytes), batch.received_ms);
                 self.submit(ClientInput::Requested { conn, xid, op, body, received_ms }, host);

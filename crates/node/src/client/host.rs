@@ -124,6 +124,9 @@ pub enum ClientError<'a> {
     /// A frame has an invalid length.
     #[error(transparent)]
     BadFrame(FrameError),
+    /// A multiRead of ClickHouse exceeds its own limit, which is above that of other frames.
+    #[error("multiRead of {} bytes: the limit is {}; lower ClickHouse's max_block_size", .0.length, .0.limit)]
+    LongMultiRead(FrameError),
     /// A frame's content cannot be decoded.
     #[error(transparent)]
     Malformed(DecodeError),

@@ -22,6 +22,8 @@ pub struct ConnectionState {
     pub gate: ReadGate,
     /// Makes room for a long reply in a buffer. Returns false if the memory is not available.
     pub reserve_reply: fn(&mut Vec<u8>, usize) -> bool,
+    /// Reports that one of Keeper's reads exceeds a limit, with the size that its reply may have.
+    pub report_long_read: fn(SessionId, usize),
     pub(crate) backpressure: Arc<Backpressure>,
     pub(crate) keeper: KeeperState,
     /// Zero until the handshake is complete.
@@ -52,6 +54,7 @@ impl ConnectionState {
             id,
             gate: ReadGate::default(),
             reserve_reply: |_, _| true,
+            report_long_read: |_, _| {},
             backpressure,
             keeper: KeeperState::default(),
             session: AtomicI64::new(SessionId::NONE.0),

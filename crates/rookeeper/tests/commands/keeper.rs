@@ -84,9 +84,9 @@ fn only_the_multi_read_of_clickhouse_may_exceed_the_request_limit() -> Result<()
     assert!(scan.len() > 1 << 20);
     assert_eq!(session.call(OpCode::MultiRead, &scan)?.into_body()?.len(), 30_000 * 84 + 9);
     session.set_data(path, &vec![0; 1_000_000])?;
-    // This reply is measured before it is written, and the next would take 2 GB.
-    let scan = multi(OpCode::GetData, (0..34).map(|_| watch_body(path, false)));
-    assert_eq!(session.call(OpCode::MultiRead, &scan)?.into_body()?.len(), 34 * 1_000_081 + 9);
+    // This reply exceeds the limit of a slow client, and the next would take 2 GB.
+    let scan = multi(OpCode::GetData, (0..200).map(|_| watch_body(path, false)));
+    assert_eq!(session.call(OpCode::MultiRead, &scan)?.into_body()?.len(), 200 * 1_000_081 + 9);
     let scan = multi(OpCode::GetData, (0..2000).map(|_| watch_body(path, true)));
     assert_eq!(
         session.call(OpCode::MultiRead, &scan)?.header.err,
@@ -104,6 +104,41 @@ fn only_the_multi_read_of_clickhouse_may_exceed_the_request_limit() -> Result<()
         session.connection.flush()?;
         assert_eq!(session.connection.next_payload()?, None);
     }
+    server(&workspace).wait_for_log("refused a Keeper read of too many bytes")?;
+    server(&workspace).wait_for_log("multiRead of 33554433 bytes")?;
+    Ok(())
+}
+
+/// C-219
+#[test]
+fn scans_that_wait_for_a_write_are_answered_one_at_a_time() -> Result<()> {
+    let workspace = Workspace::with(|it| enabled(it).line("rookeeper.memoryLimit=256m"));
+    let mut session = clickhouse(&workspace)?;
+    session.create("/a", &vec![0; 100_000], CreateMode::Persistent)?;
+    let scan = multi(OpCode::GetData, (0..200).map(|_| watch_body("/a", false)));
+    let write = (OpCode::Create, create_body("/b", None, CreateMode::Persistent));
+    for (xid, (op, body)) in
+        (10i32..).zip([vec![write], vec![(OpCode::MultiRead, scan); 5]].concat())
+    {
+        let payload = [encoded(&xid), encoded(&op.code()), body].concat();
+        session.connection.queue_bytes(&encoded(&Some(&payload[..])));
+    }
+    session.connection.flush()?;
+    assert!(session.connection.next_payload()?.is_some());
+    for _ in 0..5 {
+        assert_eq!(session.connection.next_payload()?.map(|it| it.len()), Some(200 * 100_081 + 25));
+    }
+    Ok(())
+}
+
+/// C-219
+#[test]
+fn the_lowest_memory_limit_admits_a_scan_of_30_000_rows() -> Result<()> {
+    let workspace = Workspace::with(|it| enabled(it).line("rookeeper.memoryLimit=32m"));
+    let row = watch_body("/a-row-with-a-long-enough-key", false);
+    let scan = multi(OpCode::GetData, std::iter::repeat_n(row, 30_000));
+    let reply = clickhouse(&workspace)?.call(OpCode::MultiRead, &scan)?;
+    assert_eq!(reply.into_body()?.len(), 30_000 * 9 + 9);
     Ok(())
 }
 

@@ -253,10 +253,20 @@ fn init_connection(
         count.fetch_add(1, Ordering::Relaxed);
     }
     let subject = transport.tls().and_then(|stream| stream.peer_subject());
-    let outbox = Outbox::new(transport.clone(), &driver.memory.output, buffers);
+    let mut outbox = Outbox::new(transport.clone(), &driver.memory.output, buffers);
+    if context.settings.keeper_extensions {
+        outbox.budget.allow_long_reply();
+    }
     let mut state =
         ConnectionState::new(conn, driver.shared.backpressure.clone(), driver.clock.mono_ms());
     state.reserve_reply = headroom::reserve_reply;
+    state.report_long_read = |session, bytes_max| {
+        tracing::warn!(
+            %session,
+            bytes_max,
+            "refused a Keeper read of too many bytes or znodes; lower ClickHouse's max_block_size"
+        );
+    };
     let client = ConnectionHandle::new(state, peer, outbox, driver.clock);
     let mut connection = Connection::new(context.clone(), Arc::new(client), transport);
     if let Some(subject) = subject

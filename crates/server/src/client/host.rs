@@ -59,6 +59,7 @@ impl Host<'_> {
 fn refusal_of(error: &ClientError<'_>) -> Refusal {
     match error {
         ClientError::BadFrame(_)
+        | ClientError::LongMultiRead(_)
         | ClientError::Malformed(_)
         | ClientError::WrongProtocol(_)
         | ClientError::InternalRequest

@@ -35,6 +35,10 @@ struct Totals {
 pub(crate) struct OutputUsage {
     total: OutputBudget,
     bytes: usize,
+    /// The part of `bytes` that counts against the limits of slow clients.
+    backlog: usize,
+    /// The longest reply since the client last caught up; `None` if no reply is exempt.
+    long_reply: Option<u32>,
     since: Option<Instant>,
 }
 
@@ -45,7 +49,7 @@ impl OutputBudget {
     }
 
     pub(crate) fn register(&self) -> OutputUsage {
-        OutputUsage { total: self.clone(), bytes: 0, since: None }
+        OutputUsage { total: self.clone(), bytes: 0, backlog: 0, long_reply: None, since: None }
     }
 
     /// Records a size that future replies may reach.
@@ -71,25 +75,38 @@ fn beyond(floor: usize, bytes: usize) -> usize {
 }
 
 impl OutputUsage {
+    /// Exempts one reply at a time from the limits of slow clients. One of Keeper's can exceed them
+    /// before the client could read any of it (C-219). The limit on all output still applies.
+    pub(crate) fn allow_long_reply(&mut self) {
+        self.long_reply = Some(0);
+    }
+
+    /// Records the size of output that was appended at once.
+    pub(crate) fn record_reply(&mut self, bytes: usize) {
+        self.total.record_length(bytes);
+        if bytes > SLOW_CLIENT_BYTES && self.long_reply.is_some() {
+            self.long_reply = self.long_reply.max(bytes.try_into().ok());
+            self.set(self.bytes + bytes);
+        }
+    }
+
     /// Updates the client's unsent bytes.
     pub(crate) fn set(&mut self, bytes: usize) {
         let (old, new) = (self.bytes, beyond(UNCOUNTED_BYTES, bytes));
         if new == old {
             return;
         }
+        self.long_reply = self.long_reply.map(|it| if new > 0 { it } else { 0 });
+        let backlog = new.saturating_sub(self.long_reply.unwrap_or(0) as usize);
         let recount = |sum: &AtomicUsize, of: fn(usize) -> usize| {
-            sum.fetch_add(of(new).wrapping_sub(of(old)), Ordering::Relaxed)
+            sum.fetch_add(of(backlog).wrapping_sub(of(self.backlog)), Ordering::Relaxed)
         };
         let total = &*self.total.0;
-        recount(&total.bytes, |bytes| bytes);
+        total.bytes.fetch_add(new.wrapping_sub(old), Ordering::Relaxed);
         recount(&total.slow_bytes, |bytes| beyond(SLOW_CLIENT_BYTES, bytes));
         recount(&total.slow_clients, |bytes| usize::from(bytes > SLOW_CLIENT_BYTES));
-        self.bytes = new;
+        (self.bytes, self.backlog) = (new, backlog);
         self.since = (new > 0).then(|| self.since.unwrap_or_else(Instant::now));
-    }
-
-    pub(crate) fn total(&self) -> &OutputBudget {
-        &self.total
     }
 
     /// When the client began to lag, if it does.
@@ -101,14 +118,14 @@ impl OutputUsage {
     /// clients exceed their budget and it has more than an equal share, or they exceed twice their
     /// budget.
     pub(crate) fn is_over_limit(&self) -> bool {
-        if self.bytes <= SLOW_CLIENT_BYTES {
+        if self.backlog <= SLOW_CLIENT_BYTES {
             return false;
         }
         let Totals { slow_bytes_max, slow_bytes, slow_clients, .. } = &*self.total.0;
         let total = slow_bytes.load(Ordering::Relaxed);
         let fair = slow_bytes_max / slow_clients.load(Ordering::Relaxed).max(1);
-        self.bytes > CLIENT_BYTES_MAX
-            || total > *slow_bytes_max && self.bytes > fair
+        self.backlog > CLIENT_BYTES_MAX
+            || total > *slow_bytes_max && self.backlog > fair
             || total > 2 * slow_bytes_max
     }
 }

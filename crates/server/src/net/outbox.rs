@@ -40,7 +40,7 @@ pub(crate) struct Outbox<S = Transport> {
     buffer: SendBuffer,
     /// The pool that the buffer is taken from, and returned to when it is empty.
     pool: BufferPool,
-    budget: OutputUsage,
+    pub(crate) budget: OutputUsage,
     stage: Stage,
     /// Set if the client expects 64-bit xids.
     pub(crate) wide_replies: Option<Box<WideReplies>>,
@@ -92,7 +92,7 @@ impl<S: Socket> Outbox<S> {
         self.evict_if_slow();
         let start = self.buffer.len();
         let was_open = self.write(write);
-        self.budget.total().record_length(self.buffer.len() - start);
+        self.budget.record_reply(self.buffer.len() - start);
         self.bytes += (self.buffer.len() - start) as u64;
         self.packets += record_sent(recorder, &self.buffer.unsent()[start..]);
         if let Some(wide_replies) = &mut self.wide_replies {

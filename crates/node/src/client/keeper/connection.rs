@@ -2,10 +2,10 @@
 
 use alloc::boxed::Box;
 
-use wire::keeper::{API_VERSION, FEATURE_FLAGS, KeeperConnect};
-use wire::{Frames, OpCode, Reader, RequestHeader, WatchRequest};
+use wire::keeper::{API_VERSION, FEATURE_FLAGS, KeeperConnect, KeeperRead};
+use wire::{FrameError, Frames, Limits, OpCode, Reader, RequestHeader, WatchRequest};
 
-use crate::client::connection::{ClientConnection, Stage};
+use crate::client::connection::{ClientConnection, QUEUED_READS_MAX, Stage};
 use crate::client::host::{ClientError, ConnectionHost};
 
 /// The limit on Keeper's multiRead request, which ClickHouse does not split by size (C-219).
@@ -14,7 +14,27 @@ const MULTI_READ_BYTES_MAX: u32 = 32 << 20;
 /// With little memory, that request is limited to this fraction of the longest reply.
 const REPLY_DIVISOR: usize = 4;
 
+/// That limit with the least memory.
+const MULTI_READ_BYTES_MIN: u32 = 2 << 20;
+
+impl ClientError<'_> {
+    /// The error that names the limit which a request's frame exceeds.
+    pub(in crate::client) fn of_frame(error: FrameError, limits: Limits) -> Self {
+        match error.length > 0 && error.limit > limits.frame_bytes_max {
+            true => ClientError::LongMultiRead(error),
+            false => ClientError::BadFrame(error),
+        }
+    }
+}
+
 impl ClientConnection {
+    /// The single reads that Keeper's multiRead replaces, up to the most that may be queued.
+    #[cold]
+    pub(in crate::client) fn count_batched_reads(&self, body: &[u8]) -> u16 {
+        let parts = KeeperRead::parts(OpCode::KeeperMultiRead, body, self.settings.limits);
+        parts.take(QUEUED_READS_MAX.into()).map(|_| 1).sum()
+    }
+
     /// Handles a connect request with one of Keeper's versions, and returns the bytes consumed. A
     /// refusal precedes the session, so a client that falls back leaves none behind (C-218).
     #[cold]
@@ -54,7 +74,7 @@ impl ClientConnection {
             return frames;
         }
         let share = u32::try_from(self.settings.list_bytes_max / REPLY_DIVISOR).unwrap_or(u32::MAX);
-        frames.with_multi_read_limit(share.min(MULTI_READ_BYTES_MAX))
+        frames.with_multi_read_limit(share.clamp(MULTI_READ_BYTES_MIN, MULTI_READ_BYTES_MAX))
     }
 
     /// Recognizes ClickHouse. A client that only comes across the flags keeps ZooKeeper's multiRead

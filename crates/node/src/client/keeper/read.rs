@@ -71,7 +71,12 @@ pub(in crate::client) fn read(
     };
     let (watched, _) = match run(out, context.list_bytes(), false) {
         Err(TOO_LONG) => {
-            let (_, bytes) = run(out, context.list_bytes_max, true)?;
+            let (_, bytes) = run(out, context.list_bytes_max, true).inspect_err(|_| {
+                // A malformed request has the same error code.
+                if KeeperRead::parts(op, body, context.limits).all(|part| part.is_ok()) {
+                    (context.conn.report_long_read)(context.conn.session(), context.list_bytes_max);
+                }
+            })?;
             if !(context.conn.reserve_reply)(out, bytes) {
                 out.shrink_to_fit();
                 return Err(ErrorCode::ThrottledOp);

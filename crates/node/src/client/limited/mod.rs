@@ -185,7 +185,8 @@ impl ClientConnection {
     ) -> Result<(), ClientError<'static>> {
         let Some(limiter) = &mut self.limiter else { return Ok(()) };
         let mut count = 0;
-        while let Some(payload) = frames.next_frame().map_err(ClientError::BadFrame)? {
+        let explain = |error| ClientError::of_frame(error, self.settings.limits);
+        while let Some(payload) = frames.next_frame().map_err(explain)? {
             count += 1;
             let header = Reader::new(payload, self.settings.limits).read::<RequestHeader>();
             limiter.unanswered_pings +=
