@@ -6,6 +6,7 @@ mod ledger;
 mod links;
 mod map;
 mod sources;
+mod translations;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -30,6 +31,7 @@ pub fn run() -> Result<()> {
         sources::check()?,
         ledger::check()?,
         links::check()?,
+        translations::check()?,
     ]
     .concat();
     for problem in &problems {
