@@ -212,3 +212,28 @@ fn the_end_of_a_log_that_a_snapshot_of_a_later_epoch_has_replaced_is_not_trusted
         workspace.expect(&format!("{history} {options}"), 1, "may never have been committed");
     }
 }
+
+#[test]
+fn the_first_log_needs_no_snapshot() {
+    let workspace = Workspace::new();
+    workspace.stdout("rookeeper create /a one; rookeeper set /a two; rm data/version-2/snapshot.0");
+    assert_eq!(rows(&workspace, "/a --data-dir data --since 1h", 0).len(), 2);
+    let export = workspace.json("rookeeper history / -r --at 0x2 --data-dir data", 0);
+    assert_eq!(export[1]["text"], "one");
+}
+
+#[test]
+fn a_member_with_local_sessions_answers_before_the_first_write_of_an_epoch() -> anyhow::Result<()> {
+    let builder = Ensemble::of(&ours(3)).customize(|_, it| it.line("localSessionsEnabled=true"));
+    let (workspace, mut ensemble) = (Workspace::without_server(), builder.start()?);
+    workspace.stdout(&format!("rookeeper create /a one --server {}", ensemble.addr(1)));
+    ensemble.kill_all()?;
+    ensemble.respawn_all()?;
+    ensemble.wait_until_ready()?;
+    for id in ensemble.ids() {
+        let config = ensemble.folder(id).join("zoo.cfg");
+        let history = format!("rookeeper history /a --at now --config {}", config.display());
+        assert_eq!(workspace.stdout(&history), "one");
+    }
+    Ok(())
+}

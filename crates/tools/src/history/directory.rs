@@ -117,8 +117,21 @@ fn check_synced(
     files: &HistoryFiles<'_>,
     is_running: bool,
 ) -> Result<Option<Synced>> {
+    // A local session is no transaction, so a new epoch may have none yet.
+    let is_idle_since = |zxid: Zxid| {
+        let stop = files.read_log(zxid, &mut |entry, _| {
+            if entry.header.zxid > zxid {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        });
+        files.current_epoch() > Some(zxid.epoch()) && matches!(stop, Ok(LogStop::End))
+    };
     match synced {
-        Some(it) if files.current_epoch() == Some(it.zxid.epoch()) => Ok(Some(it)),
+        Some(it) if files.current_epoch() == Some(it.zxid.epoch()) || is_idle_since(it.zxid) => {
+            Ok(Some(it))
+        }
         Some(Synced { server, zxid, .. }) => Err(format!(
             "{server} has committed {zxid}, and the directory is in another epoch, so its member \
              lags or belongs to another installation; try again, correct --server, or pass --no-sync"
@@ -268,6 +281,11 @@ impl Reader<'_> {
     /// Loads the newest intact snapshot that is exact at `anchor`, or else the oldest intact one.
     fn load_before<'q>(&mut self, query: &'q Query, anchor: Zxid) -> Result<(Start, Subtree<'q>)> {
         let all = self.files.snapshots.clone();
+        // ZooKeeper 3.4 writes no snapshot of the empty tree.
+        if all.is_empty() && self.files.logs.first() == Some(&Zxid(1)) {
+            self.meter.total = self.files.log_bytes(Zxid::ZERO);
+            return Ok(Start::empty(query));
+        }
         for file in all.iter().skip(1).rev().filter(|it| it.zxid <= anchor) {
             if let Some(loaded) = self.load(query, file).ok().filter(|it| it.0.exact_from <= anchor)
             {

@@ -5,7 +5,7 @@ use std::io::Read;
 
 use base::Zxid;
 use storage::{Seen, SnapshotFile};
-use wire::LogEntry;
+use wire::{LogEntry, StatPersisted};
 
 use super::Result;
 use super::change::Operation;
@@ -25,6 +25,17 @@ pub(super) struct Start {
 }
 
 impl Start {
+    /// The tree before the very first transaction.
+    pub(super) fn empty(query: &Query) -> (Start, Subtree<'_>) {
+        let mut subtree = Subtree::new(query.selection(), query.needs_values());
+        for path in ["/", "/zookeeper", "/zookeeper/quota"] {
+            if query.selection().contains(path) {
+                subtree.insert(path, Some(&[]), None, StatPersisted::default());
+            }
+        }
+        (Start::default(), subtree)
+    }
+
     /// Reads a snapshot. Once the subtree exceeds `bytes_max`, nothing more is added to it.
     pub(super) fn read<'q>(
         input: &mut (dyn Read + Send),
