@@ -31,6 +31,14 @@ impl ForeignClient {
         ForeignClient::in_java("spring", "Shop", servers, folder)
     }
 
+    /// Starts `compat/java/Dubbo.java` in `folder`, with `servers` as its registry.
+    ///
+    /// # Errors
+    /// Returns an error if the program fails to compile or connect.
+    pub fn on_dubbo(servers: &str, folder: &Path) -> Result<ForeignClient> {
+        ForeignClient::in_java("dubbo", "Dubbo", servers, folder)
+    }
+
     /// Starts `compat/kazoo/recipes.py`, connected to `servers`.
     ///
     /// # Errors

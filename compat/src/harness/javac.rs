@@ -14,6 +14,9 @@ use anyhow::{Context, Result};
 /// Time limit for one run of `javac`.
 const COMPILE_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// The programs that must pass the compiler's lints. Add each new one.
+const LINTED: &[&str] = &["Dubbo", "Limited"];
+
 /// Compiles `compat/java/NAME.java` for each of `names` against `class_path`, unless the result is
 /// cached. Returns the class path to run the programs with.
 ///
@@ -33,6 +36,10 @@ pub fn compile(class_path: &str, names: &[&str]) -> Result<String> {
         let staging = tempfile::tempdir_in(&cache)?;
         let output = staging.path().join("classes");
         let mut javac = Command::new("javac");
+        if names.iter().all(|name| LINTED.contains(name)) {
+            // The exceptions concern the libraries.
+            javac.args(["-Xlint:all,-classfile,-path,-processing", "-Werror"]);
+        }
         javac.args(["-cp", class_path, "-d"]).arg(&output).args(&sources);
         run_quiet(&mut javac, COMPILE_TIMEOUT)?;
         fs::rename(output, &classes)?;

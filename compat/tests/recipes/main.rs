@@ -4,6 +4,7 @@
 
 mod commands;
 mod curator;
+mod dubbo;
 mod faults;
 mod kazoo;
 mod old_server;

@@ -88,6 +88,13 @@ pub const JARS: &[Jars] = &[
         artifacts: &["com.101tec:zkclient:0.11", "org.apache.zookeeper:zookeeper:3.4.10"],
     },
     Jars {
+        name: "dubbo",
+        artifacts: &[
+            "org.apache.dubbo:dubbo:3.3.6",
+            "org.apache.curator:curator-x-discovery:5.9.0",
+        ],
+    },
+    Jars {
         name: "spring",
         artifacts: &[
             "org.springframework.boot:spring-boot-starter-web:3.5.16",

@@ -1,7 +1,8 @@
 // The recipes page: finds the locks, elections, queues, groups and services in the tree.
 
 import { fill, h, patch } from "../lib/dom.js";
-import { count, number } from "../lib/format.js";
+import { number } from "../lib/format.js";
+import { t } from "../lib/i18n.js";
 import { normalize, parentOf } from "../lib/paths.js";
 import { poll } from "../lib/poll.js";
 import { Walk } from "../lib/walk.js";
@@ -16,7 +17,8 @@ import {
   textInput,
   truncation,
 } from "../lib/widgets.js";
-import { kindByNames, mayBeMember, readRecipe } from "./recognize.js";
+import { kindByNames } from "./layouts.js";
+import { mayBeMember, readRecipe } from "./recognize.js";
 import { recipeCard } from "./view.js";
 
 /** The scan pauses after this many znodes. */
@@ -29,12 +31,12 @@ const REFRESH_MS = 2000;
 const NAMES_PER_MS = 10;
 
 const KINDS = {
-  "": "All",
-  Lock: "Locks",
-  Election: "Elections",
-  Semaphore: "Semaphores",
-  Queue: "Queues",
-  Member: "Groups and services",
+  "": t("All"),
+  Lock: t("Locks"),
+  Election: t("Elections"),
+  Semaphore: t("Semaphores"),
+  Queue: t("Queues"),
+  Member: t("Groups and services"),
 };
 
 /** @type {import("../lib/routes.js").Page} */
@@ -55,9 +57,9 @@ export function recipesPage(root, { query }, signal) {
   const form = h(
     "form",
     { class: "card toolbar" },
-    field("Under", start),
-    field("Kind", kind),
-    h("button", { class: "primary" }, "Scan"),
+    field(t("Under"), start),
+    field(t("Kind"), kind),
+    h("button", { class: "primary" }, t("Scan")),
   );
   form.addEventListener("submit", (event) => {
     event.preventDefault();
@@ -79,25 +81,27 @@ function showRecipes(output, walk, wanted, signal) {
   ];
   fill(output, status, problem, list);
   let [isScanning, listed] = [true, 0];
+  const progress = () => ({ visited: number(walk.visited), found: number(walk.found) });
 
   async function scan() {
     isScanning = true;
     try {
       for (const limit = walk.visited + SCAN_PAGE; !walk.isDone && walk.visited < limit;) {
-        fill(status, `Scanning: ${number(walk.visited)} of ${count(walk.found, "znode")}`);
+        fill(status, t("Scanning: {visited} of {found} znodes", progress()));
         await walk.step((path, entry) => collect(candidates, wanted, path, entry), signal);
       }
     } catch (error) {
       output.insertBefore(errorNotice(error), problem);
     }
     isScanning = false;
-    const skipped = walk.unreadable > 0 && `, ${number(walk.unreadable)} not readable`;
+    const skipped = walk.unreadable > 0 && t("Not readable: {count}.", { count: number(walk.unreadable) });
     fill(
       status,
-      `Scanned ${number(walk.visited)} of ${count(walk.found, "znode")}`,
+      t("Scanned {visited} of {found} znodes.", progress()),
+      " ",
       skipped,
-      ". ",
-      !walk.isDone && button("Continue", scan),
+      " ",
+      !walk.isDone && button(t("Continue"), scan),
     );
     refresh();
   }
@@ -114,8 +118,8 @@ function showRecipes(output, walk, wanted, signal) {
     listed = recipes.reduce((sum, recipe) => sum + recipe.total, 0);
     fill(problem);
     const none = emptyState(
-      "No recipes found",
-      "Locks, elections, queues, groups and services appear here while they have participants.",
+      t("No recipes found"),
+      t("Locks, elections, queues, groups and services appear here while they have participants."),
     );
     patch(
       list,
@@ -142,7 +146,7 @@ function showRecipes(output, walk, wanted, signal) {
  */
 function collect(candidates, wanted, path, entry) {
   const { kind } = kindByNames(path, entry.names ?? []);
-  if (kind && (!wanted || wanted === kind)) candidates.add(path);
+  if (kind && (!wanted || wanted === (kind === "Dubbo" ? "Member" : kind))) candidates.add(path);
   if (mayBeMember(path, entry) && (!wanted || wanted === "Member")) candidates.add(parentOf(path));
   return !kind;
 }

@@ -2,12 +2,34 @@
 
 import { NO_OWNER } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { count, dateTime, visible } from "../lib/format.js";
+import { dateTime, number, visible } from "../lib/format.js";
+import { t } from "../lib/i18n.js";
 import { nameOf } from "../lib/paths.js";
 import { badge, card, sessionLink, table, truncation, znodeLink } from "../lib/widgets.js";
 
-/** What a participant of each kind is called. @type {Record<string, string>} */
-const NOUNS = { Queue: "item", Group: "member", Service: "instance", Semaphore: "lease" };
+/** @type {Record<string, string>} */
+const TITLES = {
+  Lock: t("Lock"),
+  Election: t("Election"),
+  Semaphore: t("Semaphore"),
+  Queue: t("Queue"),
+  Group: t("Group"),
+  Service: t("Service"),
+  Dubbo: t("Dubbo service"),
+};
+
+/** The status of a service instance is the application's text, and stays as it is. */
+const ROLES = new Map([
+  ["holder", t("holder")],
+  ["waiting", t("waiting")],
+  ["leader", t("leader")],
+  ["candidate", t("candidate")],
+  ["lease", t("lease")],
+  ["head", t("head")],
+  ["queued", t("queued")],
+  ["member", t("member")],
+  ["consumer", t("consumer")],
+]);
 
 const TONES = new Map([
   ["holder", "accent"],
@@ -22,9 +44,13 @@ const TONES = new Map([
 
 /** @param {import("./recognize.js").Recipe} recipe */
 export function recipeCard({ kind, path, total, participants }) {
+  const [shared, isService] = [sharedParameters(participants), kind === "Service" || kind === "Dubbo"];
   const rows = participants.map((it) => [
-    badge(it.role, TONES.get(it.role)),
-    h("span", { class: "label" }, visible(it.label)),
+    badge(ROLES.get(it.role) ?? visible(it.role), TONES.get(it.role)),
+    [
+      h("span", { class: "label" }, visible(it.label)),
+      parameterList(it.parameters?.filter((parameter) => !shared.has(parameter)) ?? []),
+    ],
     // A waiter's name starts with a random id, which tells nothing.
     h(
       "span",
@@ -34,14 +60,35 @@ export function recipeCard({ kind, path, total, participants }) {
     it.owner === NO_OWNER ? "–" : sessionLink(it.owner),
     h("span", { class: "nowrap" }, dateTime(it.since)),
   ]);
-  const headings = ["Status", kind === "Service" ? "Address" : "Data", "Znode", "Session", "Since"];
-  const summary = h("span", { class: "hint" }, count(total, NOUNS[kind] ?? "participant"));
+  const headings = [t("Status"), isService ? t("Address") : t("Data"), t("Znode"), t("Session"), t("Since")];
+  const summary = h("span", { class: "hint" }, summarize(isService ? "Service" : kind, total));
   const element = card(
-    h("span", {}, `${kind} `, znodeLink(path)),
+    h("span", {}, `${TITLES[kind]} `, znodeLink(path)),
     [summary],
     table(headings, rows),
+    shared.size > 0 && h("p", { class: "hint" }, t("Parameters of every row:"), parameterList([...shared])),
     truncation(rows.length, total),
   );
   element.classList.add("recipe");
+  element.classList.toggle("service", isService);
   return element;
+}
+
+/** Instances have most parameters in common. @param {import("./recognize.js").Participant[]} participants */
+function sharedParameters(participants) {
+  const sets = participants.map((it) => new Set(it.parameters));
+  return new Set([...(sets[0] ?? [])].filter((parameter) => sets.every((it) => it.has(parameter))));
+}
+
+/** @param {string[]} parameters */
+const parameterList = (parameters) =>
+  parameters.length > 0 && h("span", { class: "parameters hint mono" }, visible(parameters.join("  ")));
+
+/** @param {string} kind @param {number} total */
+function summarize(kind, total) {
+  const [isOne, count] = [total === 1, number(total)];
+  if (kind === "Queue") return isOne ? t("1 item") : t("{count} items", { count });
+  if (kind === "Group") return isOne ? t("1 member") : t("{count} members", { count });
+  if (kind === "Service") return isOne ? t("1 instance") : t("{count} instances", { count });
+  return isOne ? t("1 participant") : t("{count} participants", { count });
 }

@@ -1,0 +1,72 @@
+// Recipes in the trees of real applications. The argument is a server at which Dubbo has registered.
+
+const assert = require("node:assert/strict");
+const { commandLine, runScenarios } = require("./harness.js");
+
+const number = (value) => String(value).padStart(10, "0");
+
+/** The parent, whether its children are ephemeral, their names, and the card's text if there is one. */
+const LAYOUTS = [
+  ["clickhouse/block_numbers/all", true, [`block-${number(1)}`, `block-${number(2)}`]],
+  ["clickhouse/temp", true, [`abandonable_lock-${number(1)}`, `abandonable_lock-${number(2)}`]],
+  ["clickhouse/replicas/r1/queue", false, [`queue-${number(1)}`]],
+  ["clickhouse/log", false, [`log-${number(1)}`]],
+  ["deploy/releases", true, [`release-${number(1)}`]],
+  ["records/locks", false, [`lock-${number(1)}`]],
+  ["solr/leaders/shard1", true, ["leader"]],
+  ["solr/live_nodes", true, ["a:8983_solr", "b:8983_solr"], /^Group.*2 members/],
+  [
+    "solr/overseer_elect/election",
+    true,
+    [`71-a:8983_solr-n_${number(4)}`, `72-b:8983_solr-n_${number(3)}`],
+    /^Election.*leaderb:8983_solr.*candidatea:8983_solr/,
+  ],
+  ["electronics/stock", true, [`b-lock-${number(1)}`, `a-lock-${number(2)}`], /^Lock.*holderb-.*waitinga-/],
+  ["scheduler/lock/master", true, [`lock-${number(1)}`], /^Lock/],
+  ["jobs", false, [`queue-|z|${number(1)}`, `queue-|a|${number(2)}`], /^Queue.*headqueue-\|z/],
+  ["urgent", false, [`queue-10000000A${number(1)}`, `queue-100000002${number(2)}`], /headqueue-100000002/],
+  ["pool/leases", true, [`a-lease-${number(1)}`, `b-lease-${number(2)}`], /^Semaphore.*leasea-.*waitingb-/],
+  ["pool/locks", true, [`b-lock-${number(2)}`], /^Lock/],
+  [
+    "registry/Stock/providers",
+    false,
+    ["tri://ann:secret@10.0.0.1:1/Stock?enabled=false&note=<b>", "tri://10.0.0.2:1/Stock"].map(encodeURIComponent),
+    /^Dubbo.*UPtri:\/\/10.0.0.2:1.*DISABLEDtri:\/\/10.0.0.1:1enabled=false {2}note=<b>/,
+  ],
+];
+
+const scenarios = {
+  async "Dubbo's services are listed beside Spring's"({ tab, cli }) {
+    cli.start("service", "register", "billing", "10.0.0.7:80", "--timeout", "120", "--", "cat");
+    await tab.show("/services/billing");
+    await tab.see(".recipe", "10.0.0.7:80");
+    await tab.go("/recipes?kind=Member");
+    await tab.see(".recipe", /Dubbo service.*providers6 instances.*Parameters of every row:.*application=shop/);
+    await tab.see(".recipe tr", new RegExp(`UPdubbo://[\\d.]+:${process.argv[3]}.*version=2`));
+    await tab.see(".recipe", /Dubbo service.*consumers.*side=consumer/);
+    await tab.see(".recipe", /Service \/services\/shop.*dubbo\.endpoints=/);
+    await tab.see(".recipe", /Service \/services\/billing.*UP10.0.0.7:80/);
+  },
+
+  async "a recipe is shown only where it is one"({ tab, page, cli }) {
+    const owner = cli.start("shell");
+    for (const [parent, isEphemeral, names] of LAYOUTS) {
+      cli.create(`/apps/${parent}`);
+      for (const name of names) owner.stdin.write(`create ${isEphemeral ? "-e" : ""} /apps/${parent}/${name}\n`);
+    }
+    owner.stdin.write("create /complete\n");
+    await tab.show("/complete");
+    await tab.go("/recipes?under=/apps");
+    await tab.see(".recipe", "/apps/");
+    for (const [parent, , , expected] of LAYOUTS) {
+      const cards = await page.locator(".recipe", { hasText: `/apps/${parent}` }).allTextContents();
+      assert.match(cards.join(), expected ?? /^$/, parent);
+    }
+  },
+};
+
+runScenarios(scenarios, async (tab) => {
+  const cli = commandLine(process.argv[2]);
+  await tab.page.goto((await cli.startConsole()).url);
+  return { cli };
+});

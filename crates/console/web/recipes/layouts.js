@@ -1,0 +1,72 @@
+// What the names of znodes reveal about a recipe. Many applications use similar names for other things.
+
+import { decodeName } from "../lib/paths.js";
+import { parseDubbo } from "./services.js";
+
+/** The names of the children of each recipe that is known by them. */
+const NAMES = Object.entries({
+  // Not ClickHouse's `block-` or `abandonable_lock-`, which only reserve numbers.
+  Lock: /((^|-)lock[-_]|__r?lock__|__READ__|__WRIT__)-?\d{9,10}$/,
+  Election: /(^|-)(latch-|n_|candidate[-_]?)-?\d{9,10}$/,
+  Semaphore: /(^|-)lease--?\d{9,10}$/,
+  Queue: /^(queue-(\|.*\||[01][0-9A-F]{8})?|qn-|entry-\d{3}-)-?\d{9,10}$/,
+});
+
+/** A ClickHouse replica works on its tasks in any order. */
+const REPLICATION_TASKS = /\/replicas\/[^/]+\/queue$/;
+
+/**
+ * The kind of recipe that the names of a znode's children reveal, and the names that take part.
+ * @param {string} path
+ * @param {string[]} all
+ * @returns {{ kind?: string, names: string[] }}
+ */
+export function kindByNames(path, all) {
+  if (/\/(providers|consumers)$/.test(path) && all.some(parseDubbo)) {
+    return { kind: "Dubbo", names: all.filter(parseDubbo) };
+  }
+  const [kind, pattern] = NAMES.find(([, it]) => all.some((name) => it.test(name))) ?? [];
+  if (!kind || !pattern || REPLICATION_TASKS.test(path)) return { names: all };
+  const names = all.filter((name) => pattern.test(name));
+  return { kind: kind === "Lock" && isElectionPath(path) && !names.some(isReader) ? "Election" : kind, names };
+}
+
+/** Curator's `LeaderSelector` and kazoo's `Election` are locks, so only the path tells. @param {string} path */
+function isElectionPath(path) {
+  const words = path.split(/[^A-Za-z]+|(?<=[a-z])(?=[A-Z])/).join(" ");
+  return /\b((leader)?elect(ion|or)?|leader(ship)?|master)s?\b/i.test(words) && !/\b(locks?|mutex)\b/i.test(words);
+}
+
+/** @param {string} name */
+export const isReader = (name) => /__READ__|__rlock__/.test(name);
+
+/**
+ * False if ephemeral children are numbered for another purpose, or if one alone marks a role or a state.
+ * @param {string[]} names
+ */
+export function mayBeGroup(names) {
+  const isMarker = /^(leader|master|controller|owner|(is_)?active|(.*[-_])?lock|.*Lock)$/.test(names[0] ?? "");
+  const isNumbered = names.some((it) => /(?<!\d)0\d{9}$|^block-\d+$/.test(it) && !MEMBER.test(it));
+  return !isNumbered && !(isMarker && names.length === 1);
+}
+
+/** The sequential names that members give themselves. */
+const MEMBER = /member|server|node|worker|instance|host|:\d/i;
+
+/** The counter is signed, and becomes negative when it overflows. @param {string} name */
+const sequenceOf = (name) => Number(/((?<=[-_|])-\d{9,10}|\d{10})$/.exec(name)?.[0]);
+
+/** An item's priority or due time. An id between the bars does not count. @param {string} name */
+function rankOf(name) {
+  const match = /^(?:queue-\|([0-9A-F]{11})\||queue-([01][0-9A-F]{8})(?=.{10})|entry-(\d{3})-)/.exec(name);
+  return parseInt(match?.slice(1).join("") ?? "0", 16);
+}
+
+/** Puts waiters or items in the order in which their turns come. @param {string[]} names */
+export function inTurn(names) {
+  const keyed = names.toSorted().map((name) => ({ name, rank: rankOf(name), sequence: sequenceOf(name) }));
+  return keyed.sort((one, other) => one.rank - other.rank || one.sequence - other.sequence).map((it) => it.name);
+}
+
+/** Solr's candidates have no data; they are called `SESSION-NAME-n_NUMBER`. @param {string} name */
+export const candidateOf = (name) => decodeName(/^-?\d+-(.+)-n_\d+$/.exec(name)?.[1] ?? "");
