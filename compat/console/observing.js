@@ -72,7 +72,7 @@ module.exports = {
   async "a failover is visible, and editing goes on"({ tab, page, cli }) {
     await tab.go("/cluster");
     await tab.see(".summary", /healthy.*3 of 3/);
-    await tab.see(".chart", /Memory for znode data.*Server 3 [\d.]+ KiB/);
+    await tab.see(".chart", /znode data.*Server 3 ([\d.]+ MiB \/ )?[\d.]+ KiB/);
     const leader = await page.locator("tr", { hasText: "leader" }).locator("td").first().innerText();
     const epoch = Number(/Epoch(\d+)/.exec(await page.locator(".summary").textContent())[1]);
     console.log("please kill and restart");

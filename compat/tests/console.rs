@@ -61,6 +61,21 @@ fn console_shows_history_and_undoes_it() -> Result<()> {
     run("history.js", &arguments, &mut server, 5)
 }
 
+#[test]
+fn console_keeps_ensembles_apart_and_speaks_chinese() -> Result<()> {
+    let (folders, port) = ([tempfile::tempdir()?, tempfile::tempdir()?], compat::ports::free(1));
+    let settings = Settings::new(folders[0].path())
+        .line("admin.enableServer=true\nadmin.serverAddress=127.0.0.1")
+        .line(format!("admin.serverPort={port}"))
+        .line("DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
+    let mut first = Server::start(Kind::rookeeper(), &settings)?;
+    let settings = Settings::new(folders[1].path()).line("4lw.commands.whitelist=srvr");
+    let second = Server::start(Kind::rookeeper(), &settings)?;
+    let admin = format!("http://127.0.0.1:{port}");
+    let arguments = [first.addr().to_string(), second.addr().to_string(), admin];
+    run("ensembles.js", &arguments, &mut first, 8)
+}
+
 /// C-143
 #[test]
 fn console_reports_a_member_with_another_tree() -> Result<()> {

@@ -2,12 +2,13 @@
 
 use std::sync::Once;
 
-use httpd::header::{HeaderName, HeaderValue};
+use httpd::header::{HeaderName, HeaderValue, LOCATION};
 use httpd::{BodyError, Handler, Method, Request, Response, StatusCode, respond, respond_text};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
 use crate::api::{self, Api};
+use crate::ensemble::FOLDERS;
 use crate::error::ApiError;
 use crate::guard::{self, Guard};
 use crate::{Options, assets};
@@ -43,19 +44,25 @@ const SECURITY_HEADERS: [(&str, &str); 6] = [
 
 pub(crate) struct App {
     guard: Guard,
-    api: Api,
+    /// The folder and the API of each ensemble.
+    apis: Vec<(String, Api)>,
     large_request: Semaphore,
     upload_bytes_max: u64,
     proxy_warning: Once,
 }
 
 impl App {
-    pub(crate) fn new(options: Options, guard: Guard) -> App {
+    pub(crate) fn new(mut options: Options, guard: Guard) -> App {
+        let ensembles = std::mem::take(&mut options.ensembles);
+        // Each has its own share, so that an ensemble that hangs cannot hold up the others.
+        options.memory_bytes /= ensembles.len().max(1);
         let upload_bytes_max = options.limits().upload_bytes as u64;
+        let names: Vec<String> = ensembles.iter().filter_map(|it| it.name.clone()).collect();
+        let apis = ensembles.into_iter().map(|it| (it.folder(), Api::new(it, &options, &names)));
         App {
             upload_bytes_max,
             guard,
-            api: Api::new(options),
+            apis: apis.collect(),
             large_request: Semaphore::new(1),
             proxy_warning: Once::new(),
         }
@@ -68,9 +75,13 @@ impl App {
             return respond_text(StatusCode::FORBIDDEN, text);
         }
         let path = request.head.uri.path().to_owned();
+        let found = self.apis.iter().find_map(|(folder, api)| {
+            Some((api, path.strip_prefix(folder).filter(|rest| rest.starts_with('/'))?))
+        });
+        let Some((api, path)) = found else { return self.redirect_to_folder(&path) };
         match (request.head.method == Method::POST, path.strip_prefix("/api/")) {
             (true, Some(operation)) => {
-                let (status, reply) = match self.call(operation, request).await {
+                let (status, reply) = match self.call(api, operation, request).await {
                     Ok(reply) => (StatusCode::OK, reply),
                     Err(error) => {
                         (error.status(), json!({ "failure": error.kind, "message": error.message }))
@@ -78,12 +89,38 @@ impl App {
                 };
                 respond(status, "application/json", reply.to_string().into_bytes().into())
             }
-            (false, None) => assets::respond_with(&path),
+            (false, None) => assets::respond_with(path),
             _ => respond_text(StatusCode::METHOD_NOT_ALLOWED, "use POST for /api/, and else GET"),
         }
     }
 
-    async fn call(&self, operation: &str, mut request: Request) -> Result<Value, ApiError> {
+    /// Leads from the root to the first ensemble, and adds a missing slash. The location is
+    /// relative, because a proxy may serve the console under a prefix.
+    fn redirect_to_folder(&self, path: &str) -> Response {
+        let location = self.apis.iter().find_map(|(folder, _)| match path {
+            "/" => Some(format!(".{folder}/")),
+            _ => (path == folder).then(|| format!("..{folder}/")),
+        });
+        let Some(location) = location.and_then(|it| HeaderValue::try_from(it).ok()) else {
+            let is_folder = path.starts_with(FOLDERS);
+            let text = if is_folder {
+                "this console has no such ensemble"
+            } else {
+                "this console has named ensembles; open /"
+            };
+            return respond_text(StatusCode::NOT_FOUND, text);
+        };
+        let mut response = respond_text(StatusCode::FOUND, "");
+        response.headers_mut().insert(LOCATION, location);
+        response
+    }
+
+    async fn call(
+        &self,
+        api: &Api,
+        operation: &str,
+        mut request: Request,
+    ) -> Result<Value, ApiError> {
         let headers = &request.head.headers;
         self.guard.check_api(headers)?;
         if self.guard.lends_address_to_proxy(headers, request.head.version) {
@@ -106,7 +143,7 @@ impl App {
         let body = request.read_body(bytes_max).await?;
         let arguments = api::Arguments::parse(&body)?;
         drop(body);
-        self.api.run(operation, &tab, &arguments).await
+        api.run(operation, &tab, &arguments).await
     }
 }
 

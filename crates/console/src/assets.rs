@@ -9,7 +9,7 @@ macro_rules! embed {
 const FILES: &[(&str, &str)] = embed! {
     "icon.svg" "index.html" "main.js" "style.css"
     "lib/i18n.js" "cluster/zh.js" "history/zh.js" "lib/zh.js" "recipes/zh.js" "sessions/zh.js"
-    "shell/zh.js" "tree/zh.js" "znode/zh.js"
+    "shell/zh.js" "tree/zh.js" "znode/zh.js" "lib/messages.js" "lib/messages.zh.js"
     "cluster/chart.js" "cluster/monitor.js" "cluster/page.js"
     "history/undo.js" "history/view.js"
     "lib/api.js" "lib/dialog.js" "lib/dom.js" "lib/format.js" "lib/paths.js" "lib/poll.js"
@@ -18,7 +18,7 @@ const FILES: &[(&str, &str)] = embed! {
     "recipes/page.js" "recipes/recognize.js" "recipes/view.js"
     "sessions/cells.js" "sessions/detail.js" "sessions/model.js"
     "sessions/page.js" "sessions/words.js"
-    "shell/account.js" "shell/header.js" "shell/theme.js"
+    "shell/account.js" "shell/ensembles.js" "shell/header.js" "shell/theme.js"
     "tree/model.js" "tree/page.js" "tree/search.js" "tree/view.js"
     "znode/acl.js" "znode/change.js" "znode/codec.js" "znode/create.js" "znode/data.js"
     "znode/diff.js" "znode/subtree.js" "znode/syntax.js" "znode/view.js"

@@ -4,12 +4,14 @@
 //! - Each browser tab has its own ZooKeeper session, with the credentials entered there.
 //! - The console's identity is available only to holders of its access token. So is its address,
 //!   if the servers are known to be Rookeeper; otherwise users of its own machine have that too.
+//! - Ensembles share only the port and the access token. The URL of a request selects one.
 //! - It sets no lasting watch, and sends only pings to a server while no page asks for more.
 //! - Connections, sessions, request bodies and subtree operations are bounded.
 
 mod api;
 mod app;
 mod assets;
+mod ensemble;
 mod error;
 pub mod fuzz;
 mod guard;
@@ -23,10 +25,11 @@ use std::net::{SocketAddr, TcpListener};
 use std::thread;
 
 pub use httpd::is_host_name;
-use ops::{ClientSettings, Credentials};
+use ops::Credentials;
 use rookeeper_client::AddressError;
 
 use crate::app::App;
+pub use crate::ensemble::Ensemble;
 use crate::guard::Guard;
 use crate::limits::Limits;
 
@@ -37,14 +40,8 @@ pub const DEFAULT_PORT: u16 = 8180;
 pub struct Options {
     /// The address to bind.
     pub listen: SocketAddr,
-    /// The connect string of the servers.
-    pub servers: String,
-    /// TLS and SASL for the connections to the servers.
-    pub settings: ClientSettings,
-    /// The members' admin ports, which serve their history.
-    pub admin_ports: Vec<tools::history::Server>,
-    /// Refuse every write.
-    pub is_read_only: bool,
+    /// One ensemble, or several with distinct names. The first is shown at the start.
+    pub ensembles: Vec<Ensemble>,
     /// The host names, besides `localhost`, under which browsers may reach the console.
     pub allowed_hosts: Vec<String>,
     /// The access token. Without one, a random token is made if the settings need it.
@@ -62,13 +59,10 @@ pub struct Options {
 impl Options {
     /// The settings of a plain console on loopback.
     #[must_use]
-    pub fn on_loopback(port: u16, servers: String, memory_bytes: usize) -> Options {
+    pub fn on_loopback(port: u16, ensemble: Ensemble, memory_bytes: usize) -> Options {
         Options {
             listen: SocketAddr::from(([127, 0, 0, 1], port)),
-            servers,
-            settings: ClientSettings::default(),
-            admin_ports: Vec::new(),
-            is_read_only: false,
+            ensembles: vec![ensemble],
             allowed_hosts: Vec::new(),
             token: None,
             https: None,
@@ -92,10 +86,8 @@ impl Options {
     /// True if a user of the console would gain something: the address of another machine, which
     /// `ip` ACLs and firewalls may trust, or the identity that the console was started with.
     fn needs_token(&self) -> bool {
-        let security = &self.settings.security;
-        let has_key = security.tls().is_some_and(|it| it.context().settings().key_store.is_some());
         let is_remote = !self.listen.ip().is_loopback() || !self.allowed_hosts.is_empty();
-        is_remote || has_key || security.sasl().is_some()
+        is_remote || self.ensembles.iter().any(Ensemble::has_identity)
     }
 }
 
@@ -123,7 +115,9 @@ pub struct Console {
 impl Console {
     /// Opens the port.
     pub fn bind(mut options: Options) -> Result<Console, StartError> {
-        options.settings.connect_to(&options.servers).servers()?;
+        for ensemble in &options.ensembles {
+            ensemble.settings.connect_to(&ensemble.servers).servers()?;
+        }
         let listener = TcpListener::bind(options.listen)
             .map_err(|error| StartError::Listen(options.listen, error))?;
         listener.set_nonblocking(true)?;
@@ -151,7 +145,10 @@ impl Console {
     /// Serves on this thread. Returns only if the system refuses a resource at the start.
     pub fn serve(self) -> io::Result<()> {
         let Console { listener, mut options, .. } = self;
-        options.settings.auth = options.relay_credentials();
+        let relay = options.relay_credentials();
+        for ensemble in &mut options.ensembles {
+            ensemble.settings.auth.clone_from(&relay);
+        }
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (https, guard) = (options.https.take(), Guard::new(&options));
         let serve = listener::serve(listener, https, options.limits(), App::new(options, guard));
@@ -169,6 +166,7 @@ impl Console {
 
 #[cfg(test)]
 mod tests {
+    use ops::ClientSettings;
     use rookeeper_client::{Sasl, Security};
 
     use super::*;
@@ -176,12 +174,13 @@ mod tests {
     /// C-124
     #[test]
     fn a_token_is_needed_where_the_console_has_something_to_lend() {
-        let local = || Options::on_loopback(0, "localhost".into(), 0);
+        let local = || Options::on_loopback(0, Ensemble::default(), 0);
         assert!(!local().needs_token());
         assert!(Options { listen: ([0, 0, 0, 0], 0).into(), ..local() }.needs_token());
         assert!(Options { allowed_hosts: vec!["proxy".into()], ..local() }.needs_token());
         let security = Security::from_properties_with([("", ""); 0], Sasl::password("a", "b"));
         let settings = ClientSettings { security: security.unwrap(), ..Default::default() };
-        assert!(Options { settings, ..local() }.needs_token());
+        let ensembles = vec![Ensemble::default(), Ensemble { settings, ..Ensemble::default() }];
+        assert!(Options { ensembles, ..local() }.needs_token());
     }
 }

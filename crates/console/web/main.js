@@ -3,6 +3,7 @@
 import { clusterPage } from "./cluster/page.js";
 import { setToken } from "./lib/api.js";
 import { fill, h } from "./lib/dom.js";
+import { language, t } from "./lib/i18n.js";
 import { currentRoute } from "./lib/routes.js";
 import { emptyState, loading } from "./lib/widgets.js";
 import { recipesPage } from "./recipes/page.js";
@@ -23,7 +24,7 @@ const PAGES = new Map([
 ]);
 
 /** @type {Page} */
-const missingPage = (root) => fill(root, emptyState("This page does not exist"));
+const missingPage = (root) => fill(root, emptyState(t("This page does not exist")));
 
 const main = h("main", {}, loading());
 
@@ -50,6 +51,7 @@ function showPage(isFresh) {
   shown = { name, stop, update: (PAGES.get(name) ?? missingPage)(root, route, stop.signal) };
 }
 
+document.documentElement.lang = language === "zh" ? "zh-CN" : "en";
 takeToken();
 const header = createHeader([...PAGES.keys()], () => showPage(true));
 document.body.append(header.element, main);

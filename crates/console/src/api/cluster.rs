@@ -17,8 +17,9 @@ use tokio::time::Instant;
 
 use super::session::check_accepted;
 use super::{Arguments, Reply};
-use crate::Options;
+use crate::Ensemble;
 use crate::error::ApiError;
+use crate::limits::Limits;
 
 /// The words that the page may send. None of them changes a server.
 const WORDS: [&str; 4] = ["cons", "dump", "mntr", "wchc"];
@@ -53,15 +54,15 @@ struct Sample {
 }
 
 impl Cluster {
-    pub(super) fn new(options: &Options) -> Cluster {
-        let settings = options.settings.clone();
-        let seeds = settings.connect_to(&options.servers).servers();
+    pub(super) fn new(ensemble: &Ensemble, limits: &Limits) -> Cluster {
+        let settings = ensemble.settings.clone();
+        let seeds = settings.connect_to(&ensemble.servers).servers();
         Cluster {
             seeds: seeds.expect("the connect string is checked before the port opens"),
             inspector: Inspector {
                 settings,
                 timeout: WORD_TIMEOUT,
-                response_bytes_max: options.limits().word_bytes as u64,
+                response_bytes_max: limits.word_bytes as u64,
             },
             members: MemberCache::default(),
             divergences: RefCell::new((Divergences::default(), Instant::now())),
@@ -121,20 +122,32 @@ impl Cluster {
         let time_ms = self.started.elapsed().as_secs_f64() * 1000.0;
         let metrics = members.addresses().filter(|_| with_metrics).map(|it| self.metrics(it.1));
         let (rows, metrics) = tokio::join!(self.survey(&members), join_all(metrics));
-        let describe = |row: &Row| {
+        let measure =
+            async |row| if with_metrics { self.process_bytes(&members, row).await } else { None };
+        let memory = join_all(rows.iter().map(measure)).await;
+        let describe = |(row, process_bytes): (&Row, Option<u64>)| {
             let mut value = json!(row);
+            value["processBytes"] = json!(process_bytes);
             let own = metrics.iter().find(|(address, _)| value["address"] == *address);
             value["metrics"] = json!(own.map(|(_, metrics)| metrics));
             (value["received"], value["version"]) =
                 (json!(row.srvr.received), json!(row.srvr.version));
             value
         };
-        let described: Vec<Value> = rows.iter().map(describe).collect();
+        let described: Vec<Value> = rows.iter().zip(memory).map(describe).collect();
         let (health, _) = assess(&rows, members.is_complete);
         let value = json!({ "timeMs": time_ms, "health": health, "members": described });
         let taken = Instant::now();
         *sample = Some(Sample { taken, has_metrics: with_metrics, value: value.clone() });
         value
+    }
+
+    /// Returns the resident memory of a member. Apache ZooKeeper has no word for it.
+    async fn process_bytes(&self, members: &Members, row: &Row) -> Option<u64> {
+        let address = row.address.as_ref().filter(|_| row.srvr.is_rookeeper())?;
+        let (_, server) = members.addresses().find(|(_, it)| it.to_string() == *address)?;
+        let response = self.inspector.send(server, b"srvrmemory").await.ok()?;
+        response.lines().find_map(|line| line.strip_prefix("Resident bytes: "))?.parse().ok()
     }
 
     /// Returns a server's address, and its figures from `mntr` unless that word is disabled.

@@ -19,7 +19,7 @@ const ROWS_MAX: usize = 500;
 
 impl Api {
     pub(super) async fn history(&self, tab: &str, arguments: &Arguments) -> Reply {
-        let chroot = Chroot::of(&self.options.servers);
+        let chroot = Chroot::of(&self.ensemble.servers);
         let path = chroot.to_server(arguments.path("path")?);
         let since = arguments.has("since").then(|| moment(arguments, "since")).transpose()?;
         let selection = Selection { path, depth: Depth::Subtree };
@@ -48,7 +48,7 @@ impl Api {
         limits: &Limits,
     ) -> Reply {
         let (path, to) = (arguments.path("path")?, moment(arguments, "to")?);
-        let (root, chroot) = (path.to_owned(), Chroot::of(&self.options.servers));
+        let (root, chroot) = (path.to_owned(), Chroot::of(&self.ensemble.servers));
         let bytes_max = 2 * limits.subtree_data_bytes;
         let past = self.scan(tab, move |source, _| {
             Past::read(source, chroot.clone(), &root, to, bytes_max, &mut |_, _| {})
@@ -61,7 +61,7 @@ impl Api {
         let options = UndoOptions {
             prunes: arguments.flag("prune"),
             raises_counters: true,
-            request_bytes_max: self.options.settings.reply_bytes_max,
+            request_bytes_max: self.ensemble.settings.reply_bytes_max,
         };
         let plan = Plan::new(client, past, options).await?;
         let mut reply = describe(&plan);
@@ -92,7 +92,7 @@ impl Api {
 
     /// The admin ports, with the credentials of a tab.
     fn sources(&self, tab: &str) -> Result<Vec<Source>, ApiError> {
-        if self.options.admin_ports.is_empty() {
+        if self.ensemble.admin_ports.is_empty() {
             let message = "history needs an admin port; set admin.enableServer=true in a server, \
                            or run rookeeper console --admin-url URL";
             return Err(ApiError::new("Failed", message));
@@ -100,7 +100,7 @@ impl Api {
         let login = match self.tabs.login(tab) {
             Login::Auth(it) => Some(format!("{} {}", it.scheme, it.id)),
             // Only the token earns the console's own address or certificate.
-            Login::Anonymous | Login::Sasl(_) if self.options.token.is_some() => None,
+            Login::Anonymous | Login::Sasl(_) if self.has_token => None,
             Login::Anonymous | Login::Sasl(_) => {
                 let message = "history holds old secrets; sign in with digest as the superuser, \
                                or as a user that the ACL of / names with all permissions";
@@ -111,7 +111,7 @@ impl Api {
             let authorization = login.as_ref().unwrap_or(&server.authorization).clone();
             Source::Server(Server { authorization, ..server.clone() })
         };
-        Ok(self.options.admin_ports.iter().map(with_login).collect())
+        Ok(self.ensemble.admin_ports.iter().map(with_login).collect())
     }
 }
 

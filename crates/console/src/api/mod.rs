@@ -23,10 +23,10 @@ use tokio::sync::{AcquireError, Semaphore, SemaphorePermit};
 pub(crate) use self::arguments::Arguments;
 use self::cluster::Cluster;
 use self::sessions::Surveyors;
-use crate::Options;
 use crate::error::ApiError;
 use crate::limits::Limits;
 use crate::tabs::Tabs;
+use crate::{Ensemble, Options};
 
 type Reply = Result<Value, ApiError>;
 
@@ -36,8 +36,14 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(10);
 /// A znode's data, ACL or child list can take megabytes, so few requests for them run at a time.
 const ZNODE_REQUESTS_MAX: usize = 4;
 
+/// The operations on one ensemble.
 pub(crate) struct Api {
-    options: Options,
+    ensemble: Ensemble,
+    /// The names of all ensembles of the console.
+    names: Vec<String>,
+    has_token: bool,
+    memory_bytes: usize,
+    available_memory: fn(usize) -> usize,
     tabs: Tabs,
     cluster: Cluster,
     surveyors: Surveyors,
@@ -53,10 +59,15 @@ pub(crate) struct Api {
 }
 
 impl Api {
-    pub(crate) fn new(options: Options) -> Api {
-        let (cluster, limits) = (Cluster::new(&options), options.limits());
+    pub(crate) fn new(ensemble: Ensemble, options: &Options, names: &[String]) -> Api {
+        let limits = options.limits();
+        let cluster = Cluster::new(&ensemble, &limits);
         Api {
-            options,
+            ensemble,
+            names: names.to_vec(),
+            has_token: options.token.is_some(),
+            memory_bytes: options.memory_bytes,
+            available_memory: options.available_memory,
             tabs: Tabs::default(),
             cluster,
             surveyors: Surveyors::default(),
@@ -72,7 +83,7 @@ impl Api {
     /// Runs an operation for the tab with the key `tab`.
     pub(crate) async fn run(&self, operation: &str, tab: &str, arguments: &Arguments) -> Reply {
         match operation {
-            "open" => return session::open(&self.options, &self.tabs, arguments).await,
+            "open" => return session::open(self, arguments).await,
             "close" => {
                 self.tabs.close(tab);
                 self.surveyors.remove(tab);
@@ -85,7 +96,7 @@ impl Api {
         let client = self.tabs.client(tab)?;
         if operation == "status" {
             let cause = self.cluster.explain_disconnect(client.as_ref()).await;
-            return Ok(session::status(&self.options, client.as_ref(), cause));
+            return Ok(session::status(self, client.as_ref(), cause));
         }
         let client = client.ok_or_else(ApiError::refused)?;
         let reply = self.run_in_session(operation, tab, &client, arguments).await;
@@ -158,12 +169,12 @@ impl Api {
 
     /// The limits of an operation that starts now.
     fn limits(&self) -> Limits {
-        Limits::new((self.options.available_memory)(self.options.memory_bytes))
+        Limits::new((self.available_memory)(self.memory_bytes))
     }
 
     /// Returns the client for an operation that writes.
     fn writable<'c>(&self, client: &'c Client) -> Result<&'c Client, ApiError> {
-        if self.options.is_read_only {
+        if self.ensemble.is_read_only {
             return Err(ApiError::new("ReadOnly", "this console is read-only"));
         }
         Ok(client)

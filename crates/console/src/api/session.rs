@@ -6,22 +6,22 @@ use ops::{Credentials, Login};
 use rookeeper_client::{Client, Sasl, State};
 use serde_json::{Value, json};
 
-use super::{Arguments, Reply};
-use crate::Options;
+use super::{Api, Arguments, Reply};
 use crate::error::ApiError;
-use crate::tabs::Tabs;
+use crate::limits::Limits;
 
 /// How long a request waits for a server. It covers an election.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Starts a session. One without credentials needs no server yet, so the page also works while
 /// the ensemble is down.
-pub(super) async fn open(options: &Options, tabs: &Tabs, arguments: &Arguments) -> Reply {
-    let builder = options.settings.connect_to(&options.servers).allow_read_only();
-    let reply_bytes = u32::try_from(options.limits().reply_bytes).unwrap_or(u32::MAX);
+pub(super) async fn open(api: &Api, arguments: &Arguments) -> Reply {
+    let Api { ensemble, tabs, .. } = api;
+    let builder = ensemble.settings.connect_to(&ensemble.servers).allow_read_only();
+    let reply_bytes = u32::try_from(Limits::new(api.memory_bytes).reply_bytes).unwrap_or(u32::MAX);
     let builder = builder
         .connect_timeout(CONNECT_TIMEOUT)
-        .response_bytes_max(options.settings.reply_bytes_max.unwrap_or(reply_bytes));
+        .response_bytes_max(ensemble.settings.reply_bytes_max.unwrap_or(reply_bytes));
     if !arguments.has("scheme") {
         return Ok(json!({ "tab": tabs.open(builder, Login::Anonymous)? }));
     }
@@ -59,7 +59,7 @@ pub(super) async fn check_accepted(client: &Client) -> Result<(), ApiError> {
 }
 
 /// `client` is `None` after the server refused the session.
-pub(super) fn status(options: &Options, client: Option<&Client>, cause: Option<String>) -> Value {
+pub(super) fn status(api: &Api, client: Option<&Client>, cause: Option<String>) -> Value {
     let status = client.map(Client::status);
     let state = match status.map_or(State::AuthFailed, |status| status.state) {
         State::Connected => "connected",
@@ -69,8 +69,9 @@ pub(super) fn status(options: &Options, client: Option<&Client>, cause: Option<S
         _ => "disconnected",
     };
     json!({
-        "servers": options.servers,
-        "isReadOnly": options.is_read_only,
+        "servers": api.ensemble.servers,
+        "ensembles": api.names,
+        "isReadOnly": api.ensemble.is_read_only,
         "state": state,
         "session": status.and_then(|status| status.session).map(|id| format!("{:#x}", id.0)),
         "cause": cause,

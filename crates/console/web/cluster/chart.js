@@ -1,8 +1,10 @@
 // A line chart over time, with a legend that shows the values under the pointer.
 
 import { fill, h, svg } from "../lib/dom.js";
+import { t } from "../lib/i18n.js";
 
-/** @typedef {{ name: string, values: (number | null)[] }} Series */
+/** @typedef {(number | null)[]} Values */
+/** @typedef {{ name: string, values: Values, part?: Values }} Series `part` is a second, dashed line. */
 /** @typedef {(value: number) => string} Format */
 /** @typedef {{ title: string, times: number[], series: Series[], marks: number[], format: Format }} Plot */
 
@@ -45,19 +47,23 @@ export class Chart {
     const end = times.at(-1) ?? 0;
     const span = Math.max(SPAN_MIN_MS, end - (times[0] ?? 0));
     const x = (/** @type {number} */ time) => WIDTH * (1 - (end - time) / span);
-    const top = roundUp(Math.max(...series.flatMap((it) => it.values.map((value) => value ?? 0))));
+    const top = roundUp(Math.max(...series.flatMap((it) => [...it.values, ...(it.part ?? [])].map(Number))));
     const pointed = times.findIndex((time) => x(time) >= WIDTH * (this.#pointer ?? Infinity));
     const shown = pointed < 0 ? times.length - 1 : pointed;
     const rule = (/** @type {number} */ time, /** @type {string} */ style) =>
       svg("path", { class: style, d: `M${x(time)} 0V${HEIGHT}` });
-    const lines = series.map(({ values }, index) => {
+    const line = (/** @type {Values} */ values, /** @type {string} */ style) => {
       const points = values.map((value, at) => {
         if (value === null) return "";
         const time = times[at] ?? 0;
         const isJoined = typeof values[at - 1] === "number" && time - (times[at - 1] ?? 0) < GAP_MS;
         return `${isJoined ? "L" : "M"}${x(time).toFixed(1)} ${(HEIGHT * (1 - value / top)).toFixed(1)}h0`;
       });
-      return svg("path", { class: `line color-${index % COLORS}`, d: points.join("") });
+      return svg("path", { class: `line ${style}`, d: points.join("") });
+    };
+    const lines = series.flatMap(({ values, part }, index) => {
+      const color = `color-${index % COLORS}`;
+      return part ? [line(values, color), line(part, `${color} part`)] : [line(values, color)];
     });
     this.#title.textContent = title;
     fill(
@@ -71,18 +77,14 @@ export class Chart {
         ...lines,
       ),
       h("span", { class: "scale" }, format(top)),
-      h("span", { class: "span" }, `last ${Math.round(span / SPAN_MIN_MS)} min`),
+      h("span", { class: "span" }, t("last {minutes} min", { minutes: Math.round(span / SPAN_MIN_MS) })),
     );
     fill(
       this.#legend,
-      series.map(({ name, values }, index) => {
-        const value = values[shown];
-        return h(
-          "span",
-          { class: `color-${index % COLORS}` },
-          `${name} `,
-          h("b", {}, typeof value === "number" ? format(value) : "–"),
-        );
+      series.map(({ name, values, part }, index) => {
+        const figures = part ? [values[shown], part[shown]] : [values[shown]];
+        const text = figures.map((value) => (typeof value === "number" ? format(value) : "–")).join(" / ");
+        return h("span", { class: `color-${index % COLORS}` }, `${name} `, h("b", {}, text));
       }),
     );
   }

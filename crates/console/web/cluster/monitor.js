@@ -1,6 +1,7 @@
 // Samples the members, and keeps their recent history for the plots and the list of events.
 
 import { call } from "../lib/api.js";
+import { t } from "../lib/i18n.js";
 import { poll } from "../lib/poll.js";
 
 /** @import { Member, Sample } from "../lib/api.js" */
@@ -13,11 +14,30 @@ const EVENTS_MAX = 50;
 const INTERVAL_MS = 1000;
 const BACKGROUND_INTERVAL_MS = 5000;
 
+const STATES = new Map([
+  ["healthy", t("healthy")],
+  ["degraded", t("degraded")],
+  ["diverged", t("diverged")],
+  ["unavailable", t("unavailable")],
+  ["unreachable", t("unreachable")],
+  ["leader", t("leader")],
+  ["follower", t("follower")],
+  ["observer", t("observer")],
+  ["standalone", t("standalone")],
+  ["read-only", t("read-only")],
+  ["not-serving", t("not serving")],
+  ["down", t("down")],
+  ["unknown", t("unknown")],
+]);
+
+/** @param {string} state The health of an ensemble, or the role of a member. */
+export const stateName = (state) => STATES.get(state) ?? state;
+
 /** @param {Member} member */
 export const isServing = (member) => ["leader", "follower", "observer", "standalone"].includes(member.role);
 
 /** @param {Member} member */
-export const memberName = (member) => (member.id === null ? (member.address ?? "") : `Server ${member.id}`);
+export const memberName = ({ id, address }) => (id === null ? (address ?? "") : t("Server {id}", { id }));
 
 /** @param {string} zxid */
 export const epochOf = (zxid) => Number(BigInt(zxid) >> 32n);
@@ -79,16 +99,17 @@ class Monitor {
 /** @param {Member | undefined} before @param {Member} now */
 function describeChange(before, now) {
   if (!before) return undefined;
-  const name = memberName(now);
-  if (now.divergence && !before.divergence) return { text: `${name} has diverged`, tone: "bad" };
+  const [name, role] = [memberName(now), stateName(now.role)];
+  if (now.divergence && !before.divergence) return { text: t("{name} has diverged", { name }), tone: "bad" };
   if (now.role === "leader" && now.zxid) {
     const isNew = before.role !== "leader" || epochOf(before.zxid ?? "0") !== epochOf(now.zxid);
-    return isNew ? { text: `${name} became the leader in epoch ${epochOf(now.zxid)}`, tone: "accent" } : undefined;
+    const text = t("{name} became the leader in epoch {epoch}", { name, epoch: epochOf(now.zxid) });
+    return isNew ? { text, tone: "accent" } : undefined;
   }
   if (before.role === now.role) return undefined;
-  if (isServing(now)) return { text: `${name} is serving as ${now.role}`, tone: "good" };
-  if (now.role === "down") return { text: `${name} is down`, tone: "bad" };
-  return { text: `${name} is ${now.role.replace("not-", "not ")}`, tone: "warn" };
+  if (isServing(now)) return { text: t("{name} is serving as {role}", { name, role }), tone: "good" };
+  if (now.role === "down") return { text: t("{name} is down", { name }), tone: "bad" };
+  return { text: t("{name} is {role}", { name, role }), tone: "warn" };
 }
 
 export const monitor = new Monitor();

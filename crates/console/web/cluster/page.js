@@ -2,12 +2,16 @@
 
 import { fill, h, patch } from "../lib/dom.js";
 import { bytes, compact, dateTime, number } from "../lib/format.js";
-import { badge, card, emptyState, facts, loading, notice, table } from "../lib/widgets.js";
+import { t } from "../lib/i18n.js";
+import { translateMessage } from "../lib/messages.js";
+import { badge, card, emptyState, facts, loading, notice, numeric, table } from "../lib/widgets.js";
 import { Chart } from "./chart.js";
-import { epochOf, findIn, isServing, memberName, monitor, primaryOf } from "./monitor.js";
+import { epochOf, findIn, isServing, memberName, monitor, primaryOf, stateName } from "./monitor.js";
 
 /** @import { Member, Sample } from "../lib/api.js" */
 /** @typedef {(now: Member, before: Member | undefined, seconds: number) => number | null | undefined} Measure */
+
+const MNTR_HINT = t("Add mntr to 4lw.commands.whitelist to plot the size of the data and current latency.");
 
 /** @type {Record<string, string>} */
 const TONES = {
@@ -24,7 +28,7 @@ const TONES = {
 };
 
 /** @param {Sample} sample */
-export const healthBadge = (sample) => badge(sample.health, TONES[sample.health]);
+export const healthBadge = (sample) => badge(stateName(sample.health), TONES[sample.health]);
 
 /** @type {import("../lib/routes.js").Page} */
 export function clusterPage(root, _route, signal) {
@@ -41,7 +45,7 @@ export function clusterPage(root, _route, signal) {
         { class: "columns" },
         charts.map((chart) => chart.element),
       );
-      root.append(card("Members", [lastEvent], members), grid, hint, card("Events", [], events));
+      root.append(card(t("Members"), [lastEvent], members), grid, hint, card(t("Events"), [], events));
     }
     const hasMetrics = monitor.samples.some((it) => it.members.some((member) => member.metrics));
     patch(summary, describeEnsemble(sample));
@@ -51,9 +55,9 @@ export function clusterPage(root, _route, signal) {
       events,
       monitor.events.length > 0
         ? listEvents(monitor.events)
-        : emptyState("No events", "Elections and outages appear here as they happen."),
+        : emptyState(t("No events"), t("Elections and outages appear here as they happen.")),
     );
-    patch(hint, !hasMetrics && "Add mntr to 4lw.commands.whitelist to plot memory and current latency.");
+    patch(hint, !hasMetrics && MNTR_HINT);
     for (const [index, plot] of plots(sample, hasMetrics).entries()) charts[index]?.draw(plot);
   }
   monitor.follow(draw, signal);
@@ -66,31 +70,36 @@ function describeEnsemble(sample) {
   const earlier = before && primaryOf(before)?.zxid;
   const isComparable = before && earlier && primary?.zxid && epochOf(earlier) === epochOf(primary.zxid);
   const writes = isComparable ? Number(BigInt(primary.zxid ?? 0) - BigInt(earlier)) : -1;
+  const rate = before && writes >= 0 ? Math.round((1000 * writes) / (sample.timeMs - before.timeMs)) : null;
+  const serving = sample.members.filter(isServing).length;
   return facts([
-    ["Health", healthBadge(sample)],
-    ["Serving", `${sample.members.filter(isServing).length} of ${sample.members.length}`],
-    ["Leader", primary?.role === "standalone" ? "standalone" : primary ? memberName(primary) : "none"],
-    ["Epoch", number(primary?.zxid ? epochOf(primary.zxid) : null)],
-    ["Writes/s", number(before && writes >= 0 ? Math.round((1000 * writes) / (sample.timeMs - before.timeMs)) : null)],
-    ["Znodes", number(primary?.znodes)],
+    [t("Health"), healthBadge(sample)],
+    [t("Serving"), t("{serving} of {total}", { serving, total: sample.members.length })],
+    [t("Leader"), primary?.role === "standalone" ? t("standalone") : primary ? memberName(primary) : t("none")],
+    [t("Epoch"), number(primary?.zxid ? epochOf(primary.zxid) : null)],
+    [t("Writes/s"), number(rate)],
+    [t("Znodes"), number(primary?.znodes)],
   ]);
 }
 
 /** @param {Sample} sample */
 function describeMembers({ members }) {
-  const headings = ["ID", "Role", "Address", "Zxid", "#Lag", "#Latency avg/max", "#Connections", "Version"];
+  const figures = [t("Lag"), t("Latency avg/max"), t("Connections")].map(numeric);
+  const headings = ["ID", t("Role"), t("Address"), t("Zxid"), ...figures, t("Version")];
   const rows = members.map((it) => [
     number(it.id),
-    badge(it.role.replace("not-", "not "), TONES[it.role] ?? "warn"),
-    h("span", { class: "mono nowrap" }, it.address ?? "unknown"),
+    badge(stateName(it.role), TONES[it.role] ?? "warn"),
+    h("span", { class: "mono nowrap" }, it.address ?? t("unknown")),
     h("span", { class: "mono nowrap" }, it.zxid ?? "–"),
     number(it.lag),
     it.latencyAvgMs === null ? "–" : `${number(it.latencyAvgMs)} / ${number(it.latencyMaxMs)} ms`,
     number(it.connections),
     h("span", { class: "nowrap", title: it.version ?? "" }, it.version?.replace(/-+[0-9a-f]{7,}.*|,.*/, "") ?? "–"),
   ]);
-  const problems = members.map((it) => it.error && h("p", { class: "hint" }, `${memberName(it)}: ${it.error}`));
-  const divergences = members.map((it) => it.divergence && notice(`${memberName(it)}: ${it.divergence}`, "bad"));
+  /** @param {Member} member @param {string} message */
+  const about = (member, message) => `${memberName(member)}: ${translateMessage(message)}`;
+  const problems = members.map((it) => it.error && h("p", { class: "hint" }, about(it, it.error)));
+  const divergences = members.map((it) => it.divergence && notice(about(it, it.divergence), "bad"));
   return [table(headings, rows), ...divergences, ...problems];
 }
 
@@ -128,15 +137,24 @@ function plots(latest, hasMetrics) {
     }));
     return { title, times, series, marks, format };
   }
+  function memory() {
+    const process = plot(t("Process memory"), bytes, (now) => now.processBytes);
+    const data = plot(t("Memory for znode data"), bytes, (now) => now.metrics?.dataBytes);
+    const hasProcess = process.series.some((it) => it.values.some(Boolean));
+    if (!hasProcess) return hasMetrics ? data : plot(t("Znodes"), compact, (now) => now.znodes);
+    if (!hasMetrics) return process;
+    const series = process.series.map((it, index) => ({ ...it, part: data.series[index]?.values }));
+    return { ...process, title: t("Process memory / znode data (dashed)"), series };
+  }
+  /** @type {Measure} */
+  const requestRate = (now, before, seconds) => increase(now.received, before?.received) / seconds;
   const ms = (/** @type {number} */ value) => `${compact(value)} ms`;
   return [
-    plot("Requests per second", compact, (now, before, seconds) => increase(now.received, before?.received) / seconds),
+    plot(t("Requests per second"), compact, requestRate),
     hasMetrics
-      ? plot("Latency", ms, currentLatency)
-      : plot("Average latency since start", ms, (now) => now.latencyAvgMs),
-    plot("Connections", compact, (now) => now.connections),
-    hasMetrics
-      ? plot("Memory for znode data", bytes, (now) => now.metrics?.dataBytes)
-      : plot("Znodes", compact, (now) => now.znodes),
+      ? plot(t("Latency"), ms, currentLatency)
+      : plot(t("Average latency since start"), ms, (now) => now.latencyAvgMs),
+    plot(t("Connections"), compact, (now) => now.connections),
+    memory(),
   ];
 }

@@ -4,6 +4,8 @@ import { call } from "../lib/api.js";
 import { Dialog } from "../lib/dialog.js";
 import { h } from "../lib/dom.js";
 import { visible } from "../lib/format.js";
+import { t } from "../lib/i18n.js";
+import { translateMessage } from "../lib/messages.js";
 import { badge, checkbox, field, notice, option, table, textInput, toast, truncation } from "../lib/widgets.js";
 
 /** @import { UndoPlan } from "../lib/api.js" */
@@ -12,8 +14,19 @@ import { badge, checkbox, field, notice, option, table, textInput, toast, trunca
 /** @type {Record<string, string>} */
 const TONES = { create: "good", setData: "accent", setAcl: "accent", delete: "bad", skip: "warn" };
 
+/** @type {Record<string, string>} */
+const ACTIONS = {
+  create: t("create"),
+  setData: t("setData"),
+  setAcl: t("setAcl"),
+  delete: t("delete"),
+  counter: t("counter"),
+  keep: t("keep"),
+  skip: t("skip"),
+};
+
 /** @param {string} action */
-export const actionBadge = (action) => badge(action, TONES[action]);
+export const actionBadge = (action) => badge(ACTIONS[action] ?? action, TONES[action]);
 
 /**
  * @param {string} path
@@ -21,15 +34,16 @@ export const actionBadge = (action) => badge(action, TONES[action]);
  * @param {() => void} onDone
  */
 export function undoSubtree(path, choice, onDone) {
-  const dialog = new Dialog(`Undo ${visible(path)}`, "wide");
+  const dialog = new Dialog(t("Undo {path}", { path: visible(path) }), "wide");
   const [moment, prune] = [textInput(choice?.to, { autofocus: true, required: true }), checkbox(choice?.prune)];
   const prepare = async () => review(await call("undo", { path, to: moment.value, prune: prune.checked }));
 
   function ask() {
-    const hint = "A zxid, an age such as 10m, or a time. Without a zone, that of the console's machine applies.";
+    const text = t("A zxid, an age such as 10m, or a time. Without a zone, that of the console's machine applies.");
+    const hint = h("p", { class: "hint" }, text);
     dialog.show({
-      content: [field("Return to", moment), h("p", { class: "hint" }, hint), option("Delete newer znodes", prune)],
-      action: "Show plan",
+      content: [field(t("Return to"), moment), hint, option(t("Delete newer znodes"), prune)],
+      action: t("Show plan"),
       run: async () => dialog.show(await prepare()),
     });
   }
@@ -38,7 +52,7 @@ export function undoSubtree(path, choice, onDone) {
   function review(plan, problem) {
     const content = [problem && notice(problem, "bad"), ...planView(plan)];
     if (plan.requests === 0) return { content, back: ask };
-    return { content, back: ask, action: "Apply", isDangerous: true, run: () => apply(plan) };
+    return { content, back: ask, action: t("Apply"), isDangerous: true, run: () => apply(plan) };
   }
 
   /** @param {UndoPlan} shown */
@@ -46,10 +60,11 @@ export function undoSubtree(path, choice, onDone) {
     const plan = await call("undo", { path, to: shown.to, prune: prune.checked, fingerprint: shown.fingerprint });
     if (!plan.isApplied) {
       const changed = visible(firstDifference(plan, shown) ?? firstDifference(shown, plan) ?? path);
-      return dialog.show(review(plan, `Nothing was written: ${changed} has changed. This is the new plan.`));
+      const problem = t("Nothing was written: {path} has changed. This is the new plan.", { path: changed });
+      return dialog.show(review(plan, problem));
     }
     dialog.close();
-    toast(`${visible(path)} is back at ${plan.toText}.`);
+    toast(t("{path} is back at {moment}.", { path: visible(path), moment: plan.toText }));
     onDone();
   }
 
@@ -68,12 +83,12 @@ function planView({ toText, summary, notes, rows, total }) {
   const cells = rows.map(({ action, path, detail }) => [
     actionBadge(action),
     h("span", { class: "mono" }, visible(path)),
-    visible(detail),
+    visible(translateMessage(detail)),
   ]);
   return [
-    h("p", {}, `Back to ${toText}. ${summary}`),
-    ...notes.map((note) => notice(visible(note))),
-    total > 0 && table(["Action", "Znode", "Detail"], cells),
+    h("p", {}, t("Back to {moment}. {summary}", { moment: toText, summary: translateMessage(summary) })),
+    ...notes.map((note) => notice(visible(translateMessage(note)))),
+    total > 0 && table([t("Action"), t("Znode"), t("Detail")], cells),
     truncation(rows.length, total),
   ];
 }

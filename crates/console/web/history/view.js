@@ -3,6 +3,8 @@
 import { call } from "../lib/api.js";
 import { fill, h } from "../lib/dom.js";
 import { dateTime, visible } from "../lib/format.js";
+import { t } from "../lib/i18n.js";
+import { translateMessage } from "../lib/messages.js";
 import { historyUrl } from "../lib/routes.js";
 import { canWrite } from "../lib/session.js";
 import {
@@ -22,10 +24,10 @@ import { actionBadge, undoSubtree } from "./undo.js";
 
 /** @import { PastChange, Timeline } from "../lib/api.js" */
 
-const PERIODS = { "1h": "Last hour", "1d": "Last day", "7d": "Last week", "": "All history" };
+const PERIODS = { "1h": t("Last hour"), "1d": t("Last day"), "7d": t("Last week"), "": t("All history") };
 
 /** @type {Record<string, string>} */
-const CAUSES = { multi: "in a multi", sessionEnd: "its session ended", cleanup: "removed by the server" };
+const CAUSES = { multi: t("in a multi"), sessionEnd: t("its session ended"), cleanup: t("removed by the server") };
 
 /** The choice lasts when another znode is shown. */
 let period = "1h";
@@ -39,9 +41,9 @@ let period = "1h";
  */
 export function showHistory(root, path, signal, onWrite) {
   const [body, periods] = [h("div", { class: "stack" }), select(PERIODS, period)];
-  const undo = button("Undo to…", () => undoSubtree(path, undefined, onDone));
-  [periods.ariaLabel, periods.onchange, undo.hidden] = ["Period", load, true];
-  fill(root, znodeHeader(path, h("div", { class: "actions" }, periods, button("Refresh", load), undo), true), body);
+  const undo = button(t("Undo to…"), () => undoSubtree(path, undefined, onDone));
+  [periods.ariaLabel, periods.onchange, undo.hidden] = [t("Period"), load, true];
+  fill(root, znodeHeader(path, h("div", { class: "actions" }, periods, button(t("Refresh"), load), undo), true), body);
 
   function onDone() {
     onWrite();
@@ -66,27 +68,35 @@ function timelineView({ changes, total, deleted, notes }, onDone) {
   /** @param {string} label @param {PastChange} change */
   const undoButton = (label, { path, before, operation }) =>
     canWrite() && button(label, () => undoSubtree(path, { to: before, prune: operation === "create" }, onDone));
-  const gone = deleted.map((it) => [link(it.path), dateTime(it.timeMs), visible(it.client), undoButton("Restore", it)]);
+  const gone = deleted.map((it) => [
+    link(it.path),
+    dateTime(it.timeMs),
+    clientName(it.client),
+    undoButton(t("Restore"), it),
+  ]);
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   return [
     ...notes.map((note) => notice(visible(messageOf(note)))),
-    gone.length > 0 && card("Recently deleted", [], table(["Znode", "Time", "Client", "#"], gone)),
+    gone.length > 0 && card(t("Recently deleted"), [], table([t("Znode"), t("Time"), t("Client"), "#"], gone)),
     card(
-      "Changes",
-      [h("span", { class: "hint" }, `Newest first; times in ${zone}`)],
-      changes.map((it) => changeView(it, it.cause !== "sessionEnd" && undoButton("Undo from here", it))),
-      total === 0 && emptyState("No changes in this period"),
+      t("Changes"),
+      [h("span", { class: "hint" }, t("Newest first; times in {zone}", { zone }))],
+      changes.map((it) => changeView(it, it.cause !== "sessionEnd" && undoButton(t("Undo from here"), it))),
+      total === 0 && emptyState(t("No changes in this period")),
       truncation(changes.length, total),
     ),
   ];
 }
 
+/** @param {string} client */
+const clientName = (client) => visible(translateMessage(client));
+
 /** @param {string} path */
 const link = (path) => h("a", { href: historyUrl(path), class: "mono" }, visible(path));
 
 /** @param {PastChange} change @param {import("../lib/dom.js").Child} undo */
-function changeView({ operation, path, timeMs, zxid, session, client, cause, diff }, undo) {
-  const origin = [dateTime(timeMs), `zxid ${zxid}`, `session ${session}`, visible(client), CAUSES[cause]];
+function changeView({ operation, path, timeMs, zxid, session: id, client, cause, diff }, undo) {
+  const origin = [dateTime(timeMs), `zxid ${zxid}`, t("session {id}", { id }), clientName(client), CAUSES[cause]];
   return h(
     "article",
     { class: "change" },
@@ -100,6 +110,6 @@ function changeView({ operation, path, timeMs, zxid, session, client, cause, dif
 function diffLine(line, index) {
   const [mark, text] = [line.charAt(0), line.slice(1)];
   if (mark === "@") return (index > 0 || !/^@@ -[01],/.test(line)) && h("div", { class: "gap" }, line);
-  if (mark === "\\") return h("div", { class: "gap" }, text);
+  if (mark === "\\") return h("div", { class: "gap" }, translateMessage(text.trim()));
   return h(mark === "+" ? "ins" : mark === "-" ? "del" : "div", {}, `${mark} ${text}`);
 }

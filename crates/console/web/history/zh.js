@@ -1,3 +1,42 @@
 // The Chinese text of this folder.
 
-export default {};
+export default {
+  "create": "创建",
+  "setData": "修改数据",
+  "setAcl": "修改 ACL",
+  "delete": "删除",
+  "counter": "计数器",
+  "keep": "保留",
+  "skip": "跳过",
+  "Undo {path}": "撤销 {path} 的变更",
+  "A zxid, an age such as 10m, or a time. Without a zone, that of the console's machine applies.":
+    "可填写 zxid、距今时长（如 10m）或时间。未指定时区时，使用控制台所在机器的时区。",
+  "Return to": "回退到",
+  "Delete newer znodes": "删除此后创建的节点",
+  "Show plan": "查看计划",
+  "Apply": "执行",
+  "Nothing was written: {path} has changed. This is the new plan.":
+    "{path} 已发生变化，未写入任何内容。以下是新的计划。",
+  "{path} is back at {moment}.": "{path} 已回退到 {moment}。",
+  "Back to {moment}. {summary}": "回退到 {moment}。{summary}",
+  "Action": "操作",
+  "Detail": "详情",
+  "Last hour": "最近一小时",
+  "Last day": "最近一天",
+  "Last week": "最近一周",
+  "All history": "全部历史",
+  "in a multi": "属于 multi 事务",
+  "its session ended": "所属会话已结束",
+  "removed by the server": "由服务器清理",
+  "Undo to…": "回退到…",
+  "Period": "时间范围",
+  "Refresh": "刷新",
+  "Restore": "恢复",
+  "Recently deleted": "最近删除",
+  "Time": "时间",
+  "Changes": "变更",
+  "Newest first; times in {zone}": "按时间倒序；时区为 {zone}",
+  "Undo from here": "撤销此次及后续变更",
+  "No changes in this period": "这段时间内没有变更",
+  "session {id}": "会话 {id}",
+};

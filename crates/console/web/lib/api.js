@@ -1,5 +1,8 @@
 // Calls the console's API in this tab's ZooKeeper session.
 
+import { t } from "./i18n.js";
+import { ensembleName } from "./session.js";
+
 /**
  * @typedef {object} Stat
  * @property {string} cZxid
@@ -28,6 +31,7 @@
  * @property {number | null} connections
  * @property {number | null} znodes
  * @property {number | null} received
+ * @property {number | null} processBytes
  * @property {{ dataBytes: number, latencySumMs: number, latencyCount: number } | null} metrics
  *
  * @typedef {{ timeMs: number, health: string, members: Member[] }} Sample
@@ -96,7 +100,7 @@
  * @property {string | null} [excerpt]
  *
  * @typedef {{
- *   open: { tab: string }, close: {}, status: Status, identities: string[], cluster: Sample,
+ *   open: { tab: string }, close: {}, status: Status & { ensembles: string[] }, identities: string[], cluster: Sample,
  *   word: WordResponse[], stats: Entry[], scan: Entry[], previews: Entry[],
  *   children: { stat: Stat, names: string[] }, sample: { seconds: number, counts: Record<string, number> },
  *   get: Znode, set: { stat: Stat }, "set-acl": { stat: Stat }, create: { path: string },
@@ -128,6 +132,10 @@ const SUBTREE_OPERATIONS = [
   "undo",
 ];
 
+/** A tab has a session for each ensemble that it has shown. */
+const TAB_KEY = ensembleName ? `tab/${ensembleName}` : "tab";
+const USER_KEY = ensembleName ? `user/${ensembleName}` : "user";
+
 export class ApiError extends Error {
   /** @param {string} kind @param {string} message */
   constructor(kind, message) {
@@ -151,13 +159,13 @@ let opening;
  * @returns {Promise<Replies[Operation]>}
  */
 export async function call(operation, body = {}, signal) {
-  const tab = sessionStorage.getItem("tab");
+  const tab = currentTab();
   try {
     if (tab) return await post(operation, body, signal);
   } catch (error) {
     if (!isKind(error, "NoSession")) throw error;
   }
-  if (sessionStorage.getItem("tab") === tab) await (opening ??= openSession().finally(() => (opening = undefined)));
+  if (currentTab() === tab) await (opening ??= openSession().finally(() => (opening = undefined)));
   return post(operation, body, signal);
 }
 
@@ -168,13 +176,16 @@ export async function call(operation, body = {}, signal) {
 export async function openSession(credentials) {
   const { tab } = await post("open", credentials ?? {});
   const closed = post("close", {});
-  sessionStorage.setItem("tab", tab);
-  sessionStorage.setItem("user", credentials?.user ?? "");
+  sessionStorage.setItem(TAB_KEY, tab);
+  sessionStorage.setItem(USER_KEY, credentials?.user ?? "");
   await closed;
 }
 
+/** The key of this tab's session, if it has one. */
+export const currentTab = () => sessionStorage.getItem(TAB_KEY);
+
 /** The name that was entered for this tab's session, if any. */
-export const currentUser = () => sessionStorage.getItem("user") ?? "";
+export const currentUser = () => sessionStorage.getItem(USER_KEY) ?? "";
 
 /** @param {string} token */
 export const setToken = (token) => sessionStorage.setItem("token", token);
@@ -189,7 +200,7 @@ export const setToken = (token) => sessionStorage.setItem("token", token);
 async function post(operation, body, signal) {
   const deadline = AbortSignal.timeout(SUBTREE_OPERATIONS.includes(operation) ? SUBTREE_TIMEOUT_MS : TIMEOUT_MS);
   /** @type {Record<string, string>} */
-  const headers = { "Content-Type": "application/json", "X-Rookeeper-Tab": sessionStorage.getItem("tab") ?? "" };
+  const headers = { "Content-Type": "application/json", "X-Rookeeper-Tab": currentTab() ?? "" };
   const token = sessionStorage.getItem("token");
   if (token) headers["Authorization"] = `Bearer ${token}`;
   const request = { method: "POST", headers, body: JSON.stringify(body) };
@@ -199,7 +210,7 @@ async function post(operation, body, signal) {
     text = await response.text();
   } catch {
     signal?.throwIfAborted();
-    throw new ApiError("Offline", "the console does not respond");
+    throw new ApiError("Offline", t("the console does not respond"));
   }
   if (response.headers.get("Content-Type") !== "application/json") {
     throw new ApiError("Failed", `HTTP ${response.status}: ${text.slice(0, 200)}`);

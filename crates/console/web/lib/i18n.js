@@ -20,6 +20,12 @@ export const language =
     .map((tag) => tag?.toLowerCase().split("-")[0])
     .find((code) => code === "en" || code === "zh") ?? "en";
 
+/** Reloads the page in the other language. */
+export function switchLanguage() {
+  localStorage.setItem(STORAGE_KEY, language === "zh" ? "en" : "zh");
+  location.reload();
+}
+
 /**
  * Translates a text, and fills in its `{placeholders}`.
  * @param {string} english One double-quoted literal, so that the test of the translations finds it.

@@ -1,8 +1,10 @@
 // Small elements that all pages use.
 
 import { h, patch } from "./dom.js";
-import { visible } from "./format.js";
-import { ancestors, nameOf } from "./paths.js";
+import { number, visible } from "./format.js";
+import { t } from "./i18n.js";
+import { translateMessage } from "./messages.js";
+import { ancestors, decodePath, nameOf } from "./paths.js";
 import { historyUrl, sessionUrl, znodeUrl } from "./routes.js";
 
 /** @import { Child } from "./dom.js" */
@@ -17,7 +19,7 @@ export const badge = (text, tone = "") => h("span", { class: `badge ${tone}` }, 
 export const notice = (text, tone = "warn") =>
   h("p", { class: `notice ${tone}`, role: tone === "bad" ? "alert" : "status" }, text);
 
-export const loading = () => h("div", { class: "state loading", role: "status" }, "Loading…");
+export const loading = () => h("div", { class: "state loading", role: "status" }, t("Loading…"));
 
 /** @param {string} title @param {...Child} hint */
 export const emptyState = (title, ...hint) =>
@@ -25,7 +27,7 @@ export const emptyState = (title, ...hint) =>
 
 /** @param {unknown} error */
 export function messageOf(error) {
-  const text = error instanceof Error ? error.message : String(error);
+  const text = translateMessage(error instanceof Error ? error.message : String(error));
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
@@ -43,16 +45,17 @@ export function showError(slot, error) {
 }
 
 /** @param {string} path @param {string} [label] */
-export const znodeLink = (path, label = path) => h("a", { href: znodeUrl(path), class: "mono" }, visible(label));
+export const znodeLink = (path, label = path) =>
+  h("a", { href: znodeUrl(path), class: "mono", title: visible(path) }, visible(decodePath(label)));
 
 /** The path of a znode, its actions and its tabs. @param {string} path @param {Child} actions */
 export function znodeHeader(path, actions, isHistory = false) {
   const crumbs = [...ancestors(path), path].flatMap((it, depth) => [depth > 1 && "/", znodeLink(it, nameOf(it))]);
   const tabs = [
-    h("a", { href: znodeUrl(path), "aria-current": !isHistory && "page" }, "Current"),
-    h("a", { href: historyUrl(path), "aria-current": isHistory && "page" }, "History"),
+    h("a", { href: znodeUrl(path), "aria-current": !isHistory && "page" }, t("Current")),
+    h("a", { href: historyUrl(path), "aria-current": isHistory && "page" }, t("History")),
   ];
-  return h("header", {}, h("h1", {}, crumbs), actions, h("nav", { "aria-label": "Znode" }, tabs));
+  return h("header", {}, h("h1", {}, crumbs), actions, h("nav", { "aria-label": t("Znode") }, tabs));
 }
 
 /** @param {string} id */
@@ -90,6 +93,9 @@ export const facts = (pairs) =>
     pairs.map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", {}, value))),
   );
 
+/** Marks the heading of a numeric column. @param {string} heading */
+export const numeric = (heading) => `#${heading}`;
+
 /**
  * A table that scrolls sideways in a narrow window.
  * @param {string[]} headings One that starts with `#` is of a numeric column.
@@ -110,7 +116,8 @@ export function table(headings, rows) {
 
 /** Says how much of a list is shown, if not all. @param {number} shown @param {number} total */
 export const truncation = (shown, total) =>
-  total > shown && h("p", { class: "hint" }, `Showing ${shown.toLocaleString("en")} of ${total.toLocaleString("en")}.`);
+  total > shown &&
+  h("p", { class: "hint" }, t("Showing {shown} of {total}.", { shown: number(shown), total: number(total) }));
 
 const TOAST_MS = 6000;
 

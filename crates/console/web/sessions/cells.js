@@ -2,6 +2,7 @@
 
 import { h } from "../lib/dom.js";
 import { bytes, number, visible } from "../lib/format.js";
+import { t } from "../lib/i18n.js";
 import { chroot, session } from "../lib/session.js";
 import { badge, znodeLink } from "../lib/widgets.js";
 
@@ -13,7 +14,7 @@ export function serverPathLink(path) {
 
 /** @param {import("../lib/api.js").SessionRow} row */
 export const sessionBadge = ({ id, state }) =>
-  id === session.session ? badge("this tab") : state === "disconnected" && badge("disconnected", "warn");
+  id === session.session ? badge(t("this tab")) : state === "disconnected" && badge(t("disconnected"), "warn");
 
 /** @param {import("../lib/api.js").SessionRow} row */
 export const identitiesOf = ({ identities }) =>

@@ -3,7 +3,8 @@
 import { call } from "../lib/api.js";
 import { Dialog } from "../lib/dialog.js";
 import { h } from "../lib/dom.js";
-import { count, dateTime, number, visible } from "../lib/format.js";
+import { dateTime, number, visible } from "../lib/format.js";
+import { t } from "../lib/i18n.js";
 import { canWrite } from "../lib/session.js";
 import { button, card, emptyState, facts, notice, toast, truncation } from "../lib/widgets.js";
 import { byteRate, identitiesOf, serverPathLink, sessionBadge } from "./cells.js";
@@ -14,23 +15,25 @@ import { ROWS_MAX } from "./model.js";
 /** @param {SessionsModel} model @param {string} id */
 export function describeSession(model, id) {
   const [row] = model.rows;
-  const title = h("span", {}, "Session ", h("span", { class: "mono" }, visible(id)), " ", row && sessionBadge(row));
-  const close = canWrite() && (row || !model.isComplete) && button("Close session", () => confirm(model, id), "danger");
+  const name = h("span", { class: "mono" }, visible(id));
+  const title = h("span", {}, t("Session"), " ", name, " ", row && sessionBadge(row));
+  const canClose = canWrite() && (row || !model.isComplete);
+  const close = canClose && button(t("Close session"), () => confirm(model, id), "danger");
   const absent = model.isComplete
-    ? emptyState("The session has ended")
+    ? emptyState(t("The session has ended"))
     : emptyState(
-        "No connection is known",
-        "The session has ended, is reconnecting, or is on a server that does not report it.",
+        t("No connection is known"),
+        t("The session has ended, is reconnecting, or is on a server that does not report it."),
       );
   const ephemerals = row?.ephemeralPaths ?? model.ephemerals.get(id);
   const watches = row?.watchPaths ?? model.watches.get(id);
   return [
-    card(title, [h("a", { href: "#/sessions" }, "All sessions"), close], row ? listFacts(model, row) : absent),
+    card(title, [h("a", { href: "#/sessions" }, t("All sessions")), close], row ? listFacts(model, row) : absent),
     h(
       "div",
       { class: "columns" },
-      card("Ephemeral znodes", [], listPaths(ephemerals, row?.ephemerals, "No ephemeral znodes are known")),
-      card("Watches", [], listPaths(watches, row?.watches, "No watches are known")),
+      card(t("Ephemeral znodes"), [], listPaths(ephemerals, row?.ephemerals, t("No ephemeral znodes are known"))),
+      card(t("Watches"), [], listPaths(watches, row?.watches, t("No watches are known"))),
     ),
   ];
 }
@@ -44,23 +47,23 @@ function listFacts({ connections }, row) {
   /** @type {[string, string][]} */
   const latest = connection
     ? [
-        ["Average latency", `${number(connection.latencyMs)} ms`],
-        ["Last operation", connection.lastOperation],
+        [t("Average latency"), `${number(connection.latencyMs)} ms`],
+        [t("Last operation"), connection.lastOperation],
       ]
     : [];
   return facts([
-    ["Client", h("span", { class: "mono" }, row.address ?? "–")],
-    ["Identities", identitiesOf(row)],
-    ["Server", String(row.member ?? "–")],
-    ["Connected since", dateTime(row.connectedSinceMs ?? 0)],
-    ["Timeout", seconds(row.timeoutMs)],
-    ["Idle", seconds(row.idleMs)],
-    ["Requests", number(row.requests)],
-    ["Requests/s", number(row.requestsPerSecond)],
-    ["In/s", byteRate(row.bytesInPerSecond)],
-    ["Out/s", byteRate(row.bytesOutPerSecond)],
-    ["Queued", number(row.queued)],
-    ["Watches", number(row.watches)],
+    [t("Client"), h("span", { class: "mono" }, row.address ?? "–")],
+    [t("Identities"), identitiesOf(row)],
+    [t("Server"), String(row.member ?? "–")],
+    [t("Connected since"), dateTime(row.connectedSinceMs ?? 0)],
+    [t("Timeout"), seconds(row.timeoutMs)],
+    [t("Idle"), seconds(row.idleMs)],
+    [t("Requests"), number(row.requests)],
+    [t("Requests/s"), number(row.requestsPerSecond)],
+    [t("In/s"), byteRate(row.bytesInPerSecond)],
+    [t("Out/s"), byteRate(row.bytesOutPerSecond)],
+    [t("Queued"), number(row.queued)],
+    [t("Watches"), number(row.watches)],
     ...latest,
   ]);
 }
@@ -75,19 +78,21 @@ function listPaths(paths, total, none) {
 
 /** @param {SessionsModel} model @param {string} id */
 function confirm({ rows: [row] }, id) {
-  const dialog = new Dialog("Close session");
-  const znodes = typeof row?.ephemerals === "number" ? count(row.ephemerals, "ephemeral znode") : "its ephemerals";
+  const dialog = new Dialog(t("Close session"));
+  const [count, client] = [row?.ephemerals, row?.address ?? t("an unknown client")];
+  const counted = count === 1 ? t("1 ephemeral znode") : t("{count} ephemeral znodes", { count: number(count) });
+  const znodes = typeof count === "number" ? counted : t("its ephemerals");
   dialog.show({
     content: [
-      h("p", {}, `This ends session ${visible(id)} of ${row?.address ?? "an unknown client"}, and deletes ${znodes}.`),
-      notice("Others can take its locks at once, even before its client has noticed."),
+      h("p", {}, t("This ends session {id} of {client}, and deletes {znodes}.", { id: visible(id), client, znodes })),
+      notice(t("Others can take its locks at once, even before its client has noticed.")),
     ],
-    action: "Close session",
+    action: t("Close session"),
     isDangerous: true,
     async run() {
       await call("close-session", { id });
       dialog.close();
-      toast(`Closed session ${id}`);
+      toast(t("Closed session {id}", { id }));
       location.hash = "#/sessions";
     },
   });

@@ -1,6 +1,7 @@
 // Joins the list of sessions with what four-letter words add, where those are enabled.
 
 import { call } from "../lib/api.js";
+import { t } from "../lib/i18n.js";
 import { parseConnections, parseNamespaces, parsePaths } from "./words.js";
 
 /** @import { SessionRow, Survey, WordResponse } from "../lib/api.js" */
@@ -105,9 +106,10 @@ export class SessionsModel {
     const failed = [...this.responses.values()].flat().filter((it) => it.problem && !it.isDisabled);
     const { problems, isDenied } = this.survey;
     const unnamed = failed.filter((it) => !problems.some((text) => text.includes(`${it.address}: ${it.problem}`)));
-    const remedy = `Add ${disabled.join(", ")} to 4lw.commands.whitelist on the servers to show more to every client.`;
+    const words = disabled.join(", ");
+    const remedy = t("Add {words} to 4lw.commands.whitelist on the servers to show more to every client.", { words });
     return [
-      ...(isDenied ? ["Sign in as the superuser to see everything."] : []),
+      ...(isDenied ? [t("Sign in as the superuser to see everything.")] : []),
       ...problems,
       ...new Set(unnamed.map((it) => `${it.address}: ${it.problem}`)),
       ...(disabled.length > 0 && !this.isComplete ? [remedy] : []),

@@ -3,6 +3,7 @@
 import { call } from "../lib/api.js";
 import { fill, h, patch } from "../lib/dom.js";
 import { number } from "../lib/format.js";
+import { t } from "../lib/i18n.js";
 import { poll } from "../lib/poll.js";
 import {
   button,
@@ -13,6 +14,7 @@ import {
   loading,
   messageOf,
   notice,
+  numeric,
   select,
   sessionLink,
   table,
@@ -27,12 +29,13 @@ import { ROWS_MAX, SessionsModel } from "./model.js";
 const REFRESH_MS = 2000;
 const TYPING_MS = 250;
 const TOP_PATHS = 10;
+const TRAFFIC_HEADINGS = [t("Path"), numeric(t("Reads/s")), numeric(t("Writes/s"))];
 
 const ORDERS = {
-  requests: "Most requests",
-  bytes: "Most bytes",
-  watches: "Most watches",
-  ephemerals: "Most ephemerals",
+  requests: t("Most requests"),
+  bytes: t("Most bytes"),
+  watches: t("Most watches"),
+  ephemerals: t("Most ephemerals"),
 };
 
 /** @type {import("../lib/routes.js").Page} */
@@ -59,9 +62,9 @@ export function sessionsPage(root, route, signal) {
 /** @param {SessionsModel} model @param {() => void} refresh */
 function controls(model, refresh) {
   let timer = 0;
-  const placeholder = "Session, address, identity or path";
-  const [filter, sort] = [textInput("", { type: "search", "aria-label": "Filter", placeholder }), select(ORDERS)];
-  sort.ariaLabel = "Order";
+  const placeholder = t("Session, address, identity or path");
+  const [filter, sort] = [textInput("", { type: "search", "aria-label": t("Filter"), placeholder }), select(ORDERS)];
+  sort.ariaLabel = t("Order");
   filter.oninput = sort.oninput = () => {
     [model.filter, model.sort] = [filter.value.trim(), sort.value];
     clearTimeout(timer);
@@ -75,21 +78,21 @@ function overview(model, content, refresh, signal) {
   const [list, columns] = [h("div"), h("div", { class: "columns" })];
   return () => {
     if (!list.isConnected) {
-      fill(content, card("Sessions", controls(model, refresh), list), columns, writeSampler(signal));
+      fill(content, card(t("Sessions"), controls(model, refresh), list), columns, writeSampler(signal));
     }
     patch(list, listSessions(model));
     patch(
       columns,
-      (model.isComplete || model.survey.paths.length > 0) && card("Busiest znodes", [], listBusiest(model)),
-      model.has("mntr") && card("Busiest subtrees", [], listNamespaces(model)),
-      model.has("wchc") && card("Most watched znodes", [], listWatched(model)),
+      (model.isComplete || model.survey.paths.length > 0) && card(t("Busiest znodes"), [], listBusiest(model)),
+      model.has("mntr") && card(t("Busiest subtrees"), [], listNamespaces(model)),
+      model.has("wchc") && card(t("Most watched znodes"), [], listWatched(model)),
     );
   };
 }
 
 /** @param {SessionsModel} model */
 function listSessions({ rows, survey, filter }) {
-  if (rows.length === 0) return [emptyState(filter ? "No session matches" : "No sessions are known")];
+  if (rows.length === 0) return [emptyState(filter ? t("No session matches") : t("No sessions are known"))];
   const cells = rows
     .slice(0, ROWS_MAX)
     .map((row) => [
@@ -103,9 +106,9 @@ function listSessions({ rows, survey, filter }) {
       number(row.ephemerals),
       number(row.watches),
     ]);
-  const figures = ["#Requests/s", "#In/s", "#Out/s", "#Ephemerals", "#Watches"];
+  const figures = [t("Requests/s"), t("In/s"), t("Out/s"), t("Ephemerals"), t("Watches")].map(numeric);
   return [
-    table(["Session", "Client", "Identities", "Server", ...figures], cells),
+    table([t("Session"), t("Client"), t("Identities"), t("Server"), ...figures], cells),
     truncation(cells.length, Math.max(survey.total, rows.length)),
   ];
 }
@@ -113,7 +116,7 @@ function listSessions({ rows, survey, filter }) {
 /** @param {SessionsModel} model */
 function listBusiest({ survey: { paths } }) {
   const rows = paths.map((it) => [serverPathLink(it.path), number(it.readsPerSecond), number(it.writesPerSecond)]);
-  return rows.length > 0 ? table(["Path", "#Reads/s", "#Writes/s"], rows) : emptyState("No recent requests");
+  return rows.length > 0 ? table(TRAFFIC_HEADINGS, rows) : emptyState(t("No recent requests"));
 }
 
 /** @param {SessionsModel} model */
@@ -125,7 +128,7 @@ function listNamespaces({ reads, writes }) {
   const rows = paths
     .slice(0, TOP_PATHS)
     .map((it) => [serverPathLink(it), number(reads.perSecond.get(it)), number(writes.perSecond.get(it))]);
-  return rows.length > 0 ? table(["Path", "#Reads/s", "#Writes/s"], rows) : emptyState("No traffic is known");
+  return rows.length > 0 ? table(TRAFFIC_HEADINGS, rows) : emptyState(t("No traffic is known"));
 }
 
 /** @param {Iterable<[string, number]>} counts */
@@ -137,23 +140,25 @@ function listWatched({ watches }) {
   const counts = new Map();
   for (const paths of watches.values()) for (const path of paths) counts.set(path, (counts.get(path) ?? 0) + 1);
   const rows = largest(counts).map(([path, sessions]) => [serverPathLink(path), number(sessions)]);
-  return rows.length > 0 ? table(["Path", "#Sessions"], rows) : emptyState("No data watches are known");
+  const headings = [t("Path"), numeric(t("Sessions"))];
+  return rows.length > 0 ? table(headings, rows) : emptyState(t("No data watches are known"));
 }
 
 /** @param {AbortSignal} signal */
 function writeSampler(signal) {
-  const output = h("div", {}, emptyState("Not sampled", "A sample watches all writes for three seconds."));
-  const start = button("Sample writes", async () => {
+  const output = h("div", {}, emptyState(t("Not sampled"), t("A sample watches all writes for three seconds.")));
+  const start = button(t("Sample writes"), async () => {
     start.disabled = true;
     fill(output, loading());
     try {
       const { seconds, counts } = await call("sample", {}, signal);
       const rows = largest(Object.entries(counts)).map(([path, writes]) => [znodeLink(path), number(writes / seconds)]);
-      fill(output, rows.length > 0 ? table(["Path", "#Writes/s"], rows) : emptyState("No readable znode was written"));
+      const headings = [t("Path"), numeric(t("Writes/s"))];
+      fill(output, rows.length > 0 ? table(headings, rows) : emptyState(t("No readable znode was written")));
     } catch (error) {
       fill(output, errorNotice(error));
     }
     start.disabled = false;
   });
-  return card("Most written znodes", [start], output);
+  return card(t("Most written znodes"), [start], output);
 }

@@ -3,12 +3,14 @@
 import { call, currentUser, openSession, setToken } from "../lib/api.js";
 import { Dialog } from "../lib/dialog.js";
 import { h } from "../lib/dom.js";
-import { session } from "../lib/session.js";
+import { t } from "../lib/i18n.js";
+import { ensembleName, session } from "../lib/session.js";
 import { facts, field, select, textInput } from "../lib/widgets.js";
 
 /** Signs in, or shows who is signed in. @param {() => void} onChange */
 export function openAccount(onChange) {
-  const dialog = new Dialog(currentUser() ? "Your session" : "Sign in");
+  const title = ensembleName ? t("Sign in to {name}", { name: ensembleName }) : t("Sign in");
+  const dialog = new Dialog(currentUser() ? t("Your session") : title);
   /** @param {Parameters<typeof openSession>[0]} [credentials] */
   async function replaceSession(credentials) {
     await openSession(credentials);
@@ -18,17 +20,18 @@ export function openAccount(onChange) {
   if (currentUser()) return dialog.load(() => describeSession(() => replaceSession()));
   const scheme = select({ digest: "digest", sasl: "SASL (DIGEST-MD5)" });
   const user = textInput("", { required: true, autofocus: true, autocomplete: "username" });
-  const password = h("input", { type: "password", autocomplete: "current-password" });
-  const hint = "ZooKeeper accepts any digest password. A wrong one only matches no ACL.";
+  // Browsers keep passwords by origin, and would fill in that of another ensemble.
+  const password = h("input", { type: "password", autocomplete: ensembleName ? "new-password" : "current-password" });
+  const hint = t("ZooKeeper accepts any digest password. A wrong one only matches no ACL.");
   dialog.show({
     content: [
-      field("Scheme", scheme),
-      field("User", user),
-      field("Password", password),
+      field(t("Scheme"), scheme),
+      field(t("User"), user),
+      field(t("Password"), password),
       h("p", { class: "hint" }, hint),
-      h("p", { class: "hint" }, "Signing in deletes the ephemeral znodes of this session."),
+      h("p", { class: "hint" }, t("Signing in deletes the ephemeral znodes of this session.")),
     ],
-    action: "Sign in",
+    action: t("Sign in"),
     run: () => replaceSession({ scheme: scheme.value, user: user.value, password: password.value }),
   });
 }
@@ -37,15 +40,15 @@ export function openAccount(onChange) {
 async function describeSession(signOut) {
   // Servers before 3.7 cannot tell, and signing out must work without a server.
   const identities = await call("identities").catch(() => [currentUser()]);
-  const hint = h("p", { class: "hint" }, "Signing out deletes the ephemeral znodes of this session.");
+  const hint = h("p", { class: "hint" }, t("Signing out deletes the ephemeral znodes of this session."));
   const content = [
     facts([
-      ["Session", session.session],
-      ["Identities", identities.join(", ")],
+      [t("Session"), session.session],
+      [t("Identities"), identities.join(", ")],
     ]),
     hint,
   ];
-  return { content, action: "Sign out", run: signOut };
+  return { content, action: t("Sign out"), run: signOut };
 }
 
 /** @type {Dialog | undefined} */
@@ -57,14 +60,14 @@ export const acceptToken = () => tokenDialog?.close();
 /** @param {() => void} onChange */
 export function askForToken(onChange) {
   if (document.querySelector("dialog")) return;
-  const dialog = (tokenDialog = new Dialog("Access token"));
+  const dialog = (tokenDialog = new Dialog(t("Access token")));
   const token = h("input", { type: "password", required: true, autofocus: true, pattern: "[!-~]+" });
-  const hint = h("p", { class: "hint" }, "The token is in the address that rookeeper console printed.");
+  const hint = h("p", { class: "hint" }, t("The token is in the address that rookeeper console printed."));
   async function run() {
     setToken(token.value);
     await call("status");
     dialog.close();
     onChange();
   }
-  dialog.show({ content: [field("Token", token), hint], action: "Continue", run });
+  dialog.show({ content: [field(t("Token"), token), hint], action: t("Continue"), run });
 }

@@ -2,12 +2,15 @@
 
 import { monitor } from "../cluster/monitor.js";
 import { healthBadge } from "../cluster/page.js";
-import { call, currentUser, isKind } from "../lib/api.js";
+import { call, currentTab, currentUser, isKind } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
+import { language, switchLanguage, t } from "../lib/i18n.js";
+import { translateMessage } from "../lib/messages.js";
 import { poll } from "../lib/poll.js";
-import { session } from "../lib/session.js";
+import { ensembleName, session } from "../lib/session.js";
 import { badge, button, messageOf, notice, toast } from "../lib/widgets.js";
 import { acceptToken, askForToken, openAccount } from "./account.js";
+import { ensembleChooser } from "./ensembles.js";
 import { themeButton } from "./theme.js";
 
 const STATUS_INTERVAL_MS = 1000;
@@ -17,40 +20,58 @@ const HEARTBEAT_MS = 30_000;
 
 /** @type {Record<string, string>} */
 const PROBLEMS = {
-  disconnected: "Disconnected from ZooKeeper; reconnecting. What is shown may be out of date.",
-  connecting: "Cannot connect to ZooKeeper; retrying.",
-  refused: "The server requires authentication. Sign in to continue.",
-  "read-only": "The server has no quorum and is in read-only mode. What is shown may be out of date.",
+  disconnected: t("Disconnected from ZooKeeper; reconnecting. What is shown may be out of date."),
+  connecting: t("Cannot connect to ZooKeeper; retrying."),
+  refused: t("The server requires authentication. Sign in to continue."),
+  "read-only": t("The server has no quorum and is in read-only mode. What is shown may be out of date."),
 };
+
+/** @type {Record<string, string>} */
+const TITLES = {
+  cluster: t("Cluster"),
+  tree: t("Tree"),
+  search: t("Search"),
+  sessions: t("Sessions"),
+  recipes: t("Recipes"),
+};
+
+/** Names the other language in that language, for a user who cannot read this one. */
+function languageButton() {
+  const [lang, label] = language === "zh" ? ["en", "English"] : ["zh-CN", "中文"];
+  return h("button", { type: "button", lang, title: t("Switch language"), onclick: switchLanguage }, label);
+}
 
 /**
  * @param {string[]} pages
  * @param {() => void} onSession Called when the tab has its first session, or another one.
  */
 export function createHeader(pages, onSession) {
-  const links = pages.map((name) => h("a", { href: `#/${name}` }, name.charAt(0).toUpperCase() + name.slice(1)));
+  const links = pages.map((name) => h("a", { href: `#/${name}` }, TITLES[name]));
   const [health, banner] = [h("span", { class: "health" }), h("div", { class: "banner" })];
-  const account = button("Sign in", () => openAccount(refresh), "account");
+  const ensembles = ensembleChooser();
+  const account = button(t("Sign in"), () => openAccount(refresh), "account");
   /** @type {string | null | undefined} */
   let shownTab;
 
   async function update() {
     const user = currentUser();
-    Object.assign(session, await call("status"));
+    const { ensembles: names, ...status } = await call("status");
+    Object.assign(session, status);
+    ensembles.update(names);
     acceptToken();
-    if (user && !currentUser()) toast("The console closed your session. Sign in again.");
-    account.textContent = currentUser() || "Sign in";
+    if (user && !currentUser()) toast(t("The console closed your session. Sign in again."));
+    account.textContent = currentUser() || t("Sign in");
     const problem = session.state === "connecting" && !session.cause ? undefined : PROBLEMS[session.state];
-    patch(banner, problem && notice(session.cause ? `${problem} (${session.cause})` : problem));
+    patch(banner, problem && notice(session.cause ? `${problem} (${translateMessage(session.cause)})` : problem));
     showHealth();
-    if (shownTab === sessionStorage.getItem("tab")) return;
+    if (shownTab === currentTab()) return;
     if (shownTab === undefined) monitor.start(showHealth);
-    shownTab = sessionStorage.getItem("tab");
+    shownTab = currentTab();
     onSession();
   }
 
   function showHealth() {
-    patch(health, session.isReadOnly && badge("read-only"), monitor.latest && healthBadge(monitor.latest));
+    patch(health, session.isReadOnly && badge(t("read-only")), monitor.latest && healthBadge(monitor.latest));
   }
 
   const refresh = poll(
@@ -59,7 +80,7 @@ export function createHeader(pages, onSession) {
     update,
     (error) => {
       patch(health);
-      patch(banner, notice(`${messageOf(error)}. Retrying.`, "bad"));
+      patch(banner, notice(t("{problem}. Retrying.", { problem: messageOf(error) }), "bad"));
       if (isKind(error, "Token")) askForToken(refresh);
     },
   );
@@ -67,13 +88,15 @@ export function createHeader(pages, onSession) {
   setInterval(() => document.hidden && call("status").catch(() => {}), HEARTBEAT_MS);
 
   const brand = h("a", { class: "brand", href: "#/cluster" }, h("img", { src: "icon.svg", alt: "" }), "Rookeeper");
-  const tools = h("div", { class: "tools" }, health, account, themeButton());
+  const tools = h("div", { class: "tools" }, health, account, languageButton(), themeButton());
+  const bar = h("div", { class: "bar" }, brand, ensembles.element, h("nav", {}, links), tools);
   return {
-    element: h("header", { class: "top" }, h("div", { class: "bar" }, brand, h("nav", {}, links), tools), banner),
+    element: h("header", { class: "top" }, bar, banner),
     /** @param {string} name */
     select(name) {
       for (const [index, link] of links.entries()) link.ariaCurrent = pages[index] === name ? "page" : null;
-      document.title = `${links[pages.indexOf(name)]?.textContent ?? "Not found"} · ${session.servers} · Rookeeper`;
+      const title = links[pages.indexOf(name)]?.textContent ?? t("Not found");
+      document.title = `${title} · ${ensembleName || session.servers} · Rookeeper`;
     },
   };
 }

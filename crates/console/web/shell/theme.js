@@ -1,6 +1,7 @@
 // Switches between the light and the dark theme. The default is the system's.
 
 import { h, svg } from "../lib/dom.js";
+import { t } from "../lib/i18n.js";
 
 export function themeButton() {
   const root = document.documentElement;
@@ -18,7 +19,7 @@ export function themeButton() {
   );
   return h(
     "button",
-    { type: "button", class: "icon", title: "Switch theme", "aria-label": "Switch theme", onclick },
+    { type: "button", class: "icon", title: t("Switch theme"), "aria-label": t("Switch theme"), onclick },
     icon,
   );
 }

@@ -84,7 +84,8 @@ pub struct Srvr {
 
 impl Srvr {
     /// True if the server accepts more text after `srvr`.
-    pub(super) fn is_rookeeper(&self) -> bool {
+    #[must_use]
+    pub fn is_rookeeper(&self) -> bool {
         self.version.as_ref().is_some_and(|it| it.contains("-rookeeper."))
     }
 

@@ -77,24 +77,34 @@ fn meaning(gauge: &str) -> &'static str {
     found.map_or("", |(_, meaning)| meaning)
 }
 
+/// The resident memory of the process, on systems that have `/proc`.
+pub(crate) fn resident_bytes() -> Option<u64> {
+    statm_bytes(1)
+}
+
+fn statm_bytes(field: usize) -> Option<u64> {
+    let statm = std::fs::read_to_string("/proc/self/statm").ok()?;
+    let pages = statm.split(' ').nth(field)?.parse::<u64>().ok()?;
+    Some(pages * rustix::param::page_size() as u64)
+}
+
 /// The standard `process_*` metrics. `started_ms` is the start of the process on the wall clock.
 #[must_use]
 pub fn process_families(started_ms: u64) -> Vec<Family> {
     let cpu = std::time::Duration::try_from(clock_gettime(ClockId::ProcessCPUTime));
     let cpu = Sample::Counter(cpu.unwrap_or_default().as_secs_f64());
     let files = FileDescriptors::of_process();
-    let statm = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let bytes = |field: usize| {
-        let pages = statm.split(' ').nth(field)?.parse::<u64>().ok()?;
-        Some(approximate(pages * rustix::param::page_size() as u64))
-    };
     let started = approximate(started_ms) / 1000.0;
     let gauges = [
         ("process_start_time_seconds", "Start time since the Unix epoch.", Some(started)),
         ("process_open_fds", "Open file descriptors.", Some(approximate(files.open))),
         ("process_max_fds", "Limit on open file descriptors.", Some(approximate(files.max))),
-        ("process_virtual_memory_bytes", "Size of the address space.", bytes(0)),
-        ("process_resident_memory_bytes", "Resident memory.", bytes(1)),
+        (
+            "process_virtual_memory_bytes",
+            "Size of the address space.",
+            statm_bytes(0).map(approximate),
+        ),
+        ("process_resident_memory_bytes", "Resident memory.", resident_bytes().map(approximate)),
     ];
     let gauges = gauges
         .into_iter()

@@ -32,6 +32,7 @@ mod window;
 pub(crate) use busiest::{Busiest, BusiestView, Rates, SampledRequest};
 pub(crate) use decimal::approximate;
 pub use decimal::{JavaDouble, average};
+pub(crate) use export::resident_bytes;
 pub use export::{gauge, process_families};
 pub use family::{Family, LABEL_BYTES_MAX, SERIES_MAX, Sample};
 pub use gauges::{

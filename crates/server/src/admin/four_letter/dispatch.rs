@@ -15,7 +15,7 @@ use crate::admin::lanes::Lane;
 use crate::admin::status::StatusCollector;
 use crate::admin::views::{DumpView, Mode, MonitorView};
 use crate::memory::headroom;
-use crate::metrics::Counter;
+use crate::metrics::{Counter, resident_bytes};
 
 /// The text after `srvr` that asks for the start of the history. No other `srvr` is a slow word.
 const HISTORY: &[u8] = b"history";
@@ -87,6 +87,10 @@ pub(crate) fn answer_word(
         (Word::Srvr, Some(mode)) if after.starts_with(b"digest") => answer(bytes_max, |out| {
             srvr(out, &status.server(mode))?;
             write_digest(status, out)
+        }),
+        (Word::Srvr, Some(mode)) if after.starts_with(b"memory") => answer(bytes_max, |out| {
+            srvr(out, &status.server(mode))?;
+            resident_bytes().map_or(Ok(()), |bytes| writeln!(out, "Resident bytes: {bytes}"))
         }),
         (Word::Srvr, Some(mode)) if after == HISTORY => answer(bytes_max, |out| {
             srvr(out, &status.server(mode))?;

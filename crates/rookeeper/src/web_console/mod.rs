@@ -1,19 +1,19 @@
 //! `rookeeper console`, and the console of `rookeeper server` and `rookeeper ensemble`.
 
+mod ensembles;
+
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use cli::ConnectionOptions;
-use console::{Console, DEFAULT_PORT, Options, StartError};
+use console::{Console, DEFAULT_PORT, Ensemble, Options, StartError};
 use server::config::{Admin, Scheme, WebConsole};
 use server::memory_limit_bytes;
-use tools::backup::AdminUrl;
 use tools::history::Server;
 use tools::{CommandError, CommandResult, eprint_line, outln};
 
-use crate::backup::admin_port;
+use self::ensembles::EnsembleOptions;
 
 const TOKEN: &str = "ROOKEEPER_CONSOLE_TOKEN";
 const TOKEN_LENGTH_MIN: usize = 16;
@@ -22,26 +22,23 @@ const KEY_STORE_PASSWORD: &str = "ROOKEEPER_HTTPS_KEY_STORE_PASSWORD";
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   rookeeper console --server zk1:2181,zk2:2181,zk3:2181
+  rookeeper console --ensemble test=zk9:2181 --ensemble 'prod=zk1:2281,zk2:2281 --tls --read-only'
   rookeeper console --read-only --listen 0.0.0.0:8443 --allow-host zk.example --https zk.pem
 
 If other machines can reach the console, or it has a key store or SASL credentials, it requires an
 access token. That is random and part of the printed address, unless ROOKEEPER_CONSOLE_TOKEN is set.")]
 pub(crate) struct Arguments {
-    // Credentials are entered in the page.
     #[command(flatten)]
-    connection: ConnectionOptions<false>,
+    shared: EnsembleOptions,
+
+    /// A named ensemble, in place of --server. Can be repeated. Its own --admin-url, --read-only,
+    /// TLS and SASL options follow the servers, in the same argument.
+    #[arg(long, value_name = "NAME=SERVERS")]
+    ensemble: Vec<String>,
 
     /// The address to serve on. Port 0 lets the system choose.
     #[arg(long, value_name = "IP:PORT", default_value_t = SocketAddr::from((Ipv4Addr::LOCALHOST, DEFAULT_PORT)))]
     listen: SocketAddr,
-
-    /// A member's AdminServer, for the history tab. Repeat it to name the clients of all members.
-    #[arg(long, value_name = "URL")]
-    admin_url: Vec<AdminUrl>,
-
-    /// Refuse every write.
-    #[arg(long)]
-    read_only: bool,
 
     /// A host name under which browsers reach the console, besides localhost. Can be repeated.
     #[arg(long, value_name = "NAME", value_parser = parse_host)]
@@ -60,13 +57,10 @@ fn parse_host(name: &str) -> Result<String, &'static str> {
 }
 
 pub(crate) fn run(arguments: Arguments) -> CommandResult {
-    let admin_ports = arguments.admin_url.iter().map(|url| admin_port(url, &arguments.connection));
+    let ensembles = ensembles::load(arguments.shared, &arguments.ensemble);
     let options = Options {
-        admin_ports: admin_ports.collect::<Result<_, _>>().map_err(CommandError::usage)?,
+        ensembles: ensembles.map_err(CommandError::usage)?,
         listen: arguments.listen,
-        servers: arguments.connection.server,
-        settings: arguments.connection.settings,
-        is_read_only: arguments.read_only,
         allowed_hosts: arguments.allow_host,
         token: read_token().map_err(CommandError::usage)?,
         https: arguments.https.map(load_https).transpose().map_err(CommandError::usage)?,
@@ -147,12 +141,16 @@ pub(crate) fn start_in_server(
     let address = reachable(address);
     let admin = admin.filter(|(admin, _)| admin.scheme != Scheme::Https);
     let admin = admin.and_then(|(admin, address)| local_admin_port(address, &admin.command_url));
-    let options = Options::on_loopback(config.port, address.to_string(), memory_limit_bytes() / 4);
-    match bind_embedded(Options {
+    let ensemble = Ensemble {
+        servers: address.to_string(),
+        admin_ports: Vec::from_iter(admin),
         is_read_only: config.is_read_only,
+        ..Ensemble::default()
+    };
+    let options = Options::on_loopback(config.port, ensemble, memory_limit_bytes() / 4);
+    match bind_embedded(Options {
         allowed_hosts: config.allowed_hosts.clone(),
         has_own_servers: true,
-        admin_ports: Vec::from_iter(admin),
         available_memory: server::available_memory,
         ..options
     }) {
@@ -175,8 +173,9 @@ pub(crate) fn start_for_ensemble(
 ) {
     let admin_ports = admins.into_iter().filter_map(|it| local_admin_port(it, "")).collect();
     let report: fn(&io::Error) = |error| eprint_line(&format!("no console: {error}"));
-    let options = Options::on_loopback(port, servers, memory_limit_bytes() / 4);
-    match bind_embedded(Options { has_own_servers: !has_java_member, admin_ports, ..options }) {
+    let ensemble = Ensemble { servers, admin_ports, ..Ensemble::default() };
+    let options = Options::on_loopback(port, ensemble, memory_limit_bytes() / 4);
+    match bind_embedded(Options { has_own_servers: !has_java_member, ..options }) {
         Ok(console) => {
             outln!("console is at {}", console.url());
             console.spawn(report);
