@@ -2,7 +2,7 @@
 //! server in alternation, with load from `rookeeper bench`.
 //!
 //! [`rows::ROWS`] defines what is measured, [`workloads`] implements it, and a [`Plan`] runs it.
-//! Each measurement is recorded at once under `target/`, and [`page`] publishes the records.
+//! Each round is recorded at once under `target/`, and [`page`] publishes the records.
 
 // What is measured.
 mod row;
@@ -13,6 +13,7 @@ mod subject;
 mod machine;
 mod record;
 mod recorder;
+mod steal;
 mod summary;
 mod targets;
 

@@ -11,6 +11,7 @@ use crate::record::{Measurements, Record};
 use crate::recorder::Recorder;
 use crate::row::{Row, Section, Setup, Work};
 use crate::rows::ROWS;
+use crate::steal::{self, Attempt};
 use crate::subject::Subject;
 use crate::summary::{self, Summary};
 use crate::targets;
@@ -50,7 +51,7 @@ impl Plan {
     /// Runs the measurements and prints a table of all their metrics.
     ///
     /// # Errors
-    /// Returns an error if a server or the tool fails. Earlier measurements remain recorded.
+    /// Returns an error if a server or the tool fails. Earlier rounds remain recorded.
     pub fn run(&self) -> Result<()> {
         let scratch = tempfile::tempdir_in(scratch()?)?;
         let mut bench = Bench { recorder: Recorder::open(scratch.path())?, scratch };
@@ -129,20 +130,44 @@ impl Bench {
         if rows.is_empty() {
             return Ok(());
         }
+        let attempt = |count: usize| self.attempt(setup, &rows[..count], subject, round);
+        let kept = steal::repeat_disturbed(rows.len(), attempt)?;
+        for (row, Attempt { stolen, figures, failure }) in rows.iter().zip(kept) {
+            let version = (subject == Subject::Etcd).then(etcd::version).transpose()?;
+            let record = self.recorder.new_record(row.id, subject, round);
+            self.recorder.store.add(Record { version, stolen, figures, failure, ..record })?;
+        }
+        Ok(())
+    }
+
+    /// Measures each row once, on a new server.
+    fn attempt(
+        &self,
+        setup: &Setup,
+        rows: &[&Row],
+        subject: Subject,
+        round: u32,
+    ) -> Result<Vec<Attempt>> {
         // The servers of these rows leave too little behind to disturb the next ones.
         if setup.section != Section::Failover || setup.is_long {
             machine::settle();
         }
         let folder = tempfile::tempdir_in(self.scratch.path())?;
+        let before_setup = machine::ticks()?;
         let mut fixture = Workbench::set_up(setup, subject, &Scale::FULL, folder.path())
             .with_context(|| format!("starting {} with {}", subject.title(), setup.name));
+        let stolen_in_setup = machine::stolen_since(before_setup)?;
+        let mut attempts = Vec::new();
         for row in rows {
             let before = machine::ticks()?;
             let found = match &mut fixture {
                 Ok(fixture) => fixture.work(&row.work),
                 Err(error) => Err(anyhow::anyhow!("{error:#}")),
             };
-            let stolen = machine::stolen_since(before)?;
+            let stolen = match row.work {
+                Work::Fill => stolen_in_setup,
+                _ => machine::stolen_since(before)?,
+            };
             // A failure of Apache ZooKeeper or etcd is recorded as a result. Any other failure
             // aborts the run.
             let (figures, failure) = match found {
@@ -162,11 +187,9 @@ impl Bench {
                 round + 1,
                 format_figures(row, &figures)
             );
-            let version = (subject == Subject::Etcd).then(etcd::version).transpose()?;
-            let record = self.recorder.new_record(row.id, subject, round);
-            self.recorder.store.add(Record { version, stolen, figures, failure, ..record })?;
+            attempts.push(Attempt { stolen, figures, failure });
         }
-        Ok(())
+        Ok(attempts)
     }
 }
 

@@ -34,6 +34,10 @@ pub struct Setup {
     pub uses_tls: bool,
     /// Number of servers. One means standalone.
     pub members: usize,
+    /// How many of the members are observers.
+    pub observers: u16,
+    /// True if the followers serve the observers (`observerMasterPort`).
+    pub has_observer_masters: bool,
     /// The servers to measure, in order.
     pub subjects: &'static [Subject],
     /// The default number of rounds.
@@ -147,6 +151,17 @@ pub enum Work {
     BadClients(u32),
     /// Opens this many sessions at once.
     Burst(u32),
+    /// Clients lose their connections, and all resume their sessions and watches at once.
+    Reconnect {
+        /// Number of clients.
+        clients: u32,
+        /// Number of znodes, which every client watches.
+        watches: u32,
+    },
+    /// Measures the leader's CPU time and the bytes that it sends to learners for this many writes.
+    LeaderCost(Traffic, u64),
+    /// Compares the CPU time of this many listings with and without a create before each.
+    CreateAndList(u32),
     /// Compares a load with and without continuous snapshots.
     Snapshots(Traffic),
     /// Measures the time from process start until the server serves.

@@ -24,6 +24,8 @@ const EMPTY: Setup = Setup {
     sync_delay_us: 0,
     uses_tls: false,
     members: 1,
+    observers: 0,
+    has_observer_masters: false,
     subjects: BOTH,
     rounds: 5,
     section: Section::Main,
@@ -68,6 +70,17 @@ static BAD_CLIENTS: Setup = Setup { name: "misbehaving clients", lines: LONG_QUE
 static LOCK: Setup = Setup { name: "one lock", ..EMPTY };
 static SERVICE: Setup = Setup { name: "one service", ..EMPTY };
 static BURST: Setup = Setup { name: "a burst of sessions", subjects: ALL, ..EMPTY };
+static RECONNECT: Setup =
+    Setup { name: "reconnecting clients", lines: LONG_QUEUE, rounds: 3, ..EMPTY };
+static RECONNECT_TLS: Setup =
+    Setup { name: "reconnecting TLS clients", uses_tls: true, ..RECONNECT };
+static LISTED: Setup = Setup {
+    name: "50k children of one znode",
+    tree: flat(50_000, 100),
+    lines: &["snapCount=1000000000"],
+    rounds: 3,
+    ..EMPTY
+};
 static SNAPSHOTS: Setup = Setup {
     name: "1M znodes, no automatic snapshots",
     tree: flat(1_000_000, 100),
@@ -166,6 +179,20 @@ static THREE_SHORT_EPOCHS: Setup = Setup {
     subjects: &[Rookeeper],
     ..EMPTY
 };
+
+static VOTERS_3: Setup = Setup {
+    name: "3 voters, 10k znodes of 100 B",
+    tree: flat(10_000, 100),
+    members: 3,
+    subjects: &[Rookeeper],
+    rounds: 3,
+    ..EMPTY
+};
+static VOTERS_5: Setup = Setup { name: "5 voters", members: 5, ..VOTERS_3 };
+static VOTERS_7: Setup = Setup { name: "7 voters", members: 7, ..VOTERS_3 };
+static OBSERVERS: Setup = Setup { name: "20 observers", members: 23, observers: 20, ..VOTERS_3 };
+static MASTERS: Setup =
+    Setup { name: "20 observers behind followers", has_observer_masters: true, ..OBSERVERS };
 
 /// More writes than either implementation keeps in memory. The count is fixed, so it does not
 /// depend on a server's speed.
@@ -291,6 +318,14 @@ const NOTICED: &[Metric] = &[
     metric("lost", "lost writes", Count),
     metric("doubled", "doubled writes", Count),
 ];
+const RECONNECTED: &[Metric] = &[
+    metric("served_s", "time to serve all", Seconds),
+    metric("expired", "expired sessions, worst round", Count),
+];
+const LEADER_COST: &[Metric] = &[
+    metric("cpu_us_each", "leader CPU per write", FewMicroseconds),
+    metric("bytes_each", "sent to learners per write", Bytes),
+];
 const CATCH_UP: &[Metric] = &[REJOIN, BASELINE_P99, P99];
 const GROWTH_AND_SNAPSHOT: &[Metric] = &[
     MEMORY,
@@ -311,6 +346,9 @@ const MIXED: &str = "get=90,set=10";
 /// A load of creates runs on a warm JVM, unlike a fill.
 const CREATES: Traffic = traffic("create=100", 32, 16);
 const MULTIS: Traffic = Traffic { multi_size: 10, ..traffic("multi-set=100", 32, 4) };
+const RECONNECTS: Work = Work::Reconnect { clients: 10_000, watches: 100 };
+const BATCHED: Work = Work::LeaderCost(traffic(SET, 32, 16), 200_000);
+const UNBATCHED: Work = Work::LeaderCost(traffic(SET, 1, 1), 10_000);
 
 const fn row(
     id: &'static str,
@@ -405,6 +443,17 @@ pub static ROWS: &[Row] = &[
         Work::Interference(traffic("multi-set=100", 1, 1)),
         INTERFERENCE,
     ),
+    row(
+        "L2",
+        "create, then list 50k children",
+        &LISTED,
+        Work::CreateAndList(3000),
+        &[
+            metric("changed_to_unchanged", "server CPU relative to an unchanged list", Share),
+            metric("changed_us", "server CPU per create and list", FewMicroseconds),
+            metric("unchanged_us", "server CPU per unchanged list", FewMicroseconds),
+        ],
+    ),
     row("M3", "18k idle sessions", &IDLE, Work::IdleSessions(18_000), PER_SESSION),
     row(
         "M4-sparse",
@@ -474,6 +523,14 @@ pub static ROWS: &[Row] = &[
             metric("elapsed_s", "time to open all", Seconds),
             metric("listen_drops", "listen queue drops", Count),
         ],
+    ),
+    row("C2", "10k clients with 100 watches reconnect", &RECONNECT, RECONNECTS, RECONNECTED),
+    row(
+        "C2-TLS",
+        "10k clients with 100 watches reconnect, TLS",
+        &RECONNECT_TLS,
+        RECONNECTS,
+        RECONNECTED,
     ),
     row(
         "S1",
@@ -734,6 +791,28 @@ pub static ROWS: &[Row] = &[
         &THREE_SLOW_WITH_MILLION,
         Work::Rejoin(traffic(SET, 32, 16), MISSED_WRITES),
         CATCH_UP,
+    ),
+    row("Q4-3", "set 32×16, 3 voters", &VOTERS_3, BATCHED, LEADER_COST),
+    row("Q5-3", "set 1×1, 3 voters", &VOTERS_3, UNBATCHED, LEADER_COST),
+    row("Q4-5", "set 32×16, 5 voters", &VOTERS_5, BATCHED, LEADER_COST),
+    row("Q5-5", "set 1×1, 5 voters", &VOTERS_5, UNBATCHED, LEADER_COST),
+    row("Q4-7", "set 32×16, 7 voters", &VOTERS_7, BATCHED, LEADER_COST),
+    row("Q5-7", "set 1×1, 7 voters", &VOTERS_7, UNBATCHED, LEADER_COST),
+    row("Q4-observers", "set 32×16, 3 voters, 20 observers", &OBSERVERS, BATCHED, LEADER_COST),
+    row("Q5-observers", "set 1×1, 3 voters, 20 observers", &OBSERVERS, UNBATCHED, LEADER_COST),
+    row(
+        "Q4-masters",
+        "set 32×16, 3 voters, 20 observers, observer masters",
+        &MASTERS,
+        BATCHED,
+        LEADER_COST,
+    ),
+    row(
+        "Q5-masters",
+        "set 1×1, 3 voters, 20 observers, observer masters",
+        &MASTERS,
+        UNBATCHED,
+        LEADER_COST,
     ),
     row("FO-paused", "leader paused", &SILENT_LEADER, Work::Trial(Trial::PauseLeader), &[PAUSE]),
     row(

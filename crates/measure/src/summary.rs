@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::record::{BASELINE, Record, RecordStore};
 use crate::row::{Metric, Row, Section, Unit};
+use crate::steal;
 use crate::subject::Subject;
 
 /// The minimum, median and maximum over several rounds.
@@ -137,8 +138,12 @@ impl Summary {
     fn comparison_cells(&self) -> Vec<String> {
         let [java, ours, null] =
             [Subject::Java, Subject::Rookeeper, Subject::Null].map(|subject| {
-                let median = self.median(subject).map(|it| format_value(it, self.metric.unit));
-                self.with_failures(subject, median)
+                // A median would hide the sessions that expired in one round.
+                let value = match self.metric.key {
+                    "expired" => self.values(subject).into_values().reduce(f64::max),
+                    _ => self.median(subject),
+                };
+                self.with_failures(subject, value.map(|it| format_value(it, self.metric.unit)))
             });
         vec![java, ours, self.format_ratio(), null]
     }
@@ -149,8 +154,12 @@ impl Summary {
         })
     }
 
+    fn title(&self) -> String {
+        steal::marked(self.row.title, self.records.iter().map(|it| it.stolen))
+    }
+
     fn table_row(&self, cells: &[String]) -> String {
-        let (title, name) = (self.row.title, self.metric.name);
+        let (title, name) = (self.title(), self.metric.name);
         let rounds = self.values(Subject::Rookeeper).len();
         let commit = self.records.first().map_or("", |record| &record.commit);
         format!("| {title} | {name} | {} | {rounds} | {commit:.7} |\n", cells.join(" | "))
@@ -174,7 +183,9 @@ pub fn table(section: Section, summaries: &[Summary]) -> String {
     };
     let (names, rules) = (columns.join(" | "), "--:|".repeat(columns.len()));
     let rows: String = summaries.iter().map(|it| it.table_row(&cells(it))).collect();
-    format!("| workload | metric | {names} | rounds | commit |\n|---|---|{rules}--:|---|\n{rows}")
+    steal::with_footnote(format!(
+        "| workload | metric | {names} | rounds | commit |\n|---|---|{rules}--:|---|\n{rows}"
+    ))
 }
 
 /// Formats a table with a column per metric, and both servers in each cell.
@@ -186,9 +197,9 @@ fn isolation_table(summaries: &[Summary]) -> String {
     for row in summaries.chunk_by(|a, b| a.row.id == b.row.id) {
         let cells = Vec::from_iter(row.iter().map(Summary::isolation_cell)).join(" | ");
         let rounds = row[0].values(Subject::Rookeeper).len();
-        text += &format!("| {} | {cells} | {rounds} |\n", row[0].row.title);
+        text += &format!("| {} | {cells} | {rounds} |\n", row[0].title());
     }
-    text
+    steal::with_footnote(text)
 }
 
 /// Formats a value for display.

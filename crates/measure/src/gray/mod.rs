@@ -20,6 +20,7 @@ mod table;
 mod waves;
 
 use std::fs;
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use compat::workspace;
@@ -31,6 +32,7 @@ pub use self::trial::run_trial;
 use crate::machine;
 use crate::record::{Record, RecordStore};
 use crate::recorder::Recorder;
+use crate::steal::{self, Attempt};
 use crate::subject::Subject;
 
 const SUBJECTS: &[Subject] = &[Subject::Java, Subject::Rookeeper];
@@ -61,12 +63,17 @@ pub fn run(scenarios: &[&'static Scenario], rounds: u32, is_smoke: bool) -> Resu
     let waves = waves::plan(scenarios, if is_smoke { &[Subject::Rookeeper] } else { SUBJECTS });
     let (mut outcomes, mut failures) = (Vec::new(), Vec::new());
     for (round, wave) in (0..rounds).flat_map(|round| waves.iter().map(move |it| (round, it))) {
-        let before = machine::ticks()?;
-        let results = waves::run(wave, &logs.join(format!("round-{}", round + 1)))?;
-        let stolen = machine::stolen_since(before)?;
-        for (&(scenario, subject), result) in wave.iter().zip(results) {
-            let failure = result.as_ref().err().map(|error| format!("{error:#}"));
-            let figures = result.unwrap_or_default();
+        let mut attempts = 0;
+        let mut measure = |_| {
+            attempts += 1;
+            attempt(wave, &logs.join(format!("round-{}-attempt-{attempts}", round + 1)))
+        };
+        let kept = if is_smoke {
+            measure(wave.len())?
+        } else {
+            steal::repeat_disturbed(wave.len(), measure)?
+        };
+        for (&(scenario, subject), Attempt { stolen, figures, failure }) in wave.iter().zip(kept) {
             let shown = failure.clone().unwrap_or_else(|| format!("{figures:.2?}"));
             println!("{:<20} {:<18} round {} {shown}", scenario.id, subject.title(), round + 1);
             failures.extend(failure.clone());
@@ -79,13 +86,25 @@ pub fn run(scenarios: &[&'static Scenario], rounds: u32, is_smoke: bool) -> Resu
                     ..record
                 })?;
             }
-            outcomes.push(Outcome { scenario: scenario.id, subject, figures });
+            outcomes.push(Outcome { scenario: scenario.id, subject, figures, stolen });
         }
     }
     println!("\nApache ZooKeeper / Rookeeper, in seconds; (!) is more than 1 s worse.\n");
     println!("{}\nThe logs are in {}.", table::tables(&outcomes), logs.display());
     ensure!(failures.is_empty(), "{}", failures.join("\n"));
     Ok(())
+}
+
+/// Runs each trial of the wave once.
+fn attempt(wave: &waves::Wave, logs: &Path) -> Result<Vec<Attempt>> {
+    let before = machine::ticks()?;
+    let results = waves::run(wave, logs)?;
+    let stolen = machine::stolen_since(before)?;
+    let attempts = results.into_iter().map(|result| {
+        let failure = result.as_ref().err().map(|error| format!("{error:#}"));
+        Attempt { stolen, figures: result.unwrap_or_default(), failure }
+    });
+    Ok(attempts.collect())
 }
 
 /// Returns the tables of each scenario's newest run, and the records behind them.
@@ -102,7 +121,12 @@ pub fn recorded_tables(store: &RecordStore) -> Result<(String, Vec<&Record>)> {
             !records.is_empty() && records.iter().all(|it| it.failure.is_none()),
             "the page is unchanged, because a row has no result; run `cargo xtask bench --section gray-failures {id}`"
         );
-        let outcome = |it: &&Record| Outcome { scenario: id, subject, figures: it.figures.clone() };
+        let outcome = |it: &&Record| Outcome {
+            scenario: id,
+            subject,
+            figures: it.figures.clone(),
+            stolen: it.stolen,
+        };
         outcomes.extend(records.iter().map(outcome));
         all.extend(records);
     }

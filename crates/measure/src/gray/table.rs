@@ -4,6 +4,7 @@ use super::figure::{COMMON, Figure, SPECIFIC};
 use super::scenarios::SCENARIOS;
 use crate::record::Measurements;
 use crate::row::{Metric, Unit};
+use crate::steal;
 use crate::subject::Subject;
 
 /// A time of Rookeeper's is marked if it exceeds Apache ZooKeeper's by more than this.
@@ -14,6 +15,8 @@ pub struct Outcome {
     pub scenario: &'static str,
     pub subject: Subject,
     pub figures: Measurements,
+    /// The share of CPU time that the host stole meanwhile.
+    pub stolen: f64,
 }
 
 /// Formats a Markdown table of the common figures, and one of the probes' figures.
@@ -22,18 +25,20 @@ pub fn tables(outcomes: &[Outcome]) -> String {
     let mut text = format!("| fault | {names} |\n|---|{}\n", "--:|".repeat(COMMON.len()));
     let mut specific = String::new();
     for scenario in SCENARIOS {
+        let rounds = outcomes.iter().filter(|it| it.scenario == scenario.id);
+        let title = steal::marked(scenario.title, rounds.map(|it| it.stolen));
         let cell = |metric: &Metric| format_cell(outcomes, scenario.id, *metric);
         if let Some(cells) = COMMON.iter().map(cell).collect::<Option<Vec<_>>>() {
-            text += &format!("| {} | {} |\n", scenario.title, cells.join(" | "));
+            text += &format!("| {title} | {} |\n", cells.join(" | "));
         }
         for (name, cell) in SPECIFIC.iter().filter_map(|it| Some((it.name, cell(it)?))) {
-            specific += &format!("| {} | {name} | {cell} |\n", scenario.title);
+            specific += &format!("| {title} | {name} | {cell} |\n");
         }
     }
     if !specific.is_empty() {
         text += &format!("\n| fault | metric | seconds |\n|---|---|--:|\n{specific}");
     }
-    text
+    steal::with_footnote(text)
 }
 
 /// Formats Apache ZooKeeper's median and Rookeeper's worst round, because a median would hide a race
@@ -72,6 +77,7 @@ mod tests {
         let rounds = java.into_iter().chain(ours);
         let outcomes = rounds.map(|(subject, it)| Outcome {
             scenario: "a",
+            stolen: 0.0,
             subject,
             figures: [it.to_entry(metric)].into(),
         });

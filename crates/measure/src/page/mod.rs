@@ -243,6 +243,19 @@ mod tests {
         assert!(read("benchmarks/throughput.svg").contains("8.0×"));
     }
 
+    #[test]
+    fn only_rows_with_a_disturbed_round_are_marked() {
+        let docs = tempfile::tempdir().unwrap();
+        let (docs, mut store) = (docs.path(), store(docs.path(), ""));
+        for id in ["R4", "IS-gets"] {
+            store.add(Record { stolen: 0.11, ..Record::example(id, 3, "abc") }).unwrap();
+        }
+        write(docs, &store).unwrap();
+        let page = read_page(docs);
+        assert!(page.contains("| get 32×16 † |") && page.contains("| get 4×1000 † |"), "{page}");
+        assert_eq!([" † |", "\n† The host"].map(|it| page.matches(it).count()), [2, 2]);
+    }
+
     fn read_page(docs: &Path) -> String {
         fs::read_to_string(docs.join("benchmarks.md")).unwrap()
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
@@ -10,7 +10,7 @@ use anyhow::{Context, Result, bail};
 use compat::ensemble::{Ensemble, Id};
 use compat::harness::usage::Usage;
 use compat::slow_disk::with_fsync_delay;
-use compat::{Server, Settings, workspace};
+use compat::{Server, Settings, ports, workspace};
 
 use super::overhead;
 use super::secure_port::SecurePort;
@@ -29,6 +29,13 @@ pub fn settings(setup: &Setup, folder: &Path) -> Settings {
         settings = with_fsync_delay(settings, setup.sync_delay_us);
     }
     settings
+}
+
+/// All members share `observerMasterPort`, so each gets a loopback address of its own.
+fn with_observer_master(settings: Settings, id: Id, port: u16) -> Settings {
+    let [high, low] = id.to_be_bytes();
+    Settings { host: Ipv4Addr::new(127, 0, high, low), ..settings }
+        .line(format!("observerMasterPort={port}"))
 }
 
 /// A running server or ensemble, which is killed on drop.
@@ -62,7 +69,13 @@ impl RunningServer {
     ) -> Result<Self> {
         match subject.kind() {
             Some(kind) if setup.members > 1 => {
-                let builder = Ensemble::of(&vec![kind; setup.members]).default_history();
+                let mut builder = Ensemble::of(&vec![kind; setup.members])
+                    .observers(setup.observers)
+                    .default_history();
+                if setup.has_observer_masters {
+                    let port = ports::free(1);
+                    builder = builder.customize(move |id, it| with_observer_master(it, id, port));
+                }
                 let ensemble = builder.folder(folder).settings(|it| settings(setup, it)).start()?;
                 let leader = ensemble.leader()?;
                 Ok(Self::Replicated(ensemble, leader))
@@ -98,11 +111,16 @@ impl RunningServer {
     /// # Errors
     /// Returns an error if the process no longer exists.
     pub fn usage(&self) -> Result<Usage> {
-        Usage::of(match self {
+        Usage::of(self.pid())
+    }
+
+    /// Returns the process id of the server, or of the ensemble's leader.
+    pub fn pid(&self) -> u32 {
+        match self {
             Self::Standalone(server) => server.pid(),
             Self::Replicated(ensemble, leader) => ensemble[*leader].pid(),
             Self::Null(server) => server.child.id(),
-        })
+        }
     }
 }
 

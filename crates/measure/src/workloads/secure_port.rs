@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use anyhow::Result;
 use compat::{ports, process, workspace};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::pki_types::ServerName;
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -48,6 +50,22 @@ impl SecurePort {
             format!("--trust-store={}", self.file("ca.pem")),
             format!("--key-store={}", self.file("client-bench.pem")),
         ]
+    }
+
+    /// Returns what a client in this process connects with. It resumes no TLS sessions.
+    ///
+    /// # Errors
+    /// Returns an error if the certificates cannot be loaded.
+    pub fn connector(&self) -> Result<(TlsConnector, ServerName<'static>)> {
+        let settings = tls::Settings::parse(tls::Purpose::Client, &|key| match key {
+            "ssl.trustStore.location" => Some(self.file("ca.pem")),
+            "ssl.keyStore.location" => Some(self.file("client-bench.pem")),
+            _ => None,
+        })?;
+        let host = self.address.ip();
+        let (config, name) =
+            tls::Context::load(settings)?.client_config(&host.to_string(), host)?;
+        Ok((config.into(), name))
     }
 
     fn file(&self, name: &str) -> String {

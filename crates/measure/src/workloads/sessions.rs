@@ -1,9 +1,11 @@
 //! Workloads with many sessions, watches or misbehaving clients.
 
+use std::process::Command;
 use std::thread;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::bad_clients;
+use compat::{bad_clients, process};
 use serde_json::Value;
 
 use super::Fixture;
@@ -11,6 +13,9 @@ use super::report::{figures, number};
 use crate::machine;
 use crate::record::Measurements;
 use crate::row::{TreeSpec, WatchLayout};
+use crate::subject::Subject;
+
+const JCMD_DEADLINE: Duration = Duration::from_secs(120);
 
 impl Fixture<'_> {
     /// Measures the memory per idle session, after a warm-up that excludes one-time allocations.
@@ -33,7 +38,7 @@ impl Fixture<'_> {
         match watched {
             WatchLayout::Missing(count) => {
                 let count = self.scale.count(count);
-                let before = self.running.usage()?.rss_bytes;
+                let before = self.used_bytes()?;
                 let many = self.held(&["--missing", "--count", &count.to_string()])?;
                 Ok(figures([("bytes_each", bytes_each(before, many, count))]))
             }
@@ -93,18 +98,33 @@ impl Fixture<'_> {
         ]))
     }
 
-    /// Returns the server's RSS while each of `sessions` watches each of `paths`.
+    /// Returns the server's memory while each of `sessions` watches each of `paths`.
     fn shared(&self, sessions: u32, paths: u32) -> Result<u64> {
         let (sessions, paths) = (sessions.to_string(), paths.to_string());
         self.held(&["--shared", "--sessions", &sessions, "--count", &paths])
     }
 
-    /// Returns the server's RSS while the watches described by `arguments` are set.
+    /// Returns the server's memory while the watches described by `arguments` are set.
     fn held(&self, arguments: &[&str]) -> Result<u64> {
         let held = self.tool().hold("watches", arguments)?;
-        let rss_bytes = self.running.usage()?.rss_bytes;
+        let bytes = self.used_bytes()?;
         held.release()?;
-        Ok(rss_bytes)
+        Ok(bytes)
+    }
+
+    /// Returns the server's RSS, or the size of a JVM's live objects. A JVM's RSS does not grow
+    /// while new objects fit into heap that garbage has made resident.
+    fn used_bytes(&self) -> Result<u64> {
+        if self.subject != Subject::Java {
+            return Ok(self.running.usage()?.rss_bytes);
+        }
+        // The histogram follows a full collection, and ends with `Total OBJECTS BYTES`.
+        let (mut jcmd, mut last) = (Command::new("jcmd"), String::new());
+        jcmd.args([&self.running.pid().to_string(), "GC.class_histogram"]);
+        let status =
+            process::run_lines(&mut jcmd, JCMD_DEADLINE, |line| line.clone_into(&mut last))?;
+        let total = last.strip_prefix("Total").and_then(|it| it.split_whitespace().nth(1));
+        Ok(total.with_context(|| format!("jcmd printed no total ({status}): {last}"))?.parse()?)
     }
 }
 

@@ -1,0 +1,234 @@
+//! Many clients with watches lose their connections, and resume their sessions at once.
+//!
+//! All clients run on one thread. They use no client library, whose backoff would be measured too.
+
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use compat::bad_clients::raise_file_limit;
+use compat::client::{NEW_SESSION, Session, connect_request, encoded, reader, watch_body};
+use compat::harness::status::Status;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+use tokio::sync::{Barrier, Semaphore};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::pki_types::ServerName;
+use wire::{
+    ConnectRequest, ConnectResponse, CreateMode, Limits, OpCode, ReplyHeader, RequestHeader,
+    SetWatchesRequest, begin_frame, end_frame,
+};
+
+use super::Fixture;
+use super::report::figures;
+use super::secure_port::SecurePort;
+use crate::record::Measurements;
+
+/// Time limit for the whole workload.
+const DEADLINE: Duration = Duration::from_secs(600);
+/// The session timeout, which Java's client also allows for connecting to its only server.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
+const PING_INTERVAL: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// Sessions that are opened at a time before the measurement.
+const OPENING_MAX: usize = 32;
+const LIMITS: Limits = Limits { frame_bytes_max: 1024, field_bytes_max: 1024 };
+
+impl Fixture<'_> {
+    pub(super) fn reconnect(&self, clients: u32, watches: u32) -> Result<Measurements> {
+        let clients = usize::try_from(self.scale.count(clients))?;
+        ensure!(raise_file_limit(clients)? == clients, "too few open files for {clients} clients");
+        let crowd = Arc::new(Crowd {
+            address: self.secure.as_ref().map_or(self.address(), |port| port.address),
+            tls: self.secure.as_ref().map(SecurePort::connector).transpose()?,
+            status_address: self.address(),
+            requests: create_watched(self.address(), watches)?,
+            opening: Semaphore::new(OPENING_MAX),
+            barrier: Barrier::new(clients),
+        });
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let outcomes = runtime.block_on(async {
+            timeout(DEADLINE, crowd.run_all(clients))
+                .await
+                .context("some clients were not served")?
+        })?;
+        let expired = outcomes.iter().filter(|it| it.is_expired).count();
+        let held = outcomes.iter().find_map(|it| it.server_watches).context("no watch count")?;
+        let expected = (clients - expired) * usize::try_from(watches)?;
+        ensure!(held >= expected, "the server holds {held} of {expected} watches");
+        let first = outcomes.iter().map(|it| it.started).min().context("no client")?;
+        let last = outcomes.iter().map(|it| it.answered).max().context("no client")?;
+        Ok(figures([("served_s", (last - first).as_secs_f64()), ("expired", expired as f64)]))
+    }
+}
+
+/// Creates the znodes that all clients watch. Returns the frames of a `setWatches` and a get.
+fn create_watched(address: SocketAddr, count: u32) -> Result<Vec<u8>> {
+    let mut session = Session::open(address, NEW_SESSION.timeout_ms)?;
+    let root = session.create("/watched-", b"", CreateMode::PersistentSequential)?;
+    let mut watches = SetWatchesRequest::default();
+    for _ in 0..count {
+        let path = session.create(&format!("{root}/n-"), b"", CreateMode::PersistentSequential)?;
+        watches.data.push(path.into());
+    }
+    watches.relative_zxid = session.last_zxid;
+    session.close()?;
+    let mut body = Vec::new();
+    watches.write(OpCode::SetWatches, &mut body);
+    let get = request(1, OpCode::GetData, &watch_body(&root, false));
+    Ok([request(ReplyHeader::SET_WATCHES_XID, OpCode::SetWatches, &body), get].concat())
+}
+
+fn request(xid: i32, op: OpCode, body: &[u8]) -> Vec<u8> {
+    frame(|out| out.extend(encoded(&RequestHeader { xid, op: op.code() }).iter().chain(body)))
+}
+
+fn frame(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+    let mut out = Vec::new();
+    let start = begin_frame(&mut out);
+    write(&mut out);
+    end_frame(&mut out, start);
+    out
+}
+
+/// What the clients share.
+struct Crowd {
+    address: SocketAddr,
+    tls: Option<(TlsConnector, ServerName<'static>)>,
+    status_address: SocketAddr,
+    /// What each client sends after its handshake.
+    requests: Vec<u8>,
+    opening: Semaphore,
+    /// Separates the phases.
+    barrier: Barrier,
+}
+
+/// How one client's reconnect went.
+struct Outcome {
+    started: Instant,
+    /// When its get was answered, or it learned of its expiry.
+    answered: Instant,
+    is_expired: bool,
+    /// The server's count of watches at the end, which one client reads.
+    server_watches: Option<usize>,
+}
+
+impl Crowd {
+    async fn run_all(self: Arc<Self>, clients: usize) -> Result<Vec<Outcome>> {
+        let mut tasks = JoinSet::from_iter((0..clients).map(|_| Arc::clone(&self).run_client()));
+        let mut outcomes = Vec::new();
+        while let Some(outcome) = tasks.join_next().await {
+            outcomes.push(outcome??);
+        }
+        Ok(outcomes)
+    }
+
+    async fn run_client(self: Arc<Self>) -> Result<Outcome> {
+        let permit = self.opening.acquire().await?;
+        let (mut link, granted) = self.connect(&NEW_SESSION).await?.context("no session")?;
+        drop(permit);
+        link.ping_until(self.barrier.wait()).await?;
+        drop(link);
+        self.barrier.wait().await;
+
+        let (started, resume) =
+            (Instant::now(), connect_request(granted.session, &granted.password));
+        let mut resumed = self.connect_with_retry(&resume).await?;
+        let answered = Instant::now();
+        let all_answered = match &mut resumed {
+            Some(link) => link.ping_until(self.barrier.wait()).await?,
+            None => self.barrier.wait().await,
+        };
+        let count_watches = || Status::mntr(self.status_address)?.get("zk_watch_count");
+        let server_watches = all_answered.is_leader().then(count_watches).transpose()?;
+        self.barrier.wait().await;
+        Ok(Outcome { started, answered, is_expired: resumed.is_none(), server_watches })
+    }
+
+    /// Retries after a timeout or a lost connection, but not after a wrong reply.
+    async fn connect_with_retry(&self, request: &ConnectRequest<'_>) -> Result<Option<Link>> {
+        loop {
+            match timeout(ATTEMPT_TIMEOUT, self.connect(request)).await {
+                Ok(Ok(resumed)) => return Ok(resumed.map(|(link, _)| link)),
+                Ok(Err(error)) if !error.is::<std::io::Error>() => return Err(error),
+                _ => sleep(RETRY_DELAY).await,
+            }
+        }
+    }
+
+    /// Connects, sets the watches and reads a znode. Returns `None` if the session has expired.
+    async fn connect(
+        &self,
+        request: &ConnectRequest<'_>,
+    ) -> Result<Option<(Link, ConnectResponse)>> {
+        let socket = TcpStream::connect(self.address).await?;
+        socket.set_nodelay(true)?;
+        // Ports in TIME_WAIT would slow down the kernel's search for free ones.
+        socket.set_zero_linger()?;
+        let mut link = Link(match &self.tls {
+            Some((connector, name)) => Box::new(connector.connect(name.clone(), socket).await?),
+            None => Box::new(BufReader::with_capacity(256, socket)),
+        });
+        link.send(&frame(|out| request.write(out))).await?;
+        let response = ConnectResponse::decode(&link.receive().await?, LIMITS)?;
+        if response.timeout_ms <= 0 {
+            return Ok(None);
+        }
+        link.send(&self.requests).await?;
+        let is_alive = link.reply(ReplyHeader::SET_WATCHES_XID).await? && link.reply(1).await?;
+        Ok(is_alive.then_some((link, response)))
+    }
+}
+
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+/// A connection, with or without TLS.
+struct Link(Box<dyn Stream>);
+
+impl Link {
+    async fn send(&mut self, frames: &[u8]) -> Result<()> {
+        self.0.write_all(frames).await?;
+        Ok(self.0.flush().await?)
+    }
+
+    async fn receive(&mut self) -> Result<Vec<u8>> {
+        let length = self.0.read_u32().await?;
+        ensure!(length <= LIMITS.frame_bytes_max, "a reply has {length} bytes");
+        let mut payload = vec![0; usize::try_from(length)?];
+        self.0.read_exact(&mut payload).await?;
+        Ok(payload)
+    }
+
+    /// Waits for the reply to `xid`. Returns false if it says that the session has expired.
+    async fn reply(&mut self, xid: i32) -> Result<bool> {
+        loop {
+            let header: ReplyHeader = reader(&self.receive().await?).read()?;
+            if header == ReplyHeader::KEEP_ALIVE {
+                continue;
+            }
+            let is_expired = header.err == wire::ErrorCode::SessionExpired.code();
+            let is_expected = header.xid == xid && (header.err == 0 || is_expired);
+            ensure!(is_expected, "unexpected reply to request {xid}: {header:?}");
+            return Ok(!is_expired);
+        }
+    }
+
+    /// Keeps the session alive until `event` happens.
+    async fn ping_until<T>(&mut self, event: impl Future<Output = T>) -> Result<T> {
+        let mut event = pin!(event);
+        loop {
+            if let Ok(output) = timeout(PING_INTERVAL, &mut event).await {
+                return Ok(output);
+            }
+            self.send(&request(ReplyHeader::PING_XID, OpCode::Ping, &[])).await?;
+            let reply = self.reply(ReplyHeader::PING_XID).await;
+            ensure!(reply.context("an idle client was disconnected")?, "an idle session expired");
+        }
+    }
+}
