@@ -34,6 +34,12 @@ const scenarios = {
   async "a change shows its client and its difference, as text"({ tab }) {
     await tab.see(".change", /setData\/app\/db.*digest:<i>ann.*- host=db1\+ host=<b>db2 {2}port=5432/);
     await tab.seeNo(".change :is(b, i)");
+    const padding = "配".repeat(46_000);
+    cli.create("/long", `${padding}旧${padding}`);
+    cli.set("/long", `${padding}新${padding}`);
+    await tab.go("/tree/long?history");
+    await tab.see(".change", /- …配+旧配+…\+ …配+新配+…/);
+    await tab.go("/tree/app?history");
   },
 
   async "a child that was deleted in several requests is restored whole"({ tab }) {

@@ -38,6 +38,13 @@ fn console_is_guarded() -> Result<()> {
     run("guards.js", &arguments, &mut server, 8)
 }
 
+#[test]
+fn console_shows_and_edits_the_data_of_applications() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut server = Server::start(Kind::rookeeper(), &Settings::new(folder.path()))?;
+    run("znodes.js", &[server.addr().to_string()], &mut server, 9)
+}
+
 /// C-195, C-196
 #[test]
 fn console_lists_and_closes_sessions_without_a_configuration() -> Result<()> {

@@ -20,6 +20,7 @@ const FILES: &[(&str, &str)] = embed! {
     "sessions/page.js" "sessions/words.js"
     "shell/account.js" "shell/ensembles.js" "shell/header.js" "shell/theme.js"
     "tree/model.js" "tree/page.js" "tree/search.js" "tree/view.js"
+    "tree/label.js" "tree/selection.js" "znode/align.js" "znode/charset.js"
     "znode/acl.js" "znode/change.js" "znode/codec.js" "znode/create.js" "znode/data.js"
     "znode/diff.js" "znode/subtree.js" "znode/syntax.js" "znode/view.js"
 };

@@ -25,7 +25,22 @@ pub(super) async fn measure(
     root: &str,
     limits: &Limits,
 ) -> Result<Extent, ApiError> {
-    let (mut extent, mut next) = (Extent { paths: vec![root.to_owned()], ..Extent::default() }, 0);
+    measure_all(client, &[root], limits).await
+}
+
+/// What an error calls some subtrees.
+pub(super) fn subject<'a>(roots: &[&'a str]) -> &'a str {
+    if let [root] = roots { root } else { "the selection" }
+}
+
+/// Measures subtrees that do not overlap.
+pub(super) async fn measure_all(
+    client: &Client,
+    roots: &[&str],
+    limits: &Limits,
+) -> Result<Extent, ApiError> {
+    let (root, paths) = (subject(roots), roots.iter().map(|it| (*it).to_owned()).collect());
+    let (mut extent, mut next) = (Extent { paths, ..Extent::default() }, 0);
     while next < extent.paths.len() {
         let batch = extent.paths[next..].iter().take(limits.reads_in_flight);
         for listed in join_all(batch.map(|path| client.children(path))).await {
@@ -33,7 +48,7 @@ pub(super) async fn measure(
             next += 1;
             check_listing(client, &parent, listed.as_ref().err())?;
             let children = match listed {
-                Err(ReadError::NoNode) if parent != root => continue,
+                Err(ReadError::NoNode) if next > roots.len() => continue,
                 Err(ReadError::NoAuth) => {
                     extent.unreadable += 1;
                     continue;
@@ -76,13 +91,14 @@ pub(super) fn check_listing(
     }
 }
 
-/// Checks that a subtree fits in memory with its data and ACLs.
+/// Checks that subtrees fit in memory with their data and ACLs.
 pub(super) async fn check_content(
     client: &Client,
-    root: &str,
+    roots: &[&str],
     limits: &Limits,
 ) -> Result<(), ApiError> {
-    let Extent { paths, data_bytes, path_bytes, .. } = measure(client, root, limits).await?;
+    let Extent { paths, data_bytes, path_bytes, .. } = measure_all(client, roots, limits).await?;
+    let root = subject(roots);
     if data_bytes > limits.subtree_data_bytes {
         let limit = format!("{} MiB of data", limits.subtree_data_bytes >> 20);
         return Err(ApiError::too_large(root, &limit));

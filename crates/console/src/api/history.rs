@@ -54,7 +54,7 @@ impl Api {
             Past::read(source, chroot.clone(), &root, to, bytes_max, &mut |_, _| {})
         });
         let past = past.await?;
-        match check_content(client, path, limits).await {
+        match check_content(client, &[path], limits).await {
             Err(error) if error.kind == "NoNode" => {}
             checked => checked?,
         }

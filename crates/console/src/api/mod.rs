@@ -1,11 +1,16 @@
 //! The operations that the page calls, each as `POST /api/NAME` with a JSON object. They are not a
 //! stable interface.
 
+mod acls;
 mod arguments;
 mod cluster;
+mod compute;
+mod diff;
 mod extent;
 mod helpers;
 mod history;
+mod names;
+mod search;
 mod session;
 mod sessions;
 mod subtree;
@@ -128,6 +133,7 @@ impl Api {
         let limits = &self.limits();
         match operation {
             "check-yaml" => helpers::check_yaml(arguments, limits.yaml_bytes),
+            "diff" => diff::compare(arguments).await,
             "identities" => session::identities(client).await,
             "word" => self.cluster.word(client, arguments).await,
             "sessions" => self.list_sessions(tab, client, arguments).await,
@@ -162,6 +168,8 @@ impl Api {
             "import" => subtree::import(self.writable(client)?, arguments, limits).await,
             "copy" => subtree::copy(self.writable(client)?, arguments, limits).await,
             "delete" => subtree::delete(self.writable(client)?, arguments, limits).await,
+            "preview-acls" => acls::preview(client, arguments, limits).await,
+            "set-acls" => acls::apply(self.writable(client)?, arguments, limits).await,
             "undo" => self.undo(tab, self.writable(client)?, arguments, limits).await,
             _ => Err(ApiError::invalid("unknown operation")),
         }
@@ -197,8 +205,10 @@ async fn wait_for_turn<P>(
 pub fn fuzz_arguments(body: &[u8]) {
     let Ok(arguments) = Arguments::parse(body) else { return };
     let limits = Limits::new(64 << 20);
-    if let (Ok(Some(data)), Ok(wanted)) = (arguments.bytes("data"), arguments.text("value")) {
-        tree::excerpt(&data, &wanted.to_lowercase());
+    if let (Ok(Some(data)), Ok(Some(matcher))) =
+        (arguments.bytes("data"), search::Matcher::parse(&arguments, "value"))
+    {
+        matcher.excerpt(&data);
     }
     let results = [
         arguments.path("path").map(drop),

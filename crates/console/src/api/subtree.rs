@@ -2,15 +2,16 @@
 //! `deleteall`. Each measures the subtree first, and refuses one that is too large to hold.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use ops::subtree::{self, Counters, Skipped, WriteOptions, Znodes, export};
-use rookeeper_client::Client;
+use rookeeper_client::{Client, validate_path};
 use serde_json::{Value, json};
 use sha1::{Digest, Sha1};
 
-use super::extent::{check_content, check_size, measure};
+use super::extent::{check_content, check_size, measure_all, subject};
 use super::{Arguments, Reply};
 use crate::error::ApiError;
 use crate::limits::Limits;
@@ -20,6 +21,37 @@ const DIFFERENCES_MAX: usize = 500;
 
 /// The number of notices that a reply has.
 const NOTICES_MAX: usize = 5;
+
+/// The subtrees of one request.
+const SELECTED_MAX: usize = 10_000;
+
+/// The ancestors of a path, from the root down. The root has the empty path.
+fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    path.match_indices('/').map(|(end, _)| &path[..end])
+}
+
+/// The subtrees of a request: `path`, or its descendants that `selected` has, one on each line.
+fn roots(arguments: &Arguments) -> Result<Vec<&str>, ApiError> {
+    let path = arguments.path("path")?;
+    if !arguments.has("selected") {
+        return Ok(vec![path]);
+    }
+    let lines = arguments.text("selected")?.split('\n');
+    if lines.clone().count() > SELECTED_MAX {
+        return Err(ApiError::too_large("the selection", &format!("{SELECTED_MAX} znodes")));
+    }
+    let selected: BTreeSet<&str> = lines.collect();
+    for root in &selected {
+        let is_below = *root != "/" && ancestors(root).any(|it| it == path.trim_end_matches('/'));
+        if validate_path(root).is_err()
+            || !is_below
+            || ancestors(root).any(|it| selected.contains(it))
+        {
+            return Err(ApiError::invalid(format!("{root:?} is not a separate subtree of {path}")));
+        }
+    }
+    Ok(selected.into_iter().collect())
+}
 
 fn counters(arguments: &Arguments) -> Counters {
     if arguments.flag("counters") { Counters::All } else { Counters::Sequential }
@@ -31,12 +63,12 @@ async fn read(
     counters: Counters,
     limits: &Limits,
 ) -> Result<(Znodes, Skipped), ApiError> {
-    check_content(client, root, limits).await?;
+    check_content(client, &[root], limits).await?;
     Ok(subtree::read_subtree(client, root, counters).await?)
 }
 
 pub(super) async fn count(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
-    let extent = measure(client, arguments.path("path")?, &limits.for_paths()).await?;
+    let extent = measure_all(client, &roots(arguments)?, &limits.for_paths()).await?;
     Ok(json!({
         "znodes": extent.paths.len(),
         "bytes": extent.data_bytes,
@@ -45,12 +77,15 @@ pub(super) async fn count(client: &Client, arguments: &Arguments, limits: &Limit
     }))
 }
 
-/// Deletes a subtree, unless it has more znodes than the user confirmed.
+/// Deletes subtrees, unless they have more znodes than the user confirmed.
 pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
-    let root = arguments.path("path")?;
-    subtree::check_removable(root).map_err(|error| ApiError::invalid(error.text))?;
-    client.sync(root).await?;
-    let paths = measure(client, root, &limits.for_paths()).await?.paths;
+    let roots = roots(arguments)?;
+    for root in &roots {
+        subtree::check_removable(root).map_err(|error| ApiError::invalid(error.text))?;
+    }
+    client.sync(arguments.path("path")?).await?;
+    let (root, paths) =
+        (subject(&roots), measure_all(client, &roots, &limits.for_paths()).await?.paths);
     if paths.len() > arguments.number("znodes")? {
         let message = format!("{root} now has {} znodes; nothing was deleted", paths.len());
         return Err(ApiError::new("BadVersion", message));
@@ -113,12 +148,33 @@ async fn write(
     Ok(json!({ "znodes": written.count, "skipped": skipped, "notices": notices }))
 }
 
+/// Exports subtrees as one file whose root is `path`. The file has the znodes that lead to them, so
+/// that it can be imported anywhere.
 pub(super) async fn export(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
-    let (znodes, skipped) =
-        read(client, arguments.path("path")?, counters(arguments), limits).await?;
-    let (text, notice) = export::format(&znodes, counters(arguments))?;
-    let notices: Vec<String> = notice.into_iter().chain(skipped.counter_notice()).collect();
-    let mut reply = json!({ "znodes": znodes.len(), "skipped": skipped.count, "notices": notices });
+    let (roots, counters) = (roots(arguments)?, counters(arguments));
+    let base = arguments.path("path")?.trim_end_matches('/');
+    check_content(client, &roots, limits).await?;
+    let (mut znodes, mut skipped, mut notices, mut bytes) = (Znodes::new(), 0, Vec::new(), 0);
+    for root in roots {
+        let prefix = &root.trim_end_matches('/')[base.len()..];
+        let (copies, left_out) = subtree::read_subtree(client, root, counters).await?;
+        znodes.extend(copies.into_iter().map(|(below, copy)| (format!("{prefix}{below}"), copy)));
+        skipped += left_out.count;
+        notices.extend(left_out.counter_notice().filter(|_| notices.len() < NOTICES_MAX));
+        for below in ancestors(prefix) {
+            if znodes.contains_key(below) {
+                continue;
+            }
+            let path = &root[..(base.len() + below.len()).max(1)];
+            let (copy, data_bytes) = subtree::read_parent(client, path, counters).await?;
+            znodes.insert(below.to_owned(), copy);
+            bytes += path.len() + data_bytes;
+            check_size("the selection", znodes.len(), bytes, limits)?;
+        }
+    }
+    let (text, notice) = export::format(&znodes, counters)?;
+    notices.extend(notice);
+    let mut reply = json!({ "znodes": znodes.len(), "skipped": skipped, "notices": notices });
     reply["text"] = text.into();
     Ok(reply)
 }

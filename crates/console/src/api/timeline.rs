@@ -102,7 +102,8 @@ impl Timeline {
             })
         };
         let changes = self.latest.iter().rev().map(|change| {
-            let (mut entry, diff) = (entry(change, change.zxid), change.diff());
+            let (mut entry, diff) =
+                (entry(change, change.zxid), super::diff::abridge(&change.diff()));
             let (shown, rest) = diff.split_at(diff.floor_char_boundary(DIFF_BYTES_MAX));
             let more =
                 if rest.is_empty() { "" } else { "\n\\ rookeeper history --diff shows the rest" };

@@ -4,16 +4,16 @@
 //! canceled search leaves nothing running.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::stream::{self, StreamExt};
 use ops::stat_json;
-use ops::subtree::matches_pattern;
 use rookeeper_client::{Client, EventKind, Node, ReadError};
 use serde_json::{Value, json};
 
 use super::extent::check_listing;
-use super::{Arguments, Reply};
+use super::search::Matcher;
+use super::{Arguments, Reply, names};
 use crate::error::ApiError;
 use crate::limits::Limits;
 
@@ -26,8 +26,8 @@ const SCAN_BYTES_MAX: usize = 2 << 20;
 
 const PREVIEW_BYTES_MAX: usize = 8 << 10;
 
-/// The characters on each side of a match that a search result shows.
-const EXCERPT_MARGIN: usize = 40;
+/// A search by regular expression ends its reply early after this time.
+const REGEX_STEP: Duration = Duration::from_secs(1);
 
 const SAMPLE_DURATION: Duration = Duration::from_secs(3);
 const SAMPLE_EVENTS_MAX: usize = 10_000;
@@ -43,6 +43,7 @@ async fn read_each<'a>(
 ) -> Reply {
     let mut reads = stream::iter(arguments.list("paths")?).map(read).buffered(in_flight);
     let (mut results, mut bytes) = (Vec::new(), 0);
+    let deadline = arguments.flag("isRegex").then(|| Instant::now() + REGEX_STEP);
     while bytes < SCAN_BYTES_MAX
         && let Some(result) = reads.next().await
     {
@@ -50,10 +51,14 @@ async fn read_each<'a>(
             Err(ApiError { kind: kind @ ("NoNode" | "NoAuth"), .. }) => json!({ "error": kind }),
             result => result?,
         };
-        let texts = result["names"].as_array().into_iter().flatten().chain([&result["excerpt"]]);
+        let texts =
+            ["names", "excerpt"].into_iter().filter_map(|it| result[it].as_array()).flatten();
         bytes +=
             texts.map(|it| size_of::<Value>() + it.as_str().map_or(0, str::len)).sum::<usize>();
         results.push(result);
+        if deadline.is_some_and(|it| Instant::now() > it) {
+            break;
+        }
     }
     Ok(results.into())
 }
@@ -67,17 +72,17 @@ pub(super) async fn stats(client: &Client, arguments: &Arguments) -> Reply {
 }
 
 pub(super) async fn children(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
-    list(client, arguments.path("path")?, limits).await
+    list(client, arguments.path("path")?, names::sort, limits).await
 }
 
-async fn list(client: &Client, path: &str, limits: &Limits) -> Reply {
+async fn list(client: &Client, path: &str, sort: fn(&mut [String]), limits: &Limits) -> Reply {
     let listed = client.children(path).await;
     check_listing(client, path, listed.as_ref().err())?;
     let mut children = listed?;
     if children.names.len() > limits.children {
         return Err(ApiError::too_large(path, &format!("{} children", limits.children)));
     }
-    children.names.sort_unstable();
+    sort(&mut children.names);
     let mut value = json!({ "stat": stat_json(&children.stat) });
     value["names"] = children.names.into();
     Ok(value)
@@ -85,31 +90,25 @@ async fn list(client: &Client, path: &str, limits: &Limits) -> Reply {
 
 /// Lists each path. If the request has `name` or `value`, also tells whether the znode matches.
 pub(super) async fn scan(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
-    let wanted = |name| arguments.text(name).ok().map(str::to_lowercase);
-    let (pattern, text) = (&wanted("name"), &wanted("value"));
+    let (pattern, text) =
+        (&Matcher::parse(arguments, "name")?, &Matcher::parse(arguments, "value")?);
+    // The recipes take the items of a queue in byte order, as its consumers do.
+    let sort =
+        if pattern.is_some() || text.is_some() { names::sort } else { <[String]>::sort_unstable };
     let read = async |path: &str| {
-        let mut value = list(client, path, limits).await?;
-        let name = path.rsplit('/').next().unwrap_or_default().to_lowercase();
-        value["hasName"] = pattern.as_ref().is_some_and(|it| matches_pattern(&name, it)).into();
+        let mut value = list(client, path, sort, limits).await?;
+        if let Some(pattern) = pattern {
+            let name = path.rsplit('/').next().unwrap_or_default();
+            value["hasName"] = pattern.matches_name(name).await?.into();
+        }
         if let Some(text) = text
             && value["stat"]["dataLength"] != 0
         {
-            value["excerpt"] = excerpt(&client.get(path).await?.data, text).into();
+            value["excerpt"] = json!(text.search(client.get(path).await?.data).await?);
         }
         Ok(value)
     };
     read_each(arguments, limits.reads_in_flight, &|path| Box::pin(read(path))).await
-}
-
-/// Returns the text around the first occurrence of `lowercase`, ignoring case.
-pub(super) fn excerpt(data: &[u8], lowercase: &str) -> Option<String> {
-    let text = String::from_utf8_lossy(data);
-    let folded = text.to_lowercase();
-    let start = folded[..folded.find(lowercase)?].chars().count().saturating_sub(EXCERPT_MARGIN);
-    let mut rest = text.chars().skip(start);
-    let shown: String = rest.by_ref().take(lowercase.len() + 2 * EXCERPT_MARGIN).collect();
-    let ellipsis = |is_cut: bool| if is_cut { "…" } else { "" };
-    Some(format!("{}{shown}{}", ellipsis(start > 0), ellipsis(rest.next().is_some())))
 }
 
 /// Returns the stat of each path, and the start of its data as text.
@@ -139,17 +138,4 @@ pub(super) async fn sample_writes(client: &Client, limits: &Limits) -> Reply {
     }
     let counts: Value = counts.into_iter().collect();
     Ok(json!({ "seconds": started.elapsed().as_secs_f64(), "counts": counts }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_excerpt_surrounds_the_match() {
-        let data = format!("{}Needle{}", "é".repeat(100), "x".repeat(100));
-        let expected = format!("…{}Needle{}…", "é".repeat(40), "x".repeat(40));
-        assert_eq!(excerpt(data.as_bytes(), "needle"), Some(expected));
-        assert_eq!(excerpt(b"\xffhay", "needle"), None);
-    }
 }

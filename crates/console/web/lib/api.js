@@ -97,7 +97,7 @@ import { ensembleName } from "./session.js";
  * @property {string[]} [names]
  * @property {string} [text]
  * @property {boolean} [hasName]
- * @property {string | null} [excerpt]
+ * @property {string[] | null} [excerpt] The text before a match, the match, and the text after it.
  *
  * @typedef {{
  *   open: { tab: string }, close: {}, status: Status & { ensembles: string[] }, identities: string[], cluster: Sample,
@@ -106,6 +106,8 @@ import { ensembleName } from "./session.js";
  *   get: Znode, set: { stat: Stat }, "set-acl": { stat: Stat }, create: { path: string },
  *   count: Extent, delete: { znodes: number }, copy: Outcome, import: Outcome,
  *   export: Outcome & { text: string }, compare: Comparison, "preview-import": ImportPreview,
+ *   diff: number[][][], "set-acls": { znodes: number },
+ *   "preview-acls": { rows: { path: string, acl: string[] }[], total: number, unchanged: number, fingerprint: string },
  *   digest: { id: string }, "check-yaml": { problem: string | null },
  *   sessions: Survey, "close-session": SessionRow, history: Timeline, undo: UndoPlan,
  * }} Replies
@@ -128,6 +130,8 @@ const SUBTREE_OPERATIONS = [
   "export",
   "compare",
   "preview-import",
+  "preview-acls",
+  "set-acls",
   "history",
   "undo",
 ];

@@ -1,6 +1,7 @@
 // A modal dialog with one or more steps.
 
 import { fill, h } from "./dom.js";
+import { t } from "./i18n.js";
 import { button, errorNotice, loading } from "./widgets.js";
 
 /**
@@ -17,33 +18,49 @@ export class Dialog {
   #form = h("form");
   #problem = h("div", { class: "problem" });
   #isBusy = false;
-  #hasEdits = false;
+  #open = new AbortController();
+  /** Tells whether closing the dialog would lose what the user entered. */
+  hasEdits = () => false;
 
   /** Opens a dialog that shows that it is loading. @param {string} title @param {string} [style] */
   constructor(title, style) {
     this.#element = h("dialog", { class: style, "aria-label": title }, h("h2", {}, title), this.#form);
-    this.#element.addEventListener("close", () => this.#element.remove());
-    this.#element.addEventListener(
-      "input",
-      (event) => (this.#hasEdits ||= event.target instanceof HTMLTextAreaElement),
-    );
-    // Escape must not discard typed data, or hide the outcome of a write.
-    this.#element.addEventListener("cancel", (event) => (this.#hasEdits || this.#isBusy) && event.preventDefault());
+    const { signal } = this.#open;
+    // Browsers let a page refuse only the first `cancel` event, so Escape is handled before it.
+    addEventListener("keydown", (event) => this.#handleKey(event), { signal });
+    addEventListener("beforeunload", (event) => this.hasEdits() && event.preventDefault(), { signal });
+    // The browser can still close the dialog, as for the back gesture of a phone.
+    this.#element.addEventListener("close", () => (this.#mayDismiss() ? this.close() : this.#element.showModal()), {
+      signal,
+    });
     document.body.append(this.#element);
     this.#element.showModal();
     this.show({ content: [loading()] });
   }
 
+  /** @param {KeyboardEvent} event */
+  #handleKey(event) {
+    const isOnTop = [...document.querySelectorAll("dialog")].at(-1) === this.#element;
+    if (event.key !== "Escape" || event.isComposing || !isOnTop) return;
+    event.preventDefault();
+    if (this.#mayDismiss()) this.close();
+  }
+
+  /** A busy dialog stays, because it shows the outcome of a write. */
+  #mayDismiss() {
+    return !this.#isBusy && (!this.hasEdits() || confirm(t("Discard your changes?")));
+  }
+
   /** @param {Step} step */
   show({ content, action, run, isDangerous, back }) {
     const main = action && h("button", { class: isDangerous ? "danger solid" : "primary" }, action);
-    const cancel = button(action ? "Cancel" : "Close", () => this.close());
+    const cancel = button(action ? t("Cancel") : t("Close"), () => this.close());
     fill(this.#problem);
     fill(
       this.#form,
       h("div", { class: "content" }, content),
       this.#problem,
-      h("footer", {}, back && button("Back", back, "back"), cancel, main),
+      h("footer", {}, back && button(t("Back"), back, "back"), cancel, main),
     );
     this.#form.onsubmit = (event) => {
       event.preventDefault();
@@ -84,6 +101,8 @@ export class Dialog {
   }
 
   close() {
+    this.#open.abort();
     this.#element.close();
+    this.#element.remove();
   }
 }

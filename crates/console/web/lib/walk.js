@@ -1,6 +1,7 @@
 // Walks a subtree in batches.
 
 import { BATCH, call } from "./api.js";
+import { t } from "./i18n.js";
 import { join } from "./paths.js";
 
 /** @import { Entry } from "./api.js" */
@@ -17,7 +18,7 @@ export class Walk {
   #deferred = [];
   #query;
 
-  /** @param {string} root @param {{ name?: string, value?: string }} [query] */
+  /** @param {string} root @param {{ name?: string, value?: string, isRegex?: boolean }} [query] */
   constructor(root, query = {}) {
     this.#queue = [root];
     this.#query = query;
@@ -41,7 +42,8 @@ export class Walk {
     if (this.visited === this.#queue.length) this.#queue.push(...this.#deferred.splice(-BATCH));
     const paths = this.#queue.slice(this.visited, this.visited + BATCH);
     const entries = await call("scan", { paths, ...this.#query }, signal);
-    if (this.visited === 0 && entries[0]?.error === "NoNode") throw new Error(`the znode ${paths[0]} does not exist`);
+    if (this.visited === 0 && entries[0]?.error === "NoNode")
+      throw new Error(t("the znode {path} does not exist", { path: paths[0] ?? "" }));
     for (const [index, entry] of entries.entries()) {
       const path = paths[index] ?? "";
       this.#queue[this.visited++] = "";

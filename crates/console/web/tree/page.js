@@ -2,6 +2,7 @@
 
 import { showHistory } from "../history/view.js";
 import { fill, h } from "../lib/dom.js";
+import { t } from "../lib/i18n.js";
 import { normalize } from "../lib/paths.js";
 import { currentRoute, znodeUrl } from "../lib/routes.js";
 import { textInput } from "../lib/widgets.js";
@@ -11,7 +12,7 @@ import { TreeView } from "./view.js";
 /** @type {import("../lib/routes.js").Page} */
 export function treePage(root, route, signal) {
   const detail = h("div", { class: "detail" });
-  const address = textInput("", { class: "mono", "aria-label": "Go to path", placeholder: "Go to path" });
+  const address = textInput("", { class: "mono", "aria-label": t("Go to path"), placeholder: t("Go to path") });
   let shown = new AbortController();
   signal.addEventListener("abort", () => shown.abort());
 
@@ -39,7 +40,11 @@ export function treePage(root, route, signal) {
   }
 
   const tree = new TreeView(navigate, signal);
-  fill(root, h("aside", {}, h("form", { onsubmit }, address), tree.problem, tree.element), detail);
+  fill(
+    root,
+    h("aside", {}, h("form", { onsubmit }, address), tree.problem, tree.element, tree.selection.element),
+    detail,
+  );
   show(route.path);
   tree.element.focus();
   return ({ path }) => show(path);

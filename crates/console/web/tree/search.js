@@ -1,48 +1,68 @@
 // The search page: finds znodes by name and by value.
 
 import { fill, h, patch } from "../lib/dom.js";
-import { count, number, visible } from "../lib/format.js";
-import { normalize } from "../lib/paths.js";
+import { number, visible } from "../lib/format.js";
+import { t } from "../lib/i18n.js";
+import { decodePath, normalize } from "../lib/paths.js";
 import { Walk } from "../lib/walk.js";
-import { button, card, emptyState, errorNotice, field, select, table, textInput, znodeLink } from "../lib/widgets.js";
+import {
+  button,
+  card,
+  checkbox,
+  emptyState,
+  errorNotice,
+  field,
+  option,
+  select,
+  table,
+  textInput,
+  znodeLink,
+} from "../lib/widgets.js";
+import { znodeCount } from "../znode/subtree.js";
 
 /** The search pauses after this many results. */
 const RESULTS_PAGE = 500;
+
+const NATURAL_ORDER = new Intl.Collator("en", { numeric: true });
 
 /** @type {import("../lib/routes.js").Page} */
 export function searchPage(root, { query }, signal) {
   const text = textInput(query.get("text") ?? "", {
     required: true,
-    placeholder: "db.url, or a name pattern like lock-*",
+    placeholder: t("db.url, or a name pattern like lock-*"),
   });
-  const scope = select({ both: "Name or value", name: "Name", value: "Value" }, query.get("in") ?? "both");
+  const scope = select({ both: t("Name or value"), name: t("Name"), value: t("Value") }, query.get("in") ?? "both");
   const start = textInput(query.get("under") ?? "/", { class: "mono" });
+  const regex = checkbox(query.has("regex"));
   const output = h(
     "div",
     {},
-    emptyState("Search the tree", "The search ignores case. In names, * and ? are wildcards."),
+    emptyState(t("Search the tree"), t("The search ignores case. In names, * and ? are wildcards.")),
   );
   let running = new AbortController();
 
   function search() {
     const under = normalize(start.value);
-    history.replaceState(null, "", `#/search?${new URLSearchParams({ text: text.value, in: scope.value, under })}`);
+    const fields = { text: text.value, in: scope.value, under, ...(regex.checked && { regex: "1" }) };
+    history.replaceState(null, "", `#/search?${new URLSearchParams(fields)}`);
     running.abort();
     running = new AbortController();
     const wanted = {
+      isRegex: regex.checked,
       ...(scope.value !== "value" && { name: text.value }),
       ...(scope.value !== "name" && { value: text.value }),
     };
-    showSearch(output, new Walk(under, wanted), text.value, AbortSignal.any([signal, running.signal]));
+    showSearch(output, new Walk(under, wanted), AbortSignal.any([signal, running.signal]));
   }
 
   const form = h(
     "form",
     { class: "card toolbar" },
-    field("Find", text),
-    field("In", scope),
-    field("Under", start),
-    h("button", { class: "primary" }, "Search"),
+    field(t("Find"), text),
+    field(t("In"), scope),
+    field(t("Under"), start),
+    option(t("Regular expression"), regex),
+    h("button", { class: "primary" }, t("Search")),
   );
   form.addEventListener("submit", (event) => {
     event.preventDefault();
@@ -53,61 +73,62 @@ export function searchPage(root, { query }, signal) {
   if (text.value) search();
 }
 
-/** @param {HTMLElement} output @param {Walk} walk @param {string} text @param {AbortSignal} signal */
-function showSearch(output, walk, text, signal) {
-  /** @type {{ path: string, excerpt: string }[]} */
+/** @param {HTMLElement} output @param {Walk} walk @param {AbortSignal} signal */
+function showSearch(output, walk, signal) {
+  /** @type {{ path: string, excerpt: string[] }[]} */
   const results = [];
   const [status, list, control] = [h("span", { role: "status" }), h("div"), h("span")];
-  const progress = h("progress", { "aria-label": "Progress" });
+  const progress = h("progress", { "aria-label": t("Progress") });
   fill(output, card(status, [control], progress, list));
 
   /** @param {string} state */
   function draw(state) {
-    const skipped = walk.unreadable > 0 ? `, ${number(walk.unreadable)} not readable` : "";
-    const visited = `${number(walk.visited)} of ${count(walk.found, "znode")}`;
-    status.textContent = `${state}: ${count(results.length, "result")} in ${visited}${skipped}`;
+    const skipped = walk.unreadable > 0 ? t(", {count} not readable", { count: number(walk.unreadable) }) : "";
+    const summary = t("{state}: {results} in {visited} of {znodes}", {
+      state,
+      results: results.length === 1 ? t("1 result") : t("{count} results", { count: number(results.length) }),
+      visited: number(walk.visited),
+      znodes: znodeCount(walk.found),
+    });
+    status.textContent = summary + skipped;
     Object.assign(progress, { max: walk.found, value: walk.visited, hidden: walk.isDone });
-    const rows = results.map(({ path, excerpt }) => [znodeLink(path), highlight(excerpt, text)]);
-    patch(list, rows.length > 0 ? table(["Path", "Value"], rows) : walk.isDone && emptyState("Nothing matches"));
+    results.sort((one, other) => NATURAL_ORDER.compare(decodePath(one.path), decodePath(other.path)));
+    const rows = results.map(({ path, excerpt }) => [znodeLink(path), highlight(excerpt)]);
+    patch(
+      list,
+      rows.length > 0 ? table([t("Path"), t("Value")], rows) : walk.isDone && emptyState(t("Nothing matches")),
+    );
   }
 
   async function run() {
     const [cancel, limit] = [new AbortController(), results.length + RESULTS_PAGE];
     fill(
       control,
-      button("Cancel", () => cancel.abort()),
+      button(t("Cancel"), () => cancel.abort()),
     );
     try {
       while (!walk.isDone && results.length < limit) {
-        draw("Searching");
+        draw(t("Searching"));
         await walk.step(
           (path, { hasName, excerpt }) => {
-            if (hasName || excerpt) results.push({ path, excerpt: excerpt ?? "" });
+            if (hasName || excerpt) results.push({ path, excerpt: excerpt ?? [] });
             return true;
           },
           AbortSignal.any([signal, cancel.signal]),
         );
       }
-      draw(walk.isDone ? "Done" : "Paused");
+      draw(walk.isDone ? t("Done") : t("Paused"));
     } catch (error) {
-      draw(cancel.signal.aborted ? "Canceled" : "Failed");
+      draw(cancel.signal.aborted ? t("Canceled") : t("Failed"));
       if (!cancel.signal.aborted) list.prepend(errorNotice(error));
     }
-    fill(control, !walk.isDone && button("Continue", run));
+    fill(control, !walk.isDone && button(t("Continue"), run));
   }
   run();
 }
 
-/** @param {string} excerpt @param {string} text */
-function highlight(excerpt, text) {
-  const start = excerpt.toLowerCase().indexOf(text.toLowerCase());
-  const part = (/** @type {number} */ from, to = Infinity) => visible(excerpt.slice(from, to).replace(/\s+/g, " "));
-  if (start < 0) return part(0);
-  return h(
-    "span",
-    { class: "mono" },
-    part(0, start),
-    h("mark", {}, part(start, start + text.length)),
-    part(start + text.length),
-  );
+/** @param {string[]} excerpt */
+function highlight(excerpt) {
+  const [before, match, after] = excerpt.map((part) => visible(part.replace(/\s+/g, " ")));
+  return h("span", { class: "mono" }, before, match && h("mark", {}, match), after);
 }

@@ -3,16 +3,24 @@
 import { NO_OWNER } from "../lib/api.js";
 import { fill, h, patch } from "../lib/dom.js";
 import { number, visible } from "../lib/format.js";
-import { ancestors, nameOf, parentOf } from "../lib/paths.js";
+import { t } from "../lib/i18n.js";
+import { ancestors, decodeName, decodePath, nameOf, parentOf } from "../lib/paths.js";
 import { poll } from "../lib/poll.js";
 import { errorNotice } from "../lib/widgets.js";
+import { labels } from "./label.js";
 import { TreeModel } from "./model.js";
+import { Selection } from "./selection.js";
 
 /** Equal to the height of `.row` in the style sheet. */
 const ROW_PX = 26;
 const INDENT_PX = 14;
 const OVERSCAN_ROWS = 8;
 const REFRESH_MS = 1000;
+
+/** The widths of a character of a name, of a row's padding with its toggle, and of a tag or a count. */
+const CHARACTER_PX = 8;
+const MARGINS_PX = 38;
+const TAG_PX = 66;
 
 /** The stats of new rows are read once scrolling has paused for this long. */
 const SCROLL_PAUSE_MS = 80;
@@ -21,8 +29,9 @@ const SCROLL_PAUSE_MS = 80;
 const TYPING_MS = 1000;
 
 export class TreeView {
-  element = h("div", { class: "tree", role: "tree", tabindex: 0, "aria-label": "Znodes" });
+  element = h("div", { class: "tree", role: "tree", tabindex: 0, "aria-label": t("Znode tree") });
   problem = h("div");
+  selection = new Selection(() => this.#draw());
   #content = h("div", { class: "rows" });
   #window = h("div");
   #selected = "/";
@@ -47,7 +56,9 @@ export class TreeView {
     });
     this.element.addEventListener("keydown", (event) => this.#handleKey(event));
     this.element.addEventListener("click", (event) => this.#handleClick(event));
-    addEventListener("resize", () => this.#draw(), { signal });
+    const resizes = new ResizeObserver(() => this.#draw());
+    resizes.observe(this.element);
+    signal.addEventListener("abort", () => resizes.disconnect());
     this.#expand("/");
   }
 
@@ -61,6 +72,7 @@ export class TreeView {
 
   /** Draws the rows, and scrolls to a new selection once it has a row. */
   #handleChange() {
+    this.selection.retain(this.#model.rows);
     this.#draw();
     const index = this.#isRevealing ? this.#model.rows.indexOf(this.#selected) : -1;
     if (index < 0) return;
@@ -93,16 +105,28 @@ export class TreeView {
   #draw() {
     this.#content.style.height = `${this.#model.rows.length * ROW_PX}px`;
     const { first, paths } = this.#inView();
+    const texts = this.#labels(paths);
     this.#window.style.transform = `translateY(${first * ROW_PX}px)`;
     patch(
       this.#window,
-      paths.map((path) => this.#row(path)),
+      paths.map((path) => this.#row(path, texts.get(path))),
     );
     this.element.setAttribute("aria-activedescendant", paths.includes(this.#selected) ? "selected-row" : "");
   }
 
+  /** @param {string[]} paths */
+  #labels(paths) {
+    const widthPx = this.element.clientWidth - MARGINS_PX - TAG_PX;
+    const entries = [...new Set(paths.map(parentOf))].flatMap((parent) => {
+      const siblings = paths.filter((path) => path !== "/" && parentOf(path) === parent);
+      const columns = Math.floor((widthPx - (ancestors(parent).length + 1) * INDENT_PX) / CHARACTER_PX);
+      return labels(siblings.map(nameOf), columns).map((text, index) => /** @type {const} */ ([siblings[index], text]));
+    });
+    return new Map(entries);
+  }
+
   /** @param {string} path */
-  #row(path) {
+  #row(path, label = path) {
     const { stat, error } = this.#model.entries.get(path) ?? {};
     const [depth, isSelected] = [ancestors(path).length, path === this.#selected];
     const hasChildren = stat ? stat.numChildren > 0 : this.#model.isExpanded(path) && !error;
@@ -110,7 +134,8 @@ export class TreeView {
       class: "row",
       role: "treeitem",
       "data-path": path,
-      title: visible(path),
+      title: visible(decodePath(path)),
+      "aria-checked": depth > 0 && String(this.selection.has(path)),
       id: isSelected && "selected-row",
       "aria-level": depth + 1,
       "aria-selected": String(isSelected),
@@ -119,10 +144,11 @@ export class TreeView {
     const row = h(
       "div",
       attributes,
+      depth > 0 && h("span", { class: "check", title: t("Select to delete or export") }),
       h("span", { class: this.#model.isLoading(path) ? "toggle busy" : "toggle" }),
-      h("span", { class: "name" }, visible(nameOf(path))),
-      error === "NoAuth" && h("span", { class: "tag" }, "no access"),
-      stat && stat.ephemeralOwner !== NO_OWNER && h("span", { class: "tag" }, "ephemeral"),
+      h("span", { class: "name" }, label),
+      error === "NoAuth" && h("span", { class: "tag" }, t("no access")),
+      stat && stat.ephemeralOwner !== NO_OWNER && h("span", { class: "tag" }, t("ephemeral")),
       stat && stat.numChildren > 0 && h("span", { class: "count" }, number(stat.numChildren)),
     );
     row.style.paddingLeft = `${4 + depth * INDENT_PX}px`;
@@ -130,9 +156,11 @@ export class TreeView {
   }
 
   /** @param {MouseEvent} event */
-  #handleClick({ target }) {
+  #handleClick({ target, shiftKey, ctrlKey, metaKey }) {
     const path = target instanceof Element ? target.closest(".row")?.getAttribute("data-path") : null;
     if (!path || !(target instanceof Element)) return;
+    if (shiftKey) return this.selection.extend(this.#model.rows, this.#selected, path);
+    if (ctrlKey || metaKey || target.matches(".check")) return this.selection.toggle(path);
     if (target.matches(".toggle") || path === this.#selected) return this.#toggle(path);
     this.#onSelect(path, false);
     this.#expand(path);
@@ -156,9 +184,12 @@ export class TreeView {
       End: () => move(rows.length),
       ArrowRight: () => (hasShownChild ? move(index + 1) : this.#expand(path)),
       ArrowLeft: () => (hasShownChild ? this.#model.collapse(path) : this.#onSelect(parentOf(path), true)),
+      Escape: () => this.selection.clear(),
+      " ": () => index >= 0 && this.selection.toggle(path),
       Enter: () => this.#toggle(path),
     };
-    const action = event.key.length === 1 ? () => this.#jump(event.key, index) : actions[event.key];
+    const isLetter = event.key === " " ? performance.now() - this.#typed.at <= TYPING_MS : event.key.length === 1;
+    const action = isLetter ? () => this.#jump(event.key, index) : actions[event.key];
     if (!action) return;
     event.preventDefault();
     action();
@@ -169,7 +200,7 @@ export class TreeView {
     const isFirst = performance.now() - this.#typed.at > TYPING_MS;
     const prefix = (isFirst ? "" : this.#typed.prefix) + letter.toLowerCase();
     this.#typed = { prefix, at: performance.now() };
-    const matches = (/** @type {string} */ path) => nameOf(path).toLowerCase().startsWith(prefix);
+    const matches = (/** @type {string} */ path) => decodeName(nameOf(path)).toLowerCase().startsWith(prefix);
     const found = this.#model.rows.slice(index + Number(isFirst)).find(matches) ?? this.#model.rows.find(matches);
     if (found) this.#onSelect(found, true);
   }

@@ -4,6 +4,8 @@ import { call, isKind } from "../lib/api.js";
 import { Dialog } from "../lib/dialog.js";
 import { h } from "../lib/dom.js";
 import { visible } from "../lib/format.js";
+import { t } from "../lib/i18n.js";
+import { decodePath } from "../lib/paths.js";
 import { notice, toast } from "../lib/widgets.js";
 import { decode, fromBase64, hexDump } from "./codec.js";
 import { diffView } from "./diff.js";
@@ -15,7 +17,7 @@ import { indentJson, isMinifiedJson } from "./syntax.js";
  * @typedef {object} Change
  * @property {string} path
  * @property {"data" | "acl"} part
- * @property {string} format The format in which data is compared.
+ * @property {import("./codec.js").Coding} [coding] How data is decoded for the comparison.
  * @property {Znode} before The znode as the user saw it.
  * @property {Znode} after The same znode, with the part changed.
  * @property {() => void} onDone
@@ -31,7 +33,10 @@ export const canUndo = (path) => undo?.path === path;
 /** @param {() => void} onDone */
 export function undoLastEdit(onDone) {
   if (!undo) return;
-  const [change, dialog] = [{ ...undo, onDone }, new Dialog(`Undo the last edit of ${visible(undo.path)}`, "wide")];
+  const [change, dialog] = [
+    { ...undo, onDone },
+    new Dialog(t("Undo the last edit of {path}", { path: visible(decodePath(undo.path)) }), "wide"),
+  ];
   dialog.load(() => review(dialog, change));
 }
 
@@ -45,7 +50,7 @@ export function undoLastEdit(onDone) {
 export async function review(dialog, change, { warning, back } = {}) {
   return {
     content: [warning && notice(warning), await difference(change, change.before, change.after)],
-    action: change.isUndo ? "Undo" : "Save",
+    action: change.isUndo ? t("Undo") : t("Save"),
     run: () => write(dialog, change, back),
     ...(back && { back }),
   };
@@ -71,7 +76,7 @@ async function write(dialog, change, back) {
     return showConflict(dialog, change, back);
   }
   dialog.close();
-  toast(change.isUndo ? "The edit was undone." : "Saved.");
+  toast(change.isUndo ? t("The edit was undone.") : t("Saved."));
   change.onDone();
 }
 
@@ -79,21 +84,23 @@ async function write(dialog, change, back) {
 async function showConflict(dialog, change, back) {
   const current = await call("get", { path: change.path });
   const version = change.part === "data" ? current.stat.dataVersion : current.stat.aclVersion;
-  const how = current.stat.cZxid === change.before.stat.cZxid ? "changed" : "deleted and created again";
+  const how =
+    current.stat.cZxid === change.before.stat.cZxid
+      ? t("Nothing was saved: the znode was changed meanwhile, and is at version {version}.", { version })
+      : t("Nothing was saved: the znode was deleted and created again meanwhile, and is at version {version}.", {
+          version,
+        });
   const comparison = isKnown(current, change.part)
     ? [
-        h("h3", {}, "The other change"),
+        h("h3", {}, t("The other change")),
         await difference(change, change.before, current),
-        h("h3", {}, "What overwriting it would change"),
+        h("h3", {}, t("What overwriting it would change")),
         await difference(change, current, change.after),
       ]
-    : [notice("This session may not read the znode now, so the other change cannot be shown or restored.")];
+    : [notice(t("This session may not read the znode now, so the other change cannot be shown or restored."))];
   dialog.show({
-    content: [
-      notice(`Nothing was saved: the znode was ${how} meanwhile, and is at version ${version}.`, "bad"),
-      ...comparison,
-    ],
-    action: `Overwrite version ${version}`,
+    content: [notice(how, "bad"), ...comparison],
+    action: t("Overwrite version {version}", { version }),
     isDangerous: true,
     run: () => write(dialog, { ...change, before: current }, back),
     ...(back && { back }),
@@ -101,12 +108,15 @@ async function showConflict(dialog, change, back) {
 }
 
 /** @param {Change} change @param {Znode} one @param {Znode} other */
-async function difference({ part, format }, one, other) {
+async function difference({ part, coding }, one, other) {
   if (part === "acl") return diffView(one.acl.join("\n"), other.acl.join("\n"));
   const [left, right] = [fromBase64(one.data), fromBase64(other.data)];
   // Data that is not text in this format is compared in hex.
   const texts =
-    format === "hex" ? undefined : await Promise.all([decode(left, format), decode(right, format)]).catch(() => {});
-  if (format === "json" && texts?.every(isMinifiedJson)) return diffView(indentJson(texts[0]), indentJson(texts[1]));
+    !coding || coding.format === "hex"
+      ? undefined
+      : await Promise.all([decode(left, coding), decode(right, coding)]).catch(() => {});
+  if (coding?.format === "json" && texts?.every(isMinifiedJson))
+    return diffView(indentJson(texts[0]), indentJson(texts[1]));
   return diffView(...(texts ?? [hexDump(left), hexDump(right)]));
 }

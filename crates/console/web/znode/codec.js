@@ -1,11 +1,32 @@
 // Converts between a znode's bytes and the text of each format.
 
-export const FORMATS = { text: "Text", json: "JSON", yaml: "YAML", xml: "XML", hex: "Hex", gzip: "gzip" };
+import { t } from "../lib/i18n.js";
+import { UTF_8, asText, detectCharset, textEncoder } from "./charset.js";
+
+export const FORMATS = {
+  text: t("Text"),
+  json: "JSON",
+  yaml: "YAML",
+  xml: "XML",
+  hex: t("Hex"),
+  gzip: "gzip",
+  zlib: "zlib",
+};
+
+/** @type {Record<string, CompressionFormat>} */
+const COMPRESSIONS = { gzip: "gzip", zlib: "deflate" };
 
 /** The limit on decompressed data. */
-const GUNZIP_BYTES_MAX = 8 << 20;
+const UNPACKED_BYTES_MAX = 8 << 20;
+
+/** A browser inflates a whole chunk at once, to at most about 1,000 times its size. */
+const PACKED_CHUNK_BYTES = 1024;
 
 /** @typedef {Uint8Array<ArrayBuffer>} Bytes */
+/** @typedef {{ format: string, charset: string }} Coding */
+
+/** @param {string} format */
+export const isCompressed = (format) => format in COMPRESSIONS;
 
 /** Null data has no bytes. @param {string | null} base64 @returns {Bytes} */
 export const fromBase64 = (base64) => Uint8Array.from(atob(base64 ?? ""), (it) => it.charCodeAt(0));
@@ -18,16 +39,6 @@ export function toBase64(bytes) {
   return btoa(text);
 }
 
-/** Returns the text, or nothing if the bytes are binary. @param {Bytes} bytes */
-function asText(bytes) {
-  try {
-    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-    return /[^\P{Cc}\t\n\r]/u.test(text) ? undefined : text;
-  } catch {
-    return undefined;
-  }
-}
-
 /** Guesses the format of text. @param {string} text @param {string} name */
 export function detectSyntax(text, name) {
   if (/^\s*[[{]/.test(text) && !jsonProblem(text)) return "json";
@@ -35,11 +46,29 @@ export function detectSyntax(text, name) {
   return /\.ya?ml$/.test(name) || /^(---|[\w.-]+:( .*)?)\r?\n./m.test(text.slice(0, 1000)) ? "yaml" : "text";
 }
 
-/** Guesses the format of a znode's data. @param {Bytes} bytes @param {string} name */
-export function detect(bytes, name) {
-  if (bytes[0] === 0x1f && bytes[1] === 0x8b) return "gzip";
-  const text = asText(bytes);
-  return text === undefined ? "hex" : detectSyntax(text, name);
+/**
+ * Guesses what the user has not chosen.
+ * @param {Bytes} bytes @param {string} name @param {Partial<Coding>} chosen @returns {Promise<Coding>}
+ */
+export async function detect(bytes, name, chosen) {
+  const format = chosen.format ?? (await detectCompression(bytes));
+  const plain = await unpack(bytes, format ?? "text").catch(() => bytes);
+  const charset = chosen.charset ?? detectCharset(plain) ?? UTF_8;
+  if (format) return { format, charset };
+  const text = asText(bytes, charset);
+  return { format: text === undefined && !chosen.charset ? "hex" : detectSyntax(text ?? "", name), charset };
+}
+
+/** @param {Bytes} bytes */
+async function detectCompression(bytes) {
+  const [first = 0, second = 0] = bytes;
+  if (first === 0x1f && second === 0x8b) return "gzip";
+  if ((first & 0x8f) !== 8 || (256 * first + second) % 31 !== 0) return undefined;
+  // Text such as `x^2` also starts like zlib data.
+  return unpack(bytes, "zlib").then(
+    () => "zlib",
+    (error) => (error instanceof RangeError ? "zlib" : undefined),
+  );
 }
 
 /** @param {string} text */
@@ -48,29 +77,43 @@ export function jsonProblem(text) {
     JSON.parse(text);
     return undefined;
   } catch (error) {
-    return error instanceof Error ? error.message : "invalid JSON";
+    return error instanceof Error ? error.message : t("invalid JSON");
   }
 }
 
-/** Returns the text that a format shows, or fails if the data has none. @param {Bytes} bytes @param {string} format */
-export async function decode(bytes, format) {
+/** Returns the text that a format shows, or fails if the data has none. @param {Bytes} bytes @param {Coding} coding */
+export async function decode(bytes, { format, charset }) {
   if (format === "hex") return hexLines(bytes, (row) => toHex(row));
-  const text = asText(format === "gzip" && bytes.length > 0 ? await gunzip(bytes) : bytes);
-  if (text === undefined) throw new Error("the data is not UTF-8 text; choose Hex");
+  const text = asText(await unpack(bytes, format), charset);
+  if (text === undefined)
+    throw new Error(t("the data is not {charset} text; choose another charset, or Hex", { charset }));
   return text;
 }
 
-/** @param {string} text @param {string} format @returns {Promise<Bytes>} */
-export async function encode(text, format) {
+/**
+ * Returns the encoder for an edit of `bytes`. Fails if it would change what the user does not.
+ * @param {Bytes} bytes @param {Coding} coding
+ */
+export async function exactEncoder(bytes, { format, charset }) {
+  if (format === "hex") return undefined;
+  const plain = await unpack(bytes, format);
+  const encoder = textEncoder(charset, plain);
+  if (toBase64(encoder(asText(plain, charset) ?? "")) === toBase64(plain)) return encoder;
+  throw new Error(t("saving as {charset} would change other bytes; edit the data as Hex", { charset }));
+}
+
+/** @param {string} text @param {Coding} coding @param {(text: string) => Bytes} [encoder] @returns {Promise<Bytes>} */
+export async function encode(text, { format, charset }, encoder) {
   if (format === "hex") {
     const digits = text.replace(/\s/g, "");
     if (/[^0-9a-f]/i.test(digits) || digits.length % 2 === 1)
-      throw new Error("hex data needs pairs of the digits 0-9 and a-f");
+      throw new Error(t("hex data needs pairs of the digits 0-9 and a-f"));
     return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
   }
-  if (format !== "gzip") return new TextEncoder().encode(text);
+  const [plain, compression] = [(encoder ?? textEncoder(charset))(text), COMPRESSIONS[format]];
+  if (!compression) return plain;
   return new Uint8Array(
-    await new Response(new Blob([text]).stream().pipeThrough(new CompressionStream("gzip"))).arrayBuffer(),
+    await new Response(new Blob([plain]).stream().pipeThrough(new CompressionStream(compression))).arrayBuffer(),
   );
 }
 
@@ -92,16 +135,25 @@ const hexLines = (bytes, format) =>
     format(bytes.subarray(16 * line, 16 * line + 16), 16 * line),
   ).join("\n");
 
-/** @param {Bytes} bytes */
-async function gunzip(bytes) {
-  const reader = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("gzip")).getReader();
+/** Decompresses data if its format is compressed. @param {Bytes} bytes @param {string} format */
+export async function unpack(bytes, format) {
+  const compression = COMPRESSIONS[format];
+  if (!compression || bytes.length === 0) return bytes;
+  let start = 0;
+  const source = new ReadableStream({
+    pull: (stream) =>
+      start < bytes.length ? stream.enqueue(bytes.subarray(start, (start += PACKED_CHUNK_BYTES))) : stream.close(),
+  });
+  const reader = source.pipeThrough(new DecompressionStream(compression)).getReader();
   const chunks = [];
-  for (let length = 0; length <= GUNZIP_BYTES_MAX;) {
-    const { value } = await reader.read().catch(() => Promise.reject(new Error("the data is not valid gzip")));
+  for (let length = 0; length <= UNPACKED_BYTES_MAX;) {
+    const { value } = await reader
+      .read()
+      .catch(() => Promise.reject(new Error(t("the data is not valid {format}", { format }))));
     if (!value) return new Uint8Array(await new Blob(chunks).arrayBuffer());
     chunks.push(value);
     length += value.length;
   }
   await reader.cancel();
-  throw new Error(`the data decompresses to more than ${GUNZIP_BYTES_MAX >> 20} MiB`);
+  throw new RangeError(t("the data decompresses to more than {limit} MiB", { limit: UNPACKED_BYTES_MAX >> 20 }));
 }

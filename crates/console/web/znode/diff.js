@@ -1,69 +1,109 @@
-// Shows the lines that differ between two texts.
+// Shows the changes between two texts with their context: lines, and within them characters.
 
 import { h } from "../lib/dom.js";
-import { count } from "../lib/format.js";
+import { number } from "../lib/format.js";
+import { t } from "../lib/i18n.js";
+import { notice } from "../lib/widgets.js";
+import { align, commonEnds } from "./align.js";
 
-/** @typedef {{ mark: " " | "-" | "+", text: string }} Line */
+/** @import { Change } from "./align.js" */
+/** @typedef {{ text: string, isChanged?: boolean }} Part */
 
 const CONTEXT_LINES = 3;
+const CONTEXT_CHARACTERS = 60;
 const SHOWN_LINES_MAX = 5000;
 
-/** If the table of the comparison would be larger, the changed part is shown as replaced. */
-const CELLS_MAX = 4_000_000;
-
-/** @param {Line["mark"]} mark @param {string[]} texts @returns {Line[]} */
-const marked = (mark, texts) => texts.map((text) => ({ mark, text }));
-
-/** @param {string[]} old @param {string[]} now */
-function compare(old, now) {
-  let [start, end] = [0, 0];
-  const shorter = Math.min(old.length, now.length);
-  while (start < shorter && old[start] === now[start]) start++;
-  while (start + end < shorter && old.at(-1 - end) === now.at(-1 - end)) end++;
-  const middle = align(old.slice(start, old.length - end), now.slice(start, now.length - end));
-  return [...marked(" ", old.slice(0, start)), ...middle, ...marked(" ", old.slice(old.length - end))];
-}
-
-/** Keeps the longest common subsequence. @param {string[]} old @param {string[]} now */
-function align(old, now) {
-  if (old.length * now.length > CELLS_MAX) return [...marked("-", old), ...marked("+", now)];
-  const width = now.length + 1;
-  const lengths = new Uint16Array((old.length + 1) * width);
-  const at = (/** @type {number} */ i, /** @type {number} */ j) => lengths[i * width + j] ?? 0;
-  for (let i = old.length - 1; i >= 0; i--) {
-    for (let j = now.length - 1; j >= 0; j--) {
-      lengths[i * width + j] = old[i] === now[j] ? at(i + 1, j + 1) + 1 : Math.max(at(i + 1, j), at(i, j + 1));
-    }
-  }
-  /** @type {Line[]} */
-  const lines = [];
-  let [i, j] = [0, 0];
-  while (i < old.length && j < now.length) {
-    const mark = old[i] === now[j] ? " " : at(i + 1, j) >= at(i, j + 1) ? "-" : "+";
-    lines.push({ mark, text: (mark === "+" ? now[j] : old[i]) ?? "" });
-    if (mark !== "+") i++;
-    if (mark !== "-") j++;
-  }
-  return [...lines, ...marked("-", old.slice(i)), ...marked("+", now.slice(j))];
-}
+/** Splits lines into words, each with the punctuation after it. @param {string[]} lines @returns {string[]} */
+const words = (lines) => lines.join("\n").match(/\n|\w+[!-/:-@[-^`{-~ ]*|[^]/gu) ?? [];
 
 /** @param {string} before @param {string} after */
-export function diffView(before, after) {
-  if (before === after) return h("p", { class: "hint" }, "No differences.");
-  const lines = compare(before ? before.split("\n") : [], after ? after.split("\n") : []);
-  const isNearChange = (/** @type {number} */ index) =>
-    lines.slice(Math.max(0, index - CONTEXT_LINES), index + CONTEXT_LINES + 1).some((line) => line.mark !== " ");
-  /** @type {import("../lib/dom.js").Child[]} */
+export async function diffView(before, after) {
+  if (before === after) return h("p", { class: "hint" }, t("No differences"));
+  const [old, now] = [before ? before.split("\n") : [], after ? after.split("\n") : []];
+  const [changes = []] = await align([[old, now]]);
+  /** @type {[string[], string[]][]} */
+  const blocks = changes.map(([from, to, start, end]) =>
+    from === to || start === end ? [[], []] : [words(old.slice(from, to)), words(now.slice(start, end))],
+  );
+  const inner = await align(blocks);
+  /** @type {HTMLElement[]} */
   const rows = [];
-  let hidden = 0;
-  const gap = () => hidden > 0 && h("div", { class: "gap" }, `${count(hidden, "line")} not shown`);
-  for (const [index, { mark, text }] of lines.entries()) {
-    if (rows.length < 2 * SHOWN_LINES_MAX && isNearChange(index)) {
-      rows.push(gap(), h(mark === "+" ? "ins" : mark === "-" ? "del" : "div", {}, `${mark} ${text}`));
-      hidden = 0;
-    } else {
-      hidden++;
-    }
+  let [position, omitted] = [0, 0];
+  /** @param {"del" | "ins"} tag @param {Part[][]} lines */
+  function add(tag, lines) {
+    const shown = lines.slice(0, Math.max(0, Math.min(SHOWN_LINES_MAX / 2, SHOWN_LINES_MAX - rows.length)));
+    rows.push(...shown.map((line) => row(tag, line)));
+    omitted += lines.length - shown.length;
   }
-  return h("div", { class: "diff" }, rows, gap());
+  const whole = (/** @type {string} */ text) => [{ text, isChanged: true }];
+  for (const [index, [from, to, start, end]] of changes.entries()) {
+    if (rows.length < SHOWN_LINES_MAX) rows.push(...context(old.slice(position, from), index > 0, true));
+    const [removed = [], added = []] =
+      from === to || start === end
+        ? [old.slice(from, to).map(whole), now.slice(start, end).map(whole)]
+        : markChanges(blocks[index] ?? [[], []], inner[index] ?? []);
+    add("del", removed);
+    add("ins", added);
+    position = to;
+  }
+  return h(
+    "div",
+    { class: "stack" },
+    omitted > 0 && notice(t("Changed lines that are not shown: {count}.", { count: number(omitted) })),
+    h("div", { class: "diff" }, rows, context(old.slice(position), true, false)),
+  );
+}
+
+/** The unchanged lines next to a change. @param {string[]} lines @param {boolean} follows @param {boolean} precedes */
+function context(lines, follows, precedes) {
+  const [head, tail] = [follows ? CONTEXT_LINES : 0, precedes ? CONTEXT_LINES : 0];
+  const [hidden, plain] = [lines.length - head - tail, (/** @type {string} */ text) => row("div", [{ text }])];
+  if (hidden <= 1) return lines.map(plain);
+  const gap = h("div", { class: "gap" }, t("{count} lines not shown", { count: number(hidden) }));
+  return [...lines.slice(0, head).map(plain), gap, ...lines.slice(head + hidden).map(plain)];
+}
+
+/** Returns the lines of each side. @param {[string[], string[]]} block Words. @param {Change[]} changes */
+function markChanges([old, now], changes) {
+  /** @type {[Part[][], Part[][]]} */
+  const sides = [[[]], [[]]];
+  let [position, equal] = [0, ""];
+  for (const [from, to, start, end] of changes) {
+    const [removed, added] = [[...old.slice(from, to).join("")], [...now.slice(start, end).join("")]];
+    const [head, tail] = commonEnds(removed, added);
+    equal += old.slice(position, from).join("") + removed.slice(0, head).join("");
+    for (const [index, lines] of sides.entries()) {
+      const characters = index === 0 ? removed : added;
+      append(lines, equal, false);
+      append(lines, characters.slice(head, characters.length - tail).join(""), true);
+    }
+    [position, equal] = [to, removed.slice(removed.length - tail).join("")];
+  }
+  for (const lines of sides) append(lines, equal + old.slice(position).join(""), false);
+  return sides;
+}
+
+/** @param {Part[][]} lines @param {string} more @param {boolean} isChanged */
+function append(lines, more, isChanged) {
+  for (const [index, text] of more.split("\n").entries()) {
+    if (index > 0) lines.push([]);
+    if (text) lines.at(-1)?.push({ text, isChanged });
+  }
+}
+
+/** @param {"del" | "ins" | "div"} tag @param {Part[]} parts */
+function row(tag, parts) {
+  const content = parts.flatMap(({ text, isChanged }) =>
+    isChanged ? [parts.length > 1 ? h("mark", {}, text) : text] : shorten(text),
+  );
+  return h(tag, {}, { del: "- ", ins: "+ ", div: "  " }[tag], content);
+}
+
+/** Leaves out the middle of long unchanged text. @param {string} text */
+function shorten(text) {
+  const characters = [...text];
+  const hidden = characters.length - 2 * CONTEXT_CHARACTERS;
+  if (hidden < CONTEXT_CHARACTERS) return [text];
+  const gap = h("span", { class: "gap" }, t("… {count} characters …", { count: number(hidden) }));
+  return [characters.slice(0, CONTEXT_CHARACTERS).join(""), gap, characters.slice(-CONTEXT_CHARACTERS).join("")];
 }

@@ -3,8 +3,10 @@
 import { call } from "../lib/api.js";
 import { Dialog } from "../lib/dialog.js";
 import { h } from "../lib/dom.js";
-import { bytes, count, visible } from "../lib/format.js";
-import { nameOf, normalize, parentOf } from "../lib/paths.js";
+import { bytes, number, visible } from "../lib/format.js";
+import { t } from "../lib/i18n.js";
+import { translateMessage } from "../lib/messages.js";
+import { decodePath, nameOf, normalize, parentOf } from "../lib/paths.js";
 import { znodeUrl } from "../lib/routes.js";
 import {
   badge,
@@ -24,64 +26,95 @@ import { toBase64 } from "./codec.js";
 
 const FILE_BYTES_MAX = 32 << 20;
 
-/** @param {Extent} extent */
-const size = (extent) => h("strong", {}, `${count(extent.znodes, "znode")} with ${bytes(extent.bytes)} of data`);
+/** The selected znodes that a dialog lists. */
+const LISTED_MAX = 500;
 
-/** @param {number} skipped */
-const skippedText = (skipped) => (skipped > 0 ? ` Skipped ${count(skipped, "ephemeral or unreadable znode")}.` : "");
+/** @typedef {{ path: string, selected?: string[] }} Scope A subtree, or only the selected subtrees in it. */
 
-/** @param {string} verb @param {Outcome} outcome */
-function report(verb, { znodes, skipped, notices = [] }) {
-  const notes = notices.map((text) => ` Note: ${visible(text)}.`).join("");
-  toast(`${verb} ${count(znodes, "znode")}.${skippedText(skipped)}${notes}`);
+/** @param {Scope} scope */
+const requestFor = ({ path, selected }) => ({ path, selected: selected?.join("\n") });
+
+/** @param {string[]} selected */
+function selectionList(selected) {
+  const items = selected.slice(0, LISTED_MAX).map((path) => h("li", { class: "mono" }, visible(decodePath(path))));
+  return h("div", {}, h("ul", { class: "paths" }, items), truncation(items.length, selected.length));
 }
 
-const ALL_COUNTERS = "Keep every sequence counter, also of emptied parents";
-const PERSISTENT_ONLY = "TTLs cannot be kept: TTL and container znodes become persistent.";
+/** @param {number} count */
+export const znodeCount = (count) => (count === 1 ? t("1 znode") : t("{count} znodes", { count: number(count) }));
 
-/** @param {string} path @param {() => void} onDone */
-export function deleteSubtree(path, onDone) {
-  const dialog = new Dialog(`Delete ${visible(path)}`);
+/** The values for a text with a number of znodes. @param {{ znodes: number }} counted */
+const amount = ({ znodes }) => ({ znodes: znodeCount(znodes) });
+
+/** @param {Extent} extent */
+const size = (extent) => ({ ...amount(extent), size: bytes(extent.bytes) });
+
+/** @param {number} skipped */
+const skippedText = (skipped) =>
+  skipped > 0 ? t("Skipped as ephemeral or unreadable: {znodes}.", amount({ znodes: skipped })) : "";
+
+/** @param {string} summary @param {Outcome} outcome */
+function report(summary, { skipped, notices = [] }) {
+  const notes = notices.map((text) => t("Note: {text}.", { text: visible(translateMessage(text)) }));
+  toast([summary, skippedText(skipped), ...notes].join(" "));
+}
+
+const ALL_COUNTERS = t("Keep every sequence counter, also of emptied parents");
+const PERSISTENT_ONLY = t("TTLs cannot be kept: TTL and container znodes become persistent.");
+
+/** @param {Scope} scope @param {() => void} onDone */
+export function deleteSubtree(scope, onDone) {
+  const { path, selected } = scope;
+  const dialog = new Dialog(
+    selected ? t("Delete the selected znodes") : t("Delete {path}", { path: visible(decodePath(path)) }),
+    selected && "wide",
+  );
   dialog.load(async () => {
-    const extent = await call("count", { path });
-    const summary = h("p", {}, "This deletes ", size(extent), ". It cannot be undone.");
-    if (extent.unreadable > 0)
-      summary.append(` ${count(extent.unreadable, "znode")} cannot be listed, so the delete may stop partway.`);
+    const extent = await call("count", requestFor(scope));
     async function run() {
-      report("Deleted", { ...(await call("delete", { path, znodes: extent.znodes })), skipped: 0 });
+      toast(t("Deleted {znodes}.", amount(await call("delete", { ...requestFor(scope), znodes: extent.znodes }))));
       dialog.close();
-      location.hash = znodeUrl(parentOf(path));
+      location.hash = znodeUrl(selected ? path : parentOf(path));
       onDone();
     }
-    const inUse =
-      extent.ephemerals > 0 && notice(`Running clients own ${count(extent.ephemerals, "ephemeral znode")} here.`);
-    return { content: [summary, inUse], action: `Delete ${count(extent.znodes, "znode")}`, isDangerous: true, run };
+    const content = [
+      h("p", {}, t("This deletes {znodes} with {size} of data. It cannot be undone.", size(extent))),
+      extent.unreadable > 0 &&
+        notice(t("{znodes} cannot be listed, so the delete may stop partway.", amount({ znodes: extent.unreadable }))),
+      extent.ephemerals > 0 &&
+        notice(t("Ephemeral znodes that running clients own here: {count}.", { count: number(extent.ephemerals) })),
+      selected && selectionList(selected),
+    ];
+    return { content, action: t("Delete {znodes}", amount(extent)), isDangerous: true, run };
   });
 }
 
 /** @param {string} path @param {boolean} isMove @param {() => void} onDone */
 export function copySubtree(path, isMove, onDone) {
-  const verb = isMove ? "Move" : "Copy";
-  const dialog = new Dialog(`${verb} ${visible(path)}`);
+  const verb = isMove ? t("Move") : t("Copy");
+  const dialog = new Dialog(`${verb} ${visible(decodePath(path))}`);
   dialog.load(async () => {
     const extent = await call("count", { path });
     const [target, overwrite] = [textInput(path, { class: "mono", required: true, autofocus: true }), checkbox()];
     const counters = checkbox();
     async function run() {
       const to = normalize(target.value);
-      report(
-        isMove ? "Moved" : "Copied",
-        await call("copy", { path, target: to, isMove, overwrite: overwrite.checked, counters: counters.checked }),
-      );
+      const options = { isMove, overwrite: overwrite.checked, counters: counters.checked };
+      const outcome = await call("copy", { path, target: to, ...options });
+      report(isMove ? t("Moved {znodes}.", amount(outcome)) : t("Copied {znodes}.", amount(outcome)), outcome);
       dialog.close();
       location.hash = znodeUrl(to);
       onDone();
     }
-    const hint = `Data, ACLs and the counters of sequential znodes are copied, but not atomically. ${PERSISTENT_ONLY}`;
+    const hint = [
+      t("Data, ACLs and the counters of sequential znodes are copied, but not atomically."),
+      " ",
+      PERSISTENT_ONLY,
+    ];
     const content = [
-      h("p", {}, "The subtree has ", size(extent), "."),
-      field("New path", target),
-      option("Overwrite znodes that exist", overwrite),
+      h("p", {}, t("The subtree has {znodes} with {size} of data.", size(extent))),
+      field(t("New path"), target),
+      option(t("Overwrite znodes that exist"), overwrite),
       option(ALL_COUNTERS, counters),
       h("p", { class: "hint" }, hint),
     ];
@@ -91,36 +124,36 @@ export function copySubtree(path, isMove, onDone) {
 
 /** @param {Comparison} comparison @param {Record<string, string>} labels */
 function differenceTable({ differences, total }, labels) {
-  if (differences.length === 0) return emptyState("No differences");
+  if (differences.length === 0) return emptyState(t("No differences"));
   const tones = { left: "bad", right: "good", other: "warn", counter: "warn" };
   const rows = differences.map(({ path, is }) => [
-    h("span", { class: "mono" }, visible(path || ".")),
+    h("span", { class: "mono" }, visible(decodePath(path) || ".")),
     badge(labels[is] ?? is, tones[is]),
   ]);
-  return h("div", {}, table(["Relative path", "Difference"], rows), truncation(rows.length, total));
+  return h("div", {}, table([t("Relative path"), t("Difference")], rows), truncation(rows.length, total));
 }
 
 /** @param {string} path */
 export function compareSubtree(path) {
-  const dialog = new Dialog(`Compare ${visible(path)}`, "wide");
+  const dialog = new Dialog(t("Compare {path}", { path: visible(decodePath(path)) }), "wide");
   const other = textInput(path, { class: "mono", required: true, autofocus: true });
   const counters = checkbox();
   async function run() {
     const target = normalize(other.value);
     const comparison = await call("compare", { path, target, counters: counters.checked });
     const labels = {
-      left: `only in ${path}`,
-      right: `only in ${target}`,
-      other: "data or ACL differs",
-      counter: "sequence counter differs",
+      left: t("only in {path}", { path }),
+      right: t("only in {path}", { path: target }),
+      other: t("data or ACL differs"),
+      counter: t("sequence counter differs"),
     };
     dialog.show({
       content: [differenceTable(comparison, labels), skippedText(comparison.skipped)],
       back: () => dialog.show(step),
     });
   }
-  const content = [field("With", other), option("Include sequence counters", counters)];
-  const step = { content, action: "Compare", run };
+  const content = [field(t("With"), other), option(t("Include sequence counters"), counters)];
+  const step = { content, action: t("Compare"), run };
   dialog.show(step);
 }
 
@@ -131,29 +164,44 @@ export function download(name, content) {
   URL.revokeObjectURL(url);
 }
 
-/** @param {string} path */
-export function exportSubtree(path) {
-  const dialog = new Dialog(`Export ${visible(path)}`);
+/** @param {Scope} scope */
+export function exportSubtree(scope) {
+  const { path, selected } = scope;
+  const dialog = new Dialog(
+    selected ? t("Export the selected znodes") : t("Export {path}", { path: visible(decodePath(path)) }),
+    selected && "wide",
+  );
   dialog.load(async () => {
-    const counters = checkbox();
+    const [extent, counters] = [await call("count", requestFor(scope)), checkbox()];
     async function run() {
-      const outcome = await call("export", { path, counters: counters.checked });
+      const outcome = await call("export", { ...requestFor(scope), counters: counters.checked });
       download(`${path === "/" ? "root" : nameOf(path)}.json`, `${outcome.text}\n`);
       dialog.close();
-      report("Exported", outcome);
+      report(t("Exported {znodes}.", amount(outcome)), outcome);
     }
     const hint = h(
       "p",
       { class: "hint" },
-      `The file has the format of export and import in rookeeper shell. ${PERSISTENT_ONLY}`,
+      t("The file has the format of export and import in rookeeper shell."),
+      " ",
+      PERSISTENT_ONLY,
     );
     return {
       content: [
-        h("p", {}, "The subtree has ", size(await call("count", { path })), "."),
+        h("p", {}, t("This exports {znodes} with {size} of data.", size(extent))),
+        extent.ephemerals > 0 &&
+          notice(t("Ephemeral znodes are left out: {count}.", { count: number(extent.ephemerals) })),
+        selected &&
+          h(
+            "p",
+            {},
+            t("The file also has their parents up to {path}, which is its root.", { path: visible(decodePath(path)) }),
+          ),
         option(ALL_COUNTERS, counters),
         hint,
+        selected && selectionList(selected),
       ],
-      action: "Download",
+      action: t("Download"),
       run,
     };
   });
@@ -161,39 +209,43 @@ export function exportSubtree(path) {
 
 /** @param {string} start @param {() => void} onDone */
 export function importSubtree(start, onDone) {
-  const dialog = new Dialog("Import a subtree", "wide");
+  const dialog = new Dialog(t("Import a subtree"), "wide");
   const [picker, target] = [
     h("input", { type: "file", required: true, autofocus: true }),
     textInput(start, { class: "mono" }),
   ];
   async function preview() {
     const chosen = picker.files?.[0];
-    if (!chosen || chosen.size > FILE_BYTES_MAX) throw new Error(`choose a file of at most ${bytes(FILE_BYTES_MAX)}`);
+    if (!chosen || chosen.size > FILE_BYTES_MAX)
+      throw new Error(t("choose a file of at most {size}", { size: bytes(FILE_BYTES_MAX) }));
     const request = { path: normalize(target.value), file: toBase64(new Uint8Array(await chosen.arrayBuffer())) };
     const comparison = await call("preview-import", request);
     const { existing, fingerprint, skipped } = comparison;
     if (existing > 0 && skipped > 0)
-      throw new Error(`${request.path} has ephemeral or unreadable znodes; use rookeeper shell to overwrite it`);
+      throw new Error(
+        t("{path} has ephemeral or unreadable znodes; use rookeeper shell to overwrite it", { path: request.path }),
+      );
     async function run() {
-      report("Imported", await call("import", { ...request, overwrite: existing > 0, fingerprint }));
+      const outcome = await call("import", { ...request, overwrite: existing > 0, fingerprint });
+      report(t("Imported {znodes}.", amount(outcome)), outcome);
       dialog.close();
       location.hash = znodeUrl(request.path);
       onDone();
     }
     dialog.show({
       content: [
-        existing > 0 && notice(`The import overwrites ${count(existing, "existing znode")}. It deletes none.`),
-        differenceTable(comparison, { right: "new", other: "overwritten" }),
+        existing > 0 && notice(t("The import overwrites {znodes}. It deletes none.", amount({ znodes: existing }))),
+        differenceTable(comparison, { right: t("new"), other: t("overwritten") }),
       ],
-      action: `Import ${count(comparison.znodes, "znode")}`,
+      action: t("Import {znodes}", amount(comparison)),
       isDangerous: existing > 0,
       run,
       back: () => dialog.show(step),
     });
   }
   const step = {
-    content: [field("Export file", picker), field("Path of its root", target)],
-    action: "Preview",
+    content: [field(t("Export file"), picker), field(t("Path of its root"), target)],
+    action: t("Preview"),
     run: preview,
   };
   dialog.show(step);

@@ -2,6 +2,7 @@
 // as it was written.
 
 import { h } from "../lib/dom.js";
+import { t } from "../lib/i18n.js";
 import { jsonProblem } from "./codec.js";
 
 /** Longer text is shown without colors and as it is stored. */
@@ -66,11 +67,11 @@ export function xmlProblem(text) {
   const open = [];
   for (const token of text.match(XML_TOKEN) ?? []) {
     const name = /^<\/?([^\s/>]*)/.exec(token)?.[1];
-    if (token === "<") return "a tag is not complete";
+    if (token === "<") return t("a tag is not complete");
     if (isOpening(token)) open.push(name);
-    else if (token.startsWith("</") && open.pop() !== name) return `${token} has no matching start tag`;
+    else if (token.startsWith("</") && open.pop() !== name) return t("{tag} has no matching start tag", { tag: token });
   }
-  return open.length > 0 ? `<${open.at(-1)}> is not closed` : undefined;
+  return open.length > 0 ? t("{tag} is not closed", { tag: `<${open.at(-1)}>` }) : undefined;
 }
 
 /** Indents valid JSON, and XML that is on one line. @param {string} text @param {string} syntax */

@@ -2,24 +2,40 @@
 
 import { NO_OWNER, call, isKind } from "../lib/api.js";
 import { fill, h, patch } from "../lib/dom.js";
-import { bytes, dateTime, number } from "../lib/format.js";
-import { join, nameOf } from "../lib/paths.js";
+import { bytes, dateTime, number, visible } from "../lib/format.js";
+import { t } from "../lib/i18n.js";
+import { decodeName, join, nameOf } from "../lib/paths.js";
 import { poll } from "../lib/poll.js";
 import { canWrite } from "../lib/session.js";
-import { button, card, emptyState, showError, facts, loading, sessionLink, znodeHeader } from "../lib/widgets.js";
+import {
+  button,
+  card,
+  emptyState,
+  showError,
+  facts,
+  loading,
+  select,
+  sessionLink,
+  znodeHeader,
+} from "../lib/widgets.js";
 import { readRecipe } from "../recipes/recognize.js";
 import { recipeCard } from "../recipes/view.js";
 import { aclView, editAcl } from "./acl.js";
 import { canUndo, undoLastEdit } from "./change.js";
+import { CHARSETS, UTF_8 } from "./charset.js";
 import { FORMATS, detect, fromBase64 } from "./codec.js";
 import { createZnode } from "./create.js";
 import { dataView, editData } from "./data.js";
 import { compareSubtree, copySubtree, deleteSubtree, download, exportSubtree, importSubtree } from "./subtree.js";
 
 /** @import { Stat, Znode } from "../lib/api.js" */
+/** @import { Coding } from "./codec.js" */
 
 const REFRESH_MS = 1000;
 const RECIPE_REFRESH_MS = 2000;
+
+/** The heading cuts off a longer name. */
+const HEADING_NAME_MAX = 56;
 
 /** Recognizing a recipe lists the children, so a larger znode is left to the recipes page. */
 const RECIPE_CHILDREN_MAX = 10_000;
@@ -53,7 +69,7 @@ export function showZnode(root, path, signal, onWrite) {
     if (key !== shownKey) await load(key);
     fill(problem);
     if (!shown) return;
-    patch(statCard, card("Stat", [], statView(stat ?? shown.stat)));
+    patch(statCard, card(t("Stat"), [], statView(stat ?? shown.stat)));
     recipe.setChildren(shown.isReadable ? (stat ?? shown.stat).numChildren : 0);
   }
 
@@ -65,9 +81,9 @@ export function showZnode(root, path, signal, onWrite) {
       fill(actions, actionButtons(path, onDone));
       fill(
         aclCard,
-        card("ACL", [canWrite() && button("Edit ACL", () => editAcl(path, znode, onDone))], aclView(znode.acl)),
+        card("ACL", [canWrite() && button(t("Edit ACL"), () => editAcl(path, znode, onDone))], aclView(znode.acl)),
       );
-      if (!shown) fill(body, recipe.element, data.element, statCard, aclCard);
+      if (!shown) fill(body, nameCard(nameOf(path)), recipe.element, data.element, statCard, aclCard);
       [shown, shownKey] = [znode, key];
     } catch (error) {
       if (!isKind(error, "NoNode") && !isKind(error, "NoAuth")) throw error;
@@ -89,10 +105,28 @@ export function showZnode(root, path, signal, onWrite) {
 function absence(path, isDenied, onDone) {
   if (isDenied)
     return emptyState(
-      "Permission denied",
-      "The ACL does not let this session read the znode. Sign in as a user who may.",
+      t("Permission denied"),
+      t("The ACL does not let this session read the znode. Sign in as a user who may."),
     );
-  return emptyState("This znode does not exist", canWrite() && button("Create it", () => createZnode(path, onDone)));
+  return emptyState(
+    t("This znode does not exist"),
+    canWrite() && button(t("Create it"), () => createZnode(path, onDone)),
+  );
+}
+
+/** A long or encoded name in full, decoded or as it is stored. @param {string} name */
+function nameCard(name) {
+  const isEncoded = decodeName(name) !== name;
+  if (!isEncoded && name.length <= HEADING_NAME_MAX) return undefined;
+  const content = h("p", { class: "mono full-name" });
+  const [decoded, exact] = [button(t("Decoded"), () => show(false)), button(t("Exact"), () => show(true))];
+  /** @param {boolean} isExact */
+  function show(isExact) {
+    content.textContent = visible(isExact ? name : decodeName(name));
+    [decoded.ariaPressed, exact.ariaPressed] = [String(!isExact), String(isExact)];
+  }
+  show(false);
+  return card(t("Name"), [isEncoded && h("div", { class: "segments" }, decoded, exact)], content);
 }
 
 /** Shows the recipe that the znode's children form, if any. @param {string} path @param {AbortSignal} signal */
@@ -123,66 +157,78 @@ function recipePanel(path, signal) {
 function actionButtons(path, onDone) {
   const isRemovable = canWrite() && path !== "/";
   return [
-    canUndo(path) && button("Undo last edit", () => undoLastEdit(onDone)),
-    canWrite() && button("New child", () => createZnode(join(path, ""), onDone)),
-    isRemovable && button("Copy", () => copySubtree(path, false, onDone)),
-    isRemovable && button("Move", () => copySubtree(path, true, onDone)),
-    button("Compare", () => compareSubtree(path)),
-    button("Export", () => exportSubtree(path)),
-    canWrite() && button("Import", () => importSubtree(path, onDone)),
-    isRemovable && button("Delete", () => deleteSubtree(path, onDone), "danger"),
+    canUndo(path) && button(t("Undo last edit"), () => undoLastEdit(onDone)),
+    canWrite() && button(t("New child"), () => createZnode(join(path, ""), onDone)),
+    isRemovable && button(t("Copy"), () => copySubtree(path, false, onDone)),
+    isRemovable && button(t("Move"), () => copySubtree(path, true, onDone)),
+    button(t("Compare"), () => compareSubtree(path)),
+    button(t("Export"), () => exportSubtree({ path })),
+    canWrite() && button(t("Import"), () => importSubtree(path, onDone)),
+    isRemovable && button(t("Delete"), () => deleteSubtree({ path }, onDone), "danger"),
   ];
 }
 
 /**
- * The data with its choice of formats. A choice lasts when the data changes.
+ * The data with its choice of formats and charsets. A choice lasts when the data changes.
  * @param {string} path
  * @param {() => void} onDone
  */
 function dataCard(path, onDone) {
   /** @type {Znode} */
   let znode;
-  let [chosen, format] = ["", "text"];
+  /** @type {Partial<Coding>} */
+  const chosen = {};
+  let [coding, draws] = [{ format: "text", charset: UTF_8 }, 0];
+  const charsets = select(CHARSETS);
+  charsets.ariaLabel = t("Charset");
+  charsets.onchange = () => {
+    chosen.charset = charsets.value;
+    if (chosen.format === "hex") delete chosen.format;
+    show(znode);
+  };
   const content = h("div");
   const tabs = Object.entries(FORMATS).map(([name, label]) => ({
     name,
     element: button(label, () => {
-      chosen = name;
+      chosen.format = name;
       show(znode);
     }),
   }));
-  const edit = button("Edit", () => editData(path, znode, format, onDone), "primary");
-  const save = button("Download", () => download(nameOf(path), fromBase64(znode.data)));
+  const edit = button(t("Edit"), () => editData(path, znode, coding, onDone), "primary");
+  const save = button(t("Download"), () => download(nameOf(path), fromBase64(znode.data)));
 
   /** @param {Znode} next */
   async function show(next) {
-    const wanted = chosen || detect(fromBase64(next.data), path);
-    [znode, format] = [next, wanted];
-    for (const tab of tabs) tab.element.ariaPressed = String(tab.name === format);
+    const draw = ++draws;
+    znode = next;
+    const wanted = await detect(fromBase64(next.data), path, chosen);
+    if (draw !== draws) return;
+    [coding, charsets.value] = [wanted, wanted.charset];
+    for (const tab of tabs) tab.element.ariaPressed = String(tab.name === coding.format);
     [edit.hidden, save.hidden] = [!canWrite() || !next.isReadable, !next.data];
     const view = await dataView(next, wanted);
-    if (znode === next && format === wanted) patch(content, view);
+    if (draw === draws) patch(content, view);
   }
   const choices = h(
     "div",
-    { class: "segments", role: "group", "aria-label": "Format" },
+    { class: "segments", role: "group", "aria-label": t("Format") },
     tabs.map((tab) => tab.element),
   );
-  return { element: card("Data", [choices, save, edit], content), show };
+  return { element: card(t("Data"), [choices, charsets, save, edit], content), show };
 }
 
 /** @param {Stat} stat */
 function statView(stat) {
   const mono = (/** @type {string} */ text) => h("span", { class: "mono" }, text);
   return facts([
-    ["Ephemeral owner", stat.ephemeralOwner === NO_OWNER ? "none" : sessionLink(stat.ephemeralOwner)],
-    ["Size", bytes(stat.dataLength)],
-    ["Children", number(stat.numChildren)],
-    ["Created", dateTime(stat.ctime)],
-    ["Modified", dateTime(stat.mtime)],
-    ["Data version", stat.dataVersion],
-    ["Child version", stat.cversion],
-    ["ACL version", stat.aclVersion],
+    [t("Ephemeral owner"), stat.ephemeralOwner === NO_OWNER ? t("none") : sessionLink(stat.ephemeralOwner)],
+    [t("Size"), bytes(stat.dataLength)],
+    [t("Children"), number(stat.numChildren)],
+    [t("Created"), dateTime(stat.ctime)],
+    [t("Modified"), dateTime(stat.mtime)],
+    [t("Data version"), stat.dataVersion],
+    [t("Child version"), stat.cversion],
+    [t("ACL version"), stat.aclVersion],
     ["cZxid", mono(stat.cZxid)],
     ["mZxid", mono(stat.mZxid)],
     ["pZxid", mono(stat.pZxid)],

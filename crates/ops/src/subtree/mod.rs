@@ -17,7 +17,7 @@ pub use moving::{
 };
 pub use pattern::matches_pattern;
 pub use plan::WriteOptions;
-pub use read::{Skipped, read_subtree, ttl_notice};
+pub use read::{Skipped, read_parent, read_subtree, ttl_notice};
 pub use recorded::copy_recorded;
 pub use walk::{DELETE_BATCH, Subtree, delete_all, error_of, for_each};
 pub use write::{WriteSummary, write_subtree};

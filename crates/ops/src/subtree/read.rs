@@ -51,6 +51,19 @@ pub(super) async fn read_znode(client: &Client, path: &str) -> CommandResult<Opt
     Ok((stat.ephemeral_owner == 0).then_some(copy))
 }
 
+/// Reads a znode without its children. Also returns the size of its data.
+pub async fn read_parent(
+    client: &Client,
+    path: &str,
+    counters: Counters,
+) -> CommandResult<(NodeCopy, usize)> {
+    let mut copy = read_znode(client, path).await?.ok_or(ReadError::NoNode).for_path(path)?;
+    let children = client.children(path).await.for_path(path)?;
+    copy.counter = Some(counters.select(copy.counter.unwrap_or(0), &children.names));
+    let data_bytes = copy.data.as_ref().map_or(0, Vec::len);
+    Ok((copy, data_bytes))
+}
+
 /// Reads a subtree, except the znodes that are ephemeral, unreadable or deleted meanwhile.
 pub async fn read_subtree(
     client: &Client,
