@@ -241,6 +241,12 @@ impl Chunk {
         if record::overwrite(record, data, stat) {
             return;
         }
+        if let Some((old, new)) = self.large_data_mut(slot).zip(data)
+            && old.len() == new.len()
+        {
+            old.copy_from_slice(new);
+            return self.set_stat(slot, stat);
+        }
         let node = self.node(slot);
         let (links, acl, name) = (node.links(), node.acl(), node.name().to_owned());
         self.free_large(slot);
@@ -253,6 +259,13 @@ impl Chunk {
     fn large(&self, overflow: OverflowRef) -> &Arc<[u8]> {
         let stored = self.large.as_ref().and_then(|it| it.0[usize::from(overflow.index)].as_ref());
         stored.expect("records refer to existing entries")
+    }
+
+    /// The data of a large node, unless it is null or a view shares it.
+    fn large_data_mut(&mut self, slot: usize) -> Option<&mut [u8]> {
+        let overflow = Record(self.record(slot)?).overflow().filter(|it| it.has_data)?;
+        let bytes = self.large.as_mut()?.0[usize::from(overflow.index)].as_mut()?;
+        Some(&mut Arc::get_mut(bytes)?[overflow.name_len as usize..])
     }
 
     /// Frees the slot's name and data if they are stored outside the heap.
@@ -395,6 +408,22 @@ mod tests {
     }
 
     /// Compares random changes against a list model.
+    #[test]
+    fn large_value_is_overwritten_unless_a_view_shares_it() {
+        let (mut chunk, stat) = (Chunk::new(), StatPersisted::default());
+        let data = Some(&[1; 300][..]);
+        let content = Content { name: "n", data, stat, acl: AclId::OPEN, digest_prefix: 0 };
+        chunk.insert(0, &content, Links::NONE);
+        let shared = chunk.large_of(0).unwrap().clone();
+        for (byte, version) in [(2, 0), (3, 1), (4, 2)] {
+            let stat = StatPersisted { version, ..stat };
+            chunk.set(0, Some(&[byte; 300]), &stat, byte.into());
+            assert_eq!(observed(&chunk, 0), ("n".into(), Some(vec![byte; 300]), stat));
+            assert_eq!(chunk.node(0).digest_prefix(), u32::from(byte));
+        }
+        assert_eq!(Some(&shared[1..]), data);
+    }
+
     #[test]
     fn chunk_matches_a_list_model() {
         let mut random = Prng::new(3);
