@@ -552,7 +552,7 @@ impl<'t> NodeRef<'t> {
         let names = store.children(self.id).map(|it| size_of::<i32>() + it.name_bytes().len());
         size_of::<i32>()
             + match store.child_lists.find(self.id) {
-                Some((added, cached)) => names.take(added).chain(cached.map(<[u8]>::len)).sum(),
+                Some(pieces) => pieces.map(<[u8]>::len).sum(),
                 None => names.sum::<usize>(),
             }
     }
@@ -568,22 +568,28 @@ impl<'t> NodeRef<'t> {
     ) -> Option<usize> {
         const LENGTH_BYTES: usize = size_of::<i32>();
         let (store, begin) = (&self.tree.store, out.len());
-        let (added, cached) = store.child_lists.find(self.id).unzip();
+        let count = self.node.links().children as usize;
         self.child_count().write(out);
-        // There may be millions of names, so write each as a buffer, without UTF-8 validation.
-        store.children(self.id).take(added.unwrap_or(usize::MAX)).try_for_each(|child| {
-            Some(child.name_bytes()).write(out);
-            (out.len() - begin <= bytes_max).then_some(())
-        })?;
-        if let Some(mut cached) = cached {
-            cached.try_for_each(|names| {
-                (out.len() - begin + names.len() <= bytes_max).then(|| out.extend_from_slice(names))
+        if let Some(pieces) = store.child_lists.find(self.id) {
+            let bytes = pieces.clone().map(<[u8]>::len).sum::<usize>();
+            if LENGTH_BYTES + bytes > bytes_max {
+                return None;
+            }
+            // Without spare room, the stat after the list would move all of it.
+            out.reserve(bytes + size_of::<Stat>());
+            pieces.for_each(|names| out.extend_from_slice(names));
+        } else {
+            // There may be millions of names, so write each as a buffer, without UTF-8 validation.
+            store.children(self.id).try_for_each(|child| {
+                Some(child.name_bytes()).write(out);
+                (out.len() - begin <= bytes_max).then_some(())
             })?;
-        } else if may_cache {
-            let names = &out[begin + LENGTH_BYTES..];
-            store.child_lists.insert(self.id, names, store.child_ids(self.id));
+            if may_cache {
+                let names = &out[begin + LENGTH_BYTES..];
+                store.child_lists.insert(self.id, names, count, store.child_ids(self.id));
+            }
         }
-        Some(out.len() - begin - LENGTH_BYTES * (1 + self.node.links().children as usize))
+        Some(out.len() - begin - LENGTH_BYTES * (1 + count))
     }
 
     /// The number of descendants.

@@ -1,132 +1,204 @@
-//! A cache of recently requested child lists, in wire format.
+//! Decides which child lists are cached: a set-associative cache with CLOCK eviction.
 //!
-//! Many clients typically list a large parent after each change. The first request walks the
-//! children, with a cache miss for each, and the others copy its result. A change does not drop the
-//! list, but is recorded beside it: readers walk the new children and skip the deleted ones.
+//! Walking a large parent costs a CPU cache miss for each child, so a parent that is listed
+//! repeatedly keeps its [encoded list](super::child_list). The cache never changes a result.
 //!
 //! # Invariants
-//! - A node's children, newest first, are the added ones and then the cached ones outside the holes.
-//! - Readers insert concurrently, but only the writer changes children, with exclusive access to
-//!   the tree. An empty slot has no changes.
-//! - A list is dropped before or with its last name, so a deleted node has none.
+//! - Readers insert concurrently, but only the writer changes and drops lists, with exclusive
+//!   access to the tree.
+//! - A parent has at most one slot. A reader claims the slot first, and then fills it.
+//! - `bytes` is the sum of the lists' footprints, and at most [`BYTES_MAX`].
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
 
-use core::ops::RangeInclusive;
-use core::sync::atomic::{AtomicUsize, Ordering};
+use core::iter::repeat_with;
+use core::ops::{Range, RangeInclusive};
+use core::sync::atomic::Ordering::Relaxed;
+use core::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize};
 
 use once_cell::race::OnceBox;
 
-use crate::store::NodeId;
+use super::NodeId;
+use super::child_list::{Changes, Names, footprint};
 
 /// The maximum number of cached lists.
-const ENTRIES_MAX: usize = 8;
+const SLOTS: usize = 512;
+
+/// The number of slots that can hold the list of a given parent.
+const WAYS: usize = 8;
+
+/// The limit on the memory of all lists.
+const BYTES_MAX: usize = 48 << 20;
 
 /// The sizes that are cached, in bytes. Shorter lists are cheap to encode, and few clients accept
 /// longer ones.
 const CACHED_BYTES: RangeInclusive<usize> = 16 << 10..=4 << 20;
 
-/// A list is dropped once more than this fraction of it has changed.
-const CHANGES_DIVISOR: usize = 16;
+/// The most lists that one change evicts.
+const EVICTIONS_MAX: usize = 8;
 
-/// After so many lists have found no free slot, the next change empties the cache.
-const REFUSALS_MAX: usize = 4 * ENTRIES_MAX;
-
-struct ChildList {
-    parent: NodeId,
-    /// The names, each after its length.
-    names: Vec<u8>,
-    /// Each child with its offset in `names`, sorted by id.
-    offsets: Vec<(NodeId, u32)>,
-}
-
-/// The end of the name whose length is at `offset`.
-fn end_of_name(names: &[u8], offset: u32) -> u32 {
-    let length = names[offset as usize..].first_chunk().expect("each child has a name");
-    offset + 4 + u32::from_be_bytes(*length)
-}
-
-/// What has changed since a list was cached.
-#[derive(Default)]
-struct Changes {
-    /// The number of children that are newer than the list.
-    added: usize,
-    /// The start and the end of each deleted name.
-    holes: BTreeMap<u32, u32>,
-}
+/// The parent of a free slot.
+const FREE: u32 = NodeId::NONE.0;
 
 #[derive(Default)]
+struct Slot {
+    names: OnceBox<Names>,
+    changes: Option<Box<Changes>>,
+    /// The number of changes since the list was last read.
+    unread_changes: AtomicUsize,
+    /// True if the list was not read since the clock hand passed it.
+    is_idle: AtomicBool,
+}
+
 pub(crate) struct ChildListCache {
-    slots: [OnceBox<ChildList>; ENTRIES_MAX],
-    changes: [Changes; ENTRIES_MAX],
-    /// Insertions that failed because all slots were occupied.
+    /// The parent of each slot, stored apart so that a search reads little memory.
+    parents: Box<[AtomicU32]>,
+    slots: Box<[Slot]>,
+    /// A filter of the parents that were listed before. It keeps one pass over the tree, such as an
+    /// export, from filling the cache.
+    listed: Box<[AtomicU32]>,
+    bytes: AtomicUsize,
+    /// Insertions that have found no room since the last change.
     refusals: AtomicUsize,
+    /// The slot that eviction examined last.
+    hand: usize,
+}
+
+impl Default for ChildListCache {
+    fn default() -> ChildListCache {
+        ChildListCache {
+            parents: repeat_with(|| AtomicU32::new(FREE)).take(SLOTS).collect(),
+            slots: repeat_with(Slot::default).take(SLOTS).collect(),
+            listed: repeat_with(AtomicU32::default).take(SLOTS).collect(),
+            bytes: AtomicUsize::new(0),
+            refusals: AtomicUsize::new(0),
+            hand: 0,
+        }
+    }
+}
+
+/// Maps a parent to a number below `count`, a power of two (Fibonacci hashing).
+fn hash(parent: NodeId, count: usize) -> usize {
+    (parent.0.wrapping_mul(0x9e37_79b9) >> (u32::BITS - count.ilog2())) as usize
+}
+
+/// The slots that can hold a parent's list.
+fn ways(parent: NodeId) -> Range<usize> {
+    let first = hash(parent, SLOTS / WAYS) * WAYS;
+    first..first + WAYS
 }
 
 impl ChildListCache {
-    /// The number of a node's newest children that are not cached, and the encoded names of the
-    /// others, in pieces.
-    pub(crate) fn find(&self, parent: NodeId) -> Option<(usize, impl Iterator<Item = &[u8]>)> {
-        let (list, changes) =
-            self.slots.iter().zip(&self.changes).find_map(|(slot, changes)| {
-                slot.get().filter(|list| list.parent == parent).map(|list| (list, changes))
-            })?;
-        let starts = [0].into_iter().chain(changes.holes.values().map(|end| *end as usize));
-        let ends = changes.holes.keys().map(|start| *start as usize).chain([list.names.len()]);
-        Some((changes.added, starts.zip(ends).map(|(start, end)| &list.names[start..end])))
+    /// The encoded names of a node's children, newest first, in pieces.
+    pub(crate) fn find(&self, parent: NodeId) -> Option<impl Iterator<Item = &[u8]> + Clone> {
+        let slot = &self.slots[self.position(parent)?];
+        slot.unread_changes.store(0, Relaxed);
+        slot.is_idle.store(false, Relaxed);
+        Some(slot.names.get()?.pieces(slot.changes.as_deref()))
     }
 
-    /// Caches the encoded names of these children, if their size qualifies and a slot is free.
-    pub(crate) fn insert(&self, parent: NodeId, names: &[u8], ids: impl Iterator<Item = NodeId>) {
-        if !CACHED_BYTES.contains(&names.len()) {
+    fn position(&self, parent: NodeId) -> Option<usize> {
+        let way = self.parents[ways(parent)].iter().position(|it| it.load(Relaxed) == parent.0)?;
+        Some(ways(parent).start + way)
+    }
+
+    /// Caches the encoded names of `count` children, if their size qualifies, their parent was
+    /// listed before, and there is room.
+    pub(crate) fn insert(
+        &self,
+        parent: NodeId,
+        names: &[u8],
+        count: usize,
+        ids: impl Iterator<Item = NodeId>,
+    ) {
+        if !CACHED_BYTES.contains(&names.len())
+            || !self.mark_listed(parent)
+            || self.position(parent).is_some()
+        {
             return;
         }
-        let Some(slot) = self.slots.iter().find(|slot| slot.get().is_none()) else {
-            self.refusals.fetch_add(1, Ordering::Relaxed);
-            return;
-        };
-        let (mut offsets, mut offset) = (Vec::new(), 0);
-        for id in ids {
-            offsets.push((id, offset));
-            offset = end_of_name(names, offset);
+        let bytes = footprint(names.len(), count);
+        let reserve = |used| Some(used + bytes).filter(|sum| *sum <= BYTES_MAX);
+        if self.bytes.fetch_update(Relaxed, Relaxed, reserve).is_err() {
+            self.refusals.fetch_add(1, Relaxed);
+        } else if let Some(slot) = self.claim_slot(parent) {
+            slot.names.get_or_init(|| Box::new(Names::new(names, count, ids)));
+        } else {
+            self.bytes.fetch_sub(bytes, Relaxed);
         }
-        offsets.sort_unstable_by_key(|(id, _)| *id);
-        offsets.shrink_to_fit();
-        // Another reader may have taken the slot, most likely for the same list.
-        let _ = slot.set(Box::new(ChildList { parent, names: names.to_vec(), offsets }));
+    }
+
+    /// Returns true if this parent, or one with the same hash, was marked already.
+    fn mark_listed(&self, parent: NodeId) -> bool {
+        const BITS: usize = u32::BITS as usize;
+        let bit = hash(parent, SLOTS * BITS);
+        let mask = 1 << (bit % BITS);
+        self.listed[bit / BITS].fetch_or(mask, Relaxed) & mask != 0
+    }
+
+    /// All readers try the slots in the same order, so only one gets a slot for a parent.
+    fn claim_slot(&self, parent: NodeId) -> Option<&Slot> {
+        for at in ways(parent) {
+            match self.parents[at].compare_exchange(FREE, parent.0, Relaxed, Relaxed) {
+                Ok(_) => return Some(&self.slots[at]),
+                Err(owner) if owner == parent.0 => return None,
+                Err(_) => {}
+            }
+        }
+        self.refusals.fetch_add(1, Relaxed);
+        None
     }
 
     /// Records that a node has a new child.
-    pub(crate) fn record_insertion(&mut self, parent: NodeId) {
-        self.update(parent, |_, changes| changes.added += 1);
+    pub(crate) fn record_insertion(&mut self, parent: NodeId, child: NodeId, name: &[u8]) {
+        self.update(parent, |names, changes| changes.insert(names, child, name));
     }
 
     /// Records that a node has lost a child.
-    pub(crate) fn record_removal(&mut self, parent: NodeId, child: NodeId) {
-        self.update(parent, |list, changes| {
-            let place = list.offsets.binary_search_by_key(&child, |(id, _)| *id).ok();
-            // If the id has a hole already, a newer child has reused it.
-            match place.map(|at| list.offsets[at].1).filter(|it| !changes.holes.contains_key(it)) {
-                Some(start) => _ = changes.holes.insert(start, end_of_name(&list.names, start)),
-                None => changes.added -= 1,
-            }
-        });
+    pub(crate) fn record_removal(&mut self, parent: NodeId, child: NodeId, name: &[u8]) {
+        self.update(parent, |names, changes| changes.remove(names, child, name));
     }
 
-    fn update(&mut self, parent: NodeId, record: impl Fn(&ChildList, &mut Changes)) {
-        if *self.refusals.get_mut() >= REFUSALS_MAX {
-            // Evict everything. The lists still in demand will be cached again soon.
-            *self = ChildListCache::default();
+    fn update(&mut self, parent: NodeId, record: impl FnOnce(&Names, &mut Changes) -> bool) {
+        if *self.bytes.get_mut() == 0 {
+            return;
         }
-        for (slot, changes) in self.slots.iter_mut().zip(&mut self.changes) {
-            let Some(list) = slot.get().filter(|list| list.parent == parent) else { continue };
-            record(list, changes);
-            if changes.added + changes.holes.len() > list.offsets.len() / CHANGES_DIVISOR {
-                (*slot, *changes) = Default::default();
+        if *self.refusals.get_mut() > 0 {
+            self.evict_idle();
+        }
+        let Some(at) = self.position(parent) else { return };
+        let Slot { names, changes, unread_changes, .. } = &mut self.slots[at];
+        let names = names.get().expect("a reader fills the slot that it claims");
+        *unread_changes.get_mut() += 1;
+        // So many updates cost more than the one walk that they would save.
+        let is_abandoned = *unread_changes.get_mut() > names.len() / 4;
+        if is_abandoned || !record(names, changes.get_or_insert_default()) {
+            self.drop_list(at);
+        }
+    }
+
+    /// Advances the clock hand in proportion to the refusals, by at most one round.
+    #[cold]
+    fn evict_idle(&mut self) {
+        let steps = core::mem::take(self.refusals.get_mut()).saturating_mul(WAYS).min(SLOTS);
+        let mut evictions = 0;
+        for _ in 0..steps {
+            self.hand = (self.hand + 1) % SLOTS;
+            let slot = &mut self.slots[self.hand];
+            if slot.names.get().is_some() && core::mem::replace(slot.is_idle.get_mut(), true) {
+                self.drop_list(self.hand);
+                evictions += 1;
+            }
+            if evictions == EVICTIONS_MAX {
+                return;
             }
         }
+    }
+
+    fn drop_list(&mut self, at: usize) {
+        let slot = core::mem::take(&mut self.slots[at]);
+        *self.bytes.get_mut() -= slot.names.get().map_or(0, Names::footprint);
+        *self.parents[at].get_mut() = FREE;
     }
 }
 
@@ -134,39 +206,86 @@ impl ChildListCache {
 mod tests {
     use super::*;
 
-    fn insert(cache: &ChildListCache, parent: u32, children: u32) {
-        let names = b"\0\0\0\x04name".repeat(children as usize);
-        cache.insert(NodeId(parent), &names, (0..children).map(NodeId));
-    }
+    const PARENT: NodeId = NodeId(1);
+    const NAME: &[u8] = &[b'n'; 1020];
 
-    /// The children to walk, and the bytes to copy.
-    fn work(cache: &ChildListCache, parent: u32) -> Option<(usize, usize)> {
-        cache.find(NodeId(parent)).map(|(added, rest)| (added, rest.map(<[u8]>::len).sum()))
-    }
-
-    #[test]
-    fn long_list_is_cached_until_much_of_it_has_changed() {
-        let mut cache = ChildListCache::default();
-        insert(&cache, 1, 3200);
-        insert(&cache, 2, 100);
-        for child in 0..100 {
-            cache.record_insertion(NodeId(1));
-            cache.record_removal(NodeId(1), NodeId(child));
+    /// Lists children that take 1 KiB each. The oldest has the id 0.
+    fn list(cache: &ChildListCache, parent: NodeId, children: u32) {
+        if cache.find(parent).is_none() {
+            let names = [&1020u32.to_be_bytes(), NAME].concat().repeat(children as usize);
+            cache.insert(parent, &names, children as usize, (0..children).rev().map(NodeId));
         }
-        assert_eq!((work(&cache, 1), work(&cache, 2)), (Some((100, 3100 * 8)), None));
-        cache.record_insertion(NodeId(1));
-        assert_eq!(work(&cache, 1), None);
+    }
+
+    fn cache_with(parents: Range<u32>, children: u32) -> ChildListCache {
+        let cache = ChildListCache::default();
+        parents.flat_map(|id| [id, id]).for_each(|id| list(&cache, NodeId(id), children));
+        cache
+    }
+
+    fn count_lists(cache: &ChildListCache) -> usize {
+        let lists = cache.slots.iter().filter_map(|slot| slot.names.get());
+        assert_eq!(cache.bytes.load(Relaxed), lists.clone().map(Names::footprint).sum());
+        assert!(cache.bytes.load(Relaxed) <= BYTES_MAX);
+        lists.count()
     }
 
     #[test]
-    fn full_cache_makes_room_for_a_list_in_demand() {
-        let mut cache = ChildListCache::default();
-        let count = u32::try_from(ENTRIES_MAX).unwrap();
-        (0..count).for_each(|parent| insert(&cache, parent, 3200));
-        (0..REFUSALS_MAX).for_each(|_| insert(&cache, count, 3200));
-        assert_eq!(work(&cache, count), None);
-        cache.record_insertion(NodeId(count));
-        insert(&cache, count, 3200);
-        assert!(work(&cache, count).is_some() && work(&cache, 0).is_none());
+    fn only_long_lists_that_are_read_again_are_cached() {
+        let cache = cache_with(2..3, 15);
+        list(&cache, PARENT, 16);
+        assert_eq!(count_lists(&cache), 0);
+        list(&cache, PARENT, 16);
+        assert_eq!(count_lists(&cache), 1);
+    }
+
+    #[test]
+    fn queue_stays_in_two_pieces_until_half_of_it_is_replaced() {
+        let mut cache = cache_with(1..2, 100);
+        for child in 0..50 {
+            cache.record_insertion(PARENT, NodeId(100 + child), NAME);
+            cache.record_removal(PARENT, NodeId(child), NAME);
+            let pieces = cache.find(PARENT).unwrap().map(|it| it.len() >> 10).filter(|it| *it > 0);
+            assert!(pieces.eq([child as usize + 1, 99 - child as usize]));
+        }
+        cache.record_insertion(PARENT, NodeId(150), NAME);
+        assert_eq!(count_lists(&cache), 0);
+    }
+
+    #[test]
+    fn list_is_updated_only_while_it_is_read() {
+        for is_read in [false, true] {
+            let mut cache = cache_with(1..2, 100);
+            for _ in 0..200 {
+                cache.record_insertion(PARENT, NodeId(100), NAME);
+                cache.record_removal(PARENT, NodeId(100), NAME);
+                assert!(!is_read || cache.find(PARENT).is_some());
+            }
+            assert_eq!(count_lists(&cache), usize::from(is_read));
+        }
+    }
+
+    #[test]
+    fn full_cache_replaces_idle_lists_with_one_in_demand() {
+        // The first case runs out of slots, and the second one out of memory.
+        for (parents, children) in [(700, 16), (200, 200)] {
+            let (mut cache, wanted) = (cache_with(0..parents, children), NodeId(parents - 1));
+            assert!(cache.find(wanted).is_none());
+            for _ in 0..2 * SLOTS / WAYS {
+                let before = count_lists(&cache);
+                cache.record_insertion(NodeId(parents), NodeId(0), NAME);
+                assert!(before - count_lists(&cache) <= EVICTIONS_MAX);
+                assert!(cache.find(PARENT).is_some());
+                list(&cache, wanted, children);
+            }
+            assert!(cache.find(wanted).is_some());
+        }
+    }
+
+    #[test]
+    fn second_reader_gets_no_slot_and_sees_no_unfinished_list() {
+        let cache = ChildListCache::default();
+        assert!(cache.claim_slot(PARENT).is_some());
+        assert!(cache.claim_slot(PARENT).is_none() && cache.find(PARENT).is_none());
     }
 }

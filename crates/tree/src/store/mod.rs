@@ -14,6 +14,7 @@ pub(crate) mod record;
 pub(crate) mod chunk;
 pub(crate) mod index;
 
+mod child_list;
 mod child_list_cache;
 pub(crate) mod pre_images;
 
@@ -280,9 +281,9 @@ impl Store {
     /// Inserts a node below `parent`. The caller must then [index](Store::index) it or [add it to a
     /// builder](Store::add_to_builder).
     pub(crate) fn insert(&mut self, parent: NodeId, content: &Content<'_>) -> NodeId {
-        self.child_lists.record_insertion(parent);
         let sibling = self.node(parent).links().first_child;
         let id = self.allocate(content, Links { parent, next: sibling, ..Links::NONE });
+        self.child_lists.record_insertion(parent, id, content.name.as_bytes());
         if sibling != NodeId::NONE {
             self.relink(sibling, |links| links.prev = id);
         }
@@ -333,9 +334,10 @@ impl Store {
         if self.parent.1 == id {
             self.parent = (String::new(), NodeId::ROOT);
         }
-        let links = self.node(id).links();
+        let node = self.chunks[id.chunk()].node(id.slot());
+        let links = node.links();
         // The node itself has no children, and so no cached list.
-        self.child_lists.record_removal(links.parent, id);
+        self.child_lists.record_removal(links.parent, id, node.name_bytes());
         self.chunk_mut(id).remove(id.slot());
         if links.prev != NodeId::NONE {
             self.relink(links.prev, |before| before.next = links.next);

@@ -111,27 +111,48 @@ fn ephemerals_are_found_by_any_prefix_and_in_slices() {
     }
 }
 
-#[test]
-fn cached_child_list_follows_creations_and_deletions() {
-    let (mut random, mut fixture, mut hits) = (Prng::new(5), Fixture::new(6), 0);
-    for _ in 0..4000 {
-        let path = format!("/{:0100}", random.below(500));
-        if random.one_in(3) {
-            fixture.delete(&path)
-        } else {
-            fixture.put(&path, 0, false)
-        }
-        hits +=
-            usize::from(fixture.tree.store.child_lists.find(crate::store::NodeId::ROOT).is_some());
-        let (root, mut walked, mut written) =
-            (fixture.tree.node("/").unwrap(), Vec::new(), Vec::new());
-        root.child_count().write(&mut walked);
-        root.children().for_each(|name| Some(name.as_bytes()).write(&mut walked));
-        assert_eq!(root.children_bytes(), walked.len());
-        assert_eq!(root.write_children(&mut Vec::new(), walked.len() - 1, true), None);
-        assert!(
-            root.write_children(&mut written, walked.len(), true).is_some() && written == walked
-        );
+/// Compares a listing with a walk of the children. Returns true if it came from the cache.
+fn check_listing(tree: &Tree, path: &str) -> bool {
+    let is_cached = tree.store.child_lists.find(tree.store.find(path).unwrap()).is_some();
+    let (node, mut walked, mut written) = (tree.node(path).unwrap(), Vec::new(), Vec::new());
+    node.child_count().write(&mut walked);
+    let names = node.children().inspect(|name| Some(name.as_bytes()).write(&mut walked));
+    let name_bytes = names.map(str::len).sum();
+    assert_eq!(node.children_bytes(), walked.len());
+    if name_bytes > 0 {
+        assert_eq!(node.write_children(&mut Vec::new(), walked.len() - 1, true), None);
     }
-    assert!(hits > 3000, "only {hits} lists came from the cache");
+    assert_eq!(node.write_children(&mut written, walked.len(), true), Some(name_bytes));
+    assert!(written == walked, "wrong list of {path} at {}", tree.last_zxid());
+    is_cached
+}
+
+#[test]
+fn cached_child_lists_follow_creations_and_deletions() {
+    for seed in 0..4 {
+        let (mut random, mut fixture, mut hits) = (Prng::new(seed), Fixture::new(seed), 0);
+        let mut directories = ["/a", "/b", "/c"].map(|path| (path, Vec::<String>::new()));
+        let mut below = |end: usize| usize::try_from(random.below(end as u64)).unwrap();
+        for step in 0..4000 {
+            let (parent, children) = &mut directories[below(3)];
+            if below(1500) == 0 {
+                fixture.delete(parent);
+                children.clear();
+            }
+            fixture.put(parent, 0, false);
+            if children.len() < 80 + below(80) {
+                // Equal lengths fill the buffer of added names exactly.
+                let width = if seed == 0 { 252 } else { below(600) };
+                let path = format!("{parent}/{step:0width$}");
+                fixture.put(&path, 0, false);
+                children.push(path);
+            } else {
+                // Delete as from a queue, a stack or a set.
+                let places = [0, children.len() - 1, below(children.len())];
+                fixture.delete(&children.remove(places[below(1 + step / 500 % 3)]));
+            }
+            hits += usize::from(below(4) == 0 && check_listing(&fixture.tree, parent));
+        }
+        assert!(hits > 500, "seed {seed}: only {hits} lists came from the cache");
+    }
 }
