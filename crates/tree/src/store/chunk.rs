@@ -101,6 +101,7 @@ impl<'a> Node<'a> {
         self.name_bytes().to_str().unwrap_or_default()
     }
 
+    #[inline(always)]
     pub(crate) fn name_bytes(self) -> &'a [u8] {
         match self.large() {
             None => self.record.name(),

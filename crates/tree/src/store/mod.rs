@@ -229,8 +229,7 @@ impl Store {
         self.lookup(path).node
     }
 
-    /// Like `find`, but caches the result: consecutive creates and deletes usually have the same
-    /// parent.
+    /// Like `find`, but caches the result: consecutive creates usually have the same parent.
     pub(crate) fn find_parent(&mut self, path: &str) -> Option<NodeId> {
         if self.parent.0 != path {
             self.parent.1 = self.find(path)?;

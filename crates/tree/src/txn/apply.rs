@@ -305,11 +305,14 @@ impl Tree {
         let Some((parent, name)) = wire::path::split(path) else {
             return Outcome::error(ErrorCode::BadArguments);
         };
-        let Some(parent_id) = self.store.find_parent(parent) else {
+        let found = self.store.find(path);
+        let linked = found.map(|id| self.store.node(id).links().parent);
+        // A fuzzy snapshot can lack the node and still have its parent's older stat.
+        let Some(parent_id) = linked.or_else(|| self.store.find(parent)) else {
             return Outcome::error(ErrorCode::NoNode);
         };
         self.update_stat(parent_id, parent, |stat| stat.pzxid = stat.pzxid.max(zxid));
-        let Some(id) = self.store.find(path) else {
+        let Some(id) = found else {
             return Outcome::error(ErrorCode::NoNode);
         };
         self.delete_descendants(id);

@@ -382,7 +382,9 @@ impl Preparer<'_> {
         if node.children > 0 {
             return Err(ErrorCode::NotEmpty);
         }
-        self.remove(overlay, &delete.path, parent_path, node);
+        let deleted = PendingNode { exists: false, ..node };
+        overlay.change(self.tree, &delete.path, self.context.zxid, deleted);
+        self.update_parent_on_delete(overlay, parent_path, parent);
         Ok(Txn::Delete(DeleteTxn { path: delete.path.clone() }))
     }
 
@@ -415,11 +417,15 @@ impl Preparer<'_> {
     ) {
         let zxid = self.context.zxid;
         overlay.change(self.tree, path, zxid, PendingNode { exists: false, ..node });
-        if let Ok(mut parent) = overlay.node(self.tree, parent_path) {
-            parent.children -= 1;
-            parent.stat.pzxid = zxid;
-            overlay.change(self.tree, parent_path, zxid, parent);
+        if let Ok(parent) = overlay.node(self.tree, parent_path) {
+            self.update_parent_on_delete(overlay, parent_path, parent);
         }
+    }
+
+    fn update_parent_on_delete(&self, overlay: &mut Overlay, path: &str, mut parent: PendingNode) {
+        parent.children -= 1;
+        parent.stat.pzxid = self.context.zxid;
+        overlay.change(self.tree, path, self.context.zxid, parent);
     }
 
     fn set_data<'a>(
