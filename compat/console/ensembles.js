@@ -81,6 +81,7 @@ const scenarios = {
       [/--server belongs to one/, `--server=${second}`],
       [/--admin-url belongs to one/, `--admin-url=${admin}`],
       [/SASL setting.* belongs to one/, "--sasl-user=ann"],
+      [/SASL setting.* belongs to one/, "-Dzookeeper.ssl.keyStore.location=key.pem"],
     ]) {
       const line = ["console", "--listen=127.0.0.1:0", `--ensemble=a=${first}`, ...options];
       assert.throws(() => commandLine(first).run(line), { status: 2, message });

@@ -9,6 +9,7 @@ use crate::backup::admin_port;
 
 const ENSEMBLES_MAX: usize = 32;
 const NAME_LENGTH_MAX: usize = 40;
+const KEY_STORE: &str = "zookeeper.ssl.keyStore.location";
 
 // The options of one ensemble. A doc comment would replace the help of the subcommand.
 #[derive(Parser)]
@@ -42,11 +43,14 @@ impl EnsembleOptions {
     fn check_shared(&self) -> Result<(), String> {
         let ConnectionOptions { server, is_server_named, settings, .. } = &self.connection;
         let is_from_variable = std::env::var("ROOKEEPER_SERVER").is_ok_and(|it| it == *server);
+        let security = &settings.security;
+        // A key among the JVM's flags would serve every ensemble that turns TLS on.
+        let has_key = security.unused_properties().iter().any(|it| it == KEY_STORE);
         let setting = if *is_server_named && !is_from_variable {
             "--server"
         } else if !self.admin_url.is_empty() {
             "--admin-url"
-        } else if settings.security.tls().is_some() || settings.security.sasl().is_some() {
+        } else if has_key || security.tls().is_some() || security.sasl().is_some() {
             "a TLS or SASL setting, from an option or the environment,"
         } else {
             return Ok(());
