@@ -62,6 +62,10 @@ module.exports = {
     for (const [route, selector] of [
       ["/cluster", ".legend b"],
       ["/sessions", ".sessions-page td"],
+      ["/tree/app", ".data"],
+      ["/tree/app?history", ".change"],
+      ["/search", ".search-page input"],
+      ["/recipes", ".recipes-page .state strong"],
       ["/missing", ".-page .state"],
     ]) {
       await tab.go(route);

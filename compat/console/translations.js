@@ -14,6 +14,9 @@ const MESSAGES = "lib/messages.zh.js";
 /** Names and units that are the same in every language. */
 const NEUTRAL = /\b(Rookeeper|English|Authorization|Bearer|Content-Type|X-Rookeeper-Tab|zxid|gzip|zlib|ms|[KMGT]iB)\b/g;
 
+/** Kinds of recipes. They are identifiers, except in a place that is shown. */
+const KINDS = ["Dubbo", "Election", "Group", "Service"];
+
 /** The functions whose first argument is shown, and the properties that are shown. */
 const WIDGETS = /^(badge|button|card|confirm|emptyState|field|notice|option|toast|Dialog)$/;
 const LABELS = /^(action|aria-label|ariaLabel|placeholder|textContent|title)$/;
@@ -57,7 +60,8 @@ function isEnglish(node) {
   if (isCompared || isLookup || parent.key === node || /^class(Name)?$/.test(property)) return false;
   const isChild = (callee === "h" && index > 1) || (/^(fill|patch)$/.test(callee) && index > 0);
   const isShown = isChild || (index === 0 && WIDGETS.test(callee)) || LABELS.test(property);
-  return (isShown ? /[a-z]{2}/ : /^#?[A-Z][a-z]+\b|[a-z]{2} [a-z]+\b|0 [a-z]{2,}s\b/).test(text);
+  if (isShown) return /[a-z]{2}/.test(text);
+  return !KINDS.includes(text) && /^#?[A-Z][a-z]+\b|[a-z]{2} [a-z]+\b|0 [a-z]{2,}s\b/.test(text);
 }
 
 /** @param {Sources} sources */
@@ -118,7 +122,7 @@ const checks = {
   "translated messages are still in the Rust sources"() {
     const files = ["client", "console", "ops", "tools"].map((it) => readFiles(path.join(CRATES, it, "src"), ".rs"));
     const rust = files.flatMap((it) => [...it.values()]).join().replace(/\\\n\s*/g, "");
-    const parts = entries(page.get(MESSAGES)).flatMap(([key]) => key.split(/\{\w+\}|[:;] /));
+    const parts = entries(page.get(MESSAGES)).flatMap(([key]) => key.split(/\{\w+\}|[,:;] /));
     const missing = parts.filter((part) => !rust.includes(part));
     assert.deepEqual(missing, []);
   },

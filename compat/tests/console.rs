@@ -83,6 +83,11 @@ fn console_keeps_ensembles_apart_and_speaks_chinese() -> Result<()> {
     run("ensembles.js", &arguments, &mut first, 8)
 }
 
+#[test]
+fn console_has_a_translation_of_every_text() -> Result<()> {
+    run("translations.js", &[], &mut Mocks, 3)
+}
+
 /// C-143
 #[test]
 fn console_reports_a_member_with_another_tree() -> Result<()> {

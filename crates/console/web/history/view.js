@@ -5,6 +5,7 @@ import { fill, h } from "../lib/dom.js";
 import { dateTime, visible } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
 import { translateMessage } from "../lib/messages.js";
+import { decodePath } from "../lib/paths.js";
 import { historyUrl } from "../lib/routes.js";
 import { canWrite } from "../lib/session.js";
 import {
@@ -92,7 +93,7 @@ function timelineView({ changes, total, deleted, notes }, onDone) {
 const clientName = (client) => visible(translateMessage(client));
 
 /** @param {string} path */
-const link = (path) => h("a", { href: historyUrl(path), class: "mono" }, visible(path));
+const link = (path) => h("a", { href: historyUrl(path), class: "mono", title: visible(path) }, visible(decodePath(path)));
 
 /** @param {PastChange} change @param {import("../lib/dom.js").Child} undo */
 function changeView({ operation, path, timeMs, zxid, session: id, client, cause, diff }, undo) {

@@ -9,9 +9,6 @@ export const number = (value) => value?.toLocaleString("en", { maximumFractionDi
 /** @param {number} value */
 export const compact = (value) => COMPACT.format(value);
 
-/** @param {number} value @param {string} noun */
-export const count = (value, noun) => `${number(value)} ${noun}${value === 1 ? "" : "s"}`;
-
 /** @param {number} value */
 export function bytes(value) {
   const power = Math.min(4, Math.floor(Math.log2(Math.max(value, 1)) / 10));

@@ -95,6 +95,8 @@ export default {
   "its tree differs from that of {name}: {Evidence}": "其数据与 {name} 不一致：{Evidence}",
   "at zxid {zxid} its digest is {ours}, not {theirs}": "在 zxid {zxid} 处摘要为 {ours}，应为 {theirs}",
   "{count} bytes": "{count} 字节",
+  "{count} bytes, {acl}": "{count} 字节，{acl}",
+  "{Old} -> {New}": "{Old} -> {New}",
   "{count} znodes": "{count} 个节点",
   "{First}; {Second}": "{First}; {Second}",
   "{Subject}: {Problem}": "{Subject}: {Problem}",
