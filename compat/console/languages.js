@@ -8,7 +8,7 @@ const { Tab } = require("./harness.js");
 /** Terms that Chinese text keeps, and the names and data of the scenarios. */
 const KEPT = new Set(
   `rookeeper zookeeper english leader acl zxid czxid mzxid pzxid kib mib json yaml xml gzip zlib gbk utf ttl
-   curator kazoo spring cloud dubbo digest world anyone test app first super`.split(/\s+/),
+   shift jis euc stat url lock curator kazoo spring cloud dubbo digest world anyone test app first super`.split(/\s+/),
 );
 
 /** @param {Context} context @param {string} locale */

@@ -93,7 +93,8 @@ function timelineView({ changes, total, deleted, notes }, onDone) {
 const clientName = (client) => visible(translateMessage(client));
 
 /** @param {string} path */
-const link = (path) => h("a", { href: historyUrl(path), class: "mono", title: visible(path) }, visible(decodePath(path)));
+const link = (path) =>
+  h("a", { href: historyUrl(path), class: "mono", title: visible(path) }, visible(decodePath(path)));
 
 /** @param {PastChange} change @param {import("../lib/dom.js").Child} undo */
 function changeView({ operation, path, timeMs, zxid, session: id, client, cause, diff }, undo) {
