@@ -21,6 +21,16 @@ const LAYOUTS = [
     [`71-a:8983_solr-n_${number(4)}`, `72-b:8983_solr-n_${number(3)}`],
     /^Election.*leaderb:8983_solr.*candidatea:8983_solr/,
   ],
+  ["kafka/brokers/ids", true, ["1", "10", "2"], /member10x.*member20x.*member100x/],
+  ["hbase/table-lock/t", true, [`write-master:60000${number(1)}`]],
+  [
+    "shared",
+    true,
+    [`read-lock-${number(1)}`, `read-lock-${number(2)}`, `write-lock-${number(3)}`],
+    /holderread-.*holderread-.*waitingwrite-/,
+  ],
+  ["outer", true, [`lock-${number(1)}`], /^Lock/],
+  ["outer/inner", true, [`lock-${number(1)}`], /^Lock/],
   ["electronics/stock", true, [`b-lock-${number(1)}`, `a-lock-${number(2)}`], /^Lock.*holderb-.*waitinga-/],
   ["scheduler/lock/master", true, [`lock-${number(1)}`], /^Lock/],
   ["jobs", false, [`queue-|z|${number(1)}`, `queue-|a|${number(2)}`], /^Queue.*headqueue-\|z/],
@@ -54,6 +64,8 @@ const scenarios = {
       cli.create(`/apps/${parent}`);
       for (const name of names) owner.stdin.write(`create ${isEphemeral ? "-e" : ""} /apps/${parent}/${name}\n`);
     }
+    cli.create("/many");
+    for (let id = 1; id <= 31; id++) owner.stdin.write(`create /many/${id}\ncreate -e /many/${id}/a\n`);
     owner.stdin.write("create /complete\n");
     await tab.show("/complete");
     await tab.go("/recipes?under=/apps");
@@ -62,6 +74,9 @@ const scenarios = {
       const cards = await page.locator(".recipe", { hasText: `/apps/${parent}` }).allTextContents();
       assert.match(cards.join(), expected ?? /^$/, parent);
     }
+    await tab.go("/recipes?under=/many");
+    await tab.press("Show more");
+    await tab.see(".recipe:nth-child(31)", "/many/31");
   },
 };
 

@@ -131,7 +131,11 @@ const scenarios = {
     await tab.see("ins", "new");
     await answer(tab, () => page.locator("dialog").evaluate((dialog) => dialog.close()), false);
     await page.goBack();
-    await tab.confirm("Save");
+    cli.set("/draft", "other");
+    await tab.press("Save");
+    await tab.see("dialog .notice", "Nothing was saved");
+    await page.keyboard.press("Enter");
+    await tab.confirm("Overwrite version 1");
     assert.equal(cli.get("/draft"), "new");
     await tab.show("/draft");
     await tab.press("Edit ACL");
@@ -149,6 +153,7 @@ const scenarios = {
       ["Shift_JIS", false, "93fa fa4a", "日Ⅰ", "本", "967b"],
       ["windows-1252", false, "63 61 66 e9", "café", "€", "80"],
       ["UTF-16LE", true, "fffe 2d4e", "中", "a", "6100"],
+      ["UTF-16BE", true, "feff 4e2d 000d", "中", "a\n", "0061 000d"],
     ]) {
       cli.create(`/charsets/${charset}`, hex(stored));
       await tab.show(`/charsets/${charset}`);
@@ -158,6 +163,12 @@ const scenarios = {
       await tab.confirm("Save");
       assert.deepEqual(cli.get(`/charsets/${charset}`), hex(stored + added));
     }
+    cli.create("/charsets/marked", '\ufeff{"a":1}');
+    await tab.show("/charsets/marked");
+    await tab.see(".data .key", '"a"');
+    await reviewEdit(tab, (text) => text.replace("1", "2"));
+    await tab.confirm("Save");
+    assert.equal(cli.get("/charsets/marked"), '\ufeff{"a":2}');
     await tab.show("/charsets/GBK");
     await reviewEdit(tab, () => "😀");
     await tab.see("dialog .notice", "GBK has no character “😀”");
@@ -191,6 +202,11 @@ const scenarios = {
     await tab.press("Undo last edit");
     await tab.confirm("Undo");
     assert.deepEqual(cli.get("/packed/text"), packed);
+    cli.create("/packed/json", gzipSync('{"a":1}'));
+    await tab.show("/packed/json");
+    await reviewEdit(tab, (text) => text.replace("1", "1,"));
+    await tab.see("dialog .notice", "not valid JSON");
+    await tab.confirm("Cancel");
   },
 
   async "several znodes are exported and deleted"({ tab, page }) {
@@ -231,6 +247,7 @@ const scenarios = {
     await tab.show("/acl");
     await previewWithout("write");
     await tab.see("dialog tr", /\/acl\/a\/x.*world:anyone:cdrwa/);
+    await page.keyboard.press("Enter");
     cli.create("/acl/late");
     await tab.press("Change 3 znodes");
     await tab.see("dialog .notice", "changed after the preview");

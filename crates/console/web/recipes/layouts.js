@@ -1,6 +1,6 @@
 // What the names of znodes reveal about a recipe. Many applications use similar names for other things.
 
-import { decodeName } from "../lib/paths.js";
+import { decodeName, decodePath } from "../lib/paths.js";
 import { parseDubbo } from "./services.js";
 
 /** The names of the children of each recipe that is known by them. */
@@ -38,7 +38,7 @@ function isElectionPath(path) {
 }
 
 /** @param {string} name */
-export const isReader = (name) => /__READ__|__rlock__/.test(name);
+export const isReader = (name) => /__READ__|__rlock__|(^|[-_])read-lock[-_]/.test(name);
 
 /**
  * False if ephemeral children are numbered for another purpose, or if one alone marks a role or a state.
@@ -47,7 +47,8 @@ export const isReader = (name) => /__READ__|__rlock__/.test(name);
 export function mayBeGroup(names) {
   const isMarker = /^(leader|master|controller|owner|(is_)?active|(.*[-_])?lock|.*Lock)$/.test(names[0] ?? "");
   const isNumbered = names.some((it) => /(?<!\d)0\d{9}$|^block-\d+$/.test(it) && !MEMBER.test(it));
-  return !isNumbered && !(isMarker && names.length === 1);
+  const isTableLock = names.some((it) => /^(read|write)-.*\d{10}$/.test(it));
+  return !isNumbered && !isTableLock && !(isMarker && names.length === 1);
 }
 
 /** The sequential names that members give themselves. */
@@ -66,6 +67,14 @@ function rankOf(name) {
 export function inTurn(names) {
   const keyed = names.toSorted().map((name) => ({ name, rank: rankOf(name), sequence: sequenceOf(name) }));
   return keyed.sort((one, other) => one.rank - other.rank || one.sequence - other.sequence).map((it) => it.name);
+}
+
+const NATURAL_ORDER = new Intl.Collator("en", { numeric: true });
+
+/** Sorts names or paths as they are shown, with 2 before 10. @param {string[]} names */
+export function inNaturalOrder(names) {
+  const keyed = names.map((name) => ({ name, shown: decodePath(name) }));
+  return keyed.sort((one, other) => NATURAL_ORDER.compare(one.shown, other.shown)).map((it) => it.name);
 }
 
 /** Solr's candidates have no data; they are called `SESSION-NAME-n_NUMBER`. @param {string} name */

@@ -3,7 +3,7 @@
 import { fill, h, patch } from "../lib/dom.js";
 import { number } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
-import { normalize, parentOf } from "../lib/paths.js";
+import { nameOf, normalize, parentOf } from "../lib/paths.js";
 import { poll } from "../lib/poll.js";
 import { Walk } from "../lib/walk.js";
 import {
@@ -17,14 +17,14 @@ import {
   textInput,
   truncation,
 } from "../lib/widgets.js";
-import { kindByNames } from "./layouts.js";
+import { inNaturalOrder, kindByNames } from "./layouts.js";
 import { mayBeMember, readRecipe } from "./recognize.js";
 import { recipeCard } from "./view.js";
 
 /** The scan pauses after this many znodes. */
 const SCAN_PAGE = 5000;
 
-const SHOWN_MAX = 30;
+const SHOWN_PAGE = 30;
 const REFRESH_MS = 2000;
 
 /** Refreshing waits a millisecond longer for this many children that it has listed. */
@@ -70,6 +70,12 @@ export function recipesPage(root, { query }, signal) {
   scan();
 }
 
+const noRecipes = () =>
+  emptyState(
+    t("No recipes found"),
+    t("Locks, elections, queues, groups and services appear here while they have participants."),
+  );
+
 /** @param {HTMLElement} output @param {Walk} walk @param {string} wanted @param {AbortSignal} signal */
 function showRecipes(output, walk, wanted, signal) {
   /** The znodes whose children look like a recipe. @type {Set<string>} */
@@ -79,9 +85,15 @@ function showRecipes(output, walk, wanted, signal) {
     h("div"),
     h("div", { class: "stack" }, loading()),
   ];
-  fill(output, status, problem, list);
-  let [isScanning, listed] = [true, 0];
+  let [isScanning, listed, shownMax] = [true, 0, SHOWN_PAGE];
+  const more = h("div", { hidden: true }, button(t("Show more"), showMore));
+  fill(output, status, problem, list, more);
   const progress = () => ({ visited: number(walk.visited), found: number(walk.found) });
+
+  function showMore() {
+    shownMax += SHOWN_PAGE;
+    refresh();
+  }
 
   async function scan() {
     isScanning = true;
@@ -108,22 +120,19 @@ function showRecipes(output, walk, wanted, signal) {
 
   async function update() {
     if (isScanning) return;
-    const paths = [...candidates].sort();
+    const paths = inNaturalOrder([...candidates]);
     const recipes = [];
     let next = 0;
-    for (; next < paths.length && recipes.length < SHOWN_MAX; next++) {
+    for (; next < paths.length && recipes.length < shownMax; next++) {
       const recipe = await readRecipe(paths[next] ?? "", signal);
       if (recipe) recipes.push(recipe);
     }
     listed = recipes.reduce((sum, recipe) => sum + recipe.total, 0);
     fill(problem);
-    const none = emptyState(
-      t("No recipes found"),
-      t("Locks, elections, queues, groups and services appear here while they have participants."),
-    );
+    more.hidden = next === paths.length;
     patch(
       list,
-      recipes.length > 0 ? recipes.map(recipeCard) : none,
+      recipes.length > 0 ? recipes.map(recipeCard) : noRecipes(),
       next < paths.length && truncation(recipes.length, paths.length),
     );
   }
@@ -145,8 +154,10 @@ function showRecipes(output, walk, wanted, signal) {
  * @param {import("../lib/api.js").Entry} entry
  */
 function collect(candidates, wanted, path, entry) {
-  const { kind } = kindByNames(path, entry.names ?? []);
+  const { kind, names } = kindByNames(path, entry.names ?? []);
   if (kind && (!wanted || wanted === (kind === "Dubbo" ? "Member" : kind))) candidates.add(path);
-  if (mayBeMember(path, entry) && (!wanted || wanted === "Member")) candidates.add(parentOf(path));
-  return !kind;
+  const isWaiter = kindByNames(parentOf(path), [nameOf(path)]).kind !== undefined;
+  if (!isWaiter && mayBeMember(path, entry) && (!wanted || wanted === "Member")) candidates.add(parentOf(path));
+  // Children that take no part can hold recipes of their own.
+  return !kind || names.length < (entry.names?.length ?? 0);
 }

@@ -2,7 +2,7 @@
 
 import { NO_OWNER, call } from "../lib/api.js";
 import { join, nameOf, parentOf } from "../lib/paths.js";
-import { candidateOf, inTurn, isReader, kindByNames, mayBeGroup } from "./layouts.js";
+import { candidateOf, inNaturalOrder, inTurn, isReader, kindByNames, mayBeGroup } from "./layouts.js";
 import { parseDubbo, parseInstance } from "./services.js";
 
 /** @import { Entry } from "../lib/api.js" */
@@ -31,7 +31,7 @@ export const mayBeMember = (path, { stat }) =>
 export async function readRecipe(path, signal) {
   const [{ names: all = [] } = {}] = await call("scan", { paths: [path] }, signal);
   const { kind: named, names: found } = kindByNames(path, all);
-  const names = named && named !== "Dubbo" ? inTurn(found) : found;
+  const names = named && named !== "Dubbo" ? inTurn(found) : inNaturalOrder(found);
   const paths = names.slice(0, SHOWN_MAX).map((name) => join(path, name));
   const entries = paths.length > 0 ? await call("previews", { paths }, signal) : [];
   const children = entries

@@ -18,7 +18,7 @@ const TITLES = {
   Dubbo: t("Dubbo service"),
 };
 
-/** The status of a service instance is the application's text, and stays as it is. */
+/** Any other status of a service instance is the application's text, and stays as it is. */
 const ROLES = new Map([
   ["holder", t("holder")],
   ["waiting", t("waiting")],
@@ -29,6 +29,8 @@ const ROLES = new Map([
   ["queued", t("queued")],
   ["member", t("member")],
   ["consumer", t("consumer")],
+  ["UP", t("UP")],
+  ["DISABLED", t("DISABLED")],
 ]);
 
 const TONES = new Map([

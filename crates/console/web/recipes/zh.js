@@ -11,7 +11,7 @@ export default {
   "Kind": "类型",
   "Scan": "扫描",
   "Continue": "继续",
-  "No recipes found": "未发现典型应用",
+  "No recipes found": "未发现典型应用场景",
   "Locks, elections, queues, groups and services appear here while they have participants.":
     "锁、选举、队列、成员组和服务在有参与者时显示在这里。",
   "Scanning: {visited} of {found} znodes": "正在扫描：{visited} / {found} 个节点",
@@ -33,6 +33,9 @@ export default {
   "queued": "排队中",
   "member": "成员",
   "consumer": "消费者",
+  "UP": "在线",
+  "DISABLED": "已禁用",
+  "Show more": "显示更多",
   "Status": "状态",
   "Address": "地址",
   "Data": "数据",

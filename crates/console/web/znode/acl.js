@@ -20,7 +20,7 @@ import {
   toast,
   truncation,
 } from "../lib/widgets.js";
-import { review } from "./change.js";
+import { focused, review } from "./change.js";
 import { znodeCount } from "./subtree.js";
 
 /** @import { Znode } from "../lib/api.js" */
@@ -200,7 +200,7 @@ async function previewSubtree(dialog, request, isOpen, onDone) {
   const mono = (/** @type {string} */ text, style = "") => h("div", { class: `mono ${style}` }, visible(text));
   const znodes = znodeCount(total);
   const content = [
-    notice(t("This change is not atomic, and “Undo last edit” does not revert it.")),
+    focused(notice(t("This change is not atomic, and “Undo last edit” does not revert it."))),
     !isOpen && notice(t("Only the listed identities with admin permission can change these ACLs again.")),
     h("h3", {}, t("New ACL")),
     aclView(request.acl),

@@ -56,6 +56,9 @@ export async function review(dialog, change, { warning, back } = {}) {
   };
 }
 
+/** Takes a step's focus from Cancel, where a second Enter would discard the edit. @param {HTMLElement} element */
+export const focused = (element) => Object.assign(element, { tabIndex: -1, autofocus: true });
+
 /** True if this session could read that part. @param {Znode} znode @param {Change["part"]} part */
 const isKnown = (znode, part) => part === "acl" || znode.isReadable;
 
@@ -99,7 +102,7 @@ async function showConflict(dialog, change, back) {
       ]
     : [notice(t("This session may not read the znode now, so the other change cannot be shown or restored."))];
   dialog.show({
-    content: [notice(how, "bad"), ...comparison],
+    content: [focused(notice(how, "bad")), ...comparison],
     action: t("Overwrite version {version}", { version }),
     isDangerous: true,
     run: () => write(dialog, { ...change, before: current }, back),

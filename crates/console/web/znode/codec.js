@@ -39,6 +39,9 @@ export function toBase64(bytes) {
   return btoa(text);
 }
 
+/** Removes a byte order mark. @param {string} text */
+export const withoutMark = (text) => text.replace(/^\ufeff/, "");
+
 /** Guesses the format of text. @param {string} text @param {string} name */
 export function detectSyntax(text, name) {
   if (/^\s*[[{]/.test(text) && !jsonProblem(text)) return "json";
@@ -56,7 +59,8 @@ export async function detect(bytes, name, chosen) {
   const charset = chosen.charset ?? detectCharset(plain) ?? UTF_8;
   if (format) return { format, charset };
   const text = asText(bytes, charset);
-  return { format: text === undefined && !chosen.charset ? "hex" : detectSyntax(text ?? "", name), charset };
+  if (text === undefined && !chosen.charset) return { format: "hex", charset };
+  return { format: detectSyntax(withoutMark(text ?? ""), name), charset };
 }
 
 /** @param {Bytes} bytes */

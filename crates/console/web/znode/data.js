@@ -20,6 +20,7 @@ import {
   jsonProblem,
   toBase64,
   unpack,
+  withoutMark,
 } from "./codec.js";
 import { color, indent, indentJson, isMinifiedJson, minifyJson, xmlProblem } from "./syntax.js";
 
@@ -54,7 +55,7 @@ export async function dataView({ data, isReadable }, coding) {
   try {
     const plain = await unpack(fromBase64(data), format);
     if (isCompressed(format) && asText(plain, charset) === undefined) return unpackedHexView(plain, charset);
-    const text = await decode(plain, { format: "text", charset });
+    const text = withoutMark(await decode(plain, { format: "text", charset }));
     const syntax = isCompressed(format) ? detectSyntax(text, "") : format;
     const problem = syntax === "yaml" ? undefined : await findProblem(text, syntax);
     const content = problem ? text : color(indent(text, syntax), syntax);
@@ -96,7 +97,6 @@ export function dataEditor(text) {
 
 /** @param {string} path @param {Znode} before @param {Coding} coding @param {() => void} onDone */
 export function editData(path, before, coding, onDone) {
-  const { format } = coding;
   const dialog = new Dialog(t("Edit {path}", { path: visible(decodePath(path)) }), "wide");
   dialog.load(async () => {
     const stored = await decode(fromBase64(before.data), coding);
@@ -104,8 +104,9 @@ export function editData(path, before, coding, onDone) {
     // A byte order mark is invisible, so it is kept out of the editor.
     const mark = stored.startsWith("\ufeff") ? "\ufeff" : "";
     const original = stored.slice(mark.length);
+    const format = isCompressed(coding.format) ? detectSyntax(original, "") : coding.format;
     // A text area turns every line ending into LF, so only a uniform one can be restored.
-    const ending = original.includes("\r") ? "\r\n" : "\n";
+    const ending = /\r\n?/.exec(original)?.[0] ?? "\n";
     if (original.replace(/\r\n?|\n/g, ending) !== original)
       throw new Error(t("the data has mixed line endings; edit it as Hex"));
     const isMinified = format === "json" && isMinifiedJson(original);
