@@ -408,7 +408,6 @@ mod tests {
         assert_eq!(stored, model.iter().flatten().filter(large).count());
     }
 
-    /// Compares random changes against a list model.
     #[test]
     fn large_value_is_overwritten_unless_a_view_shares_it() {
         let (mut chunk, stat) = (Chunk::new(), StatPersisted::default());
@@ -425,6 +424,7 @@ mod tests {
         assert_eq!(Some(&shared[1..]), data);
     }
 
+    /// Compares random changes against a list model.
     #[test]
     fn chunk_matches_a_list_model() {
         let mut random = Prng::new(3);
