@@ -58,6 +58,16 @@ const scenarios = {
     await tab.see(".recipe", /Service \/services\/billing.*UP10.0.0.7:80/);
   },
 
+  async "a provider is found by its address, and told from the others"({ tab, page }) {
+    const link = page.locator(".recipe a", { hasText: new RegExp(`^dubbo://[\\d.]+:${process.argv[3]}$`) });
+    const address = (await link.innerText()).replace("dubbo://", "");
+    await tab.go(`/search?text=${address}`);
+    await page.getByRole("link", { name: `providers/dubbo://${address}` }).click();
+    await tab.see(".row[aria-selected=true]", address);
+    await tab.press("Exact");
+    await tab.see(".full-name", encodeURIComponent(address));
+  },
+
   async "a recipe is shown only where it is one"({ tab, page, cli }) {
     const owner = cli.start("shell");
     for (const [parent, isEphemeral, names] of LAYOUTS) {

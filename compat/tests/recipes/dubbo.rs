@@ -38,7 +38,7 @@ fn discovery_survives_a_leader_kill() -> Result<()> {
         let mut page = browser::command("recipes.js", folders[0].path())?;
         page.args([ensemble.addr(members[1]).to_string(), (port + 2).to_string()]);
         let passed = script::run(&mut page, &mut ensemble)?;
-        ensure!(passed.len() == 2, "{passed:?}");
+        ensure!(passed.len() == 3, "{passed:?}");
         Ok(())
     })
 }

@@ -49,20 +49,11 @@ export function recipeCard({ kind, path, total, participants }) {
   const [shared, isService] = [sharedParameters(participants), kind === "Service" || kind === "Dubbo"];
   const rows = participants.map((it) => [
     badge(ROLES.get(it.role) ?? visible(it.role), TONES.get(it.role)),
-    [
-      h("span", { class: "label" }, visible(it.label)),
-      parameterList(it.parameters?.filter((parameter) => !shared.has(parameter)) ?? []),
-    ],
-    // A waiter's name starts with a random id, which tells nothing.
-    h(
-      "span",
-      { class: "label" },
-      znodeLink(it.path, nameOf(it.path).replace(/^(_c_[0-9a-f-]{37}|[0-9a-f]{32})(?=.)/, "…")),
-    ),
+    ...(isService ? [addressCell(it, shared)] : dataAndNameCells(it)),
     it.owner === NO_OWNER ? "–" : sessionLink(it.owner),
     h("span", { class: "nowrap" }, dateTime(it.since)),
   ]);
-  const headings = [t("Status"), isService ? t("Address") : t("Data"), t("Znode"), t("Session"), t("Since")];
+  const headings = [t("Status"), ...(isService ? [t("Address")] : [t("Data"), t("Znode")]), t("Session"), t("Since")];
   const summary = h("span", { class: "hint" }, summarize(isService ? "Service" : kind, total));
   const element = card(
     h("span", {}, `${TITLES[kind]} `, znodeLink(path)),
@@ -72,8 +63,20 @@ export function recipeCard({ kind, path, total, participants }) {
     truncation(rows.length, total),
   );
   element.classList.add("recipe");
-  element.classList.toggle("service", isService);
   return element;
+}
+
+/** @param {import("./recognize.js").Participant} instance @param {Set<string>} shared */
+const addressCell = ({ path, label, parameters = [] }, shared) => [
+  h("span", { class: "label" }, znodeLink(path, label)),
+  parameterList(parameters.filter((it) => !shared.has(it))),
+];
+
+/** @param {import("./recognize.js").Participant} participant */
+function dataAndNameCells({ path, label }) {
+  // A waiter's name starts with a random id, which tells nothing.
+  const name = nameOf(path).replace(/^(_c_[0-9a-f-]{37}|[0-9a-f]{32})(?=.)/, "…");
+  return [visible(label), znodeLink(path, name)].map((it) => h("span", { class: "label" }, it));
 }
 
 /** Instances have most parameters in common. @param {import("./recognize.js").Participant[]} participants */
