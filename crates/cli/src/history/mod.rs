@@ -1,4 +1,4 @@
-//! What `rookeeper history` is asked. Stdout carries only the result.
+//! The query options of `rookeeper history`. Stdout carries only the result.
 
 mod listing;
 mod state;

@@ -24,7 +24,7 @@ pub struct Row {
     pub error: Option<String>,
     /// How its tree is known to differ from the leader's.
     pub divergence: Option<String>,
-    /// How far back its history goes, if it was asked and has told.
+    /// The start of the member's history, if `srvrhistory` has reported one.
     pub history: Option<HistoryStart>,
     #[serde(skip)]
     pub(crate) server: Option<Server>,

@@ -79,8 +79,8 @@ impl WritersFile {
         Ok(())
     }
 
-    /// Drops the writers whose logs are gone, whoever has removed those, and ends the writers of
-    /// the previous run. It is cheap if there is nothing to do.
+    /// Drops the writers whose logs autopurge or an external job has removed, and records the
+    /// connections of the previous run as closed. It is cheap if there is nothing to do.
     ///
     /// # Errors
     /// As for [`WritersFile::append`].
