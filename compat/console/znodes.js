@@ -84,6 +84,15 @@ const scenarios = {
       await tab.see(row(`/partitions/${name}`));
       assert.ok(names.join().includes((await visibleNames(tab, "/partitions")).join()));
     }
+    const kept = await page.locator(row("/partitions/290")).elementHandle();
+    for (const distancePx of [-260, 130]) {
+      await page.getByRole("tree").evaluate((tree, top) => {
+        tree.scrollBy({ top });
+        return new Promise((resolve) => tree.addEventListener("scroll", resolve, { once: true }));
+      }, distancePx);
+      assert.ok(names.join().includes((await visibleNames(tab, "/partitions")).join()));
+      assert.ok(await kept.evaluate((it) => it.isConnected), "a row that stays in view keeps its element");
+    }
     await tab.go("/search?text=9&in=name&under=/partitions");
     await tab.see("h2", "Done");
     assert.deepEqual(

@@ -62,6 +62,7 @@ function patchChildren(target, source) {
   const [current, wanted] = [[...target.childNodes], [...source.childNodes]];
   for (const [index, node] of wanted.entries()) {
     const old = current[index];
+    if (old?.isEqualNode(node)) continue;
     if (!old) target.appendChild(node);
     else if (old.cloneNode().isEqualNode(node.cloneNode())) patchChildren(old, node);
     else old.replaceWith(node);

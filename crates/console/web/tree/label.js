@@ -16,6 +16,7 @@ export function labels(names, columns) {
   const texts = decoded.map((text, index) => visible(isAmbiguous(text) ? (names[index] ?? "") : text));
   const shared = texts.slice(1).map((text, index) => commonLength(text, texts[index] ?? ""));
   return texts.map((text, index) => {
+    if (width(text) <= columns) return text;
     const points = [...forks(shared.slice(0, index).reverse()), ...forks(shared.slice(index))];
     return fit(
       text,
@@ -40,7 +41,7 @@ function forks(shared) {
 
 /** The style sheet cuts off the end. @param {string} text @param {number[]} points @param {number} columns */
 function fit(text, points, columns) {
-  if (width(text) <= columns || points.length === 0) return text;
+  if (points.length === 0) return text;
   for (let margin = MARGIN_MAX; ; margin--) {
     let [label, position] = ["", 0];
     for (const point of points) {

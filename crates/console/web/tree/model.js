@@ -98,9 +98,13 @@ export class TreeModel {
 
   #flatten() {
     this.rows = [];
+    const parentsOfExpanded = new Set([...this.#listings.keys()].map(parentOf));
+    const addLeaf = (/** @type {string} */ path) => this.rows.push(path);
     const add = (/** @type {string} */ path) => {
       this.rows.push(path);
-      for (const name of this.#listings.get(path)?.names ?? []) add(join(path, name));
+      // A lookup hashes the path, which adds up in a large directory.
+      const addChild = parentsOfExpanded.has(path) ? add : addLeaf;
+      for (const name of this.#listings.get(path)?.names ?? []) addChild(join(path, name));
     };
     add("/");
     this.#onChange();

@@ -34,6 +34,8 @@ export class TreeView {
   selection = new Selection(() => this.#draw());
   #content = h("div", { class: "rows" });
   #window = h("div");
+  /** The index of the first row in the window. */
+  #first = 0;
   #selected = "/";
   #isRevealing = false;
   #typed = { prefix: "", at: 0 };
@@ -106,12 +108,26 @@ export class TreeView {
     this.#content.style.height = `${this.#model.rows.length * ROW_PX}px`;
     const { first, paths } = this.#inView();
     const texts = this.#labels(paths);
-    this.#window.style.transform = `translateY(${first * ROW_PX}px)`;
+    this.#moveWindow(first);
     patch(
       this.#window,
       paths.map((path) => this.#row(path, texts.get(path))),
     );
     this.element.setAttribute("aria-activedescendant", paths.includes(this.#selected) ? "selected-row" : "");
+  }
+
+  /**
+   * Shifts the elements with their rows. `patch` compares by position, and would otherwise replace all of them.
+   * @param {number} first
+   */
+  #moveWindow(first) {
+    const distance = Math.min(Math.abs(first - this.#first), this.#window.childElementCount);
+    for (let moved = 0; moved < distance; moved++) {
+      if (first > this.#first) this.#window.firstChild?.remove();
+      else this.#window.prepend(h("div"));
+    }
+    this.#first = first;
+    this.#window.style.transform = `translateY(${first * ROW_PX}px)`;
   }
 
   /** @param {string[]} paths */
