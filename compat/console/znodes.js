@@ -216,6 +216,17 @@ const scenarios = {
     await reviewEdit(tab, (text) => text.replace("1", "1,"));
     await tab.see("dialog .notice", "not valid JSON");
     await tab.confirm("Cancel");
+    for (const [name, data, advice] of [
+      ["mixed-plain", "a\r\nb\n", "mixed line endings; edit it as Hex"],
+      ["mixed-gzip", gzipSync("a\r\nb\n"), "mixed line endings; decompress and edit it outside"],
+      ["no-text", deflateSync(hex("00 ff 41")), "another charset, or decompress and edit it outside"],
+    ]) {
+      cli.create(`/packed/${name}`, data);
+      await tab.show(`/packed/${name}`);
+      await tab.press("Edit");
+      await tab.see("dialog .notice", advice);
+      await tab.confirm("Close");
+    }
   },
 
   async "several znodes are exported and deleted"({ tab, page }) {

@@ -28,6 +28,10 @@ const PACKED_CHUNK_BYTES = 1024;
 /** @param {string} format */
 export const isCompressed = (format) => format in COMPRESSIONS;
 
+/** How to edit data that the text editor refuses. Hex shows the bytes still compressed. @param {string} format */
+export const editingAdvice = (format) =>
+  isCompressed(format) ? t("decompress and edit it outside the console") : t("edit it as Hex");
+
 /** Null data has no bytes. @param {string | null} base64 @returns {Bytes} */
 export const fromBase64 = (base64) => Uint8Array.from(atob(base64 ?? ""), (it) => it.charCodeAt(0));
 
@@ -89,9 +93,11 @@ export function jsonProblem(text) {
 export async function decode(bytes, { format, charset }) {
   if (format === "hex") return hexLines(bytes, (row) => toHex(row));
   const text = asText(await unpack(bytes, format), charset);
-  if (text === undefined)
+  if (text !== undefined) return text;
+  if (!isCompressed(format))
     throw new Error(t("the data is not {charset} text; choose another charset, or Hex", { charset }));
-  return text;
+  const advice = editingAdvice(format);
+  throw new Error(t("the data is not {charset} text; choose another charset, or {advice}", { charset, advice }));
 }
 
 /**
@@ -103,7 +109,8 @@ export async function exactEncoder(bytes, { format, charset }) {
   const plain = await unpack(bytes, format);
   const encoder = textEncoder(charset, plain);
   if (toBase64(encoder(asText(plain, charset) ?? "")) === toBase64(plain)) return encoder;
-  throw new Error(t("saving as {charset} would change other bytes; edit the data as Hex", { charset }));
+  const advice = editingAdvice(format);
+  throw new Error(t("saving as {charset} would change other bytes of the data; {advice}", { charset, advice }));
 }
 
 /** @param {string} text @param {Coding} coding @param {(text: string) => Bytes} [encoder] @returns {Promise<Bytes>} */

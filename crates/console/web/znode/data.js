@@ -12,6 +12,7 @@ import { asText } from "./charset.js";
 import {
   decode,
   detectSyntax,
+  editingAdvice,
   encode,
   exactEncoder,
   fromBase64,
@@ -108,7 +109,7 @@ export function editData(path, before, coding, onDone) {
     // A text area turns every line ending into LF, so only a uniform one can be restored.
     const ending = /\r\n?/.exec(original)?.[0] ?? "\n";
     if (original.replace(/\r\n?|\n/g, ending) !== original)
-      throw new Error(t("the data has mixed line endings; edit it as Hex"));
+      throw new Error(t("the data has mixed line endings; {advice}", { advice: editingAdvice(coding.format) }));
     const isMinified = format === "json" && isMinifiedJson(original);
     const [area, hint] = [dataEditor(isMinified ? indentJson(original) : original), h("div")];
     const initial = area.value;

@@ -53,8 +53,11 @@ export default {
   "invalid JSON": "无效的 JSON",
   "the data is not {charset} text; choose another charset, or Hex":
     "数据不是 {charset} 文本；请选择其他字符集或十六进制",
-  "saving as {charset} would change other bytes; edit the data as Hex":
-    "以 {charset} 保存会改变其他字节；请以十六进制编辑",
+  "saving as {charset} would change other bytes of the data; {advice}": "以 {charset} 保存会改变其他字节；请{advice}",
+  "the data is not {charset} text; choose another charset, or {advice}":
+    "数据不是 {charset} 文本；请选择其他字符集，或{advice}",
+  "decompress and edit it outside the console": "在控制台之外解压并编辑",
+  "edit it as Hex": "以十六进制编辑",
   "hex data needs pairs of the digits 0-9 and a-f": "十六进制数据必须由成对的 0-9 和 a-f 组成",
   "the data is not valid {format}": "数据不是有效的 {format} 格式",
   "the data decompresses to more than {limit} MiB": "数据解压后超过 {limit} MiB",
@@ -88,7 +91,7 @@ export default {
   "This YAML is too long for a syntax check.": "YAML 过长，未检查语法。",
   "This is not valid {format}: {problem}": "不是有效的 {format}：{problem}",
   "Edit {path}": "编辑 {path}",
-  "the data has mixed line endings; edit it as Hex": "数据混用了多种换行符；请以十六进制编辑",
+  "the data has mixed line endings; {advice}": "数据混用了多种换行符；请{advice}",
   "nothing has changed": "没有任何改动",
   "The JSON is stored on one line, and is saved that way.": "此 JSON 以单行存储，保存时仍为单行。",
   Indent: "格式化",
