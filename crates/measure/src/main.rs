@@ -5,6 +5,7 @@
 //! Each round is recorded at once under `target/`, and [`page`] publishes the records.
 
 // What is measured.
+mod published;
 mod row;
 mod rows;
 mod subject;
@@ -49,6 +50,9 @@ struct Arguments {
     /// Number of rounds per row.
     #[arg(long)]
     rounds: Option<u32>,
+    /// Total time for repeating rounds with over 10% CPU steal. There is no limit by default.
+    #[arg(long, value_name = "MINUTES")]
+    repeat_minutes: Option<u32>,
     /// Run each row once at reduced scale, and record nothing.
     #[arg(long)]
     smoke: bool,
@@ -67,8 +71,8 @@ struct Arguments {
     /// Measure the rows that have a performance target, compare them with it, and publish nothing.
     #[arg(long, conflicts_with_all = ["rows", "list", "clients", "page", "section"])]
     targets: bool,
-    /// Measure and publish only this section. Its long rows run only when they are named.
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["list", "clients"])]
+    /// Measure and print only this group of rows. Its long rows run only when they are named.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["list", "clients", "page"])]
     section: Option<Section>,
     /// Run one gray failure as the router of a new network. The program passes this to itself.
     #[arg(long, hide = true, exclusive = true)]
@@ -108,35 +112,39 @@ fn run() -> Result<()> {
         "name rows without --section; only gray failures take both"
     );
     if arguments.page {
-        return publish(section);
+        return publish();
     }
     if arguments.clients {
         fetch()?;
         build()?;
         return clients::compare();
     }
-    let gray_rounds = arguments.rounds.unwrap_or(1);
+    let mut repeat_budget =
+        arguments.repeat_minutes.map_or(Duration::MAX, |it| Duration::from_secs(60) * it);
     if is_gray {
-        let ids = &arguments.rows;
-        let scenarios = gray::select(ids)?;
+        let scenarios = gray::select(&arguments.rows)?;
         fetch()?;
         build()?;
-        gray::run(&scenarios, gray_rounds, arguments.smoke)?;
-        return if ids.is_empty() && !arguments.smoke { publish(section) } else { Ok(()) };
+        let rounds = arguments.rounds.unwrap_or(1);
+        return gray::run(&scenarios, rounds, arguments.smoke, &mut repeat_budget);
     }
-    let is_published = arguments.rows.is_empty() && !arguments.targets;
+    measure_rows(arguments, repeat_budget)
+}
+
+fn measure_rows(arguments: Arguments, repeat_budget: Duration) -> Result<()> {
+    let Arguments { section, rounds, .. } = arguments;
+    let is_published = arguments.rows.is_empty() && !arguments.targets && section.is_none();
     let rows = match section {
         Some(section) => {
             let rows = ROWS.iter().filter(|row| row.setup.section == section && !row.setup.is_long);
             rows.map(|row| row.id.to_owned()).collect()
         }
         None if arguments.targets => targets::rows().map(str::to_owned).collect(),
-        None if arguments.published => {
-            page::rows(&workspace::root().join("docs"), &RecordStore::open(record::path())?)?
-        }
+        None if arguments.published => published::ids().map(str::to_owned).collect(),
         None => arguments.rows,
     };
-    let plan = Plan { rows, rounds: arguments.rounds, smoke: arguments.smoke };
+    let plan =
+        Plan { rows, rounds, is_for_page: arguments.published, has_gray_failures: is_published };
     // An unknown row is reported before anything is built.
     let subjects: Vec<_> = plan.setups()?.iter().flat_map(|(setup, _)| setup.subjects).collect();
     let needs_browser = plan.rows.iter().any(|id| id.starts_with("UI"));
@@ -147,14 +155,19 @@ fn run() -> Result<()> {
         workloads::etcd::install()?;
     }
     build()?;
-    if plan.smoke {
+    if arguments.smoke {
         return plan.smoke();
     }
-    plan.run()?;
-    if is_published && section.is_none() {
-        gray::run(&gray::select(&[])?, gray_rounds, false)?;
+    let mut failures = plan.run(repeat_budget)?;
+    if is_published {
+        failures.extend(publish().err().map(|error| format!("{error:#}")));
     }
-    if is_published { publish(section) } else { Ok(()) }
+    ensure!(
+        failures.is_empty(),
+        "{}\nThe same command repeats only what failed.",
+        failures.join("\n")
+    );
+    Ok(())
 }
 
 fn list_rows() {
@@ -170,13 +183,8 @@ fn build() -> Result<()> {
     if std::env::var_os(workspace::BIN).is_some() { Ok(()) } else { workspace::build_release() }
 }
 
-/// Writes one section of the page, or all of it.
-fn publish(section: Option<Section>) -> Result<()> {
-    let (docs, store) = (workspace::root().join("docs"), RecordStore::open(record::path())?);
-    match section {
-        Some(section) => page::write_section(&docs, section, &store)?,
-        None => page::write(&docs, &store)?,
-    }
+fn publish() -> Result<()> {
+    page::write(&workspace::root().join("docs"), &RecordStore::open(record::path())?)?;
     println!("wrote docs/benchmarks.md");
     Ok(())
 }

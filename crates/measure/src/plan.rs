@@ -1,12 +1,12 @@
 //! Runs the selected rows round by round, and records the results.
 
 use std::path::PathBuf;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::workspace;
+use compat::{process, workspace};
 use tempfile::TempDir;
 
-use crate::machine;
 use crate::record::{Measurements, Record};
 use crate::recorder::Recorder;
 use crate::row::{Row, Section, Setup, Work};
@@ -14,8 +14,8 @@ use crate::rows::ROWS;
 use crate::steal::{self, Attempt};
 use crate::subject::Subject;
 use crate::summary::{self, Summary};
-use crate::targets;
 use crate::workloads::{Scale, Workbench, etcd};
+use crate::{gray, machine, published, targets};
 
 /// What to measure.
 #[derive(Debug, Clone, Default)]
@@ -24,12 +24,22 @@ pub struct Plan {
     pub rows: Vec<String>,
     /// Rounds per row. `None` uses each setup's default.
     pub rounds: Option<u32>,
-    /// Runs each row once at reduced scale and records nothing.
-    pub smoke: bool,
+    /// Measures only the rounds and servers that the page needs.
+    pub is_for_page: bool,
+    /// Also measures the gray failures, after the first round.
+    pub has_gray_failures: bool,
+}
+
+/// The rows that run on one new server.
+pub struct Step {
+    pub setup: &'static Setup,
+    pub rows: Vec<&'static Row>,
+    pub subject: Subject,
+    pub round: u32,
 }
 
 impl Plan {
-    /// Returns the selected rows, grouped by setup.
+    /// Returns the selected rows, grouped by setup. The setups are in the order of the ids.
     ///
     /// # Errors
     /// Returns an error if a row id is unknown.
@@ -45,28 +55,74 @@ impl Plan {
                 _ => groups.push((row.setup, vec![row])),
             }
         }
+        groups.sort_by_key(|(_, rows)| {
+            self.rows.iter().position(|id| rows.iter().any(|row| row.id == id))
+        });
         Ok(groups)
     }
 
-    /// Runs the measurements and prints a table of all their metrics.
+    /// Returns the steps by round, so that an interrupted run covers as many rows as possible.
     ///
     /// # Errors
-    /// Returns an error if a server or the tool fails. Earlier rounds remain recorded.
-    pub fn run(&self) -> Result<()> {
-        let scratch = tempfile::tempdir_in(scratch()?)?;
-        let mut bench = Bench { recorder: Recorder::open(scratch.path())?, scratch };
-        let mut summaries = Vec::new();
+    /// Returns an error if a row id is unknown.
+    pub fn steps(&self) -> Result<Vec<Step>> {
+        let mut steps = Vec::new();
         for (setup, rows) in self.setups()? {
-            for round in 0..self.rounds.unwrap_or(setup.rounds) {
-                for &subject in setup.subjects {
-                    bench.measure(setup, &rows, subject, round)?;
-                }
+            let rounds = 0..rows.iter().map(|row| self.rounds_of(row)).max().unwrap_or(0);
+            for (round, &subject) in
+                rounds.flat_map(|n| setup.subjects.iter().map(move |it| (n, it)))
+            {
+                let mut rows = rows.clone();
+                rows.retain(|row| round < self.rounds_of(row) && self.measures(row, subject));
+                steps.push(Step { setup, rows, subject, round });
             }
-            for row in rows {
-                summaries.extend(
-                    row.metrics.iter().map(|it| Summary::of(row, *it, &bench.recorder.store)),
-                );
-            }
+        }
+        steps.retain(|step| !step.rows.is_empty());
+        steps.sort_by_key(|step| step.round);
+        Ok(steps)
+    }
+
+    fn rounds_of(&self, row: &Row) -> u32 {
+        self.rounds.unwrap_or(if self.is_for_page {
+            published::rounds(row)
+        } else {
+            row.setup.rounds
+        })
+    }
+
+    fn measures(&self, row: &Row, subject: Subject) -> bool {
+        match subject {
+            Subject::Null if self.is_for_page => published::has_null_server(row),
+            // The null server has no tree to fill.
+            Subject::Null => !matches!(row.work, Work::Fill),
+            _ => true,
+        }
+    }
+
+    /// Runs the measurements and prints a table of all their metrics. Returns the failures, after
+    /// each of which the run has continued.
+    ///
+    /// # Errors
+    /// Returns an error if the results cannot be recorded. Earlier rounds remain recorded.
+    pub fn run(&self, mut repeat_budget: Duration) -> Result<Vec<String>> {
+        let scratch = tempfile::tempdir_in(scratch()?)?;
+        let recorder = Recorder::open(scratch.path())?;
+        let mut bench = Bench { recorder, scratch, started: Instant::now(), failures: Vec::new() };
+        let (first, later): (Vec<_>, Vec<_>) =
+            self.steps()?.into_iter().partition(|it| it.round == 0);
+        first.into_iter().try_for_each(|step| bench.measure(step, &mut repeat_budget))?;
+        let rounds = self.rounds.unwrap_or(1);
+        let scenarios = gray::unrecorded(&bench.recorder, rounds);
+        if self.has_gray_failures && !scenarios.is_empty() {
+            machine::settle();
+            let result = gray::run(&scenarios, rounds, false, &mut repeat_budget);
+            bench.failures.extend(result.err().map(|error| format!("{error:#}")));
+        }
+        later.into_iter().try_for_each(|step| bench.measure(step, &mut repeat_budget))?;
+        let mut summaries = Vec::new();
+        for row in self.setups()?.into_iter().flat_map(|(_, rows)| rows) {
+            summaries
+                .extend(row.metrics.iter().map(|it| Summary::of(row, *it, &bench.recorder.store)));
         }
         for group in summaries.chunk_by(|a, b| a.row.setup.section == b.row.setup.section) {
             print!("\n{}", summary::table(group[0].row.setup.section, group));
@@ -74,34 +130,27 @@ impl Plan {
         if let Some(table) = targets::table(&summaries) {
             print!("\n{table}");
         }
-        Ok(())
+        Ok(bench.failures)
     }
 
     /// Runs each row once at reduced scale, only to check that it works.
     pub fn smoke(&self) -> Result<()> {
-        for (setup, rows) in self.setups()? {
-            for &subject in setup.subjects {
-                let folder = tempfile::tempdir()?;
-                let mut fixture = Workbench::set_up(setup, subject, &Scale::SMOKE, folder.path())?;
-                for row in rows.iter().filter(|row| row.is_for(subject)) {
-                    let figures = fixture.work(&row.work);
-                    let figures =
-                        figures.with_context(|| format!("{} on {}", row.id, subject.title()))?;
-                    let missing = row.metrics.iter().find(|f| !figures.contains_key(f.key));
-                    ensure!(missing.is_none(), "{} lacks {missing:?}", row.id);
-                    let shown = format_figures(row, &figures);
-                    println!("{:<16} {:<18} {shown}", row.id, subject.title());
-                }
+        for Step { setup, rows, subject, .. } in
+            self.steps()?.into_iter().filter(|it| it.round == 0)
+        {
+            let folder = tempfile::tempdir()?;
+            let mut fixture = Workbench::set_up(setup, subject, &Scale::SMOKE, folder.path())?;
+            for row in rows {
+                let figures = fixture.work(&row.work);
+                let figures =
+                    figures.with_context(|| format!("{} on {}", row.id, subject.title()))?;
+                let missing = row.metrics.iter().find(|f| !figures.contains_key(f.key));
+                ensure!(missing.is_none(), "{} lacks {missing:?}", row.id);
+                let shown = format_figures(row, &figures);
+                println!("{:<16} {:<18} {shown}", row.id, subject.title());
             }
         }
         Ok(())
-    }
-}
-
-impl Row {
-    /// Returns true if the row applies to `subject`. The null server has no tree to fill.
-    fn is_for(&self, subject: Subject) -> bool {
-        subject != Subject::Null || !matches!(self.work, Work::Fill)
     }
 }
 
@@ -110,29 +159,27 @@ struct Bench {
     recorder: Recorder,
     /// Holds all files that the servers write. Removed when the run ends.
     scratch: TempDir,
+    started: Instant,
+    /// What has failed. A failure of Apache ZooKeeper or etcd is a result, and is not listed.
+    failures: Vec<String>,
 }
 
 impl Bench {
     /// Measures the rows of one round that are not yet recorded.
-    fn measure(
-        &mut self,
-        setup: &Setup,
-        rows: &[&Row],
-        subject: Subject,
-        round: u32,
-    ) -> Result<()> {
-        let rows: Vec<&Row> = rows
-            .iter()
-            .filter(|row| row.is_for(subject))
-            .filter(|row| !self.recorder.has(row.id, subject, round))
-            .copied()
-            .collect();
+    fn measure(&mut self, step: Step, repeat_budget: &mut Duration) -> Result<()> {
+        let Step { setup, mut rows, subject, round } = step;
+        rows.retain(|row| !self.recorder.has(row.id, subject, round));
         if rows.is_empty() {
             return Ok(());
         }
         let attempt = |count: usize| self.attempt(setup, &rows[..count], subject, round);
-        let kept = steal::repeat_disturbed(rows.len(), attempt)?;
+        let kept = steal::repeat_disturbed(rows.len(), repeat_budget, attempt)?;
+        // Ctrl-C also ends the load, which is no failure of the server.
+        ensure!(!process::is_cancelled(), "interrupted");
         for (row, Attempt { stolen, figures, failure }) in rows.iter().zip(kept) {
+            if let (Some(failure), Subject::Rookeeper | Subject::Null) = (&failure, subject) {
+                self.failures.push(format!("{} failed on {}: {failure}", row.id, subject.title()));
+            }
             let version = (subject == Subject::Etcd).then(etcd::version).transpose()?;
             let record = self.recorder.new_record(row.id, subject, round);
             self.recorder.store.add(Record { version, stolen, figures, failure, ..record })?;
@@ -168,20 +215,16 @@ impl Bench {
                 Work::Fill => stolen_in_setup,
                 _ => machine::stolen_since(before)?,
             };
-            // A failure of Apache ZooKeeper or etcd is recorded as a result. Any other failure
-            // aborts the run.
             let (figures, failure) = match found {
                 Ok(figures) => (figures, None),
-                Err(error) if matches!(subject, Subject::Java | Subject::Etcd) => {
+                Err(error) => {
                     eprintln!("{} failed on {}: {error:#}", row.id, subject.title());
                     (Measurements::new(), Some(first_line(&format!("{error:#}"))))
                 }
-                Err(error) => {
-                    return Err(error.context(format!("{} on {}", row.id, subject.title())));
-                }
             };
             println!(
-                "{:<16} {:<18} round {} {}",
+                "{:>5} s {:<16} {:<18} round {} {}",
+                self.started.elapsed().as_secs(),
                 row.id,
                 subject.title(),
                 round + 1,
@@ -223,10 +266,10 @@ mod tests {
             rows: ids.iter().map(|&id| id.to_owned()).collect(),
             ..Plan::default()
         };
-        let groups = plan(&["W3", "R4", "T1"]).setups().unwrap();
+        let groups = plan(&["T1", "W3", "R4"]).setups().unwrap();
         let ids: Vec<Vec<_>> =
             groups.iter().map(|(_, rows)| rows.iter().map(|row| row.id).collect()).collect();
-        assert_eq!(ids, [vec!["R4", "W3"], vec!["T1"]]);
+        assert_eq!(ids, [vec!["T1"], vec!["R4", "W3"]]);
         assert!(plan(&["R9"]).setups().unwrap_err().to_string().contains("R9"));
         let all: usize = plan(&[]).setups().unwrap().iter().map(|(_, rows)| rows.len()).sum();
         assert_eq!(all, ROWS.len());

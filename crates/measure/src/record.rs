@@ -91,10 +91,12 @@ impl RecordStore {
         Ok(())
     }
 
-    /// Returns true if the row's newest run has this measurement, at this commit and machine.
+    /// Returns true if the row's newest run has this measurement, at this commit and machine, and
+    /// its last attempt did not fail.
     pub fn has(&self, row: &str, subject: Subject, round: u32, at: (&str, &Machine)) -> bool {
         let mut records = self.newest(row).into_iter();
-        records.any(|it| (it.subject, it.round, it.origin()) == (subject, round, at))
+        let last = records.find(|it| (it.subject, it.round, it.origin()) == (subject, round, at));
+        last.is_some_and(|it| it.failure.is_none())
     }
 
     /// Returns a row's records since its commit or machine last changed, newest first. Older ones
@@ -107,7 +109,8 @@ impl RecordStore {
 }
 
 impl Record {
-    fn origin(&self) -> (&str, &Machine) {
+    /// Returns the commit and the machine.
+    pub fn origin(&self) -> (&str, &Machine) {
         (&self.commit, &self.machine)
     }
 
@@ -143,11 +146,13 @@ mod tests {
         {
             store.add(Record::example(row, round, commit)).unwrap();
         }
+        let failure = Some("no leader".into());
+        store.add(Record { failure, ..Record::example("R2", 1, "a") }).unwrap();
         let store = RecordStore::open(path).unwrap();
         let machine = Record::example("", 0, "").machine;
         let has =
             |row, round, commit| store.has(row, Subject::Rookeeper, round, (commit, &machine));
-        assert!(has("R1", 0, "b") && has("R2", 0, "a"));
+        assert!(has("R1", 0, "b") && has("R2", 0, "a") && !has("R2", 1, "a"));
         assert!(!has("R1", 1, "b") && !has("R1", 1, "a") && !has("R2", 0, "b"));
         assert!(!store.has("R1", Subject::Java, 0, ("b", &machine)));
         assert_eq!(store.newest("R1").len(), 1);

@@ -42,16 +42,16 @@ pub struct Setup {
     pub subjects: &'static [Subject],
     /// The default number of rounds.
     pub rounds: u32,
-    /// The part of the page that shows the setup's rows.
+    /// The group of the setup's rows.
     pub section: Section,
-    /// True if the section's flag skips the rows. The page shows them once they are measured.
+    /// True if the section's flag skips the rows.
     pub is_long: bool,
 }
 
-/// A part of the benchmark page.
+/// A group of rows that share the columns of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Section {
-    /// The first table and the plots.
+    /// All other rows.
     #[value(skip)]
     Main,
     /// Loads that imitate Kafka and ClickHouse.

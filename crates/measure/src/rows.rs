@@ -181,7 +181,7 @@ static THREE_SHORT_EPOCHS: Setup = Setup {
 };
 
 static VOTERS_3: Setup = Setup {
-    name: "3 voters, 10k znodes of 100 B",
+    name: "3 voters",
     tree: flat(10_000, 100),
     members: 3,
     subjects: &[Rookeeper],
@@ -190,9 +190,13 @@ static VOTERS_3: Setup = Setup {
 };
 static VOTERS_5: Setup = Setup { name: "5 voters", members: 5, ..VOTERS_3 };
 static VOTERS_7: Setup = Setup { name: "7 voters", members: 7, ..VOTERS_3 };
-static OBSERVERS: Setup = Setup { name: "20 observers", members: 23, observers: 20, ..VOTERS_3 };
-static MASTERS: Setup =
-    Setup { name: "20 observers behind followers", has_observer_masters: true, ..OBSERVERS };
+static OBSERVERS: Setup =
+    Setup { name: "3 voters, 20 observers", members: 23, observers: 20, ..VOTERS_3 };
+static MASTERS: Setup = Setup {
+    name: "3 voters, 20 observers, observer masters",
+    has_observer_masters: true,
+    ..OBSERVERS
+};
 
 /// More writes than either implementation keeps in memory. The count is fixed, so it does not
 /// depend on a server's speed.
@@ -320,6 +324,8 @@ const NOTICED: &[Metric] = &[
 ];
 const RECONNECTED: &[Metric] = &[
     metric("served_s", "time to serve all", Seconds),
+    metric("server_cpu_s", "server CPU time", Seconds),
+    metric("client_cpu_s", "client CPU time", Seconds),
     metric("expired", "expired sessions, worst round", Count),
 ];
 const LEADER_COST: &[Metric] = &[
@@ -348,7 +354,7 @@ const CREATES: Traffic = traffic("create=100", 32, 16);
 const MULTIS: Traffic = Traffic { multi_size: 10, ..traffic("multi-set=100", 32, 4) };
 const RECONNECTS: Work = Work::Reconnect { clients: 10_000, watches: 100 };
 const BATCHED: Work = Work::LeaderCost(traffic(SET, 32, 16), 200_000);
-const UNBATCHED: Work = Work::LeaderCost(traffic(SET, 1, 1), 10_000);
+const UNBATCHED: Work = Work::LeaderCost(traffic(SET, 1, 1), 4000);
 
 const fn row(
     id: &'static str,
@@ -447,7 +453,7 @@ pub static ROWS: &[Row] = &[
         "L2",
         "create, then list 50k children",
         &LISTED,
-        Work::CreateAndList(3000),
+        Work::CreateAndList(2000),
         &[
             metric("changed_to_unchanged", "server CPU relative to an unchanged list", Share),
             metric("changed_us", "server CPU per create and list", FewMicroseconds),

@@ -1,5 +1,7 @@
 //! Repeats measurements during which the host took CPU time from this virtual machine.
 
+use std::time::{Duration, Instant};
+
 use anyhow::Result;
 
 use crate::record::Measurements;
@@ -52,21 +54,30 @@ impl Attempt {
 /// Measures a round of `rows` rows, and repeats it while one is disturbed. Returns a result per row.
 ///
 /// `measure` gets the number of rows to run. A repeat starts at the first row, because earlier rows
-/// warm the server up, and ends with the last disturbed one.
+/// warm the server up, and ends with the last disturbed one. Repeats use up `budget`, and none
+/// starts that is expected to exceed it.
 ///
 /// # Errors
 /// Returns the first error of `measure`.
 pub fn repeat_disturbed(
     rows: usize,
+    budget: &mut Duration,
     mut measure: impl FnMut(usize) -> Result<Vec<Attempt>>,
 ) -> Result<Vec<Attempt>> {
+    let started = Instant::now();
     let mut kept = measure(rows)?;
+    let expected = started.elapsed();
     for _ in 0..REPEATS_MAX {
         let Some(last) = kept.iter().rposition(Attempt::needs_repeat) else { break };
+        if expected >= *budget {
+            break;
+        }
+        let started = Instant::now();
         println!("CPU steal was {:.0}%; repeating the round", 100.0 * kept[last].stolen);
         for (kept, attempt) in kept.iter_mut().zip(measure(last + 1)?) {
             kept.merge(attempt);
         }
+        *budget = budget.saturating_sub(started.elapsed());
     }
     Ok(kept)
 }
@@ -86,9 +97,9 @@ mod tests {
     use super::*;
 
     /// Returns the steal that is kept, and checks that exactly these attempts are made.
-    fn kept_steal(attempts: &[&[f64]]) -> Vec<f64> {
+    fn kept_steal(mut budget: Duration, attempts: &[&[f64]]) -> Vec<f64> {
         let mut left = attempts.iter();
-        let kept = repeat_disturbed(attempts[0].len(), |rows| {
+        let kept = repeat_disturbed(attempts[0].len(), &mut budget, |rows| {
             let steal = left.next().unwrap();
             assert_eq!(steal.len(), rows);
             Ok(steal.iter().map(|&stolen| Attempt { stolen, ..Attempt::default() }).collect())
@@ -99,9 +110,10 @@ mod tests {
 
     #[test]
     fn a_disturbed_round_is_repeated_at_most_twice() {
-        assert_eq!(kept_steal(&[&[0.0, 0.1]]), [0.0, 0.1]);
-        assert_eq!(kept_steal(&[&[0.0, 0.11, 0.0], &[0.5, 0.02]]), [0.0, 0.02, 0.0]);
-        assert_eq!(kept_steal(&[&[0.4], &[0.2], &[0.3]]), [0.2]);
+        assert_eq!(kept_steal(Duration::MAX, &[&[0.0, 0.1]]), [0.0, 0.1]);
+        assert_eq!(kept_steal(Duration::MAX, &[&[0.0, 0.11, 0.0], &[0.5, 0.02]]), [0.0, 0.02, 0.0]);
+        assert_eq!(kept_steal(Duration::MAX, &[&[0.4], &[0.2], &[0.3]]), [0.2]);
+        assert_eq!(kept_steal(Duration::ZERO, &[&[0.4]]), [0.4]);
     }
 
     #[test]

@@ -12,7 +12,7 @@ use crate::subject::Subject;
 pub struct Spread {
     /// The minimum.
     pub min: f64,
-    /// The median. For an even count, this is the upper of the two middle values.
+    /// The median. For an even count, this is the mean of the two middle values.
     pub median: f64,
     /// The maximum.
     pub max: f64,
@@ -24,7 +24,8 @@ impl Spread {
         let mut sorted = values.to_vec();
         sorted.sort_by(f64::total_cmp);
         let (&min, &max) = (sorted.first()?, sorted.last()?);
-        Some(Self { min, median: sorted[sorted.len() / 2], max })
+        let median = sorted[(sorted.len() - 1) / 2].midpoint(sorted[sorted.len() / 2]);
+        Some(Self { min, median, max })
     }
 }
 
@@ -59,6 +60,9 @@ impl Summary {
 
     /// Returns Rookeeper's improvement factor over Apache ZooKeeper, computed per round.
     pub fn ratio(&self) -> Option<Spread> {
+        if self.is_lower_bound(Subject::Rookeeper) {
+            return None;
+        }
         let java = self.values(Subject::Java);
         let ratios = self.values(Subject::Rookeeper).into_iter().filter_map(|(round, ours)| {
             let java = java.get(&round)?;
@@ -135,34 +139,43 @@ impl Summary {
         }
     }
 
+    /// Returns true if a round ended before the subject had answered all clients.
+    fn is_lower_bound(&self, subject: Subject) -> bool {
+        self.values_of(subject, "unanswered").values().any(|it| *it > 0.0)
+    }
+
+    fn cell(&self, subject: Subject) -> String {
+        // A median would hide the sessions that expired in one round.
+        let value = match self.metric.key {
+            "expired" => self.values(subject).into_values().reduce(f64::max),
+            _ => self.median(subject),
+        };
+        let sign = if self.is_lower_bound(subject) { "≥" } else { "" };
+        let text = value.map(|it| format!("{sign}{}", format_value(it, self.metric.unit)));
+        self.with_failures(subject, text)
+    }
+
     fn comparison_cells(&self) -> Vec<String> {
         let [java, ours, null] =
-            [Subject::Java, Subject::Rookeeper, Subject::Null].map(|subject| {
-                // A median would hide the sessions that expired in one round.
-                let value = match self.metric.key {
-                    "expired" => self.values(subject).into_values().reduce(f64::max),
-                    _ => self.median(subject),
-                };
-                self.with_failures(subject, value.map(|it| format_value(it, self.metric.unit)))
-            });
-        vec![java, ours, self.format_ratio(), null]
+            [Subject::Java, Subject::Rookeeper, Subject::Null].map(|it| self.cell(it));
+        let ratio = if self.metric.key == "expired" { String::new() } else { self.format_ratio() };
+        vec![java, ours, ratio, null]
     }
 
     fn format_ratio(&self) -> String {
-        self.ratio().map_or(String::new(), |Spread { min, median, max }| {
-            format!("**{median:.1}×** ({min:.1}–{max:.1})")
-        })
+        let Some(ratio) = self.ratio() else { return String::new() };
+        let [min, median, max] = [ratio.min, ratio.median, ratio.max].map(|it| format!("{it:.1}"));
+        let sign = if self.is_lower_bound(Subject::Java) { "≥" } else { "" };
+        let range = if min == max { String::new() } else { format!(" ({min}–{max})") };
+        format!("{sign}**{median}×**{range}")
     }
 
     fn title(&self) -> String {
         steal::marked(self.row.title, self.records.iter().map(|it| it.stolen))
     }
 
-    fn table_row(&self, cells: &[String]) -> String {
-        let (title, name) = (self.title(), self.metric.name);
-        let rounds = self.values(Subject::Rookeeper).len();
-        let commit = self.records.first().map_or("", |record| &record.commit);
-        format!("| {title} | {name} | {} | {rounds} | {commit:.7} |\n", cells.join(" | "))
+    fn rounds(&self) -> usize {
+        self.values(Subject::Rookeeper).len()
     }
 }
 
@@ -182,10 +195,29 @@ pub fn table(section: Section, summaries: &[Summary]) -> String {
         }
     };
     let (names, rules) = (columns.join(" | "), "--:|".repeat(columns.len()));
-    let rows: String = summaries.iter().map(|it| it.table_row(&cells(it))).collect();
-    steal::with_footnote(format!(
-        "| workload | metric | {names} | rounds | commit |\n|---|---|{rules}--:|---|\n{rows}"
-    ))
+    let mut text = format!("| workload | metric | {names} | rounds |\n|---|---|{rules}--:|\n");
+    let rows = summaries.chunk_by(|a, b| a.row.id == b.row.id);
+    for (index, it) in rows.flat_map(|row| row.iter().enumerate()) {
+        let title = if index == 0 { it.title() } else { String::new() };
+        let (name, cells) = (it.metric.name, cells(it).join(" | "));
+        text += &format!("| {title} | {name} | {cells} | {} |\n", it.rounds());
+    }
+    steal::with_footnote(text)
+}
+
+/// Formats a line per ensemble, from both metrics of its batched and its unbatched row.
+pub fn leader_cost_table(summaries: &[Summary]) -> String {
+    let mut text = String::from(
+        "| ensemble | CPU, 32×16 | sent, 32×16 | CPU, 1×1 | sent, 1×1 | rounds |\n\
+         |---|--:|--:|--:|--:|--:|\n",
+    );
+    for line in summaries.chunk_by(|a, b| a.row.setup == b.row.setup) {
+        let stolen = line.iter().flat_map(|it| &it.records).map(|it| it.stolen);
+        let title = steal::marked(line[0].row.setup.name, stolen);
+        let cells = Vec::from_iter(line.iter().map(|it| it.cell(Subject::Rookeeper))).join(" | ");
+        text += &format!("| {title} | {cells} | {} |\n", line[0].rounds());
+    }
+    steal::with_footnote(text)
 }
 
 /// Formats a table with a column per metric, and both servers in each cell.
@@ -196,7 +228,7 @@ fn isolation_table(summaries: &[Summary]) -> String {
     let mut text = format!("| heavy client | {} | rounds |\n|---|{rules}\n", names.join(" | "));
     for row in summaries.chunk_by(|a, b| a.row.id == b.row.id) {
         let cells = Vec::from_iter(row.iter().map(Summary::isolation_cell)).join(" | ");
-        let rounds = row[0].values(Subject::Rookeeper).len();
+        let rounds = row[0].rounds();
         text += &format!("| {} | {cells} | {rounds} |\n", row[0].title());
     }
     steal::with_footnote(text)
@@ -248,7 +280,29 @@ mod tests {
     fn a_spread_has_its_median() {
         let spread = Spread::of(&[3.0, 1.0, 2.0, 9.0, 4.0]).unwrap();
         assert_eq!((spread.min, spread.median, spread.max), (1.0, 3.0, 9.0));
+        assert_eq!(Spread::of(&[3.0, 1.0]).unwrap().median, 2.0);
         assert_eq!(Spread::of(&[]), None);
+    }
+
+    /// Formats two rounds in which the metric is 80, or 100 without a task.
+    fn table_of(id: &str, key: &str) -> String {
+        let row = crate::rows::ROWS.iter().find(|row| row.id == id).unwrap();
+        let metric = *row.metrics.iter().find(|it| it.key == key).unwrap();
+        let records = (0..2).map(|round| Record {
+            figures: [(key.into(), 80.0), (format!("{BASELINE}{key}"), 100.0)].into(),
+            ..Record::example(id, round, "abc")
+        });
+        table(row.setup.section, &[Summary { row, metric, records: records.collect() }])
+    }
+
+    #[test]
+    fn an_overhead_is_shown_as_the_change_from_its_baseline() {
+        assert!(table_of("R4-scrape", "ops_per_s").contains("| 100/s | 80/s | **-20.0%**"));
+    }
+
+    #[test]
+    fn the_failover_section_sums_counts() {
+        assert!(table_of("FO-curator-kill", "lost").contains("| lost writes |  |  | 160 |"));
     }
 
     #[test]

@@ -6,7 +6,7 @@ use crate::summary::Summary;
 /// What the median of a row's first metric has to reach.
 #[derive(Debug, Clone, Copy)]
 enum Target {
-    /// At least this multiple of Apache ZooKeeper's median.
+    /// Better than Apache ZooKeeper's median by at least this factor.
     TimesJava(f64),
     /// At least this percentage of the null server's median.
     PercentOfNull(f64),
@@ -30,6 +30,13 @@ const TARGETS: &[(&str, Target)] = &[
     ("W5-1k-keys", Target::TimesJava(6.0)),
     ("X1", Target::TimesJava(12.0)),
     ("X1-1k-keys", Target::TimesJava(12.0)),
+    ("A-clickhouse", Target::TimesJava(4.0)),
+    ("A-kafka", Target::TimesJava(5.0)),
+    ("W5", Target::PercentOfNull(50.0)),
+    ("W3-10KB", Target::PercentOfNull(50.0)),
+    ("L2", Target::AtMost(1.5)),
+    ("C2", Target::TimesJava(5.0)),
+    ("C2-TLS", Target::TimesJava(5.0)),
     ("T3", Target::AtMost(1.2)),
 ];
 
@@ -57,7 +64,9 @@ impl Target {
         let ours = summary.median(Rookeeper)?;
         Some(match self {
             Self::TimesJava(goal) => {
-                let ratio = ours / summary.median(Java)?;
+                let java = summary.median(Java)?;
+                let ratio =
+                    if summary.metric.unit.more_is_better() { ours / java } else { java / ours };
                 (format!("{goal}× Apache ZooKeeper"), format!("{ratio:.2}×"), ratio >= goal)
             }
             Self::PercentOfNull(goal) => {
@@ -98,6 +107,7 @@ mod tests {
             "| 90% of the null server | 87.0% | missed |",
             "| 8× Apache ZooKeeper | 8.70× | met |",
             "| 10× Apache ZooKeeper | 8.70× | missed |",
+            "| 5× Apache ZooKeeper | 0.11× | missed |",
             "| at most 1.2× | 8.70× | missed |",
         ] {
             assert!(table.contains(line), "{line}\n{table}");

@@ -21,6 +21,7 @@ mod waves;
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::workspace;
@@ -51,12 +52,23 @@ pub fn select(ids: &[String]) -> Result<Vec<&'static Scenario>> {
     Ok(SCENARIOS.iter().filter(|it| ids.is_empty() || ids.iter().any(|id| id == it.id)).collect())
 }
 
+/// Returns the scenarios that lack a result for the recorder's commit and machine.
+pub fn unrecorded(recorder: &Recorder, rounds: u32) -> Vec<&'static Scenario> {
+    let has = |id, round| SUBJECTS.iter().all(|subject| recorder.has(id, *subject, round));
+    SCENARIOS.iter().filter(|it| !(0..rounds).all(|round| has(it.id, round))).collect()
+}
+
 /// Measures scenarios and prints their figures. A smoke run omits Apache ZooKeeper, and records
 /// nothing.
 ///
 /// # Errors
 /// Returns an error if a trial fails, after the others have run.
-pub fn run(scenarios: &[&'static Scenario], rounds: u32, is_smoke: bool) -> Result<()> {
+pub fn run(
+    scenarios: &[&'static Scenario],
+    rounds: u32,
+    is_smoke: bool,
+    repeat_budget: &mut Duration,
+) -> Result<()> {
     let logs = workspace::target().join("bench/gray-failures");
     fs::create_dir_all(&logs)?;
     let mut recorder = (!is_smoke).then(|| Recorder::open(&logs)).transpose()?;
@@ -71,7 +83,7 @@ pub fn run(scenarios: &[&'static Scenario], rounds: u32, is_smoke: bool) -> Resu
         let kept = if is_smoke {
             measure(wave.len())?
         } else {
-            steal::repeat_disturbed(wave.len(), measure)?
+            steal::repeat_disturbed(wave.len(), repeat_budget, measure)?
         };
         for (&(scenario, subject), Attempt { stolen, figures, failure }) in wave.iter().zip(kept) {
             let shown = failure.clone().unwrap_or_else(|| format!("{figures:.2?}"));

@@ -106,9 +106,6 @@ impl Fixture<'_> {
         let first: f64 = whole.iter().take(tenth).sum();
         let last: f64 = whole.iter().rev().take(tenth).sum();
         found.insert("last_to_first".into(), if first > 0.0 { last / first } else { 1.0 });
-        for (second, operations) in whole.iter().enumerate().step_by(5) {
-            found.insert(format!("timeline/{second:04}"), *operations);
-        }
         Ok(found)
     }
 }

@@ -4,18 +4,19 @@
 
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use compat::bad_clients::raise_file_limit;
 use compat::client::{NEW_SESSION, Session, connect_request, encoded, reader, watch_body};
 use compat::harness::status::Status;
+use compat::harness::usage::Usage;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
-use tokio::sync::{Barrier, Semaphore};
+use tokio::sync::{Barrier, Semaphore, SetOnce};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 use wire::{
@@ -29,7 +30,9 @@ use super::secure_port::SecurePort;
 use crate::record::Measurements;
 
 /// Time limit for the whole workload.
-const DEADLINE: Duration = Duration::from_secs(600);
+const DEADLINE: Duration = Duration::from_secs(420);
+/// Time limit for the reconnects. An overloaded server may never finish a handshake in time.
+const RECONNECT_DEADLINE: Duration = Duration::from_secs(90);
 /// The session timeout, which Java's client also allows for connecting to its only server.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
 const PING_INTERVAL: Duration = Duration::from_secs(10);
@@ -49,20 +52,38 @@ impl Fixture<'_> {
             requests: create_watched(self.address(), watches)?,
             opening: Semaphore::new(OPENING_MAX),
             barrier: Barrier::new(clients),
+            server_pid: self.running.pid(),
+            cpu_before: SetOnce::new(),
+            cpu_after: SetOnce::new(),
+            server_watches: OnceLock::new(),
         });
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let outcomes = runtime.block_on(async {
-            timeout(DEADLINE, crowd.run_all(clients))
+            timeout(DEADLINE, Arc::clone(&crowd).run_all(clients))
                 .await
                 .context("some clients were not served")?
         })?;
         let expired = outcomes.iter().filter(|it| it.is_expired).count();
-        let held = outcomes.iter().find_map(|it| it.server_watches).context("no watch count")?;
-        let expected = (clients - expired) * usize::try_from(watches)?;
-        ensure!(held >= expected, "the server holds {held} of {expected} watches");
+        let unanswered = outcomes.iter().filter(|it| it.answered.is_none()).count();
+        // Once sessions expire, more can do so between their last ping and the count.
+        if expired + unanswered == 0 {
+            let held = crowd.server_watches.get().context("no watch count")?;
+            let held = *held.as_ref().map_err(|error| anyhow!("no watch count: {error:#}"))?;
+            let expected = clients * usize::try_from(watches)?;
+            ensure!(held >= expected, "the server holds {held} of {expected} watches");
+        }
         let first = outcomes.iter().map(|it| it.started).min().context("no client")?;
-        let last = outcomes.iter().map(|it| it.answered).max().context("no client")?;
-        Ok(figures([("served_s", (last - first).as_secs_f64()), ("expired", expired as f64)]))
+        let waits =
+            outcomes.iter().map(|it| it.answered.map_or(RECONNECT_DEADLINE, |at| at - first));
+        let (before, after) =
+            crowd.cpu_before.get().zip(crowd.cpu_after.get()).context("no CPU times")?;
+        Ok(figures([
+            ("served_s", waits.max().unwrap_or_default().as_secs_f64()),
+            ("server_cpu_s", after.server_s - before.server_s),
+            ("client_cpu_s", after.client_s - before.client_s),
+            ("expired", expired as f64),
+            ("unanswered", unanswered as f64),
+        ]))
     }
 }
 
@@ -105,16 +126,28 @@ struct Crowd {
     opening: Semaphore,
     /// Separates the phases.
     barrier: Barrier,
+    server_pid: u32,
+    /// Read before the first disconnect.
+    cpu_before: SetOnce<CpuTimes>,
+    /// Read after the last answer.
+    cpu_after: SetOnce<CpuTimes>,
+    /// The server's count of watches at the end.
+    server_watches: OnceLock<Result<usize>>,
+}
+
+/// The CPU times since the start of each process. They show which side limits the reconnects.
+#[derive(Debug)]
+struct CpuTimes {
+    server_s: f64,
+    client_s: f64,
 }
 
 /// How one client's reconnect went.
 struct Outcome {
     started: Instant,
-    /// When its get was answered, or it learned of its expiry.
-    answered: Instant,
+    /// When its get was answered, or it learned of its expiry. `None` if the time ran out.
+    answered: Option<Instant>,
     is_expired: bool,
-    /// The server's count of watches at the end, which one client reads.
-    server_watches: Option<usize>,
 }
 
 impl Crowd {
@@ -132,21 +165,50 @@ impl Crowd {
         let (mut link, granted) = self.connect(&NEW_SESSION).await?.context("no session")?;
         drop(permit);
         link.ping_until(self.barrier.wait()).await?;
+        self.read_cpu_once(&self.cpu_before)?;
         drop(link);
         self.barrier.wait().await;
 
         let (started, resume) =
             (Instant::now(), connect_request(granted.session, &granted.password));
-        let mut resumed = self.connect_with_retry(&resume).await?;
-        let answered = Instant::now();
-        let all_answered = match &mut resumed {
-            Some(link) => link.ping_until(self.barrier.wait()).await?,
-            None => self.barrier.wait().await,
+        let deadline = (started + RECONNECT_DEADLINE).into();
+        let resumed =
+            timeout_at(deadline, self.connect_with_retry(&resume)).await.ok().transpose()?;
+        let answered = resumed.is_some().then(Instant::now);
+        let mut link = resumed.flatten();
+        let all_answered = async {
+            self.barrier.wait().await;
+            self.read_cpu_once(&self.cpu_after)
         };
-        let count_watches = || Status::mntr(self.status_address)?.get("zk_watch_count");
-        let server_watches = all_answered.is_leader().then(count_watches).transpose()?;
+        let (read, kept) =
+            tokio::join!(all_answered, timeout_at(deadline, self.keep_alive(&mut link, &resume)));
+        read.and(kept.unwrap_or(Ok(())))?;
         self.barrier.wait().await;
-        Ok(Outcome { started, answered, is_expired: resumed.is_none(), server_watches })
+        self.server_watches
+            .get_or_init(|| Status::mntr(self.status_address)?.get("zk_watch_count"));
+        Ok(Outcome { started, answered, is_expired: answered.is_some() && link.is_none() })
+    }
+
+    fn read_cpu_once(&self, times: &SetOnce<CpuTimes>) -> Result<()> {
+        if !times.initialized() {
+            let cpu_s = |pid| Usage::of(pid).map(|it| it.cpu.as_secs_f64());
+            times.set(CpuTimes {
+                server_s: cpu_s(self.server_pid)?,
+                client_s: cpu_s(std::process::id())?,
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Pings until all clients are answered. An overloaded server can still drop the connection, or
+    /// expire the session, which leaves `None` in `link`.
+    async fn keep_alive(&self, link: &mut Option<Link>, resume: &ConnectRequest<'_>) -> Result<()> {
+        while let Some(open) = link
+            && open.ping_until(self.cpu_after.wait()).await.is_err()
+        {
+            *link = self.connect_with_retry(resume).await?;
+        }
+        Ok(())
     }
 
     /// Retries after a timeout or a lost connection, but not after a wrong reply.

@@ -22,11 +22,11 @@ impl Fixture<'_> {
     pub(super) fn idle_sessions(&self, count: u32) -> Result<Measurements> {
         let tool = self.tool();
         tool.run("sessions", &["--count", "100"])?;
-        let before = self.running.usage()?.rss_bytes;
+        let before = self.used_bytes()?;
         // Each TLS handshake in progress takes more memory than the session that it opens.
         let limit = if self.setup.uses_tls { &["--in-flight", "16"][..] } else { &[] };
         let held = tool.hold("sessions", &[&["--count", &count.to_string()], limit].concat())?;
-        let after = self.running.usage()?.rss_bytes;
+        let after = self.used_bytes()?;
         let refused = number(&held.release()?, &["refused"])?;
         ensure!(refused == 0.0, "{refused} of {count} sessions were refused");
         Ok(figures([("bytes_each", bytes_each(before, after, count))]))
