@@ -1,17 +1,17 @@
 //! Keeps a busy member from looking silent, while one long request delays its heartbeats.
 //!
 //! A thread sends them in the core's place, if the core's timers are late and the process is using
-//! the CPU. A core that is blocked uses none, and is replaced after the failover timeout. One that
-//! loops is covered for only half of `syncLimit`. Watch events are the one cost that the size of a
-//! transaction does not bound, so they count as progress.
+//! the CPU or waiting for it. A core that is blocked does neither, and is replaced after the
+//! failover timeout. One that loops is covered for only half of `syncLimit`. Watch events are the
+//! one cost that the size of a transaction does not bound, so they count as progress.
 //!
 //! # Invariant
 //! A keepalive belongs to no ping round, so it renews no lease and completes no `sync`.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 
 use node::PeerInput;
 use node::zab::Input;
@@ -41,8 +41,8 @@ struct BusyDetector {
 }
 
 impl BusyDetector {
-    /// Returns true if the core needs keepalives.
-    fn check(&mut self, sample: Sample) -> bool {
+    /// Returns true if the core needs keepalives. `is_runnable` is called only for a late core.
+    fn check(&mut self, sample: Sample, is_runnable: impl Fn() -> bool) -> bool {
         let has_ticked = sample.ticked_at_ms != self.since.ticked_at_ms;
         if has_ticked || sample.has_progress {
             self.since = sample;
@@ -50,8 +50,17 @@ impl BusyDetector {
         }
         let (late_ms, cpu_ms) =
             (sample.now_ms - self.since.now_ms, sample.cpu_ms - self.since.cpu_ms);
-        late_ms <= self.limit_ms && cpu_ms * BUSY_DIVISOR >= late_ms
+        late_ms <= self.limit_ms && (cpu_ms * BUSY_DIVISOR >= late_ms || is_runnable())
     }
+}
+
+/// True if a thread other than the caller runs or waits for a CPU. On an overloaded machine, a busy
+/// core may get too little CPU time to be told from a blocked one.
+fn has_runnable_thread() -> bool {
+    let threads = fs::read_dir("/proc/self/task").into_iter().flatten().flatten();
+    let stats = threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
+    // The state follows the name, which is in parentheses. The caller is always running.
+    stats.filter(|stat| stat.rsplit_once(") ").is_some_and(|it| it.1.starts_with('R'))).count() > 1
 }
 
 /// Starts the thread. It ends with the driver.
@@ -75,7 +84,9 @@ fn run(driver: &Weak<Driver>, interval: Duration, mut detector: BusyDetector) {
             ticked_at_ms: driver.ticked_at_ms.load(Ordering::Relaxed),
             has_progress: driver.has_progress.swap(false, Ordering::Relaxed),
         };
-        let Some(links) = driver.links.as_ref().filter(|_| detector.check(sample)) else {
+        let Some(links) =
+            driver.links.as_ref().filter(|_| detector.check(sample, has_runnable_thread))
+        else {
             continue;
         };
         for link in links.admitted() {
@@ -97,7 +108,7 @@ mod tests {
         let mut detector = BusyDetector { limit_ms: 400, since: Sample::default() };
         let is_covered = |&now_ms: &i64| {
             let (cpu_ms, ticked_at_ms) = (now_ms * cpu_percent / 100, ticked_at_ms(now_ms));
-            detector.check(Sample { now_ms, cpu_ms, ticked_at_ms, has_progress: false })
+            detector.check(Sample { now_ms, cpu_ms, ticked_at_ms, has_progress: false }, || false)
         };
         (100..10_000).step_by(100).filter(is_covered).collect()
     }
@@ -107,7 +118,14 @@ mod tests {
         let mut detector = BusyDetector { limit_ms: 400, since: Sample::default() };
         let sample =
             |now_ms| Sample { now_ms, cpu_ms: now_ms, ticked_at_ms: 0, has_progress: true };
-        assert!((100..10_000).step_by(100).all(|now_ms| detector.check(sample(now_ms))));
+        assert!((100..10_000).step_by(100).all(|now_ms| detector.check(sample(now_ms), || false)));
+    }
+
+    #[test]
+    fn a_core_that_waits_for_a_cpu_is_covered_up_to_the_limit() {
+        let mut detector = BusyDetector { limit_ms: 400, since: Sample::default() };
+        let is_covered = |now_ms| detector.check(Sample { now_ms, ..Sample::default() }, || true);
+        assert_eq!([100, 400, 500].map(is_covered), [true, true, false]);
     }
 
     #[test]
