@@ -34,8 +34,12 @@ impl Default for SnapshotOptions {
     }
 }
 
-/// The number of bytes buffered before they are compressed and written.
-const BUFFER: usize = 64 << 10;
+/// The number of bytes that are serialized in one visit, during which the tree is locked.
+const VISIT_BYTES: usize = 64 << 10;
+
+/// Output is written in whole blocks of this size. The kernel then allocates its page cache in
+/// large pieces, and no fsync writes a page that the next one must write again.
+const BLOCK_BYTES: usize = 256 << 10;
 
 /// Writes a snapshot of `source` into `dir`, and makes its content and name durable. Until it is
 /// complete, the file has a temporary name that no server loads.
@@ -91,7 +95,7 @@ fn write_file(
     let compressed = CompressedSink::new(FileSink::new(file, throttle), options.compression);
     let mut sink = Sink {
         out: compressed.map_err(Error::io("write", path))?,
-        buffer: Vec::with_capacity(2 * BUFFER),
+        buffer: Vec::with_capacity(2 * BLOCK_BYTES),
         sum: Adler32::new(),
     };
     write_content(&mut sink, source, options).map_err(Error::io("write", path))?;
@@ -135,11 +139,12 @@ fn write_body<W: Write>(sink: &mut Sink<W>, source: &mut dyn SnapshotSource) -> 
     write_acls(sink, source.view())?;
     let mut has_more = true;
     while has_more {
+        let end = sink.buffer.len() + VISIT_BYTES;
         has_more = source.visit(&mut |node| {
             write_node(sink, &node);
-            !sink.is_full()
+            sink.buffer.len() < end
         });
-        sink.drain_if_full()?;
+        sink.drain_blocks()?;
     }
     if !source.is_complete() {
         return Err(io::Error::other(
@@ -155,7 +160,7 @@ fn write_body<W: Write>(sink: &mut Sink<W>, source: &mut dyn SnapshotSource) -> 
 /// # Errors
 /// Returns an error if `out` fails, or if `source` ends early.
 pub fn send_snapshot(source: &mut dyn SnapshotSource, out: &mut dyn Write) -> io::Result<()> {
-    let mut sink = Sink { out, buffer: Vec::with_capacity(2 * BUFFER), sum: Adler32::new() };
+    let mut sink = Sink { out, buffer: Vec::with_capacity(2 * BLOCK_BYTES), sum: Adler32::new() };
     write_body(&mut sink, source)?;
     sink.put(&Text::from(SIGNATURE));
     sink.drain()
@@ -167,7 +172,7 @@ fn write_sessions<W: Write>(sink: &mut Sink<W>, view: &View) -> io::Result<()> {
     for (session, timeout_ms) in sessions {
         sink.put(&session);
         sink.put(&timeout_ms);
-        sink.drain_if_full()?;
+        sink.drain_blocks()?;
     }
     Ok(())
 }
@@ -178,7 +183,7 @@ fn write_acls<W: Write>(sink: &mut Sink<W>, view: &View) -> io::Result<()> {
     for (id, list) in acls {
         sink.put(&id);
         write_acl(sink, list)?;
-        sink.drain_if_full()?;
+        sink.drain_blocks()?;
     }
     Ok(())
 }
@@ -220,18 +225,20 @@ impl<W: Write> Sink<W> {
         self.drain()
     }
 
-    fn is_full(&self) -> bool {
-        self.buffer.len() >= BUFFER
-    }
-
-    fn drain_if_full(&mut self) -> io::Result<()> {
-        if self.is_full() { self.drain() } else { Ok(()) }
+    fn drain_blocks(&mut self) -> io::Result<()> {
+        match self.buffer.len() / BLOCK_BYTES {
+            0 => Ok(()),
+            blocks => self.drain_front(blocks * BLOCK_BYTES),
+        }
     }
 
     fn drain(&mut self) -> io::Result<()> {
-        self.sum.write(&self.buffer);
-        self.out.write_all(&self.buffer)?;
-        self.buffer.clear();
-        Ok(())
+        self.drain_front(self.buffer.len())
+    }
+
+    fn drain_front(&mut self, bytes: usize) -> io::Result<()> {
+        let front = self.buffer.drain(..bytes);
+        self.sum.write(front.as_slice());
+        self.out.write_all(front.as_slice())
     }
 }
