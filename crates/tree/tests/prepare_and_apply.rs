@@ -17,6 +17,8 @@ use wire::{
 struct Server {
     tree: Tree,
     overlay: Overlay,
+    /// Applies the same log without the overlay's hints.
+    follower: Tree,
     rules: Rules,
     zxid: Zxid,
     log: Vec<Vec<u8>>,
@@ -29,6 +31,7 @@ impl Server {
         let schemes = Authenticator::built_in();
         Server {
             overlay: Overlay::new(&tree),
+            follower: Tree::new(*tree.options()),
             tree,
             rules: Rules { schemes, ..Rules::default() },
             zxid: Zxid::ZERO,
@@ -63,7 +66,10 @@ impl Server {
         let mut last = Outcome::Session;
         for bytes in self.log.drain(..count) {
             let entry = LogEntry::decode(&bytes, Limits::default()).unwrap();
-            let outcome = self.tree.apply(&entry.header, &entry.txn, &mut |_| {});
+            let overlay = Some(&mut self.overlay);
+            let outcome = self.tree.apply_prepared(&entry.header, &entry.txn, overlay, &mut |_| {});
+            assert_eq!(outcome, self.follower.apply(&entry.header, &entry.txn, &mut |_| {}));
+            assert_eq!(self.tree.digest(), self.follower.digest(), "{entry:?}");
             if let Some(digest) = entry.digest {
                 assert_eq!(digest.tree_digest.cast_unsigned(), self.tree.digest(), "{entry:?}");
             }

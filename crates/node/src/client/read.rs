@@ -280,25 +280,26 @@ fn respond(
 ) -> Result<Option<usize>, ErrorCode> {
     let tree = &replica.tree;
     let mut bytes_read = None;
-    let watch = |path: &str, wanted: bool, add: fn(&mut Watches, &Tree, ConnId, &str)| {
-        if wanted {
-            replica.watches.with(|watches| add(watches, tree, context.conn.id, path));
-        }
-    };
+    let watch =
+        |node, path: &str, wanted, add: fn(&mut Watches, Option<NodeRef<'_>>, ConnId, &str)| {
+            if wanted {
+                replica.watches.with(|watches| add(watches, node, context.conn.id, path));
+            }
+        };
     match request {
         ReadRequest::Ping | ReadRequest::SetWatches(_) => {}
         ReadRequest::Sync(sync) => sync.path.write(out),
         ReadRequest::Exists(args) => {
             let found = exists(tree, context, &args.path);
             if matches!(found, Ok(_) | Err(ErrorCode::NoNode)) {
-                watch(&args.path, args.watch, Watches::watch_data);
+                watch(found.ok(), &args.path, args.watch, Watches::watch_data);
             }
             found?.stat().write(out);
             bytes_read = Some(0);
         }
         ReadRequest::GetData(args) => {
             let node = readable(tree, context, &args.path)?;
-            watch(&args.path, args.watch, Watches::watch_data);
+            watch(Some(node), &args.path, args.watch, Watches::watch_data);
             DataResponse { data: node.data(), stat: node.stat() }.write(out);
             bytes_read = node.data().map_or(Some(0), |data| Some(data.len()));
         }
@@ -306,12 +307,12 @@ fn respond(
         ReadRequest::GetChildren(args) => {
             let node = readable(tree, context, &args.path)?;
             bytes_read = Some(context.write_children(node, context.list_bytes(), out)?);
-            watch(&args.path, args.watch, Watches::watch_children);
+            watch(Some(node), &args.path, args.watch, Watches::watch_children);
         }
         ReadRequest::GetChildren2(args) => {
             let node = readable(tree, context, &args.path)?;
             bytes_read = Some(context.write_children(node, context.list_bytes(), out)?);
-            watch(&args.path, args.watch, Watches::watch_children);
+            watch(Some(node), &args.path, args.watch, Watches::watch_children);
             node.stat().write(out);
         }
         ReadRequest::GetAllChildrenNumber(args) => {
@@ -523,13 +524,13 @@ fn set_watches(
         match tree.node(path) {
             None => notify(EventType::NodeDeleted, path),
             Some(node) if node.stat().mzxid > seen => notify(EventType::NodeDataChanged, path),
-            Some(_) => watches.with(|it| it.watch_data(tree, conn, path)),
+            node => watches.with(|it| it.watch_data(node, conn, path)),
         }
     }
     for path in &set.exist {
         match tree.node(path) {
             Some(_) => notify(EventType::NodeCreated, path),
-            None => watches.with(|it| it.watch_data(tree, conn, path)),
+            None => watches.with(|it| it.watch_data(None, conn, path)),
         }
     }
     mutant!(MissedChildrenNotReported, let seen = Zxid(i64::MAX));
@@ -539,7 +540,7 @@ fn set_watches(
             Some(node) if node.stat().pzxid > seen => {
                 notify(EventType::NodeChildrenChanged, path);
             }
-            Some(_) => watches.with(|it| it.watch_children(tree, conn, path)),
+            node => watches.with(|it| it.watch_children(node, conn, path)),
         }
     }
     for path in &set.persistent {

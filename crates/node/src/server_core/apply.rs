@@ -3,12 +3,13 @@
 use alloc::collections::BTreeMap;
 
 use base::Zxid;
-use tree::{AclCache, Change, ConnId, Outcome, Tree, Watches, permits};
+use tree::{AclCache, Change, ConnId, Outcome, Rules, Tree, Watches, permits};
 use wire::{ErrorCode, EventType, LogEntry, OpCode, Perms, WatcherEvent, path};
 
 use super::{ApplyContext, Context, ServerCore};
 use crate::client::{
-    PendingRequest, ReadContext, Sink, SlowRequest, error_of, first_path, read, write_outcome,
+    Connections, PendingRequest, ReadContext, Sink, SlowRequest, error_of, first_path, read,
+    write_outcome,
 };
 use crate::replica::Replica;
 use crate::replication::{ApplyStep, RestoreOutcome, Role, SyncWaiter};
@@ -16,6 +17,50 @@ use crate::sessions::is_move;
 
 /// The watchers' checks of long ACLs in one batch, during which no identities change.
 type WatcherAcls = BTreeMap<ConnId, AclCache>;
+
+/// Sends watch events.
+struct Notifier<'c> {
+    rules: &'c Rules,
+    connections: &'c Connections,
+}
+
+impl Notifier<'_> {
+    /// Appends the event to the outbox of each watcher that has read permission. Returns the
+    /// number of watches.
+    fn trigger_watches(
+        &self,
+        watches: &mut Watches,
+        change: &Change<'_>,
+        zxid: Zxid,
+        acls: &mut WatcherAcls,
+        sink: &mut dyn Sink,
+    ) -> usize {
+        if watches.is_empty() {
+            return 0;
+        }
+        let (rules, mut events) = (self.rules, 0);
+        watches.fire(change, |watchers, event: EventType, path, acl| {
+            if watchers.is_empty() {
+                return;
+            }
+            // Most nodes are world-readable, which saves looking up each watcher's identities.
+            let is_open = rules.skip_acl || permits(&rules.schemes, acl, Perms::READ, &[]);
+            let mut may_read = |conn| match self.connections.get(conn).map(|it| &it.identities) {
+                Some(ids) if AclCache::is_worthwhile(acl, ids) => {
+                    acls.entry(conn).or_default().permits(&rules.schemes, acl, Perms::READ, ids)
+                }
+                ids => ids.is_some_and(|ids| permits(&rules.schemes, acl, Perms::READ, ids)),
+            };
+            let notification = WatcherEvent::new(event, path);
+            for conn in watchers.iter().copied().filter(|conn| is_open || may_read(*conn)) {
+                sink.append(conn, &mut |out| notification.write_framed(zxid, out));
+            }
+            sink.on_watches_fired(event, watchers.len());
+            events += watchers.len();
+        });
+        events
+    }
+}
 
 impl ServerCore {
     /// Applies the committed transactions, triggers watches and replies to clients. The caller must
@@ -73,9 +118,11 @@ impl ServerCore {
         let entries = self.replication.take_entries(cx.replica.tree.last_zxid(), upto);
         let mut acls = WatcherAcls::new();
         for chunk in entries.chunks(Tree::PREFETCH_MAX) {
-            cx.replica
-                .tree
-                .prefetch(chunk.iter().filter_map(|entry| LogEntry::leading_path(entry)));
+            // A leader prefetches by its hints, which need no lookups.
+            if self.role.preparer().is_none() {
+                let paths = chunk.iter().filter_map(|entry| LogEntry::leading_path(entry));
+                cx.replica.tree.prefetch(paths);
+            }
             chunk.iter().for_each(|entry| self.apply_entry(cx, entry, &mut acls));
         }
         if let Role::Leading(preparer, leader) = &mut self.role {
@@ -97,9 +144,11 @@ impl ServerCore {
         sink.on_commit(&header);
         sink.on_applying(&entry, tree);
         let mut events = 0;
-        let outcome = tree.apply(&header, &entry.txn, &mut |change| {
+        let notifier = Notifier { rules: &self.settings.rules, connections: &self.connections };
+        let overlay = self.role.preparer_mut().map(|preparer| &mut preparer.overlay);
+        let outcome = tree.apply_prepared(&header, &entry.txn, overlay, &mut |change| {
             sink.on_change(&change);
-            events += self.trigger_watches(watches, &change, zxid, acls, sink);
+            events += notifier.trigger_watches(watches, &change, zxid, acls, sink);
         });
         sink.on_applied(&header, &outcome);
         if let Some(digest) = entry.digest {
@@ -128,42 +177,6 @@ impl ServerCore {
         } else if is_move(&header) {
             self.handle_move(cx, &header);
         }
-    }
-
-    /// Appends the event to the outbox of each watcher that has read permission. Returns the
-    /// number of watches.
-    fn trigger_watches(
-        &self,
-        watches: &mut Watches,
-        change: &Change<'_>,
-        zxid: Zxid,
-        acls: &mut WatcherAcls,
-        sink: &mut dyn Sink,
-    ) -> usize {
-        if watches.is_empty() {
-            return 0;
-        }
-        let (rules, mut events) = (&self.settings.rules, 0);
-        watches.fire(change, |watchers, event: EventType, path, acl| {
-            if watchers.is_empty() {
-                return;
-            }
-            // Most nodes are world-readable, which saves looking up each watcher's identities.
-            let is_open = rules.skip_acl || permits(&rules.schemes, acl, Perms::READ, &[]);
-            let mut may_read = |conn| match self.connections.get(conn).map(|it| &it.identities) {
-                Some(ids) if AclCache::is_worthwhile(acl, ids) => {
-                    acls.entry(conn).or_default().permits(&rules.schemes, acl, Perms::READ, ids)
-                }
-                ids => ids.is_some_and(|ids| permits(&rules.schemes, acl, Perms::READ, ids)),
-            };
-            let notification = WatcherEvent::new(event, path);
-            for conn in watchers.iter().copied().filter(|conn| is_open || may_read(*conn)) {
-                sink.append(conn, &mut |out| notification.write_framed(zxid, out));
-            }
-            sink.on_watches_fired(event, watchers.len());
-            events += watchers.len();
-        });
-        events
     }
 
     fn reply_to_write(

@@ -27,7 +27,9 @@ fn ticks_free_the_watches_of_a_closed_connection() {
     let mut harness = Harness::new(settings(), Options::default());
     connect(&mut harness, CONN, SessionId::NONE);
     let (tree, watches) = (&harness.replica.tree, harness.replica.watches.0.get_mut());
-    (0..10_000).for_each(|number| watches.watch_data(tree, CONN, &format!("/{number}")));
+    for path in (0..10_000).map(|number| format!("/{number}")) {
+        watches.watch_data(tree.node(&path), CONN, &path);
+    }
     harness.handle(ClientInput::Disconnected { conn: CONN });
     assert_eq!(harness.replica.watches.with(|it| it.count()), 0);
     assert_eq!(run_due_ticks(&mut harness), 5);

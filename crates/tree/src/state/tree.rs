@@ -310,7 +310,7 @@ impl Tree {
     ) -> NodeId {
         let lookup = self.store.lookup(path);
         let (name, data) = (path.rsplit_once('/').map_or(path, |(_, name)| name), Some(&b""[..]));
-        let digest = self.digest_of(path, data, &stat);
+        let digest = self.digest_of(path, self.digest_prefix(path, data), &stat);
         self.insert_node(parent, lookup, &NewNode { path, name, data, acl, stat, digest })
     }
 
@@ -406,11 +406,23 @@ impl Tree {
         data: Option<&[u8]>,
         f: impl FnOnce(&mut StatPersisted),
     ) -> usize {
+        self.update_hashed_data(id, path, data, self.digest_prefix(path, data), f)
+    }
+
+    /// Like `update_data`, with the [`Tree::digest_prefix`] of the path and the new data.
+    pub(crate) fn update_hashed_data(
+        &mut self,
+        id: NodeId,
+        path: &str,
+        data: Option<&[u8]>,
+        prefix: u32,
+        f: impl FnOnce(&mut StatPersisted),
+    ) -> usize {
+        debug_assert_eq!(prefix, self.digest_prefix(path, data), "wrong CRC for {path}");
         let node = self.store.node(id);
         let (before, old_prefix, old_len) = (node.stat(), node.digest_prefix(), node.data_len());
         let mut after = before;
         f(&mut after);
-        let prefix = if self.is_in_digest(path) { digest::prefix(path, data) } else { 0 };
         self.store.set(id, data, &after, prefix);
         let new_len = data.map_or(0, <[u8]>::len);
         if new_len != old_len {
@@ -436,16 +448,16 @@ impl Tree {
         }
     }
 
+    /// The CRC-32 of path and data, or 0 if the node is not part of the digest.
+    pub(crate) fn digest_prefix(&self, path: &str, data: Option<&[u8]>) -> u32 {
+        if self.is_in_digest(path) { digest::prefix(path, data) } else { 0 }
+    }
+
     /// A new node's contribution to the digest.
-    pub(crate) fn digest_of(
-        &self,
-        path: &str,
-        data: Option<&[u8]>,
-        stat: &StatPersisted,
-    ) -> NodeDigest {
-        match self.options.digest_disabled {
-            true => NodeDigest::default(),
-            false => NodeDigest::of(path, data, stat),
+    pub(crate) fn digest_of(&self, path: &str, prefix: u32, stat: &StatPersisted) -> NodeDigest {
+        match self.is_in_digest(path) {
+            true => NodeDigest { prefix, contribution: digest::contribution(prefix, stat) },
+            false => NodeDigest::default(),
         }
     }
 
@@ -596,6 +608,10 @@ impl<'t> NodeRef<'t> {
     #[must_use]
     pub fn descendant_count(&self) -> usize {
         usize::try_from(self.tree.usage(self.id).nodes - 1).unwrap_or(usize::MAX)
+    }
+
+    pub(crate) fn id(&self) -> NodeId {
+        self.id
     }
 
     pub(crate) fn parent(&self) -> NodeId {

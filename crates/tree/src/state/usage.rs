@@ -57,7 +57,7 @@ pub(crate) struct SubtreeTotals {
 /// A node and its ancestors, without the root.
 fn lineage(store: &Store, id: NodeId) -> impl Iterator<Item = NodeId> {
     let below_root = |id| Some(id).filter(|id| ![NodeId::ROOT, NodeId::NONE].contains(id));
-    successors(below_root(id), move |id| below_root(store.node(*id).links().parent))
+    successors(below_root(id), move |id| below_root(store.parent(*id)))
 }
 
 impl SubtreeTotals {

@@ -40,6 +40,9 @@ use record::{Links, Record};
 /// See [`Tree::PREFETCH_MAX`](crate::Tree::PREFETCH_MAX).
 pub(crate) const PREFETCH_MAX: usize = 32;
 
+/// The cache lines that are prefetched of a record that will be read whole.
+const RECORD_LINES: usize = 4;
+
 /// Identifies a node's slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct NodeId(pub(crate) u32);
@@ -200,18 +203,32 @@ impl Store {
         let mut level = fill_from(&mut ids, found);
         // A lookup compares names up to the root. For ancestors the first two cache lines suffice,
         // and the topmost ones are already cached.
-        for lines in [4, 2, 2] {
-            let places = level.iter().map(|id| self.chunks[id.chunk()].heap_from(id.slot()));
-            let records = fill_from(&mut records, places);
-            for at in (0..lines).map(|line| line * CACHE_LINE) {
-                black_box(records.iter().fold(0, |all, bytes| all ^ bytes.get(at).unwrap_or(&0)));
-            }
+        for lines in [RECORD_LINES, 2, 2] {
+            let records = fill_from(&mut records, level.iter().map(|id| self.heap_from(*id)));
+            touch(records, lines);
             let parents = records.iter().map(|bytes| Record(bytes).links().parent);
             level = fill_from(&mut ids, parents.filter(|id| *id != NodeId::ROOT));
             if level.iter().all(|id| *id == level[0]) {
                 return;
             }
         }
+    }
+
+    /// Prefetches the records of the first [`PREFETCH_MAX`] of these nodes.
+    pub(crate) fn prefetch_nodes(&self, ids: impl Iterator<Item = NodeId>) {
+        let mut records = [&[][..]; PREFETCH_MAX];
+        touch(fill_from(&mut records, ids.map(|id| self.heap_from(id))), RECORD_LINES);
+    }
+
+    #[inline(always)]
+    fn heap_from(&self, id: NodeId) -> &[u8] {
+        self.chunks[id.chunk()].heap_from(id.slot())
+    }
+
+    /// The node's parent, read without decoding the rest of its record.
+    #[inline(always)]
+    pub(crate) fn parent(&self, id: NodeId) -> NodeId {
+        Record(self.heap_from(id)).links().parent
     }
 
     fn hash(&self, path: &str) -> u32 {
@@ -251,12 +268,13 @@ impl Store {
     fn is_at(&self, mut id: NodeId, path: &str) -> bool {
         let mut rest = path.as_bytes();
         while id != NodeId::ROOT {
-            let node = self.node(id);
-            let above = rest.strip_suffix(node.name_bytes());
+            let record = Record(self.heap_from(id));
+            let name = record.inline_name().unwrap_or_else(|| self.node(id).name_bytes());
+            let above = rest.strip_suffix(name);
             let Some(above) = above.and_then(|above| above.strip_suffix(b"/")) else {
                 return false;
             };
-            (rest, id) = (above, node.links().parent);
+            (rest, id) = (above, record.links().parent);
         }
         rest.is_empty()
     }
@@ -374,6 +392,14 @@ impl Store {
             at = child.links().next;
             Some(child)
         })
+    }
+}
+
+/// Reads a byte from each of the first cache lines of these records.
+#[inline(always)]
+fn touch(records: &[&[u8]], lines: usize) {
+    for at in (0..lines).map(|line| line * CACHE_LINE) {
+        black_box(records.iter().fold(0, |all, bytes| all ^ bytes.get(at).unwrap_or(&0)));
     }
 }
 

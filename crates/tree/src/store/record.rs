@@ -241,6 +241,13 @@ impl<'a> Record<'a> {
         &self.0[SMALL_HEAD..][..usize::from(self.0[BYTE_AT])]
     }
 
+    /// The name, or `None` for a large node. Other bytes may follow the record.
+    #[inline(always)]
+    pub(crate) fn inline_name(self) -> Option<&'a [u8]> {
+        let (head, rest) = self.0.split_first_chunk::<SMALL_HEAD>()?;
+        rest.get(..usize::from(head[BYTE_AT])).filter(|_| head[FLAGS_AT] & LARGE == 0)
+    }
+
     /// The data of a small node.
     pub(crate) fn data(self) -> Option<&'a [u8]> {
         let at = self.stat_at() + stat_len(self.flags());

@@ -17,6 +17,8 @@ use crate::state::owner::{Owner, TTL_MS_MAX};
 use crate::state::quota;
 use crate::state::tree::{CONFIG, NewNode, Tree, length, signed};
 use crate::store::{NodeId, PREFETCH_MAX, Store};
+use crate::txn::hints::{Hint, Hints};
+use crate::txn::overlay::Overlay;
 
 /// What happened to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -152,7 +154,21 @@ impl Tree {
         txn: &Txn<'a>,
         on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'a> {
-        let outcome = self.apply_one(header, txn, on_change);
+        self.apply_prepared(header, txn, None, on_change)
+    }
+
+    /// Like [`Tree::apply`], but reuses the lookups and checksums of the overlay that has prepared
+    /// the transaction against this tree.
+    pub fn apply_prepared<'a>(
+        &mut self,
+        header: &TxnHeader,
+        txn: &Txn<'a>,
+        overlay: Option<&mut Overlay>,
+        on_change: &mut dyn FnMut(Change<'_>),
+    ) -> Outcome<'a> {
+        let no_hints = &mut Hints::default();
+        let hints = overlay.map_or(no_hints, |overlay| &mut overlay.hints);
+        let outcome = self.apply_one(header, txn, hints, on_change);
         self.advance_zxid(header.zxid);
         self.log_digest(header.zxid);
         outcome
@@ -163,7 +179,7 @@ impl Tree {
     /// digests that an entry confirms enter the digest log.
     pub fn replay(&mut self, entry: &LogEntry<'_>) -> Replayed {
         let zxid = entry.header.zxid;
-        self.apply_one(&entry.header, &entry.txn, &mut |_| {});
+        self.apply_one(&entry.header, &entry.txn, &mut Hints::default(), &mut |_| {});
         self.advance_zxid(zxid);
         let expected = entry.digest.map(|digest| digest.tree_digest.cast_unsigned());
         match expected {
@@ -180,26 +196,31 @@ impl Tree {
         &mut self,
         header: &TxnHeader,
         txn: &Txn<'a>,
+        hints: &mut Hints,
         on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'a> {
         let zxid = header.zxid;
+        let has_hint = !matches!(txn, Txn::Multi(_) | Txn::Check(_) | Txn::SetAcl(_));
+        let hint = if has_hint { hints.take(zxid, &self.store) } else { None };
         match txn {
             Txn::Create(create) => {
-                self.create(header, &Creation::node(create, header.session, true), on_change)
+                self.create(header, &Creation::node(create, header.session, true), hint, on_change)
             }
             Txn::Create2(create) => {
-                self.create(header, &Creation::node(create, header.session, false), on_change)
+                self.create(header, &Creation::node(create, header.session, false), hint, on_change)
             }
             Txn::CreateContainer(create) => {
-                self.create(header, &Creation::container(create), on_change)
+                self.create(header, &Creation::container(create), hint, on_change)
             }
-            Txn::CreateTtl(create) => self.create(header, &Creation::with_ttl(create), on_change),
+            Txn::CreateTtl(create) => {
+                self.create(header, &Creation::with_ttl(create), hint, on_change)
+            }
             Txn::Delete(delete) | Txn::DeleteContainer(delete) => {
-                self.delete(zxid, &delete.path, on_change)
+                self.delete(zxid, &delete.path, hint, on_change)
             }
-            Txn::SetData(set) => self.set_data(header, set, on_change),
+            Txn::SetData(set) => self.set_data(header, set, hint, on_change),
             Txn::Reconfig(set) => {
-                let outcome = self.set_data(header, set, on_change);
+                let outcome = self.set_data(header, set, hint, on_change);
                 if let Outcome::Set(stat) = outcome {
                     Outcome::Configured(set.data, stat)
                 } else {
@@ -218,14 +239,22 @@ impl Tree {
                 Outcome::Session
             }
             Txn::Error(code) => Outcome::Failed(*code),
-            Txn::Multi(parts) => self.multi(header, parts, on_change),
+            Txn::Multi(parts) => self.multi(header, parts, hints, on_change),
         }
+    }
+
+    /// The znode at `path`, if the hint knows it.
+    fn hinted(&self, hint: Option<Hint>, path: &str) -> Option<NodeId> {
+        let id = hint?.node?;
+        debug_assert_eq!(Some(id), self.store.find(path), "wrong hint for {path}");
+        Some(id)
     }
 
     fn create<'a>(
         &mut self,
         header: &TxnHeader,
         creation: &Creation<'_, 'a>,
+        hint: Option<Hint>,
         on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'a> {
         let path = creation.path;
@@ -237,7 +266,8 @@ impl Tree {
         let Some((parent, name)) = wire::path::split(path) else {
             return Outcome::error(ErrorCode::NodeExists);
         };
-        let Some(parent_id) = self.store.find_parent(parent) else {
+        let Some(parent_id) = self.hinted(hint, parent).or_else(|| self.store.find_parent(parent))
+        else {
             return Outcome::error(ErrorCode::NoNode);
         };
         // The node can exist only if a fuzzy snapshot contained it. Restore its ACL and, as in
@@ -266,7 +296,9 @@ impl Tree {
             ..StatPersisted::default()
         };
         let acl = self.acls.acquire(creation.acl);
-        let (data, digest) = (creation.data, self.digest_of(path, creation.data, &stat));
+        let data = creation.data;
+        let prefix = hint.map_or_else(|| self.digest_prefix(path, data), |it| it.digest_prefix);
+        let digest = self.digest_of(path, prefix, &stat);
         let new_node = NewNode { path, name, data, acl, stat, digest };
         let id = self.insert_node(parent_id, lookup, &new_node);
         // Read the stat first: the quota update overwrites a new stats node at once.
@@ -300,12 +332,13 @@ impl Tree {
         &mut self,
         zxid: Zxid,
         path: &str,
+        hint: Option<Hint>,
         on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'static> {
         let Some((parent, name)) = wire::path::split(path) else {
             return Outcome::error(ErrorCode::BadArguments);
         };
-        let found = self.store.find(path);
+        let found = self.hinted(hint, path).or_else(|| self.store.find(path));
         let linked = found.map(|id| self.store.node(id).links().parent);
         // A fuzzy snapshot can lack the node and still have its parent's older stat.
         let Some(parent_id) = linked.or_else(|| self.store.find(parent)) else {
@@ -353,12 +386,15 @@ impl Tree {
         &mut self,
         header: &TxnHeader,
         set: &SetDataTxn<'_>,
+        hint: Option<Hint>,
         on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'static> {
-        let Some(id) = self.store.find(&set.path) else {
+        let Some(id) = self.hinted(hint, &set.path).or_else(|| self.store.find(&set.path)) else {
             return Outcome::error(ErrorCode::NoNode);
         };
-        let before = self.update_data(id, &set.path, set.data, |stat| {
+        let prefix =
+            hint.map_or_else(|| self.digest_prefix(&set.path, set.data), |it| it.digest_prefix);
+        let before = self.update_hashed_data(id, &set.path, set.data, prefix, |stat| {
             stat.version = set.version;
             stat.mzxid = header.zxid;
             stat.mtime = header.time_ms;
@@ -391,7 +427,7 @@ impl Tree {
         };
         let set = SetDataTxn { path: CONFIG.into(), data: Some(list.as_bytes()), version: -1 };
         // Data from an old server may lack the node, which then stays absent.
-        let _ = self.set_data(&header, &set, &mut |_| {});
+        let _ = self.set_data(&header, &set, None, &mut |_| {});
     }
 
     fn set_acl(&mut self, set: &SetAclTxn<'_>) -> Outcome<'static> {
@@ -418,14 +454,14 @@ impl Tree {
     ) {
         self.sessions.remove(&session);
         for path in listed {
-            self.delete(zxid, path, on_change);
+            self.delete(zxid, path, None, on_change);
         }
         // Delete the ephemerals that the transaction does not list. That is all of them if it
         // carries no paths.
         let mut rest: Vec<String> = self.ephemerals(session).collect();
         rest.sort_unstable();
         for path in rest {
-            self.delete(zxid, &path, on_change);
+            self.delete(zxid, &path, None, on_change);
         }
     }
 
@@ -433,6 +469,7 @@ impl Tree {
         &mut self,
         header: &TxnHeader,
         parts: &[SubTxn<'a>],
+        hints: &mut Hints,
         on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'a> {
         let limits = self.options.limits;
@@ -444,14 +481,18 @@ impl Tree {
         }
         let mut outcomes = Vec::with_capacity(parts.len());
         for (index, part) in parts.iter().enumerate() {
-            if index % PREFETCH_MAX == 0 {
+            if index % PREFETCH_MAX == 0 && !hints.covers(header.zxid) {
                 let next = parts[index..].iter().take(PREFETCH_MAX).filter_map(|part| part.data);
                 self.prefetch(next.filter_map(wire::path::leading));
             }
             let header = TxnHeader { op: part.op, ..*header };
             outcomes.push(match part.txn(limits) {
-                Ok(txn) => self.apply_one(&header, &txn, on_change),
-                Err(_) => Outcome::error(ErrorCode::MarshallingError),
+                Ok(txn) => self.apply_one(&header, &txn, hints, on_change),
+                Err(_) => {
+                    // The next operation must not get this one's hint.
+                    hints.discard_upto(header.zxid);
+                    Outcome::error(ErrorCode::MarshallingError)
+                }
             });
         }
         Outcome::Multi(outcomes)

@@ -134,6 +134,7 @@ impl Preparer<'_> {
         for path in paths.into_iter().rev() {
             let node = overlay.node(self.tree, &path).expect("the search has found the znode");
             assert_eq!(node.children, 0, "a znode is removed before its children");
+            overlay.add_hint(self.context.zxid, node.id, 0);
             self.remove(overlay, &path, parent_of(&path)?, node);
             write_part(&Txn::Delete(DeleteTxn { path: path.into() }), out);
             removals.extra_records += 1;

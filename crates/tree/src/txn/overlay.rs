@@ -20,12 +20,16 @@ use crate::acl::table::AclList;
 use crate::state::digest;
 use crate::state::owner::Owner;
 use crate::state::tree::{NodeRef, Tree, length};
+use crate::store::NodeId;
+use crate::txn::hints::{Hint, Hints};
 
 /// A node as it will be once every pending transaction is applied.
 #[derive(Clone, Debug)]
 pub(crate) struct PendingNode {
     /// The last transaction that changes it.
     pub(crate) zxid: Zxid,
+    /// Its slot in the tree. `None` if a pending transaction has created it.
+    pub(crate) id: Option<NodeId>,
     /// False if the node will be deleted.
     pub(crate) exists: bool,
     pub(crate) stat: StatPersisted,
@@ -43,6 +47,7 @@ impl PendingNode {
         let (prefix, stat) = (node.digest_prefix(), node.stat_persisted());
         PendingNode {
             zxid: Zxid::ZERO,
+            id: Some(node.id()),
             exists: true,
             stat,
             children: node.child_count(),
@@ -118,12 +123,13 @@ impl PendingEphemerals {
     }
 }
 
-/// The changes of pending transactions. Requests are prepared against the overlay, but nothing is
-/// applied from it.
+/// The changes of pending transactions. Requests are prepared against the overlay. Transactions
+/// are applied from the log, and take only hints from here.
 ///
 /// It can be dropped and recreated from the tree, as happens when the leader changes.
 pub struct Overlay {
     changes: Changes,
+    pub(super) hints: Hints,
     /// The number of the last change of each path.
     index: HashTable<usize>,
     hasher: FixedState,
@@ -142,6 +148,7 @@ pub struct Overlay {
 #[derive(Default)]
 struct Savepoint {
     changes: usize,
+    hints: usize,
     digest: u64,
 }
 
@@ -152,6 +159,7 @@ impl Overlay {
         let hasher = || FixedState::with_seed(tree.options.hash_seed);
         Overlay {
             changes: Changes::default(),
+            hints: Hints::default(),
             index: HashTable::new(),
             hasher: hasher(),
             created: PendingEphemerals(HashMap::with_hasher(hasher())),
@@ -196,8 +204,10 @@ impl Overlay {
                 self.created.remove(&change);
             }
         }
-        if self.changes.queue.is_empty() && self.changes.queue.capacity() > RETAINED_CHANGES {
-            (self.changes.queue, self.index) = Default::default();
+        self.hints.discard_upto(applied);
+        let capacity = self.changes.queue.capacity().max(self.hints.queue.capacity());
+        if self.changes.queue.is_empty() && capacity > RETAINED_CHANGES {
+            (self.changes.queue, self.index, self.hints) = Default::default();
         }
     }
 
@@ -259,10 +269,16 @@ impl Overlay {
         changes.queue.push_back(change);
     }
 
+    /// Records the hint for the next operation of the transaction `zxid`.
+    pub(super) fn add_hint(&mut self, zxid: Zxid, node: Option<NodeId>, digest_prefix: u32) {
+        self.hints.queue.push_back(Hint { zxid, node, digest_prefix });
+    }
+
     /// Starts a request, whose changes can be rolled back until the next one starts or any change
     /// is pruned.
     pub(crate) fn begin(&mut self) {
-        self.savepoint = Savepoint { changes: self.changes.queue.len(), digest: self.digest };
+        let (changes, hints) = (self.changes.queue.len(), self.hints.queue.len());
+        self.savepoint = Savepoint { changes, hints, digest: self.digest };
     }
 
     /// Rolls back the changes since [`Overlay::begin`].
@@ -282,6 +298,7 @@ impl Overlay {
                 entry.remove();
             }
         }
+        self.hints.queue.truncate(self.savepoint.hints);
         self.digest = self.savepoint.digest;
     }
 

@@ -80,7 +80,7 @@ const RECOUNTS_MAX: usize = 16;
 pub(super) struct Preparer<'p> {
     pub(super) tree: &'p Tree,
     rules: &'p Rules,
-    context: &'p TxnContext<'p>,
+    pub(super) context: &'p TxnContext<'p>,
     acl_cache: AclCache,
 }
 
@@ -291,14 +291,16 @@ impl Preparer<'_> {
         let owner = self.owner_for(create, mode);
         let node = PendingNode {
             zxid,
+            id: None,
             exists: true,
             stat: self.new_stat(owner),
             children: 0,
             acl: overlay.to_acl_list(&acl),
-            digest_prefix: self.digest_prefix(&path, create.data),
+            digest_prefix: self.tree.digest_prefix(&path, create.data),
             data_len,
             digest_contribution: 0,
         };
+        overlay.add_hint(zxid, parent.id, node.digest_prefix);
         overlay.change(self.tree, parent_path, zxid, parent);
         overlay.change(self.tree, &path, zxid, node);
 
@@ -382,6 +384,7 @@ impl Preparer<'_> {
         if node.children > 0 {
             return Err(ErrorCode::NotEmpty);
         }
+        overlay.add_hint(self.context.zxid, node.id, 0);
         let deleted = PendingNode { exists: false, ..node };
         overlay.change(self.tree, &delete.path, self.context.zxid, deleted);
         self.update_parent_on_delete(overlay, parent_path, parent);
@@ -404,6 +407,7 @@ impl Preparer<'_> {
         if let Owner::Session(_) = self.owner_of(&node) {
             return Err(ErrorCode::BadVersion);
         }
+        overlay.add_hint(self.context.zxid, node.id, 0);
         self.remove(overlay, path, parent_path, node);
         Ok(Txn::DeleteContainer(DeleteTxn { path: path.clone() }))
     }
@@ -443,7 +447,8 @@ impl Preparer<'_> {
         node.stat.mzxid = self.context.zxid;
         node.stat.mtime = self.context.wall_ms;
         node.data_len = data_len;
-        node.digest_prefix = self.digest_prefix(&set.path, set.data);
+        node.digest_prefix = self.tree.digest_prefix(&set.path, set.data);
+        overlay.add_hint(self.context.zxid, node.id, node.digest_prefix);
         overlay.change(self.tree, &set.path, self.context.zxid, node);
         Ok(Txn::SetData(SetDataTxn { path: set.path.clone(), data: set.data, version }))
     }
@@ -458,7 +463,7 @@ impl Preparer<'_> {
         }
         (node.stat.version, node.data_len) = (-1, length(text));
         (node.stat.mzxid, node.stat.mtime) = (self.context.zxid, self.context.wall_ms);
-        node.digest_prefix = self.digest_prefix(CONFIG, Some(text));
+        node.digest_prefix = self.tree.digest_prefix(CONFIG, Some(text));
         overlay.change(self.tree, CONFIG, self.context.zxid, node);
         Ok(Txn::Reconfig(SetDataTxn { path: CONFIG.into(), data: Some(text), version: -1 }))
     }
@@ -507,10 +512,6 @@ impl Preparer<'_> {
 
     pub(super) fn owner_of(&self, node: &PendingNode) -> Owner {
         Owner::read(node.stat.ephemeral_owner, self.tree.options().types)
-    }
-
-    fn digest_prefix(&self, path: &str, data: Option<&[u8]>) -> u32 {
-        if self.tree.is_in_digest(path) { digest::prefix(path, data) } else { 0 }
     }
 
     pub(super) fn check_permission(&self, perms: i32, acl: &AclList) -> Result<(), ErrorCode> {

@@ -25,7 +25,7 @@ use wire::{AddWatchMode, EventType, WatchedKind};
 use crate::acl::table::AclList;
 use crate::paged::PagedVec;
 use crate::sharded::ShardedMap;
-use crate::state::tree::Tree;
+use crate::state::tree::{NodeRef, Tree};
 use crate::store::{NodeId, Store};
 use crate::txn::apply::{Change, ChangeKind};
 pub use listing::WatchCursor;
@@ -171,26 +171,27 @@ impl Watches {
         }
     }
 
-    /// Adds a one-shot watch on a node's data, or on the creation of a missing node.
-    pub fn watch_data(&mut self, tree: &Tree, conn: ConnId, path: &str) {
-        self.add(tree, conn, path, &[(TableKind::Data, WatchKinds::STANDARD)]);
+    /// Adds a one-shot watch on a node's data, or on the creation of a missing node. `node` is the
+    /// result of looking up `path`.
+    pub fn watch_data(&mut self, node: Option<NodeRef<'_>>, conn: ConnId, path: &str) {
+        self.add(node, conn, path, &[(TableKind::Data, WatchKinds::STANDARD)]);
     }
 
-    /// Adds a one-shot watch on a node's children.
-    pub fn watch_children(&mut self, tree: &Tree, conn: ConnId, path: &str) {
-        self.add(tree, conn, path, &[(TableKind::Child, WatchKinds::STANDARD)]);
+    /// Adds a one-shot watch on a node's children. `node` is the result of looking up `path`.
+    pub fn watch_children(&mut self, node: Option<NodeRef<'_>>, conn: ConnId, path: &str) {
+        self.add(node, conn, path, &[(TableKind::Child, WatchKinds::STANDARD)]);
     }
 
     /// Adds a persistent watch, recursive or not.
     pub fn watch_persistent(&mut self, tree: &Tree, conn: ConnId, path: &str, mode: AddWatchMode) {
-        let persistent = WatchKinds::PERSISTENT;
+        let (node, persistent) = (tree.node(path), WatchKinds::PERSISTENT);
         match mode {
             AddWatchMode::Persistent => {
                 let both = [(TableKind::Data, persistent), (TableKind::Child, persistent)];
-                self.add(tree, conn, path, &both);
+                self.add(node, conn, path, &both);
             }
             AddWatchMode::PersistentRecursive => {
-                self.add(tree, conn, path, &[(TableKind::Data, WatchKinds::RECURSIVE)]);
+                self.add(node, conn, path, &[(TableKind::Data, WatchKinds::RECURSIVE)]);
             }
         }
     }
@@ -198,7 +199,7 @@ impl Watches {
     /// True if the connection has a watch of this kind on `path`.
     #[must_use]
     pub fn contains(&self, tree: &Tree, conn: ConnId, path: &str, kind: WatchedKind) -> bool {
-        let watched = self.target(tree, path).zip(self.number(conn));
+        let watched = self.target(tree.node(path), path).zip(self.number(conn));
         watched.is_some_and(|(target, watcher)| {
             let (in_data, in_child) = kinds_by_table(kind);
             self.data.kinds(target, watcher).has_any(in_data)
@@ -208,7 +209,8 @@ impl Watches {
 
     /// Removes the connection's watches of this kind on `path`. Returns whether there were any.
     pub fn remove(&mut self, tree: &Tree, conn: ConnId, path: &str, kind: WatchedKind) -> bool {
-        let Some((target, watcher)) = self.target(tree, path).zip(self.number(conn)) else {
+        let Some((target, watcher)) = self.target(tree.node(path), path).zip(self.number(conn))
+        else {
             return false;
         };
         let (in_data, in_child) = kinds_by_table(kind);
@@ -369,11 +371,17 @@ impl Watches {
         }
     }
 
-    fn add(&mut self, tree: &Tree, conn: ConnId, path: &str, kinds: &[(TableKind, WatchKinds)]) {
+    fn add(
+        &mut self,
+        node: Option<NodeRef<'_>>,
+        conn: ConnId,
+        path: &str,
+        kinds: &[(TableKind, WatchKinds)],
+    ) {
         if !self.closed.is_empty() {
             self.reclaim_for(path);
         }
-        let target = match self.target(tree, path) {
+        let target = match self.target(node, path) {
             Some(target) => target,
             None => self.missing.find_or_add(path),
         };
@@ -387,8 +395,8 @@ impl Watches {
     ///
     /// A lookup of the empty path finds the root, but no event has that path. As in Java, a watch
     /// on it never fires.
-    fn target(&self, tree: &Tree, path: &str) -> Option<WatchTarget> {
-        let node = tree.store.find(path).filter(|_| !path.is_empty()).map(NodeId::watch_target);
+    fn target(&self, node: Option<NodeRef<'_>>, path: &str) -> Option<WatchTarget> {
+        let node = node.filter(|_| !path.is_empty()).map(|it| it.id().watch_target());
         node.or_else(|| self.missing.find(path))
     }
 

@@ -60,11 +60,11 @@ impl Fixture {
     }
 
     fn data(&mut self, conn: ConnId, path: &str) {
-        self.watches.watch_data(&self.tree, conn, path);
+        self.watches.watch_data(self.tree.node(path), conn, path);
     }
 
     fn children(&mut self, conn: ConnId, path: &str) {
-        self.watches.watch_children(&self.tree, conn, path);
+        self.watches.watch_children(self.tree.node(path), conn, path);
     }
 
     fn persistent(&mut self, conn: ConnId, path: &str, mode: AddWatchMode) {
@@ -283,9 +283,9 @@ fn expected(model: &mut BTreeMap<(&'static str, u64), u8>, path: &str) -> BTreeS
 #[test]
 fn largest_watcher_of_missing_paths_is_evicted() {
     let Fixture { tree, mut watches, .. } = Fixture::new();
-    watches.watch_data(&tree, A, "/awaited");
-    watches.watch_data(&tree, A, "/a");
-    (0..100).for_each(|number| watches.watch_data(&tree, B, &std::format!("/{number:0100}")));
+    watches.watch_data(None, A, "/awaited");
+    watches.watch_data(tree.node("/a"), A, "/a");
+    (0..100).for_each(|number| watches.watch_data(None, B, &std::format!("/{number:0100}")));
     assert_eq!(watches.largest_watchers(20_000), []);
     assert_eq!(watches.largest_watchers(10_000), [B]);
     watches.remove_conn(B);

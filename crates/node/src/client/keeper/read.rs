@@ -88,8 +88,8 @@ pub(in crate::client) fn read(
     for part in watched {
         // The lock is taken for each path, so that other readers can set watches meanwhile.
         replica.watches.with(|watches| match matches!(part, KeeperRead::List(_)) {
-            true => watches.watch_children(tree, context.conn.id, part.path()),
-            false => watches.watch_data(tree, context.conn.id, part.path()),
+            true => watches.watch_children(tree.node(part.path()), context.conn.id, part.path()),
+            false => watches.watch_data(tree.node(part.path()), context.conn.id, part.path()),
         });
     }
     Ok(())
