@@ -269,6 +269,33 @@ fn tls_handshakes_are_bounded_in_number_and_time() -> Result<()> {
     Ok(())
 }
 
+/// C-065
+#[test]
+fn tls_handshakes_beyond_the_default_limit_wait_for_their_turn() -> Result<()> {
+    const LIMIT: i64 = 1000;
+    raise_file_limit(2048)?;
+    let pki = Pki::new()?;
+    let (server, address) = pki.serve("nio.sessionlessCnxnTimeout=60000")?;
+    let wait_for = |count| {
+        wait_until("the handshakes are counted", DEADLINE, || {
+            Ok(server.metric("zk_outstanding_tls_handshake")? == count)
+        })
+    };
+    let stall = |_| {
+        let mut socket = TcpStream::connect(address)?;
+        socket.write_all(&[tls::HANDSHAKE_RECORD]).map(|()| socket)
+    };
+    let mut stalled = (0..LIMIT).map(stall).collect::<Result<Vec<_>, _>>()?;
+    wait_for(LIMIT)?;
+    let client = pki.client("server")?;
+    let waiting = std::thread::spawn(move || word(&client, address, "ruok"));
+    wait_for(LIMIT + 1)?;
+    stalled.pop();
+    ensure!(waiting.join().expect("the client does not panic")? == "imok");
+    ensure!(server.metric("zk_tls_handshake_exceeded")? == 0);
+    Ok(())
+}
+
 #[test]
 fn tls_replies_survive_a_full_socket() -> Result<()> {
     const READS: usize = 40;

@@ -36,9 +36,10 @@ topic! { "TLS";
         .new_effect("a client with this certificate passes every ACL check")
         .when(|it| it.tls.client.is_some());
     // Java has no limit unless one is set (C-065).
-    /// Limit on TLS handshakes with clients in progress. Further connections are closed.
-    HANDSHAKE_LIMIT: Typed<u32> = property("netty.server.outstandingHandshake.limit")
-        .custom("handshakes", 1000, handshakes_max);
+    /// Limit on TLS handshakes with clients in progress. Further connections wait, or are closed if
+    /// the key is set.
+    HANDSHAKE_LIMIT: Typed<Option<u32>, u32> = property("netty.server.outstandingHandshake.limit")
+        .custom("handshakes", 1000, |key, it| it.unsigned(key).filter(|limit| *limit > 0));
 }
 
 /// The JVM's properties that restrict TLS, each with the `ssl.*` key that has the same effect here.
@@ -71,6 +72,8 @@ pub struct ClientTls {
     /// `client.portUnification`: `clientPort` serves both plaintext and TLS.
     pub is_unified: bool,
     pub handshakes_max: u32,
+    /// True if the operator has set that limit. As in Java, further connections are then closed.
+    pub is_handshake_limit_set: bool,
 }
 
 /// TLS on the quorum and election ports.
@@ -116,10 +119,6 @@ impl Tls {
     }
 }
 
-fn handshakes_max(key: &Number, settings: &Settings) -> u32 {
-    settings.unsigned(key).filter(|limit| *limit > 0).unwrap_or(key.default)
-}
-
 fn describe_key_store(setting: &Setting, config: &ServerConfig) -> Option<String> {
     let who = match setting.key.trim_start_matches("-Dzookeeper.") {
         "ssl.keyStore.location" if config.tls.client.is_some() => "clients",
@@ -150,9 +149,11 @@ impl Reader<'_> {
             let problem = "Java classes cannot be loaded, so only x509 is supported";
             return Err(self.error("ssl.authProvider", problem));
         }
-        let handshakes_max = self.settings.get(&HANDSHAKE_LIMIT);
+        let limit = self.settings.get(&HANDSHAKE_LIMIT);
+        let handshakes_max = limit.unwrap_or(HANDSHAKE_LIMIT.default);
+        let is_handshake_limit_set = limit.is_some();
         let settings = self.parse(Purpose::ClientPort)?;
-        Ok(Some(ClientTls { settings, is_unified, handshakes_max }))
+        Ok(Some(ClientTls { settings, is_unified, handshakes_max, is_handshake_limit_set }))
     }
 
     fn quorum_tls(&self) -> Result<Option<QuorumTls>, ConfigError> {

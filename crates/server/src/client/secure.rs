@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::net::TcpStream;
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::metrics::{Counter, Metrics, Refusal};
 use crate::net::services::Services;
@@ -20,9 +21,12 @@ pub(crate) struct SecurePort {
     pub(crate) endpoint: Arc<TlsEndpoint>,
     /// True if the port also serves plaintext.
     pub(crate) is_unified: bool,
-    /// The limit on handshakes in progress, on all client ports together (C-065).
-    pub(crate) handshakes_max: u64,
-    /// The limit on the time from the accept to the end of the handshake.
+    /// A permit for each handshake that may run, on all client ports together (C-065).
+    pub(crate) handshakes: Arc<Semaphore>,
+    /// True if a connection waits for a permit, with its first record unread. The limits on
+    /// connections bound this queue.
+    pub(crate) may_wait: bool,
+    /// The limit on that wait, and on the rest of the time from the accept to the handshake's end.
     pub(crate) timeout: Duration,
 }
 
@@ -36,6 +40,13 @@ impl Drop for InProgress<'_> {
 }
 
 impl SecurePort {
+    async fn acquire_permit(&self) -> Option<SemaphorePermit<'_>> {
+        match self.may_wait {
+            true => timeout(self.timeout, self.handshakes.acquire()).await.ok()?.ok(),
+            false => self.handshakes.try_acquire().ok(),
+        }
+    }
+
     /// Returns the established connection. A failure is counted and logged here.
     pub(crate) async fn establish(
         &self,
@@ -55,15 +66,16 @@ impl SecurePort {
             false if self.is_unified => return Some(Transport::Plain(socket)),
             false => Err(io::Error::other("the client does not speak TLS")),
             true => {
-                let pending = services.tls.handshakes.fetch_add(1, Ordering::Relaxed);
+                services.tls.handshakes.fetch_add(1, Ordering::Relaxed);
                 let _in_progress = InProgress(&services.tls.handshakes);
-                if pending >= self.handshakes_max {
+                let time_left = deadline.saturating_duration_since(Instant::now());
+                let Some(_permit) = self.acquire_permit().await else {
                     metrics.add(Counter::TlsHandshakeExceeded, 1);
                     metrics.refused(Refusal::TlsHandshakeLimit);
                     tracing::warn!(%peer, "closing the connection: too many TLS handshakes at once");
                     return None;
-                }
-                let accepted = timeout_at(deadline, self.endpoint.accept(socket)).await;
+                };
+                let accepted = timeout(time_left, self.endpoint.accept(socket)).await;
                 accepted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
             }
         };

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use crate::client::acceptor::ClientPort;
@@ -40,11 +41,13 @@ pub(super) async fn bind_client_ports_during<T>(
     };
     let loaded = loaded?;
     let secure = if is_member { bind_secure_port(config)? } else { secure };
+    let handshakes_max = config.tls.client.as_ref().map_or(0, |it| it.handshakes_max);
+    let handshakes = Arc::new(Semaphore::new(handshakes_max as usize));
     let settings = |is_unified: bool| {
         let (client, endpoint) = config.tls.client.as_ref().zip(tls.client.clone())?;
         let timeout = Duration::from_millis(config.listen.sessionless_cnxn_timeout_ms.into());
-        let handshakes_max = client.handshakes_max.into();
-        let port = SecurePort { endpoint, is_unified, handshakes_max, timeout };
+        let (handshakes, may_wait) = (handshakes.clone(), !client.is_handshake_limit_set);
+        let port = SecurePort { endpoint, is_unified, handshakes, may_wait, timeout };
         (client.is_unified || !is_unified).then(|| Arc::new(port))
     };
     let plain = plain.map(|listener| ClientPort { listener, waiting, secure: settings(true) });
