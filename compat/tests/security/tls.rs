@@ -271,11 +271,13 @@ fn tls_handshakes_are_bounded_in_number_and_time() -> Result<()> {
 
 /// C-065
 #[test]
-fn tls_handshakes_beyond_the_default_limit_wait_for_their_turn() -> Result<()> {
+fn tls_handshakes_beyond_the_default_limit_wait_in_a_bounded_queue() -> Result<()> {
     const LIMIT: i64 = 1000;
-    raise_file_limit(2048)?;
+    const WAITING_MAX: i64 = 1024;
+    raise_file_limit(4096)?;
     let pki = Pki::new()?;
-    let (server, address) = pki.serve("nio.sessionlessCnxnTimeout=60000")?;
+    let (server, address) =
+        pki.serve("nio.sessionlessCnxnTimeout=60000 rookeeper.memoryLimit=64m")?;
     let wait_for = |count| {
         wait_until("the handshakes are counted", DEADLINE, || {
             Ok(server.metric("zk_outstanding_tls_handshake")? == count)
@@ -290,9 +292,12 @@ fn tls_handshakes_beyond_the_default_limit_wait_for_their_turn() -> Result<()> {
     let client = pki.client("server")?;
     let waiting = std::thread::spawn(move || word(&client, address, "ruok"));
     wait_for(LIMIT + 1)?;
+    let _later = (0..WAITING_MAX).map(stall).collect::<Result<Vec<_>, _>>()?;
+    wait_until("the last connection is refused", DEADLINE, || {
+        Ok(server.metric("zk_tls_handshake_exceeded")? == 1)
+    })?;
     stalled.pop();
     ensure!(waiting.join().expect("the client does not panic")? == "imok");
-    ensure!(server.metric("zk_tls_handshake_exceeded")? == 0);
     Ok(())
 }
 

@@ -10,10 +10,19 @@ use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::memory::MemoryBudget;
 use crate::metrics::{Counter, Metrics, Refusal};
 use crate::net::services::Services;
 use crate::net::tls::{self, TlsEndpoint};
 use crate::net::transport::Transport;
+
+/// The memory of a connection that waits for its handshake. Its first record stays in the socket.
+const WAITING_BYTES: usize = 2 << 10;
+
+/// The number of connections that may wait for their handshakes.
+pub(crate) fn waiting_max() -> u64 {
+    (MemoryBudget::WAITING_HANDSHAKES.bytes() / WAITING_BYTES) as u64
+}
 
 /// The TLS settings of one client port.
 #[derive(Debug)]
@@ -23,9 +32,8 @@ pub(crate) struct SecurePort {
     pub(crate) is_unified: bool,
     /// A permit for each handshake that may run, on all client ports together (C-065).
     pub(crate) handshakes: Arc<Semaphore>,
-    /// True if a connection waits for a permit, with its first record unread. The limits on
-    /// connections bound this queue.
-    pub(crate) may_wait: bool,
+    /// The limit on connections that hold a permit or wait for one.
+    pub(crate) pending_max: u64,
     /// The limit on that wait, and on the rest of the time from the accept to the handshake's end.
     pub(crate) timeout: Duration,
 }
@@ -40,11 +48,12 @@ impl Drop for InProgress<'_> {
 }
 
 impl SecurePort {
-    async fn acquire_permit(&self) -> Option<SemaphorePermit<'_>> {
-        match self.may_wait {
-            true => timeout(self.timeout, self.handshakes.acquire()).await.ok()?.ok(),
-            false => self.handshakes.try_acquire().ok(),
+    /// Waits behind `pending` other handshakes, unless they are too many.
+    async fn acquire_permit(&self, pending: u64) -> Option<SemaphorePermit<'_>> {
+        if pending >= self.pending_max {
+            return None;
         }
+        timeout(self.timeout, self.handshakes.acquire()).await.ok()?.ok()
     }
 
     /// Returns the established connection. A failure is counted and logged here.
@@ -66,10 +75,10 @@ impl SecurePort {
             false if self.is_unified => return Some(Transport::Plain(socket)),
             false => Err(io::Error::other("the client does not speak TLS")),
             true => {
-                services.tls.handshakes.fetch_add(1, Ordering::Relaxed);
+                let pending = services.tls.handshakes.fetch_add(1, Ordering::Relaxed);
                 let _in_progress = InProgress(&services.tls.handshakes);
                 let time_left = deadline.saturating_duration_since(Instant::now());
-                let Some(_permit) = self.acquire_permit().await else {
+                let Some(_permit) = self.acquire_permit(pending).await else {
                     metrics.add(Counter::TlsHandshakeExceeded, 1);
                     metrics.refused(Refusal::TlsHandshakeLimit);
                     tracing::warn!(%peer, "closing the connection: too many TLS handshakes at once");

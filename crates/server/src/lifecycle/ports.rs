@@ -10,7 +10,7 @@ use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use crate::client::acceptor::ClientPort;
-use crate::client::secure::SecurePort;
+use crate::client::secure::{SecurePort, waiting_max};
 use crate::client::startup_port::StartupPort;
 use crate::config::{SecureAddress, ServerConfig};
 use crate::lifecycle::ServerError;
@@ -46,8 +46,9 @@ pub(super) async fn bind_client_ports_during<T>(
     let settings = |is_unified: bool| {
         let (client, endpoint) = config.tls.client.as_ref().zip(tls.client.clone())?;
         let timeout = Duration::from_millis(config.listen.sessionless_cnxn_timeout_ms.into());
-        let (handshakes, may_wait) = (handshakes.clone(), !client.is_handshake_limit_set);
-        let port = SecurePort { endpoint, is_unified, handshakes, may_wait, timeout };
+        let waiting = if client.is_handshake_limit_set { 0 } else { waiting_max() };
+        let (handshakes, pending_max) = (handshakes.clone(), u64::from(handshakes_max) + waiting);
+        let port = SecurePort { endpoint, is_unified, handshakes, pending_max, timeout };
         (client.is_unified || !is_unified).then(|| Arc::new(port))
     };
     let plain = plain.map(|listener| ClientPort { listener, waiting, secure: settings(true) });

@@ -52,6 +52,8 @@ impl MemoryBudget {
     /// The last addresses and identities of sessions that are not connected to this server. Beyond
     /// it, further ones are not remembered.
     pub(crate) const SESSION_DIRECTORY: MemoryBudget = MemoryBudget(128, 32);
+    /// Connections that wait to begin a TLS handshake. Beyond it, further ones are closed.
+    pub(crate) const WAITING_HANDSHAKES: MemoryBudget = MemoryBudget(32, UNLIMITED);
     /// Client input between two memory checks, so that a flood is detected before the next tick.
     pub(crate) const CHECK_INTERVAL: MemoryBudget = MemoryBudget(512, UNLIMITED);
     /// How much the tree must shrink before it is compacted again.
