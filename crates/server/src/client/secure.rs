@@ -34,7 +34,7 @@ pub(crate) struct SecurePort {
     pub(crate) handshakes: Arc<Semaphore>,
     /// The limit on connections that hold a permit or wait for one.
     pub(crate) pending_max: u64,
-    /// The limit on that wait, and on the rest of the time from the accept to the handshake's end.
+    /// The limit on the wait for a permit, and separately on the rest of the handshake.
     pub(crate) timeout: Duration,
 }
 
