@@ -28,5 +28,5 @@ module.exports = [
       "no-restricted-properties": ["error", ...markup.map((property) => ({ property, message: "Use lib/dom.js." }))],
     },
   },
-  { files: ["compat/console/**"], languageOptions: { sourceType: "commonjs", globals: globals.node } },
+  { files: ["dev/compat/console/**"], languageOptions: { sourceType: "commonjs", globals: globals.node } },
 ];

@@ -12,9 +12,6 @@ use std::{env, fs};
 /// Hex digits of the commit that the version string shows.
 const COMMIT_LEN: usize = 12;
 
-/// Crates that are not linked into the binary.
-const TEST_CRATES: &[&str] = &["fuzz", "sim"];
-
 fn main() {
     let sources = sources();
     for source in &sources {
@@ -44,10 +41,8 @@ fn sources() -> Vec<PathBuf> {
     let mut found: Vec<PathBuf> =
         ["Cargo.lock", "Cargo.toml", "rust-toolchain.toml"].map(PathBuf::from).into();
     for folder in entries(Path::new("crates")) {
-        if !TEST_CRATES.iter().any(|name| folder.ends_with(name)) {
-            found.push(folder.join("Cargo.toml"));
-            add_files(&folder.join("src"), &mut found);
-        }
+        found.push(folder.join("Cargo.toml"));
+        add_files(&folder.join("src"), &mut found);
     }
     // A missing file would make Cargo rerun this script every time.
     found.retain(|path| path.is_file());

@@ -1,4 +1,4 @@
-//! `xtask fuzz`: libFuzzer on one of the targets of `crates/fuzz`.
+//! `xtask fuzz`: libFuzzer on one of the targets of `dev/fuzz`.
 
 use std::fs;
 use std::process::Command;

@@ -33,7 +33,7 @@ enum Command {
     /// Run the simulator.
     #[command(disable_help_flag = true)]
     Sim(Forwarded),
-    /// Run libFuzzer on a target of crates/fuzz.
+    /// Run libFuzzer on a target of dev/fuzz.
     Fuzz {
         /// The fuzz target.
         target: String,

@@ -94,7 +94,7 @@ pub fn check_deployments() -> Result<()> {
     for (name, mut suite) in [
         ("image", cargo::command("run --package compat --example image")),
         ("chart", cargo::command("run --package compat --example helm")),
-        ("packages", Command::new(workspace::root().join("compat/packages/run.sh"))),
+        ("packages", Command::new(workspace::root().join("dev/compat/packages/run.sh"))),
     ] {
         suite.env("ROOKEEPER_ARCHIVE", &archive).env(workspace::BIN, &binary);
         ensure!(run(&mut suite, DEADLINE)?.success(), "the tests of the {name} failed");
@@ -133,7 +133,7 @@ fn build_old_binary(commit: &str) -> Result<PathBuf> {
     Ok(binary)
 }
 
-/// Builds `compat/examples/upgrade` and returns the path of the program.
+/// Builds `dev/compat/examples/upgrade` and returns the path of the program.
 fn build_upgrade_driver() -> Result<PathBuf> {
     let mut build = cargo::command("build --quiet --package compat --example upgrade");
     build.arg("--message-format=json-render-diagnostics");

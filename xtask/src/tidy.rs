@@ -16,11 +16,14 @@ use anyhow::{Result, ensure};
 use crate::workspace::root;
 
 /// Folders that hold the project's own sources.
-const SOURCES: &[&str] = &["crates", "compat", "xtask"];
+const SOURCES: &[&str] = &["crates", "dev", "xtask"];
+
+/// The folders of the product's crates, and of those that only test and measure it.
+const CRATE_FOLDERS: [&str; 2] = ["crates", "dev"];
 
 /// The crates whose folders must not import each other in a cycle.
 const ACYCLIC: &[&str] =
-    &["compat", "crates/bench", "crates/recipes", "crates/server", "crates/sim", "crates/tree"];
+    &["crates/bench", "crates/recipes", "crates/server", "crates/tree", "dev/compat", "dev/sim"];
 
 /// Runs all checks and prints every problem.
 pub fn run() -> Result<()> {
@@ -41,10 +44,10 @@ pub fn run() -> Result<()> {
     Ok(())
 }
 
-/// The names of the crates that exist, sorted.
-fn crates() -> Result<Vec<String>> {
+/// The names of the crates in a folder, sorted.
+fn crates(folder: &str) -> Result<Vec<String>> {
     let mut names = Vec::new();
-    for entry in fs::read_dir(root().join("crates"))? {
+    for entry in fs::read_dir(root().join(folder))? {
         let entry = entry?;
         if entry.path().join("src").is_dir() {
             names.push(entry.file_name().to_string_lossy().into_owned());

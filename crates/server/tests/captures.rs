@@ -1,6 +1,6 @@
 //! Replays traffic between Apache ZooKeeper servers, recorded by
-//! `compat/examples/record_quorum.rs`. Rookeeper must decode all of it, encode it identically, and
-//! send the same packets in each role.
+//! `dev/compat/examples/record_quorum.rs`. Rookeeper must decode all of it, encode it identically,
+//! and send the same packets in each role.
 
 use std::collections::BTreeMap;
 

@@ -112,7 +112,7 @@ pub(super) const STEPS: &[Step] = &[
         run: |job| {
             let config = ["--max-warnings=0", "--config", "crates/console/eslint.config.cjs"];
             job.check(
-                web_tool("eslint").args(config).args(["crates/console/web", "compat/console"]),
+                web_tool("eslint").args(config).args(["crates/console/web", "dev/compat/console"]),
             )
         },
         ..CHECK
@@ -240,7 +240,7 @@ pub(super) const STEPS: &[Step] = &[
 /// The names of the suites: the test targets of `compat` and of the root package.
 pub(super) fn suites() -> Result<Vec<String>> {
     let mut names = Vec::new();
-    for folder in ["compat/tests", "crates/rookeeper/tests"] {
+    for folder in ["dev/compat/tests", "crates/rookeeper/tests"] {
         for entry in fs::read_dir(root().join(folder))? {
             let path = entry?.path();
             if path.extension().is_some_and(|it| it == "rs") || path.join("main.rs").exists() {

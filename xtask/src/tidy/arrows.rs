@@ -6,6 +6,7 @@ use std::path::Path;
 use anyhow::Result;
 use serde_json::Value;
 
+use super::CRATE_FOLDERS;
 use crate::cargo::packages;
 use crate::workspace::root;
 
@@ -42,6 +43,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("image", &["config", "formats", "sasl", "storage", "tree", "zab", "base"]),
     ("devtools", &[]),
     ("scripts", &["tree", "wire", "base"]),
+    ("compat", &["devtools", "server", "storage", "recipes", "client", "tree", "wire", "base"]),
     ("fuzz", &[]),
     ("measure", &[]),
     (
@@ -53,8 +55,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 /// External libraries that only the listed crates may use.
 ///
 /// The recipes use tokio's channels and the simulator its I/O traits. Neither uses its runtime.
-const CONFINED: &[(&str, &[&str])] =
-    &[("tokio", &["server", "httpd", "client", "recipes", "ops", "cli", "console", "sim"])];
+const CONFINED: &[(&str, &[&str])] = &[(
+    "tokio",
+    &["server", "httpd", "client", "recipes", "ops", "cli", "console", "sim", "compat"],
+)];
 
 /// A crate and its direct dependencies, without dev-dependencies. Workspace crates are named by
 /// folder, and others by package.
@@ -71,7 +75,7 @@ fn problems(subject: &Crate) -> Vec<String> {
     let name = &subject.name;
     let Some((_, allowed)) = ALLOWED_DEPENDENCIES.iter().find(|(from, _)| from == name) else {
         return vec![format!(
-            "crates/{name} has no row in the dependency table (xtask/src/tidy/arrows.rs)"
+            "{name} has no row in the dependency table (xtask/src/tidy/arrows.rs)"
         )];
     };
     let known = |used: &str| ALLOWED_DEPENDENCIES.iter().any(|&(from, _)| from == used);
@@ -80,14 +84,14 @@ fn problems(subject: &Crate) -> Vec<String> {
         subject.uses.iter().any(|used| used == library) && !users.contains(&name.as_str())
     });
     stray
-        .map(|used| format!("crates/{name} must not depend on crates/{used}"))
+        .map(|used| format!("{name} must not depend on {used}"))
         .chain(confined.map(|(library, users)| {
-            format!("crates/{name} must not depend on {library}; only {users:?} may")
+            format!("{name} must not depend on {library}; only {users:?} may")
         }))
         .collect()
 }
 
-/// The crates under `crates/` as cargo sees them.
+/// The crates in [`CRATE_FOLDERS`], as cargo sees them.
 fn crates() -> Result<Vec<Crate>> {
     let packages = packages()?;
     let folders: BTreeMap<&str, &str> = packages.iter().filter_map(folder).collect();
@@ -98,10 +102,11 @@ fn crates() -> Result<Vec<Crate>> {
     Ok(crates.collect())
 }
 
-/// Returns a package's name and its folder, if it is under `crates/`.
+/// Returns a package's name and its folder, if it is in one of the [`CRATE_FOLDERS`].
 fn folder(package: &Value) -> Option<(&str, &str)> {
     let source = Path::new(package["targets"][0]["src_path"].as_str()?);
-    let name = source.strip_prefix(root().join("crates")).ok()?.iter().next()?.to_str()?;
+    let inner = CRATE_FOLDERS.iter().find_map(|it| source.strip_prefix(root().join(it)).ok())?;
+    let name = inner.iter().next()?.to_str()?;
     Some((package["name"].as_str()?, name))
 }
 
@@ -123,7 +128,8 @@ mod tests {
     #[test]
     fn forbidden_dependencies_are_reported() {
         assert!(check("server", &["node", "wire", "tokio", "bytes"]).is_empty());
-        assert_eq!(check("zab", &["wire"]), ["crates/zab must not depend on crates/wire"]);
+        assert_eq!(check("zab", &["wire"]), ["zab must not depend on wire"]);
+        assert_eq!(check("server", &["compat"]), ["server must not depend on compat"]);
         assert_eq!(check("node", &["base", "tokio"]).len(), 1);
         assert_eq!(check("novelty", &[]).len(), 1);
     }

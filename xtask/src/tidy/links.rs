@@ -12,7 +12,7 @@ use crate::workspace::{files, root};
 pub(super) fn check() -> Result<Vec<String>> {
     let mut problems = Vec::new();
     // The links of the benchmark's templates are checked in the page that is made of them.
-    for page in files(&["*.md", ":!crates/measure/src/page"])? {
+    for page in files(&["*.md", ":!dev/measure/src/page"])? {
         for link in broken_links(&root().join(&page))? {
             problems.push(format!("{} links to {link}, which does not exist", page.display()));
         }

@@ -50,7 +50,7 @@ fn mutant_query(file: &Path, source: &str) -> Option<String> {
 /// Reports the pure crates that are not `no_std`.
 fn impure() -> Result<Vec<String>> {
     let mut problems = Vec::new();
-    for name in crates()?.iter().filter(|name| PURE.contains(&name.as_str())) {
+    for name in crates("crates")?.iter().filter(|name| PURE.contains(&name.as_str())) {
         let root = Path::new("crates").join(name).join("src/lib.rs");
         if !text(&root)?.lines().any(|line| line == "#![no_std]") {
             problems.push(format!("{} is not #![no_std]", root.display()));

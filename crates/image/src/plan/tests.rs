@@ -1,5 +1,5 @@
-//! Tables of containers and their plans. `compat/tests/installation/image_variables.rs` runs the
-//! variables of the official image and of Bitnami's through the scripts.
+//! Tables of containers and their plans. `dev/compat/tests/installation/image_variables.rs` runs
+//! the variables of the official image and of Bitnami's through the scripts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};

@@ -1,5 +1,5 @@
-//! What `cp`, `mv`, `export` and `import` keep, refuse and report. `compat/tests/shell/copies.rs`
-//! has the cases that also run on Apache ZooKeeper.
+//! What `cp`, `mv`, `export` and `import` keep, refuse and report.
+//! `dev/compat/tests/shell/copies.rs` has the cases that also run on Apache ZooKeeper.
 
 use crate::Workspace;
 

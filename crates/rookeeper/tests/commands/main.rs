@@ -1,6 +1,6 @@
 //! The command line against a real server: options, output and exit codes.
 //!
-//! The comparison with Apache's shell and toolkits is in `compat/tests`.
+//! The comparison with Apache's shell and toolkits is in `dev/compat/tests`.
 
 #![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 

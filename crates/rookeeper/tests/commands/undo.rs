@@ -1,4 +1,5 @@
-//! `rookeeper undo`. `compat/tests/ensemble/undo.rs` has random workloads, and Apache ZooKeeper.
+//! `rookeeper undo`. `dev/compat/tests/ensemble/undo.rs` has random workloads, and Apache
+//! ZooKeeper.
 
 use compat::client::Session;
 use wire::CreateMode;

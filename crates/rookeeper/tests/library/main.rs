@@ -1,7 +1,7 @@
 //! The client library and the recipes against a real Rookeeper server.
 //!
 //! Each test starts its own server. The tests that need Apache ZooKeeper or another client are in
-//! `compat/tests`.
+//! `dev/compat/tests`.
 
 mod client;
 mod recipes;

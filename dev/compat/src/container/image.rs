@@ -1,0 +1,110 @@
+//! Lays out the build contexts, and starts the engine.
+
+use std::path::{self, Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+use std::{env, fs};
+
+use anyhow::{Result, ensure};
+
+use crate::harness::{process, workspace};
+
+/// Names an archive of `cargo xtask dist` to build from, instead of the binary under test.
+const ARCHIVE: &str = "ROOKEEPER_ARCHIVE";
+
+/// The variable that `engine.sh` sets.
+const IN_ENGINE: &str = "ROOKEEPER_IN_ENGINE";
+
+/// The commit of the first release with an image and a chart.
+const RELEASE: &str = "3c3acd05";
+
+const DEADLINE: Duration = Duration::from_secs(300);
+
+/// An image in the engine.
+#[derive(Clone, Copy, Debug)]
+pub enum Image {
+    /// The checkout's, with the binary under test or the archive in `ROOKEEPER_ARCHIVE`.
+    Current,
+    /// The Dockerfile and the scripts of 0.1.0. It has that release's binary once
+    /// `cargo xtask release-check upgrade` has built it, and until then the one under test.
+    Released,
+}
+
+impl Image {
+    /// Returns the name and the tag.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Image::Current => "rookeeper:local",
+            Image::Released => "rookeeper:released",
+        }
+    }
+}
+
+fn contexts() -> PathBuf {
+    workspace::target().join("podman/contexts")
+}
+
+/// Returns a folder with `deploy` as 0.1.0 had it.
+#[must_use]
+pub fn released_files() -> PathBuf {
+    contexts().join("released")
+}
+
+/// Builds the images, and runs this program again with the engine. Only that second run returns.
+/// It has no network, so fetch what it needs beforehand.
+pub fn enter_engine() -> Result<()> {
+    if env::var_os(IN_ENGINE).is_some() {
+        return Ok(());
+    }
+    ensure!(rustix::process::geteuid().is_root(), "the container tests need root");
+    let state = workspace::target().join("podman");
+    fs::create_dir_all(&state)?;
+    let lock = fs::File::create(state.join("lock"))?;
+    lock.lock()?;
+    lay_out_contexts()?;
+    let mut engine = Command::new(workspace::root().join("dev/compat/src/container/engine.sh"));
+    engine.args([state, contexts(), env::current_exe()?]).args(env::args_os().skip(1));
+    std::process::exit(engine.status()?.code().unwrap_or(1))
+}
+
+fn lay_out_contexts() -> Result<()> {
+    let (local, released, root) = (contexts().join("local"), released_files(), workspace::root());
+    if contexts().exists() {
+        fs::remove_dir_all(contexts())?;
+    }
+    run_in(&local, r#"cp -r "$1"/{bin,conf,deploy} ."#, &root)?;
+    run_in(
+        &released,
+        &format!(r#"git -C "$1" archive {RELEASE} bin conf deploy | tar -x"#),
+        &root,
+    )?;
+    match env::var_os(ARCHIVE) {
+        Some(archive) => {
+            let script = r#"cp "$1" target/dist/; tar -xf "$1" --strip-components=1 --wildcards '*/bin/rookeeper'"#;
+            run_in(&local, script, archive.as_ref())?;
+        }
+        None => pack(&local, &workspace::binary())?,
+    }
+    let old = workspace::cache().join("releases").join(RELEASE).join("rookeeper");
+    if old.exists() {
+        return pack(&released, &old);
+    }
+    println!("{} is missing, so the image of 0.1.0 gets the binary under test", old.display());
+    pack(&released, &local.join("bin/rookeeper"))
+}
+
+/// Adds an archive like that of `cargo xtask dist`. It is reproducible, so its layers are reused.
+fn pack(context: &Path, binary: &Path) -> Result<()> {
+    let script = r#"strip -o bin/rookeeper "$1"
+        tar --sort=name --mtime=@0 -c ./bin ./conf |
+            gzip -1n > "target/dist/rookeeper-0.0.0-linux-$(uname -m).tar.gz""#;
+    run_in(context, script, binary)
+}
+
+fn run_in(context: &Path, script: &str, argument: &Path) -> Result<()> {
+    fs::create_dir_all(context.join("target/dist"))?;
+    let mut bash = Command::new("bash");
+    bash.args(["-euo", "pipefail", "-c", script, "bash"]).arg(path::absolute(argument)?);
+    process::run_quiet(bash.current_dir(context), DEADLINE)
+}

@@ -1,0 +1,140 @@
+//! The web console in headless Chromium. The scenarios are in `dev/compat/console`.
+
+use anyhow::{Result, bail, ensure};
+use compat::ensemble::Ensemble;
+use compat::harness::browser;
+use compat::script::{self, Target};
+use compat::{Kind, Release, Server, Settings};
+
+#[test]
+fn console_works_with_three_members() -> Result<()> {
+    check_pages(Kind::under_test())
+}
+
+#[test]
+fn console_works_with_apache_zookeeper() -> Result<()> {
+    check_pages(Kind::Java(Release::V3_9))
+}
+
+/// C-124: a console that `zoo.cfg` turns on has no rights of its own, and one that others can reach
+/// needs a token.
+#[test]
+fn console_is_guarded() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let jaas = folder.path().join("jaas.conf");
+    let module = "org.apache.zookeeper.server.auth.DigestLoginModule";
+    std::fs::write(&jaas, format!("Server {{ {module} required user_ann=\"secret\"; }};"))?;
+    let port = compat::ports::free(1);
+    let settings = Settings::new(folder.path())
+        .line("rookeeper.memoryLimit=256m")
+        .line("4lw.commands.whitelist=srvr")
+        .line(format!("rookeeper.consolePort={port}"))
+        .line("authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider")
+        .line("sessionRequireClientSASLAuth=true")
+        .property(format!("java.security.auth.login.config={}", jaas.display()));
+    let mut server = Server::start(Kind::rookeeper(), &settings)?;
+    server.wait_for_log("console is at")?;
+    let arguments = [server.addr().to_string(), format!("http://127.0.0.1:{port}/")];
+    run("guards.js", &arguments, &mut server, 8)
+}
+
+#[test]
+fn console_shows_and_edits_the_data_of_applications() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut server = Server::start(Kind::rookeeper(), &Settings::new(folder.path()))?;
+    run("znodes.js", &[server.addr().to_string()], &mut server, 9)
+}
+
+/// C-195, C-196
+#[test]
+fn console_lists_and_closes_sessions_without_a_configuration() -> Result<()> {
+    let (folder, port) = (tempfile::tempdir()?, compat::ports::free(2));
+    let arguments = [port.to_string(), (port + 1).to_string(), folder.path().display().to_string()];
+    run("sessions.js", &arguments, &mut Mocks, 3)
+}
+
+#[test]
+fn console_shows_history_and_undoes_it() -> Result<()> {
+    let (folder, port) = (tempfile::tempdir()?, compat::ports::free(2));
+    let admin = format!("http://127.0.0.1:{}", port + 1);
+    let settings = Settings::new(folder.path())
+        .line(format!("rookeeper.consolePort={port}"))
+        .line("admin.enableServer=true\nadmin.serverAddress=127.0.0.1")
+        .line(format!("admin.serverPort={}", port + 1))
+        .line("DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
+    let mut server = Server::start(Kind::rookeeper(), &settings)?;
+    server.wait_for_log("console is at")?;
+    let arguments = [server.addr().to_string(), format!("http://127.0.0.1:{port}/"), admin];
+    run("history.js", &arguments, &mut server, 5)
+}
+
+#[test]
+fn console_keeps_ensembles_apart_and_speaks_chinese() -> Result<()> {
+    let (folders, port) = ([tempfile::tempdir()?, tempfile::tempdir()?], compat::ports::free(1));
+    let settings = Settings::new(folders[0].path())
+        .line("admin.enableServer=true\nadmin.serverAddress=127.0.0.1")
+        .line(format!("admin.serverPort={port}"))
+        .line("DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
+    let mut first = Server::start(Kind::rookeeper(), &settings)?;
+    let settings = Settings::new(folders[1].path()).line("4lw.commands.whitelist=srvr");
+    let second = Server::start(Kind::rookeeper(), &settings)?;
+    let admin = format!("http://127.0.0.1:{port}");
+    let arguments = [first.addr().to_string(), second.addr().to_string(), admin];
+    run("ensembles.js", &arguments, &mut first, 8)
+}
+
+#[test]
+fn console_has_a_translation_of_every_text() -> Result<()> {
+    run("translations.js", &[], &mut Mocks, 3)
+}
+
+/// C-143
+#[test]
+fn console_reports_a_member_with_another_tree() -> Result<()> {
+    run("divergence.js", &[], &mut Mocks, 1)
+}
+
+/// The script runs its own servers.
+struct Mocks;
+
+impl Target for Mocks {
+    fn restart(&mut self) -> Result<()> {
+        bail!("there is no server to restart")
+    }
+
+    fn log_excerpt(&self) -> String {
+        String::new()
+    }
+}
+
+fn check_pages(kind: Kind) -> Result<()> {
+    let ensemble = Ensemble::of(&vec![kind; 3]).start()?;
+    run("pages.js", &[ensemble.connect_string()], &mut LeaderKiller(ensemble), 18)
+}
+
+fn run(
+    program: &str,
+    arguments: &[String],
+    target: &mut (impl Target + Send),
+    scenarios: usize,
+) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut node = browser::command(program, folder.path())?;
+    let passed = script::run(node.args(arguments), target)?;
+    ensure!(passed.len() == scenarios, "an unexpected number of scenarios passed: {passed:#?}");
+    Ok(())
+}
+
+/// Kills the leader when the script asks for a fault.
+struct LeaderKiller(Ensemble);
+
+impl Target for LeaderKiller {
+    fn restart(&mut self) -> Result<()> {
+        let leader = self.0.leader()?;
+        self.0[leader].kill9()
+    }
+
+    fn log_excerpt(&self) -> String {
+        self.0.logs()
+    }
+}
