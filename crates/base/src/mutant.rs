@@ -133,6 +133,8 @@ mutants! {
     LeaderVotesIgnored "a LOOKING server ignores the votes of followers and leaders (ZOOKEEPER-975)"
     EpochBeforeHistory "a learner saves currentEpoch before it has the history (ZOOKEEPER-4643)"
     EpochUsedAgain "a leader reuses an epoch that other servers have already accepted (ZOOKEEPER-335, ZOOKEEPER-1081)"
+    UsedEpochReusable "an acceptance of an epoch stays reusable after a leader has counted it"
+    ReuseSurvivesRestart "a restarted server reuses its acceptance of an epoch that it has not joined"
     ZxidCounterOverflows "a leader whose zxid counter is exhausted uses zxids of the next epoch (ZOOKEEPER-1277, ZOOKEEPER-2789)"
     OldEpochJoined "a leader derives its epoch from its log alone, and learners accept it (ZOOKEEPER-582)"
     SyncSkipsProposals "a `sync` does not wait for earlier proposals"

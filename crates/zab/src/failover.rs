@@ -9,12 +9,13 @@
 //! No timer here affects which transactions are committed. It only decides when a role ends.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use core::fmt;
 
 use base::{Epoch, ServerId};
 
 use crate::config::ConfigState;
-use crate::peer::{JoinTimer, Timing};
+use crate::packet::FailoverStatus;
+use crate::peer::JoinTimer;
+use crate::timing::Timing;
 use crate::vote::{Notification, State};
 
 /// The number of heartbeat intervals in the failover timeout.
@@ -22,62 +23,6 @@ pub(crate) const HEARTBEATS: i64 = 6;
 
 /// An absence of more than this many configured timeouts is worth an election.
 const SHORT_ABSENCE_TIMEOUTS: i64 = 4;
-
-/// What a leader tells its learners about fast failover.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct FailoverStatus {
-    /// The timeout for a silent leader; 0 turns fast failover off.
-    pub timeout_ms: u32,
-    /// The lower bound of the timeout after a short absence, for the next leader to keep.
-    pub backoff_ms: u16,
-    /// True while the leader hears no quorum that can commit. Its packets are then no sign of life.
-    pub is_isolated: bool,
-    /// At least this many epochs just before the leader's were never established.
-    pub skipped_epochs: u8,
-}
-
-impl FailoverStatus {
-    pub(crate) fn with_timeout(timeout_ms: Option<i64>) -> FailoverStatus {
-        let timeout_ms = u32::try_from(timeout_ms.unwrap_or(0)).unwrap_or(u32::MAX);
-        FailoverStatus { timeout_ms, ..FailoverStatus::default() }
-    }
-
-    /// Packs the fields into one number, from the lowest bit upward.
-    #[must_use]
-    pub fn to_bits(self) -> i64 {
-        i64::from(self.timeout_ms)
-            | i64::from(self.backoff_ms) << 32
-            | i64::from(self.is_isolated) << 48
-            | i64::from(self.skipped_epochs) << 49
-    }
-
-    /// Reverses [`FailoverStatus::to_bits`]. Returns `None` if an unknown bit is set.
-    #[must_use]
-    pub fn from_bits(bits: i64) -> Option<FailoverStatus> {
-        let status = FailoverStatus {
-            timeout_ms: u32::try_from(bits & 0xffff_ffff).ok()?,
-            backoff_ms: u16::try_from(bits >> 32 & 0xffff).ok()?,
-            is_isolated: bits >> 48 & 1 == 1,
-            skipped_epochs: u8::try_from(bits >> 49).ok()?,
-        };
-        (status.to_bits() == bits).then_some(status)
-    }
-}
-
-/// Prints the timeout, and the other fields if one is set.
-impl fmt::Display for FailoverStatus {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let FailoverStatus { timeout_ms, backoff_ms, is_isolated, skipped_epochs } = *self;
-        write!(f, "{timeout_ms}")?;
-        if backoff_ms > 0 || is_isolated {
-            write!(f, " backoff_ms={backoff_ms} isolated={is_isolated}")?;
-        }
-        if skipped_epochs > 0 {
-            write!(f, " skipped_epochs={skipped_epochs}")?;
-        }
-        Ok(())
-    }
-}
 
 /// What a voter's notification shows about this server's leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -130,9 +75,6 @@ pub(crate) struct FailoverState {
     pub(crate) abstentions: BTreeMap<ServerId, i64>,
     /// When this server has last yielded an election, if it has not served since.
     pub(crate) yielded_at_ms: Option<i64>,
-    /// True from the request to save `acceptedEpoch` until this server sends LEADERINFO or ACKEPOCH
-    /// for it. No leader has counted the acceptance, so the next one may, and skips no epoch.
-    pub(crate) is_epoch_unused: bool,
     /// The silent leader that this server has left, and when it was last heard.
     pub(crate) deposed: Option<(ServerId, i64)>,
     /// The lower bound of the timeout after a short absence, in microseconds.
@@ -178,11 +120,6 @@ impl FailoverState {
 
     pub(crate) fn has_abstained_since(&self, voter: ServerId, since_ms: i64) -> bool {
         self.abstentions.get(&voter).is_some_and(|at_ms| *at_ms >= since_ms)
-    }
-
-    /// The highest epoch whose acceptance by this server a leader may have counted.
-    pub(crate) fn last_used(&self, accepted: Epoch) -> Epoch {
-        Epoch(accepted.0.saturating_sub(self.is_epoch_unused.into()))
     }
 
     /// Records that a leader was out of touch with its quorum, and has come back. If that was only

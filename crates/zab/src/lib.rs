@@ -18,38 +18,39 @@ extern crate std;
 
 mod ahead;
 mod config;
+mod context;
+mod contract;
 mod disk_monitor;
 mod election;
+mod epochs;
 mod failover;
-mod follower;
 mod history;
 mod identity;
 mod leader;
 mod learner;
-mod link;
-mod master;
-mod observer;
 mod packet;
 mod peer;
 mod quorum;
-mod role;
 #[cfg(test)]
 mod tests;
+mod timing;
 mod vote;
 
 pub use config::{
     ClientAddress, ConfigChange, ConfigError, ConfigState, MemberAddress, Membership, PeerAddress,
     QuorumConfig, ReconfigError, ReconfigRules,
 };
-pub use election::ElectionTimeouts;
-pub use failover::FailoverStatus;
+pub use contract::{
+    Effect, ElectionCause, InitialState, Input, LeaderLostReason, PeerFault, StepDownReason,
+};
+pub use epochs::Epochs;
 pub use history::{History, LogPosition, Retention};
 pub use identity::{
     EnsembleId, ForeignServer, Identity, IdentityError, IdentityReport, Roster, StoredIdentity,
 };
-pub use leader::{LearnerStatus, StepDownReason, TransferError};
-pub use link::LeaderLostReason;
-pub use packet::{LearnerInfo, Packet, PingSeq, TreeCheck, TreeDigest};
-pub use peer::{Effect, ElectionCause, Epochs, InitialState, Input, Peer, PeerFault, Timing};
+pub use leader::{LearnerStatus, TransferError};
+pub use packet::{FailoverStatus, LearnerInfo, Packet, PingSeq, TreeCheck, TreeDigest};
+pub use peer::Peer;
 pub use quorum::{Quorum, WeightedVoter};
+pub use timing::{ElectionTimeouts, Timing};
 pub use vote::{Notification, State, Vote};

@@ -1,12 +1,11 @@
 //! The messages of ZAB's discovery, synchronization and broadcast phases.
 
 use alloc::sync::Arc;
-use core::iter;
+use core::{fmt, iter};
 
 use base::{Capabilities, Epoch, ServerId, Zxid};
 
 use crate::config::QuorumConfig;
-use crate::failover::FailoverStatus;
 use crate::identity::IdentityReport;
 
 /// The sequence number of a leader's ping round. Heartbeats repeat the latest number.
@@ -59,6 +58,62 @@ impl LearnerInfo {
     #[must_use]
     pub fn follower(accepted: Epoch) -> LearnerInfo {
         LearnerInfo { accepted, ..LearnerInfo::default() }
+    }
+}
+
+/// What a leader tells its learners about fast failover.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct FailoverStatus {
+    /// The timeout for a silent leader; 0 turns fast failover off.
+    pub timeout_ms: u32,
+    /// The lower bound of the timeout after a short absence, for the next leader to keep.
+    pub backoff_ms: u16,
+    /// True while the leader hears no quorum that can commit. Its packets are then no sign of life.
+    pub is_isolated: bool,
+    /// At least this many epochs just before the leader's were never established.
+    pub skipped_epochs: u8,
+}
+
+impl FailoverStatus {
+    pub(crate) fn with_timeout(timeout_ms: Option<i64>) -> FailoverStatus {
+        let timeout_ms = u32::try_from(timeout_ms.unwrap_or(0)).unwrap_or(u32::MAX);
+        FailoverStatus { timeout_ms, ..FailoverStatus::default() }
+    }
+
+    /// Packs the fields into one number, from the lowest bit upward.
+    #[must_use]
+    pub fn to_bits(self) -> i64 {
+        i64::from(self.timeout_ms)
+            | i64::from(self.backoff_ms) << 32
+            | i64::from(self.is_isolated) << 48
+            | i64::from(self.skipped_epochs) << 49
+    }
+
+    /// Reverses [`FailoverStatus::to_bits`]. Returns `None` if an unknown bit is set.
+    #[must_use]
+    pub fn from_bits(bits: i64) -> Option<FailoverStatus> {
+        let status = FailoverStatus {
+            timeout_ms: u32::try_from(bits & 0xffff_ffff).ok()?,
+            backoff_ms: u16::try_from(bits >> 32 & 0xffff).ok()?,
+            is_isolated: bits >> 48 & 1 == 1,
+            skipped_epochs: u8::try_from(bits >> 49).ok()?,
+        };
+        (status.to_bits() == bits).then_some(status)
+    }
+}
+
+/// Prints the timeout, and the other fields if one is set.
+impl fmt::Display for FailoverStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let FailoverStatus { timeout_ms, backoff_ms, is_isolated, skipped_epochs } = *self;
+        write!(f, "{timeout_ms}")?;
+        if backoff_ms > 0 || is_isolated {
+            write!(f, " backoff_ms={backoff_ms} isolated={is_isolated}")?;
+        }
+        if skipped_epochs > 0 {
+            write!(f, " skipped_epochs={skipped_epochs}")?;
+        }
+        Ok(())
     }
 }
 

@@ -20,30 +20,12 @@ use core::cmp::Ordering;
 use base::{Epoch, ServerId, Zxid, mutant};
 
 use crate::config::ConfigState;
+use crate::timing::ElectionTimeouts;
 use crate::vote::{Notification, State, Vote};
-
-/// The timeouts of an election, in milliseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct ElectionTimeouts {
-    /// How long to wait for a better candidate once a quorum agrees (Java's `finalizeWait`).
-    /// Skipped if all reachable voters agree.
-    pub settle_ms: i64,
-    /// The initial interval for resending the vote. It doubles with each resend.
-    pub resend_ms_min: i64,
-    /// The maximum resend interval, which bounds how long an observer can miss a new leader after
-    /// an outage. Java uses one minute.
-    pub resend_ms_max: i64,
-}
 
 /// How many times longer the final wait is if only the oracle makes the quorum. The other voter may
 /// have a newer history, and its connection may still be opening.
 const ORACLE_SETTLE_FACTOR: i64 = 5;
-
-impl Default for ElectionTimeouts {
-    fn default() -> ElectionTimeouts {
-        ElectionTimeouts { settle_ms: 200, resend_ms_min: 200, resend_ms_max: 10_000 }
-    }
-}
 
 /// An output of the election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

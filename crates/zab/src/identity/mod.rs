@@ -11,7 +11,6 @@
 //! - The [`Roster`] of an id only grows.
 //! - In doubt a server belongs. An ensemble whose members cannot all be known admits any.
 
-mod context;
 mod state;
 mod text;
 

@@ -15,10 +15,12 @@ use super::discovery::is_standalone_zxid;
 use super::heartbeat::Heartbeat;
 use super::learners::{AckKind, LearnerProgress};
 use super::reconfig::keeps_leader;
-use super::{Leader, Phase, StepDownReason, with_leader};
+use super::{Leader, Phase, with_leader};
 use crate::config::QuorumConfig;
+use crate::context::Context;
+use crate::contract::{Effect, ElectionCause, PeerFault, StepDownReason};
 use crate::history::History;
-use crate::peer::{Context, Effect, ElectionCause, PeerFault, Timing};
+use crate::timing::Timing;
 
 /// The longest that a hand-over blocks new writes, in milliseconds, unless a tick is shorter or the
 /// links are slow. A healthy quorum needs less.

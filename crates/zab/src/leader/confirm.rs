@@ -9,11 +9,12 @@
 
 use base::{Capabilities, ServerId, Zxid, mutant};
 
-use super::{Leader, StepDownReason, has_quorum};
+use super::{Leader, has_quorum};
 use crate::ahead::{Rejection, is_ahead};
+use crate::context::Context;
+use crate::contract::{Effect, StepDownReason};
 use crate::history::History;
 use crate::packet::{Packet, PingSeq};
-use crate::peer::{Context, Effect};
 use crate::vote::Vote;
 
 impl Leader {

@@ -20,11 +20,12 @@ use alloc::vec::Vec;
 use base::{Epoch, ServerId, Zxid, mutant};
 
 use super::learners::LearnerProgress;
-use super::{Leader, Phase, StepDownReason, with_leader};
+use super::{Leader, Phase, with_leader};
 use crate::config::QuorumConfig;
+use crate::context::Context;
+use crate::contract::{Effect, PeerFault, StepDownReason};
 use crate::history::{History, LogPosition};
 use crate::packet::{LearnerInfo, Packet};
-use crate::peer::{Context, Effect, PeerFault};
 
 /// A learner cannot plausibly be further ahead, because each accepted epoch needed a quorum.
 /// Trusting such a claim could exhaust the epochs.
@@ -168,7 +169,7 @@ impl Leader {
     ) {
         if self.phase == Phase::SavingAcceptedEpoch && epoch == self.epoch {
             self.enter(Phase::AwaitingEpochAcks, ctx);
-            ctx.failover.is_epoch_unused = false;
+            ctx.epochs.record_used();
             for (server, _) in self.learners.iter() {
                 self.learners.send_leader_info(server, epoch, ctx);
             }
@@ -226,7 +227,7 @@ impl Leader {
         last: Zxid,
         ctx: &Context<'_, P>,
     ) -> Result<(), StepDownReason> {
-        let mine = (ctx.epochs.current, self.initial);
+        let mine = (ctx.epochs.current(), self.initial);
         // A joiner whose log ends before the change has nothing that only its quorum has committed.
         // A voter without weight is like a joiner.
         let is_joiner_before_change = !ctx.config.committed().quorum.may_lead(voter)
@@ -315,7 +316,8 @@ impl Leader {
         ctx: &mut Context<'_, P>,
     ) {
         assert_eq!(
-            ctx.epochs.current, self.epoch,
+            ctx.epochs.current(),
+            self.epoch,
             "history is sent before currentEpoch is durable"
         );
         // The leader may have got an id since it admitted the learner.

@@ -9,10 +9,10 @@
 use base::{ServerId, Zxid};
 
 use super::{Leader, has_quorum};
-use crate::failover::{FailoverStatus, HEARTBEATS, Stance, heartbeat_interval_ms};
+use crate::context::Context;
+use crate::failover::{HEARTBEATS, Stance, heartbeat_interval_ms};
 use crate::history::History;
-use crate::packet::PingSeq;
-use crate::peer::Context;
+use crate::packet::{FailoverStatus, PingSeq};
 
 /// The timeout is at least this many times the recent peak of the quorum's round trip.
 const ROUND_TRIP_FACTOR: i64 = 4;

@@ -14,8 +14,8 @@ use alloc::vec::Vec;
 use base::{Epoch, ServerId, Zxid};
 
 use super::{Leader, has_quorum};
+use crate::context::Context;
 use crate::identity::{IdentityReport, Roster};
-use crate::peer::Context;
 
 impl Leader {
     /// Founds the ensemble if no member of the epoch's quorum has ever had a leader.

@@ -18,11 +18,11 @@ use alloc::vec::Vec;
 use base::{Capabilities, Epoch, ServerId, Zxid, mutant};
 
 use super::is_standalone_zxid;
-use crate::failover::FailoverStatus;
+use crate::context::Context;
+use crate::contract::{Effect, PeerFault};
 use crate::history::{History, SyncMode};
 use crate::identity::{Identity, IdentityReport, Roster};
-use crate::packet::{LearnerInfo, Packet, PingSeq, TreeCheck};
-use crate::peer::{Context, Effect, PeerFault};
+use crate::packet::{FailoverStatus, LearnerInfo, Packet, PingSeq, TreeCheck};
 
 /// The connected learners.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -35,9 +35,11 @@ pub use self::learners::LearnerStatus;
 pub(crate) use self::learners::{AckKind, LearnerSet};
 pub use self::succession::TransferError;
 use crate::ahead::AheadLearners;
+use crate::context::Context;
+use crate::contract::{ElectionCause, PeerFault, StepDownReason};
+use crate::epochs::EpochState;
 use crate::history::History;
 use crate::packet::{Packet, PingSeq};
-use crate::peer::{Context, ElectionCause, Epochs, PeerFault};
 
 /// The leader's progress through the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -90,29 +92,6 @@ pub(crate) struct Leader {
     due_ms: i64,
 }
 
-/// Why a leader steps down, or fails to establish its epoch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum StepDownReason {
-    /// No quorum joined in time, or the quorum stopped responding.
-    QuorumLost,
-    /// This voter has a newer history than the leader.
-    LogBehind(ServerId),
-    /// A voter has accepted a newer epoch without taking part in it. It can follow no older one,
-    /// so a new epoch is needed. (Java's leaders stay, and leave that voter out.)
-    HigherEpoch(ServerId),
-    /// The epoch has run out of zxids.
-    ZxidRollover,
-    /// A reconfiguration has named this server as the next leader. No election follows.
-    Reconfigured(ServerId),
-    /// An operator has named this server as the next leader.
-    Transferred(ServerId),
-    /// The elected server has no database.
-    NoDatabase,
-    /// The leader's disk has stalled, either during discovery or while the others form a quorum
-    /// without it.
-    DiskStalled,
-}
-
 /// True if a quorum agrees. The leader counts like any other voter, and only if `leader_agrees`.
 fn has_quorum<P>(
     leader_agrees: bool,
@@ -133,15 +112,15 @@ fn with_leader<P, F: Fn(ServerId) -> bool>(
 }
 
 impl Leader {
-    pub(crate) fn new(epochs: Epochs, initial: Zxid, due_ms: i64) -> Leader {
+    pub(crate) fn new(epochs: &EpochState, initial: Zxid, due_ms: i64) -> Leader {
         Leader {
             phase: Phase::AwaitingLearners,
-            epoch: epochs.accepted,
+            epoch: epochs.last_used(),
             learners: LearnerSet::default(),
             ahead: AheadLearners::default(),
             epoch_acks: BTreeSet::new(),
             joined: BTreeSet::new(),
-            previous_epoch: epochs.current,
+            previous_epoch: epochs.current(),
             initial,
             confirmed: 0,
             rival: None,

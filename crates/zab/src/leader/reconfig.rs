@@ -8,9 +8,10 @@
 
 use base::{ServerId, Zxid};
 
-use super::{Leader, StepDownReason};
+use super::Leader;
 use crate::config::QuorumConfig;
-use crate::peer::{Context, ElectionCause};
+use crate::context::Context;
+use crate::contract::{ElectionCause, StepDownReason};
 
 /// True if this server can go on leading under `next`, at the address that its learners know.
 pub(super) fn keeps_leader<P>(next: &QuorumConfig, ctx: &Context<'_, P>) -> bool {

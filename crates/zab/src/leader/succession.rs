@@ -7,10 +7,11 @@
 
 use base::{ServerId, Zxid};
 
-use super::{Leader, StepDownReason};
+use super::Leader;
+use crate::context::Context;
+use crate::contract::{ElectionCause, StepDownReason};
 use crate::failover::STALL_BACKOFF_MS;
 use crate::packet::Packet;
-use crate::peer::{Context, ElectionCause};
 
 /// Why the leadership cannot be transferred to a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,8 +9,8 @@
 use base::Epoch;
 
 use super::Peer;
+use super::role::Role;
 use crate::history::LogPosition;
-use crate::role::Role;
 
 impl<P: Clone> Peer<P> {
     pub(super) fn handle_persisted(&mut self, now_ms: i64, position: LogPosition) {
@@ -25,7 +25,10 @@ impl<P: Clone> Peer<P> {
     }
 
     pub(super) fn handle_accepted_epoch_saved(&mut self, now_ms: i64, epoch: Epoch) {
-        assert!(epoch <= self.epochs.accepted, "acceptedEpoch {epoch} was saved without a request");
+        assert!(
+            epoch <= self.epochs.accepted(),
+            "acceptedEpoch {epoch} was saved without a request"
+        );
         self.disk.epoch_writes = self.disk.epoch_writes.saturating_sub(1);
         self.record_disk_progress(now_ms);
         self.with_role(now_ms, |role, history, ctx| {
@@ -34,11 +37,7 @@ impl<P: Clone> Peer<P> {
     }
 
     pub(super) fn handle_current_epoch_saved(&mut self, now_ms: i64, epoch: Epoch) {
-        assert!(
-            epoch <= self.epochs.accepted,
-            "currentEpoch {epoch} was saved before acceptedEpoch"
-        );
-        self.epochs.current = self.epochs.current.max(epoch);
+        self.epochs.record_current(epoch);
         self.disk.epoch_writes = self.disk.epoch_writes.saturating_sub(1);
         self.record_disk_progress(now_ms);
         self.with_role(now_ms, |role, history, ctx| {

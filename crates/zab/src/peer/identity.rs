@@ -9,12 +9,13 @@ use alloc::sync::Arc;
 
 use base::{ServerId, Zxid};
 
-use super::{Effect, Peer};
+use super::Peer;
+use super::role::Role;
 use crate::config::Membership;
+use crate::contract::Effect;
 use crate::election::ElectionContext;
 use crate::identity::{EnsembleId, IdentityReport, Roster};
 use crate::packet::Packet;
-use crate::role::Role;
 use crate::vote::{Notification, State, Vote};
 
 impl<P: Clone> Peer<P> {
@@ -108,7 +109,7 @@ impl<P: Clone> Peer<P> {
         let is_undecided =
             self.role.epoch().is_some() && report.is_some_and(|it| state.needs_proof_from(it));
         let is_foreign_sender = self.is_foreign_leader(now_ms, from);
-        let own = Vote { epoch: self.epochs.current, zxid: last, leader: self.me };
+        let own = Vote { epoch: self.epochs.current(), zxid: last, leader: self.me };
         let is_foreign_vote =
             self.is_foreign_leader(now_ms, vote.leader) && (!is_looking || vote > own);
         if !is_foreign_vote && (may_follow_us || !is_foreign_sender) {

@@ -7,10 +7,10 @@
 
 use base::ServerId;
 
-use super::{ElectionCause, Peer};
+use super::Peer;
+use super::role::Role;
+use crate::contract::{ElectionCause, LeaderLostReason};
 use crate::election::ElectionContext;
-use crate::link::LeaderLostReason;
-use crate::role::Role;
 
 /// The leader is left after this many half timeouts of silence, plus one per failed attempt.
 const SILENT_TICKS_MAX: u32 = 3;

@@ -1,17 +1,14 @@
 //! The ZAB state machine of one server. It elects a leader, then leads or learns until that role
 //! ends, and then starts the next election.
 //!
-//! This file holds the state, the public methods and the dispatch of inputs. [`contract`] defines
-//! the inputs and effects, [`transitions`] changes the role, [`disk`] handles completed disk
-//! operations, [`reconfig`] changes the membership, [`oracle`] lets one of two voters go on alone,
-//! [`pre_vote`] leaves a silent leader, [`stall`] reacts to a stalled disk, [`identity`] ignores
-//! other ensembles, and [`context`] lends the state to the current role.
+//! This file holds the state, the public methods and the dispatch of inputs. [`transitions`] changes
+//! the [`role`], [`disk`] handles completed disk operations, [`reconfig`] changes the membership,
+//! [`oracle`] lets one of two voters go on alone, and [`identity`] ignores other ensembles.
+//! [`pre_vote`], [`joining`] and [`stall`] act on the verdicts of the failure detector.
 //!
 //! # Invariant
 //! The peer alone owns what outlives a role: the configuration, the epochs and the history.
 
-mod context;
-mod contract;
 mod disk;
 mod identity;
 mod joining;
@@ -19,6 +16,7 @@ mod oracle;
 mod pre_vote;
 mod reconfig;
 mod restore;
+mod role;
 mod stall;
 mod transitions;
 
@@ -26,23 +24,23 @@ use alloc::collections::{BTreeMap, VecDeque};
 
 use base::{Epoch, ServerId, Zxid};
 
-pub(crate) use self::context::Context;
-pub use self::context::{Epochs, Timing};
-pub use self::contract::{Effect, ElectionCause, InitialState, Input, PeerFault};
 pub(crate) use self::joining::JoinTimer;
-use self::restore::Restore;
+use self::role::Role;
 use crate::config::{ConfigState, Membership, QuorumConfig};
+use crate::context::{Context, Restore};
+use crate::contract::{
+    Effect, ElectionCause, InitialState, Input, LeaderLostReason, StepDownReason,
+};
 use crate::disk_monitor::DiskMonitor;
 use crate::election::{Election, ElectionContext};
+use crate::epochs::EpochState;
 use crate::failover::FailoverState;
-use crate::follower::Follower;
 use crate::history::History;
 use crate::identity::IdentityState;
-use crate::leader::{Leader, LearnerStatus, StepDownReason, TransferError};
-use crate::link::LeaderLostReason;
-use crate::master::{MasterRotation, ObserverMaster};
+use crate::leader::{Leader, LearnerStatus, TransferError};
+use crate::learner::{Follower, MasterRotation, ObserverMaster};
 use crate::packet::{LearnerInfo, Packet, PingSeq};
-use crate::role::Role;
+use crate::timing::Timing;
 use crate::vote::{Notification, State, Vote};
 
 /// The complete ZAB state of one server.
@@ -51,7 +49,7 @@ pub struct Peer<P> {
     me: ServerId,
     config: ConfigState,
     timing: Timing,
-    epochs: Epochs,
+    epochs: EpochState,
     history: History<P>,
     /// The previous history, which is restored if a received snapshot is not installed.
     replaced: Option<History<P>>,
@@ -94,10 +92,8 @@ impl<P: Clone> Peer<P> {
     ) -> Peer<P> {
         let InitialState { epochs, history, is_quarantined, identity, observer_master_seed } =
             initial;
-        // If the epoch files are lost, the log still gives a lower bound.
-        let least = if history.is_lost() { Epoch::ZERO } else { history.last().epoch() };
-        let current = epochs.current.max(least);
-        let epochs = Epochs { accepted: epochs.accepted.max(current), current };
+        let logged = if history.is_lost() { Epoch::ZERO } else { history.last().epoch() };
+        let epochs = EpochState::recover(epochs, logged);
         let mut peer = Peer {
             me,
             timing,
@@ -115,7 +111,8 @@ impl<P: Clone> Peer<P> {
             authorized_until_ms: None,
             restore: None,
             failover: FailoverState::default(),
-            identity: identity.map(|(stored, spare)| IdentityState::new(stored, spare, current)),
+            identity: identity
+                .map(|(stored, spare)| IdentityState::new(stored, spare, epochs.current())),
             disk: DiskMonitor::default(),
             is_shutting_down: false,
             is_quarantined,
@@ -375,6 +372,29 @@ impl<P: Clone> Peer<P> {
             let observers = self.config.committed().observers.iter();
             self.effects.extend(observers.map(|observer| Effect::Notify(*observer, result)));
         }
+    }
+
+    /// Runs a closure on the current role, with its context.
+    fn with_role<R>(
+        &mut self,
+        now_ms: i64,
+        act: impl FnOnce(&mut Role, &mut History<P>, &mut Context<'_, P>) -> R,
+    ) -> R {
+        let mut ctx = Context {
+            me: self.me,
+            now_ms,
+            timing: &self.timing,
+            config: &mut self.config,
+            epochs: &mut self.epochs,
+            restore: &mut self.restore,
+            failover: &mut self.failover,
+            disk: &mut self.disk,
+            identity: &mut self.identity,
+            generations: &mut self.generations,
+            replaced: &mut self.replaced,
+            effects: &mut self.effects,
+        };
+        act(&mut self.role, &mut self.history, &mut ctx)
     }
 
     fn handle_transfer(&mut self, now_ms: i64, successor: ServerId) {

@@ -9,8 +9,8 @@
 //!   keeps the follower fit to be authorized next.
 
 use super::Peer;
+use super::role::Role;
 use crate::election::ElectionContext;
-use crate::role::Role;
 
 impl<P: Clone> Peer<P> {
     /// Decides whether this server is now a quorum alone. If that has changed, repeats the

@@ -8,11 +8,10 @@
 
 use base::{ServerId, mutant};
 
-use super::{Effect, ElectionCause, Peer};
+use super::Peer;
+use crate::contract::{Effect, ElectionCause, LeaderLostReason, StepDownReason};
 use crate::election::ElectionContext;
 use crate::failover::{HEARTBEATS, Stance, VoterReport, heartbeat_interval_ms};
-use crate::leader::StepDownReason;
-use crate::link::LeaderLostReason;
 use crate::packet::Packet;
 use crate::vote::{Notification, State};
 

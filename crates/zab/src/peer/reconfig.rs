@@ -10,10 +10,11 @@ use alloc::sync::Arc;
 
 use base::{ServerId, Zxid};
 
-use super::{Effect, ElectionCause, Peer};
+use super::Peer;
+use super::role::Role;
 use crate::config::{ConfigChange, Membership, QuorumConfig, ReconfigError, ReconfigRules};
-use crate::link::check_accepted_epoch;
-use crate::role::Role;
+use crate::contract::{Effect, ElectionCause};
+use crate::learner::check_accepted_epoch;
 use crate::vote::{Notification, State, Vote};
 
 impl<P: Clone> Peer<P> {
@@ -116,7 +117,7 @@ impl<P: Clone> Peer<P> {
         let may_adopt = notification.state == State::Looking
             && report.committed.version == self.config().version
             && self.config.pending().is_none();
-        let order = (epoch, zxid).cmp(&(self.epochs.current, last));
+        let order = (epoch, zxid).cmp(&(self.epochs.current(), last));
         let is_needed = |pending: &QuorumConfig| {
             (order.is_gt() || order.is_eq() && pending.version <= zxid)
                 && pending.quorum.may_lead(candidate)

@@ -12,24 +12,18 @@
 
 use base::{Epoch, Zxid};
 
-use super::{Effect, ElectionCause, Peer};
+use super::Peer;
+use super::role::Role;
+use crate::context::Restore;
+use crate::contract::{Effect, ElectionCause};
 use crate::leader::EPOCHS_AHEAD_MAX;
-use crate::role::Role;
-
-/// A restore that has not reached its epoch yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Restore {
-    /// The last zxid of the staged snapshot.
-    pub(crate) zxid: Zxid,
-    deadline_ms: i64,
-}
 
 impl<P: Clone> Peer<P> {
     /// The zxid for a restored snapshot whose own transactions end in epoch `least`. `None` if
     /// that epoch is so far ahead that other leaders would not trust a server that has accepted it.
     #[must_use]
     pub fn restore_zxid(&self, least: Epoch) -> Option<Zxid> {
-        let accepted = self.epochs.accepted;
+        let accepted = self.epochs.accepted();
         let epoch = self.config.epoch_after(accepted.max(least), self.me);
         let is_plausible = epoch.0 - accepted.0 < EPOCHS_AHEAD_MAX && epoch < Epoch::MAX;
         is_plausible.then(|| epoch.start_zxid().next())
@@ -39,7 +33,7 @@ impl<P: Clone> Peer<P> {
         assert!(self.restore.is_none(), "a restore begins while another is in progress");
         let is_possible = self.role.epoch().is_some()
             && self.config().quorum.may_lead(self.me)
-            && zxid.epoch() > self.epochs.accepted;
+            && zxid.epoch() > self.epochs.accepted();
         if !is_possible {
             return self.effects.push_back(Effect::RestoreCanceled);
         }

@@ -7,9 +7,9 @@
 //! - An elected server yields at most once per `initLimit` without a leader, and only to a quorum
 //!   that has not abstained. So an ensemble whose disks are all slow still gets a leader.
 
-use super::{Effect, ElectionCause, Peer};
-use crate::link::LeaderLostReason;
-use crate::role::Role;
+use super::Peer;
+use super::role::Role;
+use crate::contract::{Effect, ElectionCause, LeaderLostReason};
 
 /// The shortest wait that counts as a stall under fast failover, in milliseconds.
 const STALL_MS_MIN: i64 = 500;
@@ -51,7 +51,7 @@ impl<P: Clone> Peer<P> {
     /// Saves `acceptedEpoch` again, unchanged, because an idle disk shows no stall.
     pub(super) fn probe_disk(&mut self, now_ms: i64) {
         if self.disk.start_probe(now_ms) {
-            self.effects.push_back(Effect::ProbeDisk(self.epochs.accepted));
+            self.effects.push_back(Effect::ProbeDisk(self.epochs.accepted()));
         }
     }
 

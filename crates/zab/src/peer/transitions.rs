@@ -8,14 +8,15 @@
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
-use super::{Context, Effect, ElectionCause, Epochs, Peer};
+use super::Peer;
+use super::role::Role;
+use crate::context::Context;
+use crate::contract::{Effect, ElectionCause, LeaderLostReason, StepDownReason};
 use crate::election::{self, ElectionContext};
 use crate::history::History;
-use crate::leader::{Leader, StepDownReason};
-use crate::learner::Learner;
-use crate::link::{LeaderLink, LeaderLostReason};
+use crate::leader::Leader;
+use crate::learner::{LeaderLink, Learner};
 use crate::packet::Packet;
-use crate::role::Role;
 use crate::vote::Vote;
 
 /// The base backoff after a failed attempt to lead or learn, in milliseconds. It doubles with each
@@ -42,7 +43,7 @@ impl<P: Clone> Peer<P> {
             && self.config.may_lead(leader, self.history.last())
             && !self.abstains()
         {
-            let vote = Vote { epoch: self.epochs.current, zxid: self.config().version, leader };
+            let vote = Vote { epoch: self.epochs.current(), zxid: self.config().version, leader };
             self.election.skip(vote, ElectionContext { now_ms, config: &self.config });
             return self.enter_role(now_ms, leader);
         }
@@ -58,6 +59,9 @@ impl<P: Clone> Peer<P> {
         let had_leader = self.role.epoch().is_some();
         self.failures = if cause.is_none() || had_leader { 0 } else { self.failures + 1 };
         self.failover.end_role(self.role.failover_timeout_ms(), had_leader, now_ms);
+        if had_leader {
+            self.epochs.allow_reuse(self.role.failover_timeout_ms().is_some());
+        }
         self.role.change_to(Role::Looking);
         mutant!(AbortedSnapKeepsHistory, self.replaced = None);
         if let Some(history) = self.replaced.take() {
@@ -68,7 +72,7 @@ impl<P: Clone> Peer<P> {
 
     /// Starts an election round, with this server's own vote.
     pub(super) fn cast_vote(&mut self, now_ms: i64) {
-        let vote = |zxid| Vote { epoch: self.epochs.current, zxid, leader: self.me };
+        let vote = |zxid| Vote { epoch: self.epochs.current(), zxid, leader: self.me };
         let own = if !self.config.is_voter(self.me) {
             Vote::NONE
         } else if self.abstains() || self.disk.is_stalled() {
@@ -184,9 +188,7 @@ impl<P: Clone> Peer<P> {
         }
         let due_ms = now_ms + self.timing.init_ms;
         let initial = self.history.last();
-        let epochs =
-            Epochs { accepted: self.failover.last_used(self.epochs.accepted), ..self.epochs };
-        self.role.change_to(Role::Leading(Leader::new(epochs, initial, due_ms)));
+        self.role.change_to(Role::Leading(Leader::new(&self.epochs, initial, due_ms)));
         for (server, info) in core::mem::take(&mut self.early_learners) {
             self.handle_packet(now_ms, server, Packet::LearnerInfo(info));
         }

@@ -15,12 +15,10 @@ use alloc::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid};
 
-use super::Epochs;
 use crate::config::{Membership, QuorumConfig};
+use crate::epochs::Epochs;
 use crate::history::{History, LogPosition};
 use crate::identity::{EnsembleId, ForeignServer, IdentityReport, StoredIdentity};
-use crate::leader::StepDownReason;
-use crate::link::LeaderLostReason;
 use crate::packet::{Packet, PingSeq};
 use crate::vote::Notification;
 
@@ -238,4 +236,62 @@ pub enum ElectionCause {
     Restore,
     /// The server is [shutting down](Input::Shutdown), and notifies the others that it abstains.
     Shutdown,
+}
+
+/// Why a leader steps down, or fails to establish its epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum StepDownReason {
+    /// No quorum joined in time, or the quorum stopped responding.
+    QuorumLost,
+    /// This voter has a newer history than the leader.
+    LogBehind(ServerId),
+    /// A voter has accepted a newer epoch without taking part in it. It can follow no older one,
+    /// so a new epoch is needed. (Java's leaders stay, and leave that voter out.)
+    HigherEpoch(ServerId),
+    /// The epoch has run out of zxids.
+    ZxidRollover,
+    /// A reconfiguration has named this server as the next leader. No election follows.
+    Reconfigured(ServerId),
+    /// An operator has named this server as the next leader.
+    Transferred(ServerId),
+    /// The elected server has no database.
+    NoDatabase,
+    /// The leader's disk has stalled, either during discovery or while the others form a quorum
+    /// without it.
+    DiskStalled,
+}
+
+/// Why a learner leaves its leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum LeaderLostReason {
+    /// The leader sent nothing within the timeout.
+    Timeout,
+    /// Neither this server nor a quorum of voters has heard the leader within the failover timeout,
+    /// or the observer master is silent, or a stalled disk keeps this server from reading the link.
+    Silent,
+    /// The link closed or could not be opened, or the election result turned out to be stale.
+    Disconnected,
+    /// The leader's epoch is older than this server's `acceptedEpoch`.
+    OldEpoch(Epoch),
+    /// TRUNC goes back beyond the retained history. The learner reconnects and asks for a snapshot.
+    NeedsSnapshot,
+    /// This server holds history that the confirmed leader, whose own ends at this zxid, lacks.
+    /// It is quarantined: it neither votes nor follows until an operator intervenes.
+    Ahead(Zxid),
+    /// This server replaces its tree with the leader's: see [`Input::Resync`].
+    Resync,
+    /// The leader's DIFF skips a transaction, as Java's can before 3.9.4 (ZOOKEEPER-4925). The next
+    /// attempt asks for a snapshot.
+    Gap,
+    /// The leader lacks committed transactions, because its quorum was put back to older files, or
+    /// the oracle has authorized a voter that was behind. The next attempt asks for a snapshot, which
+    /// drops them here too.
+    CommitsLost,
+    /// A reconfiguration has changed the leader to this one, or has changed this server's role. The
+    /// next role begins without an election.
+    Reconfigured(ServerId),
+    /// The leader belongs to another ensemble.
+    ForeignEnsemble,
+    /// The leader sent a packet that is invalid in the current phase, or contradicts the log.
+    ProtocolViolation,
 }

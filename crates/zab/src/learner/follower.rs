@@ -5,15 +5,15 @@
 
 use base::{ServerId, Zxid, mutant};
 
+use super::link::{
+    LeaderLink, PendingAcks, activate_upto, adopt_identity, commit_upto, log_proposal,
+};
+use super::master::ObserverMaster;
+use crate::context::Context;
+use crate::contract::LeaderLostReason;
 use crate::failover::STALL_BACKOFF_MS;
 use crate::history::History;
-use crate::link::{
-    LeaderLink, LeaderLostReason, PendingAcks, activate_upto, adopt_identity, commit_upto,
-    log_proposal,
-};
-use crate::master::ObserverMaster;
 use crate::packet::Packet;
-use crate::peer::Context;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Follower {

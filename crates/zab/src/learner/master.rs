@@ -10,14 +10,14 @@
 
 use base::{Epoch, Prng, ServerId, Zxid};
 
+use super::link::LeaderLink;
 use crate::ahead::is_ahead;
 use crate::config::QuorumConfig;
-use crate::failover::FailoverStatus;
+use crate::context::Context;
+use crate::contract::PeerFault;
 use crate::history::History;
 use crate::leader::{AckKind, LearnerSet, LearnerStatus, is_standalone_zxid};
-use crate::link::LeaderLink;
-use crate::packet::{LearnerInfo, Packet};
-use crate::peer::{Context, PeerFault};
+use crate::packet::{FailoverStatus, LearnerInfo, Packet};
 
 /// The observers of one follower.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

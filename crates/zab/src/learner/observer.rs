@@ -1,12 +1,11 @@
 //! The broadcast phase of an observer. It receives only committed transactions, and no commit waits
 //! for its disk.
 
+use super::link::{LeaderLink, activate_upto, adopt_identity, commit_upto, log_proposal};
+use crate::context::Context;
+use crate::contract::LeaderLostReason;
 use crate::history::History;
-use crate::link::{
-    LeaderLink, LeaderLostReason, activate_upto, adopt_identity, commit_upto, log_proposal,
-};
 use crate::packet::Packet;
-use crate::peer::Context;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Observer {

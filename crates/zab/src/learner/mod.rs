@@ -8,24 +8,31 @@
 //! - The leader's configuration is durable before `currentEpoch`, and is activated only at UPTODATE.
 //! - A voter never joins an epoch older than its `acceptedEpoch`.
 
+mod follower;
+mod link;
+mod master;
+mod observer;
+
 use alloc::sync::Arc;
 
 use base::{Epoch, Zxid, mutant};
 
+pub(crate) use self::follower::Follower;
+pub(crate) use self::link::{LeaderLink, check_accepted_epoch};
+use self::link::{
+    PendingAcks, activate_upto, adopt_identity, check_identity, check_role, commit_upto,
+    log_proposal,
+};
+pub(crate) use self::master::{MasterRotation, ObserverMaster};
+pub(crate) use self::observer::Observer;
 use crate::ahead::is_ahead;
 use crate::config::QuorumConfig;
-use crate::failover::FailoverStatus;
-use crate::follower::Follower;
+use crate::context::Context;
+use crate::contract::{Effect, LeaderLostReason};
+use crate::epochs::Offer;
 use crate::history::{History, LogPosition};
 use crate::identity::{IdentityReport, IdentityState, Roster};
-use crate::link::{
-    LeaderLink, LeaderLostReason, PendingAcks, activate_upto, adopt_identity, check_accepted_epoch,
-    check_identity, check_role, commit_upto, log_proposal,
-};
-use crate::observer::Observer;
-use crate::packet::{LearnerInfo, Packet};
-use crate::peer::{Context, Effect};
-use crate::role::Role;
+use crate::packet::{FailoverStatus, LearnerInfo, Packet};
 
 /// The learner's progress through the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -80,6 +87,12 @@ impl Phase {
     }
 }
 
+/// What a learner becomes at UPTODATE.
+pub(crate) enum Synced {
+    Follower(Follower),
+    Observer(Observer),
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Learner {
     pub(crate) link: LeaderLink,
@@ -100,7 +113,7 @@ impl Learner {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Learner {
-        let accepted = ctx.failover.last_used(ctx.epochs.accepted);
+        let accepted = ctx.epochs.last_used();
         let is_observer = ctx.config.is_observer(ctx.me);
         let info = LearnerInfo {
             is_observer,
@@ -139,7 +152,7 @@ impl Learner {
         packet: Packet<P>,
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
-    ) -> Result<Option<Role>, LeaderLostReason> {
+    ) -> Result<Option<Synced>, LeaderLostReason> {
         self.extend_deadline(ctx);
         match (self.phase, packet) {
             (_, Packet::Ping(ping_seq)) => {
@@ -154,7 +167,7 @@ impl Learner {
             }
             (Phase::AwaitingLeaderInfo | Phase::AwaitingSync, Packet::Rejected(end)) => {
                 // The leader may have relied on a vote that this server cast for another candidate.
-                let is_ahead = is_ahead(ctx.epochs.current, history.last(), end);
+                let is_ahead = is_ahead(ctx.epochs.current(), history.last(), end);
                 return Err(if is_ahead {
                     LeaderLostReason::Ahead(end)
                 } else {
@@ -288,7 +301,7 @@ impl Learner {
             history.contains(to) || to.counter() == 0 && to.epoch() <= self.link.epoch;
         // A master may merely lag, and so may a deposed leader. Only the leader's word proves a loss.
         let is_from_leader = self.link.leader == self.link.elected;
-        let is_current = self.link.epoch >= ctx.epochs.current || ctx.config.is_oracle_active();
+        let is_current = self.link.epoch >= ctx.epochs.current() || ctx.config.is_oracle_active();
         if to < history.committed() && is_from_leader && is_current {
             return Err(LeaderLostReason::CommitsLost);
         }
@@ -347,21 +360,19 @@ impl Learner {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
-        let accepted = ctx.epochs.accepted;
-        let is_unused = core::mem::take(&mut ctx.failover.is_epoch_unused);
-        mutant!(OldEpochJoined, let accepted = Epoch::ZERO);
+        let offer = ctx.epochs.classify(epoch);
+        // An acceptance is offered again to one leader only, whatever the outcome.
+        ctx.epochs.record_used();
         // A non-voter's `acceptedEpoch` counts toward no quorum, so it may join an older epoch.
         // An epoch above the maximum is negative on the wire, and so older than any other.
-        if epoch < accepted && ctx.config.committed().is_voter(ctx.me) || epoch > Epoch::MAX {
+        if offer == Offer::Older && ctx.config.committed().is_voter(ctx.me) || epoch > Epoch::MAX {
             return Err(LeaderLostReason::OldEpoch(epoch));
         }
         if !self.link.knows_ids {
             self.accept_leader_without_ids(history, ctx)?;
         }
         self.link.epoch = epoch;
-        let is_new = epoch > accepted || epoch == accepted && is_unused;
-        mutant!(EpochUsedAgain, let is_new = true);
-        if is_new {
+        if offer == Offer::Usable {
             self.enter(Phase::SavingAcceptedEpoch);
             ctx.save_accepted_epoch(epoch);
         } else {
@@ -384,11 +395,11 @@ impl Learner {
     ) {
         if self.phase == Phase::SavingAcceptedEpoch && epoch == self.link.epoch {
             self.enter(Phase::AwaitingSync);
-            ctx.failover.is_epoch_unused = false;
+            ctx.epochs.record_used();
             let last = self.reported_zxid(history);
             // A Java leader steps down for a learner with a later `currentEpoch`, even one without
             // a database.
-            let current = if last == Zxid::NONE { Epoch::ZERO } else { ctx.epochs.current };
+            let current = if last == Zxid::NONE { Epoch::ZERO } else { ctx.epochs.current() };
             ctx.send(self.link.leader, Packet::AckEpoch { current: Some(current), last });
         }
     }
@@ -476,9 +487,9 @@ impl Learner {
         &mut self,
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
-    ) -> Result<Role, LeaderLostReason> {
+    ) -> Result<Synced, LeaderLostReason> {
         let epoch = self.link.epoch;
-        assert!(ctx.epochs.current >= epoch, "epoch {epoch} is served before it is durable");
+        assert!(ctx.epochs.current() >= epoch, "epoch {epoch} is served before it is durable");
         commit_upto(self.committed, history, ctx)?;
         // A Java leader names a change in NEWLEADER even while that is only proposed.
         ctx.activate_upto(self.committed.max(epoch.start_zxid()));
@@ -490,8 +501,8 @@ impl Learner {
         }
         let pending_acks = core::mem::take(&mut self.pending_acks);
         Ok(match link.is_observer {
-            true => Role::Observing(Observer { link }),
-            false => Role::Following(Follower::new(link, pending_acks, history, ctx)),
+            true => Synced::Observer(Observer { link }),
+            false => Synced::Follower(Follower::new(link, pending_acks, history, ctx)),
         })
     }
 }

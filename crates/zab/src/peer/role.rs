@@ -5,15 +5,12 @@
 
 use base::{Epoch, ServerId};
 
-use crate::follower::Follower;
+use crate::context::Context;
+use crate::contract::{ElectionCause, LeaderLostReason};
 use crate::history::History;
 use crate::leader::Leader;
-use crate::learner::Learner;
-use crate::link::{LeaderLink, LeaderLostReason};
-use crate::master::ObserverMaster;
-use crate::observer::Observer;
+use crate::learner::{Follower, LeaderLink, Learner, Observer, ObserverMaster, Synced};
 use crate::packet::Packet;
-use crate::peer::{Context, ElectionCause};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Role {
@@ -146,10 +143,10 @@ impl Role {
                 Err(LeaderLostReason::Disconnected)
             }
             Role::Learning(learner) if is_leader => {
-                learner.receive(packet, history, ctx).map(|next| {
-                    if let Some(next) = next {
-                        self.change_to(next);
-                    }
+                learner.receive(packet, history, ctx).map(|next| match next {
+                    Some(Synced::Follower(follower)) => self.change_to(Role::Following(follower)),
+                    Some(Synced::Observer(observer)) => self.change_to(Role::Observing(observer)),
+                    None => {}
                 })
             }
             Role::Following(follower) if is_leader => follower.receive(packet, history, ctx),

@@ -5,46 +5,12 @@ use alloc::collections::VecDeque;
 
 use base::{Epoch, ServerId, Zxid};
 
-use crate::failover::{FailoverStatus, SilenceTimer};
+use crate::context::Context;
+use crate::contract::{Effect, LeaderLostReason};
+use crate::failover::SilenceTimer;
 use crate::history::History;
 use crate::identity::IdentityReport;
-use crate::packet::Packet;
-use crate::peer::{Context, Effect};
-
-/// Why a learner leaves its leader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum LeaderLostReason {
-    /// The leader sent nothing within the timeout.
-    Timeout,
-    /// Neither this server nor a quorum of voters has heard the leader within the failover timeout,
-    /// or the observer master is silent, or a stalled disk keeps this server from reading the link.
-    Silent,
-    /// The link closed or could not be opened, or the election result turned out to be stale.
-    Disconnected,
-    /// The leader's epoch is older than this server's `acceptedEpoch`.
-    OldEpoch(Epoch),
-    /// TRUNC goes back beyond the retained history. The learner reconnects and asks for a snapshot.
-    NeedsSnapshot,
-    /// This server holds history that the confirmed leader, whose own ends at this zxid, lacks.
-    /// It is quarantined: it neither votes nor follows until an operator intervenes.
-    Ahead(Zxid),
-    /// This server replaces its tree with the leader's: see [`Input::Resync`](crate::Input::Resync).
-    Resync,
-    /// The leader's DIFF skips a transaction, as Java's can before 3.9.4 (ZOOKEEPER-4925). The next
-    /// attempt asks for a snapshot.
-    Gap,
-    /// The leader lacks committed transactions, because its quorum was put back to older files, or
-    /// the oracle has authorized a voter that was behind. The next attempt asks for a snapshot, which
-    /// drops them here too.
-    CommitsLost,
-    /// A reconfiguration has changed the leader to this one, or has changed this server's role. The
-    /// next role begins without an election.
-    Reconfigured(ServerId),
-    /// The leader belongs to another ensemble.
-    ForeignEnsemble,
-    /// The leader sent a packet that is invalid in the current phase, or contradicts the log.
-    ProtocolViolation,
-}
+use crate::packet::{FailoverStatus, Packet};
 
 /// A learner's view of its leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -221,6 +187,6 @@ pub(crate) fn check_accepted_epoch<P>(
     link: &LeaderLink,
     ctx: &Context<'_, P>,
 ) -> Result<(), LeaderLostReason> {
-    let is_old = ctx.config.is_dynamic() && ctx.is_voter() && link.epoch < ctx.epochs.accepted;
+    let is_old = ctx.config.is_dynamic() && ctx.is_voter() && link.epoch < ctx.epochs.accepted();
     if is_old { Err(LeaderLostReason::OldEpoch(link.epoch)) } else { Ok(()) }
 }

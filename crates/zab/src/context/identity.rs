@@ -2,8 +2,9 @@
 
 use base::{ServerId, Zxid};
 
-use super::{ForeignServer, IdentityReport, IdentityState, Party, may_follow};
-use crate::peer::{Context, Effect};
+use super::Context;
+use crate::contract::Effect;
+use crate::identity::{ForeignServer, IdentityReport, IdentityState, Party, may_follow};
 
 impl<P> Context<'_, P> {
     /// Changes the identity, and requests that it be made durable.
@@ -16,7 +17,7 @@ impl<P> Context<'_, P> {
 
     /// Requests that the identity be made durable, if it or `acceptedEpoch` has changed.
     pub(crate) fn save_identity(&mut self) {
-        let change = self.identity.as_mut().and_then(|it| it.take_change(self.epochs.accepted));
+        let change = self.identity.as_mut().and_then(|it| it.take_change(self.epochs.accepted()));
         self.effects.extend(change.cloned().map(Effect::SaveIdentity));
     }
 
