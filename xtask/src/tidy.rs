@@ -22,8 +22,15 @@ const SOURCES: &[&str] = &["crates", "dev", "xtask"];
 const CRATE_FOLDERS: [&str; 2] = ["crates", "dev"];
 
 /// The crates whose folders must not import each other in a cycle.
-const ACYCLIC: &[&str] =
-    &["crates/bench", "crates/recipes", "crates/server", "crates/tree", "dev/compat", "dev/sim"];
+const ACYCLIC: &[&str] = &[
+    "crates/bench",
+    "crates/recipes",
+    "crates/server",
+    "crates/tree",
+    "crates/zab",
+    "dev/compat",
+    "dev/sim",
+];
 
 /// Runs all checks and prints every problem.
 pub fn run() -> Result<()> {

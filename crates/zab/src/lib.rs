@@ -9,6 +9,18 @@
 //! # Safety does not depend on the election
 //! The election result is only a hint. The elected server leads once a quorum has accepted its
 //! epoch and has its history. A wrong choice costs time, but never loses a committed write.
+//!
+//! # Layers
+//! No row imports a row above it.
+//!
+//! | modules | job |
+//! |---|---|
+//! | `peer` | dispatch, and changes of the role |
+//! | `leader`, `learner` | ZAB's phases |
+//! | `context` | what a role borrows |
+//! | `election`, `detector` | who should lead; when to give up on a leader |
+//! | `contract`, `packet` | inputs, effects, reasons and messages |
+//! | `epochs`, `history`, `config`, `identity` | the state that safety depends on |
 #![no_std]
 #![deny(clippy::wildcard_enum_match_arm)]
 
@@ -20,10 +32,9 @@ mod ahead;
 mod config;
 mod context;
 mod contract;
-mod disk_monitor;
+mod detector;
 mod election;
 mod epochs;
-mod failover;
 mod history;
 mod identity;
 mod leader;

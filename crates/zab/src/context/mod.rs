@@ -14,9 +14,9 @@ use base::{Epoch, ServerId, Zxid, mutant};
 
 use crate::config::{ConfigState, QuorumConfig};
 use crate::contract::{Effect, PeerFault};
-use crate::disk_monitor::DiskMonitor;
+use crate::detector::Detector;
+use crate::election::Election;
 use crate::epochs::EpochState;
-use crate::failover::FailoverState;
 use crate::history::History;
 use crate::identity::IdentityState;
 use crate::packet::Packet;
@@ -38,8 +38,8 @@ pub(crate) struct Context<'a, P> {
     pub(crate) config: &'a mut ConfigState,
     pub(crate) epochs: &'a mut EpochState,
     pub(crate) restore: &'a mut Option<Restore>,
-    pub(crate) failover: &'a mut FailoverState,
-    pub(crate) disk: &'a mut DiskMonitor,
+    pub(crate) detector: &'a mut Detector,
+    pub(crate) election: &'a mut Election,
     /// `None` if this server knows no ensemble ids.
     pub(crate) identity: &'a mut Option<IdentityState>,
     pub(crate) generations: &'a mut u64,
@@ -89,7 +89,7 @@ impl<P> Context<'_, P> {
     /// Accepts an epoch, and requests that `acceptedEpoch` be made durable.
     pub(crate) fn save_accepted_epoch(&mut self, epoch: Epoch) {
         self.epochs.accept(epoch);
-        self.disk.epoch_writes += 1;
+        self.detector.disk.begin_epoch_write();
         self.effects.push_back(Effect::SaveAcceptedEpoch(epoch));
         // The disk is idle while the other side saves its epoch.
         self.save_identity();
@@ -103,7 +103,7 @@ impl<P> Context<'_, P> {
             "a server with acceptedEpoch {accepted} cannot take part in epoch {epoch}"
         );
         *self.replaced = None;
-        self.disk.epoch_writes += 1;
+        self.detector.disk.begin_epoch_write();
         self.save_identity();
         self.effects.push_back(Effect::SaveCurrentEpoch(epoch));
     }

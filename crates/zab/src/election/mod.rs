@@ -4,6 +4,7 @@
 //! Each server votes for the best candidate that it knows, and notifies all voters when its vote
 //! changes. Once a quorum agrees, the server waits briefly for a better candidate and then decides.
 //! A server that starts later learns the leader from the others' replies.
+//! [`tally`] counts the votes, and [`reachability`] has the rules that Java lacks.
 //!
 //! # Invariants
 //! - Within a round a server's vote only improves, and the round number never decreases while it is
@@ -11,14 +12,18 @@
 //! - A server is elected only if a quorum, itself included, voted for it in one round. With an
 //!   oracle, it may be that quorum alone.
 
+mod reachability;
+mod tally;
 #[cfg(test)]
 mod tests;
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use core::cmp::Ordering;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
+use self::reachability::Reachability;
+use self::tally::{Ballot, Tally};
 use crate::config::ConfigState;
 use crate::timing::ElectionTimeouts;
 use crate::vote::{Notification, State, Vote};
@@ -54,9 +59,9 @@ pub struct Election {
     /// The election round (Java's `logicalclock`). Only votes of the same round are compared.
     round: i64,
     stage: Stage,
-    /// Voters that are unreachable or abstain. The election does not wait for their votes.
-    lost: BTreeSet<ServerId>,
-    ignores_relayed_votes: bool,
+    reachability: Reachability,
+    /// True if the leader has named this server as its successor, until the next role begins.
+    is_successor: bool,
     effects: VecDeque<Effect>,
 }
 
@@ -88,11 +93,7 @@ struct Search {
     reserve: Option<Vote>,
     /// The vote for the best candidate of this round.
     vote: Vote,
-    /// Each voter's latest notification in this round (Java's `recvset`).
-    received: BTreeMap<ServerId, Notification>,
-    /// The latest notification of each server that has a leader, in any round (Java's
-    /// `outofelection`).
-    out_of_election: BTreeMap<ServerId, Notification>,
+    tally: Tally,
     /// A candidate that too few voters hear, or that has just failed to establish its epoch. It gets
     /// no vote until the next resend.
     shunned: Option<ServerId>,
@@ -109,22 +110,12 @@ impl Search {
             own,
             reserve: None,
             vote: own,
-            received: BTreeMap::new(),
-            out_of_election: BTreeMap::new(),
+            tally: Tally::default(),
             shunned: None,
             decide_at_ms: None,
             resend_at_ms: now_ms + timeouts.resend_ms_min,
             wait_ms: timeouts.resend_ms_min,
         }
-    }
-
-    /// True if a quorum, apart from this server's candidate, takes part in the round but disagrees.
-    fn is_split(&self, me: ServerId, ctx: ElectionContext<'_>) -> bool {
-        let takes_part = |voter| {
-            (voter == me || voter != self.vote.leader)
-                && self.received.get(&voter).is_some_and(|it| it.state == State::Looking)
-        };
-        self.decide_at_ms.is_none() && takes_part(me) && ctx.config.is_election_quorum(takes_part)
     }
 
     /// True if this server would give up `old` for `new`.
@@ -139,22 +130,31 @@ impl Election {
     /// Creates the state, without starting an election.
     #[must_use]
     pub fn new(me: ServerId, timeouts: ElectionTimeouts) -> Election {
-        let (lost, effects) = (BTreeSet::new(), VecDeque::new());
         Election {
             me,
             timeouts,
             round: 0,
             stage: Stage::Idle,
-            lost,
-            ignores_relayed_votes: false,
-            effects,
+            reachability: Reachability::default(),
+            is_successor: false,
+            effects: VecDeque::new(),
         }
+    }
+
+    pub fn set_successor(&mut self, is_successor: bool) {
+        self.is_successor = is_successor;
+    }
+
+    /// The zxid with which this server stands, if its log ends at `last`. A named successor has the
+    /// leader's whole log, and adds one to win in the first round.
+    pub fn candidacy(&self, last: Zxid) -> Zxid {
+        if self.is_successor { last.next() } else { last }
     }
 
     /// If set, this server votes only for candidates that it has heard from in the same round. It
     /// could not follow any other.
     pub fn set_ignores_relayed_votes(&mut self, ignores: bool) {
-        self.ignores_relayed_votes = ignores;
+        self.reachability.set_ignores_relayed_votes(ignores);
     }
 
     /// Starts an election. `own` is this server's vote for itself, or [`Vote::NONE`] if it
@@ -165,7 +165,7 @@ impl Election {
         let is_joiner = !ctx.config.committed().is_voter(self.me) && !has_no_database(own);
         let reserve = Some(own).filter(|_| is_joiner && own.zxid >= ctx.config.latest_version());
         let own = if is_joiner { Vote::NONE } else { own };
-        let shunned = self.unestablished_leader().filter(|_| self.ignores_relayed_votes);
+        let shunned = self.reachability.shunned_after(self.unestablished_leader());
         let mut search =
             Search { reserve, shunned, ..Search::new(own, ctx.now_ms, &self.timeouts) };
         self.propose(&mut search, own, ctx);
@@ -197,10 +197,7 @@ impl Election {
         if notification.state == State::Suspecting {
             return;
         }
-        match notification.is_abstention() {
-            true => self.mark_lost(from, ctx),
-            false => drop(self.lost.remove(&from)),
-        }
+        self.reachability.set_lost(from, notification.is_abstention(), ctx.config);
         let Some(search) = self.take_search() else {
             return self.receive_after_decision(from, notification, ctx);
         };
@@ -258,17 +255,15 @@ impl Election {
 
     /// True if the voter is unreachable or abstains.
     pub fn is_lost(&self, voter: ServerId) -> bool {
-        self.lost.contains(&voter)
+        self.reachability.is_lost(voter)
     }
 
     /// Records that a server is unreachable, so that the election does not wait for its vote.
     pub fn handle_unreachable(&mut self, server: ServerId, ctx: ElectionContext<'_>) {
-        self.mark_lost(server, ctx);
+        self.reachability.set_lost(server, true, ctx.config);
         match self.take_search() {
             Some(search)
-                if self.ignores_relayed_votes
-                    && search.vote.leader == server
-                    && server != self.me =>
+                if server != self.me && self.reachability.withdraws(search.vote, server) =>
             {
                 self.start_next_round(search, ctx)
             }
@@ -281,13 +276,6 @@ impl Election {
     pub fn recount(&mut self, ctx: ElectionContext<'_>) {
         if let Some(search) = self.take_search() {
             self.try_decide(search, ctx);
-        }
-    }
-
-    /// Only voters are waited for. Any id may connect, so the set must not grow with the others.
-    fn mark_lost(&mut self, server: ServerId, ctx: ElectionContext<'_>) {
-        if ctx.config.is_voter(server) {
-            self.lost.insert(server);
         }
     }
 
@@ -328,14 +316,17 @@ impl Election {
             search.shunned.take_if(|_| search.decide_at_ms.is_none());
             search.wait_ms = (search.wait_ms * 2).min(self.timeouts.resend_ms_max);
             search.resend_at_ms = ctx.now_ms + search.wait_ms;
-            if self.ignores_relayed_votes && is_overdue && search.is_split(self.me, ctx) {
-                let is_best = search.received.values().all(|other| other.vote <= search.vote);
-                let shunned = Some(search.vote.leader).filter(|it| is_best && *it != self.me);
+            if is_overdue
+                && search.decide_at_ms.is_none()
+                && self.reachability.is_split(self.me, search.vote, &search.tally, ctx.config)
+            {
+                let shunned =
+                    reachability::shunned_after_split(self.me, search.vote, &search.tally);
                 let search = Search { shunned, ..search.clone() };
                 return self.start_next_round(search, ctx);
             }
             let has_refused = search.vote == Vote::NONE
-                && search.received.values().any(|other| other.vote.leader != Vote::NONE.leader);
+                && search.tally.votes().any(|other| other.leader != Vote::NONE.leader);
             let (vote, reserve) = (search.vote, search.reserve.filter(|_| has_refused));
             let Some(own) = reserve else { return self.broadcast(vote, ctx) };
             let mut search = Search { own, ..search.clone() };
@@ -347,13 +338,11 @@ impl Election {
     /// Withdraws this server's vote, which takes a new round.
     fn start_next_round(&mut self, mut search: Search, ctx: ElectionContext<'_>) {
         self.round = self.round.saturating_add(1);
-        search.received.clear();
+        search.tally.clear_round();
         let own = search.own;
         self.propose(&mut search, own, ctx);
         self.try_decide(search, ctx);
     }
-
-    // --- vote counting
 
     /// Takes the running election's state, if any. The caller must put it back or decide.
     fn take_search(&mut self) -> Option<Search> {
@@ -423,7 +412,7 @@ impl Election {
         let Stage::Found(Found { notification, defectors: Some(defectors) }) = &self.stage else {
             return;
         };
-        let supports = |server| !defectors.contains(&server) && !self.lost.contains(&server);
+        let supports = |server| !defectors.contains(&server) && !self.reachability.is_lost(server);
         let is_futile = match notification.vote.leader == self.me {
             true => !defectors.is_empty() && !ctx.config.is_election_quorum(supports),
             false => defectors.contains(&notification.vote.leader),
@@ -448,8 +437,10 @@ impl Election {
             && (is_empty || ctx.config.is_voter(notification.vote.leader));
         // A voter in a later round has withdrawn its vote.
         if counts && search.decide_at_ms.is_some() && notification.round > self.round {
-            search.received.remove(&from);
-            if from == search.vote.leader || !self.has_quorum(&search, ctx) {
+            search.tally.withdraw(from);
+            if from == search.vote.leader
+                || !search.tally.has_quorum(self.ballot(&search), ctx.config)
+            {
                 search.decide_at_ms = None;
             }
         }
@@ -463,7 +454,8 @@ impl Election {
             State::Looking => self.handle_looking_vote(&mut search, from, notification, ctx),
             State::Following | State::Leading => {
                 mutant!(LeaderVotesIgnored, return self.try_decide(search, ctx));
-                if self.should_join(&mut search, from, notification, ctx) {
+                let own = self.ballot(&search);
+                if search.tally.record_decided(own, from, notification, ctx.config) {
                     return self.decide(&search, notification.vote, notification.round, ctx);
                 }
             }
@@ -489,71 +481,17 @@ impl Election {
         {
             return;
         }
-        let candidate = notification.vote.leader;
-        let is_heard = !self.ignores_relayed_votes
-            || candidate == from
-            || notification.round == self.round
-                && search.received.contains_key(&candidate)
-                && !self.lost.contains(&candidate);
+        let is_heard =
+            self.reachability.hears_candidate(from, notification, self.round, &search.tally);
         if notification.round > self.round {
             self.round = notification.round;
-            search.received.clear();
+            search.tally.clear_round();
             let is_better = is_heard && search.prefers(notification.vote, search.own, ctx);
             self.propose(search, if is_better { notification.vote } else { search.own }, ctx);
         } else if is_heard && search.prefers(notification.vote, search.vote, ctx) {
             self.propose(search, notification.vote, ctx);
         }
-        search.received.insert(from, notification);
-    }
-
-    /// Handles a notification from a server that has a leader. Returns true if a quorum follows
-    /// that leader and the leader itself reports LEADING. This server counts toward the quorum only
-    /// in the same round. Joining is always safe, so a quorum of the leader's own list is enough.
-    fn should_join(
-        &self,
-        search: &mut Search,
-        from: ServerId,
-        notification: Notification,
-        ctx: ElectionContext<'_>,
-    ) -> bool {
-        let Notification { vote, round, state } = notification;
-        // With an oracle, a leader may have no follower that could vouch for it.
-        if ctx.config.is_oracle_active() && state == State::Leading && from == vote.leader {
-            return true;
-        }
-        let quorum = &ctx.config.config_of(vote.leader).quorum;
-        let leads = |votes: &BTreeMap<ServerId, Notification>| match vote.leader == self.me {
-            true => round == self.round,
-            false => votes.get(&vote.leader).is_some_and(|leader| leader.state == State::Leading),
-        };
-        if round == self.round {
-            search.received.insert(from, notification);
-            let follows = |other: &Notification| match other.state {
-                State::Looking => (other.vote, other.round) == (vote, round),
-                State::Following | State::Leading | State::Observing | State::Suspecting => {
-                    other.vote.leader == vote.leader
-                }
-            };
-            let votes = !has_no_database(search.own);
-            let supports = |server| {
-                server == self.me && votes || search.received.get(&server).is_some_and(follows)
-            };
-            // Leading takes the joint quorum. A joiner that has missed the change follows too
-            // early.
-            let has_quorum = match vote.leader == self.me {
-                true => ctx.config.is_election_quorum(supports),
-                false => quorum.is_met(supports),
-            };
-            if has_quorum && leads(&search.received) {
-                return true;
-            }
-        }
-        search.out_of_election.insert(from, notification);
-        let follows = |other: &Notification| {
-            (other.vote.leader, other.vote.epoch) == (vote.leader, vote.epoch)
-        };
-        let supports = |server| search.out_of_election.get(&server).is_some_and(follows);
-        quorum.is_met(supports) && leads(&search.out_of_election)
+        search.tally.record(from, notification);
     }
 
     /// This server's state once the vote has won.
@@ -574,7 +512,7 @@ impl Election {
         search.vote = vote;
         search.decide_at_ms = None;
         if ctx.config.is_voter(self.me) && !has_no_database(search.own) {
-            search.received.insert(self.me, self.looking(vote));
+            search.tally.record(self.me, self.looking(vote));
         }
         self.broadcast(vote, ctx);
     }
@@ -585,28 +523,24 @@ impl Election {
         self.effects.extend(others.map(|voter| Effect::Notify(voter, mine)));
     }
 
-    /// True if the voter has cast this server's vote in the current round.
-    fn has_agreed(&self, search: &Search, voter: ServerId) -> bool {
-        let (mine, Some(other)) = (search.vote, search.received.get(&voter)) else { return false };
-        // Once the candidate has established its epoch, a follower's vote carries that epoch.
-        let has_joined = other.state == State::Following
-            && mine.leader != self.me
-            && other.vote.epoch > mine.epoch
-            && Vote { epoch: mine.epoch, ..other.vote } == mine;
-        other.round == self.round && (other.vote == mine || has_joined)
-    }
-
-    fn has_quorum(&self, search: &Search, ctx: ElectionContext<'_>) -> bool {
-        search.vote != Vote::NONE
-            && ctx.config.is_election_quorum(|voter| self.has_agreed(search, voter))
+    fn ballot(&self, search: &Search) -> Ballot {
+        Ballot {
+            me: self.me,
+            vote: search.vote,
+            round: self.round,
+            abstains: has_no_database(search.own),
+        }
     }
 
     /// Decides if a quorum agrees with this server's vote and no reachable voter could still bring
     /// a better candidate. Otherwise keeps looking, and starts the final wait if a quorum agrees.
     fn try_decide(&mut self, mut search: Search, ctx: ElectionContext<'_>) {
-        if self.has_quorum(&search, ctx) {
+        let own = self.ballot(&search);
+        if search.tally.has_quorum(own, ctx.config) {
             let mut voters = ctx.config.voters();
-            if voters.all(|voter| self.has_agreed(&search, voter) || self.lost.contains(&voter)) {
+            if voters.all(|voter| {
+                search.tally.has_agreed(own, voter) || self.reachability.is_lost(voter)
+            }) {
                 return self.decide(&search, search.vote, self.round, ctx);
             }
             let factor = if ctx.config.is_oracle_active() { ORACLE_SETTLE_FACTOR } else { 1 };
@@ -623,9 +557,8 @@ impl Election {
         assert!(ctx.config.is_voter(vote.leader), "{vote:?} has won, but is not for a voter");
         self.round = round;
         let found = Notification { state: self.state_under(vote, ctx), vote, round };
-        let knows = |voter| {
-            search.received.get(&voter).is_some_and(|notification| notification.vote == vote)
-        };
+        let knows =
+            |voter| search.tally.get(voter).is_some_and(|notification| notification.vote == vote);
         let others = ctx.config.voters().filter(|voter| *voter != self.me);
         let unaware = others.filter(|voter| !knows(*voter));
         self.effects.extend(unaware.map(|voter| Effect::Notify(voter, found)));

@@ -12,13 +12,13 @@ use alloc::sync::Arc;
 use base::{ServerId, Zxid, mutant};
 
 use super::discovery::is_standalone_zxid;
-use super::heartbeat::Heartbeat;
 use super::learners::{AckKind, LearnerProgress};
 use super::reconfig::keeps_leader;
 use super::{Leader, Phase, with_leader};
 use crate::config::QuorumConfig;
 use crate::context::Context;
 use crate::contract::{Effect, ElectionCause, PeerFault, StepDownReason};
+use crate::detector::Heartbeat;
 use crate::history::History;
 use crate::timing::Timing;
 

@@ -57,7 +57,8 @@ impl Leader {
         );
         self.confirmed = confirmed;
         if let Some(heartbeat) = &mut self.heartbeat {
-            heartbeat.record_confirmed(confirmed, ctx);
+            let gap_ms = heartbeat.record_confirmed(confirmed, ctx.now_ms);
+            ctx.detector.timeout.record_absence(gap_ms, ctx.timing);
         }
         ctx.effects.push_back(Effect::Confirmed(confirmed));
         for (learner, rejection) in self.ahead.take_confirmed(confirmed) {

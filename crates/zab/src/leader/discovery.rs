@@ -146,13 +146,14 @@ impl Leader {
         if self.phase != Phase::SavingAcceptedEpoch {
             return Ok(());
         }
-        let since_ms = ctx.now_ms - ctx.timing.init_ms;
         let is_fit = |server| {
-            self.learners.contains(server) && !ctx.failover.has_abstained_since(server, since_ms)
+            self.learners.contains(server)
+                && !ctx.detector.stall.has_abstained(server, ctx.now_ms, ctx.timing)
         };
-        let has_yielded = ctx.failover.yielded_at_ms >= Some(since_ms);
-        if !has_yielded && ctx.restore.is_none() && has_epoch_quorum(false, is_fit, ctx) {
-            ctx.failover.yielded_at_ms = Some(ctx.now_ms);
+        if ctx.restore.is_none()
+            && has_epoch_quorum(false, is_fit, ctx)
+            && ctx.detector.stall.try_yield(ctx.now_ms, ctx.timing)
+        {
             return Err(StepDownReason::DiskStalled);
         }
         // No other packet may precede LEADERINFO. It extends the learner's deadline.
@@ -260,10 +261,9 @@ impl Leader {
         ctx: &Context<'_, P>,
     ) -> Result<(), StepDownReason> {
         let is_other = |server| server != voter && self.learners.contains(server);
-        let is_dispensable =
-            ctx.failover.has_abstained_since(voter, ctx.now_ms - ctx.timing.init_ms)
-                && has_epoch_quorum(true, is_other, ctx);
-        let wait_ms = ctx.failover.served_timeout_ms.filter(|_| is_dispensable);
+        let is_dispensable = ctx.detector.stall.has_abstained(voter, ctx.now_ms, ctx.timing)
+            && has_epoch_quorum(true, is_other, ctx);
+        let wait_ms = ctx.detector.timeout.served_ms().filter(|_| is_dispensable);
         self.due_ms =
             self.due_ms.min(ctx.now_ms + wait_ms.ok_or(StepDownReason::LogBehind(voter))?);
         self.rival = Some(voter);

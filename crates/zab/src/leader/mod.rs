@@ -30,13 +30,13 @@ use base::{Epoch, ServerId, Zxid, mutant};
 
 pub(crate) use self::discovery::EPOCHS_AHEAD_MAX;
 pub(crate) use self::discovery::is_standalone_zxid;
-use self::heartbeat::Heartbeat;
 pub use self::learners::LearnerStatus;
 pub(crate) use self::learners::{AckKind, LearnerSet};
 pub use self::succession::TransferError;
 use crate::ahead::AheadLearners;
 use crate::context::Context;
 use crate::contract::{ElectionCause, PeerFault, StepDownReason};
+use crate::detector::Heartbeat;
 use crate::epochs::EpochState;
 use crate::history::History;
 use crate::packet::{Packet, PingSeq};
@@ -147,7 +147,7 @@ impl Leader {
     }
 
     pub(crate) fn due_ms(&self) -> i64 {
-        let due_ms = self.heartbeat.map_or(self.due_ms, |it| it.due_ms.min(self.due_ms));
+        let due_ms = self.heartbeat.map_or(self.due_ms, |it| it.due_ms().min(self.due_ms));
         self.handing_over.map_or(due_ms, |_| due_ms.min(self.phase_deadline_ms))
     }
 
@@ -299,7 +299,10 @@ impl Leader {
         if !is_followed {
             return Err(StepDownReason::QuorumLost);
         }
-        if self.heartbeat.is_none() && ctx.disk.is_stalled() && has_quorum(false, &responds, ctx) {
+        if self.heartbeat.is_none()
+            && ctx.detector.disk.is_stalled()
+            && has_quorum(false, &responds, ctx)
+        {
             return Err(StepDownReason::DiskStalled);
         }
         Ok(())

@@ -10,7 +10,6 @@ use base::{ServerId, Zxid};
 use super::Leader;
 use crate::context::Context;
 use crate::contract::{ElectionCause, StepDownReason};
-use crate::failover::STALL_BACKOFF_MS;
 use crate::packet::Packet;
 
 /// Why the leadership cannot be transferred to a server.
@@ -65,7 +64,7 @@ impl Leader {
     pub(crate) fn hand_over_after_stall<P>(&mut self, committed: Zxid, ctx: &mut Context<'_, P>) {
         let has_logged = |it: &ServerId| self.learners.select(|it| it.has_acked(committed))(*it);
         if let Some(successor) = self.best_successor(ctx).filter(has_logged) {
-            ctx.failover.stall_backoff_until_ms = ctx.now_ms + STALL_BACKOFF_MS;
+            ctx.detector.stall.record_hand_over(ctx.now_ms);
             let cause = ElectionCause::SteppedDown(StepDownReason::DiskStalled);
             self.hand_over_to(Some(successor), cause, ctx);
         }

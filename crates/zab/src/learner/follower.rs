@@ -11,7 +11,6 @@ use super::link::{
 use super::master::ObserverMaster;
 use crate::context::Context;
 use crate::contract::LeaderLostReason;
-use crate::failover::STALL_BACKOFF_MS;
 use crate::history::History;
 use crate::packet::Packet;
 
@@ -74,9 +73,9 @@ impl Follower {
                 Ok(())
             }
             Packet::TakeOver { after_stall } => {
-                ctx.failover.is_successor = true;
+                ctx.election.set_successor(true);
                 if after_stall {
-                    ctx.failover.stall_backoff_until_ms = ctx.now_ms + STALL_BACKOFF_MS;
+                    ctx.detector.stall.record_hand_over(ctx.now_ms);
                 }
                 Ok(())
             }

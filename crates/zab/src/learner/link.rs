@@ -7,7 +7,7 @@ use base::{Epoch, ServerId, Zxid};
 
 use crate::context::Context;
 use crate::contract::{Effect, LeaderLostReason};
-use crate::failover::SilenceTimer;
+use crate::detector::SilenceTimer;
 use crate::history::History;
 use crate::identity::IdentityReport;
 use crate::packet::{FailoverStatus, Packet};
@@ -38,7 +38,7 @@ impl LeaderLink {
     pub(crate) fn record_packet<P>(&mut self, ctx: &Context<'_, P>) {
         self.due_ms = ctx.now_ms + ctx.timing.sync_ms;
         if let Some(timer) = &mut self.silence {
-            timer.rewind_to(0);
+            timer.record_packet();
         }
     }
 
@@ -46,12 +46,12 @@ impl LeaderLink {
     pub(crate) fn set_failover<P>(&mut self, status: FailoverStatus, ctx: &mut Context<'_, P>) {
         self.silence = SilenceTimer::start(status, ctx.now_ms);
         self.skipped_epochs = status.skipped_epochs;
-        ctx.failover.backoff_us = i64::from(status.backoff_ms) * 1000;
-        ctx.failover.supporters = ctx.config.voters().filter(|_| status.timeout_ms > 0).collect();
+        ctx.detector.timeout.adopt_backoff(status.backoff_ms);
+        ctx.detector.support.record_leader(status.timeout_ms > 0, ctx.config);
     }
 
     pub(crate) fn failover_timeout_ms(&self) -> Option<i64> {
-        self.silence.map(|timer| timer.timeout_ms)
+        self.silence.map(SilenceTimer::timeout_ms)
     }
 
     /// The part of the leader's status that an observer master sends to its observers.
@@ -62,7 +62,7 @@ impl LeaderLink {
 
     /// When the link's next timer is due, once the learner is synchronized.
     pub(crate) fn next_timer_ms(&self) -> i64 {
-        self.silence.map_or(self.due_ms, |timer| timer.due_ms.min(self.due_ms))
+        self.silence.map_or(self.due_ms, |timer| timer.due_ms().min(self.due_ms))
     }
 }
 

@@ -123,9 +123,9 @@ impl Learner {
             ..LearnerInfo::follower(accepted)
         };
         ctx.send(link.leader, Packet::LearnerInfo(info));
-        let due_ms = match ctx.failover.previous_timeout_ms.take() {
-            Some(_) => link.due_ms,
-            None => ctx.now_ms + ctx.timing.init_ms,
+        let due_ms = match ctx.detector.timeout.end_connect() {
+            true => link.due_ms,
+            false => ctx.now_ms + ctx.timing.init_ms,
         };
         Learner {
             link: LeaderLink { is_observer, due_ms, ..link },

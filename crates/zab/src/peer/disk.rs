@@ -29,7 +29,7 @@ impl<P: Clone> Peer<P> {
             epoch <= self.epochs.accepted(),
             "acceptedEpoch {epoch} was saved without a request"
         );
-        self.disk.epoch_writes = self.disk.epoch_writes.saturating_sub(1);
+        self.detector.disk.end_epoch_write();
         self.record_disk_progress(now_ms);
         self.with_role(now_ms, |role, history, ctx| {
             role.handle_accepted_epoch_saved(epoch, history, ctx)
@@ -38,7 +38,7 @@ impl<P: Clone> Peer<P> {
 
     pub(super) fn handle_current_epoch_saved(&mut self, now_ms: i64, epoch: Epoch) {
         self.epochs.record_current(epoch);
-        self.disk.epoch_writes = self.disk.epoch_writes.saturating_sub(1);
+        self.detector.disk.end_epoch_write();
         self.record_disk_progress(now_ms);
         self.with_role(now_ms, |role, history, ctx| {
             role.handle_current_epoch_saved(epoch, history, ctx)

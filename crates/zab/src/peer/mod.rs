@@ -24,17 +24,15 @@ use alloc::collections::{BTreeMap, VecDeque};
 
 use base::{Epoch, ServerId, Zxid};
 
-pub(crate) use self::joining::JoinTimer;
 use self::role::Role;
 use crate::config::{ConfigState, Membership, QuorumConfig};
 use crate::context::{Context, Restore};
 use crate::contract::{
     Effect, ElectionCause, InitialState, Input, LeaderLostReason, StepDownReason,
 };
-use crate::disk_monitor::DiskMonitor;
+use crate::detector::Detector;
 use crate::election::{Election, ElectionContext};
 use crate::epochs::EpochState;
-use crate::failover::FailoverState;
 use crate::history::History;
 use crate::identity::IdentityState;
 use crate::leader::{Leader, LearnerStatus, TransferError};
@@ -70,10 +68,9 @@ pub struct Peer<P> {
     /// When the oracle's last yes expires; `None` after a no.
     authorized_until_ms: Option<i64>,
     restore: Option<Restore>,
-    failover: FailoverState,
+    detector: Detector,
     /// `None` if this server keeps no ensemble id.
     identity: Option<IdentityState>,
-    disk: DiskMonitor,
     is_shutting_down: bool,
     /// True once this server has been found [ahead](LeaderLostReason::Ahead) of a confirmed leader.
     is_quarantined: bool,
@@ -110,10 +107,9 @@ impl<P: Clone> Peer<P> {
             masters: observer_master_seed.map(MasterRotation::new),
             authorized_until_ms: None,
             restore: None,
-            failover: FailoverState::default(),
+            detector: Detector::default(),
             identity: identity
                 .map(|(stored, spare)| IdentityState::new(stored, spare, epochs.current())),
-            disk: DiskMonitor::default(),
             is_shutting_down: false,
             is_quarantined,
             effects: VecDeque::new(),
@@ -185,7 +181,8 @@ impl<P: Clone> Peer<P> {
 
     /// True if every voter is known to support fast failover. This outlasts a role.
     fn is_failover_negotiated(&self) -> bool {
-        self.timing.failover_ms.is_some() && self.failover.is_supported(self.me, &self.config)
+        self.timing.failover_ms.is_some()
+            && self.detector.support.is_complete(self.me, &self.config)
     }
 
     /// The established epoch in which this server leads, follows or observes.
@@ -210,9 +207,10 @@ impl<P: Clone> Peer<P> {
         Some(Epoch(self.serving_epoch()?.0.saturating_sub(u32::from(skipped) + 1)))
     }
 
-    /// True if the voters that are not known to be down or to abstain are a quorum without this one.
-    fn is_dispensable(&self) -> bool {
-        self.config.is_election_quorum(|voter| voter != self.me && !self.election.is_lost(voter))
+    /// True if the voters that are not known to be down or to abstain are a quorum without
+    /// `server`.
+    fn is_dispensable(&self, server: ServerId) -> bool {
+        self.config.is_election_quorum(|voter| voter != server && !self.election.is_lost(voter))
     }
 
     /// Checks that this server leads, and could hand over to `successor` now.
@@ -272,8 +270,7 @@ impl<P: Clone> Peer<P> {
     pub fn poll_timeout(&self) -> Option<i64> {
         let is_looking = matches!(self.role, Role::Looking);
         let due_ms = if is_looking { self.election.poll_timeout() } else { self.role.due_ms() };
-        let join_ms = self.failover.join_timer.map(|timer| timer.due_ms);
-        due_ms.into_iter().chain(self.disk.due_ms()).chain(join_ms).min()
+        due_ms.into_iter().chain(self.detector.due_ms()).min()
     }
 
     /// Proposes a transaction, and returns its zxid. Returns `None` if this server does not lead or
@@ -356,9 +353,19 @@ impl<P: Clone> Peer<P> {
             Input::LogQueueFull => self.handle_log_queue_full(now_ms),
             Input::Tick => self.tick(now_ms),
         }
+        self.settle(now_ms);
+    }
+
+    /// Draws the consequences of an input. Each call can give the next one work, and not the
+    /// reverse.
+    fn settle(&mut self, now_ms: i64) {
+        // The oracle changes the quorum, which may commit proposals or decide the election.
         self.consult_oracle(now_ms);
+        // The last commit completes a hand-over, which starts an election.
         self.end_hand_over(now_ms);
+        // The election's result starts the next role.
         self.drain_election(now_ms);
+        // The role is now final, and so is its disk work. The remaining calls only read them.
         self.check_restore(now_ms);
         self.watch_disk(now_ms);
         self.watch_join(now_ms);
@@ -387,8 +394,8 @@ impl<P: Clone> Peer<P> {
             config: &mut self.config,
             epochs: &mut self.epochs,
             restore: &mut self.restore,
-            failover: &mut self.failover,
-            disk: &mut self.disk,
+            detector: &mut self.detector,
+            election: &mut self.election,
             identity: &mut self.identity,
             generations: &mut self.generations,
             replaced: &mut self.replaced,
@@ -430,7 +437,7 @@ impl<P: Clone> Peer<P> {
         if let Some(leader) = self.role.leader_mut() {
             leader.record_vote(server, None);
         }
-        self.failover.forget(server);
+        self.detector.forget(server);
         self.config.forget_list(server);
         self.forget_report(server);
         self.recheck_quorums(now_ms);
@@ -449,7 +456,7 @@ impl<P: Clone> Peer<P> {
         if let (Role::Looking | Role::Backoff(..), Packet::LearnerInfo(info)) =
             (&self.role, &packet)
             && !self.history.is_lost()
-            && !self.disk.is_stalled()
+            && !self.detector.disk.is_stalled()
             && !self.abstains()
             && !self.is_excluded()
         {
@@ -465,7 +472,7 @@ impl<P: Clone> Peer<P> {
         }
         if let (Role::Leading(_), Packet::LearnerInfo { .. }) = (&self.role, &packet) {
             self.election.record_follower(from);
-            self.failover.reports.remove(&from);
+            self.detector.pre_votes.forget(from);
         }
         self.try_with_role(now_ms, |role, history, ctx| role.receive(from, packet, history, ctx));
     }
@@ -478,7 +485,7 @@ impl<P: Clone> Peer<P> {
     }
 
     fn tick(&mut self, now_ms: i64) {
-        self.disk.sample(now_ms);
+        self.detector.disk.sample(now_ms);
         if matches!(self.role, Role::Looking) {
             self.expire_foreign_lists(now_ms);
         }

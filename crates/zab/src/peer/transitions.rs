@@ -29,9 +29,6 @@ const BACKOFF_DOUBLINGS: u32 = 10;
 /// The number of backoffs that are shorter than a second.
 const SHORT_BACKOFFS: u32 = 5;
 
-/// After fast failover, the first attempt waits this many failover timeouts for LEADERINFO.
-const FIRST_ATTEMPT_TIMEOUTS: i64 = 3;
-
 impl<P: Clone> Peer<P> {
     /// Ends the current role. An election follows, unless a reconfiguration has named the leader.
     pub(super) fn start_election(&mut self, now_ms: i64, cause: Option<ElectionCause>) {
@@ -52,13 +49,19 @@ impl<P: Clone> Peer<P> {
         self.cast_vote(now_ms);
     }
 
+    /// Leaves a silent leader. The election does not wait for its vote.
+    pub(super) fn leave_leader(&mut self, now_ms: i64, leader: ServerId, reason: LeaderLostReason) {
+        self.election.handle_unreachable(leader, ElectionContext { now_ms, config: &self.config });
+        self.start_election(now_ms, Some(ElectionCause::LeaderLost(reason)));
+    }
+
     fn end_role(&mut self, now_ms: i64, cause: Option<ElectionCause>) {
         self.is_quarantined |=
             matches!(cause, Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))));
         let cause = if self.is_shutting_down { Some(ElectionCause::Shutdown) } else { cause };
         let had_leader = self.role.epoch().is_some();
         self.failures = if cause.is_none() || had_leader { 0 } else { self.failures + 1 };
-        self.failover.end_role(self.role.failover_timeout_ms(), had_leader, now_ms);
+        self.detector.end_role(self.role.failover_timeout_ms(), had_leader, now_ms);
         if had_leader {
             self.epochs.allow_reuse(self.role.failover_timeout_ms().is_some());
         }
@@ -75,12 +78,11 @@ impl<P: Clone> Peer<P> {
         let vote = |zxid| Vote { epoch: self.epochs.current(), zxid, leader: self.me };
         let own = if !self.config.is_voter(self.me) {
             Vote::NONE
-        } else if self.abstains() || self.disk.is_stalled() {
+        } else if self.abstains() || self.detector.disk.is_stalled() {
             vote(Zxid::NONE)
         } else {
             let restore = self.restore.filter(|_| self.failures == 0);
-            let last = self.history.last();
-            let last = if self.failover.is_successor { last.next() } else { last };
+            let last = self.election.candidacy(self.history.last());
             vote(restore.map_or(last, |restore| restore.zxid))
         };
         // A joiner's candidacy may be known only through other servers.
@@ -122,16 +124,16 @@ impl<P: Clone> Peer<P> {
     /// votes that it has won may be outdated, and another election may succeed.
     pub(super) fn handle_other_round(&mut self, now_ms: i64) {
         if let Role::Leading(leader) = &mut self.role
-            && let Some(timeout_ms) = self.failover.served_timeout_ms.or(self.timing.failover_ms)
+            && let Some(wait_ms) =
+                self.detector.timeout.learners_wait_ms(self.failures, &self.timing)
         {
-            let timeouts = FIRST_ATTEMPT_TIMEOUTS + i64::from(self.failures);
-            leader.limit_wait_for_learners(now_ms + timeouts * timeout_ms);
+            leader.limit_wait_for_learners(now_ms + wait_ms);
         }
     }
 
     /// Starts to lead, or connects to the elected leader.
     pub(super) fn enter_role(&mut self, now_ms: i64, leader: ServerId) {
-        self.failover.is_successor = false;
+        self.election.set_successor(false);
         if leader == self.me {
             return self.start_leading(now_ms);
         }
@@ -152,15 +154,9 @@ impl<P: Clone> Peer<P> {
 
     /// Connects to `leader`, which is the `elected` leader or an observer master.
     fn connect(&mut self, now_ms: i64, leader: ServerId, elected: ServerId) {
-        self.failover.join_started_ms = now_ms;
-        if leader != elected {
-            // Any master may hang, the old leader above all.
-            self.failover.previous_timeout_ms = self.failover.served_timeout_ms;
-        }
-        // The old leader can win the election although it only sends, and receives nothing.
-        let (init_ms, previous_ms) = (self.timing.init_ms, self.failover.previous_timeout_ms);
-        let timeouts = FIRST_ATTEMPT_TIMEOUTS + i64::from(self.failures);
-        let wait_ms = previous_ms.map_or(init_ms, |ms| init_ms.min(timeouts * ms));
+        self.detector.join.record_start(now_ms);
+        let wait_ms =
+            self.detector.timeout.begin_connect(leader != elected, self.failures, &self.timing);
         self.role.change_to(Role::Connecting(LeaderLink {
             leader,
             elected,

@@ -6,7 +6,7 @@ use super::cluster::{Action, Cluster};
 use super::random::{Run, TIMING};
 use crate::{Input, Peer, Timing, TransferError};
 
-pub(super) const FAST: Timing = Timing { failover_ms: Some(600), ..TIMING };
+pub(crate) const FAST: Timing = Timing { failover_ms: Some(600), ..TIMING };
 
 impl Run {
     /// Starts the servers, and returns their leader once it has fast failover on.

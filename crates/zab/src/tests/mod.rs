@@ -20,3 +20,5 @@ mod oracle;
 mod random;
 mod reconfig;
 mod restores;
+
+pub(crate) use self::failover::FAST;

@@ -2,14 +2,20 @@
 //!
 //! The wait is sampled, and a long gap between two samples counts only in part. So a pause of the
 //! process is not blamed on the disk.
+//!
+//! For example, the process is paused for five seconds during an fsync. That adds 200 ms to the
+//! wait, and a stall takes 500 ms.
 
 /// The number of samples within the threshold, while the disk has work.
 const SAMPLES: i64 = 5;
 
+/// The longest that a disk counts as slow after a stall has ended, in milliseconds.
+const SLOW_MS_MAX: i64 = 2000;
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct DiskMonitor {
     /// The writes of epoch files that are in flight.
-    pub(crate) epoch_writes: u32,
+    epoch_writes: u32,
     /// `None` while the disk is idle.
     wait: Option<Wait>,
     /// After a slow operation, the disk counts as slow for as long again.
@@ -32,6 +38,14 @@ impl Wait {
 }
 
 impl DiskMonitor {
+    pub(crate) fn begin_epoch_write(&mut self) {
+        self.epoch_writes += 1;
+    }
+
+    pub(crate) fn end_epoch_write(&mut self) {
+        self.epoch_writes = self.epoch_writes.saturating_sub(1);
+    }
+
     /// True if the disk has work: an epoch file, or else the log.
     pub(crate) fn is_busy(&self, has_appends: bool) -> bool {
         has_appends || self.epoch_writes > 0
@@ -49,13 +63,13 @@ impl DiskMonitor {
         }
     }
 
-    /// Ends the wait. If it has taken half the threshold, the disk counts as slow for at most
-    /// `slow_ms_max`: an election waits for four epoch files in turn.
-    pub(crate) fn stop(&mut self, now_ms: i64, slow_ms_max: i64) {
+    /// Ends the wait. If it has taken half the threshold, the disk counts as slow: an
+    /// election waits for four epoch files in turn.
+    pub(crate) fn stop(&mut self, now_ms: i64) {
         self.sample(now_ms);
         if let Some(wait) = self.wait.take().filter(|it| 2 * it.length_ms >= it.threshold_ms) {
             (self.slow_until_ms, self.is_probed) =
-                (now_ms + wait.length_ms.min(slow_ms_max), false);
+                (now_ms + wait.length_ms.min(SLOW_MS_MAX), false);
         }
     }
 
@@ -85,9 +99,9 @@ impl DiskMonitor {
         is_due
     }
 
-    pub(crate) fn fail_probe(&mut self, retry_at_ms: i64) {
-        self.epoch_writes = self.epoch_writes.saturating_sub(1);
-        (self.slow_until_ms, self.is_probed) = (retry_at_ms, false);
+    pub(crate) fn fail_probe(&mut self, now_ms: i64) {
+        self.end_epoch_write();
+        (self.slow_until_ms, self.is_probed) = (now_ms + SLOW_MS_MAX, false);
     }
 
     pub(crate) fn forget_probe(&mut self) {
@@ -97,5 +111,25 @@ impl DiskMonitor {
     /// True if the probe has completed, and neither it nor a later operation was slow.
     pub(crate) fn is_fast(&self) -> bool {
         self.is_probed && self.epoch_writes == 0 && !self.is_stalled()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_time_that_the_process_has_lived_through_makes_a_stall() {
+        for (samples_ms, expected_ms) in [
+            (&[100, 200, 300, 400][..], None),
+            (&[100, 200, 300, 400, 500], Some(500)),
+            (&[100, 5100], None),
+            (&[100, 5100, 5200, 5300], Some(500)),
+        ] {
+            let mut disk = DiskMonitor::default();
+            disk.start(0, 500);
+            samples_ms.iter().for_each(|now_ms| disk.sample(*now_ms));
+            assert_eq!(disk.stalled_ms(), expected_ms, "{samples_ms:?}");
+        }
     }
 }

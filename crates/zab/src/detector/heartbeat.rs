@@ -1,0 +1,194 @@
+//! A leader's heartbeat. It detects that the leader is *isolated*, which means that it hears no quorum
+//! that can commit, and it adapts the timeout to slow links.
+//!
+//! For example, a quorum needs 300 ms to answer a ping. The timeout rises from 600 to 1,300 ms, and
+//! falls back within about 20 s once the links are fast again.
+//!
+//! # Invariant
+//! The timeout is never below the configured one, unless `syncLimit` is, and never above that.
+
+use base::Zxid;
+
+use super::{AdaptiveTimeout, HEARTBEATS, heartbeat_interval_ms};
+use crate::packet::{FailoverStatus, PingSeq};
+
+/// The timeout is at least this many times the recent peak of the quorum's round trip.
+const ROUND_TRIP_FACTOR: i64 = 4;
+
+/// The peak loses one part in this many at each heartbeat, so it halves in 30 timeouts.
+const PEAK_DECAY: i64 = 256;
+
+/// The heartbeat of a leader with fast failover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Heartbeat {
+    timeout_ms: i64,
+    due_ms: i64,
+    /// The configured timeout.
+    base_ms: i64,
+    /// The ping whose round trip is being measured, and when it was sent.
+    probe: Option<(PingSeq, i64)>,
+    /// The longest recent round trip to a quorum, in microseconds.
+    peak_us: i64,
+    /// For how long, in whole heartbeats, no quorum has been heard.
+    unheard_ms: i64,
+    /// When a quorum has last answered a ping.
+    confirmed_at_ms: i64,
+    /// The backoff, as the learners are told it.
+    backoff_ms: i64,
+    /// The commit point at the last heartbeat, if proposals were pending.
+    committed: Option<Zxid>,
+    /// For how long a quorum has answered pings while those proposals stayed uncommitted.
+    blocked_ms: i64,
+}
+
+impl Heartbeat {
+    pub(crate) fn start(
+        base_ms: i64,
+        sync_ms: i64,
+        timeout: &AdaptiveTimeout,
+        now_ms: i64,
+    ) -> Heartbeat {
+        let base_ms = base_ms.min(sync_ms);
+        // What made the last leader raise its timeout probably still holds.
+        let previous_ms =
+            timeout.previous_ms().filter(|ms| *ms > base_ms).unwrap_or(0).min(sync_ms);
+        Heartbeat {
+            timeout_ms: base_ms.max(previous_ms),
+            due_ms: now_ms + heartbeat_interval_ms(base_ms),
+            base_ms,
+            probe: None,
+            peak_us: previous_ms * 1000 / ROUND_TRIP_FACTOR,
+            unheard_ms: 0,
+            confirmed_at_ms: now_ms,
+            backoff_ms: timeout.backoff_ms(),
+            committed: None,
+            blocked_ms: 0,
+        }
+    }
+
+    pub(crate) fn timeout_ms(self) -> i64 {
+        self.timeout_ms
+    }
+
+    pub(crate) fn due_ms(self) -> i64 {
+        self.due_ms
+    }
+
+    /// A follower counts as heard if it has sent something since then: within two of its intervals.
+    pub(crate) fn heard_since_ms(self, now_ms: i64) -> i64 {
+        now_ms - 2 * self.timeout_ms / HEARTBEATS
+    }
+
+    /// Counts an interval. `committed` is the commit point, if proposals are pending.
+    pub(crate) fn tick(&mut self, hears_quorum: bool, committed: Option<Zxid>, now_ms: i64) {
+        let interval_ms = heartbeat_interval_ms(self.base_ms);
+        self.due_ms = now_ms + interval_ms;
+        self.unheard_ms = if hears_quorum { 0 } else { self.unheard_ms + interval_ms };
+        self.watch_commits(committed, now_ms);
+    }
+
+    /// True if no quorum was heard at the last heartbeat.
+    pub(crate) fn misses_quorum(self) -> bool {
+        self.unheard_ms > 0
+    }
+
+    /// True if no quorum has been heard for half of the configured timeout.
+    pub(crate) fn has_long_missed_quorum(self) -> bool {
+        self.unheard_ms > self.base_ms / 2
+    }
+
+    /// Measures the round trip of this ping, unless an earlier one is being measured.
+    pub(crate) fn time_ping(&mut self, ping: PingSeq, now_ms: i64) {
+        self.probe.get_or_insert((ping, now_ms));
+    }
+
+    /// Records that a quorum has answered a ping. Returns the time since its last answer.
+    pub(crate) fn record_confirmed(&mut self, confirmed: PingSeq, now_ms: i64) -> i64 {
+        let gap_ms = now_ms - core::mem::replace(&mut self.confirmed_at_ms, now_ms);
+        // Slow links delay all replies alike. A long gap between two is an outage instead.
+        if gap_ms > self.base_ms {
+            self.probe = None;
+        }
+        if let Some((_, sent_ms)) = self.probe.take_if(|(probe, _)| *probe <= confirmed) {
+            self.peak_us = self.peak_us.max((now_ms - sent_ms) * 1000);
+        }
+        gap_ms
+    }
+
+    /// Times the wait for the next commit. A quorum that answers later pings has received the
+    /// proposals, so only its disks can be the cause.
+    fn watch_commits(&mut self, committed: Option<Zxid>, now_ms: i64) {
+        let interval_ms = heartbeat_interval_ms(self.base_ms);
+        if core::mem::replace(&mut self.committed, committed) != committed || committed.is_none() {
+            self.blocked_ms = 0;
+        } else if now_ms - self.confirmed_at_ms <= 2 * interval_ms {
+            self.blocked_ms += interval_ms;
+        }
+    }
+
+    fn is_isolated(self) -> bool {
+        self.unheard_ms > 0 || self.blocked_ms > self.base_ms.max(2 * self.peak_us / 1000)
+    }
+
+    pub(crate) fn status(self, skipped_epochs: u8) -> FailoverStatus {
+        FailoverStatus {
+            skipped_epochs,
+            backoff_ms: u16::try_from(self.backoff_ms).unwrap_or(u16::MAX),
+            is_isolated: self.is_isolated(),
+            ..FailoverStatus::with_timeout(Some(self.timeout_ms))
+        }
+    }
+
+    /// How long a hand-over may need on these links: two round trips, within half the timeout.
+    pub(crate) fn hand_over_ms(self) -> i64 {
+        (2 * self.peak_us / 1000).min(self.timeout_ms / 2)
+    }
+
+    /// Sets the timeout to a whole number of heartbeats, so that it seldom changes.
+    pub(crate) fn adapt(&mut self, timeout: &mut AdaptiveTimeout, sync_ms: i64) {
+        // An isolated leader keeps its timeout, because a new status restarts the learners' timers.
+        if self.is_isolated() {
+            return;
+        }
+        timeout.decay();
+        let interval_ms = heartbeat_interval_ms(self.base_ms);
+        self.peak_us -= self.peak_us / PEAK_DECAY;
+        let needed_ms = (ROUND_TRIP_FACTOR * self.peak_us / 1000 / interval_ms + 1) * interval_ms;
+        self.backoff_ms = timeout.backoff_ms() / interval_ms * interval_ms;
+        self.timeout_ms = needed_ms.max(self.backoff_ms).max(self.base_ms).min(sync_ms);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_timeout_is_four_round_trips_unless_one_was_an_outage() {
+        for (round_trip_ms, sync_ms, expected_ms) in
+            [(1, 10_000, 600), (310, 10_000, 1300), (310, 1000, 1000), (5000, 10_000, 600)]
+        {
+            let mut timeout = AdaptiveTimeout::default();
+            let mut heartbeat = Heartbeat::start(600, sync_ms, &timeout, 0);
+            heartbeat.time_ping(1, 0);
+            heartbeat.record_confirmed(1, round_trip_ms);
+            heartbeat.adapt(&mut timeout, sync_ms);
+            assert_eq!(heartbeat.timeout_ms(), expected_ms, "{round_trip_ms}");
+        }
+    }
+
+    #[test]
+    fn a_leader_is_isolated_without_a_quorum_or_without_commits() {
+        for (hears_quorum, awaited, expected) in
+            [(true, None, None), (false, None, Some(1)), (true, Some(Zxid(1)), Some(8))]
+        {
+            let mut heartbeat = Heartbeat::start(600, 10_000, &AdaptiveTimeout::default(), 0);
+            let isolated = (1..20).find(|&ping| {
+                heartbeat.tick(hears_quorum, awaited, ping * 100);
+                heartbeat.record_confirmed(ping, ping * 100);
+                heartbeat.is_isolated()
+            });
+            assert_eq!(isolated, expected, "{hears_quorum}, {awaited:?}");
+        }
+    }
+}
