@@ -5,18 +5,23 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      full:
+        description: Run `cargo xtask ci --full`.
+        type: boolean
+        default: false
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ inputs.full && 150 || 60 }}
     # The suites unpack Debian's packages, and are tested only on Debian 12. This image adds Node.js,
     # git and a C compiler. The tests create namespaces, use IPv6, and need orphans to be reaped.
     container:
@@ -38,7 +43,9 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: cargo xtask ci --keep-going
+        with:
+          cache-key: ${{ inputs.full && 'full' || 'usual' }}
+      - run: cargo xtask ci --keep-going ${{ inputs.full && '--full' || '' }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
@@ -60,4 +67,5 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install
+      - uses: Swatinem/rust-cache@v2
       - run: cargo check --locked --all-features -p rookeeper-client -p rookeeper-recipes

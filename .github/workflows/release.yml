@@ -13,6 +13,8 @@ permissions:
 jobs:
   ci:
     uses: ./.github/workflows/ci.yml
+    with:
+      full: true
 
   audit:
     uses: ./.github/workflows/audit.yml

@@ -203,6 +203,7 @@ pub fn run_campaign(name: &str) -> Result<()> {
             .args(campaign.suite)
             .args(["--", "--nocapture"])
             .env(campaign.variable, slice.to_string())
+            .env(crate::workspace::FULL, "1")
             .env("ROOKEEPER_SEED", seed.to_string());
         let status = run(&mut test, SLICE_DEADLINE)?;
         ensure!(status.success(), "{name} failed at seed {seed}; see the suite's output above");

@@ -33,6 +33,10 @@ pub struct Options {
     /// Run only what needs neither a release build nor Java: format, tidy, lints and unit.
     #[arg(long, conflicts_with = "only")]
     quick: bool,
+    /// Add more of the same: most seeds, the search for each mutant, and all versions of Apache
+    /// ZooKeeper. The suites run the fully optimized binary.
+    #[arg(long, conflicts_with = "quick")]
+    full: bool,
     /// List the steps and suites.
     #[arg(long, exclusive = true)]
     list: bool,
@@ -76,7 +80,7 @@ pub fn run(options: &Options) -> Result<()> {
         }
     };
     let outcomes = scheduler::run(&selection.steps, run_step, on_failure);
-    report::print(&outcomes, seed)
+    report::print(&outcomes, seed, options.full)
 }
 
 fn select(options: &Options, known_suites: &[String]) -> Result<Selection> {

@@ -17,8 +17,6 @@ use compat::load::{self, BurstEnd, Load, observed};
 use compat::{Kind, Server, Settings, strace, wait_for, workspace};
 use wire::CreateMode;
 
-/// Default number of kills. `ROOKEEPER_KILLS` overrides it.
-const KILLS: usize = 20;
 /// A kill counts only if the server has acknowledged this many writes since its start, and leaves
 /// this many in flight.
 const ACKNOWLEDGED_MIN: u64 = 1000;
@@ -31,10 +29,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[test]
 fn acknowledged_writes_survive_kills() -> Result<()> {
-    let kills = match std::env::var("ROOKEEPER_KILLS") {
-        Ok(given) => given.parse()?,
-        Err(_) => KILLS,
-    };
+    let kills = workspace::size("ROOKEEPER_KILLS", 10, 20)?;
     let seed = workspace::seed()?;
     let folder = tempfile::tempdir()?;
     let mut prng = Prng::new(seed);

@@ -10,8 +10,8 @@ use compat::differential::{
 use compat::workspace;
 use compat::{Kind, Release};
 
-/// Default number of requests. `ROOKEEPER_OPERATIONS` overrides it.
-const OPERATIONS: usize = 50_000;
+/// The number of requests that produce every reachable error code.
+const COVERING_OPERATIONS: usize = 50_000;
 /// Requests per seed. A long test is split into many runs, to keep trees small and cover many
 /// seeds.
 const RUN_MAX: usize = 40_000;
@@ -20,10 +20,7 @@ const SHRINK_BUDGET: Duration = Duration::from_secs(120);
 
 #[test]
 fn random_requests_get_identical_replies() -> Result<()> {
-    let operations = match std::env::var("ROOKEEPER_OPERATIONS") {
-        Ok(given) => given.parse()?,
-        Err(_) => OPERATIONS,
-    };
+    let operations = workspace::size("ROOKEEPER_OPERATIONS", 8000, COVERING_OPERATIONS)?;
     let mut seed = workspace::seed()?;
     let mut coverage = Coverage::default();
     let started = Instant::now();
@@ -37,7 +34,7 @@ fn random_requests_get_identical_replies() -> Result<()> {
     }
     println!("{coverage}\nin {} s", started.elapsed().as_secs());
     let gaps = coverage.gaps();
-    if !gaps.is_empty() {
+    if operations >= COVERING_OPERATIONS && !gaps.is_empty() {
         bail!("the run has too little coverage:\n{}", gaps.join("\n"));
     }
     Ok(())

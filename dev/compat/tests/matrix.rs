@@ -1,8 +1,8 @@
 //! Mixed ensembles of Rookeeper and each Apache ZooKeeper release, in every role. Any change made
 //! through one implementation must appear on the other.
 //!
-//! By default the test runs two ensembles, chosen by the seed. `ROOKEEPER_MATRIX=all` runs them all
-//! and writes the results to a document.
+//! By default the test runs one ensemble, chosen by the seed, and `cargo xtask ci --full` runs them
+//! all. `ROOKEEPER_MATRIX=all` also writes the results to a document.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -23,9 +23,6 @@ use wire::{
 };
 
 const DOCUMENT: &str = "docs/reference/compatibility-matrix.md";
-
-/// Number of ensembles that run by default.
-const ENSEMBLES_IN_CI: u64 = 2;
 
 /// Time limit for an expected event.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -369,7 +366,7 @@ fn mixed_ensembles_stay_consistent() -> Result<()> {
         .flat_map(|release| TOPOLOGIES.iter().map(move |topology| (release, topology)))
         .collect();
     let first = workspace::seed()?;
-    let chosen = if is_whole { all.len() as u64 } else { ENSEMBLES_IN_CI };
+    let chosen = if is_whole { all.len() as u64 } else { workspace::by_tier(1, all.len() as u64) };
     let mut columns = Vec::new();
     let mut failures = Failures::default();
     for number in 0..chosen {

@@ -22,20 +22,20 @@ const WORKERS: u64 = 4;
 /// Writes that are acknowledged before each server is replaced, and once it is back.
 const ACKNOWLEDGED: usize = 500;
 
-/// End-of-life releases that are still widely used. CI runs the oldest; `ROOKEEPER_RELEASES` selects
-/// more.
+/// End-of-life releases that are still widely used. CI runs the oldest, and `--full` all.
 const OLDER: [Release; 4] = [Release::V3_5, Release::V3_6, Release::V3_7, Release::V3_8];
 
 #[test]
 fn rolling_migration_and_rollback() -> Result<()> {
     let java = Kind::Java(Release::V3_9);
-    // A rolling restart of Apache's servers comes first, as a baseline.
-    replace_all(Release::V3_9, &[java.clone(), Kind::under_test(), java])
+    // With `--full`, a rolling restart of Apache's servers comes first, as a baseline.
+    let steps = [java.clone(), Kind::under_test(), java];
+    replace_all(Release::V3_9, &steps[workspace::by_tier(1, 0)..])
 }
 
 #[test]
 fn rolling_migration_and_rollback_from_older_releases() -> Result<()> {
-    let count = std::env::var("ROOKEEPER_RELEASES").map_or(Ok(1), |count| count.parse())?;
+    let count = workspace::size("ROOKEEPER_RELEASES", 1, OLDER.len())?;
     let round_trip = |line| replace_all(line, &[Kind::under_test(), Kind::Java(line)]);
     let mut failures = Failures::default();
     for release in OLDER.into_iter().take(count) {

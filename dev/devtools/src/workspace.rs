@@ -14,6 +14,23 @@ pub const SEED: &str = "ROOKEEPER_SEED";
 /// Environment variable that names the binary under test.
 pub const BIN: &str = "ROOKEEPER_BIN";
 
+/// Environment variable that `cargo xtask ci --full` sets, to run the suites at a larger size.
+pub const FULL: &str = "ROOKEEPER_FULL";
+
+/// Returns `usual`, or `full` under `cargo xtask ci --full`.
+pub fn by_tier<T>(usual: T, full: T) -> T {
+    if std::env::var_os(FULL).is_some() { full } else { usual }
+}
+
+/// The size of a test [by tier](by_tier), unless a soak test sets it in `variable`.
+///
+/// # Errors
+/// Returns an error if the variable is not a number.
+pub fn size(variable: &str, usual: usize, full: usize) -> Result<usize> {
+    let Ok(given) = std::env::var(variable) else { return Ok(by_tier(usual, full)) };
+    given.parse().with_context(|| format!("{variable}={given} is not a number"))
+}
+
 /// The repository's root folder.
 pub fn root() -> PathBuf {
     let manifest = Path::new(env!("CARGO_MANIFEST_DIR"));

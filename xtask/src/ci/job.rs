@@ -13,7 +13,7 @@ use super::Options;
 use super::report::{Outcome, Status, TestResult};
 use super::steps::{Lane, Step};
 use crate::process;
-use crate::workspace::{SEED, target};
+use crate::workspace::{FULL, SEED, target};
 
 /// Limit for one command. It only catches hangs; each test has a shorter limit of its own.
 const DEADLINE: Duration = Duration::from_secs(60 * 60);
@@ -93,6 +93,7 @@ impl<'a> Job<'a> {
         mut is_shown: impl FnMut(&str) -> bool + Send,
     ) -> Result<ExitStatus> {
         command.env(SEED, self.seed.to_string()).env("RUST_LIB_BACKTRACE", "0");
+        command.envs(self.options.full.then_some((FULL, "1")));
         // Results are read from the output, so it must be plain text.
         command.env("CARGO_TERM_COLOR", "never");
         let mut doc_tests = Vec::new();

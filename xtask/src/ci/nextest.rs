@@ -57,14 +57,12 @@ fn packages_list() -> PathBuf {
 
 /// Builds all tests and programs, and writes the lists that [`run`] needs.
 pub(super) fn build(job: &mut Job) -> Result<()> {
-    let mut build = cargo::test_build("test --no-run");
-    let status = job.execute(&mut build, |line| !line.trim_start().starts_with("Executable "))?;
-    ensure!(status.success(), "failed to build the tests");
-    job.check(&mut cargo::test_build("build --example measure"))?;
+    // The other examples are not run, and clippy checks them.
+    job.check(&mut cargo::test_build("build --tests --bins --example measure"))?;
 
     let flags = cargo::test_build("");
     let mut list = Command::new(fetch::nextest());
-    list.current_dir(root()).args(["nextest", "list", "--list-type=binaries-only"]);
+    list.current_dir(root()).args(["nextest", "list", "--tests", "--list-type=binaries-only"]);
     list.args(["--message-format=json", "--cargo-quiet"]);
     // nextest has profiles of its own, and another name for cargo's.
     let arguments = flags.get_args().map(|argument| argument.to_string_lossy());
@@ -122,9 +120,11 @@ fn parse_status_line(line: &str) -> Option<TestResult> {
         signal if signal.starts_with("SIG") => false,
         _ => return None,
     };
-    let mut words = rest.split_once("s] ")?.1.split_whitespace().rev();
+    let (seconds, rest) = rest.split_once("s] ")?;
+    let took = Duration::try_from_secs_f64(seconds.trim().parse().ok()?).ok();
+    let mut words = rest.split_whitespace().rev();
     let (name, binary) = (words.next()?.to_owned(), words.next()?.to_owned());
-    Some(TestResult { binary, name, has_passed })
+    Some(TestResult { binary, name, has_passed, took })
 }
 
 #[cfg(test)]
@@ -140,5 +140,7 @@ mod tests {
         assert_eq!(parse("     SIGABRT [   0.012s] (40/40) compat::shell a::b"), result(false));
         assert_eq!(parse("        SLOW [> 60.000s] (─────) compat::shell a::b"), None);
         assert_eq!(parse("     Summary [   1.000s] 40 tests run: 40 passed"), None);
+        let took = parse_status_line("PASS [  10.500s] compat::shell a::b").unwrap().took;
+        assert_eq!(took, Some(Duration::from_millis(10_500)));
     }
 }

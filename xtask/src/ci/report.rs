@@ -13,6 +13,9 @@ use crate::workspace::SEED;
 /// A user's credentials, which must not reach a log.
 const AUTH: &str = "ROOKEEPER_AUTH";
 
+/// The number of slow tests that the report lists.
+const SLOWEST: usize = 20;
+
 /// How a step ended.
 #[derive(PartialEq, Eq, Debug)]
 pub(super) enum Status {
@@ -42,6 +45,8 @@ pub(super) struct TestResult {
     pub(super) binary: String,
     pub(super) name: String,
     pub(super) has_passed: bool,
+    /// `None` unless nextest has timed it.
+    pub(super) took: Option<Duration>,
 }
 
 impl TestResult {
@@ -53,6 +58,7 @@ impl TestResult {
             binary: "doc".into(),
             name: name.into(),
             has_passed: result == "ok",
+            took: None,
         })
     }
 }
@@ -89,7 +95,9 @@ impl Outcome {
 }
 
 /// Prints the report, and fails unless every step passed.
-pub(super) fn print(outcomes: &[Outcome], seed: u64) -> Result<()> {
+pub(super) fn print(outcomes: &[Outcome], seed: u64, is_full: bool) -> Result<()> {
+    let tier = if is_full { "--full " } else { "" };
+    print_slowest(outcomes);
     print_table(outcomes);
     let mut failures = 0;
     for outcome in outcomes {
@@ -97,7 +105,7 @@ pub(super) fn print(outcomes: &[Outcome], seed: u64) -> Result<()> {
         println!("\n{} failed: {error}\nTo repeat:", outcome.step.name);
         for arguments in outcome.repeat_arguments() {
             println!(
-                "  {SEED}={seed} {}cargo xtask ci {arguments}",
+                "  {SEED}={seed} {}cargo xtask ci {tier}{arguments}",
                 assignments(std::env::vars_os())
             );
             failures += 1;
@@ -105,7 +113,8 @@ pub(super) fn print(outcomes: &[Outcome], seed: u64) -> Result<()> {
     }
     // A test that runs in two steps counts once.
     let tests = outcomes.iter().flat_map(|outcome| &outcome.tests);
-    let passed: BTreeSet<&TestResult> = tests.filter(|test| test.has_passed).collect();
+    let passed: BTreeSet<_> =
+        tests.filter(|test| test.has_passed).map(|test| (&test.binary, &test.name)).collect();
     println!("\n{} passed, {failures} failed", passed.len());
     ensure!(outcomes.iter().all(|outcome| outcome.status == Status::Passed), "ci failed");
     Ok(())
@@ -119,6 +128,17 @@ fn assignments(variables: impl Iterator<Item = (OsString, OsString)>) -> String 
         name.starts_with("ROOKEEPER_") && ![SEED, AUTH].contains(&name.as_str())
     });
     ours.map(|(name, value)| format!("{name}='{}' ", value.replace('\'', r"'\''"))).collect()
+}
+
+fn print_slowest(outcomes: &[Outcome]) {
+    let tests = outcomes.iter().flat_map(|outcome| &outcome.tests);
+    let timed: BTreeSet<_> = tests.filter_map(|test| Some((test.took?, test))).collect();
+    if !timed.is_empty() {
+        println!("\nslowest tests");
+    }
+    for (took, test) in timed.into_iter().rev().take(SLOWEST) {
+        println!("{:>7.1} s  {} {}", took.as_secs_f64(), test.binary, test.name);
+    }
 }
 
 fn print_table(outcomes: &[Outcome]) {
@@ -150,6 +170,7 @@ mod tests {
             binary: binary.into(),
             name: name.into(),
             has_passed,
+            took: None,
         });
         Outcome { tests: tests.collect(), ..Outcome::skipped(step) }.repeat_arguments()
     }

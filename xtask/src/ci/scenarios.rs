@@ -15,13 +15,14 @@ use crate::workspace::BIN;
 enum Location {
     /// In a crate's unit tests.
     Unit,
-    /// In `crates/node/tests/scripts`.
+    /// In the golden scripts of `node` or `sim`.
     Script,
     /// In the test program of this name.
     Suite(&'static str),
 }
 
-/// Each `base::Mutant` that reproduces a known ZooKeeper bug, with the name prefix of its test.
+/// Each `base::Mutant` that reproduces a known ZooKeeper bug, or that no seed is searched for, with
+/// the name prefix of its test.
 const SCENARIOS: &[(&str, Location, &str)] = &[
     ("DiffInsteadOfTrunc", Unit, "fault_01_"),
     ("PrefixAssumedFromZxid", Unit, "fault_02_"),
@@ -58,6 +59,13 @@ const SCENARIOS: &[(&str, Location, &str)] = &[
     ("TruncationKeepsEntries", Unit, "interrupted_truncation_leaves_no_gap"),
     ("LostEndOverlooked", Unit, "durable_entries_are_never_truncated"),
     ("WallClock", Suite("known_faults"), "fault_35_"),
+    ("UsedEpochReusable", Unit, "an_acceptance_counts_for_one_leader"),
+    ("ReuseSurvivesRestart", Unit, "an_acceptance_counts_for_one_leader"),
+    ("BusyCoreIsSilent", Script, "a_busy_leader_keeps_its_role"),
+    ("LongPacketIsSilence", Script, "a_packet_that_arrives_slowly"),
+    ("UnreadLeaderSuspected", Script, "followers_that_do_not_read_their_leader"),
+    ("OutageBlamedOnLeader", Script, "links_that_resume_at_their_next_retransmission"),
+    ("LagClosesConnections", Script, "a_lagging_follower_keeps_its_clients"),
 ];
 
 /// Runs each scenario with its mutant. `--test` selects by the mutant's name.
@@ -70,7 +78,12 @@ pub(super) fn run(job: &mut Job) -> Result<()> {
         if !has_passed {
             job.print(&format!("{name} passes although {mutant} is enabled"));
         }
-        job.tests.push(TestResult { binary: "scenarios".into(), name: mutant.into(), has_passed });
+        job.tests.push(TestResult {
+            binary: "scenarios".into(),
+            name: mutant.into(),
+            has_passed,
+            took: None,
+        });
     }
     ensure!(!job.tests.is_empty(), "no mutant matches");
     ensure!(job.tests.iter().all(|test| test.has_passed), "a test failed to detect its mutant");

@@ -10,17 +10,21 @@ use serde_json::Value;
 use super::job::Job;
 use super::prerequisites::{self as tools, Prerequisite};
 use super::{linters, nextest, scenarios};
-use crate::workspace::{BIN, binary, cache, release_build, root};
+use crate::workspace::{BIN, binary, cache, root, target};
 use crate::{cargo, fetch, package, tidy};
 
 /// The step that runs the suites.
 pub(super) const SUITES: &str = "suites";
 
-/// The tests that drive the release binary, as a nextest filter.
+/// The tests that drive the binary, as a nextest filter.
 const SUITE_TESTS: &str = "package(=compat) | (package(=rookeeper) & kind(test))";
 
 /// The tests that the step `simulator` runs, with more seeds than `cargo test`.
 const SIMULATOR_TESTS: &str = "(package(=rookeeper-sim) & kind(test)) | package(=rookeeper-fuzz)";
+
+/// The searches for mutants that run without `--full`.
+const MUTANT_SAMPLE: &str =
+    "test(/^checks::(durability|lease|quorum)$/) | test(=a_failure_can_be_read)";
 
 /// The benchmark rows that CI runs: reads and writes on one server, a start, and a failover.
 const BENCHMARK_ROWS: &[&str] = &["R4", "W3", "T1", "F1"];
@@ -66,6 +70,13 @@ const CHECK: Step = Step {
 const TESTS: Step = Step { needs: &["nextest", "build-tests"], has_tests: true, ..CHECK };
 
 pub(super) const STEPS: &[Step] = &[
+    // First, because the test build waits for it.
+    Step {
+        name: "nextest",
+        description: "install cargo-nextest, unless it is on PATH",
+        run: |_| fetch::install_nextest(),
+        ..CHECK
+    },
     Step {
         name: "format",
         description: "rustfmt",
@@ -83,12 +94,6 @@ pub(super) const STEPS: &[Step] = &[
         name: "package",
         description: "every published crate can be packaged, with license, readme and profile",
         run: package,
-        ..CHECK
-    },
-    Step {
-        name: "nextest",
-        description: "install cargo-nextest, unless it is on PATH",
-        run: |_| fetch::install_nextest(),
         ..CHECK
     },
     Step {
@@ -162,7 +167,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "build-release",
-        description: "the binary that users get, which the suites run",
+        description: "the binary that the suites run; with --full, exactly as users get it",
         lane: Lane::Release,
         requires: tools::BUILD,
         run: build_release,
@@ -230,7 +235,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "simulator",
-        description: "simulator runs, the search for each mutant, and the fuzz targets",
+        description: "simulator runs, searches for mutants, and the fuzz targets",
         lane: Lane::Background,
         run: simulator,
         ..TESTS
@@ -265,9 +270,20 @@ fn web_tool(name: &str) -> Command {
     command
 }
 
+/// The Cargo profile of the binary that the suites run.
+fn profile(job: &Job) -> &'static str {
+    if job.options.full { "release" } else { "suites" }
+}
+
+fn binary_under_test(job: &Job) -> Result<PathBuf> {
+    let built = || target().join(profile(job)).join("rookeeper");
+    Ok(std::path::absolute(std::env::var_os(BIN).map_or_else(built, PathBuf::from))?)
+}
+
 fn build_allocator(job: &mut Job) -> Result<()> {
     // Selecting `rookeeper` too gives the features of the release build, which reuses the result.
-    let mut build = cargo::command("build --release --lib -p tikv-jemalloc-sys -p rookeeper");
+    let mut build = cargo::command("build --lib -p tikv-jemalloc-sys -p rookeeper");
+    build.args(["--profile", profile(job)]);
     let mut built = None;
     let status = job.execute(build.arg("--message-format=json-render-diagnostics"), |line| {
         let Ok(message) = serde_json::from_str::<Value>(line) else { return true };
@@ -289,7 +305,7 @@ fn build_allocator(job: &mut Job) -> Result<()> {
 
 fn build_release(job: &mut Job) -> Result<()> {
     if std::env::var_os(BIN).is_none() {
-        return job.check(&mut release_build());
+        return job.check(cargo::command("build --bin rookeeper --profile").arg(profile(job)));
     }
     ensure!(binary().is_file(), "{BIN} names {}, which is not a file", binary().display());
     job.print(&format!("skipped; {BIN} names {}", binary().display()));
@@ -306,33 +322,38 @@ fn run_suites(job: &mut Job) -> Result<()> {
     let chosen: Vec<String> = job.suites.iter().map(|name| format!("binary(={name})")).collect();
     let chosen = if chosen.is_empty() { "all()".into() } else { chosen.join(" | ") };
     let filter = format!("({SUITE_TESTS}) & ({chosen})");
-    let variables = vec![(BIN, std::path::absolute(binary())?.into())];
+    let variables = vec![(BIN, binary_under_test(job)?.into())];
     nextest::run(job, &[nextest::Run { profile: "suites", filter, variables }])
 }
 
 fn benchmark(job: &mut Job) -> Result<()> {
     let mut measure = Command::new(cargo::test_program("examples/measure"));
-    measure.env(BIN, std::path::absolute(binary())?);
+    measure.env(BIN, binary_under_test(job)?);
     job.check(measure.current_dir(root()).arg("--smoke").args(BENCHMARK_ROWS))
 }
 
 fn docs(job: &mut Job) -> Result<()> {
-    let mut doc = cargo::test_build("doc --no-deps --document-private-items");
+    // An example enables the features of the dev-dependencies, so clippy reuses the checked crates.
+    let mut doc =
+        cargo::test_build("doc --no-deps --document-private-items --lib --bins --example lock");
     job.check(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
     job.check(&mut cargo::test_build("test --doc"))
 }
 
 fn simulator(job: &mut Job) -> Result<()> {
-    let run = |filter: &str, variable, size: &str| nextest::Run {
+    let run = |filter: &str, variable, [usual, full]: [&str; 2]| nextest::Run {
         profile: "simulator",
         filter: filter.to_owned(),
-        variables: vec![(variable, size.into())],
+        variables: vec![(variable, if job.options.full { full } else { usual }.into())],
     };
-    let others = format!("({SIMULATOR_TESTS}) - binary(=programs) - package(=rookeeper-fuzz)");
+    let mut others = format!("({SIMULATOR_TESTS}) - binary(=programs) - package(=rookeeper-fuzz)");
+    if !job.options.full && job.options.test.is_none() {
+        others += &format!(" - (binary(=mutants) - ({MUTANT_SAMPLE}))");
+    }
     let runs = [
-        run(&others, "ROOKEEPER_RUNS", "500"),
-        run("binary_id(=rookeeper-sim::programs)", "ROOKEEPER_RUNS", "200"),
-        run("package(=rookeeper-fuzz)", "ROOKEEPER_CASES", "30000"),
+        run(&others, "ROOKEEPER_RUNS", ["60", "500"]),
+        run("binary_id(=rookeeper-sim::programs)", "ROOKEEPER_RUNS", ["30", "200"]),
+        run("package(=rookeeper-fuzz)", "ROOKEEPER_CASES", ["3000", "30000"]),
     ];
     nextest::run(job, &runs)?;
     let has_mutants = job.tests.iter().any(|test| test.binary.ends_with("::mutants"));

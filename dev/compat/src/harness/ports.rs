@@ -2,14 +2,14 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader};
 use std::ops::Range;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use procfs::net::{TcpNetEntry, TcpState};
 use procfs::process::{FDTarget, Process};
 
 /// The start of the range. It lies below the kernel's ephemeral ports, so an outgoing connection
@@ -31,15 +31,7 @@ const BLOCK: u16 = 32;
 /// # Panics
 /// Panics if no such range is free.
 pub fn free(len: u16) -> u16 {
-    static NEXT: AtomicU32 = AtomicU32::new(0);
-    let taken = listening_ports();
-    // Concurrent test processes start far apart.
-    let start = std::process::id().wrapping_mul(97);
-    (FIRST..END)
-        .map(|_| run(start.wrapping_add(NEXT.fetch_add(u32::from(len), Ordering::Relaxed)), len))
-        .find(|ports| claim(ports.clone(), &taken))
-        .expect("all loopback ports are taken")
-        .start
+    free_with(len, &[])
 }
 
 /// Returns the first of `len` consecutive free ports, such that the ranges at each of `distances`
@@ -48,15 +40,19 @@ pub fn free(len: u16) -> u16 {
 /// # Panics
 /// Panics if there are no such ranges.
 pub fn free_with(len: u16, distances: &[u16]) -> u16 {
-    let is_free = |first: &u16| {
-        let taken = listening_ports();
-        let mut runs = distances.iter().map(|distance| first + distance..first + distance + len);
-        runs.all(|run| claim(run, &taken))
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    let taken = listening_ports();
+    let is_free = |ports: &Range<u16>| {
+        let mut distances = distances.iter().rev().chain(&[0]);
+        distances.all(|distance| claim(ports.start + distance..ports.end + distance, &taken))
     };
+    // Concurrent test processes start far apart.
+    let start = std::process::id().wrapping_mul(97);
     (FIRST..END)
-        .map(|_| free(len))
+        .map(|_| run(start.wrapping_add(NEXT.fetch_add(u32::from(len), Ordering::Relaxed)), len))
         .find(is_free)
-        .expect("no free loopback ports at these distances")
+        .expect("all loopback ports are taken")
+        .start
 }
 
 /// Returns true if none of the ports is `taken`, and all are now reserved for this process.
@@ -85,7 +81,7 @@ fn run(offset: u32, len: u16) -> Range<u16> {
 
 /// Whether process `pid` itself holds a listening socket on TCP port `port`.
 pub fn listens(pid: u32, port: u16) -> bool {
-    let on_port = listeners(pid).filter(|socket| socket.local_address.port() == port);
+    let on_port = listeners(pid).filter(|socket| socket.port == port);
     let inodes: Vec<u64> = on_port.map(|socket| socket.inode).collect();
     let descriptors = Process::new(pid.cast_signed()).and_then(|process| process.fd());
     let mut targets = descriptors.into_iter().flatten().flatten().map(|it| it.target);
@@ -94,18 +90,38 @@ pub fn listens(pid: u32, port: u16) -> bool {
 
 /// Returns the TCP ports on which process `pid` itself listens, in ascending order.
 pub fn of_process(pid: u32) -> Vec<u16> {
-    let ports: BTreeSet<u16> = listeners(pid).map(|socket| socket.local_address.port()).collect();
+    let ports: BTreeSet<u16> = listeners(pid).map(|socket| socket.port).collect();
     ports.into_iter().filter(|port| listens(pid, *port)).collect()
 }
 
 fn listening_ports() -> Vec<u16> {
-    listeners(std::process::id()).map(|socket| socket.local_address.port()).collect()
+    listeners(std::process::id()).map(|socket| socket.port).collect()
 }
 
 /// Returns all listening TCP sockets in the network namespace of `pid`.
-fn listeners(pid: u32) -> impl Iterator<Item = TcpNetEntry> {
-    let tables = Process::new(pid.cast_signed()).into_iter().flat_map(|it| [it.tcp(), it.tcp6()]);
-    tables.flatten().flatten().filter(|socket| socket.state == TcpState::Listen)
+///
+/// The kernel lists them first. The rest of its tables can be thousands of closed connections, which
+/// take far longer to read.
+fn listeners(pid: u32) -> impl Iterator<Item = Listener> {
+    let tables = ["tcp", "tcp6"].map(|name| File::open(format!("/proc/{pid}/net/{name}")));
+    tables.into_iter().flatten().flat_map(|table| {
+        BufReader::new(table).lines().skip(1).map_while(|line| Listener::parse(&line.ok()?))
+    })
+}
+
+struct Listener {
+    port: u16,
+    inode: u64,
+}
+
+impl Listener {
+    /// Parses a line of `/proc/net/tcp`. Returns `None` unless its state is LISTEN.
+    fn parse(line: &str) -> Option<Listener> {
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let [_, local, _, "0A", _, _, _, _, _, inode, ..] = fields[..] else { return None };
+        let port = u16::from_str_radix(local.rsplit_once(':')?.1, 16).ok()?;
+        Some(Listener { port, inode: inode.parse().ok()? })
+    }
 }
 
 #[cfg(test)]

@@ -45,7 +45,8 @@ fn five_servers_pass_history_checks_under_faults() -> Result<()> {
 fn rounds(network: &Network, servers: usize, partitions: &'static [Partition]) -> Result<()> {
     let spare = servers / 2;
     let kills = [Fault::Kill(0..spare), Fault::Kill(1..spare + 1), Fault::KillAll];
-    let mut faults: Vec<Fault> = kills.into_iter().cycle().take(12).collect();
+    let mut faults: Vec<Fault> =
+        kills.into_iter().cycle().take(compat::workspace::by_tier(3, 12)).collect();
     faults.push(Fault::StopLeader);
     faults.extend(partitions.iter().map(Fault::Partitioned));
     let rounds = std::env::var("ROOKEEPER_ROUNDS").map_or(Ok(1), |text| text.parse())?;
