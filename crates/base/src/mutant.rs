@@ -142,6 +142,11 @@ mutants! {
 
     // Fast failover.
     PreVoteSkipped "a follower that does not hear its leader leaves it without asking the others"
+    BusyCoreIsSilent "a member whose core is busy sends no keepalives"
+    LongPacketIsSilence "a learner ignores the parts of a packet that arrives slowly"
+    UnreadLeaderSuspected "a learner under backpressure counts the silence of the leader that it does not read"
+    OutageBlamedOnLeader "a pre-vote counts at once after an outage of all links"
+    LagClosesConnections "a member closes its connections when its grants wait after transactions"
     LeaseIgnored "a member answers a session whose lease has ended"
     LeaseOutlastsSession "a leader expires a session before the client of an unreachable member has given up"
     ElectionRestartsTimeouts "a deposed leader does not hand over the deadlines of its sessions"

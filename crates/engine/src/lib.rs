@@ -10,6 +10,7 @@ mod restore;
 mod shared;
 
 mod boot;
+mod busy;
 mod callers;
 mod disk;
 mod identity;
@@ -18,6 +19,7 @@ mod links;
 mod turn;
 
 pub use boot::{EngineSettings, boot, recover};
+pub use busy::{BusyDetector, CoreSample};
 pub use callers::{Caller, Contest};
 pub use disk::{DiskHost, DiskSettings, DiskWorker, LiveSnapshot, Synced, quarantine_notice};
 pub use disk_queue::{DiskQueue, QueuedBatch, Work};

@@ -30,6 +30,12 @@ pub struct Shared {
 }
 
 impl Shared {
+    /// True while so much waits for the disk that a learner must not read from its leader.
+    #[must_use]
+    pub fn is_log_queue_full(&self) -> bool {
+        self.backpressure.is_caused_by(self.disk_queue.lock().bytes())
+    }
+
     /// Loads the leader's snapshot into a new tree, and stages it on disk. `seed` is the tree's hash
     /// seed and `number` names the files; both must be unique. Also returns the bytes that were read
     /// beyond the snapshot.

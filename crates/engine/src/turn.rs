@@ -90,7 +90,7 @@ impl<E> Engine<E> {
             let (input, now) = match rest.next() {
                 Some(Message::Core(input)) => (input, now),
                 Some(Message::Tick { mono_ms }) => {
-                    if shared.backpressure.is_caused_by(shared.disk_queue.lock().bytes()) {
+                    if shared.is_log_queue_full() {
                         let full = Input::Peer(PeerInput::Zab(zab::Input::LogQueueFull));
                         let now = Now { mono_ms, ..now };
                         core.handle(&mut Context { replica: &replica, now, sink: shell }, full);

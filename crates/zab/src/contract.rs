@@ -267,8 +267,10 @@ pub enum LeaderLostReason {
     /// The leader sent nothing within the timeout.
     Timeout,
     /// Neither this server nor a quorum of voters has heard the leader within the failover timeout,
-    /// or the observer master is silent, or a stalled disk keeps this server from reading the link.
+    /// or the observer master is silent.
     Silent,
+    /// This server's own disk has stalled with a full queue, while the others commit.
+    DiskStalled,
     /// The link closed or could not be opened, or the election result turned out to be stale.
     Disconnected,
     /// The leader's epoch is older than this server's `acceptedEpoch`.

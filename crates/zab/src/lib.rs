@@ -60,7 +60,7 @@ pub use identity::{
     EnsembleId, ForeignServer, Identity, IdentityError, IdentityReport, Roster, StoredIdentity,
 };
 pub use leader::{LearnerStatus, TransferError};
-pub use packet::{FailoverStatus, LearnerInfo, Packet, PingSeq, TreeCheck, TreeDigest};
+pub use packet::{FailoverStatus, KEEPALIVE, LearnerInfo, Packet, PingSeq, TreeCheck, TreeDigest};
 pub use peer::Peer;
 pub use quorum::{Quorum, WeightedVoter};
 pub use timing::{ElectionTimeouts, Timing};

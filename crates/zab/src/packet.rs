@@ -11,6 +11,10 @@ use crate::identity::IdentityReport;
 /// The sequence number of a leader's ping round. Heartbeats repeat the latest number.
 pub type PingSeq = i64;
 
+/// The number of a ping or a reply that belongs to no round, and so confirms nothing. From a leader,
+/// it means that the leader is too busy to send its heartbeats.
+pub const KEEPALIVE: PingSeq = 0;
+
 /// The digest of a server's tree after a transaction. Only the caller compares digests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TreeDigest {
@@ -68,7 +72,8 @@ pub struct FailoverStatus {
     pub timeout_ms: u32,
     /// The lower bound of the timeout after a short absence, for the next leader to keep.
     pub backoff_ms: u16,
-    /// True while the leader hears no quorum that can commit. Its packets are then no sign of life.
+    /// True while the leader hears no quorum that can commit, or does not hear this learner. Its
+    /// packets are then no sign of life.
     pub is_isolated: bool,
     /// At least this many epochs just before the leader's were never established.
     pub skipped_epochs: u8,

@@ -33,7 +33,7 @@ pub use plan::{Failover, Feature, Plan, Recipe};
 pub use process::sasl::{SaslPolicy, sasl_response};
 pub use process::{MembershipMode, open_directory, volume};
 pub use runner::batch::{Summary, run_many};
-pub use runner::mutation::{Detection, find_seed, plan_for_mutant, with_mutant};
+pub use runner::mutation::{Detection, find_seed, plan_for_mutant, searched_mutants, with_mutant};
 pub use runner::shrink::shrink;
 pub use simulation::{Block, Report, ScriptedCluster, ServerConfig, run};
 pub use workload::client::Client;

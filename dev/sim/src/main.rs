@@ -7,7 +7,10 @@ use std::time::Instant;
 use base::Mutant;
 use clap::Parser;
 use clap::builder::RangedU64ValueParser;
-use sim::{Plan, Recipe, Summary, find_seed, plan_for_mutant, run, run_many, shrink, with_mutant};
+use sim::{
+    Plan, Recipe, Summary, find_seed, plan_for_mutant, run, run_many, searched_mutants, shrink,
+    with_mutant,
+};
 
 /// Run deterministic simulations with fault injection and check the client histories
 #[derive(Parser)]
@@ -84,10 +87,10 @@ struct SelectedMutants(Vec<Mutant>);
 
 /// Parses a mutant's name, or `all`.
 fn mutants(name: &str) -> Result<SelectedMutants, String> {
-    let is_selected = |mutant: &&Mutant| name == "all" || mutant.name() == name;
-    let found: Vec<Mutant> = Mutant::ALL.iter().filter(is_selected).copied().collect();
+    let is_selected = |mutant: &Mutant| name == "all" || mutant.name() == name;
+    let found: Vec<Mutant> = searched_mutants().filter(is_selected).collect();
     if found.is_empty() {
-        let names: Vec<&str> = Mutant::ALL.iter().map(|mutant| mutant.name()).collect();
+        let names: Vec<&str> = searched_mutants().map(Mutant::name).collect();
         return Err(format!("expected one of {}, or all", names.join(", ")));
     }
     Ok(SelectedMutants(found))

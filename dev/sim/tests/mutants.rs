@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use base::Mutant;
 use libtest_mimic::{Arguments, Failed, Trial};
-use sim::{Plan, find_seed, plan_for_mutant, run, shrink, with_mutant};
+use sim::{Plan, find_seed, plan_for_mutant, run, searched_mutants, shrink, with_mutant};
 
 /// Seeds to try, from the recorded one on. Any change to the product changes what a seed does.
 const SEEDS_PER_MUTANT: u64 = 1000;
@@ -169,9 +169,8 @@ const RULES: &[(&str, Mutant)] = &[
 ];
 
 fn main() -> std::process::ExitCode {
-    let mutants = Mutant::ALL
-        .iter()
-        .map(|&mutant| Trial::test(format!("finds::{}", mutant.name()), move || finds(mutant)));
+    let mutants = searched_mutants()
+        .map(|mutant| Trial::test(format!("finds::{}", mutant.name()), move || finds(mutant)));
     let rules = RULES.iter().map(|&(rule, mutant)| {
         Trial::test(format!("checks::{rule}"), move || checks(rule, mutant))
     });

@@ -94,6 +94,9 @@ pub trait Monitor {
     /// Called before fast failover closes a connection that it cannot keep.
     fn on_abandoned(&mut self, _conn: ConnId, _reason: &'static str) {}
 
+    /// Called when a lagging member begins to serve beyond its lease.
+    fn on_lease_fallback(&mut self) {}
+
     /// Called when the Keeper extensions that new connections get have changed.
     fn on_keeper_offer(&mut self, _offer: KeeperOffer) {}
 

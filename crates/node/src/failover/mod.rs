@@ -1,15 +1,18 @@
 //! A member's side of fast failover: its lease, and the time between two leaders.
 //!
 //! A member sends to its clients only while it has a lease, during which no leader expires their
-//! sessions. `docs/internals/failover.md` has the argument, and `sessions` the leader's side.
+//! sessions. `docs/internals/failover.md` has the argument, and `sessions` the leader's side. A
+//! member whose grants are merely late falls back to ZooKeeper's behavior ([`lag`]).
 //!
 //! # Invariants
-//! - At most one renewal is in flight, and the lease counts from when it was *sent*.
+//! - Grants arrive in the order of their renewals, and a lease counts from when its renewal was *sent*.
 //! - Each link to a leader has a new [`LeaseId`].
 
+mod lag;
 mod releases;
 mod terms;
 
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::mem;
 
@@ -17,11 +20,15 @@ use base::{Epoch, ServerId};
 use tree::ConnId;
 use wire::{LeaseId, LeaseRequest};
 
+use self::lag::Lag;
 use self::releases::Releases;
 pub(crate) use self::terms::{LeaseTerms, interval_ms};
 
 /// The most sessions in one message, which keeps its packet small.
 pub(crate) const MESSAGE_SESSIONS_MAX: usize = 50_000;
+
+/// The most renewals in flight, which is half an hour of lag with the usual `tickTime`.
+const IN_FLIGHT_MAX: usize = 4096;
 
 /// No connection is given up before the member has waited this long for a leader's answer. A lease
 /// may have ended only because this process was paused.
@@ -56,17 +63,22 @@ enum State {
     Abandoned(Suspension),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Lease {
     /// When the last granted renewal was sent, or else when the lease began.
     granted_ms: i64,
-    renewal: Renewal,
+    renew_at_ms: i64,
+    /// When each renewal in flight was sent. Only a lagging member has more than one.
+    in_flight: VecDeque<i64>,
+    /// The connections that the oldest of them claims.
+    claimed: Vec<ConnId>,
+    lag: Lag,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Renewal {
-    Due { at_ms: i64 },
-    InFlight { sent_ms: i64, claimed: Vec<ConnId> },
+impl Lease {
+    fn is_grant_late(&self, now_ms: i64) -> bool {
+        self.in_flight.front().is_some_and(|sent_ms| now_ms - sent_ms >= GRACE_MS)
+    }
 }
 
 /// The time between a member's loss of its leader and its next established epoch.
@@ -83,7 +95,6 @@ pub(crate) struct Suspension {
 
 /// A granted renewal.
 pub(crate) struct Grant {
-    pub(crate) sent_ms: i64,
     pub(crate) claimed: Vec<ConnId>,
     /// The releases that have waited for it.
     pub(crate) releases: Vec<LeaseRequest>,
@@ -129,7 +140,7 @@ impl Failover {
     pub(crate) fn start_lease(&mut self, preceding: Epoch, now_ms: i64) -> Vec<LeaseRequest> {
         assert!(self.lease_id().is_none(), "a lease begins before the last has ended");
         self.id.number += 1;
-        let lease = Lease { granted_ms: now_ms, renewal: Renewal::Due { at_ms: now_ms } };
+        let lease = Lease { granted_ms: now_ms, renew_at_ms: now_ms, ..Lease::default() };
         let deadlines = match mem::replace(&mut self.state, State::Leased(lease)) {
             // The leader of an epoch in between may have granted later leases.
             State::Suspended(ended) if ended.epoch == preceding => ended.deadlines,
@@ -174,34 +185,67 @@ impl Failover {
         interval_ms(now_ms, self.stale_leader_until_ms)
     }
 
+    /// A lagging member does not wait for its grant, so that the leader keeps its sessions alive.
     pub(crate) fn is_renewal_due(&self, now_ms: i64) -> bool {
-        matches!(self.renewal(), Some(Renewal::Due { at_ms }) if *at_ms <= now_ms)
+        self.lease().is_some_and(|it| {
+            it.renew_at_ms <= now_ms && (it.in_flight.is_empty() || it.lag.is_current(now_ms))
+        })
+    }
+
+    /// True if the next renewal may claim connections.
+    pub(crate) fn may_claim(&self) -> bool {
+        self.lease().is_some_and(|lease| lease.in_flight.is_empty())
     }
 
     /// Records that a renewal is sent, which claims these connections.
     pub(crate) fn begin_renewal(&mut self, now_ms: i64, claimed: Vec<ConnId>) {
-        let State::Leased(Lease { renewal: renewal @ Renewal::Due { .. }, .. }) = &mut self.state
-        else {
-            panic!("a renewal is sent that is not due");
-        };
-        *renewal = Renewal::InFlight { sent_ms: now_ms, claimed };
-        self.scan_at_ms = now_ms + GRACE_MS;
+        assert!(self.is_renewal_due(now_ms), "a renewal is sent that is not due");
+        let State::Leased(lease) = &mut self.state else { return };
+        let has_more_claims = claimed.len() == MESSAGE_SESSIONS_MAX;
+        lease.renew_at_ms = if has_more_claims { now_ms } else { now_ms + self.terms.renewal_ms() };
+        if lease.in_flight.is_empty() {
+            (lease.claimed, self.scan_at_ms) = (claimed, now_ms + GRACE_MS);
+        } else {
+            assert!(claimed.is_empty(), "a claim follows a renewal in flight");
+        }
+        lease.in_flight.push_back(now_ms);
     }
 
-    /// Completes the renewal in flight, if there is one.
+    /// Completes the oldest renewal in flight, if there is one.
     pub(crate) fn handle_granted(&mut self, now_ms: i64) -> Option<Grant> {
         let State::Leased(lease) = &mut self.state else { return None };
-        let Renewal::InFlight { sent_ms, claimed } = &mut lease.renewal else { return None };
-        let (sent_ms, claimed) = (*sent_ms, mem::take(claimed));
-        let has_more_claims = claimed.len() == MESSAGE_SESSIONS_MAX;
-        let at_ms = if has_more_claims { now_ms } else { sent_ms + self.terms.renewal_ms() };
-        *lease = Lease { granted_ms: sent_ms, renewal: Renewal::Due { at_ms } };
-        Some(Grant { sent_ms, claimed, releases: self.releases.confirm(sent_ms, now_ms) })
+        lease.granted_ms = lease.in_flight.pop_front()?;
+        if lease.in_flight.is_empty() {
+            lease.lag.record_caught_up();
+        }
+        let releases = self.releases.confirm(lease.granted_ms, now_ms);
+        Some(Grant { claimed: mem::take(&mut lease.claimed), releases })
     }
 
-    /// True if the grant of the renewal in flight is late.
+    /// Records at a scan when the leader was last seen at work.
+    pub(crate) fn observe_leader(&mut self, working_ms: Option<i64>) {
+        if let State::Leased(lease) = &mut self.state
+            && lease.in_flight.len() < IN_FLIGHT_MAX
+        {
+            lease.lag.observe(working_ms);
+        }
+    }
+
+    /// Decides until when this member sends to a client with this timeout, whose session the leader
+    /// has attached to the lease.
+    pub(crate) fn extend_service(&mut self, timeout_ms: i32) -> Option<i64> {
+        let State::Leased(lease) = &mut self.state else { return None };
+        Some(lease.lag.extend(lease.granted_ms, self.terms.duration_ms(timeout_ms)))
+    }
+
+    /// True while a connection may be served beyond the lease.
+    pub(crate) fn has_fallen_back(&self) -> bool {
+        self.lease().is_some_and(|lease| lease.lag.exceeds(lease.granted_ms))
+    }
+
+    /// True if a grant is late, and lag does not explain that.
     pub(crate) fn is_unanswered(&self, now_ms: i64) -> bool {
-        matches!(self.renewal(), Some(Renewal::InFlight { sent_ms, .. }) if now_ms - sent_ms >= GRACE_MS)
+        self.lease().is_some_and(|it| it.is_grant_late(now_ms) && !it.lag.is_current(now_ms))
     }
 
     /// True if the lease has ended for sessions with this timeout.
@@ -222,7 +266,8 @@ impl Failover {
 
     /// Returns true if it is time to close the connections whose leases have ended.
     pub(crate) fn take_scan(&mut self, now_ms: i64) -> bool {
-        let is_waiting = self.suspension().is_some() || self.is_unanswered(now_ms);
+        let is_waiting =
+            self.suspension().is_some() || self.lease().is_some_and(|it| !it.in_flight.is_empty());
         let is_due = is_waiting && self.scan_at_ms <= now_ms;
         if is_due {
             self.scan_at_ms = now_ms + SCAN_MS;
@@ -231,13 +276,13 @@ impl Failover {
     }
 
     pub(crate) fn poll_timeout(&self) -> Option<i64> {
-        match self.renewal() {
-            Some(Renewal::Due { at_ms }) => Some(*at_ms),
-            Some(Renewal::InFlight { .. }) | None => (!self.is_off()).then_some(self.scan_at_ms),
+        match self.lease() {
+            Some(lease) if lease.in_flight.is_empty() => Some(lease.renew_at_ms),
+            Some(_) | None => (!self.is_off()).then_some(self.scan_at_ms),
         }
     }
 
-    fn renewal(&self) -> Option<&Renewal> {
-        if let State::Leased(lease) = &self.state { Some(&lease.renewal) } else { None }
+    fn lease(&self) -> Option<&Lease> {
+        if let State::Leased(lease) = &self.state { Some(lease) } else { None }
     }
 }

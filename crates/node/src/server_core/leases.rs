@@ -59,7 +59,8 @@ impl ServerCore {
                 && !self.sessions.is_local(connection.session)
         };
         let (mut claimed, mut resumed, mut adopted) = (Vec::new(), Vec::new(), Vec::new());
-        for connection in self.connections.iter().filter(needs_claim).take(MESSAGE_SESSIONS_MAX) {
+        let claims_max = if self.failover.may_claim() { MESSAGE_SESSIONS_MAX } else { 0 };
+        for connection in self.connections.iter().filter(needs_claim).take(claims_max) {
             claimed.push(connection.state.id);
             let claims = if connection.is_held() { &mut resumed } else { &mut adopted };
             claims.push(connection.session_touch());
@@ -146,8 +147,7 @@ impl ServerCore {
     /// Settles the claims of the renewal in flight, and extends the lease.
     fn handle_granted(&mut self, cx: &mut Context<'_>, mut accepted: Vec<SessionId>) {
         let now_ms = cx.now.mono_ms;
-        let Some(Grant { sent_ms, claimed, releases }) = self.failover.handle_granted(now_ms)
-        else {
+        let Some(Grant { claimed, releases }) = self.failover.handle_granted(now_ms) else {
             return;
         };
         releases.into_iter().for_each(|release| self.send_lease_request(cx, release));
@@ -166,19 +166,28 @@ impl ServerCore {
                 self.abandon_connection(cx, conn, "its session has moved or ended");
             }
         }
-        let terms = self.failover.terms();
+        self.extend_connections(cx);
+    }
+
+    /// Applies the last grant, or the member's lag, to the connections that the leader has accepted
+    /// or is about to.
+    fn extend_connections(&mut self, cx: &mut Context<'_>) {
+        let had_fallen_back = self.failover.has_fallen_back();
         for connection in self.connections.iter() {
             mutant!(
                 IdleLeaseEnds,
-                if connection.state.last_seen_ms(now_ms) < now_ms - 999 {
+                if connection.state.last_seen_ms(cx.now.mono_ms) < cx.now.mono_ms - 999 {
                     continue;
                 }
             );
             if matches!(connection.lease_state(), LeaseState::Leased | LeaseState::Attaching { .. })
+                && let Some(until_ms) = self.failover.extend_service(connection.timeout_ms)
             {
-                connection
-                    .extend_lease(cx.sink, sent_ms + terms.duration_ms(connection.timeout_ms));
+                connection.extend_lease(cx.sink, until_ms);
             }
+        }
+        if !had_fallen_back && self.failover.has_fallen_back() {
+            cx.sink.on_lease_fallback();
         }
     }
 
@@ -189,6 +198,9 @@ impl ServerCore {
         if !self.failover.take_scan(now_ms) {
             return;
         }
+        self.failover
+            .observe_leader(self.replication.member().and_then(|it| it.peer.leader_working_ms()));
+        self.extend_connections(cx);
         let has_ended = |it: &&Connection| it.state.lease_until_ms().is_some_and(|ms| ms < now_ms);
         let ended = self.connections.iter().filter(has_ended).map(|it| (it.state.id, it.session));
         for (conn, session) in ended.collect::<Vec<_>>() {

@@ -169,6 +169,12 @@ impl ServerCore {
         self.failover.suspension().is_some()
     }
 
+    /// True while this server lags by so much that it serves beyond its lease.
+    #[must_use]
+    pub fn serves_beyond_lease(&self) -> bool {
+        self.failover.has_fallen_back()
+    }
+
     /// The number of voters in the ensemble; `None` on a standalone server.
     #[must_use]
     pub fn voters(&self) -> Option<usize> {

@@ -40,7 +40,11 @@ impl ServerCore {
     /// Ends the role, and holds the connections if that is possible.
     pub(super) fn suspend_clients(&mut self, cx: &mut Context<'_>, cause: Option<ElectionCause>) {
         let Some(member) = self.replication.member() else { return };
-        if self.failover.is_off() || !is_transient(cause) || member.peer.is_disk_stalled() {
+        if self.failover.is_off()
+            || self.failover.has_fallen_back()
+            || !is_transient(cause)
+            || member.peer.is_disk_stalled()
+        {
             return self.stop_serving(cx);
         }
         let (since_ms, epoch) = (cx.now.mono_ms, member.epoch_start.epoch());

@@ -25,6 +25,8 @@ const TERMS: LeaseTerms = LeaseTerms { tick_ms: 2000, sync_limit_ms: 10_000 };
 enum Fault {
     /// Three seconds pass, which makes the renewals due.
     Delay,
+    /// Four seconds pass, in which the first member receives data: its leader's, deposed or not.
+    Lag,
     Election,
     Reconnect(usize),
     Disconnect(usize),
@@ -52,10 +54,20 @@ struct Member {
     unconfirmed: Vec<LeaseReply>,
 }
 
+impl Member {
+    fn extend_service(&mut self) {
+        if let Some(it) = self.connection.as_mut().filter(|it| !it.is_held) {
+            it.lease_until_ms =
+                it.lease_until_ms.max(self.failover.extend_service(TIMEOUT_MS).unwrap());
+        }
+    }
+}
+
 #[derive(Clone, Hash)]
 struct World {
     drift_permille: i64,
     awaits_fences: bool,
+    closes_after_fallback: bool,
     faults_left: u8,
     now_ms: i64,
     members: [Member; 2],
@@ -85,6 +97,7 @@ impl World {
         let mut world = World {
             drift_permille,
             awaits_fences,
+            closes_after_fallback: true,
             faults_left: faults + 1,
             now_ms: 0,
             members,
@@ -123,6 +136,7 @@ impl World {
         self.faults_left -= 1;
         match fault {
             Fault::Delay => self.now_ms += 3000,
+            Fault::Lag => self.lag(),
             Fault::Election => {
                 let owners = Owners::new(Some(TERMS), self.leader_ms());
                 self.old_owners = Some(core::mem::replace(&mut self.owners, owners));
@@ -144,6 +158,17 @@ impl World {
         }
     }
 
+    fn lag(&mut self) {
+        for _ in 0..4 {
+            self.now_ms += 1000;
+            let (now_ms, member) = (self.member_ms(), &mut self.members[0]);
+            if member.failover.take_scan(now_ms) {
+                member.failover.observe_leader(Some(now_ms));
+                member.extend_service();
+            }
+        }
+    }
+
     fn close(&mut self, index: usize) {
         let (now_ms, member) = (self.member_ms(), &mut self.members[index]);
         if member.connection.take().is_some() {
@@ -154,7 +179,11 @@ impl World {
     fn rejoin(&mut self, index: usize) {
         let Member { connection, epoch, .. } = self.members[index];
         let is_lost = |it: Connection| it.is_held || it.since < Some(self.committed);
-        if connection.is_some_and(is_lost) || self.epoch > epoch + 1 {
+        let has_fallen_back = self.members[index].failover.has_fallen_back();
+        if connection.is_some_and(is_lost)
+            || has_fallen_back && self.closes_after_fallback
+            || self.epoch > epoch + 1
+        {
             self.close(index);
         }
         self.owners.forget_link(self.lease(index).server);
@@ -178,8 +207,9 @@ impl World {
         if let Some(connection) = member.connection
             && member.failover.is_renewal_due(now_ms)
         {
+            let claims = connection.is_held && member.failover.may_claim();
             member.failover.begin_renewal(now_ms, Vec::new());
-            let resumed = Vec::from_iter(connection.is_held.then_some(TOUCH));
+            let resumed = Vec::from_iter(claims.then_some(TOUCH));
             member.requests.push_back(LeaseRequest::Renew {
                 resumed,
                 adopted: Vec::new(),
@@ -239,13 +269,13 @@ impl World {
         let (now_ms, member) = (self.member_ms(), &mut self.members[index]);
         match (member.replies.pop_front(), &mut member.connection) {
             (Some(LeaseReply::Granted { accepted }), connection) => {
-                let sent_ms = member.failover.handle_granted(now_ms).unwrap().sent_ms;
+                member.failover.handle_granted(now_ms).unwrap();
                 let Some(it) = connection.as_mut().filter(|it| !it.is_held || !accepted.is_empty())
                 else {
                     return self.close(index);
                 };
                 it.is_held = false;
-                it.lease_until_ms = it.lease_until_ms.max(sent_ms + TERMS.duration_ms(TIMEOUT_MS));
+                member.extend_service();
             }
             (Some(LeaseReply::Attached { conn, since }), Some(it)) if it.id == conn => {
                 (it.since, self.newest) = (Some(since), self.newest.max(since));
@@ -273,9 +303,11 @@ impl World {
                 && gives_up_ms * (1000 + self.drift_permille)
                     > protected_ms * (1000 - self.drift_permille)
         };
+        // A member that has fallen back promises no more than ZooKeeper does.
+        let leased = self.members.iter().filter(|it| !it.failover.has_fallen_back());
         if self.is_fence_broken {
             Err("an old connection is resumed")
-        } else if self.members.iter().filter_map(|it| it.connection).any(outlasts_session) {
+        } else if leased.filter_map(|it| it.connection).any(outlasts_session) {
             Err("the session may expire before its client gives up")
         } else {
             Ok(())
@@ -297,7 +329,7 @@ impl World {
             step(None, &World::confirm);
             step(None, &World::hand_over);
             step(None, &|it| it.committed = it.logged);
-            let mut possible = Vec::from([Fault::Delay, Fault::Election]);
+            let mut possible = Vec::from([Fault::Delay, Fault::Lag, Fault::Election]);
             for index in 0..2 {
                 step(None, &|it| it.renew(index));
                 step(None, &|it| it.deliver_request(index));
@@ -330,4 +362,10 @@ fn the_check_finds_a_drift_beyond_the_margin() {
 #[test]
 fn the_check_finds_a_move_without_a_fence() {
     assert_eq!(World::new(3, 0, false).explore(), Err("an old connection is resumed"));
+}
+
+#[test]
+fn the_check_finds_a_connection_that_is_held_after_a_fallback() {
+    let world = World { closes_after_fallback: false, ..World::new(2, 0, true) };
+    assert_eq!(world.explore(), Err("the session may expire before its client gives up"));
 }

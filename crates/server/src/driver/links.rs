@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use base::ServerId;
 use engine::{Attempt, Inbox, LinkTable};
-use node::zab::{ElectionCause, Input, Notification, Packet, PeerFault, StepDownReason};
+use node::zab::{ElectionCause, Input, KEEPALIVE, Notification, Packet, PeerFault, StepDownReason};
 use node::{Effect, PeerInput, PeerMessage};
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::watch;
@@ -206,8 +206,10 @@ impl PeerLinks {
         {
             link.append(|out| peer_message.write(self.me, out));
             match peer_message {
-                PeerMessage::Zab(Packet::Ping(_)) => link.set_keepalive(self.me, Packet::Ping(0)),
-                PeerMessage::Pong(..) => link.set_keepalive(self.me, Packet::Pong(0)),
+                PeerMessage::Zab(Packet::Ping(_)) => {
+                    link.set_keepalive(self.me, Packet::Ping(KEEPALIVE))
+                }
+                PeerMessage::Pong(..) => link.set_keepalive(self.me, Packet::Pong(KEEPALIVE)),
                 _ => {}
             }
         }

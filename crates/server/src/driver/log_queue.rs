@@ -10,8 +10,6 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use storage::SnapshotFile;
 use tokio::sync::{Notify, oneshot};
 
-use crate::memory::MemoryBudget;
-
 /// Above this batch size, fsync time grows with the bytes, so a larger batch gains nothing.
 pub(crate) const DELAYED_BYTES_MAX: usize = 128 << 10;
 
@@ -81,7 +79,7 @@ impl LogQueue {
 
     /// True if the bytes that are not durable yet are within the backpressure limit.
     pub(crate) fn has_room(&self) -> bool {
-        self.lock().bytes() <= MemoryBudget::IN_FLIGHT_SOFT.bytes()
+        !self.shared.is_log_queue_full()
     }
 
     pub(crate) async fn wait_for_room(&self) {

@@ -38,6 +38,13 @@ impl Monitor for DriverShell<'_> {
         }
     }
 
+    fn on_lease_fallback(&mut self) {
+        tracing::warn!(
+            "replication lag exceeds the session lease; reads may be stale, and an election would \
+             disconnect this server's clients"
+        );
+    }
+
     fn on_keeper_offer(&mut self, offer: KeeperOffer) {
         match offer {
             KeeperOffer::All => tracing::info!("Keeper extensions are on"),

@@ -176,10 +176,8 @@ fn describe_election_cause(cause: ElectionCause) -> String {
         },
         ElectionCause::LeaderLost(reason) => match reason {
             LeaderLostReason::Timeout => "leader timed out".into(),
-            LeaderLostReason::Silent => {
-                "leader silent for rookeeper.failoverTimeout, or unread because the disk stalls"
-                    .into()
-            }
+            LeaderLostReason::Silent => "leader silent for rookeeper.failoverTimeout".into(),
+            LeaderLostReason::DiskStalled => "disk stalled".into(),
             LeaderLostReason::Disconnected => "no connection to the leader".into(),
             LeaderLostReason::OldEpoch(_) => "leader's epoch is older than acceptedEpoch".into(),
             LeaderLostReason::NeedsSnapshot => "TRUNC goes too far back; snapshot needed".into(),

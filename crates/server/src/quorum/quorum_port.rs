@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use base::ServerId;
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use engine::{Attempt, LiveSnapshot};
 use node::zab::{Input, Packet};
 use node::{PeerInput, PeerMessage, WrongProtocol};
@@ -263,8 +263,7 @@ async fn read(
     let mut spent = Duration::ZERO;
     loop {
         let started = Instant::now();
-        let run = received.split().freeze();
-        let mut packets = Packets::new(&run, quorum.limits);
+        let mut packets = Packets::new(&received, quorum.limits);
         let mut inputs = Vec::new();
         let mut is_snapshot_next = false;
         while !is_snapshot_next && let Some(packet) = packets.next_packet().map_err(decode_error)? {
@@ -287,9 +286,9 @@ async fn read(
             is_snapshot_next = matches!(message, PeerMessage::Zab(Packet::Snap(_)));
             inputs.push(PeerInput::Message(link.peer, message));
         }
-        let remainder = run.slice(packets.consumed()..);
+        received.advance(packets.consumed());
         link.stats.received.fetch_add(inputs.len() as u64, Ordering::Relaxed);
-        if inputs.is_empty() && !remainder.is_empty() {
+        if inputs.is_empty() && !received.is_empty() {
             inputs.push(PeerInput::Zab(Input::Receiving(link.peer)));
         }
         if !inputs.is_empty() && !quorum.driver.submit_from_link(link, inputs) {
@@ -303,14 +302,12 @@ async fn read(
         if is_snapshot_next {
             let position = link.wait_for_snapshot_request().await;
             let remainder = SnapshotReceiver { driver: quorum.driver.clone() }
-                .receive(link, position, remainder)
+                .receive(link, position, received.split().freeze())
                 .await?;
             received.extend_from_slice(&remainder);
             if !received.is_empty() {
                 continue;
             }
-        } else {
-            received.extend_from_slice(&remainder);
         }
         if role == PeerRole::Leader {
             // Only learners apply backpressure. A leader must read acknowledgments even while its

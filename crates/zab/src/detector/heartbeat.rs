@@ -11,12 +11,20 @@ use base::Zxid;
 
 use super::{AdaptiveTimeout, HEARTBEATS, heartbeat_interval_ms};
 use crate::packet::{FailoverStatus, PingSeq};
+use crate::timing::Timing;
 
 /// The timeout is at least this many times the recent peak of the quorum's round trip.
 const ROUND_TRIP_FACTOR: i64 = 4;
 
 /// The peak loses one part in this many at each heartbeat, so it halves in 30 timeouts.
 const PEAK_DECAY: i64 = 256;
+
+/// True if a learner must be told that it is not heard, so that it does not take its missing lease
+/// for lag. A learner that receives data sends something in every third of its timeout.
+pub(crate) fn is_learner_unheard(silence_ms: i64, status: FailoverStatus, timing: &Timing) -> bool {
+    let limit_ms = timing.failover_ms.unwrap_or(0).max(i64::from(status.timeout_ms) / 2);
+    status.timeout_ms > 0 && silence_ms > limit_ms
+}
 
 /// The heartbeat of a leader with fast failover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -85,6 +93,11 @@ impl Heartbeat {
         self.due_ms = now_ms + interval_ms;
         self.unheard_ms = if hears_quorum { 0 } else { self.unheard_ms + interval_ms };
         self.watch_commits(committed, now_ms);
+    }
+
+    /// The time of the last heartbeat, unless the leader was isolated then.
+    pub(crate) fn working_ms(self) -> Option<i64> {
+        (!self.is_isolated()).then(|| self.due_ms - heartbeat_interval_ms(self.base_ms))
     }
 
     /// True if no quorum was heard at the last heartbeat.

@@ -18,7 +18,7 @@ mod timeout;
 use base::ServerId;
 
 use self::disk::DiskMonitor;
-pub(crate) use self::heartbeat::Heartbeat;
+pub(crate) use self::heartbeat::{Heartbeat, is_learner_unheard};
 pub(crate) use self::join::JoinVerdict;
 use self::join::JoinWatch;
 use self::pre_votes::PreVotes;

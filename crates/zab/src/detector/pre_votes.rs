@@ -7,7 +7,7 @@
 
 use alloc::collections::BTreeMap;
 
-use base::{Epoch, ServerId};
+use base::{Epoch, ServerId, mutant};
 
 use crate::timing::Timing;
 use crate::vote::{Notification, State};
@@ -92,6 +92,7 @@ impl PreVotes {
         timeout_ms: i64,
         timing: &Timing,
     ) -> i64 {
+        mutant!(OutageBlamedOnLeader, return now_ms);
         let Some(since_ms) = self.suspects_since_ms else { return now_ms };
         let last = self.reports.get(&voter).filter(|last| last.at_ms >= since_ms);
         let gap_ms = now_ms - last.map_or(since_ms, |last| last.at_ms);

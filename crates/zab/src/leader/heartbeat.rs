@@ -18,6 +18,10 @@ impl Leader {
         self.heartbeat.map(Heartbeat::timeout_ms)
     }
 
+    pub(crate) fn working_ms(&self) -> Option<i64> {
+        self.heartbeat?.working_ms()
+    }
+
     /// The number of epochs between this leader's last `currentEpoch` and its own. A quorum would
     /// have saved any of them that was established, and would not have supported this leader.
     pub(crate) fn skipped_epochs(&self) -> u8 {

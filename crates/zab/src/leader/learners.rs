@@ -20,6 +20,7 @@ use base::{Capabilities, Epoch, ServerId, Zxid, mutant};
 use super::is_standalone_zxid;
 use crate::context::Context;
 use crate::contract::{Effect, PeerFault};
+use crate::detector::is_learner_unheard;
 use crate::history::{History, SyncMode};
 use crate::identity::{Identity, IdentityReport, Roster};
 use crate::packet::{FailoverStatus, LearnerInfo, Packet, PingSeq, TreeCheck};
@@ -540,6 +541,9 @@ impl LearnerSet {
         ctx: &mut Context<'_, P>,
     ) {
         for (server, learner) in &mut self.learners {
+            let is_unheard =
+                is_learner_unheard(ctx.now_ms - learner.last_seen_ms, status, ctx.timing);
+            let status = FailoverStatus { is_isolated: status.is_isolated || is_unheard, ..status };
             if learner.supports_failover && learner.is_synced() && learner.failover != status {
                 learner.failover = status;
                 ctx.send(*server, Packet::Failover(status));

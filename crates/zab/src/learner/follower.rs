@@ -41,7 +41,7 @@ impl Follower {
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
-        self.link.record_packet(ctx);
+        self.link.record_packet(&packet, ctx);
         match packet {
             Packet::Proposal(zxid, txn) => {
                 self.pending_acks.add(zxid);

@@ -35,16 +35,20 @@ pub(crate) struct LeaderLink {
 
 impl LeaderLink {
     /// Restarts the timeouts of a synchronized learner, after a packet has arrived.
-    pub(crate) fn record_packet<P>(&mut self, ctx: &Context<'_, P>) {
+    pub(crate) fn record_packet<P>(&mut self, packet: &Packet<P>, ctx: &Context<'_, P>) {
         self.due_ms = ctx.now_ms + ctx.timing.sync_ms;
         if let Some(timer) = &mut self.silence {
-            timer.record_packet();
+            if let Packet::Ping(ping_seq) = packet {
+                timer.record_ping(*ping_seq, ctx.now_ms);
+            } else {
+                timer.record_data(ctx.now_ms);
+            }
         }
     }
 
     /// Adopts the leader's failover timeout. It also tells whether all voters support that.
     pub(crate) fn set_failover<P>(&mut self, status: FailoverStatus, ctx: &mut Context<'_, P>) {
-        self.silence = SilenceTimer::start(status, ctx.now_ms);
+        self.silence = SilenceTimer::start(status, self.leader != self.elected, ctx.now_ms);
         self.skipped_epochs = status.skipped_epochs;
         ctx.detector.timeout.adopt_backoff(status.backoff_ms);
         ctx.detector.support.record_leader(status.timeout_ms > 0, ctx.config);
@@ -57,7 +61,8 @@ impl LeaderLink {
     /// The part of the leader's status that an observer master sends to its observers.
     pub(crate) fn relayed_status(&self) -> FailoverStatus {
         let status = FailoverStatus::with_timeout(self.failover_timeout_ms());
-        FailoverStatus { skipped_epochs: self.skipped_epochs, ..status }
+        let is_isolated = self.silence.is_some_and(SilenceTimer::is_isolated);
+        FailoverStatus { is_isolated, skipped_epochs: self.skipped_epochs, ..status }
     }
 
     /// When the link's next timer is due, once the learner is synchronized.

@@ -19,7 +19,7 @@ impl Observer {
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
-        self.link.record_packet(ctx);
+        self.link.record_packet(&packet, ctx);
         match packet {
             Packet::Inform(zxid, txn) => {
                 log_proposal(zxid, txn, history, ctx)?;

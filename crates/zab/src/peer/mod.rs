@@ -197,6 +197,17 @@ impl<P: Clone> Peer<P> {
         self.role.failover_timeout_ms()
     }
 
+    /// When this server has last seen its leader at work: it has received data or a keepalive from a
+    /// leader that hears it and a quorum, or it leads and has heard a quorum. That explains a late
+    /// reply, but proves nothing, because the data may be a deposed leader's backlog.
+    #[must_use]
+    pub fn leader_working_ms(&self) -> Option<i64> {
+        match self.role.leader() {
+            Some(leader) => leader.working_ms(),
+            None => self.role.serving_link()?.silence?.working_ms(),
+        }
+    }
+
     /// No epoch between this one and the [serving epoch](Peer::serving_epoch) was established.
     #[must_use]
     pub fn preceding_epoch(&self) -> Option<Epoch> {

@@ -12,7 +12,7 @@ use super::Peer;
 use crate::contract::{Effect, ElectionCause, LeaderLostReason, StepDownReason};
 use crate::detector::Stance;
 use crate::election::ElectionContext;
-use crate::packet::Packet;
+use crate::packet::{KEEPALIVE, Packet};
 use crate::vote::{Notification, State};
 
 impl<P: Clone> Peer<P> {
@@ -23,12 +23,12 @@ impl<P: Clone> Peer<P> {
             return;
         };
         if timer.tick(now_ms) {
-            self.effects.push_back(Effect::Send(link.leader, Packet::Pong(0)));
+            self.effects.push_back(Effect::Send(link.leader, Packet::Pong(KEEPALIVE)));
         }
         let timer = *timer;
         if link.leader != link.elected {
             // The voters know nothing about an observer master, and another one will do.
-            if timer.has_master_expired() {
+            if timer.has_expired() {
                 self.start_election(
                     now_ms,
                     Some(ElectionCause::LeaderLost(LeaderLostReason::Silent)),
@@ -67,7 +67,8 @@ impl<P: Clone> Peer<P> {
         } else if let Some(link) = self.role.serving_link_mut().filter(|link| link.leader == from)
             && let Some(timer) = &mut link.silence
         {
-            timer.record_receiving();
+            mutant!(LongPacketIsSilence, return);
+            timer.record_data(now_ms);
         }
     }
 

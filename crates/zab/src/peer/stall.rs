@@ -82,8 +82,9 @@ impl<P: Clone> Peer<P> {
             return;
         }
         self.try_with_role(now_ms, |role, history, ctx| {
-            let leader =
-                role.leader_mut().ok_or(ElectionCause::LeaderLost(LeaderLostReason::Silent))?;
+            let leader = role
+                .leader_mut()
+                .ok_or(ElectionCause::LeaderLost(LeaderLostReason::DiskStalled))?;
             if ctx.detector.stall.may_hand_over(stalled_ms, now_ms, ctx.timing) {
                 leader.hand_over_after_stall(history.committed(), ctx);
             }

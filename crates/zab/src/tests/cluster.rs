@@ -75,6 +75,8 @@ pub(super) struct Server {
     link: Option<ServerId>,
     /// The last ping that this leader has sent before a later epoch was established.
     timely_ping: PingSeq,
+    /// The last epoch whose acceptance has counted, and for which leader. This survives restarts.
+    counted: Option<(Epoch, ServerId)>,
 }
 
 impl Server {
@@ -84,6 +86,19 @@ impl Server {
         self.written.push((at.zxid, RESTORED));
         self.state = self.written.clone();
         self.disk_ops.push_back(DiskOp::Stage(at, self.written.clone()));
+    }
+
+    /// Asserts that an acceptance of an epoch counts for at most one leader.
+    fn check_acceptance(&mut self, me: ServerId, to: ServerId, packet: &Packet<u32>) {
+        let leader = match packet {
+            Packet::AckEpoch { current: Some(_), .. } => to,
+            // An observer master sends LEADERINFO too.
+            Packet::LeaderInfo(..) if self.link.is_none() => me,
+            _ => return,
+        };
+        let epoch = self.epochs.accepted;
+        let earlier = self.counted.replace((epoch, leader)).filter(|it| it.0 == epoch);
+        assert!(earlier.is_none_or(|it| it.1 == leader), "{me:?} accepts {epoch} for two leaders");
     }
 
     /// Asserts that the packet claims nothing that is not durable.
@@ -212,6 +227,7 @@ impl Cluster {
     /// servers.
     pub(super) fn set_disk(&mut self, id: i64, current: u32, log: &[(i64, i64)]) {
         let server = self.servers.get_mut(&ServerId(id)).unwrap();
+        server.counted = None;
         server.epochs = Epochs { accepted: Epoch(current), current: Epoch(current) };
         let zxids = log.iter().map(|(epoch, counter)| Zxid(epoch << 32 | counter));
         let own = 1000 * u32::try_from(id).unwrap();
@@ -330,7 +346,7 @@ impl Cluster {
             return;
         };
         let (log, epochs) = (std::mem::take(&mut server.log), server.epochs);
-        let Server { link, is_lost, is_quarantined, knows_ids, .. } = **server;
+        let Server { link, is_lost, is_quarantined, knows_ids, counted, .. } = **server;
         let (config, identity) = (server.config.take(), server.identity.take());
         **server = Server {
             log,
@@ -341,6 +357,7 @@ impl Cluster {
             link,
             identity,
             knows_ids,
+            counted,
             ..Server::default()
         };
         self.notified.retain(|(from, to), _| *from != id && *to != id);
@@ -421,6 +438,7 @@ impl Cluster {
                 Effect::ConnectToMaster(master) => self.connect_to_master(id, master),
                 Effect::Send(to, packet) => {
                     server.check(&packet);
+                    server.check_acceptance(id, to, &packet);
                     self.record_ping(id, &packet);
                     self.send(id, to, Frame::Packet(packet));
                 }

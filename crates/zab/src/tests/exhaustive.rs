@@ -252,6 +252,13 @@ fn a_hand_over_is_safe_at_every_step() {
 }
 
 #[test]
+fn an_acceptance_counts_for_one_leader_at_every_step() {
+    let transferred = ElectionCause::SteppedDown(StepDownReason::Transferred(ServerId(1)));
+    let budget = Budget { crashes: 2, losses: 1, ..IN_ORDER };
+    explore_failover(&[(1, GrayFault::Transfer)], budget, &[transferred]);
+}
+
+#[test]
 fn an_elected_server_yields_safely_at_every_step() {
     let budget = Budget { leaps: 1, crashes: 1, ..IN_ORDER };
     explore_failover(&[(2, GrayFault::Stall), (2, GrayFault::Transfer)], budget, &[STALLED]);

@@ -137,6 +137,22 @@ impl Network {
         self.drop_packets(&Vec::from_iter(hosts))
     }
 
+    /// Limits the bandwidth from one member to another. A member can have one such sender.
+    ///
+    /// # Errors
+    /// Returns an error if `tc` fails.
+    pub fn limit_bandwidth(&self, (from, to): Link, bytes_per_s: u32) -> Result<()> {
+        let source = Network::address(Network::host_of(from));
+        let device = format!("dev host{}", Network::host_of(to));
+        let lines = [
+            format!("qdisc add {device} root handle 1: htb"),
+            format!("class add {device} parent 1: classid 1:1 htb rate {bytes_per_s}bps"),
+            format!("qdisc add {device} parent 1:1 bfifo limit {}", bytes_per_s / 5),
+            format!("filter add {device} parent 1: u32 match ip src {source} flowid 1:1"),
+        ];
+        run_batch(&[], "tc", lines)
+    }
+
     /// Silently drops all packets on these links between hosts, and restores all other links.
     ///
     /// # Errors
@@ -167,10 +183,19 @@ fn unshare_self(options: &[&str]) -> Result<Command> {
 }
 
 fn ip(wrapper: &[String], lines: impl IntoIterator<Item = String>) -> Result<()> {
+    run_batch(wrapper, "ip", lines)
+}
+
+fn run_batch(
+    wrapper: &[String],
+    program: &str,
+    lines: impl IntoIterator<Item = String>,
+) -> Result<()> {
     let lines: String = lines.into_iter().map(|line| line + "\n").collect();
-    let mut ip = Command::new("env");
-    let mut ip = ip.args(wrapper).args(["ip", "-batch", "-"]).stdin(Stdio::piped()).spawn()?;
-    ip.stdin.take().context("no pipe")?.write_all(lines.as_bytes())?;
-    ensure!(ip.wait()?.success(), "ip (of iproute2) failed on\n{lines}");
+    let mut env = Command::new("env");
+    let mut child =
+        env.args(wrapper).args([program, "-batch", "-"]).stdin(Stdio::piped()).spawn()?;
+    child.stdin.take().context("no pipe")?.write_all(lines.as_bytes())?;
+    ensure!(child.wait()?.success(), "{program} (of iproute2) failed on\n{lines}");
     Ok(())
 }

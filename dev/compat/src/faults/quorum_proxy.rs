@@ -1,4 +1,4 @@
-//! A TCP proxy between the members of an ensemble that can hold, delay and record their traffic.
+//! A TCP proxy between the members of an ensemble that can hold, slow and record their traffic.
 //!
 //! Held bytes are delivered on release if the connection still exists, as after a temporary
 //! partition.
@@ -43,6 +43,8 @@ struct ProxyState {
     changed: Condvar,
     /// The one-way delay of new connections.
     delay: Mutex<Duration>,
+    /// For each slow link, the time that a byte takes.
+    byte_times: Mutex<BTreeMap<Link, Duration>>,
     has_ended: AtomicBool,
     record: Capture,
 }
@@ -78,6 +80,7 @@ impl QuorumProxy {
             held: Mutex::default(),
             changed: Condvar::new(),
             delay: Mutex::default(),
+            byte_times: Mutex::default(),
             has_ended: AtomicBool::new(false),
             record,
         };
@@ -119,6 +122,11 @@ impl QuorumProxy {
         *lock(&self.state.delay) = one_way;
     }
 
+    /// Limits the bandwidth of each connection of `link`.
+    pub fn limit_bandwidth(&self, link: Link, bytes_per_s: u32) {
+        lock(&self.state.byte_times).insert(link, Duration::from_secs(1) / bytes_per_s);
+    }
+
     /// Holds the traffic on `links` and releases all other links. New connections succeed, but
     /// carry no data in a held direction.
     pub fn hold(&self, links: &[Link]) {
@@ -153,6 +161,8 @@ impl ProxyState {
     }
 
     fn pass(&self, link: Link, bytes: usize) {
+        let byte_time = lock(&self.byte_times).get(&link).copied().unwrap_or_default();
+        thread::sleep(byte_time.mul_f64(bytes as f64));
         let is_held = |held: &mut BTreeMap<Link, usize>| held.get(&link) == Some(&0);
         let held = self.changed.wait_while(self.held(), is_held);
         let mut held = held.unwrap_or_else(PoisonError::into_inner);

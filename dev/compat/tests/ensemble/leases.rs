@@ -39,6 +39,29 @@ fn a_follower_that_lags_stops_answering_before_its_locks_move() -> Result<()> {
     })
 }
 
+#[test]
+fn learners_on_slow_links_keep_their_clients() -> Result<()> {
+    let ensemble = Ensemble::of(&ours(4)).settings(settings).observers(1).proxied().start()?;
+    let (leader, proxy) = (ensemble.leader()?, ensemble.proxy.as_ref().context("no proxy")?);
+    let mut locks = Vec::new();
+    for learner in [leader % 3 + 1, 4] {
+        proxy.limit_bandwidth((leader, learner), 1_000_000);
+        let mut holder = Session::open(ensemble.addr(learner), 8000)?;
+        locks.push((holder.create(&format!("/{learner}"), b"", CreateMode::Ephemeral)?, holder));
+    }
+    let mut job = Session::open(ensemble.addr(leader), 30_000)?;
+    // The lag is longer than a session.
+    (0..20).try_for_each(|_| job.set_data("/", &vec![7; 500_000]).map(drop))?;
+    job.create("/done", b"", CreateMode::Persistent)?;
+    wait_until("the learners have caught up", TIMEOUT, || {
+        let done = locks.iter_mut().map(|(_, holder)| holder.exists("/done", false));
+        Ok(done.collect::<Result<Vec<_>>>()?.iter().all(Option::is_some))
+    })
+    .with_context(|| ensemble.logs())?;
+    ensure!(ensemble.logs().contains("replication lag exceeds"), "{}", ensemble.logs());
+    locks.iter_mut().try_for_each(|(path, holder)| holder.set_data(path, b"").map(drop))
+}
+
 /// The observer still hears its master, which is cut off from the other voters.
 #[test]
 fn an_observer_stops_answering_before_its_locks_move() -> Result<()> {

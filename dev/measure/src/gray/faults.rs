@@ -13,6 +13,7 @@ use compat::quorum_proxy::Link;
 use compat::slow_disk::{SLOW_FILE, STALL_FILE};
 use rustix::process::Signal;
 
+use super::load::write_bulk;
 use super::scenario::{Positions, Step};
 use super::timeline::log;
 
@@ -46,6 +47,10 @@ impl FaultInjector<'_> {
             Step::SlowDisk(at) => self.for_each(at, |it| Ok(fs::write(file(it, SLOW_FILE), "")?)),
             Step::Partition(some, others) => self.drop_packets(&[(some, others), (others, some)]),
             Step::OneWay(from, to) => self.drop_packets(&[(from, to)]),
+            Step::SlowLink(to) => {
+                self.network.limit_bandwidth((self.members[0], self.members[to]), 1_000_000)
+            }
+            Step::WriteBulk(seconds) => write_bulk(self.ensemble.addr(self.members[0]), seconds),
             Step::Heal => self.drop_packets(&[]),
         }
     }

@@ -11,7 +11,7 @@ use wire::{CreateMode, OpCode, SetDataRequest};
 use super::client::Client;
 use super::figure::{DROPPED, EXPIRED, Figure, NO_WRITES, READ_GAP, WRITE_GAP, Window};
 use super::scenario::Load;
-use super::timeline::{at_each_member, join, log};
+use super::timeline::{at_each_member, join, log, sleep_until};
 use crate::record::Measurements;
 
 const PATH: &str = "/load";
@@ -49,6 +49,17 @@ pub fn prepare(servers: &[SocketAddr]) -> Result<()> {
         }
         session.close()
     })
+}
+
+/// Writes 2 MB/s.
+pub fn write_bulk(server: SocketAddr, seconds: u32) -> Result<()> {
+    let (mut session, data) = (Session::open(server, SESSION_TIMEOUT_MS)?, vec![7; 100_000]);
+    let start = Instant::now();
+    for number in 0..seconds * 20 {
+        sleep_until(start + number * Duration::from_millis(50));
+        session.set_data(BULK_PATH, &data)?;
+    }
+    session.close()
 }
 
 /// Runs a reader and a writer from each of `servers` until the window ends.

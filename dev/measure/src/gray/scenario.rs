@@ -1,6 +1,6 @@
 //! The definition of a gray failure: a script of faults, and what is measured under it.
 
-/// Members by position. Position 0 is the first leader, and its followers come by descending id.
+/// Members by position. Position 0 is the first leader, and its learners come by descending id.
 pub type Positions = &'static [usize];
 
 /// A row of the gray failure section.
@@ -10,6 +10,8 @@ pub struct Scenario {
     pub id: &'static str,
     pub title: &'static str,
     pub voters: usize,
+    /// The observers have the highest ids.
+    pub observers: u16,
     /// A fault that the script does not undo lasts to the end of the window.
     pub script: &'static [Step],
     /// The length of the measurement, from the start of the script.
@@ -39,7 +41,11 @@ pub enum Step {
     Partition(Positions, Positions),
     /// Drops the packets from the first group to the second.
     OneWay(Positions, Positions),
-    /// Restores all links.
+    /// The link from the first leader to this position carries 1 MB/s.
+    SlowLink(usize),
+    /// A client of the first leader writes 2 MB/s for this many seconds.
+    WriteBulk(u32),
+    /// Ends the drop of packets.
     Heal,
 }
 

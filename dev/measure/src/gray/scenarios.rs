@@ -1,7 +1,8 @@
 //! The rows of the gray failure section.
 
 use super::scenario::Step::{
-    Heal, Kill, OneWay, Partition, Pause, Repeat, Resume, ResumeDisk, SlowDisk, StallDisk, WaitMs,
+    Heal, Kill, OneWay, Partition, Pause, Repeat, Resume, ResumeDisk, SlowDisk, SlowLink,
+    StallDisk, WaitMs, WriteBulk,
 };
 use super::scenario::{Load, Positions, Probe, Scenario, Step};
 
@@ -27,7 +28,16 @@ const PAUSE_EACH: &[Step] = &[
 ];
 
 const fn scenario(id: &'static str, title: &'static str, script: &'static [Step]) -> Scenario {
-    Scenario { id, title, voters: 3, script, window_s: 25, load: Load::Light, probe: None }
+    Scenario {
+        id,
+        title,
+        voters: 3,
+        observers: 0,
+        script,
+        window_s: 25,
+        load: Load::Light,
+        probe: None,
+    }
 }
 
 /// All scenarios, in the order of the page.
@@ -67,6 +77,20 @@ pub const SCENARIOS: &[Scenario] = &[
         "one leader–follower link down for 2 s in every 5 s",
         &[Repeat(4, &[Partition(LEADER, FOLLOWER), WaitMs(2000), Heal, WaitMs(3000)])],
     ),
+    scenario(
+        "follower-slow-link",
+        "follower at 1 MB/s; 2 MB/s of writes for 7 s",
+        &[SlowLink(1), WriteBulk(7)],
+    ),
+    Scenario {
+        observers: 1,
+        window_s: 50,
+        ..scenario(
+            "observer-slow-link",
+            "observer at 1 MB/s; 2 MB/s of writes for 20 s",
+            &[SlowLink(1), WriteBulk(20)],
+        )
+    },
     Scenario {
         window_s: 35,
         ..scenario(

@@ -46,10 +46,15 @@ pub struct Trial {
 pub fn run_trial(argument: &str) -> Result<()> {
     let trial: Trial = serde_json::from_str(argument)?;
     let scenario = find_scenario(&trial.scenario)?;
-    let kinds = vec![trial.subject.kind().context("not a ZooKeeper server")?; scenario.voters];
-    let network = Network::new(scenario.voters)?;
-    let mut ensemble =
-        Ensemble::of(&kinds).folder(&trial.folder).settings(settings).network(&network).start()?;
+    let members = scenario.voters + usize::from(scenario.observers);
+    let kinds = vec![trial.subject.kind().context("not a ZooKeeper server")?; members];
+    let network = Network::new(members)?;
+    let mut ensemble = Ensemble::of(&kinds)
+        .folder(&trial.folder)
+        .settings(settings)
+        .observers(scenario.observers)
+        .network(&network)
+        .start()?;
     load::prepare(&Vec::from_iter(ensemble.servers.values().map(Server::addr)))?;
     let probe = scenario.probe.map(|it| probes::prepare(it, ensemble.addr(1))).transpose()?;
     println!("{READY}");

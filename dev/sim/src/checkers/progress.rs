@@ -239,8 +239,13 @@ impl ProgressChecker {
         // A detector that has backed off keeps a leader that commits through a slow disk, as
         // ZooKeeper always does. A probe's write may then take longer than the probe waits.
         let may_be_slow = self.backoff_us > 0 && !self.health.bad_disks.is_empty();
+        // As in ZooKeeper, a leader stays although its quorum needs a slow link.
+        let needs_slow_link = !self.health.lagging.is_empty()
+            && self.leader.is_some_and(|(leader, _)| !self.must_serve(leader));
         let is_stuck = |server: &usize| {
-            is_late(server) && (!may_be_slow || is_old(self.services[*server].applied_us))
+            !needs_slow_link
+                && is_late(server)
+                && (!may_be_slow || is_old(self.services[*server].applied_us))
         };
         let who = if let Some(quorum) = self.quorums.iter().find(|it| it.iter().all(is_stuck)) {
             format!("the quorum {quorum:?}")

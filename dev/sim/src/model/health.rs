@@ -11,6 +11,8 @@ pub(crate) struct Health {
     pub(crate) paused: BTreeSet<usize>,
     /// The hosts whose disk is slow or stalled.
     pub(crate) bad_disks: BTreeSet<usize>,
+    /// The hosts that receive too slowly.
+    pub(crate) lagging: BTreeSet<usize>,
     /// The blocked directions, by sender and receiver.
     pub(crate) blocked: BTreeSet<(usize, usize)>,
 }
@@ -21,7 +23,9 @@ impl Health {
     }
 
     fn is_healthy(&self, host: usize) -> bool {
-        [&self.stopped, &self.paused, &self.bad_disks].iter().all(|it| !it.contains(&host))
+        [&self.stopped, &self.paused, &self.bad_disks, &self.lagging]
+            .iter()
+            .all(|it| !it.contains(&host))
     }
 
     /// All sets of healthy members that contain a quorum, and in which each reaches each.

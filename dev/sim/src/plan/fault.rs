@@ -112,6 +112,23 @@ pub enum Fault {
         /// The maximum extra delay, in microseconds.
         by_us: u64,
     },
+    /// The quorum links on which the server receives have little bandwidth for a while.
+    Bandwidth {
+        /// The limit of each link.
+        bytes_per_s: u64,
+        /// The duration, in microseconds.
+        for_us: u64,
+    },
+    /// All peer traffic is dropped. Each connection resumes at its next retransmission afterward.
+    Outage {
+        /// The duration, in microseconds.
+        for_us: u64,
+    },
+    /// One long request occupies the server's core.
+    BusyCore {
+        /// The duration, in microseconds.
+        for_us: u64,
+    },
     /// All of the server's peer connections break.
     Reset,
     /// The leader's peer connections break, but it receives nothing for a while, not even the
@@ -324,6 +341,11 @@ impl fmt::Display for Fault {
             }
             Fault::Partition { shape, for_us } => write!(f, "{shape} for {for_us} us"),
             Fault::SlowPeer { by_us } => write!(f, "peer traffic is up to {by_us} us slower"),
+            Fault::Bandwidth { bytes_per_s, for_us } => {
+                write!(f, "the server receives {bytes_per_s} bytes a second for {for_us} us")
+            }
+            Fault::Outage { for_us } => write!(f, "all links drop packets for {for_us} us"),
+            Fault::BusyCore { for_us } => write!(f, "the core is busy for {for_us} us"),
             Fault::Rolling(fault) => write!(f, "on each server in turn: {fault}"),
             Fault::AtLeader(fault) => write!(f, "on the leader: {fault}"),
             Fault::Sequence([first, second]) => write!(f, "{first}; then {second}"),

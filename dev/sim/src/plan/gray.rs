@@ -26,6 +26,12 @@ pub enum GrayFault {
     Kill,
     /// Packets are dropped, and no connection closes.
     Partition(PartitionShape),
+    /// All packets are dropped, and TCP backs off.
+    Outage,
+    /// One long request occupies the core.
+    BusyCore,
+    /// The member receives this many bytes a second on each quorum link.
+    Bandwidth(u64),
 }
 
 /// The member that a gray failure strikes.
@@ -40,22 +46,25 @@ pub enum Target {
 }
 
 fn lasting_fault(prng: &mut Prng, for_us: u64) -> Fault {
-    let kind = match prng.below(10) {
+    let kind = match prng.below(12) {
         0 | 1 => GrayFault::SlowDisk([100_000, 500_000, SECOND_US, 2 * SECOND_US][prng.pick(4)]),
         2 | 3 => GrayFault::HungDisk,
         4 => GrayFault::Pause,
         5 => GrayFault::Kill,
+        6 | 7 => GrayFault::Bandwidth([500, 1000, 2000, 4000][prng.pick(4)]),
         _ => GrayFault::Partition(PartitionShape::ALL[prng.pick(PartitionShape::ALL.len())]),
     };
     let target = [Target::Leader, Target::HighestFollower, Target::Any][prng.pick(3)];
     Fault::Gray { kind, target, for_us }
 }
 
-/// A pause, or a drop of all packets, of at most two seconds.
+/// A pause, a busy core or a drop of all packets, of at most two seconds.
 fn short_fault(prng: &mut Prng) -> Fault {
-    let (kind, target) = match prng.below(4) {
+    let (kind, target) = match prng.below(6) {
         0 => (GrayFault::Partition(PartitionShape::Total), Target::Any),
         1 => (GrayFault::Pause, Target::Any),
+        2 => (GrayFault::Outage, Target::Any),
+        3 => (GrayFault::BusyCore, Target::Any),
         _ => (GrayFault::Pause, Target::Leader),
     };
     Fault::Gray { kind, target, for_us: 300_000 + prng.below(1_700_000) }

@@ -147,6 +147,14 @@ impl Process {
         self.engine.core.is_holding_clients()
     }
 
+    pub(crate) fn serves_beyond_lease(&self) -> bool {
+        self.engine.core.serves_beyond_lease()
+    }
+
+    pub(crate) fn is_log_queue_full(&self) -> bool {
+        self.shell.shared.is_log_queue_full()
+    }
+
     /// Returns the data and stat of every node, by path.
     pub(crate) fn tree(&self) -> BTreeMap<String, (Vec<u8>, Stat)> {
         znodes(&self.replica().tree)

@@ -79,6 +79,23 @@ const DIVERGENCE_MUTANTS: &[Mutant] = &[Mutant::DivergedTreeKept, Mutant::Diverg
 /// the start.
 const TORN_WRITE_MUTANTS: &[Mutant] = &[Mutant::TruncateAtWatermark];
 
+/// Mutants that need one order of events, or that cost only an election or a reconnect. A script or
+/// the model check finds each, in `cargo xtask scenarios`.
+const DIRECTED_MUTANTS: &[Mutant] = &[
+    Mutant::UsedEpochReusable,
+    Mutant::ReuseSurvivesRestart,
+    Mutant::BusyCoreIsSilent,
+    Mutant::LongPacketIsSilence,
+    Mutant::UnreadLeaderSuspected,
+    Mutant::OutageBlamedOnLeader,
+    Mutant::LagClosesConnections,
+];
+
+/// The mutants that a random run must find.
+pub fn searched_mutants() -> impl Iterator<Item = Mutant> {
+    Mutant::ALL.iter().copied().filter(|mutant| !DIRECTED_MUTANTS.contains(mutant))
+}
+
 /// Runs `work` with the mutant enabled, and then disables it.
 pub fn with_mutant<R>(mutant: Mutant, work: impl FnOnce() -> R) -> R {
     plant(Some(mutant));

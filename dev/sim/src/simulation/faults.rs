@@ -104,8 +104,14 @@ impl Simulation {
             Fault::SlowPeer { by_us } => {
                 let until_us = self.now_us + 3_000_000;
                 self.peers.slow_down(server, by_us, until_us);
+                self.lag.record_delay(until_us + by_us);
                 self.checker.delays.push((by_us, until_us));
             }
+            Fault::Bandwidth { bytes_per_s, for_us } => {
+                self.limit_bandwidth(server, bytes_per_s, for_us)
+            }
+            Fault::Outage { for_us } => self.peers.start_outage(self.now_us + for_us),
+            Fault::BusyCore { for_us } => self.occupy_core(server, for_us),
             Fault::Rolling(each_fault) => {
                 let pause_us = Fault::DURATION_US_MAX / self.hosts.len() as u64;
                 let mut at_us = self.now_us;

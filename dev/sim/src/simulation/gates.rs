@@ -89,7 +89,9 @@ fn kind(event: &PeerEvent) -> String {
         PeerEvent::Vote(..) => "Vote".into(),
         PeerEvent::Snapshot(..) => "Snapshot".into(),
         PeerEvent::Closed(..) => "Closed".into(),
-        PeerEvent::Unreachable(_) | PeerEvent::ConnectResult { .. } => String::new(),
+        PeerEvent::Part(..) | PeerEvent::Unreachable(_) | PeerEvent::ConnectResult { .. } => {
+            String::new()
+        }
     };
     text.chars().take_while(char::is_ascii_alphanumeric).collect()
 }

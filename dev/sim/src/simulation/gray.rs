@@ -33,6 +33,9 @@ impl Simulation {
             GrayFault::SlowDisk(by_us) => Fault::SlowDisk { by_us },
             GrayFault::HungDisk => Fault::DiskStall { for_us },
             GrayFault::Pause => Fault::ServerPause { for_us },
+            GrayFault::Outage => Fault::Outage { for_us },
+            GrayFault::BusyCore => Fault::BusyCore { for_us },
+            GrayFault::Bandwidth(bytes_per_s) => Fault::Bandwidth { bytes_per_s, for_us },
             GrayFault::Kill => Fault::Kill,
             GrayFault::Partition(shape) => Fault::Partition { shape, for_us },
         };
@@ -57,6 +60,7 @@ impl Simulation {
                 let (by_us, until_us) = host.slow_disk;
                 now_us < host.disk_stalled_until_us.max(until_us + by_us)
             }),
+            lagging: self.lag.limited(now_us),
             blocked: self.peers.blocked(now_us),
         };
         let timeouts_ms =

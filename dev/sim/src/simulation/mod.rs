@@ -14,6 +14,7 @@ mod gates;
 mod gray;
 mod host;
 mod identity;
+mod lag;
 mod links;
 mod live_copy;
 mod membership;
@@ -123,6 +124,8 @@ enum Event {
     Inspect,
     /// The deadlines of the progress checker are checked.
     CheckProgress,
+    /// The keepalive thread of a busy process wakes.
+    CheckBusyCore(Box<lag::BusyCore>),
     /// A client's pause ends.
     ResumeClient(usize),
     /// A server's pause ends.
@@ -187,6 +190,7 @@ struct Simulation {
     clone: Option<(usize, u64)>,
     /// The network between the servers.
     peers: Peers,
+    lag: lag::Lag,
     /// The armed triggers, each with its expiry time.
     triggered_faults: Vec<(TriggeredFault, u64)>,
     reconfig_triggers: Vec<(ReconfigTrigger, u64)>,
@@ -327,6 +331,7 @@ impl Simulation {
             online_restores: Vec::new(),
             separate_restores: None,
             peers: Peers::new(seed, hosts.len()),
+            lag: lag::Lag::default(),
             triggered_faults: Vec::new(),
             reconfig_triggers: Vec::new(),
             rollover_us: 0,
@@ -435,6 +440,7 @@ impl Simulation {
             Event::EndDrill(baseline) => self.end_drill(&baseline),
             Event::Copy(copy) => self.continue_live_copy(copy),
             Event::CheckProgress => self.check_progress(),
+            Event::CheckBusyCore(core) => self.check_busy_core(core),
             Event::Inspect => self.inspect(),
             Event::ResumeClient(client) => self.resume_client(client),
             Event::ResumeServer(server) => self.resume_server(server),

@@ -24,6 +24,9 @@ use crate::model::sync_step::SyncStep;
 use crate::plan::change::ReconfigStep;
 use crate::process::{HostEffect, MembershipMode, PeerLink, Process};
 
+/// TCP's first retransmission timeout. It doubles with each retransmission.
+const RETRANSMISSION_US: u64 = 204_000;
+
 /// A pair of server indices: the sender or owner, and its peer.
 pub(super) type Ends = (usize, usize);
 
@@ -40,6 +43,8 @@ pub(super) enum PeerEvent {
         link: Option<PeerLink>,
     },
     Message(usize, PeerLink, PeerMessage),
+    /// A part of the next message has arrived.
+    Part(usize, PeerLink),
     Snapshot(usize, PeerLink, Vec<u8>),
     Closed(usize, PeerLink),
 }
@@ -53,7 +58,21 @@ impl PeerEvent {
             | PeerEvent::ConnectResult { leader: host, .. }
             | PeerEvent::Message(host, ..)
             | PeerEvent::Snapshot(host, ..)
+            | PeerEvent::Part(host, _)
             | PeerEvent::Closed(host, _) => *host,
+        }
+    }
+
+    /// The quorum link that carries the event.
+    pub(super) fn link(&self) -> Option<PeerLink> {
+        match self {
+            PeerEvent::Message(_, link, _)
+            | PeerEvent::Part(_, link)
+            | PeerEvent::Snapshot(_, link, _)
+            | PeerEvent::Closed(_, link) => Some(*link),
+            PeerEvent::Vote(..) | PeerEvent::Unreachable(_) | PeerEvent::ConnectResult { .. } => {
+                None
+            }
         }
     }
 }
@@ -80,6 +99,8 @@ pub(super) struct Peers {
     servers: usize,
     /// The end of the partition in microseconds, by sender and receiver.
     blocked_until_us: BTreeMap<Ends, u64>,
+    /// The blocked directions that will resume only at a retransmission, until their first packet.
+    retransmitting: BTreeSet<Ends>,
     /// By sender: the maximum extra delay and the time at which it ends.
     slow_us: BTreeMap<usize, (u64, u64)>,
 }
@@ -97,6 +118,7 @@ impl Peers {
         Peers {
             servers,
             slow_us: BTreeMap::new(),
+            retransmitting: BTreeSet::new(),
             prng: Jitter::new(Prng::new(seed ^ 0x7065_6572)),
             gates: Gates::default(),
             forwarders: BTreeMap::new(),
@@ -121,6 +143,12 @@ impl Peers {
         }
     }
 
+    /// Blocks all directions until their first retransmission after `until_us`.
+    pub(super) fn start_outage(&mut self, until_us: u64) {
+        self.partition(0, PartitionShape::Total, until_us);
+        self.retransmitting = self.blocked_until_us.keys().copied().collect();
+    }
+
     pub(super) fn slow_down(&mut self, server: usize, by_us: u64, until_us: u64) {
         self.slow_us.insert(server, (by_us, until_us));
     }
@@ -142,6 +170,11 @@ impl Peers {
     }
 
     fn arrival_us(&mut self, from: usize, to: usize, now_us: u64) -> u64 {
+        if self.retransmitting.remove(&(from, to)) {
+            let until_us = self.blocked_until_us.entry((from, to)).or_default();
+            let timeouts = until_us.saturating_sub(now_us).div_ceil(RETRANSMISSION_US);
+            *until_us = now_us + ((timeouts + 1).next_power_of_two() - 1) * RETRANSMISSION_US;
+        }
         let is_late = self.prng.one_in(50);
         let base_us = 30 + self.prng.below(if is_late { 20_000 } else { 300 });
         let extra_us = match self.slow_us.get(&from) {
@@ -168,6 +201,7 @@ impl Simulation {
             self.checker.record_result(from, result);
         }
         let at_us = self.peers.arrival_us(from, to, self.now_us);
+        let at_us = self.transmit_slowly((from, to), &event, at_us);
         self.queue.schedule(at_us, Event::Peer(to, event.into()));
     }
 
@@ -466,15 +500,15 @@ impl Simulation {
 
     pub(super) fn deliver(&mut self, server: usize, event: PeerEvent) {
         let Some(process) = &self.hosts[server].process else { return };
-        let is_on_link = matches!(
-            event,
-            PeerEvent::Message(..) | PeerEvent::Snapshot(..) | PeerEvent::Closed(..)
-        );
+        let is_on_link = event.link().is_some();
         let is_early =
             matches!(event, PeerEvent::Snapshot(..)) && process.shell.expected_snapshot.is_none();
         if is_early || is_on_link && self.peers.unread.contains_key(&server) {
             return self.peers.unread.entry(server).or_default().push_back(event);
         }
+        let Some(event) = self.read_or_hold(server, event) else {
+            return self.flush_server(server);
+        };
         if let PeerEvent::Message(from, _, PeerMessage::Zab(packet)) = &event
             && let Ok(sync_step) = SyncStep::of(packet)
         {
@@ -503,14 +537,8 @@ impl Simulation {
     /// Passes an event through the server's link table. Returns the input for its core, if any.
     fn translate(&mut self, server: usize, event: PeerEvent) -> Option<PeerInput> {
         let is_up: Vec<bool> = self.hosts.iter().map(|host| host.process.is_some()).collect();
-        let peer = match &event {
-            PeerEvent::Message(_, link, _)
-            | PeerEvent::Snapshot(_, link, _)
-            | PeerEvent::Closed(_, link)
-                if link.hosts.0 == server =>
-            {
-                link.dialed
-            }
+        let peer = match event.link() {
+            Some(link) if link.hosts.0 == server => link.dialed,
             _ => self.id_of(event.peer()),
         };
         let is_linked =
@@ -545,6 +573,9 @@ impl Simulation {
             }
             PeerEvent::Message(_, link, message) => {
                 links.is_current(peer, &link).then(|| PeerInput::Message(peer, message))
+            }
+            PeerEvent::Part(_, link) => {
+                zab(ZabInput::Receiving(peer)).filter(|_| links.is_current(peer, &link))
             }
             PeerEvent::Snapshot(_, link, bytes) if links.is_current(peer, &link) => {
                 self.deliver_snapshot(server, &bytes);

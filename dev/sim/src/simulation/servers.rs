@@ -179,6 +179,7 @@ impl Simulation {
             self.check_committed(server);
         }
         self.flush_server(server);
+        self.resume_reading(server);
     }
 
     /// Executes the server's effects, sends its output, closes finished connections, and schedules
@@ -190,10 +191,14 @@ impl Simulation {
         let mut sends = Vec::new();
         let mut ended = Vec::new();
         process.serve_clients(now);
+        let has_fallen_back = process.serves_beyond_lease();
         for (conn, connection) in &mut process.shell.connections {
             let state = &connection.state;
             if !connection.outbox.bytes.is_empty() && state.may_send(|| now.mono_ms) {
-                if state.lease_until_ms().is_some() {
+                // The output of a closing connection may stem from a fallback that has just ended.
+                let is_excused = (has_fallen_back || connection.outbox.is_closing)
+                    && self.lag.excuses_fallback(self.now_us);
+                if !is_excused && state.lease_until_ms().is_some() {
                     let result = self.checker.leases.on_answer(state, now.mono_ms, self.now_us);
                     self.checker.record_result(server, result);
                 }

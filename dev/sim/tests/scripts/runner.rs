@@ -66,7 +66,10 @@ impl ScriptRunner {
             }
             ["start", list, settings @ ..] => self.start(list, settings),
             ["clone", from, to] => self.clone_host(host(from), host(to)),
-            ["tick", ms] => self.cluster().run_for(ms.parse::<u64>().unwrap() * 1000),
+            ["tick", ms] => self.cluster().run_for(us(ms)),
+            ["flood", client, count, bytes, ms] => {
+                self.flood(client, count.parse().unwrap(), bytes.parse().unwrap(), us(ms))
+            }
             ["reaped"] => assert_eq!(self.cluster().reaper_violation(), None),
             ["unchecked"] => self.cluster().stop_checking(),
             ["transfer", from, to] => self.cluster().transfer_leadership(host(from), host(to)),
@@ -108,6 +111,17 @@ impl ScriptRunner {
         cluster.copy_lists(from, to);
     }
 
+    /// Has a client write to the root at intervals. Its output meanwhile is dropped.
+    fn flood(&mut self, client: &str, count: usize, bytes: usize, interval_us: u64) {
+        let data = format!("\"{}\"", "x".repeat(bytes));
+        for _ in 0..count {
+            self.clients[client].act(&["setData", "/", &data]);
+            self.cluster().drive_clients();
+            self.cluster().run_for(interval_us);
+        }
+        self.clients[client].take_output();
+    }
+
     fn network(&mut self, words: &[&str]) {
         let (cluster, mut delivered) = (self.cluster(), 0);
         for (from, to) in directions(words.get(1).unwrap_or(&"*>*")) {
@@ -133,7 +147,7 @@ impl ScriptRunner {
             ("crash", ["power", seed]) => cluster.cut_power(host, Some(seed.parse().unwrap())),
             ("pause", []) => cluster.pause(host),
             ("hang", []) => cluster.hang_disk(host),
-            ("slow", [ms]) => cluster.slow_down_disk(host, ms.parse::<u64>().unwrap() * 1000),
+            ("slow", [ms]) => cluster.slow_down_disk(host, us(ms)),
             ("forward", [dialed, reached]) => {
                 for dialed in hosts(dialed) {
                     cluster.forward(host, dialed, syntax::host(reached));
@@ -170,6 +184,10 @@ impl ScriptRunner {
     }
 }
 
+fn us(ms: &str) -> u64 {
+    ms.parse::<u64>().unwrap() * 1000
+}
+
 fn fault(words: &[&str]) -> Fault {
     match words {
         ["reset"] => Fault::Reset,
@@ -181,8 +199,13 @@ fn fault(words: &[&str]) -> Fault {
         ["misdirectedWrite", by] => {
             Fault::SilentDiskFault(SilentFault::Misdirected(by.parse().unwrap()))
         }
-        ["slowDisk", ms] => Fault::SlowDisk { by_us: ms.parse::<u64>().unwrap() * 1000 },
-        ["slowPeer", ms] => Fault::SlowPeer { by_us: ms.parse::<u64>().unwrap() * 2000 },
+        ["slowDisk", ms] => Fault::SlowDisk { by_us: us(ms) },
+        ["slowPeer", ms] => Fault::SlowPeer { by_us: 2 * us(ms) },
+        ["bandwidth", bytes_per_s, ms] => {
+            Fault::Bandwidth { bytes_per_s: bytes_per_s.parse().unwrap(), for_us: us(ms) }
+        }
+        ["outage", ms] => Fault::Outage { for_us: us(ms) },
+        ["busy", ms] => Fault::BusyCore { for_us: us(ms) },
         ["clockJump", ms] => Fault::ClockJump { by_ms: ms.parse().unwrap() },
         _ => panic!("{words:?} is no fault"),
     }
