@@ -95,10 +95,15 @@ pub fn errors_have_distinct_variants(fixture: &mut Fixture) -> Result<()> {
         expect(&client.delete("/a").await, &Err(DeleteError::NotEmpty))?;
         expect(&client.delete("/a/b").version(9).await, &Err(DeleteError::BadVersion))?;
         expect(&client.set_acl("/a", &[]).await, &Err(SetAclError::InvalidAcl))?;
-        client.set_acl("/a", &[Acl::world(Perms::READ)]).await?;
-        expect(&client.set("/a", b"").await, &Err(SetError::NoAuth))?;
-        expect(&client.delete("/a/b").await, &Err(DeleteError::NoAuth))?;
-        expect(&refused(client.create("/a/c", b"").await), &Err(CreateError::NoAuth))
+
+        // The ACLs are set at creation, because Java's leader may still check a write against the
+        // old ACL after a follower has answered a setACL (C-027).
+        client.create("/read", b"").acl(&[Acl::world(Perms::READ)]).await?;
+        client.create("/add", b"").acl(&[Acl::world(Perms::READ | Perms::CREATE)]).await?;
+        client.create("/add/b", b"").ephemeral().await?;
+        expect(&client.set("/read", b"").await, &Err(SetError::NoAuth))?;
+        expect(&client.delete("/add/b").await, &Err(DeleteError::NoAuth))?;
+        expect(&refused(client.create("/read/c", b"").await), &Err(CreateError::NoAuth))
     })
 }
 
