@@ -72,7 +72,7 @@ pub struct FailoverStatus {
     pub timeout_ms: u32,
     /// The lower bound of the timeout after a short absence, for the next leader to keep.
     pub backoff_ms: u16,
-    /// True while the leader hears no quorum that can commit, or does not hear this learner. Its
+    /// True while the leader hears no quorum, or does not hear this learner. Its
     /// packets are then no sign of life.
     pub is_isolated: bool,
     /// At least this many epochs just before the leader's were never established.

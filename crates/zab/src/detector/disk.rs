@@ -9,19 +9,22 @@
 /// The number of samples within the threshold, while the disk has work.
 const SAMPLES: i64 = 5;
 
-/// The longest that a disk counts as slow after a stall has ended, in milliseconds.
-const SLOW_MS_MAX: i64 = 2000;
-
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct DiskMonitor {
     /// The writes of epoch files that are in flight.
     epoch_writes: u32,
     /// `None` while the disk is idle.
     wait: Option<Wait>,
-    /// After a slow operation, the disk counts as slow for as long again.
-    slow_until_ms: i64,
-    /// True from the start of a probe until an operation is slow, or the result is outdated.
-    is_probed: bool,
+    probe: Probe,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+enum Probe {
+    /// There is no current result, or an operation was slow.
+    #[default]
+    Needed,
+    Started,
+    Failed,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -67,9 +70,8 @@ impl DiskMonitor {
     /// election waits for four epoch files in turn.
     pub(crate) fn stop(&mut self, now_ms: i64) {
         self.sample(now_ms);
-        if let Some(wait) = self.wait.take().filter(|it| 2 * it.length_ms >= it.threshold_ms) {
-            (self.slow_until_ms, self.is_probed) =
-                (now_ms + wait.length_ms.min(SLOW_MS_MAX), false);
+        if self.wait.take().is_some_and(|it| 2 * it.length_ms >= it.threshold_ms) {
+            self.forget_probe();
         }
     }
 
@@ -88,29 +90,26 @@ impl DiskMonitor {
     }
 
     /// Returns true if an epoch file must be written now, to find out whether the disk is fast.
-    pub(crate) fn start_probe(&mut self, now_ms: i64) -> bool {
-        let is_due = !self.is_probed
-            && self.epoch_writes == 0
-            && !self.is_stalled()
-            && now_ms >= self.slow_until_ms;
+    pub(crate) fn start_probe(&mut self) -> bool {
+        let is_due = self.probe == Probe::Needed && self.epoch_writes == 0 && !self.is_stalled();
         if is_due {
-            (self.is_probed, self.epoch_writes) = (true, self.epoch_writes + 1);
+            (self.probe, self.epoch_writes) = (Probe::Started, 1);
         }
         is_due
     }
 
-    pub(crate) fn fail_probe(&mut self, now_ms: i64) {
+    pub(crate) fn fail_probe(&mut self) {
         self.end_epoch_write();
-        (self.slow_until_ms, self.is_probed) = (now_ms + SLOW_MS_MAX, false);
+        self.probe = Probe::Failed;
     }
 
     pub(crate) fn forget_probe(&mut self) {
-        self.is_probed = false;
+        self.probe = Probe::Needed;
     }
 
     /// True if the probe has completed, and neither it nor a later operation was slow.
     pub(crate) fn is_fast(&self) -> bool {
-        self.is_probed && self.epoch_writes == 0 && !self.is_stalled()
+        self.probe == Probe::Started && self.epoch_writes == 0 && !self.is_stalled()
     }
 }
 

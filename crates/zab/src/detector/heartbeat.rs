@@ -1,13 +1,11 @@
-//! A leader's heartbeat. It detects that the leader is *isolated*, which means that it hears no quorum
-//! that can commit, and it adapts the timeout to slow links.
+//! A leader's heartbeat. It detects that the leader is *isolated*, which means that it hears no
+//! quorum, and it adapts the timeout to slow links.
 //!
 //! For example, a quorum needs 300 ms to answer a ping. The timeout rises from 600 to 1,300 ms, and
 //! falls back within about 20 s once the links are fast again.
 //!
 //! # Invariant
 //! The timeout is never below the configured one, unless `syncLimit` is, and never above that.
-
-use base::Zxid;
 
 use super::{AdaptiveTimeout, HEARTBEATS, heartbeat_interval_ms};
 use crate::packet::{FailoverStatus, PingSeq};
@@ -43,10 +41,6 @@ pub(crate) struct Heartbeat {
     confirmed_at_ms: i64,
     /// The backoff, as the learners are told it.
     backoff_ms: i64,
-    /// The commit point at the last heartbeat, if proposals were pending.
-    committed: Option<Zxid>,
-    /// For how long a quorum has answered pings while those proposals stayed uncommitted.
-    blocked_ms: i64,
 }
 
 impl Heartbeat {
@@ -69,8 +63,6 @@ impl Heartbeat {
             unheard_ms: 0,
             confirmed_at_ms: now_ms,
             backoff_ms: timeout.backoff_ms(),
-            committed: None,
-            blocked_ms: 0,
         }
     }
 
@@ -87,12 +79,11 @@ impl Heartbeat {
         now_ms - 2 * self.timeout_ms / HEARTBEATS
     }
 
-    /// Counts an interval. `committed` is the commit point, if proposals are pending.
-    pub(crate) fn tick(&mut self, hears_quorum: bool, committed: Option<Zxid>, now_ms: i64) {
+    /// Counts an interval.
+    pub(crate) fn tick(&mut self, hears_quorum: bool, now_ms: i64) {
         let interval_ms = heartbeat_interval_ms(self.base_ms);
         self.due_ms = now_ms + interval_ms;
         self.unheard_ms = if hears_quorum { 0 } else { self.unheard_ms + interval_ms };
-        self.watch_commits(committed, now_ms);
     }
 
     /// The time of the last heartbeat, unless the leader was isolated then.
@@ -101,12 +92,12 @@ impl Heartbeat {
     }
 
     /// True if no quorum was heard at the last heartbeat.
-    pub(crate) fn misses_quorum(self) -> bool {
+    pub(crate) fn is_isolated(self) -> bool {
         self.unheard_ms > 0
     }
 
     /// True if no quorum has been heard for half of the configured timeout.
-    pub(crate) fn has_long_missed_quorum(self) -> bool {
+    pub(crate) fn is_long_isolated(self) -> bool {
         self.unheard_ms > self.base_ms / 2
     }
 
@@ -126,21 +117,6 @@ impl Heartbeat {
             self.peak_us = self.peak_us.max((now_ms - sent_ms) * 1000);
         }
         gap_ms
-    }
-
-    /// Times the wait for the next commit. A quorum that answers later pings has received the
-    /// proposals, so only its disks can be the cause.
-    fn watch_commits(&mut self, committed: Option<Zxid>, now_ms: i64) {
-        let interval_ms = heartbeat_interval_ms(self.base_ms);
-        if core::mem::replace(&mut self.committed, committed) != committed || committed.is_none() {
-            self.blocked_ms = 0;
-        } else if now_ms - self.confirmed_at_ms <= 2 * interval_ms {
-            self.blocked_ms += interval_ms;
-        }
-    }
-
-    fn is_isolated(self) -> bool {
-        self.unheard_ms > 0 || self.blocked_ms > self.base_ms.max(2 * self.peak_us / 1000)
     }
 
     pub(crate) fn status(self, skipped_epochs: u8) -> FailoverStatus {
@@ -191,17 +167,13 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_is_isolated_without_a_quorum_or_without_commits() {
-        for (hears_quorum, awaited, expected) in
-            [(true, None, None), (false, None, Some(1)), (true, Some(Zxid(1)), Some(8))]
+    fn a_leader_is_isolated_until_it_hears_a_quorum_again() {
+        let mut heartbeat = Heartbeat::start(600, 10_000, &AdaptiveTimeout::default(), 0);
+        for (hears_quorum, ticks, expected) in
+            [(false, 3, (true, false)), (false, 1, (true, true)), (true, 1, (false, false))]
         {
-            let mut heartbeat = Heartbeat::start(600, 10_000, &AdaptiveTimeout::default(), 0);
-            let isolated = (1..20).find(|&ping| {
-                heartbeat.tick(hears_quorum, awaited, ping * 100);
-                heartbeat.record_confirmed(ping, ping * 100);
-                heartbeat.is_isolated()
-            });
-            assert_eq!(isolated, expected, "{hears_quorum}, {awaited:?}");
+            (0..ticks).for_each(|_| heartbeat.tick(hears_quorum, 0));
+            assert_eq!((heartbeat.is_isolated(), heartbeat.is_long_isolated()), expected);
         }
     }
 }

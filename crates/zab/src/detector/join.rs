@@ -5,8 +5,7 @@
 //! it after 1.2 s instead of after `initLimit`.
 //!
 //! The watch runs for `syncLimit` after the server has served with fast failover, since ZooKeeper
-//! may have had no election in that time. If a voter suspects the leader, it also runs for the first
-//! `syncLimit` of the join. A longer synchronization is too costly to give up.
+//! may have had no election in that time. A longer synchronization is too costly to give up.
 
 use crate::timing::Timing;
 
@@ -31,25 +30,14 @@ struct Timer {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct JoinWatch {
-    /// When this server has last begun to connect to a leader.
-    started_ms: i64,
     /// Joins are watched for `syncLimit` from this time.
     from_ms: Option<i64>,
     timer: Option<Timer>,
 }
 
 impl JoinWatch {
-    pub(super) fn record_served(&mut self, had_failover: bool, now_ms: i64) {
-        self.from_ms = had_failover.then_some(now_ms);
-    }
-
-    pub(crate) fn record_start(&mut self, now_ms: i64) {
-        self.started_ms = now_ms;
-    }
-
-    /// Records another voter's pre-vote against the leader, whose quorum may need this server.
-    pub(crate) fn record_suspected(&mut self) {
-        self.from_ms = Some(self.started_ms);
+    pub(super) fn record_served(&mut self, now_ms: i64) {
+        self.from_ms = Some(now_ms);
     }
 
     /// Records a packet or a notification from the leader.
@@ -102,7 +90,7 @@ mod tests {
             (-FAST.sync_ms, 0, true, None),
         ] {
             let mut watch = JoinWatch::default();
-            watch.record_served(true, served_ms);
+            watch.record_served(served_ms);
             let left_ms = (0..FAST.init_ms).step_by(100).find(|&now_ms| {
                 watch.update(Some(600), now_ms, &FAST);
                 watch.tick(now_ms, failures, has_other_quorum) == JoinVerdict::Leave

@@ -55,7 +55,7 @@ impl Detector {
         self.timeout.end_role(timeout_ms, had_leader);
         if had_leader {
             self.stall.record_served();
-            self.join.record_served(timeout_ms.is_some(), now_ms);
+            self.join.record_served(now_ms);
         }
     }
 

@@ -118,8 +118,7 @@ impl PreVotes {
         match report.stance {
             Stance::Neutral => false,
             Stance::Suspects => is_recent && now_ms >= report.counts_from_ms,
-            Stance::Looks => is_recent,
-            Stance::Moved(_) => true,
+            Stance::Looks | Stance::Moved(_) => is_recent,
         }
     }
 }
@@ -137,7 +136,7 @@ mod tests {
             (Stance::Suspects, 0..=0, 301, false),
             (Stance::Looks, 0..=0, 300, true),
             (Stance::Looks, 0..=0, 301, false),
-            (Stance::Moved(Epoch(2)), 0..=0, 9000, true),
+            (Stance::Moved(Epoch(2)), 0..=0, 300, true),
             (Stance::Suspects, 1400..=3900, 3900, false),
             (Stance::Suspects, 1400..=4000, 4000, true),
         ] {

@@ -14,7 +14,7 @@ const SHORT_ABSENCE_TIMEOUTS: i64 = 4;
 /// The backoff loses one part in this many at each heartbeat, so it halves in 240 timeouts.
 const BACKOFF_DECAY: i64 = 2048;
 
-/// The first attempt to lead or learn waits this many timeouts for the other side.
+/// The first attempt to connect waits this many timeouts for the other side.
 const FIRST_ATTEMPT_TIMEOUTS: i64 = 3;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -45,28 +45,19 @@ impl AdaptiveTimeout {
         self.served_ms
     }
 
-    /// The timeout of a server without a leader; `None` if it takes no part in fast failover.
-    pub(crate) fn last_known_ms(&self, timing: &Timing) -> Option<i64> {
-        self.served_ms.or(timing.failover_ms)
-    }
-
     /// Begins an attempt to connect, and returns how long it may take until the first packet. The
     /// old leader can win the election although it only sends, and any observer master may hang.
     pub(crate) fn begin_connect(&mut self, is_master: bool, failures: u32, timing: &Timing) -> i64 {
         if is_master {
             self.previous_ms = self.served_ms;
         }
-        self.previous_ms.map_or(timing.init_ms, |ms| timing.init_ms.min(attempt_ms(ms, failures)))
+        let timeouts = FIRST_ATTEMPT_TIMEOUTS + i64::from(failures);
+        self.previous_ms.map_or(timing.init_ms, |ms| timing.init_ms.min(timeouts * ms))
     }
 
     /// Records that the link is open. Returns true if the deadline for connecting still holds.
     pub(crate) fn end_connect(&mut self) -> bool {
         self.previous_ms.take().is_some()
-    }
-
-    /// How long an elected server waits for its learners if their votes may be outdated.
-    pub(crate) fn learners_wait_ms(&self, failures: u32, timing: &Timing) -> Option<i64> {
-        self.last_known_ms(timing).map(|ms| attempt_ms(ms, failures))
     }
 
     pub(crate) fn record_deposed(&mut self, leader: ServerId, heard_ms: i64) {
@@ -112,10 +103,6 @@ impl AdaptiveTimeout {
     pub(super) fn decay(&mut self) {
         self.backoff_us -= self.backoff_us / BACKOFF_DECAY;
     }
-}
-
-fn attempt_ms(timeout_ms: i64, failures: u32) -> i64 {
-    (FIRST_ATTEMPT_TIMEOUTS + i64::from(failures)) * timeout_ms
 }
 
 #[cfg(test)]

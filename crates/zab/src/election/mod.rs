@@ -248,11 +248,6 @@ impl Election {
         }
     }
 
-    /// The current round, or the one that has elected the leader.
-    pub fn round(&self) -> i64 {
-        self.round
-    }
-
     /// True if the voter is unreachable or abstains.
     pub fn is_lost(&self, voter: ServerId) -> bool {
         self.reachability.is_lost(voter)
@@ -262,11 +257,6 @@ impl Election {
     pub fn handle_unreachable(&mut self, server: ServerId, ctx: ElectionContext<'_>) {
         self.reachability.set_lost(server, true, ctx.config);
         match self.take_search() {
-            Some(search)
-                if server != self.me && self.reachability.withdraws(search.vote, server) =>
-            {
-                self.start_next_round(search, ctx)
-            }
             Some(search) => self.try_decide(search, ctx),
             None => self.check_viability(ctx),
         }

@@ -55,11 +55,6 @@ impl Reachability {
                 && !self.is_lost(candidate)
     }
 
-    /// True if this server withdraws its vote because a server has become unreachable.
-    pub(super) fn withdraws(&self, vote: Vote, unreachable: ServerId) -> bool {
-        self.ignores_relayed_votes && vote.leader == unreachable
-    }
-
     /// The candidate to leave out after an attempt to join it has `failed`.
     pub(super) fn shunned_after(&self, failed: Option<ServerId>) -> Option<ServerId> {
         failed.filter(|_| self.ignores_relayed_votes)

@@ -112,13 +112,6 @@ impl Leader {
         Ok(())
     }
 
-    /// Moves the deadline for a quorum to connect forward to `due_ms`.
-    pub(crate) fn limit_wait_for_learners(&mut self, due_ms: i64) {
-        if self.phase == Phase::AwaitingLearners {
-            self.due_ms = self.due_ms.min(due_ms);
-        }
-    }
-
     /// Once a quorum has connected, picks an epoch higher than any that its members have accepted.
     fn choose_epoch<P>(&mut self, ctx: &mut Context<'_, P>) {
         if self.phase == Phase::AwaitingLearners
@@ -241,7 +234,7 @@ impl Leader {
             Some(epoch) if (epoch, last) > mine && !is_joiner_before_change => {
                 let may_lead =
                     ctx.config.committed().is_voter(voter) && ctx.config.may_lead(voter, last);
-                return if may_lead { self.handle_rival(voter, ctx) } else { Ok(()) };
+                return if may_lead { Err(StepDownReason::LogBehind(voter)) } else { Ok(()) };
             }
             Some(_) => drop(self.epoch_acks.insert(voter)),
             // The voter may have accepted this epoch from another leader, so a new epoch is needed.
@@ -250,23 +243,6 @@ impl Leader {
             }
             None => {}
         }
-        Ok(())
-    }
-
-    /// Steps down for a voter with a newer history. If that voter has abstained, the others get
-    /// one failover timeout to form a quorum, which proves that its extra entries are uncommitted.
-    fn handle_rival<P>(
-        &mut self,
-        voter: ServerId,
-        ctx: &Context<'_, P>,
-    ) -> Result<(), StepDownReason> {
-        let is_other = |server| server != voter && self.learners.contains(server);
-        let is_dispensable = ctx.detector.stall.has_abstained(voter, ctx.now_ms, ctx.timing)
-            && has_epoch_quorum(true, is_other, ctx);
-        let wait_ms = ctx.detector.timeout.served_ms().filter(|_| is_dispensable);
-        self.due_ms =
-            self.due_ms.min(ctx.now_ms + wait_ms.ok_or(StepDownReason::LogBehind(voter))?);
-        self.rival = Some(voter);
         Ok(())
     }
 

@@ -10,7 +10,6 @@ use base::ServerId;
 use super::{Leader, has_quorum};
 use crate::context::Context;
 use crate::detector::{Heartbeat, Stance};
-use crate::history::History;
 
 impl Leader {
     /// The failover timeout, if fast failover is on.
@@ -54,19 +53,14 @@ impl Leader {
     }
 
     /// Sends the next heartbeat, if it is due.
-    pub(super) fn tick_heartbeat<P: Clone>(
-        &mut self,
-        history: &History<P>,
-        ctx: &mut Context<'_, P>,
-    ) {
+    pub(super) fn tick_heartbeat<P>(&mut self, ctx: &mut Context<'_, P>) {
         let Some(mut heartbeat) = self.heartbeat.filter(|it| it.due_ms() <= ctx.now_ms) else {
             return;
         };
         // With a stalled disk, the leader commits only what a quorum of its followers has logged.
         let hears_quorum =
             has_quorum(!ctx.detector.disk.is_stalled(), self.heard(heartbeat, ctx.now_ms), ctx);
-        let committed = Some(history.committed()).filter(|it| *it < history.last());
-        heartbeat.tick(hears_quorum, committed, ctx.now_ms);
+        heartbeat.tick(hears_quorum, ctx.now_ms);
         heartbeat.adapt(&mut ctx.detector.timeout, ctx.timing.sync_ms);
         heartbeat.time_ping(self.learners.last_ping() + 1, ctx.now_ms);
         self.heartbeat = Some(heartbeat);
@@ -94,8 +88,8 @@ impl Leader {
         }
         let is_heard = self.heard(heartbeat, ctx.now_ms);
         let is_ahead = |voter| matches!(stance(voter), Some(Stance::Moved(it)) if it > self.epoch);
-        heartbeat.misses_quorum() && ctx.config.voters().any(is_ahead)
-            || heartbeat.has_long_missed_quorum()
+        heartbeat.is_isolated() && ctx.config.voters().any(is_ahead)
+            || heartbeat.is_long_isolated()
                 && !has_quorum(true, &is_heard, ctx)
                 && has_quorum(true, |voter| is_heard(voter) || has_left(voter), ctx)
     }

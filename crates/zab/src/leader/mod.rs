@@ -75,9 +75,6 @@ pub(crate) struct Leader {
     initial: Zxid,
     /// The last ping that a quorum has answered.
     confirmed: PingSeq,
-    /// A voter with a slow disk and a newer history. It deposes this leader, unless the others
-    /// accept the epoch in time.
-    rival: Option<ServerId>,
     /// `None` unless fast failover is on.
     heartbeat: Option<Heartbeat>,
     /// The cause of the hand-over, if one is in progress.
@@ -123,7 +120,6 @@ impl Leader {
             previous_epoch: epochs.current(),
             initial,
             confirmed: 0,
-            rival: None,
             heartbeat: None,
             handing_over: None,
             successor: None,
@@ -191,7 +187,7 @@ impl Leader {
             Packet::Pong(ping_seq) => {
                 self.handle_pong(from, ping_seq, ctx);
                 // After a pause, the caller delays its ticks until it has read its sockets.
-                self.tick_heartbeat(history, ctx);
+                self.tick_heartbeat(ctx);
             }
             Packet::Identity(report) => {
                 self.learners.record_report(from, report, ctx);
@@ -254,7 +250,7 @@ impl Leader {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), StepDownReason> {
-        self.tick_heartbeat(history, ctx);
+        self.tick_heartbeat(ctx);
         if ctx.now_ms < self.due_ms {
             return Ok(());
         }
@@ -273,12 +269,7 @@ impl Leader {
             Phase::SavingAcceptedEpoch | Phase::SavingCurrentEpoch => {
                 return Err(StepDownReason::DiskStalled);
             }
-            Phase::AwaitingEpochAcks => {
-                return Err(self
-                    .rival
-                    .map_or(StepDownReason::QuorumLost, StepDownReason::LogBehind));
-            }
-            Phase::AwaitingLearners | Phase::Synchronizing => {
+            Phase::AwaitingLearners | Phase::AwaitingEpochAcks | Phase::Synchronizing => {
                 return Err(StepDownReason::QuorumLost);
             }
         }

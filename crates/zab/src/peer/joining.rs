@@ -12,15 +12,8 @@ impl<P: Clone> Peer<P> {
     pub(super) fn watch_join(&mut self, now_ms: i64) {
         let is_joining =
             matches!(&self.role, Role::Learning(it) if it.link.leader == it.link.elected);
-        let timeout_ms = self.detector.timeout.last_known_ms(&self.timing).filter(|_| is_joining);
+        let timeout_ms = self.detector.timeout.served_ms().filter(|_| is_joining);
         self.detector.join.update(timeout_ms, now_ms, &self.timing);
-    }
-
-    /// Handles another voter's pre-vote against `leader`.
-    pub(super) fn watch_suspected_leader(&mut self, leader: ServerId) {
-        if matches!(&self.role, Role::Learning(learner) if learner.link.elected == leader) {
-            self.detector.join.record_suspected();
-        }
     }
 
     /// Records a packet or a notification.

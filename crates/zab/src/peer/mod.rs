@@ -429,9 +429,6 @@ impl<P: Clone> Peer<P> {
     fn handle_notification(&mut self, now_ms: i64, from: ServerId, notification: Notification) {
         self.record_heard(from);
         self.record_report(now_ms, from, notification);
-        if self.config.is_voter(from) && notification.round != self.election.round() {
-            self.handle_other_round(now_ms);
-        }
         if notification.state == State::Looking {
             self.record_looking_vote(from, notification.vote);
         }

@@ -39,7 +39,7 @@ impl<P: Clone> Peer<P> {
         // With a slow disk, an election could take much longer than the leader stays silent.
         let is_voter = self.config.is_voter(self.me);
         if is_voter && timer.is_about_to_expire() {
-            self.probe_disk(now_ms);
+            self.probe_disk();
         } else {
             self.detector.disk.forget_probe();
         }
@@ -83,9 +83,6 @@ impl<P: Clone> Peer<P> {
         }
         if report.is_abstention() {
             self.detector.stall.record_abstention(from, now_ms);
-        }
-        if report.state == State::Suspecting {
-            self.watch_suspected_leader(report.vote.leader);
         }
         if report.state == State::Looking {
             self.detector.timeout.record_looking(from, report.round, now_ms, &self.timing);

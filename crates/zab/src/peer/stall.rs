@@ -39,8 +39,8 @@ impl<P: Clone> Peer<P> {
     }
 
     /// Saves `acceptedEpoch` again, unchanged, because an idle disk shows no stall.
-    pub(super) fn probe_disk(&mut self, now_ms: i64) {
-        if self.detector.disk.start_probe(now_ms) {
+    pub(super) fn probe_disk(&mut self) {
+        if self.detector.disk.start_probe() {
             self.effects.push_back(Effect::ProbeDisk(self.epochs.accepted()));
         }
     }
@@ -49,7 +49,7 @@ impl<P: Clone> Peer<P> {
     /// its preallocated log may still have room.
     pub(super) fn handle_probe_failed(&mut self, now_ms: i64) {
         self.record_disk_progress(now_ms);
-        self.detector.disk.fail_probe(now_ms);
+        self.detector.disk.fail_probe();
     }
 
     /// Records a completed disk operation. After a stall, the server votes again.

@@ -120,17 +120,6 @@ impl<P: Clone> Peer<P> {
         self.role.change_to(Role::Backoff(leader, due_ms));
     }
 
-    /// Shortens an elected server's wait for its learners, because a voter is in another round. The
-    /// votes that it has won may be outdated, and another election may succeed.
-    pub(super) fn handle_other_round(&mut self, now_ms: i64) {
-        if let Role::Leading(leader) = &mut self.role
-            && let Some(wait_ms) =
-                self.detector.timeout.learners_wait_ms(self.failures, &self.timing)
-        {
-            leader.limit_wait_for_learners(now_ms + wait_ms);
-        }
-    }
-
     /// Starts to lead, or connects to the elected leader.
     pub(super) fn enter_role(&mut self, now_ms: i64, leader: ServerId) {
         self.election.set_successor(false);
@@ -154,7 +143,6 @@ impl<P: Clone> Peer<P> {
 
     /// Connects to `leader`, which is the `elected` leader or an observer master.
     fn connect(&mut self, now_ms: i64, leader: ServerId, elected: ServerId) {
-        self.detector.join.record_start(now_ms);
         let wait_ms =
             self.detector.timeout.begin_connect(leader != elected, self.failures, &self.timing);
         self.role.change_to(Role::Connecting(LeaderLink {

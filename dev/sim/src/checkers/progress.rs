@@ -1,7 +1,8 @@
 //! Checks bounded liveness while faults last, from what the probes of each server observe.
 //!
 //! - `late-write`: each healthy, connected quorum takes writes. If it includes the leader, each of
-//!   its members does.
+//!   its members does. If a second fault begins before the ensemble has recovered from the first,
+//!   it has ZooKeeper's timeouts for that.
 //! - `late-event`: such a member notifies its watcher of each write that it has acknowledged.
 //! - `late-expiry`: a silent client's session ends within its timeout and two ticks. Elections do
 //!   not extend that, and an *outage* does so by a bounded time. An outage is a stopped server, or
@@ -68,8 +69,6 @@ struct Service {
     /// When the last successful write was sent, and when it was answered.
     sent_us: u64,
     written_us: u64,
-    /// When the server last applied a transaction.
-    applied_us: u64,
     watch: Option<Watch>,
 }
 
@@ -93,6 +92,12 @@ pub(crate) struct ProgressChecker {
     changed_us: u64,
     /// The largest backoff of any failure detector since then.
     backoff_us: u64,
+    /// True once a link was slow. Its round trips may raise the timeout up to `syncLimit`.
+    has_lagged: bool,
+    /// True from a fault that interrupts the recovery from another, until the next write.
+    is_double_fault: bool,
+    /// When that write was answered.
+    recovered_us: u64,
     /// When there was last no fault.
     faultless_us: u64,
     is_outage: bool,
@@ -113,6 +118,9 @@ impl ProgressChecker {
             quorums: Health::default().quorums(&members),
             changed_us: 0,
             backoff_us: 0,
+            has_lagged: false,
+            is_double_fault: false,
+            recovered_us: 0,
             faultless_us: 0,
             is_outage: false,
             disrupted_us: None,
@@ -127,20 +135,20 @@ impl ProgressChecker {
         self.leader = Some((server, now_us));
     }
 
-    pub(crate) fn on_applied(&mut self, server: usize, now_us: u64) {
-        self.services[server].applied_us = now_us;
-    }
-
     pub(crate) fn on_contact(&mut self, session: SessionId, now_us: u64) {
         self.sessions.entry(session).and_modify(|it| it.heard_us = now_us);
     }
 
     pub(crate) fn on_health(&mut self, health: Health, backoff_us: u64, now_us: u64) {
         if health != self.health {
+            let has_recovered = self.services.iter().any(|it| it.sent_us > self.changed_us);
+            self.is_double_fault |= health.has_faults() && !has_recovered;
+            self.has_lagged |= !health.lagging.is_empty();
             self.quorums = health.quorums(&self.members);
             (self.health, self.changed_us, self.backoff_us) = (health, now_us, 0);
         }
-        self.backoff_us = backoff_us.clamp(self.backoff_us, BACKOFF_US_MAX);
+        let backoff_us_max = if self.has_lagged { us(self.ticks.sync_ms) } else { BACKOFF_US_MAX };
+        self.backoff_us = backoff_us.clamp(self.backoff_us, backoff_us_max);
         self.is_outage |=
             !self.health.stopped.is_empty() || now_us > self.faultless_us + SHORT_FAULT_US;
         if self.is_outage {
@@ -174,6 +182,9 @@ impl ProgressChecker {
             }
             Observation::Written { sent_us, zxid } => {
                 (service.sent_us, service.written_us) = (sent_us, now_us);
+                if self.is_double_fault && sent_us > self.changed_us {
+                    (self.is_double_fault, self.recovered_us) = (false, now_us);
+                }
                 if let Some(watch) = service.watch.as_mut().filter(|it| it.notified < zxid) {
                     watch.missing.insert(zxid, now_us);
                 }
@@ -217,9 +228,11 @@ impl ProgressChecker {
         let Some((leader, since_us)) = self.leader else { return false };
         // As in ZooKeeper, a member joins a leader only if a quorum of the others reports it.
         let has_joined =
-            server == leader || self.services[server].sent_us > since_us.max(self.changed_us);
+            |it: usize| it == leader || self.services[it].sent_us > since_us.max(self.changed_us);
+        // An observer cannot count on a voter that is kept out in the same way.
+        let reports = |it| it != server && (has_joined(it) || self.members.is_voter(server));
         let admits = |quorum: &[usize]| {
-            has_joined || self.members.is_quorum(|it| it != server && quorum.contains(&it))
+            has_joined(server) || self.members.is_quorum(|it| reports(it) && quorum.contains(&it))
         };
         let has_master = self.has_observer_masters && !self.members.is_voter(server);
         !(has_master && self.health.has_faults())
@@ -231,22 +244,22 @@ impl ProgressChecker {
 
     fn check_writes(&self, now_us: u64) -> Result<(), Violation> {
         // An isolated leader is detected after nine heartbeats, which is 1.5 timeouts.
-        let gap_us = WRITE_GAP_US + self.backoff_us * 3 / 2;
-        let is_old = |at_us: u64| at_us.max(self.changed_us) + gap_us < now_us;
+        let detection_us =
+            if self.is_double_fault { us(self.ticks.init_ms) } else { self.backoff_us * 3 / 2 };
+        let (gap_us, from_us) =
+            (WRITE_GAP_US + detection_us, self.changed_us.max(self.recovered_us));
+        let is_old = |at_us: u64| at_us.max(from_us) + gap_us < now_us;
         let is_late = |server: &usize| is_old(self.services[*server].written_us);
         let is_settled = self.leader.is_some_and(|(_, since_us)| is_old(since_us));
         let mut late = (0..self.services.len()).filter(is_late);
-        // A detector that has backed off keeps a leader that commits through a slow disk, as
-        // ZooKeeper always does. A probe's write may then take longer than the probe waits.
-        let may_be_slow = self.backoff_us > 0 && !self.health.bad_disks.is_empty();
-        // As in ZooKeeper, a leader stays although its quorum needs a slow link.
-        let needs_slow_link = !self.health.lagging.is_empty()
-            && self.leader.is_some_and(|(leader, _)| !self.must_serve(leader));
-        let is_stuck = |server: &usize| {
-            !needs_slow_link
-                && is_late(server)
-                && (!may_be_slow || is_old(self.services[*server].applied_us))
-        };
+        // As in ZooKeeper, a leader stays although its quorum needs a slow link or a follower's
+        // disk.
+        let may_be_slow = self.leader.is_some_and(|(leader, _)| {
+            let Health { lagging, bad_disks, .. } = &self.health;
+            !self.must_serve(leader)
+                && (!lagging.is_empty() || bad_disks.iter().any(|server| *server != leader))
+        });
+        let is_stuck = |server: &usize| !may_be_slow && is_late(server);
         let who = if let Some(quorum) = self.quorums.iter().find(|it| it.iter().all(is_stuck)) {
             format!("the quorum {quorum:?}")
         } else if let Some(server) = late.find(|it| is_settled && self.must_serve(*it)) {
@@ -274,7 +287,6 @@ impl ProgressChecker {
     }
 
     fn expiry_deadline_us(&self, session: &ProbeSession) -> u64 {
-        let us = |ms: i64| ms.unsigned_abs() * 1000;
         let is_affected =
             |at_us: &u64| session.sent_us <= *at_us || !self.must_serve(session.server);
         let from_us = match self.disrupted_us.filter(is_affected) {
@@ -307,9 +319,25 @@ impl ProgressChecker {
     }
 }
 
+fn us(ms: i64) -> u64 {
+    ms.unsigned_abs() * 1000
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_second_fault_gets_init_limit_only_if_it_interrupts_the_recovery() {
+        for (written_us, deadline_us) in [(1_500_000, 5_000_000), (500_000, 25_000_000)] {
+            let mut checker = ProgressChecker::new(MemberList::new(5, 0, &[]), Ticks::USUAL, false);
+            checker.services[0].sent_us = written_us;
+            checker.on_health(Health { paused: [4].into(), ..Health::default() }, 0, 1_000_000);
+            checker.on_health(Health { paused: [3, 4].into(), ..Health::default() }, 0, 2_000_000);
+            assert!(checker.check_writes(deadline_us).is_ok());
+            assert!(checker.check_writes(deadline_us + 1).is_err());
+        }
+    }
 
     /// A leader that was cut off answers the handshake from old ACKs, just before it steps down.
     #[test]

@@ -238,9 +238,6 @@ impl Simulation {
                 (process.shell.digest_mismatch.take(), process.shell.effects.pop_front());
             for (before, zxid) in applied {
                 self.checker.on_delivery(server, before, zxid);
-                if let Some(progress) = &mut self.checker.progress {
-                    progress.on_applied(server, self.now_us);
-                }
                 self.check_joint_commit(server, zxid);
                 let processes = self.hosts.iter().filter_map(|host| host.process.as_ref());
                 let is_open = |conn| processes.clone().any(|it| it.is_connection_open(conn));
