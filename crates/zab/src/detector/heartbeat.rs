@@ -5,8 +5,10 @@
 //! falls back within about 20 s once the links are fast again.
 //!
 //! # Invariant
-//! The timeout is never below the configured one, unless `syncLimit` is, and never above that.
+//! The timeout is never below the configured one, unless `syncLimit` is. It is never above
+//! `syncLimit` or five times the configured one.
 
+use super::timeout::TIMEOUTS_MAX;
 use super::{AdaptiveTimeout, HEARTBEATS, heartbeat_interval_ms};
 use crate::packet::{FailoverStatus, PingSeq};
 use crate::timing::Timing;
@@ -22,6 +24,10 @@ const PEAK_DECAY: i64 = 256;
 pub(crate) fn is_learner_unheard(silence_ms: i64, status: FailoverStatus, timing: &Timing) -> bool {
     let limit_ms = timing.failover_ms.unwrap_or(0).max(i64::from(status.timeout_ms) / 2);
     status.timeout_ms > 0 && silence_ms > limit_ms
+}
+
+fn limit_ms(base_ms: i64, sync_ms: i64) -> i64 {
+    sync_ms.min(TIMEOUTS_MAX * base_ms)
 }
 
 /// The heartbeat of a leader with fast failover.
@@ -52,8 +58,8 @@ impl Heartbeat {
     ) -> Heartbeat {
         let base_ms = base_ms.min(sync_ms);
         // What made the last leader raise its timeout probably still holds.
-        let previous_ms =
-            timeout.previous_ms().filter(|ms| *ms > base_ms).unwrap_or(0).min(sync_ms);
+        let previous_ms = timeout.previous_ms().filter(|ms| *ms > base_ms).unwrap_or(0);
+        let previous_ms = previous_ms.min(limit_ms(base_ms, sync_ms));
         Heartbeat {
             timeout_ms: base_ms.max(previous_ms),
             due_ms: now_ms + heartbeat_interval_ms(base_ms),
@@ -144,7 +150,8 @@ impl Heartbeat {
         self.peak_us -= self.peak_us / PEAK_DECAY;
         let needed_ms = (ROUND_TRIP_FACTOR * self.peak_us / 1000 / interval_ms + 1) * interval_ms;
         self.backoff_ms = timeout.backoff_ms() / interval_ms * interval_ms;
-        self.timeout_ms = needed_ms.max(self.backoff_ms).max(self.base_ms).min(sync_ms);
+        self.timeout_ms =
+            needed_ms.max(self.backoff_ms).max(self.base_ms).min(limit_ms(self.base_ms, sync_ms));
     }
 }
 

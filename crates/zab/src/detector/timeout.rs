@@ -11,6 +11,10 @@ use crate::timing::Timing;
 /// An absence of more than this many configured timeouts is worth an election.
 const SHORT_ABSENCE_TIMEOUTS: i64 = 4;
 
+/// The timeout rises to at most this many configured ones. A learner that its leader does not hear
+/// is told so after half of it, which must be well within the shortest lease.
+pub(super) const TIMEOUTS_MAX: i64 = 5;
+
 /// The backoff loses one part in this many at each heartbeat, so it halves in 240 timeouts.
 const BACKOFF_DECAY: i64 = 2048;
 
@@ -85,7 +89,7 @@ impl AdaptiveTimeout {
         let base_ms = timing.failover_ms.unwrap_or(0);
         let short_ms = SHORT_ABSENCE_TIMEOUTS * base_ms;
         if (base_ms..=short_ms).contains(&absence_ms) {
-            let backoff_ms = (2 * absence_ms).min(short_ms + base_ms);
+            let backoff_ms = (2 * absence_ms).min(TIMEOUTS_MAX * base_ms);
             self.backoff_us = self.backoff_us.max(backoff_ms * 1000);
         }
     }

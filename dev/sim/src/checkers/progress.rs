@@ -92,12 +92,10 @@ pub(crate) struct ProgressChecker {
     changed_us: u64,
     /// The largest backoff of any failure detector since then.
     backoff_us: u64,
-    /// True once a link was slow. Its round trips may raise the timeout up to `syncLimit`.
-    has_lagged: bool,
     /// True from a fault that interrupts the recovery from another, until the next write.
     is_double_fault: bool,
-    /// When that write was answered.
-    recovered_us: u64,
+    /// When that write was answered, or when the leader last needed a slow member.
+    excused_us: u64,
     /// When there was last no fault.
     faultless_us: u64,
     is_outage: bool,
@@ -118,9 +116,8 @@ impl ProgressChecker {
             quorums: Health::default().quorums(&members),
             changed_us: 0,
             backoff_us: 0,
-            has_lagged: false,
             is_double_fault: false,
-            recovered_us: 0,
+            excused_us: 0,
             faultless_us: 0,
             is_outage: false,
             disrupted_us: None,
@@ -143,12 +140,10 @@ impl ProgressChecker {
         if health != self.health {
             let has_recovered = self.services.iter().any(|it| it.sent_us > self.changed_us);
             self.is_double_fault |= health.has_faults() && !has_recovered;
-            self.has_lagged |= !health.lagging.is_empty();
             self.quorums = health.quorums(&self.members);
             (self.health, self.changed_us, self.backoff_us) = (health, now_us, 0);
         }
-        let backoff_us_max = if self.has_lagged { us(self.ticks.sync_ms) } else { BACKOFF_US_MAX };
-        self.backoff_us = backoff_us.clamp(self.backoff_us, backoff_us_max);
+        self.backoff_us = backoff_us.clamp(self.backoff_us, BACKOFF_US_MAX);
         self.is_outage |=
             !self.health.stopped.is_empty() || now_us > self.faultless_us + SHORT_FAULT_US;
         if self.is_outage {
@@ -183,7 +178,7 @@ impl ProgressChecker {
             Observation::Written { sent_us, zxid } => {
                 (service.sent_us, service.written_us) = (sent_us, now_us);
                 if self.is_double_fault && sent_us > self.changed_us {
-                    (self.is_double_fault, self.recovered_us) = (false, now_us);
+                    (self.is_double_fault, self.excused_us) = (false, now_us);
                 }
                 if let Some(watch) = service.watch.as_mut().filter(|it| it.notified < zxid) {
                     watch.missing.insert(zxid, now_us);
@@ -217,6 +212,9 @@ impl ProgressChecker {
         now_us: u64,
         has_session: impl Fn(usize, SessionId) -> bool,
     ) -> Result<(), Violation> {
+        if self.needs_slow_member() {
+            self.excused_us = now_us;
+        }
         self.check_writes(now_us)?;
         self.check_events(now_us)?;
         self.check_expiry(now_us, has_session)
@@ -242,25 +240,25 @@ impl ProgressChecker {
                 .any(|it| it.contains(&server) && it.contains(&leader) && admits(it))
     }
 
+    /// As in ZooKeeper, a leader stays although its quorum needs a slow link or a follower's disk.
+    fn needs_slow_member(&self) -> bool {
+        let Health { lagging, bad_disks, .. } = &self.health;
+        self.leader.is_some_and(|(leader, _)| {
+            !self.must_serve(leader)
+                && (!lagging.is_empty() || bad_disks.iter().any(|server| *server != leader))
+        })
+    }
+
     fn check_writes(&self, now_us: u64) -> Result<(), Violation> {
         // An isolated leader is detected after nine heartbeats, which is 1.5 timeouts.
         let detection_us =
             if self.is_double_fault { us(self.ticks.init_ms) } else { self.backoff_us * 3 / 2 };
-        let (gap_us, from_us) =
-            (WRITE_GAP_US + detection_us, self.changed_us.max(self.recovered_us));
+        let (gap_us, from_us) = (WRITE_GAP_US + detection_us, self.changed_us.max(self.excused_us));
         let is_old = |at_us: u64| at_us.max(from_us) + gap_us < now_us;
         let is_late = |server: &usize| is_old(self.services[*server].written_us);
         let is_settled = self.leader.is_some_and(|(_, since_us)| is_old(since_us));
         let mut late = (0..self.services.len()).filter(is_late);
-        // As in ZooKeeper, a leader stays although its quorum needs a slow link or a follower's
-        // disk.
-        let may_be_slow = self.leader.is_some_and(|(leader, _)| {
-            let Health { lagging, bad_disks, .. } = &self.health;
-            !self.must_serve(leader)
-                && (!lagging.is_empty() || bad_disks.iter().any(|server| *server != leader))
-        });
-        let is_stuck = |server: &usize| !may_be_slow && is_late(server);
-        let who = if let Some(quorum) = self.quorums.iter().find(|it| it.iter().all(is_stuck)) {
+        let who = if let Some(quorum) = self.quorums.iter().find(|it| it.iter().all(is_late)) {
             format!("the quorum {quorum:?}")
         } else if let Some(server) = late.find(|it| is_settled && self.must_serve(*it)) {
             format!("server {server}")
@@ -337,6 +335,19 @@ mod tests {
             assert!(checker.check_writes(deadline_us).is_ok());
             assert!(checker.check_writes(deadline_us + 1).is_err());
         }
+    }
+
+    #[test]
+    fn the_successor_of_a_leader_that_needed_a_hung_disk_has_time_for_its_first_write() {
+        let mut checker = ProgressChecker::new(MemberList::new(5, 0, &[]), Ticks::USUAL, false);
+        checker.on_leader(3, 0);
+        checker.services[0].sent_us = 1;
+        let (bad_disks, blocked) = ([4].into(), [(0, 3), (1, 3)].into());
+        checker.on_health(Health { bad_disks, blocked, ..Health::default() }, 0, 1_000_000);
+        assert!(checker.check(11_000_000, |_, _| true).is_ok());
+        checker.on_leader(2, 11_050_000);
+        assert!(checker.check(11_100_000, |_, _| true).is_ok());
+        assert!(checker.check(14_100_000, |_, _| true).is_err());
     }
 
     /// A leader that was cut off answers the handshake from old ACKs, just before it steps down.
