@@ -12,7 +12,7 @@ use crate::identity::IdentityReport;
 pub type PingSeq = i64;
 
 /// The number of a ping or a reply that belongs to no round, and so confirms nothing. From a leader,
-/// it means that the leader is too busy to send its heartbeats.
+/// it asks for `syncLimit` until the next heartbeat: the leader is busy, or a learner lags.
 pub const KEEPALIVE: PingSeq = 0;
 
 /// The digest of a server's tree after a transaction. Only the caller compares digests.

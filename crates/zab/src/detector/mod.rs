@@ -9,6 +9,7 @@
 mod disk;
 mod heartbeat;
 mod join;
+mod lag;
 mod pre_votes;
 mod silence;
 mod stall;
@@ -21,6 +22,7 @@ use self::disk::DiskMonitor;
 pub(crate) use self::heartbeat::{Heartbeat, is_learner_unheard};
 pub(crate) use self::join::JoinVerdict;
 use self::join::JoinWatch;
+pub(crate) use self::lag::LagWatch;
 use self::pre_votes::PreVotes;
 pub(crate) use self::pre_votes::Stance;
 pub(crate) use self::silence::SilenceTimer;

@@ -64,6 +64,7 @@ impl Leader {
         heartbeat.adapt(&mut ctx.detector.timeout, ctx.timing.sync_ms);
         heartbeat.time_ping(self.learners.last_ping() + 1, ctx.now_ms);
         self.heartbeat = Some(heartbeat);
+        self.learners.watch_lag();
         self.confirm_leadership(ctx);
         self.update_failover(ctx);
     }

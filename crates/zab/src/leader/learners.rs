@@ -20,10 +20,10 @@ use base::{Capabilities, Epoch, ServerId, Zxid, mutant};
 use super::is_standalone_zxid;
 use crate::context::Context;
 use crate::contract::{Effect, PeerFault};
-use crate::detector::is_learner_unheard;
+use crate::detector::{LagWatch, is_learner_unheard};
 use crate::history::{History, SyncMode};
 use crate::identity::{Identity, IdentityReport, Roster};
-use crate::packet::{FailoverStatus, LearnerInfo, Packet, PingSeq, TreeCheck};
+use crate::packet::{FailoverStatus, KEEPALIVE, LearnerInfo, Packet, PingSeq, TreeCheck};
 
 /// The connected learners.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -34,6 +34,8 @@ pub(crate) struct LearnerSet {
     withheld_activations: BTreeSet<(ServerId, Zxid)>,
     /// The number of the last ping sent.
     last_ping: PingSeq,
+    /// True while a learner lags. A keepalive then follows each ping.
+    has_lag: bool,
     /// The last report of each learner that knows ensemble ids.
     reports: BTreeMap<ServerId, Arc<IdentityReport>>,
     /// The identity that was last sent to all learners.
@@ -86,6 +88,7 @@ pub(crate) struct LearnerProgress {
     /// cannot acknowledge in time. It has caught up once it answers this ping by the next tick.
     catch_up_ping: Option<PingSeq>,
     acked_ping: PingSeq,
+    lag: LagWatch,
     last_seen_ms: i64,
     supports_failover: bool,
     /// The failover status that the learner has been sent.
@@ -529,8 +532,21 @@ impl LearnerSet {
 
     /// Sends a heartbeat, which repeats the last number.
     pub(crate) fn send_pings<P>(&self, ctx: &mut Context<'_, P>) {
-        for (server, _) in self.receivers() {
+        for (server, learner) in self.receivers() {
             ctx.send(server, Packet::Ping(self.last_ping));
+            if self.has_lag && learner.failover.timeout_ms > 0 {
+                ctx.send(server, Packet::Ping(KEEPALIVE));
+            }
+        }
+    }
+
+    /// Counts a heartbeat, and finds out whether a learner lags.
+    pub(crate) fn watch_lag(&mut self) {
+        self.has_lag = false;
+        for learner in self.learners.values_mut() {
+            let is_heard = learner.failover.timeout_ms > 0 && !learner.failover.is_isolated;
+            self.has_lag |=
+                learner.lag.tick(is_heard.then_some(learner.acked_ping), self.last_ping);
         }
     }
 
