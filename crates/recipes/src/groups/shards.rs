@@ -68,7 +68,13 @@ impl Shards {
     /// Waits for the next shard that this worker acquires. Returns `None` once the client is
     /// closed.
     pub async fn next(&mut self) -> Option<Shard> {
-        self.receiver.recv().await
+        loop {
+            // The session may have been lost while the shard waited in the channel.
+            let shard = self.receiver.recv().await?;
+            if shard.held.node().owned.check_session().is_ok() {
+                return Some(shard);
+            }
+        }
     }
 }
 

@@ -27,6 +27,22 @@ fn locks_exclude_and_report_loss() -> Result<()> {
     run(locks)
 }
 
+#[test]
+fn a_shard_whose_session_has_ended_is_not_delivered() -> Result<()> {
+    run(async |mine, _| {
+        let mut shards = Shards::join(mine, "/partitions", "one", &["a", "b"]);
+        drop(shards.next().await);
+        // The other shard is acquired within a few requests of the first.
+        for _ in 0..20 {
+            mine.client().sync("/").await?;
+        }
+        mine.close().await;
+        let shard = shards.next().await;
+        ensure!(shard.is_none(), "{shard:?}");
+        Ok(())
+    })
+}
+
 /// kazoo's last participant creates `ready`, and deletes it as soon as it starts to leave.
 #[test]
 fn a_double_barrier_opens_although_ready_is_deleted_at_once() -> Result<()> {
