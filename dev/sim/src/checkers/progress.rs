@@ -227,10 +227,9 @@ impl ProgressChecker {
         // As in ZooKeeper, a member joins a leader only if a quorum of the others reports it.
         let has_joined =
             |it: usize| it == leader || self.services[it].sent_us > since_us.max(self.changed_us);
-        // An observer cannot count on a voter that is kept out in the same way.
-        let reports = |it| it != server && (has_joined(it) || self.members.is_voter(server));
         let admits = |quorum: &[usize]| {
-            has_joined(server) || self.members.is_quorum(|it| reports(it) && quorum.contains(&it))
+            has_joined(server)
+                || self.members.is_quorum(|it| has_joined(it) && quorum.contains(&it))
         };
         let has_master = self.has_observer_masters && !self.members.is_voter(server);
         !(has_master && self.health.has_faults())
@@ -240,12 +239,14 @@ impl ProgressChecker {
                 .any(|it| it.contains(&server) && it.contains(&leader) && admits(it))
     }
 
-    /// As in ZooKeeper, a leader stays although its quorum needs a slow link or a follower's disk.
+    /// As in ZooKeeper, a leader stays although its quorum needs a slow link or a slow disk. Its
+    /// own disk counts only while the detector has backed off.
     fn needs_slow_member(&self) -> bool {
         let Health { lagging, bad_disks, .. } = &self.health;
         self.leader.is_some_and(|(leader, _)| {
             !self.must_serve(leader)
-                && (!lagging.is_empty() || bad_disks.iter().any(|server| *server != leader))
+                && (!lagging.is_empty()
+                    || bad_disks.iter().any(|it| *it != leader || self.backoff_us > 0))
         })
     }
 
@@ -358,6 +359,7 @@ mod tests {
             checker.on_leader(1, 3_000_000);
             checker.on_health(Health { paused: [2].into(), ..Health::default() }, 0, 3_000_000);
             checker.on_health(Health::default(), 0, 7_000_000);
+            checker.services[0].sent_us = 7_000_500;
             let session = SessionId(1);
             let connected = Observation::Connected { session, timeout_ms: 10_000, sent_us };
             assert!(checker.observe(2, connected, 7_013_000).is_ok());

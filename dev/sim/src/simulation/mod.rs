@@ -378,7 +378,10 @@ impl Simulation {
 
     /// The event's server, if that server is paused.
     fn paused_server(&self, event: &Event) -> Option<usize> {
-        self.server_of(event).filter(|server| self.hosts[*server].paused_until_us > self.now_us)
+        let server = self.server_of(event)?;
+        let host = &self.hosts[server];
+        // At the instant of resuming, the deferred events come first.
+        (host.paused_until_us > self.now_us || !host.deferred.is_empty()).then_some(server)
     }
 
     /// The server whose process handles the event.
