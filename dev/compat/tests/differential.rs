@@ -15,6 +15,8 @@ const COVERING_OPERATIONS: usize = 50_000;
 /// Requests per seed. A long test is split into many runs, to keep trees small and cover many
 /// seeds.
 const RUN_MAX: usize = 40_000;
+/// `hash` lists at most every 128th zxid, so a shorter run may have none that both servers list.
+const HASHED_REQUESTS_MIN: usize = 4000;
 /// Time limit for minimizing a failure.
 const SHRINK_BUDGET: Duration = Duration::from_secs(120);
 
@@ -95,7 +97,8 @@ fn trial(profile: &Profile, seed: u64, requests: usize) -> Result<Coverage> {
             differences.join("\n")
         );
     }
-    check_cross_open(pair).with_context(|| format!("seed {seed}, phase {}", profile.name))?;
+    check_cross_open(pair, requests)
+        .with_context(|| format!("seed {seed}, phase {}", profile.name))?;
     Ok(run.coverage)
 }
 
@@ -104,7 +107,7 @@ fn trial(profile: &Profile, seed: u64, requests: usize) -> Result<Coverage> {
 /// Some digests in Apache ZooKeeper's log are wrong: it treats a plain create with the container
 /// flag as a container until the create is applied. The next transaction's digest is correct again,
 /// so Rookeeper does not count a mismatch.
-fn check_cross_open(pair: ServerPair) -> Result<()> {
+fn check_cross_open(pair: ServerPair, requests: usize) -> Result<()> {
     let ServerPair { mut reference, mut candidate, .. } = pair;
     let ours = candidate.kind().clone();
     let is_ours = matches!(ours, Kind::Rookeeper(_));
@@ -113,7 +116,10 @@ fn check_cross_open(pair: ServerPair) -> Result<()> {
     let back = cross_open::cross_open(&mut reference, ours)?;
     ensure!(back.mismatches == 0 || !is_ours, "digest mismatch in Rookeeper: {back:?}");
     let compared = [there.digests_compared, back.digests_compared];
-    ensure!(!compared.contains(&0), "no digest was compared: {compared:?}");
+    ensure!(
+        requests < HASHED_REQUESTS_MIN || !compared.contains(&0),
+        "no digest was compared: {compared:?}"
+    );
     println!("swapped directories: {compared:?} digests compared");
     Ok(())
 }
