@@ -45,11 +45,11 @@ pub fn compile(class_path: &str, names: &[&str]) -> Result<String> {
         run_quiet(&mut javac, COMPILE_TIMEOUT)?;
         fs::rename(output, &classes)?;
     }
-    Ok(format!("{}:{class_path}", classes.display()))
+    Ok(format!("{class_path}:{}", classes.display()))
 }
 
 /// Hashes what the classes depend on: the compiler, the libraries and the sources.
-fn cache_key(class_path: &str, sources: &[PathBuf]) -> Result<u64> {
+pub(super) fn cache_key(class_path: &str, sources: &[PathBuf]) -> Result<u64> {
     let mut hasher = DefaultHasher::new();
     let compiler = find_javac()?;
     (&compiler, compiler.metadata()?.modified()?, class_path).hash(&mut hasher);

@@ -4,7 +4,10 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::harness::workspace;
+use crate::harness::{class_archive, workspace};
+
+/// Turns off a JVM's optimizing compiler, which does not pay off in a test.
+pub(crate) const SHORT_RUN: &str = "-XX:TieredStopAtLevel=1";
 
 /// An Apache ZooKeeper release line, as downloaded by `xtask fetch`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -36,9 +39,10 @@ impl Release {
         }
     }
 
-    /// Returns this release's class path, with its logging configuration first.
+    /// Returns this release's class path. The jars come first, as a class archive requires.
     pub fn class_path(self) -> String {
-        class_path(self.line())
+        let folder = workspace::cache().join("java").join(self.line());
+        format!("{0}/lib/*:{0}/conf", folder.display())
     }
 }
 
@@ -53,7 +57,7 @@ pub fn class_path(name: &str) -> String {
 /// Returns a `java` command tuned for short programs: a small heap and fast startup.
 pub fn java(class_path: &str, class: &str) -> Command {
     let mut java = Command::new("java");
-    java.args(["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]);
+    java.args(["-Xmx256m", "-XX:+UseSerialGC", SHORT_RUN]).args(class_archive::flags(class_path));
     java.args(["-cp", class_path, class]);
     java
 }
@@ -102,6 +106,9 @@ impl Kind {
             Self::Java(release) => {
                 command = Command::new("java");
                 command.args(["-cp", &release.class_path()]).args(properties).args(jvm);
+                if jvm.iter().any(|flag| flag == SHORT_RUN) {
+                    command.args(class_archive::flags(&release.class_path()));
+                }
                 command.arg("org.apache.zookeeper.server.quorum.QuorumPeerMain").arg(config);
             }
         }

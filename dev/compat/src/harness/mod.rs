@@ -6,6 +6,7 @@ pub mod failures;
 pub mod wait;
 
 // Servers.
+mod class_archive;
 pub mod dir_checksum;
 pub mod kdc;
 pub mod kind;

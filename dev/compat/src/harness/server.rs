@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
-use crate::harness::kind::Kind;
+use crate::harness::kind::{Kind, SHORT_RUN};
 use crate::harness::ports;
 use crate::harness::status::{Status, WORD_DEADLINE, four_letter_word, send_word};
 use crate::harness::usage::Usage;
@@ -90,10 +90,7 @@ impl Settings {
             lines: lines.map(String::from).into(),
             properties: Vec::new(),
             env: Vec::new(),
-            // Tests are too short for the optimizing compiler to pay off.
-            jvm: ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
-                .map(String::from)
-                .into(),
+            jvm: ["-Xmx512m", "-XX:+UseSerialGC", SHORT_RUN].map(String::from).into(),
             wrapper: Vec::new(),
             keeps_config: false,
         }
