@@ -252,7 +252,7 @@ pub enum StepDownReason {
     ZxidRollover,
     /// A reconfiguration has named this server as the next leader. No election follows.
     Reconfigured(ServerId),
-    /// An operator has named this server as the next leader.
+    /// This server is to lead next: an operator has named it, or a quorum has its tree.
     Transferred(ServerId),
     /// The elected server has no database.
     NoDatabase,

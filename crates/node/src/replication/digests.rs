@@ -1,20 +1,18 @@
 //! Repair of a learner whose tree differs from the leader's.
 //!
 //! Equal zxids do not prove equal history, but each transaction carries the digest of the leader's
-//! tree. A mismatch does not tell which side is wrong, so by itself it only raises an alarm. The
-//! learner asks to resync by snapshot, and the leader allows that only if:
+//! tree. A mismatch does not tell which side is wrong, so a tree is replaced only if a quorum of
+//! voters has the other one:
 //!
-//! - a quorum of the other voters has the leader's digest, so it can also serve without the
-//!   learner;
-//! - every connected voter has reported, which Java servers and older versions never do;
-//! - no other learner is resyncing.
+//! - If a quorum has the leader's tree, the learner resyncs by snapshot: one learner at a time, at
+//!   most once per start, and it keeps its old files (C-048).
+//! - If a quorum has one other tree, the leader hands over to it, and is then such a learner.
+//! - Otherwise each server keeps its tree. Java servers never report, so they count for no tree.
 //!
-//! A learner resyncs so at most once per start, and keeps its old files (C-048).
-//!
-//! A tree that has not matched since the start is different: it came from the files that way. The
-//! learner then resyncs at once, unless the leader has already [noticed](super::divergence).
+//! A freshly restored tree has served no client, so it yields to any leader's at once.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use core::mem::discriminant;
 
 use base::{ServerId, Zxid, mutant};
 use zab::Quorum;
@@ -22,7 +20,7 @@ use zab::Quorum;
 /// The shortest time between two requests to resync, in milliseconds.
 const REQUEST_INTERVAL_MS: i64 = 100;
 
-/// How often a learner leaves a leader because its tree has never matched. An election may come
+/// How often a learner leaves a leader because its restored tree differs. An election may come
 /// before the snapshot each time.
 const DEPARTURES_MAX: u8 = 3;
 
@@ -43,7 +41,10 @@ pub enum DigestStatus {
 pub struct DigestReport {
     /// The result of the comparison.
     pub status: DigestStatus,
-    /// True if the learner asks to resync; false if it answers a query.
+    /// The learner's digest minus the leader's, at the last comparison. A digest is a sum over the
+    /// znodes, so learners with one offset have one tree. Older releases report 0.
+    pub offset: u64,
+    /// True if the learner asks to resync.
     pub requests_resync: bool,
 }
 
@@ -51,6 +52,9 @@ pub struct DigestReport {
 #[derive(Debug, Default)]
 pub(crate) struct DigestMonitor {
     status: DigestStatus,
+    offset: u64,
+    /// The status in the last report that was sent unasked.
+    reported: DigestStatus,
     /// True from the installation of a snapshot until the learner serves. A Java leader's snapshot
     /// is fuzzy, so digests differ until the transactions that follow it have been applied.
     is_catching_up: bool,
@@ -73,8 +77,9 @@ enum Resync {
 
 impl DigestMonitor {
     /// Records a comparison. For a mismatch that counts, returns whether it is the first in a row.
-    pub(crate) fn record(&mut self, zxid: Zxid, matches: bool) -> Option<bool> {
-        if matches {
+    pub(crate) fn record(&mut self, zxid: Zxid, offset: u64) -> Option<bool> {
+        self.offset = offset;
+        if offset == 0 {
             self.status = DigestStatus::Matches(zxid);
             self.has_matched = true;
             return None;
@@ -99,6 +104,7 @@ impl DigestMonitor {
     /// Earlier comparisons may have been with another leader's tree.
     pub(crate) fn handle_epoch_established(&mut self) {
         (self.status, self.is_catching_up) = (DigestStatus::Unknown, false);
+        self.reported = DigestStatus::Unknown;
         if self.resync == Resync::AwaitingSnapshot {
             // The leader changed first, and the learner has joined the next one with its old tree.
             self.resync = Resync::Unused;
@@ -106,18 +112,19 @@ impl DigestMonitor {
     }
 
     pub(crate) fn report(&self) -> DigestReport {
-        DigestReport { status: self.status, requests_resync: false }
+        DigestReport { status: self.status, offset: self.offset, requests_resync: false }
     }
 
     fn wants_resync(&self) -> bool {
         matches!(self.status, DigestStatus::Differs(_)) && self.resync == Resync::Unused
     }
 
-    /// The request to send to the leader, if one is due.
-    pub(crate) fn take_request(&mut self, now_ms: i64) -> Option<DigestReport> {
-        (self.wants_resync() && now_ms >= self.next_request_ms).then(|| {
-            self.next_request_ms = now_ms + REQUEST_INTERVAL_MS;
-            DigestReport { status: self.status, requests_resync: true }
+    /// The report to send to the leader, if the result has changed or a request is due.
+    pub(crate) fn take_report(&mut self, now_ms: i64) -> Option<DigestReport> {
+        let is_new = discriminant(&self.status) != discriminant(&self.reported);
+        (is_new || self.wants_resync() && now_ms >= self.next_request_ms).then(|| {
+            (self.reported, self.next_request_ms) = (self.status, now_ms + REQUEST_INTERVAL_MS);
+            DigestReport { requests_resync: self.wants_resync(), ..self.report() }
         })
     }
 
@@ -140,7 +147,7 @@ impl DigestMonitor {
         self.has_diverged = true;
     }
 
-    /// After a mismatch, returns true if the learner must stop serving and take a snapshot.
+    /// After a mismatch of a restored tree, returns true if the learner must take a snapshot now.
     pub(crate) fn begin_departure(&mut self) -> bool {
         mutant!(DivergedTreeKept, return false);
         let is_due = !self.has_matched && self.departures < DEPARTURES_MAX;
@@ -150,24 +157,36 @@ impl DigestMonitor {
         is_due
     }
 
+    /// True from a departure until the tree is replaced.
+    pub(crate) fn has_departed(&self) -> bool {
+        self.departures > 0 && !self.has_matched
+    }
+
     /// True if the next snapshot replaces a tree that was found to differ.
     pub(crate) fn is_resyncing(&self) -> bool {
         self.resync == Resync::AwaitingSnapshot || self.has_diverged
     }
 }
 
-/// A leader's side: decides which learner may resync.
+/// The voters, and the learners that are connected to their leader.
+pub(crate) struct Electorate<'a> {
+    pub(crate) quorum: &'a Quorum,
+    pub(crate) leader: ServerId,
+    pub(crate) learners: BTreeSet<ServerId>,
+}
+
+/// A leader's side: decides which tree is replaced.
 #[derive(Debug, Default)]
 pub(crate) struct ResyncArbiter {
     /// The last report on each learner's current link.
-    reports: BTreeMap<ServerId, DigestStatus>,
+    reports: BTreeMap<ServerId, DigestReport>,
     /// The learner that was told to resync and has not reported since, and whether it has left.
     resyncing: Option<(ServerId, bool)>,
 }
 
 impl ResyncArbiter {
-    pub(crate) fn record(&mut self, learner: ServerId, status: DigestStatus) {
-        self.reports.insert(learner, status);
+    pub(crate) fn record(&mut self, learner: ServerId, report: DigestReport) {
+        self.reports.insert(learner, report);
         self.resyncing.take_if(|resyncing| *resyncing == (learner, true));
     }
 
@@ -179,26 +198,34 @@ impl ResyncArbiter {
         }
     }
 
-    /// Allows `candidate` to resync if that is safe. `learners` are all that are connected.
-    pub(crate) fn grant(
-        &mut self,
-        candidate: ServerId,
-        leader: ServerId,
-        quorum: &Quorum,
-        learners: impl Iterator<Item = ServerId>,
-    ) -> bool {
-        let Some(&DigestStatus::Differs(mismatch)) = self.reports.get(&candidate) else {
-            return false;
+    /// The report of a learner that the leader has dropped does not count.
+    fn report(&self, server: ServerId, voters: &Electorate<'_>) -> Option<DigestReport> {
+        self.reports.get(&server).copied().filter(|_| voters.learners.contains(&server))
+    }
+
+    /// True if a quorum has had the leader's tree at this zxid or later.
+    pub(crate) fn is_confirmed(&self, since: Zxid, voters: &Electorate<'_>) -> bool {
+        voters.quorum.is_met(|server| {
+            let status = self.report(server, voters).map(|report| report.status);
+            server == voters.leader
+                || matches!(status, Some(DigestStatus::Matches(at)) if at >= since)
+        })
+    }
+
+    /// True if a quorum has this learner's tree, and the leader has another.
+    pub(crate) fn is_outvoted_by(&self, learner: ServerId, voters: &Electorate<'_>) -> bool {
+        let offset = |server| {
+            let report = self.report(server, voters).filter(|report| report.offset != 0)?;
+            matches!(report.status, DigestStatus::Differs(_)).then_some(report.offset)
         };
-        // A learner that the leader has dropped leaves its report behind.
-        let voters: BTreeSet<ServerId> = learners.filter(|id| quorum.is_voter(*id)).collect();
-        let confirms = |server| {
-            let report = self.reports.get(&server).filter(|_| voters.contains(&server));
-            server == leader || matches!(report, Some(DigestStatus::Matches(at)) if *at >= mismatch)
-        };
-        let is_safe = self.resyncing.is_none()
-            && voters.iter().all(|voter| self.reports.contains_key(voter))
-            && quorum.is_met(confirms);
+        offset(learner).is_some() && voters.quorum.is_met(|it| offset(it) == offset(learner))
+    }
+
+    /// Allows `candidate` to resync if that is safe.
+    pub(crate) fn grant(&mut self, candidate: ServerId, voters: &Electorate<'_>) -> bool {
+        let status = self.report(candidate, voters).map(|report| report.status);
+        let Some(DigestStatus::Differs(mismatch)) = status else { return false };
+        let is_safe = self.resyncing.is_none() && self.is_confirmed(mismatch, voters);
         if is_safe {
             self.resyncing = Some((candidate, false));
         }
@@ -213,20 +240,31 @@ mod tests {
 
     const AT: Zxid = Zxid(7);
 
+    fn report(status: DigestStatus) -> DigestReport {
+        DigestReport { status, offset: 0, requests_resync: false }
+    }
+
     /// Server 1 leads, and the others have reported this, in order. `None` is a Java server.
     fn arbiter(reports: &[Option<DigestStatus>]) -> ResyncArbiter {
         let mut arbiter = ResyncArbiter::default();
         for (id, status) in (2..).zip(reports) {
             if let Some(status) = status {
-                arbiter.record(ServerId(id), *status);
+                arbiter.record(ServerId(id), report(*status));
             }
         }
         arbiter
     }
 
+    fn majority(voters: i64) -> Quorum {
+        Quorum::Majority((1..=voters).map(ServerId).collect())
+    }
+
+    fn connected(quorum: &Quorum, last: i64) -> Electorate<'_> {
+        Electorate { quorum, leader: ServerId(1), learners: (2..=last).map(ServerId).collect() }
+    }
+
     fn grant(arbiter: &mut ResyncArbiter, candidate: i64, voters: i64) -> bool {
-        let quorum = Quorum::Majority((1..=voters).map(ServerId).collect());
-        arbiter.grant(ServerId(candidate), ServerId(1), &quorum, (2..=voters).map(ServerId))
+        arbiter.grant(ServerId(candidate), &connected(&majority(voters), voters))
     }
 
     #[test]
@@ -239,26 +277,38 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_that_does_not_report_prevents_a_resync() {
+    fn a_voter_that_does_not_report_counts_for_no_tree() {
+        assert!(!grant(&mut arbiter(&[Some(Differs(AT)), None]), 2, 3));
         let reports = [Some(Differs(AT)), Some(Matches(AT)), Some(Matches(AT)), None];
-        assert!(!grant(&mut arbiter(&reports), 2, 5));
+        assert!(grant(&mut arbiter(&reports), 2, 5));
+    }
+
+    #[test]
+    fn only_a_quorum_with_one_tree_outvotes_the_leader() {
+        for (offsets, expected) in [([5, 5], true), ([5, 6], false), ([0, 0], false)] {
+            let mut arbiter = ResyncArbiter::default();
+            for (id, offset) in (2..).zip(offsets) {
+                arbiter.record(ServerId(id), DigestReport { offset, ..report(Differs(AT)) });
+            }
+            assert_eq!(arbiter.is_outvoted_by(ServerId(2), &connected(&majority(3), 3)), expected);
+            assert!(!arbiter.is_outvoted_by(ServerId(2), &connected(&majority(5), 5)));
+        }
     }
 
     #[test]
     fn the_report_of_a_voter_that_has_gone_does_not_count() {
         let mut arbiter = arbiter(&[Some(Differs(AT)), Some(Matches(AT))]);
-        let quorum = Quorum::Majority((1..=3).map(ServerId).collect());
-        assert!(!arbiter.grant(ServerId(2), ServerId(1), &quorum, [ServerId(2)].into_iter()));
+        assert!(!arbiter.grant(ServerId(2), &connected(&majority(3), 2)));
     }
 
     #[test]
     fn a_resync_that_a_leader_change_interrupts_is_requested_again() {
         let mut monitor = DigestMonitor::default();
-        monitor.record(AT, false);
+        monitor.record(AT, 1);
         assert!(monitor.begin_resync());
         monitor.handle_epoch_established();
-        monitor.record(AT, false);
-        assert!(monitor.take_request(0).is_some());
+        monitor.record(AT, 1);
+        assert!(monitor.take_report(0).unwrap().requests_resync);
     }
 
     #[test]
@@ -266,11 +316,11 @@ mod tests {
         let reports = [Differs(AT), Differs(AT), Matches(AT), Matches(AT)].map(Some);
         let mut arbiter = arbiter(&reports);
         assert!(grant(&mut arbiter, 2, 5));
-        arbiter.record(ServerId(2), Differs(AT));
+        arbiter.record(ServerId(2), report(Differs(AT)));
         assert!(!grant(&mut arbiter, 3, 5), "that report was sent before the grant arrived");
         arbiter.forget(ServerId(2));
         assert!(!grant(&mut arbiter, 3, 5));
-        arbiter.record(ServerId(2), Unknown);
+        arbiter.record(ServerId(2), report(Unknown));
         assert!(grant(&mut arbiter, 3, 5));
     }
 
@@ -278,13 +328,13 @@ mod tests {
     fn a_learner_resyncs_once_per_start() {
         let mut monitor = DigestMonitor::default();
         assert!(!monitor.begin_resync(), "it has not asked");
-        assert_eq!([1, 2].map(|zxid| monitor.record(Zxid(zxid), false)), [Some(true), Some(false)]);
-        assert_eq!(monitor.take_request(0).map(|it| it.status), Some(Differs(Zxid(1))));
+        assert_eq!([1, 2].map(|zxid| monitor.record(Zxid(zxid), 1)), [Some(true), Some(false)]);
+        assert_eq!(monitor.take_report(0).map(|it| it.status), Some(Differs(Zxid(1))));
         assert!(monitor.begin_resync());
         monitor.handle_snapshot_installed();
         monitor.handle_epoch_established();
-        assert_eq!(monitor.record(AT, false), Some(true));
-        assert!(monitor.take_request(1000).is_none() && !monitor.begin_resync());
+        assert_eq!(monitor.record(AT, 1), Some(true));
+        assert!(!monitor.take_report(1000).unwrap().requests_resync && !monitor.begin_resync());
     }
 
     #[test]
@@ -296,7 +346,7 @@ mod tests {
         assert!(!monitor.is_resyncing());
 
         let mut monitor = DigestMonitor::default();
-        monitor.record(AT, true);
+        monitor.record(AT, 0);
         assert!(!monitor.begin_departure(), "the leader may be the corrupt one");
     }
 
@@ -304,8 +354,8 @@ mod tests {
     fn a_fuzzy_snapshot_raises_no_alarm_until_the_learner_serves() {
         let mut monitor = DigestMonitor::default();
         monitor.handle_snapshot_installed();
-        assert_eq!(monitor.record(Zxid(1), false), None);
+        assert_eq!(monitor.record(Zxid(1), 1), None);
         monitor.handle_epoch_established();
-        assert_eq!(monitor.record(Zxid(2), false), Some(true));
+        assert_eq!(monitor.record(Zxid(2), 1), Some(true));
     }
 }

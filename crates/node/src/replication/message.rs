@@ -181,7 +181,9 @@ impl PeerMessage {
                     (_, true) => DigestStatus::Matches(zxid),
                     (_, false) => DigestStatus::Differs(zxid),
                 };
-                PeerMessage::DigestReport(DigestReport { status, requests_resync: data.read()? })
+                let requests_resync = data.read()?;
+                let offset = data.read().map_or(0, i64::cast_unsigned);
+                PeerMessage::DigestReport(DigestReport { status, offset, requests_resync })
             }
             PacketKind::HandOver => PeerMessage::HandOver,
             PacketKind::Lease => PeerMessage::LeaseRequest(data.read()?, data.read()?),
@@ -455,7 +457,8 @@ fn write_digest_report(report: DigestReport, out: &mut Vec<u8>) {
         DigestStatus::Matches(zxid) => (zxid, true),
         DigestStatus::Differs(zxid) => (zxid, false),
     };
-    let data = [matches, report.requests_resync].map(u8::from);
+    let mut data = [matches, report.requests_resync].map(u8::from).to_vec();
+    data.extend(report.offset.to_be_bytes());
     write(out, PacketKind::DigestReport, zxid, Some(&data));
 }
 
@@ -556,10 +559,12 @@ mod tests {
             ),
             PeerMessage::DigestReport(DigestReport {
                 status: DigestStatus::Unknown,
+                offset: 0,
                 requests_resync: false,
             }),
             PeerMessage::DigestReport(DigestReport {
                 status: DigestStatus::Differs(Zxid(4)),
+                offset: u64::MAX,
                 requests_resync: true,
             }),
             PeerMessage::Revalidate(SessionTouch { session: SessionId(2), timeout_ms: 6000 }),

@@ -152,12 +152,12 @@ impl ServerCore {
         });
         sink.on_applied(&header, &outcome);
         if let Some(digest) = entry.digest {
-            let is_expected = digest.tree_digest.cast_unsigned() == tree.digest();
+            let offset = tree.digest().wrapping_sub(digest.tree_digest.cast_unsigned());
             let is_own = || self.role.preparer().is_some() && self.replication.has_prepared(zxid);
-            assert!(is_expected || !is_own(), "digest mismatch after applying transaction {zxid}");
+            assert!(offset == 0 || !is_own(), "digest mismatch after applying transaction {zxid}");
             if let Some(member) = self.replication.member_mut()
                 && !tree.options().digest_disabled
-                && let Some(is_first) = member.digests.record(zxid, is_expected)
+                && let Some(is_first) = member.digests.record(zxid, offset)
             {
                 sink.on_digest_mismatch(zxid, is_first);
                 member.leave_if_diverged(&mut self.role, cx.now);

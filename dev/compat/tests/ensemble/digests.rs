@@ -50,16 +50,24 @@ fn a_member_with_another_history_of_the_same_epoch_resyncs() -> Result<()> {
 }
 
 #[test]
-fn members_that_lose_to_another_history_keep_their_files() -> Result<()> {
-    let mut ensemble = fork([10, 0])?;
-    // Member 3 has the highest zxid, and wins.
-    ensemble.respawn(&[2, 3])?;
-    ensemble.wait_for_write(3)?;
-    ensemble[1].respawn()?;
-    for member in 1..=2 {
-        ensure!(ensemble.read(member)?.contains_key("/only-at-3"), "{}", ensemble.logs());
-        let files = ensemble[member].files();
-        ensure!(is_kept(&files, "/acknowledged")?, "{:?}", names(&files, "")?);
+fn a_leader_with_another_history_is_outvoted_and_keeps_its_files() -> Result<()> {
+    for first_leader in [Kind::under_test(), Kind::Java(Release::V3_9)] {
+        let mut ensemble = fork([10, 0])?;
+        // Member 3 has the highest zxid, and wins.
+        ensemble[2].respawn()?;
+        ensemble[3].restart_as(first_leader.clone())?;
+        ensemble.wait_for_write(3)?;
+        ensemble[1].restart()?;
+        (1..=2).try_for_each(|member| ensemble.wait_for_write(member))?;
+        if first_leader != Kind::under_test() {
+            ensemble[3].kill9()?;
+            ensemble[3].restart_as(Kind::under_test())?;
+        }
+        for server in ensemble.servers.values() {
+            let read = || Session::open(server.addr(), 30_000)?.get_data("/acknowledged", false);
+            retry("the member has the quorum's tree", TIMEOUT, read)?;
+        }
+        ensure!(is_kept(&ensemble[3].files(), "/only-at-3")?, "{}", ensemble.logs());
     }
     Ok(())
 }

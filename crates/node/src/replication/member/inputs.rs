@@ -109,7 +109,7 @@ impl QuorumMember {
                 self.queue_step(ApplyStep::LeaseReply(Box::new((lease, reply))))
             }
             PeerMessage::Synced => self.queue_step(ApplyStep::Synced),
-            PeerMessage::DigestReport(report) => self.handle_digest_report(role, from, report),
+            PeerMessage::DigestReport(report) => self.handle_digest_report(role, now, from, report),
             PeerMessage::HandOver => self.handle_zab_input(role, now, Input::HandOver),
             PeerMessage::HandOverRefused => {
                 self.handle_zab_input(role, now, Input::HandOverRefused)
@@ -129,7 +129,7 @@ impl QuorumMember {
         packet: Packet<Entry>,
     ) {
         if matches!(packet, Packet::Ping(_)) {
-            self.request_resync(now);
+            self.report_digest(role, now);
         } else if let Packet::LeaderInfo(_, announced) = packet
             && self.peer.followed_leader().is_none()
         {

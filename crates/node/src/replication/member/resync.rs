@@ -3,11 +3,12 @@
 
 use alloc::vec::Vec;
 
-use base::{Now, ServerId};
+use base::{Now, ServerId, Zxid};
 use tree::Tree;
 use zab::{Input, LearnerInfo, Packet, TreeCheck};
 
 use super::QuorumMember;
+use crate::replication::digests::Electorate;
 use crate::replication::divergence::{check_tree, reported_digest};
 use crate::replication::{DigestReport, Effect, PeerMessage, Role};
 
@@ -39,28 +40,55 @@ impl QuorumMember {
         let check = info
             .tree
             .map(|learner| check_tree(learner, tree, self.peer.history(), self.first_tree));
-        info.check = check.unwrap_or_default();
         // Such a learner is refused instead.
         let is_foreign =
             self.is_sealed() && info.identity.as_ref().is_some_and(|it| it.is_unattributed());
+        let differs = check == Some(TreeCheck::Differs) && !is_foreign;
+        let is_restored = info.tree.is_some_and(|tree| tree.zxid.counter() == 0);
+        let is_replaced = differs && (is_restored || self.is_confirmed_without(role, from));
+        info.check = check.filter(|_| is_replaced || !differs).unwrap_or_default();
         let input = Input::Received(from, Packet::LearnerInfo(info));
         self.handle_zab_input(role, now, input);
-        if check == Some(TreeCheck::Differs) && !is_foreign {
+        if is_replaced {
             self.push_effect(Effect::Send(from, PeerMessage::Resync));
         }
     }
 
-    /// After a mismatch, a learner stops serving a tree that has never matched.
+    fn electorate(&self) -> Electorate<'_> {
+        let learners = self.peer.learners().map(|it| it.server).collect();
+        Electorate { quorum: &self.peer.config().quorum, leader: self.peer.id(), learners }
+    }
+
+    /// True if this server leads, and a quorum without this learner has its tree.
+    fn is_confirmed_without(&self, role: &mut Role, learner: ServerId) -> bool {
+        let mut voters = self.electorate();
+        voters.learners.remove(&learner);
+        role.leader_mut().is_some_and(|leader| leader.arbiter.is_confirmed(Zxid::ZERO, &voters))
+    }
+
+    /// True if the tree from the files may be the result of a restore, and has never matched.
+    pub(super) fn may_be_restored(&self) -> bool {
+        self.reported_tree.is_some_and(|tree| tree.zxid.counter() == 0)
+            || self.digests.has_departed()
+    }
+
+    /// After a mismatch, a learner stops serving a freshly restored tree.
     pub(crate) fn leave_if_diverged(&mut self, role: &mut Role, now: Now) {
-        if self.peer.followed_leader().is_some() && self.digests.begin_departure() {
+        if self.peer.followed_leader().is_some()
+            && self.may_be_restored()
+            && self.digests.begin_departure()
+        {
             self.handle_zab_input(role, now, Input::Resync);
         }
     }
 
-    /// A learner with a mismatch asks to resync, at each ping until the leader allows it.
-    pub(super) fn request_resync(&mut self, now: Now) {
-        if let Some(request) = self.digests.take_request(now.mono_ms) {
-            self.send_to_leader(PeerMessage::DigestReport(request));
+    /// At a ping, a learner reports a new result. With a mismatch, it asks to resync.
+    pub(super) fn report_digest(&mut self, role: &Role, now: Now) {
+        // Before the learner serves, its result is about another leader's tree.
+        if let Role::Learning(_) = role
+            && let Some(report) = self.digests.take_report(now.mono_ms)
+        {
+            self.send_to_leader(PeerMessage::DigestReport(report));
         }
     }
 
@@ -71,26 +99,28 @@ impl QuorumMember {
         }
     }
 
-    /// The leader allows a requested resync, or collects the reports for the next request.
+    /// The leader allows a requested resync, hands over, or collects reports for the next request.
     pub(super) fn handle_digest_report(
         &mut self,
         role: &mut Role,
+        now: Now,
         from: ServerId,
         report: DigestReport,
     ) {
         let Some(leader_state) = role.leader_mut() else { return };
-        leader_state.arbiter.record(from, report.status);
+        leader_state.arbiter.record(from, report);
         if !report.requests_resync {
             return;
         }
-        let learners: Vec<(ServerId, bool)> =
-            self.peer.learners().map(|it| (it.server, it.is_synced)).collect();
-        let (quorum, ids) = (&self.peer.config().quorum, learners.iter().map(|(id, _)| *id));
-        if leader_state.arbiter.grant(from, self.peer.id(), quorum, ids) {
+        let voters = self.electorate();
+        if leader_state.arbiter.grant(from, &voters) {
             return self.push_effect(Effect::Send(from, PeerMessage::Resync));
         }
-        for (learner, _) in learners.into_iter().filter(|(id, is_synced)| *is_synced && *id != from)
-        {
+        if leader_state.arbiter.is_outvoted_by(from, &voters) {
+            return self.handle_zab_input(role, now, Input::TransferLeadership(from));
+        }
+        let others = self.peer.learners().filter(|it| it.is_synced && it.server != from);
+        for learner in others.map(|it| it.server).collect::<Vec<_>>() {
             self.push_effect(Effect::Send(learner, PeerMessage::DigestQuery));
         }
     }

@@ -164,8 +164,9 @@ impl QuorumMember {
     /// True if a snapshot replaces a tree that may exist nowhere else.
     fn keeps_old_files(&self) -> bool {
         mutant!(DivergedFilesRemoved, return false);
-        let may_be_restored = self.reported_tree.is_some_and(|tree| tree.zxid.counter() == 0);
-        self.digests.is_resyncing() || may_be_restored || self.was_unattributed && self.is_sealed()
+        self.digests.is_resyncing()
+            || self.may_be_restored()
+            || self.was_unattributed && self.is_sealed()
     }
 
     fn replace_tree(&mut self, current: &mut Tree, mut tree: Box<Tree>, now: Now) {
