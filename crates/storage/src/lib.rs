@@ -25,6 +25,7 @@ mod exclusive;
 mod file_name;
 mod history;
 mod log;
+mod own_files;
 mod placement;
 mod policy;
 mod purge;
@@ -56,6 +57,7 @@ pub use log::{
     LogEnd, LogEntryBytes, LogOptions, LogRange, LogReader, LogStep, LogWriter, NEEDED_LOGS_MAX,
     frame_entry, truncate_log,
 };
+pub use own_files::FileCheck;
 pub use policy::SnapshotPolicy;
 pub use purge::purge;
 pub use recovery::{

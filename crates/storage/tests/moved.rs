@@ -6,8 +6,8 @@ use std::process::Command;
 
 use base::Zxid;
 use storage::{
-    DataDirectory, DirectoryOptions, EpochFile, Error, FrozenTree, LogOptions, LogWriter,
-    SnapshotOptions, Unthrottled, frame_entry,
+    DataDirectory, DirectoryOptions, EpochFile, Error, FileCheck, FrozenTree, LogOptions,
+    LogWriter, SnapshotOptions, Unthrottled, frame_entry,
 };
 use tempfile::TempDir;
 
@@ -87,4 +87,33 @@ fn a_directory_that_has_replaced_the_servers_is_not_changed() {
     assert!(directory.write_snapshot(&mut source, options, &mut Unthrottled).is_err());
     assert!(directory.stage_snapshot(1, &mut source, options).is_err());
     run(&folder, "rmdir data/version-2");
+}
+
+#[test]
+fn missing_files_are_repaired_only_among_the_servers_own() {
+    for (script, expected, is_writable) in [
+        ("touch data/version-2/notes", "complete", true),
+        ("rm */version-2/snapshot.0", "missing", true),
+        ("gzip */version-2/log.1", "missing", true),
+        ("rm */version-2/log.1 */version-2/snapshot.0", "replaced", true),
+        ("rm */version-2/log.1; touch data/version-2/snapshot.9", "replaced", false),
+        ("mv data/version-2 old", "replaced", false),
+    ] {
+        for logs in ["data", "logs"] {
+            let folder = tempfile::tempdir().unwrap();
+            let directory = open(&folder, logs);
+            directory.recover(&Default::default(), &mut |_| {}).unwrap();
+            directory.adopt_files();
+            let mut log =
+                directory.log_writer(LogOptions { preallocate_bytes: 0, force_sync: true });
+            write(&mut log, 1).unwrap();
+            run(&folder, script);
+            let found = match directory.check_files(Zxid(1)) {
+                FileCheck::Complete => "complete",
+                FileCheck::Missing(_) => "missing",
+                FileCheck::Replaced(_) => "replaced",
+            };
+            assert_eq!((found, write(&mut log, 2).is_ok()), (expected, is_writable), "{script}");
+        }
+    }
 }

@@ -7,6 +7,7 @@
 //! - No snapshot is taken of a tree that may not match the files, or may hold uncommitted
 //!   transactions. So no truncation removes a snapshot that this worker has started.
 
+mod file_repair;
 mod idle_detector;
 mod live_snapshot;
 mod ops;
@@ -22,6 +23,7 @@ use storage::{
     SnapshotSource, StagedSnapshot, frame_entry,
 };
 
+use self::file_repair::FileRepair;
 use self::idle_detector::IdleDetector;
 pub use self::live_snapshot::LiveSnapshot;
 pub use self::ops::quarantine_notice;
@@ -110,8 +112,7 @@ pub struct DiskWorker {
     since_snapshot: (u64, u64),
     /// `None` until something is logged.
     idle: Option<IdleDetector>,
-    /// True from the removal of the open log until a snapshot begins.
-    may_lack_files: bool,
+    repair: FileRepair,
 }
 
 impl DiskWorker {
@@ -139,7 +140,7 @@ impl DiskWorker {
             is_tree_committed: false,
             start_snapshot: StartSnapshot::default(),
             idle: None,
-            may_lack_files: false,
+            repair: FileRepair::default(),
             shared,
             settings,
             prng,
@@ -147,6 +148,7 @@ impl DiskWorker {
             since_snapshot,
         };
         worker.record_newest_snapshot();
+        worker.shared.directory.adopt_files();
         let is_committed = !recovery.is_member;
         mutant!(UncommittedSnapshotTaken, let is_committed = true);
         if is_committed {
@@ -271,20 +273,13 @@ impl DiskWorker {
             self.policy.record_snapshot(file.bytes);
         }
         self.begin_start_snapshot(host);
-        let is_due = match self.idle.is_some_and(|idle| idle.is_idle(host.now_ms())) {
+        let now_ms = host.now_ms();
+        self.check_files(now_ms, host)?;
+        let is_due = match self.idle.is_some_and(|idle| idle.is_idle(now_ms)) {
             true => self.is_snapshot_due_when_idle(),
             false => self.policy.is_due(self.since_snapshot.0, self.since_snapshot.1),
         };
-        if self.log.take_rewritten() {
-            tracing::warn!(
-                "the open log was removed, and has been written again; clean-up jobs must keep the \
-                 newest three logs and snapshots"
-            );
-            self.may_lack_files = true;
-        }
-        if (is_due || self.may_lack_files || self.needs_snapshot_to_roll())
-            && !host.is_snapshot_running()
-        {
+        if (is_due || self.needs_snapshot_to_roll()) && !host.is_snapshot_running() {
             self.roll_and_snapshot(host)?;
         }
         if self.settings.log_bytes_max.is_some_and(|max| self.log.file_bytes() > max) {
@@ -326,8 +321,10 @@ impl DiskWorker {
     /// # Errors
     /// Returns an error if the disk fails.
     pub fn stop(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
-        self.log.roll()?;
+        self.log.sync_watermark()?;
         host.join_snapshot();
+        self.finish_repair(host)?;
+        self.log.roll()?;
         // After a stop during synchronization, the log may be ahead of the epoch files. A
         // standalone server has no epoch files.
         self.shared.directory.advance_epochs(self.durable)
@@ -357,7 +354,7 @@ impl DiskWorker {
     }
 
     fn begin_snapshot(&mut self, snapshot: LiveSnapshot, host: &mut impl DiskHost) {
-        (self.since_snapshot, self.may_lack_files) = ((0, 0), false);
+        self.since_snapshot = (0, 0);
         self.policy.randomize_thresholds(&mut self.prng);
         host.spawn_snapshot(snapshot);
     }

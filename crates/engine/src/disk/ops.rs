@@ -142,6 +142,7 @@ impl DiskWorker {
     /// Creates a new log writer that appends after the directory's current contents. `last` is
     /// their last zxid, or 0 if that is unknown.
     fn reopen_log(&mut self, last: Zxid) {
+        self.shared.directory.adopt_files();
         self.log = self.shared.directory.log_writer(self.settings.log).with_last_zxid(last);
     }
 }

@@ -123,6 +123,7 @@ impl DiskThread {
         }
         while work.is_none() && !self.driver.log.is_closed() {
             self.start_requested_snapshot(worker)?;
+            worker.check_files(self.now_ms(), self)?;
             let log = &self.driver.log;
             work = log.take(log.has_snapshot_request().then_some(SNAPSHOT_REQUEST_INTERVAL));
         }

@@ -95,7 +95,7 @@ impl LogQueue {
     }
 
     /// Waits for the next unit of work. Returns `None` after the timeout, or once the queue is
-    /// closed and empty. A request for a snapshot ends a wait that has no timeout.
+    /// closed and empty. Without a timeout, it waits for a snapshot request or the next file check.
     pub(crate) fn take(&self, timeout: Option<Duration>) -> Option<Work> {
         let mut queue = self.lock();
         queue.is_worker_waiting = true;
@@ -103,7 +103,10 @@ impl LogQueue {
         match timeout {
             Some(timeout) => _ = self.changed.wait_while_for(&mut queue, waits, timeout),
             None => {
-                self.changed.wait_while(&mut queue, |it| waits(it) && !self.has_snapshot_request())
+                // The disk thread checks its files even if no work arrives.
+                let timeout = Duration::from_millis(engine::DiskWorker::FILE_CHECK_MS.into());
+                let waits = |it: &mut DiskQueue| waits(it) && !self.has_snapshot_request();
+                self.changed.wait_while_for(&mut queue, waits, timeout);
             }
         }
         queue.take()

@@ -2,6 +2,7 @@
 //! storage operations on them.
 
 mod ensemble_id;
+mod file_check;
 mod java_process;
 mod layout;
 mod lock;
@@ -27,10 +28,12 @@ use crate::disk::{Disk, DiskSpace, RealDisk};
 use crate::epochs::EpochFile;
 use crate::error::Error;
 use crate::exclusive::Exclusive;
+use crate::file_name::FileName;
 use crate::log::{
     LogOptions, LogRange, LogWriter, NewestSnapshot, list_logs, needed_logs, read_range,
     truncate_log,
 };
+use crate::own_files::OwnFiles;
 use crate::placement::Placement;
 use crate::purge::{purge, purge_keeping};
 use crate::recovery::{Origin, Progress, Recovered, RecoveryOptions, recover, start_empty};
@@ -60,6 +63,7 @@ pub struct DataDirectory {
     layout: Layout,
     locks: Vec<Lock>,
     pub(crate) placement: Arc<Placement>,
+    own_files: Arc<OwnFiles>,
     pub(crate) logs: Exclusive,
     pub(crate) snapshots: Exclusive,
     pub(crate) newest_snapshot: NewestSnapshot,
@@ -73,7 +77,9 @@ impl DataDirectory {
     fn new(disk: Arc<dyn Disk>, layout: Layout, locks: Vec<Lock>) -> DataDirectory {
         let (placement, logs, snapshots, newest_snapshot) = Default::default();
         let accepted_epoch = NO_EPOCH.into();
+        let dirs = [layout.snap_dir.clone(), layout.log_dir.clone()];
         DataDirectory {
+            own_files: Arc::new(OwnFiles::new(disk.clone(), dirs)),
             disk,
             layout,
             locks,
@@ -183,7 +189,8 @@ impl DataDirectory {
     pub fn log_writer(&self, options: LogOptions) -> LogWriter {
         let Layout { snap_dir, log_dir } = &self.layout;
         let writer = LogWriter::new(self.disk.clone(), log_dir, options);
-        let writer = writer.claiming(&self.logs, &self.newest_snapshot).placed(&self.placement);
+        let writer = writer.claiming(&self.logs, &self.newest_snapshot);
+        let writer = writer.placed(&self.placement, &self.own_files);
         if snap_dir == log_dir { writer } else { writer.record_name_in(snap_dir) }
     }
 
@@ -199,7 +206,11 @@ impl DataDirectory {
     ) -> Result<SnapshotFile, Error> {
         let _claim = self.snapshots.claim("snapshot started during another or an installation");
         self.placement.check()?;
+        // The file must not look like another server's between its rename and its record.
+        let name = FileName::Snapshot(source.view().last_zxid(), options.compression);
+        self.own_files.record(name, None);
         let file = write_snapshot(&*self.disk, &self.layout.snap_dir, source, options, throttle)?;
+        self.own_files.record_snapshot(name);
         self.newest_snapshot.set(self.snapshot_zxid().max(Some(file.zxid)));
         Ok(file)
     }

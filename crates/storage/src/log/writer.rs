@@ -19,6 +19,7 @@ use crate::disk::{Access, Disk, DiskFile};
 use crate::error::Error;
 use crate::exclusive::{Claim, Exclusive};
 use crate::file_name::{FileName, UNFINISHED_PREFIX};
+use crate::own_files::OwnFiles;
 use crate::placement::{Placement, moved_error};
 
 /// Options for writing the log.
@@ -70,6 +71,7 @@ pub struct LogWriter {
     /// The directory's log files.
     logs: Exclusive,
     placement: Arc<Placement>,
+    own_files: Option<Arc<OwnFiles>>,
     /// True if entries were appended since the place of the files was last checked.
     is_unchecked: bool,
     /// True if the open file was removed and has been written again, until that is reported.
@@ -113,6 +115,7 @@ impl LogWriter {
             last: Zxid::ZERO,
             logs: Exclusive::default(),
             placement: Arc::default(),
+            own_files: None,
             is_unchecked: false,
             is_rewritten: false,
             snapshot: NewestSnapshot::default(),
@@ -129,8 +132,8 @@ impl LogWriter {
     }
 
     /// Makes the writer fail once a directory of `placement` is no longer at its path.
-    pub(crate) fn placed(self, placement: &Arc<Placement>) -> LogWriter {
-        LogWriter { placement: placement.clone(), ..self }
+    pub(crate) fn placed(self, placement: &Arc<Placement>, own_files: &Arc<OwnFiles>) -> LogWriter {
+        LogWriter { placement: placement.clone(), own_files: Some(own_files.clone()), ..self }
     }
 
     /// Sets the last transaction that the log in the directory already holds.
@@ -198,12 +201,34 @@ impl LogWriter {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             _ => return Err(moved_error(&log.path)),
         }
+        if matches!(self.own_files.as_ref().and_then(|it| it.count()), Some((_, 1..))) {
+            return Err(moved_error(&log.path));
+        }
         self.is_rewritten = true;
-        log.rewrite(&*self.disk, &self.dir)
+        log.rewrite(&*self.disk, &self.dir)?;
+        self.record_open_file();
+        Ok(())
+    }
+
+    fn record_open_file(&self) {
+        if let Some((log, own_files)) = self.open.as_ref().zip(self.own_files.as_ref())
+            && let Some(name) = log.path.file_name().and_then(|it| FileName::parse(it.to_str()?))
+        {
+            own_files.record(name, log.file.identity());
+        }
+    }
+
+    /// Writes the open file again if it was removed, without waiting for the next append.
+    ///
+    /// # Errors
+    /// See [`sync`](LogWriter::sync).
+    pub fn rewrite_if_removed(&mut self) -> Result<(), Error> {
+        self.is_unchecked = true;
+        self.sync()
     }
 
     /// True once after the open file was removed and has been written again. The job that removed
-    /// it may have removed older files too, so a snapshot is due.
+    /// it may have removed older files too.
     pub fn take_rewritten(&mut self) -> bool {
         std::mem::take(&mut self.is_rewritten)
     }
@@ -263,6 +288,7 @@ impl LogWriter {
     fn write(&mut self, zxids: &RangeInclusive<Zxid>, entries: &[u8]) -> Result<(), Error> {
         if self.open.is_none() {
             self.open = Some(self.open_file(*zxids.start(), entries)?);
+            self.record_open_file();
         }
         let Some(log) = &mut self.open else { return Ok(()) };
         log.preallocate(entries.len() as u64, self.options.preallocate_bytes)?;
@@ -331,7 +357,9 @@ impl LogWriter {
         self.watermark = None;
         lower_watermark(&*self.disk, &self.dir, self.last)?;
         self.disk.remove(path).map_err(Error::io("remove", path))?;
-        self.names.pop();
+        if let Some((name, own_files)) = self.names.pop().zip(self.own_files.as_ref()) {
+            own_files.forget(FileName::Log(name));
+        }
         self.disk.sync_dir(&self.dir).map_err(Error::io("sync", &self.dir))
     }
 

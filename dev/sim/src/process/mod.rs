@@ -317,6 +317,12 @@ impl Process {
         self.worker.sync()?.map_or(Ok(()), |synced| self.worker.finish(&synced, &mut self.shell))
     }
 
+    /// Fsyncs the watermark, and checks the files.
+    pub(crate) fn do_idle_work(&mut self, now: Now) -> Result<(), Error> {
+        self.worker.sync_watermark()?;
+        self.worker.check_files(now.mono_ms, &mut self.shell)
+    }
+
     /// Closes the log, at the end of a graceful shutdown.
     pub(crate) fn stop_disk(&mut self) -> Result<(), Error> {
         self.shell.shared.disk_queue.lock().close();

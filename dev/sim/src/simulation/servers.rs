@@ -139,7 +139,7 @@ impl Simulation {
                 }
             }
             Step::Fsync => done = process.fsync(now),
-            Step::SyncWatermark => done = process.worker.sync_watermark(),
+            Step::SyncWatermark => done = process.do_idle_work(now),
             Step::Snapshot => match process.write_snapshot() {
                 Ok(Some(file)) => {
                     let members = host.lists.as_ref().map(|lists| &lists.committed);

@@ -1,0 +1,79 @@
+//! A running server has the whole tree, so it writes a snapshot if a job has deleted files that the
+//! next start needs (C-141).
+
+use storage::{Error, FileCheck};
+
+use super::{DiskHost, DiskWorker};
+
+#[derive(Debug, Default)]
+pub(super) struct FileRepair {
+    check_at_ms: i64,
+    /// The result of the last check, which is logged only once.
+    last: Option<FileCheck>,
+}
+
+impl DiskWorker {
+    /// The time between two checks of the files, in milliseconds.
+    pub const FILE_CHECK_MS: u32 = 3000;
+
+    /// Checks the files if that is due, and starts their repair. An idle shell must call this too.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails.
+    pub fn check_files(&mut self, now_ms: i64, host: &mut impl DiskHost) -> Result<(), Error> {
+        if self.log.take_rewritten() {
+            tracing::warn!(
+                "the open log was removed, and has been written again; clean-up jobs must keep the \
+                 newest three logs and snapshots"
+            );
+            self.repair.check_at_ms = now_ms;
+        }
+        if now_ms < self.repair.check_at_ms || self.has_unsynced() || host.is_snapshot_running() {
+            return Ok(());
+        }
+        self.repair.check_at_ms = now_ms + i64::from(Self::FILE_CHECK_MS);
+        self.repair_files(host)
+    }
+
+    /// Repairs the files at a stop, and waits for that.
+    pub(super) fn finish_repair(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
+        self.repair_files(host)?;
+        if host.join_snapshot().is_some() {
+            // This drops the record of a log that the snapshot has made unnecessary.
+            self.shared.directory.check_files(self.durable);
+        }
+        Ok(())
+    }
+
+    fn repair_files(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
+        let check = self.shared.directory.check_files(self.durable);
+        if self.repair.last.replace(check.clone()).as_ref() != Some(&check) {
+            log_check(&check);
+        }
+        let FileCheck::Missing(_) = check else { return Ok(()) };
+        self.log.rewrite_if_removed()?;
+        if self.may_snapshot() {
+            self.roll_to_new_file()?;
+            if let Some(snapshot) = self.take_view() {
+                self.begin_snapshot(snapshot.outliving_shutdown(), host);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn log_check(check: &FileCheck) {
+    match check {
+        FileCheck::Complete => {}
+        FileCheck::Missing(path) => tracing::warn!(
+            path = %path.display(),
+            "files that a start needs are missing; a new snapshot replaces them; clean-up jobs must \
+             keep the newest three logs and snapshots"
+        ),
+        FileCheck::Replaced(path) => tracing::error!(
+            path = %path.display(),
+            "files that a start needs are missing, as after a reset or a restore; unless that is \
+             intended, put them back before this server stops"
+        ),
+    }
+}
