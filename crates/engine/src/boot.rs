@@ -94,6 +94,11 @@ pub fn boot<E>(
     now: Now,
     seed: u64,
 ) -> Result<(Engine<E>, DiskWorker), Error> {
+    let has_standalone_writes = directory.has_standalone_writes()?;
+    if has_standalone_writes {
+        // Without a tail, the member asks for a snapshot instead of truncating these writes.
+        recovered.log_tail.clear();
+    }
     let core = match settings.quorum.clone() {
         None => ServerCore::standalone(settings.core.clone(), &recovered.tree, now),
         Some(quorum) => {
@@ -117,7 +122,8 @@ pub fn boot<E>(
         tree_options: settings.recovery.tree,
     });
     let options = (settings.disk, settings.recovery);
-    let worker = DiskWorker::new(shared.clone(), options, recovered.origin, since_snapshot, seed);
+    let files = (recovered.origin, has_standalone_writes);
+    let worker = DiskWorker::new(shared.clone(), options, files, since_snapshot, seed);
     Ok((Engine::new(core, shared), worker))
 }
 

@@ -15,7 +15,7 @@ mod start_snapshot;
 
 use std::sync::Arc;
 
-use base::{Prng, Zxid, mutant};
+use base::{Epoch, Prng, Zxid, mutant};
 use node::zab::Membership;
 use node::{DiskEvent, DiskOp, LogPosition};
 use storage::{
@@ -103,6 +103,8 @@ pub struct DiskWorker {
     staged: Option<(StagedSnapshot, Zxid)>,
     /// What happens to the current files when a snapshot is installed.
     old_files: OldFiles,
+    /// True while the marker of a standalone run on a member's files exists.
+    has_standalone_writes: bool,
     /// True if the tree matches the files and holds only committed transactions. A member's
     /// recovered tree has its whole log applied, so that is unknown until it has joined an epoch.
     is_tree_committed: bool,
@@ -119,7 +121,7 @@ impl DiskWorker {
     pub(crate) fn new(
         shared: Arc<Shared>,
         (settings, recovery): (DiskSettings, RecoveryOptions),
-        origin: Origin,
+        (origin, has_standalone_writes): (Origin, bool),
         since_snapshot: (u64, u64),
         seed: u64,
     ) -> DiskWorker {
@@ -146,6 +148,7 @@ impl DiskWorker {
             prng,
             durable,
             since_snapshot,
+            has_standalone_writes,
         };
         worker.record_newest_snapshot();
         worker.shared.directory.adopt_files();
@@ -197,6 +200,10 @@ impl DiskWorker {
         let payloads = batches.iter().flat_map(|batch| batch.append.payloads());
         payloads.for_each(|payload| frame_entry(payload, &mut self.frames));
         let (first, last) = (batches[0].append.entries[0].0, last_position(&batches).zxid);
+        if !self.recovery.is_member && !self.has_standalone_writes && first.epoch() > Epoch::ZERO {
+            self.shared.directory.set_standalone_writes(true)?;
+            self.has_standalone_writes = true;
+        }
         match &mut self.staged {
             Some((staged, _)) => staged.append(first..=last, &self.frames)?,
             None => self.log.append(first..=last, &self.frames)?,

@@ -31,14 +31,21 @@ impl DiskWorker {
                 directory.save_epoch(EpochFile::Current, epoch.into())?;
                 host.report(DiskEvent::CurrentEpochSaved(epoch));
             }
-            DiskOp::TreeCommitted(zxid) => self.handle_tree_committed(zxid),
+            DiskOp::TreeCommitted(zxid) => {
+                if self.recovery.is_member && std::mem::take(&mut self.has_standalone_writes) {
+                    directory.set_standalone_writes(false)?;
+                }
+                self.handle_tree_committed(zxid);
+            }
             DiskOp::UseStaged { snapshot, own, keeps_old_files } => {
                 let staged = self.shared.staging.lock().select(&snapshot)?;
                 self.staged =
                     Some((staged.expect("a snapshot is staged before use"), snapshot.zxid));
                 if keeps_old_files {
                     self.old_files = OldFiles::Kept;
-                } else if has_unique_txns(own, snapshot.zxid) {
+                } else if has_unique_txns(own, snapshot.zxid)
+                    || self.recovery.is_member && self.has_standalone_writes
+                {
                     tracing::warn!(
                         "this server holds transactions up to {own}, which the ensemble lacks; its files are kept as `replaced.*`"
                     );

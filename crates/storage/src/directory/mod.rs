@@ -9,6 +9,7 @@ mod lock;
 mod process_paths;
 mod quarantine;
 mod restoring;
+mod standalone;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,6 +24,7 @@ pub use lock::LOCK_FILE;
 use lock::Lock;
 pub use quarantine::QUARANTINE_FILE;
 pub use restoring::RESTORING_FILE;
+pub(crate) use standalone::STANDALONE_FILE;
 
 use crate::disk::{Disk, DiskSpace, RealDisk};
 use crate::epochs::EpochFile;

@@ -94,6 +94,7 @@ impl DataDirectory {
         self.layout.remove_watermarks(&*self.disk)?;
         let (dir, all) = (&self.layout.snap_dir, names(&*self.disk, &self.layout.snap_dir)?);
         OldFiles::Kept.dispose(&*self.disk, dir, ENSEMBLE_FILE, &all)?;
+        self.set_standalone_writes(false)?;
         self.lift_quarantine()?;
         Ok(count)
     }

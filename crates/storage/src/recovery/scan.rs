@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use base::{Zxid, mutant};
 
 use super::{Case, Epochs, Finding};
-use crate::directory::{ENSEMBLE_FILE, LOCK_FILE, Layout, QUARANTINE_FILE, RESTORING_FILE};
+use crate::directory::{
+    ENSEMBLE_FILE, LOCK_FILE, Layout, QUARANTINE_FILE, RESTORING_FILE, STANDALONE_FILE,
+};
 use crate::disk::{Disk, Entry};
 use crate::epochs::EpochFile;
 use crate::error::Error;
@@ -146,6 +148,7 @@ fn is_known(entry: &Entry) -> bool {
         WATERMARK_FILE,
         QUARANTINE_FILE,
         ENSEMBLE_FILE,
+        STANDALONE_FILE,
         WRITERS_FILE,
         EpochFile::Accepted.name(),
         EpochFile::Current.name(),
