@@ -36,6 +36,8 @@ pub enum TreeCheck {
     Differs,
     /// There is nothing to compare, and the tree may be a restored one. The learner gets a snapshot.
     Suspect,
+    /// The tree has nothing to lose, and the epoch is established. The learner gets a snapshot.
+    Blank,
 }
 
 /// What a learner tells a leader about itself.

@@ -29,6 +29,17 @@ pub(crate) fn may_be_restored(tree: &Tree) -> bool {
     epoch_start_digest(tree).is_some() && tree.sessions().next().is_none()
 }
 
+/// True if the tree has no znode or data of a user.
+pub(crate) fn is_blank(tree: &Tree) -> bool {
+    let has_only = |path, names: &[&str]| {
+        tree.node(path).is_none_or(|node| {
+            node.data().is_none_or(<[u8]>::is_empty)
+                && node.children().all(|it| names.contains(&it))
+        })
+    };
+    has_only("/", &["zookeeper"]) && has_only("/zookeeper", &["config", "quota"])
+}
+
 /// The digest that a learner reports. A leader sends a snapshot if it cannot compare the start of an
 /// epoch, which is worth it only after a restore.
 pub(crate) fn reported_digest(tree: &Tree) -> Option<TreeDigest> {

@@ -133,18 +133,13 @@ impl QuorumContext {
         }
     }
 
-    /// Validates the id and role that a connecting learner claims.
-    fn check_learner(&self, peer: ServerId, is_observer: bool) -> Result<(), String> {
+    /// Validates the id that a connecting learner claims.
+    fn check_learner(&self, peer: ServerId) -> Result<(), String> {
         let id = peer.0;
         if peer == self.me {
             Err(format!("its myid is {id}, like this server's"))
         } else if !self.directory.is_listed(peer) && !self.has_room_for_unlisted(peer) {
             Err(format!("there is no line server.{id} here"))
-        } else if is_observer && self.directory.view.borrow().configs().all(|it| it.is_voter(peer))
-        {
-            // Its acknowledgments would count toward a quorum, but an observer gives no such
-            // guarantee.
-            Err(format!("it is an observer, but server.{id} here lists it as a participant"))
         } else {
             Ok(())
         }
@@ -203,7 +198,7 @@ async fn read_handshake(
                 quorum.wait_for_hand_over().await;
             }
             quorum.check_port(learner, !is_follower, role).map_err(io::Error::other)?;
-            quorum.check_learner(learner, !is_follower).map_err(io::Error::other)?;
+            quorum.check_learner(learner).map_err(io::Error::other)?;
             let message = PeerMessage::decode_from_learner(&packet).map_err(io::Error::other)?;
             let link = Link::new(learner, transport);
             if packet.announces_extensions() {

@@ -24,7 +24,7 @@ impl<P> Context<'_, P> {
     /// This server's report to its learners. It does not matter whether a leader has data.
     pub(crate) fn leader_report(&self) -> IdentityReport {
         let identity = self.identity.as_ref().and_then(IdentityState::own).cloned();
-        IdentityReport { identity, has_data: true }
+        IdentityReport { identity, has_data: true, ..IdentityReport::default() }
     }
 
     /// True if this server, whose log ends at `last`, may follow a leader with this report.

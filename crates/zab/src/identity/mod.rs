@@ -100,6 +100,8 @@ pub struct IdentityReport {
     pub identity: Option<Identity>,
     /// False if the server has no transaction, and so nothing to lose.
     pub has_data: bool,
+    /// Set by a learner's caller: true if the tree has no znode of a user.
+    pub is_blank: bool,
 }
 
 impl IdentityReport {

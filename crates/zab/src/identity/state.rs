@@ -55,7 +55,7 @@ impl IdentityState {
     /// This server's report, if its log ends at `last`. Damaged files still belong to their id.
     pub(crate) fn report(&self, last: Zxid) -> IdentityReport {
         let has_data = last > Zxid::ZERO || last == Zxid::NONE && self.own.is_some();
-        IdentityReport { identity: self.own.clone(), has_data }
+        IdentityReport { identity: self.own.clone(), has_data, ..IdentityReport::default() }
     }
 
     /// Proposes a new id, unless the server has one.

@@ -6,7 +6,7 @@
 //! joined=1,2,3
 //! ```
 //! `joined=any` is [`Roster::Any`]. A clone adds `clone=true`, the file `epoch`, and a report
-//! `data`. Unknown keys are skipped, so that a later release can add some.
+//! `data` and `blank`. Unknown keys are skipped, so that a later release can add some.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -117,6 +117,9 @@ impl fmt::Display for IdentityReport {
         if let Some(identity) = &self.identity {
             write!(f, "{identity}")?;
         }
+        if self.is_blank {
+            writeln!(f, "blank=true")?;
+        }
         writeln!(f, "data={}", self.has_data)
     }
 }
@@ -126,6 +129,10 @@ impl FromStr for IdentityReport {
 
     fn from_str(text: &str) -> Result<IdentityReport, IdentityError> {
         let identity = find(text, "id").map(|_| text.parse()).transpose()?;
-        Ok(IdentityReport { identity, has_data: value(text, "data")? })
+        Ok(IdentityReport {
+            identity,
+            has_data: value(text, "data")?,
+            is_blank: find(text, "blank") == Some("true"),
+        })
     }
 }

@@ -43,7 +43,9 @@ impl Leader {
     pub(super) fn check_ping_quorum<P>(&mut self, ctx: &mut Context<'_, P>) {
         let last_ping = self.learners.last_ping();
         let is_answered = |ping_seq: &PingSeq| {
-            has_quorum(true, self.learners.select(|it| it.acked_ping() >= *ping_seq), ctx)
+            let has_answered =
+                self.learners.select(|it| !it.is_observer() && it.acked_ping() >= *ping_seq);
+            has_quorum(true, has_answered, ctx)
         };
         let ping_seqs = self.learners.iter().map(|(_, it)| it.acked_ping()).chain([last_ping]);
         let confirmed = ping_seqs.filter(is_answered).max().unwrap_or(0);

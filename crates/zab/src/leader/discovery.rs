@@ -93,6 +93,13 @@ impl Leader {
             self.drop_learner(from, Some(PeerFault::ConfigMismatch), ctx);
             return Ok(());
         }
+        let is_listed_voter = ctx.config.committed().is_voter(from)
+            && ctx.config.pending().is_none_or(|pending| pending.is_voter(from));
+        if info.is_observer && is_listed_voter && !self.is_leading() {
+            // An observer promises nothing, so it must not count toward the epoch's quorums.
+            self.drop_learner(from, None, ctx);
+            return Ok(());
+        }
         self.ahead.release(from);
         let vote = self.ahead.take_vote(from);
         let has_higher_epoch = accepted > self.epoch && ctx.config.is_voter(from);

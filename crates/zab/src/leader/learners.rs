@@ -199,7 +199,7 @@ impl LearnerSet {
             has_other_history: match info.check {
                 TreeCheck::Matches => false,
                 TreeCheck::Unknown => needs_proof(info, ctx),
-                TreeCheck::Differs | TreeCheck::Suspect => true,
+                TreeCheck::Differs | TreeCheck::Suspect | TreeCheck::Blank => true,
             },
             last_seen_ms: ctx.now_ms,
             supports_failover: info.supports_failover,
@@ -260,7 +260,7 @@ impl LearnerSet {
         ctx: &mut Context<'_, P>,
     ) -> bool {
         let (report, needs_proof) = (info.identity.as_deref(), needs_proof(info, ctx));
-        if needs_proof && info.check == TreeCheck::Matches {
+        if needs_proof && matches!(info.check, TreeCheck::Matches | TreeCheck::Blank) {
             ctx.change_identity(|state| state.add_to_roster(&Roster::Only([server].into())));
         }
         // A standalone server that joins gives up its data, and keeps its files.

@@ -332,7 +332,7 @@ fn the_text_form_round_trips() {
         let edited = format!("\u{feff}{}later=1\n", stored.to_string().replace('\n', " \r\n"));
         assert_eq!(edited.parse(), Ok(stored.clone()));
         for identity in [None, Some(stored.identity)] {
-            let report = IdentityReport { identity, has_data: true };
+            let report = IdentityReport { identity, has_data: true, ..IdentityReport::default() };
             assert_eq!(report.to_string().parse(), Ok(report));
         }
     }

@@ -70,6 +70,7 @@ fn any_report(prng: &mut Prng) -> Arc<IdentityReport> {
     Arc::new(IdentityReport {
         identity: prng.one_in(2).then_some(identity),
         has_data: prng.one_in(4),
+        ..IdentityReport::default()
     })
 }
 

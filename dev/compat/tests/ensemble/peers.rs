@@ -71,7 +71,7 @@ fn send_and_wait_for_close(address: SocketAddr, payload: &[u8]) -> Result<()> {
 /// own vote.
 #[test]
 fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
-    use PacketKind::{Ack, FollowerInfo, ObserverInfo, Request};
+    use PacketKind::{Ack, FollowerInfo, Request};
     let strict = |folder: &_| load::settings(folder).line("rookeeper.strictMembership=true");
     let mut ensemble = Ensemble::of(&ours(3)).settings(strict).start()?;
     ensemble[3].kill9()?;
@@ -83,7 +83,6 @@ fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
     for (port, payload, reason) in [
         (quorum, info(FollowerInfo, 9, 0), "there is no line server.9 here"),
         (quorum, info(FollowerInfo, own, 0), "like this server's"),
-        (quorum, info(ObserverInfo, 3, 0), "lists it as a participant"),
         (quorum, info(FollowerInfo, 3, 1 << 30), "its acceptedEpoch is implausible"),
         (quorum, packet(FollowerInfo, 0, &encoded(&3_i64)), "a ZooKeeper before 3.4"),
         (quorum, out_of_order.concat(), "unexpected packet"),

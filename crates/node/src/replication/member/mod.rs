@@ -90,6 +90,8 @@ pub(crate) struct QuorumMember {
     pub(crate) digests: DigestMonitor,
     /// The tree that the next FOLLOWERINFO or OBSERVERINFO reports.
     reported_tree: Option<TreeDigest>,
+    /// True if that packet reports a tree without a znode of a user.
+    is_blank: bool,
     /// The tree from the files or from the last snapshot, if that ends at the start of an epoch.
     first_tree: Option<TreeDigest>,
     /// True if the server has had data and no id since it last served.
@@ -142,6 +144,7 @@ impl QuorumMember {
             appends: Default::default(),
             digests: DigestMonitor::default(),
             reported_tree: None,
+            is_blank: false,
             first_tree: None,
             was_unattributed: false,
             tree_stage: TreeStage::Loaded,
@@ -396,6 +399,9 @@ impl QuorumMember {
     fn send_packet(&mut self, role: &mut Role, to: ServerId, mut packet: Packet<Entry>) {
         if let Packet::LearnerInfo(info) = &mut packet {
             info.tree = self.reported_tree;
+            if let Some(report) = info.identity.as_mut().filter(|it| it.is_unattributed()) {
+                Arc::make_mut(report).is_blank = self.is_blank;
+            }
         } else if let Packet::LeaderInfo(_, capabilities) = &mut packet {
             // An observer master prepares nothing, so it announces what its leader can prepare.
             let is_master = self.peer.followed_leader().is_some();

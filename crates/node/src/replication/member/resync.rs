@@ -9,7 +9,7 @@ use zab::{Input, LearnerInfo, Packet, TreeCheck};
 
 use super::QuorumMember;
 use crate::replication::digests::Electorate;
-use crate::replication::divergence::{check_tree, reported_digest};
+use crate::replication::divergence::{check_tree, is_blank, reported_digest};
 use crate::replication::{DigestReport, Effect, PeerMessage, Role};
 
 impl QuorumMember {
@@ -23,6 +23,7 @@ impl QuorumMember {
     ) {
         if self.has_tree() {
             self.reported_tree = reported_digest(tree).filter(|_| !self.digests.has_matched());
+            self.is_blank = is_blank(tree);
         }
         self.was_unattributed |= self.peer.identity_report().is_some_and(|it| it.is_unattributed());
         self.handle_zab_input(role, now, Input::Connected(leader));
@@ -47,6 +48,10 @@ impl QuorumMember {
         let is_restored = info.tree.is_some_and(|tree| tree.zxid.counter() == 0);
         let is_replaced = differs && (is_restored || self.is_confirmed_without(role, from));
         info.check = check.filter(|_| is_replaced || !differs).unwrap_or_default();
+        let is_blank = is_foreign && info.identity.as_ref().is_some_and(|it| it.is_blank);
+        if is_blank && info.check != TreeCheck::Matches && self.peer.serving_epoch().is_some() {
+            info.check = TreeCheck::Blank;
+        }
         let input = Input::Received(from, Packet::LearnerInfo(info));
         self.handle_zab_input(role, now, input);
         if is_replaced {
