@@ -31,14 +31,23 @@ impl From<QuorumConfig> for Membership {
     }
 }
 
+/// The list that a voter goes by.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct ReportedList {
+    list: Arc<QuorumConfig>,
+    reported_ms: i64,
+    /// True if the voter has no other leader than this server, and no newer history.
+    yields: bool,
+}
+
 /// A server's membership, and the unversioned member lists that differ from it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ConfigState {
     membership: Membership,
     is_dynamic: bool,
-    /// The different list that each voter has reported, and when. During a rolling restart that
+    /// The different list that each voter has reported. During a rolling restart that
     /// changes the list, a quorum of either list could elect a leader, and no version orders them.
-    foreign: BTreeMap<ServerId, (Arc<QuorumConfig>, i64)>,
+    foreign: BTreeMap<ServerId, ReportedList>,
     has_oracle: bool,
     /// The voter that the oracle lets be a quorum alone, and the one that it does without.
     lone_voter: Option<(ServerId, ServerId)>,
@@ -177,7 +186,24 @@ impl ConfigState {
     /// foreign list, which then cannot have a leader of its own.
     pub(crate) fn is_epoch_quorum(&self, agrees: impl Fn(ServerId) -> bool) -> bool {
         self.is_election_quorum(&agrees)
-            && self.foreign_lists().all(|(_, list)| list.quorum.is_met(&agrees))
+            && (self.is_foreign_list_waived()
+                || self.foreign_lists().all(|(_, list)| list.quorum.is_met(&agrees)))
+    }
+
+    /// True if the only voter with another list has a larger one and yields, and the others are a
+    /// quorum. That list still needs a quorum of this one, so it cannot have a leader of its own.
+    fn is_foreign_list_waived(&self) -> bool {
+        self.foreign.len() == 1
+            && self.is_quorum(|voter| !self.foreign.contains_key(&voter))
+            && self.foreign.values().all(|it| it.yields && is_larger(&it.list, self.committed()))
+    }
+
+    /// True if the server's list has no quorum among the voters of a smaller one, so that it may wait
+    /// for hosts that do not exist yet.
+    pub(crate) fn needs_new_hosts(&self, server: ServerId) -> bool {
+        let own = self.config_of(server);
+        let mut lists = self.foreign_lists().map(|(_, list)| list).chain([self.committed()]);
+        lists.any(|list| is_larger(own, list) && !own.quorum.is_met(|it| list.is_voter(it)))
     }
 
     /// True if the server counts toward [`ConfigState::is_epoch_quorum`].
@@ -226,7 +252,7 @@ impl ConfigState {
 
     /// The foreign lists, each with the voter that reports it.
     pub(crate) fn foreign_lists(&self) -> impl Iterator<Item = (ServerId, &Arc<QuorumConfig>)> {
-        self.foreign.iter().map(|(server, (list, _))| (*server, list))
+        self.foreign.iter().map(|(server, it)| (*server, &it.list))
     }
 
     /// True if a quorum of each foreign list has logged a proposal, so that a leader which that list
@@ -244,7 +270,7 @@ impl ConfigState {
 
     /// The configuration that a server goes by: its foreign list, or else the committed one.
     pub(crate) fn config_of(&self, server: ServerId) -> &QuorumConfig {
-        self.foreign.get(&server).map_or(self.committed(), |(list, _)| list)
+        self.foreign.get(&server).map_or(self.committed(), |it| &it.list)
     }
 
     /// Records the list that a server reports. Returns true if no voter has reported it before.
@@ -252,6 +278,7 @@ impl ConfigState {
         &mut self,
         from: ServerId,
         list: Arc<QuorumConfig>,
+        yields: bool,
         now_ms: i64,
     ) -> bool {
         let own = self.committed();
@@ -263,7 +290,7 @@ impl ConfigState {
             return false;
         }
         let is_new = self.foreign_lists().all(|(_, known)| known.quorum != list.quorum);
-        self.foreign.insert(from, (list, now_ms));
+        self.foreign.insert(from, ReportedList { list, reported_ms: now_ms, yields });
         is_new
     }
 
@@ -274,8 +301,12 @@ impl ConfigState {
 
     /// Forgets the lists that were last reported before this time.
     pub(crate) fn expire_lists(&mut self, before_ms: i64) {
-        self.foreign.retain(|_, (_, reported_ms)| *reported_ms >= before_ms);
+        self.foreign.retain(|_, it| it.reported_ms >= before_ms);
     }
+}
+
+fn is_larger(list: &QuorumConfig, other: &QuorumConfig) -> bool {
+    list.quorum.voters().count() > other.quorum.voters().count()
 }
 
 /// The other voter, if the configuration is a majority of `voter` and one more.

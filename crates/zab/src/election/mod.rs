@@ -358,6 +358,8 @@ impl Election {
         notification.round < self.round
             || notification.round == self.round
                 && could_agree
+                // The sender may not know that list, and would reply in turn.
+                && (mine > notification.vote || !ctx.config.needs_new_hosts(notification.vote.leader))
                 && is_better(mine, notification.vote, ctx)
     }
 
@@ -564,7 +566,8 @@ fn has_no_database(vote: Vote) -> bool {
 }
 
 fn is_better(new: Vote, old: Vote, ctx: ElectionContext<'_>) -> bool {
-    let is_newer = new > old;
+    let rank = |it: Vote| (it.epoch, it.zxid, !ctx.config.needs_new_hosts(it.leader), it.leader);
+    let is_newer = rank(new) > rank(old);
     mutant!(GreatestIdWins, let is_newer = new.leader > old.leader);
     let may_lead = |vote: Vote| ctx.config.may_lead(vote.leader, vote.zxid);
     may_lead(new) && (is_newer || !may_lead(old))

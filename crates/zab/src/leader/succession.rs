@@ -31,7 +31,7 @@ impl Leader {
         ctx: &Context<'_, P>,
     ) -> Result<(), TransferError> {
         let timeout_ms = self.failover_timeout_ms().ok_or(TransferError::Unsupported)?;
-        if !ctx.config.committed().quorum.may_lead(server) {
+        if !ctx.config.committed().quorum.may_lead(server) || ctx.config.needs_new_hosts(server) {
             return Err(TransferError::NotEligible);
         }
         let is_ready = self.learners.select(|learner| {

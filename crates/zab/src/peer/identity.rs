@@ -127,7 +127,10 @@ impl<P: Clone> Peer<P> {
             // The reply shows the sender why it stays out.
             self.election.announce_result(from);
         }
-        self.config.forget_list(from);
+        // A list that is recorded anew starts a round, so it must outlast a foreign vote.
+        if is_foreign_sender {
+            self.config.forget_list(from);
+        }
         self.election.handle_unreachable(from, ElectionContext { now_ms, config: &self.config });
         true
     }

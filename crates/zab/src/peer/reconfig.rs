@@ -94,7 +94,10 @@ impl<P: Clone> Peer<P> {
                 | Role::Leading(_) => self.start_election(now_ms, Some(ElectionCause::NewConfig)),
             }
         }
-        let is_new = self.config.record_list(from, report.committed.clone(), now_ms);
+        let Notification { state, vote, .. } = notification;
+        let is_newer = (vote.epoch, vote.zxid) > (self.epochs.current(), self.history.last());
+        let yields = vote.leader == self.me || state == State::Looking && !is_newer;
+        let is_new = self.config.record_list(from, report.committed.clone(), yields, now_ms);
         if is_new && self.role.epoch().is_none() {
             let (config, reported_by) = (report.committed, Some(from));
             self.effects.push_back(Effect::AwaitingQuorum { config, reported_by });
