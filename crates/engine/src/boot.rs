@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use base::{Now, Prng, Zxid};
+use base::{Epoch, Now, Prng, Zxid};
 use bytes::Bytes;
 use node::zab::{EnsembleId, Epochs, History, Retention};
 use node::{
@@ -14,7 +14,7 @@ use storage::{DataDirectory, Error, Origin, Progress, Recovered, RecoveryOptions
 use tree::Watches;
 
 use crate::disk::{DiskSettings, DiskWorker, quarantine_notice, snapshot_before_start};
-use crate::identity::read_identity;
+use crate::identity::{read_evidence, read_identity};
 use crate::shared::{Shared, WatchMutex};
 use crate::turn::Engine;
 
@@ -49,8 +49,11 @@ pub fn recover(
         .is_some_and(|quorum| quorum.ensemble.quorum.is_met(|server| server != quorum.me));
     let mut recovered = match directory.recover(&settings.recovery, progress) {
         Err(Error::Refused(finding)) if is_dispensable && finding.case.is_loss() => {
-            let empty = directory.start_empty(settings.recovery.tree)?;
-            if empty.epochs.accepted.is_none() {
+            let empty = directory.start_empty(settings.recovery.tree, &finding)?;
+            let is_standalone_copy = empty
+                .remains
+                .is_some_and(|it| it.live_copy_end.is_some() && it.durable.epoch() == Epoch::ZERO);
+            if empty.epochs.accepted.is_none() && !is_standalone_copy {
                 // `acceptedEpoch` is lost too, so the server could accept an epoch that it must
                 // reject.
                 return Err(Error::Refused(finding));
@@ -140,8 +143,12 @@ fn durable_state(
     let retention = Retention { count: options.tail_entries_max, bytes: options.tail_bytes_max };
     let tail = std::mem::take(&mut recovered.log_tail);
     let entries = tail.entries.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
+    let epochs = Epochs::from_files(recovered.epochs.accepted, recovered.epochs.current);
+    let evidence = recovered.remains.map(|remains| read_evidence(directory, remains, epochs));
     Ok(DurableState {
-        epochs: Epochs::from_files(recovered.epochs.accepted, recovered.epochs.current),
+        epochs,
+        evidence: evidence.transpose()?,
+        has_standalone_writes: directory.has_standalone_writes()?,
         is_quarantined: quarantine.is_some(),
         identity: read_identity(directory)?,
         spare_id: EnsembleId(Prng::new(seed).bits()),

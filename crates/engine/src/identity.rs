@@ -1,8 +1,8 @@
 //! Reads and changes the stored identity of a member's ensemble (C-150).
 
-use base::{Epoch, ServerId};
-use node::zab::{EnsembleId, Identity, Roster, StoredIdentity};
-use storage::{DataDirectory, Error};
+use base::{Epoch, ServerId, Zxid};
+use node::zab::{EnsembleId, Epochs, Evidence, Identity, Roster, StoredIdentity};
+use storage::{DataDirectory, Error, Remains};
 
 /// The identity that the member's data has. A damaged file counts as none, because a member without
 /// an id can still rejoin its ensemble.
@@ -20,6 +20,22 @@ pub fn read_identity(directory: &DataDirectory) -> Result<Option<StoredIdentity>
         tracing::warn!(file = %file.display(), %error, "ensemble id unreadable; taking the leader's");
     };
     Ok(text.parse().inspect_err(warn).ok())
+}
+
+/// The evidence of a member whose files were refused. Its id counts even if all its data is gone.
+pub(crate) fn read_evidence(
+    directory: &DataDirectory,
+    Remains { durable, live_copy_end }: Remains,
+    epochs: Epochs,
+) -> Result<Evidence, Error> {
+    let identity = directory.read_ensemble_file()?.and_then(|text| text.parse::<Identity>().ok());
+    Ok(Evidence {
+        ensemble: identity.filter(|it| it.is_committed).map(|it| it.id.0),
+        epoch: epochs.current.max(durable.epoch()),
+        last: live_copy_end.unwrap_or(Zxid::NONE),
+        durable,
+        is_intact: false,
+    })
 }
 
 /// Makes the data of the stopped member `me` belong to the ensemble with this id.

@@ -61,7 +61,8 @@ pub use own_files::FileCheck;
 pub use policy::SnapshotPolicy;
 pub use purge::purge;
 pub use recovery::{
-    Case, Epochs, Finding, LogTail, Origin, Progress, Recovered, RecoveryOptions, Verdict, recover,
+    Case, Epochs, Finding, LogTail, Origin, Progress, Recovered, RecoveryOptions, Remains, Verdict,
+    recover,
 };
 pub use retention::HistoryRetention;
 pub use snapshot::{

@@ -17,6 +17,7 @@ use base::{Epoch, ServerId, Zxid};
 
 use crate::config::{Membership, QuorumConfig};
 use crate::epochs::Epochs;
+use crate::evidence::Evidence;
 use crate::history::{History, LogPosition};
 use crate::identity::{EnsembleId, ForeignServer, IdentityReport, StoredIdentity};
 use crate::packet::{Packet, PingSeq};
@@ -29,6 +30,10 @@ pub struct InitialState<P> {
     pub epochs: Epochs,
     /// The end of the recovered log.
     pub history: History<P>,
+    /// What the files show, if the history is lost.
+    pub evidence: Option<Evidence>,
+    /// True if a standalone server has continued the history, so that its zxids prove nothing.
+    pub has_standalone_writes: bool,
     /// True if a quarantine was recorded before the start.
     pub is_quarantined: bool,
     /// The stored identity, and a random id for an ensemble that has none. With `None`, the server
@@ -45,6 +50,8 @@ impl<P> InitialState<P> {
         InitialState {
             epochs,
             history,
+            evidence: None,
+            has_standalone_writes: false,
             is_quarantined: false,
             identity: None,
             observer_master_seed: None,
@@ -163,6 +170,8 @@ pub enum Effect<P> {
     Restore(LogPosition),
     /// [`Input::Restore`] has failed, and has changed nothing.
     RestoreCanceled,
+    /// Builds the tree from a live copy, whose history is now this server's.
+    LoadLiveCopy,
     /// Makes `acceptedEpoch` durable.
     SaveAcceptedEpoch(Epoch),
     /// Saves `acceptedEpoch` again, unchanged. A failure must not stop the server.

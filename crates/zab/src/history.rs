@@ -97,6 +97,12 @@ impl<P: Clone> History<P> {
         History::recovered(Zxid::NONE, [], Zxid::ZERO, retention)
     }
 
+    /// Turns a lost history into that of files which end at `last`.
+    pub(crate) fn recover_upto(&mut self, last: Zxid) {
+        assert!(self.is_lost(), "a history is replaced by older files");
+        *self = History::recovered(last, [], Zxid::ZERO, self.retention);
+    }
+
     /// True if the server has no database.
     #[must_use]
     pub fn is_lost(&self) -> bool {

@@ -35,6 +35,7 @@ mod contract;
 mod detector;
 mod election;
 mod epochs;
+mod evidence;
 mod history;
 mod identity;
 mod leader;
@@ -55,6 +56,7 @@ pub use contract::{
     Effect, ElectionCause, InitialState, Input, LeaderLostReason, PeerFault, StepDownReason,
 };
 pub use epochs::Epochs;
+pub use evidence::Evidence;
 pub use history::{History, LogPosition, Retention};
 pub use identity::{
     EnsembleId, ForeignServer, Identity, IdentityError, IdentityReport, Roster, StoredIdentity,

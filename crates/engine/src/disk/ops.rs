@@ -3,7 +3,7 @@
 
 use base::{Epoch, Zxid};
 use node::{DiskEvent, DiskOp, LogPosition, Reload};
-use storage::{EpochFile, Error, OldFiles, has_unique_txns};
+use storage::{EpochFile, Error, OldFiles, RecoveryOptions, has_unique_txns};
 
 use super::{DiskHost, DiskWorker};
 
@@ -18,6 +18,7 @@ impl DiskWorker {
                 self.reopen_log(self.durable);
                 self.reload(host)?;
             }
+            DiskOp::LoadLiveCopy => self.load_live_copy(host)?,
             DiskOp::SaveAcceptedEpoch(epoch) => {
                 directory.save_epoch(EpochFile::Accepted, epoch.into())?;
                 host.report(DiskEvent::AcceptedEpochSaved(epoch));
@@ -34,6 +35,10 @@ impl DiskWorker {
             DiskOp::TreeCommitted(zxid) => {
                 if self.recovery.is_member && std::mem::take(&mut self.has_standalone_writes) {
                     directory.set_standalone_writes(false)?;
+                }
+                if self.staged.is_none() {
+                    // Even a live copy is the ensemble's history from now on.
+                    self.old_files = OldFiles::Removed;
                 }
                 self.handle_tree_committed(zxid);
             }
@@ -142,6 +147,18 @@ impl DiskWorker {
         self.recovery.tree.hash_seed = self.prng.bits();
         self.is_tree_committed = false;
         let recovered = self.shared.directory.recover(&self.recovery, &mut |_| {})?;
+        host.report(DiskEvent::Reloaded(Box::new(recovered.tree)));
+        Ok(())
+    }
+
+    fn load_live_copy(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
+        self.recovery.tree.hash_seed = self.prng.bits();
+        let options = RecoveryOptions { accepts_live_copy: true, ..self.recovery };
+        let recovered = self.shared.directory.recover(&options, &mut |_| {})?;
+        recovered.warnings().for_each(|finding| tracing::warn!("{finding}"));
+        self.durable = recovered.tree.last_zxid();
+        self.shared.directory.advance_epochs(self.durable)?;
+        self.reopen_log(self.durable);
         host.report(DiskEvent::Reloaded(Box::new(recovered.tree)));
         Ok(())
     }

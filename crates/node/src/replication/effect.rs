@@ -153,6 +153,8 @@ pub enum DiskOp {
     /// Rebuilds the tree from disk, and reports it with [`DiskEvent::Reloaded`]. The tree was freed
     /// for a snapshot that did not arrive.
     Reload,
+    /// Like [`DiskOp::Reload`], for a live copy that the start has refused.
+    LoadLiveCopy,
     /// Makes `acceptedEpoch` durable, and reports it.
     SaveAcceptedEpoch(Epoch),
     /// Saves `acceptedEpoch` again, unchanged, and reports that or the failure.

@@ -37,6 +37,10 @@ pub struct QuorumSettings {
 pub struct DurableState {
     /// The contents of the epoch files.
     pub epochs: Epochs,
+    /// What the files show, if they are damaged.
+    pub evidence: Option<zab::Evidence>,
+    /// True if a standalone server has written since the member last joined an epoch.
+    pub has_standalone_writes: bool,
     /// True if an earlier run has recorded a [quarantine](super::DiskOp::Quarantine).
     pub is_quarantined: bool,
     /// The identity of the ensemble that the data belongs to, if it has one.

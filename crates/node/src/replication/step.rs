@@ -26,6 +26,7 @@ pub(crate) enum TreeStep {
     Truncate(LogPosition),
     ReceiveSnapshot(LogPosition),
     SaveCurrentEpoch(Epoch),
+    LoadLiveCopy,
 }
 
 /// A step of a restore.

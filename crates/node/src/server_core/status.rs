@@ -163,6 +163,12 @@ impl ServerCore {
         self.replication.member()?.peer.failover_timeout_ms()
     }
 
+    /// True if too many voters had lost their data at the last election to rule out lost writes.
+    #[must_use]
+    pub fn may_lack_writes(&self) -> bool {
+        self.replication.member().is_some_and(|member| member.peer.may_lack_writes())
+    }
+
     /// True while this server holds its clients through an election.
     #[must_use]
     pub fn is_holding_clients(&self) -> bool {

@@ -47,6 +47,9 @@ impl StateLog {
                     failover_timeout_ms = core.failover_timeout_ms(),
                     "state changed to {state}; this server serves clients"
                 );
+                if *mode == ServerMode::Leading && core.may_lack_writes() {
+                    tracing::warn!(myid, %zxid, "leading members without data; later writes that they had are missing");
+                }
             }
             Effect::Send(to, PeerMessage::Zab(Packet::Diff(zxid))) => {
                 log_sync(me, *to, "DIFF", *zxid)

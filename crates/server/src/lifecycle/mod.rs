@@ -51,7 +51,7 @@ use crate::disk::writers::WritersThread;
 use crate::driver::Driver;
 use crate::metrics::Metrics;
 use crate::net::tls::ServerTls;
-use crate::quorum::{Ports, QuorumTasks};
+use crate::quorum::{Ports, QuorumTasks, announce_loading};
 use crate::runtime::{Stage, random_seed, single_threaded};
 
 /// How long shutdown waits for the inbox to drain while clients keep sending.
@@ -193,7 +193,7 @@ impl Server {
         let runtime = single_threaded()?;
         let settings = engine_settings(config);
         let systemd = ServiceManager::from_env().map(Arc::new);
-        let loading = load(config, &settings, &metrics, systemd.clone());
+        let loading = load(config, &tls, &settings, &metrics, systemd.clone());
         let loading = bind_client_ports_during(config, &tls, loading);
         let ((directory, recovered, ports), client_ports) = runtime.block_on(loading)?;
         remove_spool(directory.layout());
@@ -327,11 +327,12 @@ impl Server {
 /// Waits until a member's ports can be bound, recovers the data, and binds them.
 async fn load(
     config: &ServerConfig,
+    tls: &ServerTls,
     settings: &EngineSettings,
     metrics: &Metrics,
     systemd: Option<Arc<ServiceManager>>,
 ) -> Result<(Arc<DataDirectory>, Recovered, Option<Ports>), ServerError> {
-    // The ports stay closed during recovery; otherwise elections would wait for this member.
+    // Elections would wait for a port that is open and silent during recovery.
     drop(bind_peer_ports(config).await?);
     let (owned, settings, metrics) = (config.clone(), settings.clone(), metrics.clone());
     let recovering = tokio::task::spawn_blocking(move || {
@@ -344,7 +345,10 @@ async fn load(
         let recovered = recover(&owned, &settings, &directory, &metrics, systemd.as_deref());
         recovered.map(|recovered| (directory, recovered))
     });
-    let (directory, recovered) = recovering.await.map_err(std::io::Error::from)??;
+    let (directory, recovered) = tokio::select! {
+        recovered = recovering => recovered.map_err(std::io::Error::from)??,
+        never = announce_loading(config.ensemble.as_ref(), &tls.peers) => match never {},
+    };
     Ok((directory, recovered, bind_peer_ports(config).await?))
 }
 

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use base::ServerId;
 use bytes::{Buf, BytesMut};
 use engine::{Caller, Contest};
-use node::zab::{Input, Notification};
+use node::zab::{IdentityReport, Input, Membership, Notification};
 use node::{PeerInput, WrongProtocol, encode_notification};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
@@ -127,6 +127,38 @@ pub(super) struct ElectionLink {
 
 type Connection = (Transport, BytesMut);
 
+/// Connects to an election port, sends the greeting, and authenticates.
+pub(super) async fn dial_and_greet(
+    directory: &Directory,
+    auth: &PeerAuth,
+    me: ServerId,
+    multi_address: MultiAddress,
+    endpoints: &[Endpoint],
+) -> io::Result<Connection> {
+    let (transport, endpoint) = directory.dial(endpoints).await?;
+    let addresses = directory.view.borrow().own.peers.iter().map(election_address).collect();
+    let (greeting, mut bytes) = (ElectionGreeting { server: me, addresses }, Vec::new());
+    match multi_address.is_enabled {
+        true => greeting.write_v2(&mut bytes),
+        false => greeting.write(&mut bytes),
+    }
+    transport.write_all(bytes).await?;
+    let received = auth.initiate(&transport, endpoint.host.name()).await?;
+    Ok((transport, received))
+}
+
+pub(super) fn frame_notification(
+    notification: Notification,
+    membership: &Membership,
+    identity: Option<&IdentityReport>,
+) -> Vec<u8> {
+    let mut frame = Vec::new();
+    let start = begin_frame(&mut frame);
+    encode_notification(notification, membership, identity).write(&mut frame);
+    end_frame(&mut frame, start);
+    frame
+}
+
 impl ElectionLink {
     pub(super) fn new(
         context: Rc<LinkContext>,
@@ -208,7 +240,8 @@ impl ElectionLink {
             let claimed = std::mem::take(&mut self.claimed).into_iter();
             endpoints.extend(claimed.filter(|it| !endpoints.contains(it)).collect::<Vec<_>>());
         }
-        match self.try_connect(&endpoints).await {
+        let LinkContext { directory, auth, me, multi_address, .. } = &*self.context;
+        match dial_and_greet(directory, auth, *me, *multi_address, &endpoints).await {
             Ok(connection) => {
                 if self.unreachable.take().is_some() {
                     tracing::info!(server = self.peer.0, "peer reachable again");
@@ -232,21 +265,6 @@ impl ElectionLink {
                 None
             }
         }
-    }
-
-    async fn try_connect(&self, endpoints: &[Endpoint]) -> io::Result<Connection> {
-        let LinkContext { directory, auth, me, multi_address, .. } = &*self.context;
-        let (transport, endpoint) = directory.dial(endpoints).await?;
-        let own = self.view.borrow().own.peers.clone();
-        let addresses = own.iter().map(election_address).collect();
-        let (greeting, mut bytes) = (ElectionGreeting { server: *me, addresses }, Vec::new());
-        match multi_address.is_enabled {
-            true => greeting.write_v2(&mut bytes),
-            false => greeting.write(&mut bytes),
-        }
-        transport.write_all(bytes).await?;
-        let received = auth.initiate(&transport, endpoint.host.name()).await?;
-        Ok((transport, received))
     }
 
     fn submit(&self, input: Input<node::Entry>) {
@@ -384,12 +402,7 @@ impl ElectionLink {
     async fn send_vote(&mut self, transport: &Transport) -> io::Result<()> {
         let Some(message) = *self.vote.borrow_and_update() else { return Ok(()) };
         let identity = self.context.driver.links.as_ref().and_then(|it| it.identity.lock().clone());
-        let notification =
-            encode_notification(message, &self.view.borrow().membership, identity.as_ref());
-        let mut frame = Vec::new();
-        let start = begin_frame(&mut frame);
-        notification.write(&mut frame);
-        end_frame(&mut frame, start);
+        let frame = frame_notification(message, &self.view.borrow().membership, identity.as_ref());
         timeout(WRITE_TIMEOUT, transport.write_all(frame)).await?
     }
 

@@ -134,7 +134,9 @@ fn claimed_endpoints(greeting: &ElectionGreeting, directory: &Directory) -> Vec<
     greeting.addresses.iter().filter_map(endpoint).take(CLAIMED_MAX).collect()
 }
 
-async fn read_greeting(transport: &Transport) -> io::Result<(ElectionGreeting, BytesMut)> {
+pub(super) async fn read_greeting(
+    transport: &Transport,
+) -> io::Result<(ElectionGreeting, BytesMut)> {
     let mut received = BytesMut::new();
     loop {
         if let Some((greeting, consumed)) =

@@ -6,6 +6,7 @@ mod directory;
 mod election_link;
 mod election_port;
 mod keepalive;
+mod loading;
 mod master_port;
 mod oracle;
 mod quorum_port;
@@ -15,6 +16,7 @@ mod snapshot;
 mod sync;
 mod tickets;
 
+pub(crate) use loading::announce_loading;
 pub use setup::has_quorum_without_me;
 pub(crate) use setup::{
     PEER_BACKLOG, PeerAcceptors, Ports, QuorumTasks, open_ports, peer_addresses, quorum_settings,

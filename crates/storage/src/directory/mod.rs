@@ -38,7 +38,9 @@ use crate::log::{
 use crate::own_files::OwnFiles;
 use crate::placement::Placement;
 use crate::purge::{purge, purge_keeping};
-use crate::recovery::{Origin, Progress, Recovered, RecoveryOptions, recover, start_empty};
+use crate::recovery::{
+    Finding, Origin, Progress, Recovered, RecoveryOptions, recover, start_empty,
+};
 use crate::retention::HistoryRetention;
 use crate::snapshot::{
     Candidate, SnapshotFile, SnapshotOptions, SnapshotSource, Throttle, candidates,
@@ -180,8 +182,8 @@ impl DataDirectory {
     ///
     /// # Errors
     /// Returns an error if the disk fails.
-    pub fn start_empty(&self, tree: tree::Options) -> Result<Recovered, Error> {
-        let begun = start_empty(&*self.disk, &self.layout, tree)?;
+    pub fn start_empty(&self, tree: tree::Options, refusal: &Finding) -> Result<Recovered, Error> {
+        let begun = start_empty(&*self.disk, &self.layout, tree, refusal)?;
         self.locks.iter().for_each(Lock::keep_file);
         Ok(begun)
     }

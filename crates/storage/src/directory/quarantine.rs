@@ -11,6 +11,7 @@ use crate::disk::Access;
 use crate::epochs::write_atomically;
 use crate::error::Error;
 use crate::file_name::FileName;
+use crate::recovery::INITIALIZE_MARKER;
 use crate::staging::{OldFiles, STAGED_PREFIX, names, remove_if_exists};
 
 /// The file whose presence marks a member as quarantined.
@@ -61,11 +62,19 @@ impl DataDirectory {
         self.disk.sync_dir(dir).map_err(Error::io("sync", dir))
     }
 
-    /// Removes the durability watermarks, so that the next start accepts restored, older files.
+    /// Removes the durability watermarks, so that the next start accepts restored, older files. If
+    /// there are none, it starts a new database.
     ///
     /// # Errors
     /// If the disk fails.
     pub fn accept_restored_files(&self) -> Result<(), Error> {
+        if let Some(dir) = self.layout.snap_dir.parent()
+            && !self.has_data_files()?
+        {
+            let marker = dir.join(INITIALIZE_MARKER);
+            self.disk.create(&marker).map_err(Error::io("create", &marker))?;
+            self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
+        }
         self.layout.remove_watermarks(&*self.disk)
     }
 

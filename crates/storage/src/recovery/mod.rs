@@ -12,9 +12,10 @@
 //!
 //! A copy of a running server's directory has a watermark that is newer than its log. If the
 //! watermark file is known to be a copy, a standalone server accepts a log that ends early (C-131).
-//! A member does not, because its vote would stand for transactions that it lacks.
+//! A member does so only on request, because its vote would stand for transactions that it lacks.
 
 mod case;
+mod remains;
 mod replay;
 mod scan;
 
@@ -35,9 +36,11 @@ use crate::retention::HistoryRetention;
 use crate::snapshot::{FrozenTree, SnapshotOptions, Unthrottled, load_snapshot, write_snapshot};
 use crate::staging::{finish_install, is_staged};
 pub use case::{Case, Finding, Verdict};
+pub use remains::Remains;
 pub use replay::LogTail;
 use replay::{LogOrder, Replay};
 use scan::DirectoryScan;
+pub(crate) use scan::INITIALIZE_MARKER;
 
 /// The timeout of a session that is known only from its ephemerals, in milliseconds.
 const UNKNOWN_TIMEOUT_MS: i32 = 10_000;
@@ -55,6 +58,8 @@ pub struct RecoveryOptions {
     pub db_autocreate: bool,
     /// Whether the server is an ensemble member, whose vote depends on its epoch files.
     pub is_member: bool,
+    /// Whether a member accepts a live copy, as a standalone server does.
+    pub accepts_live_copy: bool,
     /// The maximum number of trailing log entries to return, for synchronizing learners.
     pub tail_entries_max: usize,
     /// The maximum total size of those entries, in bytes.
@@ -77,6 +82,7 @@ impl Default for RecoveryOptions {
             trust_empty: false,
             db_autocreate: true,
             is_member: false,
+            accepts_live_copy: false,
             tail_entries_max: 0,
             tail_bytes_max: usize::MAX,
             is_running: false,
@@ -145,6 +151,8 @@ pub struct Recovered {
     pub replayed_bytes: u64,
     /// The epoch files.
     pub epochs: Epochs,
+    /// What the files still show, if a member starts without them.
+    pub remains: Option<Remains>,
     /// The last entries of the log.
     pub log_tail: LogTail,
     /// All cases that were found. Those with the verdict [`Warn`](Verdict::Warn) should be logged.
@@ -170,8 +178,11 @@ pub(crate) fn start_empty(
     disk: &dyn Disk,
     layout: &Layout,
     tree: tree::Options,
+    refusal: &Finding,
 ) -> Result<Recovered, Error> {
-    for path in DirectoryScan::run(disk, layout)?.unfinished {
+    let survey = DirectoryScan::run(disk, layout)?;
+    let remains = Remains::read(disk, layout, &survey, refusal)?;
+    for path in survey.unfinished {
         disk.remove(&path).map_err(Error::io("remove", &path))?;
     }
     let (epochs, findings) = scan::epochs(disk, layout, Zxid::ZERO)?;
@@ -181,6 +192,7 @@ pub(crate) fn start_empty(
         replayed_txns: 0,
         replayed_bytes: 0,
         epochs,
+        remains: Some(remains),
         log_tail: LogTail::default(),
         findings,
         purged: Ok(Vec::new()),
@@ -213,11 +225,10 @@ pub fn recover(
     let (synced, is_copy) = (synced.map(|it| it.0), synced.is_some_and(|it| it.1));
     mutant!(LiveCopyRefused, let is_copy = false);
     mutant!(DamageTakenForCopy, let is_copy = true);
-    let may_end_early = is_copy && !options.is_member;
-    mutant!(ShortCopyVotes, let may_end_early = is_copy);
     // The log directory was copied first, or the copy is meant to hold only the snapshots.
-    let may_lack_log =
-        may_end_early && (!survey.logs.is_empty() || layout.log_dir == layout.snap_dir);
+    let may_lack_log = is_copy
+        && !options.is_member
+        && (!survey.logs.is_empty() || layout.log_dir == layout.snap_dir);
     let absent_log = match survey.check_log_present(disk, layout) {
         Err(Error::Refused(finding)) if may_lack_log => Some(finding),
         checked => checked.map(|()| None)?,
@@ -235,7 +246,7 @@ pub fn recover(
     let (tree, digest, origin) = recovery.load_base(&survey, progress)?;
     let trusted = origin == Origin::LogOnly;
     let mut replay = Replay::new(tree, digest, trusted, options);
-    replay.may_end_early = may_end_early;
+    replay.may_end_early = is_copy;
     let replayed = recovery.replay(&survey, synced, &mut replay, progress);
     // Prefer the I/O error: the missing transactions may be in the snapshot that could not be read.
     replayed.map_err(|error| recovery.io_error.take().unwrap_or(error))?;
@@ -342,6 +353,14 @@ impl Recovery<'_> {
         self.findings.iter().any(|finding| finding.case == Case::LiveCopy)
     }
 
+    /// Refuses a member's live copy, which ends at `last`.
+    fn refuse_live_copy(&self, last: Zxid) -> Result<(), Error> {
+        mutant!(ShortCopyVotes, return Ok(()));
+        let copy = self.findings.iter().find(|finding| finding.case == Case::LiveCopy);
+        let Some(copy) = copy.filter(|_| !self.options.accepts_live_copy) else { return Ok(()) };
+        Err(Finding { case: Case::SyncedLost, zxid: Some(last), ..copy.clone() }.into())
+    }
+
     fn skip_snapshot(&mut self, case: Case, file: &Path, zxid: Zxid, detail: String) {
         let finding = Finding { case, file: file.to_owned(), offset: None, zxid: None, detail };
         self.findings.push(finding.clone());
@@ -410,6 +429,7 @@ impl Recovery<'_> {
         let (mut epochs, found) = scan::epochs(self.disk, self.layout, replay.last())?;
         if self.options.is_member {
             self.check_epochs(survey, origin, &mut epochs, &found)?;
+            self.refuse_live_copy(replay.last())?;
         }
         self.findings.extend(found);
         if let Origin::Snapshot(_) = origin {
@@ -435,6 +455,7 @@ impl Recovery<'_> {
             replayed_txns: replay.txns,
             replayed_bytes: replay.bytes,
             epochs,
+            remains: None,
             log_tail: replay.log_tail,
             findings: self.findings,
             purged,

@@ -19,7 +19,7 @@ use crate::snapshot::{Candidate, candidates};
 use crate::staging::{REPLACED_PREFIX, STAGED_PREFIX};
 use crate::writers::WRITERS_FILE;
 
-const INITIALIZE_MARKER: &str = "initialize";
+pub(crate) const INITIALIZE_MARKER: &str = "initialize";
 
 /// The content of the data directories.
 pub(super) struct DirectoryScan {

@@ -32,6 +32,12 @@ use crate::vote::{Notification, State, Vote};
 /// have a newer history, and its connection may still be opening.
 const ORACLE_SETTLE_FACTOR: i64 = 5;
 
+/// How many times longer the final wait is before a founding, while a voter is absent.
+const FOUNDING_SETTLE_FACTOR: i64 = 10;
+
+/// The epoch and zxid of a server that has never had a leader or a transaction.
+pub(crate) const EMPTY: (Epoch, Zxid) = (Epoch::ZERO, Zxid::ZERO);
+
 /// An output of the election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Effect {
@@ -62,6 +68,12 @@ pub struct Election {
     reachability: Reachability,
     /// True if the leader has named this server as its successor, until the next role begins.
     is_successor: bool,
+    /// This server helps no candidate with an older history to a quorum.
+    least: (Epoch, Zxid),
+    /// True if an [`EMPTY`] candidate must wait for an absent voter, which may be starting with data.
+    delays_founding: bool,
+    /// True from [`Election::appoint`] until the next result.
+    is_appointed: bool,
     effects: VecDeque<Effect>,
 }
 
@@ -137,6 +149,9 @@ impl Election {
             stage: Stage::Idle,
             reachability: Reachability::default(),
             is_successor: false,
+            least: EMPTY,
+            delays_founding: false,
+            is_appointed: false,
             effects: VecDeque::new(),
         }
     }
@@ -160,6 +175,7 @@ impl Election {
     /// Starts an election. `own` is this server's vote for itself, or [`Vote::NONE`] if it
     /// has no vote.
     pub fn start(&mut self, own: Vote, ctx: ElectionContext<'_>) {
+        self.is_appointed = false;
         // A peer may have claimed the maximum round. Saturating still lets the voters agree in it.
         self.round = self.round.saturating_add(1);
         let is_joiner = !ctx.config.committed().is_voter(self.me) && !has_no_database(own);
@@ -182,9 +198,39 @@ impl Election {
 
     /// Takes a leader without an election, because a reconfiguration has named it.
     pub fn skip(&mut self, vote: Vote, ctx: ElectionContext<'_>) {
+        self.is_appointed = false;
         let notification =
             Notification { state: self.state_under(vote, ctx), vote, round: self.round };
         self.stage = Stage::Found(Found { notification, defectors: Some(BTreeSet::new()) });
+    }
+
+    /// Takes the leader that the evidence of all voters names. It needs no votes, so it is not
+    /// abandoned for a lack of them.
+    pub fn appoint(&mut self, vote: Vote, ctx: ElectionContext<'_>) {
+        self.skip(vote, ctx);
+        self.is_appointed = true;
+    }
+
+    pub fn is_appointed(&self) -> bool {
+        self.is_appointed
+    }
+
+    pub fn set_least_history(&mut self, least: (Epoch, Zxid), ctx: ElectionContext<'_>) {
+        if core::mem::replace(&mut self.least, least) != least {
+            self.recount(ctx);
+        }
+    }
+
+    pub fn set_delays_founding(&mut self, delays: bool, ctx: ElectionContext<'_>) {
+        if core::mem::replace(&mut self.delays_founding, delays) != delays
+            && let Some(search) = self.take_search()
+        {
+            self.try_decide(Search { decide_at_ms: None, ..search }, ctx);
+        }
+    }
+
+    fn is_too_old(&self, vote: Vote) -> bool {
+        self.least > EMPTY && (vote.epoch, vote.zxid) < self.least
     }
 
     /// Handles a notification from another server.
@@ -409,7 +455,7 @@ impl Election {
             true => !defectors.is_empty() && !ctx.config.is_election_quorum(supports),
             false => defectors.contains(&notification.vote.leader),
         };
-        if is_futile {
+        if is_futile && !self.is_appointed {
             self.effects.push_back(Effect::Abandoned);
         }
     }
@@ -447,6 +493,8 @@ impl Election {
             State::Following | State::Leading => {
                 mutant!(LeaderVotesIgnored, return self.try_decide(search, ctx));
                 let own = self.ballot(&search);
+                let abstains = own.abstains || self.is_too_old(notification.vote);
+                let own = Ballot { abstains, ..own };
                 if search.tally.record_decided(own, from, notification, ctx.config) {
                     return self.decide(&search, notification.vote, notification.round, ctx);
                 }
@@ -528,14 +576,17 @@ impl Election {
     /// a better candidate. Otherwise keeps looking, and starts the final wait if a quorum agrees.
     fn try_decide(&mut self, mut search: Search, ctx: ElectionContext<'_>) {
         let own = self.ballot(&search);
-        if search.tally.has_quorum(own, ctx.config) {
+        if !self.is_too_old(search.vote) && search.tally.has_quorum(own, ctx.config) {
+            let is_delayed = self.delays_founding && (search.vote.epoch, search.vote.zxid) == EMPTY;
             let mut voters = ctx.config.voters();
             if voters.all(|voter| {
-                search.tally.has_agreed(own, voter) || self.reachability.is_lost(voter)
+                search.tally.has_agreed(own, voter)
+                    || !is_delayed && self.reachability.is_lost(voter)
             }) {
                 return self.decide(&search, search.vote, self.round, ctx);
             }
             let factor = if ctx.config.is_oracle_active() { ORACLE_SETTLE_FACTOR } else { 1 };
+            let factor = if is_delayed { FOUNDING_SETTLE_FACTOR } else { factor };
             search.decide_at_ms.get_or_insert(ctx.now_ms + self.timeouts.settle_ms * factor);
         } else {
             search.decide_at_ms = None;

@@ -90,8 +90,9 @@ impl Tally {
                     other.vote.leader == vote.leader
                 }
             };
-            let supports = |server| {
-                server == own.me && !own.abstains || self.received.get(&server).is_some_and(follows)
+            let supports = |server| match server == own.me {
+                true => !own.abstains,
+                false => self.received.get(&server).is_some_and(follows),
             };
             // Leading takes the joint quorum. A joiner that has missed the change follows too
             // early.

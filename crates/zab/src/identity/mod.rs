@@ -20,6 +20,7 @@ use base::{Epoch, ServerId, mutant};
 
 pub(crate) use self::state::IdentityState;
 pub use self::text::IdentityError;
+use crate::evidence::Evidence;
 
 /// More servers than a roster lists. Ids that come and go must not grow it without bound.
 const ROSTER_MAX: usize = 256;
@@ -102,6 +103,10 @@ pub struct IdentityReport {
     pub has_data: bool,
     /// Set by a learner's caller: true if the tree has no znode of a user.
     pub is_blank: bool,
+    /// True while the server loads its files. It reports nothing else then.
+    pub is_loading: bool,
+    /// Only in the notifications of a server without a leader.
+    pub evidence: Option<Evidence>,
 }
 
 impl IdentityReport {

@@ -6,16 +6,18 @@
 //! joined=1,2,3
 //! ```
 //! `joined=any` is [`Roster::Any`]. A clone adds `clone=true`, the file `epoch`, and a report
-//! `data` and `blank`. Unknown keys are skipped, so that a later release can add some.
+//! `data`, `blank`, `loading` and `evidence.*`. Unknown keys are skipped, so that a later release can
+//! add some.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
 
-use base::{Epoch, ServerId};
+use base::{Epoch, ServerId, Zxid};
 
 use super::{EnsembleId, Identity, IdentityReport, Roster, StoredIdentity};
+use crate::evidence::Evidence;
 
 /// The key whose line is missing or invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -120,6 +122,14 @@ impl fmt::Display for IdentityReport {
         if self.is_blank {
             writeln!(f, "blank=true")?;
         }
+        if self.is_loading {
+            writeln!(f, "loading=true")?;
+        }
+        if let Some(Evidence { ensemble, epoch, last, durable, is_intact }) = self.evidence {
+            ensemble.map_or(Ok(()), |id| writeln!(f, "evidence.id={}", EnsembleId(id)))?;
+            writeln!(f, "evidence.epoch={}\nevidence.last={}", epoch.0, last.0)?;
+            writeln!(f, "evidence.durable={}\nevidence.intact={is_intact}", durable.0)?;
+        }
         writeln!(f, "data={}", self.has_data)
     }
 }
@@ -133,6 +143,18 @@ impl FromStr for IdentityReport {
             identity,
             has_data: value(text, "data")?,
             is_blank: find(text, "blank") == Some("true"),
+            is_loading: find(text, "loading") == Some("true"),
+            evidence: parse_evidence(text).ok(),
         })
     }
+}
+
+fn parse_evidence(text: &str) -> Result<Evidence, IdentityError> {
+    Ok(Evidence {
+        ensemble: value(text, "evidence.id").ok().map(|EnsembleId(id)| id),
+        epoch: Epoch(value(text, "evidence.epoch")?),
+        last: Zxid(value(text, "evidence.last")?),
+        durable: Zxid(value(text, "evidence.durable")?),
+        is_intact: value(text, "evidence.intact")?,
+    })
 }

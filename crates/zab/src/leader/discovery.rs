@@ -235,8 +235,8 @@ impl Leader {
             && ctx.config.pending().is_some_and(|pending| last < pending.version);
         match current {
             // A voter without a database may have lost committed transactions, so it does not
-            // count.
-            _ if last == Zxid::NONE => {}
+            // count, unless its evidence shows that this server has them.
+            _ if last == Zxid::NONE && !ctx.election.is_appointed() => {}
             // A voter with a newer history does not count, and should lead if it can.
             Some(epoch) if (epoch, last) > mine && !is_joiner_before_change => {
                 let may_lead =

@@ -22,7 +22,8 @@ impl<P: Clone> Peer<P> {
     /// The report to send with this server's notifications.
     #[must_use]
     pub fn identity_report(&self) -> Option<IdentityReport> {
-        self.identity.as_ref().map(|state| state.report(self.history.last()))
+        let report = self.identity.as_ref()?.report(self.history.last());
+        Some(IdentityReport { evidence: self.evidence_of(self.me), ..report })
     }
 
     /// True while this server stays out, because the servers that have a leader are of another
@@ -76,7 +77,7 @@ impl<P: Clone> Peer<P> {
         is_pending && !has_id || !self.is_foreign_leader(now_ms, server)
     }
 
-    fn last_report(&self, server: ServerId) -> Option<Option<Arc<IdentityReport>>> {
+    pub(super) fn last_report(&self, server: ServerId) -> Option<Option<Arc<IdentityReport>>> {
         self.identity.as_ref()?.reports.get(&server).cloned()
     }
 

@@ -5,10 +5,12 @@
 //! the [`role`], [`disk`] handles completed disk operations, [`reconfig`] changes the membership,
 //! [`oracle`] lets one of two voters go on alone, and [`identity`] ignores other ensembles.
 //! [`pre_vote`], [`joining`] and [`stall`] act on the verdicts of the failure detector.
+//! [`data_loss`] finds a leader among empty and damaged voters.
 //!
 //! # Invariant
 //! The peer alone owns what outlives a role: the configuration, the epochs and the history.
 
+mod data_loss;
 mod disk;
 mod identity;
 mod joining;
@@ -33,6 +35,7 @@ use crate::contract::{
 use crate::detector::Detector;
 use crate::election::{Election, ElectionContext};
 use crate::epochs::EpochState;
+use crate::evidence::Evidence;
 use crate::history::History;
 use crate::identity::IdentityState;
 use crate::leader::{Leader, LearnerStatus, TransferError};
@@ -71,6 +74,9 @@ pub struct Peer<P> {
     detector: Detector,
     /// `None` if this server keeps no ensemble id.
     identity: Option<IdentityState>,
+    /// What the files show, while the history is lost.
+    evidence: Option<Evidence>,
+    has_standalone_writes: bool,
     is_shutting_down: bool,
     /// True once this server has been found [ahead](LeaderLostReason::Ahead) of a confirmed leader.
     is_quarantined: bool,
@@ -87,8 +93,9 @@ impl<P: Clone> Peer<P> {
         initial: InitialState<P>,
         now_ms: i64,
     ) -> Peer<P> {
-        let InitialState { epochs, history, is_quarantined, identity, observer_master_seed } =
-            initial;
+        let InitialState {
+            epochs, history, is_quarantined, identity, observer_master_seed, ..
+        } = initial;
         let logged = if history.is_lost() { Epoch::ZERO } else { history.last().epoch() };
         let epochs = EpochState::recover(epochs, logged);
         let mut peer = Peer {
@@ -110,10 +117,13 @@ impl<P: Clone> Peer<P> {
             detector: Detector::default(),
             identity: identity
                 .map(|(stored, spare)| IdentityState::new(stored, spare, epochs.current())),
+            evidence: initial.evidence,
+            has_standalone_writes: initial.has_standalone_writes,
             is_shutting_down: false,
             is_quarantined,
             effects: VecDeque::new(),
         };
+        peer.update_founding(now_ms);
         peer.start_election(now_ms, None);
         peer
     }
@@ -320,7 +330,12 @@ impl<P: Clone> Peer<P> {
         match input {
             // Following a leader would revoke the abstention.
             Input::Notified(..) | Input::NotifiedWithConfig(..) if self.abstains() => {}
-            Input::Identified(from, report) => self.handle_identified(from, report),
+            Input::Identified(from, report) => {
+                self.handle_identified(from, report);
+                // All else waits for the notification that follows.
+                self.update_least_history(now_ms);
+                return self.drain_election(now_ms);
+            }
             Input::Notified(from, notification)
             | Input::NotifiedWithConfig(from, notification, _)
                 if self.screen_notification(now_ms, from, notification) => {}
@@ -374,6 +389,12 @@ impl<P: Clone> Peer<P> {
         self.consult_oracle(now_ms);
         // The last commit completes a hand-over, which starts an election.
         self.end_hand_over(now_ms);
+        // The voters' reports may delay the election, or replace it.
+        if matches!(self.role, Role::Looking) {
+            self.update_founding(now_ms);
+            self.drain_election(now_ms);
+            self.follow_evidence(now_ms);
+        }
         // The election's result starts the next role.
         self.drain_election(now_ms);
         // The role is now final, and so is its disk work. The remaining calls only read them.

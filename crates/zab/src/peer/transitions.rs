@@ -63,6 +63,7 @@ impl<P: Clone> Peer<P> {
         self.failures = if cause.is_none() || had_leader { 0 } else { self.failures + 1 };
         self.detector.end_role(self.role.failover_timeout_ms(), had_leader, now_ms);
         if had_leader {
+            self.forget_evidence();
             self.epochs.allow_reuse(self.role.failover_timeout_ms().is_some());
         }
         self.role.change_to(Role::Looking);
@@ -111,7 +112,7 @@ impl<P: Clone> Peer<P> {
         }
     }
 
-    fn handle_elected(&mut self, now_ms: i64, leader: ServerId) {
+    pub(super) fn handle_elected(&mut self, now_ms: i64, leader: ServerId) {
         if self.failures == 0 {
             return self.enter_role(now_ms, leader);
         }

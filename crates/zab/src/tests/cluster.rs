@@ -332,6 +332,8 @@ impl Cluster {
         let initial = InitialState {
             epochs: server.epochs,
             history,
+            evidence: None,
+            has_standalone_writes: false,
             is_quarantined: server.is_quarantined,
             identity: server.knows_ids.then(|| (server.identity.clone(), EnsembleId(self.starts))),
             observer_master_seed: self.observer_masters.map(|seed| seed + id.0.cast_unsigned()),
@@ -468,7 +470,7 @@ impl Cluster {
                 }
                 Effect::ReceiveSnapshot(state) => server.awaited_snapshot = Some(state),
                 Effect::Restore(at) => server.stage_restore(at),
-                Effect::RestoreCanceled => {}
+                Effect::RestoreCanceled | Effect::LoadLiveCopy => {}
                 Effect::SaveAcceptedEpoch(epoch) | Effect::ProbeDisk(epoch) => {
                     server.disk_ops.push_back(DiskOp::Accepted(epoch))
                 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::{Ensemble, Id};
+use compat::strace::traced;
 use compat::{Kind, Server, Settings, load, ours, ports, wait_until};
 use wire::CreateMode;
 
@@ -104,6 +105,24 @@ fn a_member_that_was_founded_again_stays_out() -> Result<()> {
 #[test]
 fn a_member_that_was_founded_again_overwrites_no_volume_without_an_id() -> Result<()> {
     check_growth_with_old_volumes(false)
+}
+
+/// A delayed lock of the directory stands in for a large tree.
+#[test]
+fn empty_members_wait_for_one_that_is_loading() -> Result<()> {
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    create(&mut ensemble, 2, "/old")?;
+    ensemble[2].wait_for_txn("/old")?;
+    ensemble.kill_all()?;
+    let delay = ["-qq", "-o/dev/null", "--trace=flock", "--inject=flock:delay_exit=6000000:when=1"];
+    ensemble[2].respawn_with(|settings| traced(settings, &delay))?;
+    wait_until("member 2 runs", TIMEOUT, || Ok(ensemble[2].four_letter("ruok").is_ok()))?;
+    for id in [1, 3] {
+        fs::remove_dir_all(ensemble[id].files())?;
+        ensemble[id].respawn()?;
+    }
+    assert_has_only_old_data(&mut ensemble)?;
+    ensemble[2].wait_for_log("leading members without data")
 }
 
 /// The wiped members found an ensemble before the third starts, with the same epoch and zxids.

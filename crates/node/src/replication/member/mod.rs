@@ -132,6 +132,8 @@ impl QuorumMember {
         let initial = InitialState {
             epochs: state.epochs,
             history: state.history,
+            evidence: state.evidence,
+            has_standalone_writes: state.has_standalone_writes,
             is_quarantined: state.is_quarantined,
             identity: Some((state.identity, state.spare_id)),
             observer_master_seed: settings.observer_master_seed,
@@ -311,6 +313,7 @@ impl QuorumMember {
                     Queued::Apply(ApplyStep::Looking(cause))
                 }
                 Zab::Restore(_) => Queued::Apply(ApplyStep::Restore(RestoreStep::Install)),
+                Zab::LoadLiveCopy => Queued::Apply(ApplyStep::Tree(TreeStep::LoadLiveCopy)),
                 Zab::RestoreCanceled => Queued::Apply(ApplyStep::Restore(RestoreStep::Cancel)),
                 Zab::Send(to, packet @ (Packet::Ping(_) | Packet::Pong(_)))
                     if self.is_at_gate() && self.queue.iter().all(Queued::is_broadcast) =>
@@ -521,6 +524,8 @@ mod tests {
         };
         let state = DurableState {
             epochs: Epochs::default(),
+            evidence: None,
+            has_standalone_writes: false,
             is_quarantined: false,
             identity: None,
             spare_id: zab::EnsembleId(1),

@@ -61,6 +61,10 @@ impl QuorumMember {
                 }
                 self.push_effect(Effect::ReceiveSnapshot(position));
             }
+            TreeStep::LoadLiveCopy => {
+                self.free_tree(tree, TreeStage::Reloading);
+                self.push_disk_op(DiskOp::LoadLiveCopy);
+            }
             TreeStep::SaveCurrentEpoch(epoch) => match self.take_staged() {
                 Some(staged) => {
                     self.replace_tree(tree, staged, now);

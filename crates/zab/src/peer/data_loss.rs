@@ -1,0 +1,122 @@
+//! Elections among voters that are empty, or whose files are damaged.
+//!
+//! # Invariants
+//! - An empty server founds no ensemble while a voter that it can reach has data or is loading.
+//! - A damaged voter counts for a leader only if all voters are present, those with intact data are no
+//!   quorum, and that leader satisfies the [`Evidence`] of all.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use base::{Epoch, ServerId, Zxid};
+
+use super::Peer;
+use super::role::Role;
+use crate::contract::Effect;
+use crate::election::{EMPTY, ElectionContext};
+use crate::epochs::{EpochState, Epochs};
+use crate::evidence::Evidence;
+use crate::vote::Vote;
+
+impl<P: Clone> Peer<P> {
+    /// True if the voters that had intact data at the last election are no quorum. The others may
+    /// have lost writes that this server lacks.
+    #[must_use]
+    pub fn may_lack_writes(&self) -> bool {
+        let lacks_data = |voter| self.evidence_of(voter).is_some_and(|it| !it.has_intact_data());
+        let is_present = |voter| voter == self.me || self.last_report(voter).is_some();
+        self.history.last() > Zxid::ZERO
+            && self.config.voters().any(lacks_data)
+            && !self.config.is_election_quorum(|voter| is_present(voter) && !lacks_data(voter))
+    }
+
+    /// The evidence of a voter that has no leader, and is ready to take one.
+    pub(super) fn evidence_of(&self, voter: ServerId) -> Option<Evidence> {
+        if voter != self.me {
+            return self.last_report(voter)??.evidence;
+        }
+        if self.role.epoch().is_some() || self.abstains() {
+            return None;
+        }
+        let last = self.history.last();
+        let own = self.identity.as_ref()?.own().filter(|it| it.is_committed && last > Zxid::ZERO);
+        let (ensemble, epoch) = (own.map(|own| own.id.0), self.epochs.current());
+        // A live copy that has been loaded still stands for the watermarks of the other copies.
+        let durable = self.evidence.map_or(last, |it| it.durable.max(last));
+        let intact = Evidence { ensemble, epoch, last, durable, is_intact: true };
+        let evidence = if self.history.is_lost() { self.evidence } else { Some(intact) };
+        evidence.filter(|_| !self.has_standalone_writes)
+    }
+
+    /// An established epoch outdates all evidence.
+    pub(super) fn forget_evidence(&mut self) {
+        (self.evidence, self.has_standalone_writes) = (None, false);
+        for report in self.identity.iter_mut().flat_map(|it| it.reports.values_mut().flatten()) {
+            Arc::make_mut(report).evidence = None;
+        }
+    }
+
+    /// A reachable voter that has or has had data, or is loading.
+    pub(super) fn find_voter_with_data(&self) -> Option<ServerId> {
+        self.config.voters().find(|voter| {
+            self.last_report(*voter).flatten().is_some_and(|it| {
+                it.has_data
+                    || it.is_loading
+                    || it.evidence.is_some_and(|it| it.durable > Zxid::ZERO)
+            })
+        })
+    }
+
+    /// Keeps an empty server from electing a history that is known not to be the newest.
+    pub(super) fn update_least_history(&mut self, now_ms: i64) {
+        let any_data = self.find_voter_with_data().map(|_| (Epoch::ZERO, Zxid(1)));
+        let all = self.config.voters().filter_map(|voter| self.evidence_of(voter));
+        let copies = all.filter(|it| it.is_live_copy()).map(|it| (it.epoch, it.last));
+        let least = copies.chain(any_data).max().filter(|_| self.history.last() == Zxid::ZERO);
+        let ctx = ElectionContext { now_ms, config: &self.config };
+        self.election.set_least_history(least.unwrap_or(EMPTY), ctx);
+    }
+
+    pub(super) fn update_founding(&mut self, now_ms: i64) {
+        let is_absent = |voter| voter != self.me && self.last_report(voter).is_none();
+        let delays = self.identity.is_some()
+            && self.history.last() == Zxid::ZERO
+            && self.config.voters().any(is_absent);
+        self.election.set_delays_founding(delays, ElectionContext { now_ms, config: &self.config });
+        self.update_least_history(now_ms);
+    }
+
+    /// The voter that the evidence makes the leader. All voters come to the same result.
+    fn find_leader_by_evidence(&self) -> Option<(ServerId, Evidence)> {
+        let evidence = |voter| Some((voter, self.evidence_of(voter)?));
+        let all: Vec<_> = self.config.voters().map(evidence).collect::<Option<_>>()?;
+        let has_data = |voter| self.evidence_of(voter).is_some_and(Evidence::has_intact_data);
+        let can_elect = self.config.is_election_quorum(has_data);
+        let is_fit = |(voter, it): &(ServerId, Evidence)| {
+            self.config.may_lead(*voter, it.last) && it.may_lead(all.iter().map(|(_, it)| *it))
+        };
+        let fit = all.iter().copied().filter(is_fit);
+        fit.max_by_key(|(voter, it)| (it.is_intact, *voter)).filter(|_| !can_elect)
+    }
+
+    /// Takes the leader that the evidence names. A live copy becomes an intact history first.
+    pub(super) fn follow_evidence(&mut self, now_ms: i64) {
+        if !matches!(self.role, Role::Looking) || !self.config.is_voter(self.me) {
+            return;
+        }
+        let Some((leader, best)) = self.find_leader_by_evidence() else { return };
+        if best.is_intact {
+            let vote = Vote { epoch: best.epoch, zxid: best.last, leader };
+            self.election.appoint(vote, ElectionContext { now_ms, config: &self.config });
+            self.handle_elected(now_ms, leader);
+        } else if leader == self.me {
+            let stored =
+                Epochs { accepted: self.epochs.accepted(), current: self.epochs.current() };
+            self.epochs = EpochState::recover(stored, best.last.epoch());
+            self.history.recover_upto(best.last);
+            self.effects.push_back(Effect::LoadLiveCopy);
+            self.cast_vote(now_ms);
+            self.follow_evidence(now_ms);
+        }
+    }
+}
