@@ -63,7 +63,7 @@ pub use identity::{
 };
 pub use leader::{LearnerStatus, TransferError};
 pub use packet::{FailoverStatus, KEEPALIVE, LearnerInfo, Packet, PingSeq, TreeCheck, TreeDigest};
-pub use peer::Peer;
+pub use peer::{Obstacle, Peer};
 pub use quorum::{Quorum, WeightedVoter};
 pub use timing::{ElectionTimeouts, Timing};
 pub use vote::{Notification, State, Vote};

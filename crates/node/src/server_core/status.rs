@@ -169,6 +169,12 @@ impl ServerCore {
         self.replication.member().is_some_and(|member| member.peer.may_lack_writes())
     }
 
+    /// What keeps this member from serving, other than voters that are down.
+    #[must_use]
+    pub fn obstacle(&self) -> Option<zab::Obstacle> {
+        self.replication.member()?.peer.obstacle()
+    }
+
     /// True while this server holds its clients through an election.
     #[must_use]
     pub fn is_holding_clients(&self) -> bool {

@@ -3,9 +3,10 @@
 use futures_util::future::join_all;
 use rookeeper_client::Server;
 use serde::Serialize;
-use tools::CommandError;
+use tools::{CommandError, escape_field};
 
 use super::discovery::Target;
+use super::replies::field;
 use super::{HistoryStart, Inspector, Members, Mode, Srvr, WordError};
 
 /// The state of one server.
@@ -54,7 +55,11 @@ impl Inspector {
         Err(match self.srvr(server).await {
             Ok(srvr) if srvr.mode != Mode::Unknown => return Ok(srvr),
             Ok(_) => (Mode::Unknown, "the response is not ZooKeeper's".to_owned()),
-            Err(error @ WordError::NotServing) => (Mode::NotServing, error.to_string()),
+            Err(error @ WordError::NotServing) => {
+                let reply = self.send(server, b"srvrcause").await.unwrap_or_default();
+                let cause = field(&reply, "Cause").map(|it| escape_field(it).into_owned());
+                (Mode::NotServing, cause.unwrap_or_else(|| error.to_string()))
+            }
             Err(error @ WordError::NotAllowed) => (Mode::Unknown, error.to_string()),
             Err(error) if target.is_guess => (
                 Mode::Down,

@@ -14,6 +14,7 @@ mod data_loss;
 mod disk;
 mod identity;
 mod joining;
+mod obstacle;
 mod oracle;
 mod pre_vote;
 mod reconfig;
@@ -26,6 +27,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 
 use base::{Epoch, ServerId, Zxid};
 
+pub use self::obstacle::Obstacle;
 use self::role::Role;
 use crate::config::{ConfigState, Membership, QuorumConfig};
 use crate::context::{Context, Restore};

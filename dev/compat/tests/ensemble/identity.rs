@@ -83,6 +83,11 @@ fn check_growth_with_old_volumes(have_id: bool) -> Result<()> {
     ensemble[3].wait_for_log(IGNORED)?;
     assert_has_only_old_data(&mut ensemble)?;
     ensemble.wait_until_not_serving(&[1])?;
+    wait_until("doctor fails with the remedy", TIMEOUT, || {
+        let doctor = rookeeper(&["doctor"], &ensemble[1])?;
+        Ok(!doctor.status.success()
+            && String::from_utf8(doctor.stdout)?.contains("another ensemble; to"))
+    })?;
     ensemble[1].terminate()?;
     ensure!(history_files(&ensemble[1])? == before, "member 1 has changed its files");
 

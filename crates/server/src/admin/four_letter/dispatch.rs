@@ -4,6 +4,7 @@ use std::fmt::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use node::zab::Obstacle;
 use tree::ConnId;
 
 use super::text::truncation_notice;
@@ -75,6 +76,11 @@ pub(crate) fn answer_word(
             mask.to_string()
         }
         (Word::Envi, _) => answer(bytes_max, |out| envi(out, &status.environment)),
+        (Word::Srvr, None) if after.starts_with(b"cause") => {
+            let obstacle = status.driver.lock().engine.core.obstacle();
+            obstacle
+                .map_or(NOT_SERVING.into(), |it| format!("{NOT_SERVING}Cause: {}\n", explain(it)))
+        }
         (_, None) => NOT_SERVING.into(),
         (Word::Crst, _) => {
             status.reset_connections();
@@ -97,6 +103,28 @@ pub(crate) fn answer_word(
             write_history_start(status, out)
         }),
         (_, Some(mode)) => answer(bytes_max, |out| write(status, mode, requester, word, out)),
+    }
+}
+
+/// The cause and the remedy that `srvrcause` adds, for `rookeeper status`.
+fn explain(obstacle: Obstacle) -> String {
+    const RESYNC: &str =
+        "to take the running ensemble's data, stop it and run `rookeeper recover resync zoo.cfg`";
+    match obstacle {
+        Obstacle::Quarantined => {
+            format!("it is quarantined, with newer data than the leader; {RESYNC}")
+        }
+        Obstacle::OtherEnsemble => format!("its data belongs to another ensemble; {RESYNC}"),
+        Obstacle::NoDatabase => "its files are incomplete, so it has no vote; start all voters, \
+            and if it stays out, run `rookeeper doctor zoo.cfg` there"
+            .into(),
+        Obstacle::AwaitsData(voter) => {
+            format!("it is empty, and waits for the data of server {}", voter.0)
+        }
+        Obstacle::OtherList(voter) => format!(
+            "server {} has other server.N lines; start a quorum of both lists, or make them equal",
+            voter.0
+        ),
     }
 }
 
