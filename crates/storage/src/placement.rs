@@ -2,34 +2,71 @@
 //!
 //! The next start reads whatever is at the configured paths. A write anywhere else must not be
 //! acknowledged, and a directory that has taken the place of the server's must not be changed.
+//! A directory that the server creates again is *vacant* until a snapshot is installed in it.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::disk::is_at;
 use crate::error::Error;
 
 /// The directories as they were opened. The default has none, and accepts everything.
 #[derive(Debug, Default)]
-pub(crate) struct Placement(Vec<(PathBuf, File)>);
+pub(crate) struct Placement(Mutex<Vec<Place>>);
+
+#[derive(Debug)]
+struct Place {
+    path: PathBuf,
+    dir: File,
+    is_vacant: bool,
+}
 
 impl Placement {
     pub(crate) fn of<'a>(dirs: impl Iterator<Item = &'a Path>) -> Placement {
-        let open = |dir: &Path| Some((dir.to_owned(), File::open(dir).ok()?));
-        Placement(dirs.filter_map(open).collect())
+        let open = |path: &Path| {
+            Some(Place { path: path.to_owned(), dir: File::open(path).ok()?, is_vacant: false })
+        };
+        Placement(Mutex::new(dirs.filter_map(open).collect()))
     }
 
-    /// Fails if a directory is no longer at its path.
+    fn places(&self) -> MutexGuard<'_, Vec<Place>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Fails if a directory is no longer at its path, or is vacant.
     pub(crate) fn check(&self) -> Result<(), Error> {
         self.check_except(Path::new(""))
     }
 
     /// Like [`check`](Self::check), but skips `checked`, in which the caller has found its file.
     pub(crate) fn check_except(&self, checked: &Path) -> Result<(), Error> {
-        match self.0.iter().find(|(path, dir)| path != checked && !is_at(dir, path)) {
-            Some((path, _)) => Err(moved_error(path)),
-            None => Ok(()),
+        let is_gone =
+            |it: &&Place| it.path != checked && (it.is_vacant || !is_at(&it.dir, &it.path));
+        self.places().iter().find(is_gone).map_or(Ok(()), |it| Err(moved_error(&it.path)))
+    }
+
+    /// Creates each directory that is gone, and passes it to `lock`. Fails if another has taken its
+    /// place.
+    pub(crate) fn recreate(
+        &self,
+        mut lock: impl FnMut(&Path) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        for place in self.places().iter_mut().filter(|it| !is_at(&it.dir, &it.path)) {
+            let path = &place.path;
+            let sync_parent = |()| File::open(path.join(".."))?.sync_all();
+            let created =
+                fs::create_dir(path).and_then(sync_parent).and_then(|()| File::open(path));
+            let dir = created.map_err(|_| moved_error(path))?;
+            lock(path)?;
+            (place.dir, place.is_vacant) = (dir, true);
         }
+        Ok(())
+    }
+
+    /// Records that the directories hold the whole state again.
+    pub(crate) fn record_installed(&self) {
+        self.places().iter_mut().for_each(|place| place.is_vacant = false);
     }
 }
 

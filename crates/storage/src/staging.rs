@@ -32,6 +32,7 @@ use crate::error::Error;
 use crate::exclusive::Exclusive;
 use crate::file_name::{FileName, HISTORY_PREFIX};
 use crate::log::{NewestSnapshot, Watermark, assert_appendable, header};
+use crate::placement::Placement;
 use crate::snapshot::{
     SnapshotFile, SnapshotOptions, SnapshotSource, Unthrottled, write_snapshot_with_prefix,
 };
@@ -130,6 +131,7 @@ pub struct StagedSnapshot {
     /// The logs and the snapshots that an installation replaces.
     replaced: [Exclusive; 2],
     newest: NewestSnapshot,
+    placement: Arc<Placement>,
 }
 
 /// Staged snapshots, ordered by key, until the log continues one of them.
@@ -203,7 +205,18 @@ impl StagedSnapshot {
         )?;
         let snapshot = FileName::Snapshot(zxid, compression);
         let (last, newest) = (zxid, directory.newest_snapshot.clone());
-        Ok(StagedSnapshot { disk, layout, number, snapshot, log: None, last, replaced, newest })
+        let placement = directory.placement.clone();
+        Ok(StagedSnapshot {
+            disk,
+            layout,
+            number,
+            snapshot,
+            log: None,
+            last,
+            replaced,
+            newest,
+            placement,
+        })
     }
 
     /// The zxid of the snapshot, without its log.
@@ -287,6 +300,7 @@ impl StagedSnapshot {
         assert!(text.len() <= JOURNAL_BYTES_MAX, "journal too long to be read back: {text}");
         write_atomically(&*self.disk, &dir.join(JOURNAL_TMP), &dir.join(JOURNAL), &text)?;
         finish_install(&*self.disk, &self.layout)?;
+        self.placement.record_installed();
         self.newest.set(Some(self.snapshot.zxid()));
         Ok(())
     }

@@ -117,3 +117,23 @@ fn missing_files_are_repaired_only_among_the_servers_own() {
         }
     }
 }
+
+#[test]
+fn a_directory_that_is_created_again_takes_no_write_before_a_snapshot() {
+    for logs in ["data", "logs"] {
+        let folder = tempfile::tempdir().unwrap();
+        let directory = open(&folder, logs);
+        let mut log = directory.log_writer(LogOptions::default());
+        write(&mut log, 1).unwrap();
+        run(&folder, "mv data/version-2 old");
+        directory.save_epoch(EpochFile::Accepted, 1).unwrap();
+        let mut tree = tree::Tree::new(Default::default());
+        let staged =
+            directory.stage_snapshot(1, &mut FrozenTree::new(&mut tree), Default::default());
+        assert!(
+            write(&mut log, 2).is_err() && directory.save_epoch(EpochFile::Current, 1).is_err()
+        );
+        staged.unwrap().install(1, storage::OldFiles::Kept).unwrap();
+        write(&mut directory.log_writer(LogOptions::default()), 1).unwrap();
+    }
+}

@@ -67,7 +67,7 @@ impl DataDirectory {
     /// # Errors
     /// If the disk fails.
     pub fn save_ensemble_file(&self, text: Option<&str>) -> Result<(), Error> {
-        self.placement.check()?;
+        self.recreate_if_moved()?;
         let (dir, path) = (&self.layout.snap_dir, self.ensemble_path());
         let Some(text) = text else {
             remove_if_exists(&*self.disk, &path)?;

@@ -12,8 +12,8 @@ mod restoring;
 mod standalone;
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use base::{Zxid, mutant};
 
@@ -65,7 +65,7 @@ pub struct DirectoryOptions {
 pub struct DataDirectory {
     pub(crate) disk: Arc<dyn Disk>,
     layout: Layout,
-    locks: Vec<Lock>,
+    locks: Mutex<Vec<Lock>>,
     pub(crate) placement: Arc<Placement>,
     own_files: Arc<OwnFiles>,
     pub(crate) logs: Exclusive,
@@ -86,7 +86,7 @@ impl DataDirectory {
             own_files: Arc::new(OwnFiles::new(disk.clone(), dirs)),
             disk,
             layout,
-            locks,
+            locks: Mutex::new(locks),
             placement,
             logs,
             snapshots,
@@ -140,7 +140,7 @@ impl DataDirectory {
     /// False if a lock file could not be locked, so that another server might open the directories.
     #[must_use]
     pub fn is_locked(&self) -> bool {
-        self.locks.iter().all(Lock::is_effective)
+        self.locks().iter().all(Lock::is_effective)
     }
 
     /// Checks that the directories are still at their paths.
@@ -149,6 +149,20 @@ impl DataDirectory {
     /// Returns an error if one was moved, removed or replaced.
     pub fn check_in_place(&self) -> Result<(), Error> {
         self.placement.check()
+    }
+
+    fn locks(&self) -> MutexGuard<'_, Vec<Lock>> {
+        self.locks.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Precedes each step of a restore. An operator may have moved the old files away first.
+    fn recreate_if_moved(&self) -> Result<(), Error> {
+        self.placement.recreate(|dir| {
+            let lock = Lock::acquire(dir)?;
+            lock.keep_file();
+            self.locks().push(lock);
+            Ok(())
+        })
     }
 
     /// The location of the files.
@@ -167,7 +181,7 @@ impl DataDirectory {
         progress: &mut dyn FnMut(Progress),
     ) -> Result<Recovered, Error> {
         let recovered = recover(&*self.disk, &self.layout, options, progress)?;
-        self.locks.iter().for_each(Lock::keep_file);
+        self.locks().iter().for_each(Lock::keep_file);
         self.newest_snapshot.set(match recovered.origin {
             Origin::Snapshot(zxid) => Some(zxid),
             Origin::FirstStart | Origin::LogOnly => Some(recovered.tree.last_zxid()),
@@ -184,7 +198,7 @@ impl DataDirectory {
     /// Returns an error if the disk fails.
     pub fn start_empty(&self, tree: tree::Options, refusal: &Finding) -> Result<Recovered, Error> {
         let begun = start_empty(&*self.disk, &self.layout, tree, refusal)?;
-        self.locks.iter().for_each(Lock::keep_file);
+        self.locks().iter().for_each(Lock::keep_file);
         Ok(begun)
     }
 
@@ -338,7 +352,10 @@ impl DataDirectory {
                 "currentEpoch {epoch} saved above acceptedEpoch {accepted}"
             ),
         }
-        self.placement.check()?;
+        match file {
+            EpochFile::Accepted => self.recreate_if_moved()?,
+            EpochFile::Current => self.placement.check()?,
+        }
         file.write(&*self.disk, &self.layout, epoch)
     }
 
@@ -371,7 +388,7 @@ impl DataDirectory {
         source: &mut dyn SnapshotSource,
         options: SnapshotOptions,
     ) -> Result<StagedSnapshot, Error> {
-        self.placement.check()?;
+        self.recreate_if_moved()?;
         StagedSnapshot::write(self, number, source, options)
     }
 

@@ -219,6 +219,32 @@ fn any_voter_restores_the_whole_ensemble_and_an_absent_member_resyncs() -> Resul
         .try_for_each(|member| wait_for_children(&ensemble[*member], &["kept", "zookeeper"]))
 }
 
+/// ZooKeeper's manual has the operator move the files first.
+#[test]
+fn a_restore_works_after_the_files_were_moved_away() -> Result<()> {
+    let (_folder, mut standalone) = start(Kind::rookeeper(), UNLIMITED)?;
+    let kinds = vec![Kind::rookeeper(); 3];
+    let mut ensemble = Ensemble::of(&kinds).settings(|it| settings(it, UNLIMITED)).start()?;
+    for mut servers in [vec![&mut standalone], ensemble.servers.values_mut().collect()] {
+        let file = snapshot_before_a_write(servers[0])?;
+        for server in &servers {
+            server.wait_for_txn("/later")?;
+            // A member acknowledges only what is in place, so its disk must be idle before the move.
+            ensure!(snapshot(server, SUPER)?.status == 200);
+        }
+        for server in &servers {
+            fs::rename(server.files(), server.data_dir().join("moved"))?;
+        }
+        let reply = restore(servers[0], &file)?;
+        ensure!(reply.status == 200, "{}\n{}", reply.text(), servers[0].log_tail());
+        servers.iter().try_for_each(|it| wait_for_children(it, &["kept", "zookeeper"]))?;
+        servers.iter_mut().try_for_each(|it| it.kill9())?;
+        servers.iter_mut().try_for_each(|it| it.respawn())?;
+        servers.iter().try_for_each(|it| wait_for_children(it, &["kept", "zookeeper"]))?;
+    }
+    Ok(())
+}
+
 /// Only the leader is connected to the Java observer, so the follower must ask the leader (C-108).
 #[test]
 fn restore_is_refused_beside_a_java_member() -> Result<()> {
