@@ -19,6 +19,11 @@ pub trait Runner: Default {
 
 /// Runs the scripts in `tests/scripts` of the package in this folder.
 pub fn main<R: Runner>(package: &str) -> ExitCode {
+    main_with::<R>(package, Vec::new())
+}
+
+/// Like [`main`], with further tests.
+pub fn main_with<R: Runner>(package: &str, others: Vec<Trial>) -> ExitCode {
     let folder = Path::new(package).join("tests/scripts");
     let mut scripts: Vec<_> = fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
     scripts.retain(|path| path.extension().is_none_or(|extension| extension != "rs"));
@@ -28,7 +33,7 @@ pub fn main<R: Runner>(package: &str) -> ExitCode {
         let name = path.file_stem().unwrap().to_string_lossy().into_owned();
         Trial::test(name, move || check(&path))
     });
-    libtest_mimic::run(&Arguments::from_args(), trials.collect()).exit_code()
+    libtest_mimic::run(&Arguments::from_args(), trials.chain(others).collect()).exit_code()
 }
 
 fn check<R: Runner>(path: &Path) -> Result<(), Failed> {

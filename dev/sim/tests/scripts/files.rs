@@ -14,7 +14,7 @@ use crate::syntax::{check_options, host, hosts};
 
 #[derive(Default)]
 pub struct Files {
-    backups: BTreeMap<String, FakeDisk>,
+    pub backups: BTreeMap<String, FakeDisk>,
     remembered: BTreeMap<usize, FakeDisk>,
     /// The ensemble ids that have been printed, in that order.
     ids: Vec<EnsembleId>,

@@ -3,11 +3,15 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod client;
+mod disks;
 mod files;
 mod log;
 mod runner;
 mod syntax;
 
 fn main() -> std::process::ExitCode {
-    rookeeper_scripts::golden::main::<runner::ScriptRunner>(env!("CARGO_MANIFEST_DIR"))
+    rookeeper_scripts::golden::main_with::<runner::ScriptRunner>(
+        env!("CARGO_MANIFEST_DIR"),
+        disks::trials(),
+    )
 }

@@ -52,6 +52,13 @@ impl Runner for ScriptRunner {
 }
 
 impl ScriptRunner {
+    /// A runner for a new script, which can copy from this one's backups.
+    pub fn with_same_backups(&self) -> ScriptRunner {
+        let mut runner = ScriptRunner::default();
+        runner.files.backups.clone_from(&self.files.backups);
+        runner
+    }
+
     fn cluster(&mut self) -> &mut ScriptedCluster {
         self.cluster.as_mut().expect("a script begins with `ensemble` or `start`")
     }
