@@ -98,10 +98,6 @@ pub fn boot<E>(
     seed: u64,
 ) -> Result<(Engine<E>, DiskWorker), Error> {
     let has_standalone_writes = directory.has_standalone_writes()?;
-    if has_standalone_writes {
-        // Without a tail, the member asks for a snapshot instead of truncating these writes.
-        recovered.log_tail.clear();
-    }
     let core = match settings.quorum.clone() {
         None => ServerCore::standalone(settings.core.clone(), &recovered.tree, now),
         Some(quorum) => {

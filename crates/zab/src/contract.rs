@@ -284,7 +284,8 @@ pub enum LeaderLostReason {
     Disconnected,
     /// The leader's epoch is older than this server's `acceptedEpoch`.
     OldEpoch(Epoch),
-    /// TRUNC goes back beyond the retained history. The learner reconnects and asks for a snapshot.
+    /// TRUNC goes back beyond the retained history, or that has standalone writes. The learner
+    /// reconnects and asks for a snapshot.
     NeedsSnapshot,
     /// This server holds history that the confirmed leader, whose own ends at this zxid, lacks.
     /// It is quarantined: it neither votes nor follows until an operator intervenes.

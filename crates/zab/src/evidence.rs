@@ -39,8 +39,9 @@ impl Evidence {
             && other.ensemble.is_none_or(|id| self.ensemble == Some(id))
     }
 
-    /// True if this history may lead voters with this evidence, which includes its own. It must share
-    /// its epoch with a damaged one: a higher epoch may stem from the restore of an old backup.
+    /// True if this history may lead voters with this evidence, which includes its own. It must
+    /// share its epoch with a damaged one: a higher epoch may stem from the restore of an old
+    /// backup.
     pub(crate) fn may_lead(self, mut all: impl Iterator<Item = Evidence> + Clone) -> bool {
         self.last > Zxid::ZERO
             && all.clone().all(|other| self.covers(other))

@@ -198,8 +198,8 @@ impl ConfigState {
             && self.foreign.values().all(|it| it.yields && is_larger(&it.list, self.committed()))
     }
 
-    /// True if the server's list has no quorum among the voters of a smaller one, so that it may wait
-    /// for hosts that do not exist yet.
+    /// True if the server's list has no quorum among the voters of a smaller one, so that it may
+    /// wait for hosts that do not exist yet.
     pub(crate) fn needs_new_hosts(&self, server: ServerId) -> bool {
         let own = self.config_of(server);
         let mut lists = self.foreign_lists().map(|(_, list)| list).chain([self.committed()]);

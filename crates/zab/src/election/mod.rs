@@ -70,7 +70,8 @@ pub struct Election {
     is_successor: bool,
     /// This server helps no candidate with an older history to a quorum.
     least: (Epoch, Zxid),
-    /// True if an [`EMPTY`] candidate must wait for an absent voter, which may be starting with data.
+    /// True if an [`EMPTY`] candidate must wait for an absent voter, which may be starting with
+    /// data.
     delays_founding: bool,
     /// True from [`Election::appoint`] until the next result.
     is_appointed: bool,

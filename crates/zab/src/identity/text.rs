@@ -6,8 +6,8 @@
 //! joined=1,2,3
 //! ```
 //! `joined=any` is [`Roster::Any`]. A clone adds `clone=true`, the file `epoch`, and a report
-//! `data`, `blank`, `loading` and `evidence.*`. Unknown keys are skipped, so that a later release can
-//! add some.
+//! `data`, `blank`, `loading` and `evidence.*`. Unknown keys are skipped, so that a later release
+//! can add some.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

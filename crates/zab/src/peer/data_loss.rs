@@ -2,8 +2,8 @@
 //!
 //! # Invariants
 //! - An empty server founds no ensemble while a voter that it can reach has data or is loading.
-//! - A damaged voter counts for a leader only if all voters are present, those with intact data are no
-//!   quorum, and that leader satisfies the [`Evidence`] of all.
+//! - A damaged voter counts for a leader only if all voters are present, those with intact data are
+//!   no quorum, and that leader satisfies the [`Evidence`] of all.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;

@@ -142,6 +142,12 @@ impl<P: Clone> Peer<P> {
         self.is_quarantined
     }
 
+    /// True from the start on a standalone server's writes until the end of the first epoch.
+    #[must_use]
+    pub fn has_standalone_writes(&self) -> bool {
+        self.has_standalone_writes
+    }
+
     /// True if this server takes no part in elections any more.
     fn abstains(&self) -> bool {
         self.is_shutting_down || self.is_quarantined
@@ -500,6 +506,14 @@ impl<P: Clone> Peer<P> {
                     master.receive(from, &packet, link, history, ctx);
                 }
             });
+        }
+        if self.has_standalone_writes
+            && matches!(packet, Packet::Diff(_) | Packet::Trunc(_))
+            && matches!(&self.role, Role::Learning(it) if it.link.leader == from && self.needs_snapshot_in != Some(it.link.epoch))
+        {
+            // The leader's zxids name other transactions, and this server's were acknowledged.
+            let cause = ElectionCause::LeaderLost(LeaderLostReason::NeedsSnapshot);
+            return self.try_with_role(now_ms, |_, _, _| Err(cause));
         }
         if let (Role::Leading(_), Packet::LearnerInfo { .. }) = (&self.role, &packet) {
             self.election.record_follower(from);

@@ -229,7 +229,8 @@ fn a_restore_works_after_the_files_were_moved_away() -> Result<()> {
         let file = snapshot_before_a_write(servers[0])?;
         for server in &servers {
             server.wait_for_txn("/later")?;
-            // A member acknowledges only what is in place, so its disk must be idle before the move.
+            // A member acknowledges only what is in place, so its disk must be idle before the
+            // move.
             ensure!(snapshot(server, SUPER)?.status == 200);
         }
         for server in &servers {

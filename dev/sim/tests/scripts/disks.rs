@@ -1,7 +1,7 @@
 //! Starts three members on each combination of disks, in each order, with equal or differing lists.
 //!
-//! `ROOKEEPER_FULL` runs every case; otherwise `ROOKEEPER_SEED` picks a sample. A failure prints the
-//! commands that follow [`SETUP`].
+//! `ROOKEEPER_FULL` runs every case; otherwise `ROOKEEPER_SEED` picks a sample. A failure prints
+//! the commands that follow [`SETUP`].
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -14,7 +14,7 @@ use zab::{ElectionCause, Input, LeaderLostReason, LogPosition};
 
 use super::QuorumMember;
 use crate::replication::divergence::epoch_start_digest;
-use crate::replication::{DiskOp, Effect, Reload, Role, TreeStep};
+use crate::replication::{DiskOp, Effect, PeerMessage, Reload, Role, TreeStep};
 
 pub(super) enum TreeStage {
     Loaded,
@@ -43,6 +43,11 @@ impl QuorumMember {
     pub(crate) fn run_tree_step(&mut self, tree: &mut Tree, now: Now, step: TreeStep) {
         match step {
             TreeStep::SendSnapshot(to, since) => {
+                if self.peer.has_standalone_writes() && !self.peer.is_observer_master() {
+                    // The learner may have other writes under the same zxids, so it keeps its
+                    // files.
+                    self.push_effect(Effect::Send(to, PeerMessage::Resync));
+                }
                 self.push_effect(Effect::SendSnapshot { to, since, view: tree.view() });
             }
             TreeStep::Truncate(to) => {
