@@ -190,6 +190,16 @@ impl ResyncArbiter {
         self.resyncing.take_if(|resyncing| *resyncing == (learner, true));
     }
 
+    /// Such a match counts until the learner's first report, and never against a later mismatch.
+    pub(crate) fn record_match_at_join(&mut self, learner: ServerId) {
+        let status = DigestStatus::Matches(Zxid::ZERO);
+        self.reports.entry(learner).or_insert(DigestReport {
+            status,
+            offset: 0,
+            requests_resync: false,
+        });
+    }
+
     /// The learner's link has ended or was replaced.
     pub(crate) fn forget(&mut self, learner: ServerId) {
         self.reports.remove(&learner);

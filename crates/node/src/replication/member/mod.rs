@@ -12,7 +12,7 @@ mod inputs;
 mod resync;
 mod tree_stage;
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -94,6 +94,8 @@ pub(crate) struct QuorumMember {
     is_blank: bool,
     /// The tree from the files or from the last snapshot, if that ends at the start of an epoch.
     first_tree: Option<TreeDigest>,
+    /// The voters whose last FOLLOWERINFO had a tree of this server's history.
+    matching_voters: BTreeSet<ServerId>,
     /// True if the server has had data and no id since it last served.
     was_unattributed: bool,
     tree_stage: TreeStage,
@@ -148,6 +150,7 @@ impl QuorumMember {
             reported_tree: None,
             is_blank: false,
             first_tree: None,
+            matching_voters: BTreeSet::new(),
             was_unattributed: false,
             tree_stage: TreeStage::Loaded,
             next_heartbeat_ms: 0,

@@ -41,6 +41,10 @@ impl QuorumMember {
         let check = info
             .tree
             .map(|learner| check_tree(learner, tree, self.peer.history(), self.first_tree));
+        match check == Some(TreeCheck::Matches) && self.peer.config().is_voter(from) {
+            true => self.matching_voters.insert(from),
+            false => self.matching_voters.remove(&from),
+        };
         // Such a learner is refused instead.
         let is_foreign =
             self.is_sealed() && info.identity.as_ref().is_some_and(|it| it.is_unattributed());
@@ -68,7 +72,9 @@ impl QuorumMember {
     fn is_confirmed_without(&self, role: &mut Role, learner: ServerId) -> bool {
         let mut voters = self.electorate();
         voters.learners.remove(&learner);
-        role.leader_mut().is_some_and(|leader| leader.arbiter.is_confirmed(Zxid::ZERO, &voters))
+        let Some(leader) = role.leader_mut() else { return false };
+        self.matching_voters.iter().for_each(|voter| leader.arbiter.record_match_at_join(*voter));
+        leader.arbiter.is_confirmed(Zxid::ZERO, &voters)
     }
 
     /// True if the tree from the files may be the result of a restore, and has never matched.
