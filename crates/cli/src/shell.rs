@@ -296,6 +296,13 @@ impl Shell {
         client.ok_or_else(|| CommandError::new("Not connected"))
     }
 
+    /// True if the session has ended because SASL authentication failed.
+    pub(crate) fn has_sasl_failed(&self) -> bool {
+        self.client.as_ref().is_some_and(|client| {
+            client.status().state == State::AuthFailed && client.last_connect_error().is_some()
+        })
+    }
+
     pub(crate) fn servers(&self) -> &str {
         &self.invocation.connection.server
     }

@@ -167,6 +167,10 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
     if !command.is_offline
         && let Err(error) = shell.client()
     {
+        // The exit code must not depend on whether the rejection arrives before the command.
+        if shell.has_sasl_failed() {
+            return Err(error);
+        }
         // Apache's shell treats this as a success. Strict mode does not.
         return shell.soft_fail_stdout(error);
     }

@@ -243,6 +243,7 @@ fn check_digest(kind: Kind) -> Result<()> {
         rookeeper ls --jaas client.jaas -Dzookeeper.fips-mode=true => 2 forbids DIGEST-MD5
         ROOKEEPER_SASL_PASSWORD=no rookeeper ls --sasl-user bob => 1 SASL failed
         ROOKEEPER_SASL_PASSWORD=no rookeeper shell --sasl-user bob ls / => 1 SASL failed
+        (echo ls /; echo ls /) | ROOKEEPER_SASL_PASSWORD=no rookeeper shell --sasl-user bob => 1 SASL failed
         ROOKEEPER_SASL_PASSWORD=no rookeeper count /count --sasl-user bob => 125 SASL failed
         ROOKEEPER_SASL_PASSWORD=no rookeeper bench sessions --count 1 --sasl-user bob => 1 rejected";
     check(folder.path(), &plain, script)?;
