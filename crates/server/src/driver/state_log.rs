@@ -48,7 +48,7 @@ impl StateLog {
                     "state changed to {state}; this server serves clients"
                 );
                 if *mode == ServerMode::Leading && core.may_lack_writes() {
-                    tracing::warn!(myid, %zxid, "leading members without data; later writes that they had are missing");
+                    tracing::warn!(myid, %zxid, "leading members without data; later writes may be missing");
                 }
             }
             Effect::Send(to, PeerMessage::Zab(Packet::Diff(zxid))) => {
@@ -183,7 +183,9 @@ fn describe_election_cause(cause: ElectionCause) -> String {
             LeaderLostReason::DiskStalled => "disk stalled".into(),
             LeaderLostReason::Disconnected => "no connection to the leader".into(),
             LeaderLostReason::OldEpoch(_) => "leader's epoch is older than acceptedEpoch".into(),
-            LeaderLostReason::NeedsSnapshot => "TRUNC goes too far back; snapshot needed".into(),
+            LeaderLostReason::NeedsSnapshot => {
+                "TRUNC goes too far back, or this server ran standalone; snapshot needed".into()
+            }
             LeaderLostReason::Ahead(zxid) => format!("ahead of the leader, which is at {zxid}"),
             LeaderLostReason::Resync => "the tree differs from the leader's".into(),
             LeaderLostReason::ForeignEnsemble => "the leader is of another ensemble".into(),
