@@ -144,6 +144,11 @@ impl Directory {
         let burst = outcome.with_context(|| server.log_tail())?;
         let log = server.log();
         ensure!(!log.to_lowercase().contains("digests are not matching"), "{log}");
+        if round.stop == Stop::Quiet && round.number < STOPS.len() {
+            // `hash` lists only replayed transactions, and the last snapshot may leave none.
+            let newest = storage::valid_snapshots(&storage::RealDisk, &server.files(), 1)?;
+            fs::remove_file(&newest.first().context("no snapshot was written")?.path)?;
+        }
         self.record_snapshots(ours)?;
         println!(
             "{round}: started in {:.1} s, {} writes acknowledged, {} unanswered, {} znodes, {:.1} s total",
