@@ -128,7 +128,9 @@ fn check_installed(install: &mut Command, prefix: &Path) -> Result<()> {
     ensure!(status.success(), "`{}` failed with {status}", name(install));
     for package in packages()?.iter().filter(is_published) {
         let name = package["targets"][0]["name"].as_str().context("a package has no target")?;
-        let rustc = compiled.iter().find(|line| line.contains(&format!("--crate-name {name} ")));
+        // A dependency may have the same name, as `console` has.
+        let mut ours = compiled.iter().filter(|line| !line.contains("/registry/src/"));
+        let rustc = ours.find(|line| line.contains(&format!("--crate-name {name} ")));
         let rustc = rustc.with_context(|| format!("{name} was not compiled"))?;
         let level = if SMALL_CRATES.contains(&name) { "-C opt-level=s" } else { "-C opt-level=3" };
         for flag in FLAGS.iter().chain([&level]) {
