@@ -264,13 +264,19 @@ impl LearnerSet {
             ctx.change_identity(|state| state.add_to_roster(&Roster::Only([server].into())));
         }
         // A standalone server that joins gives up its data, and keeps its files.
-        let was_standalone = info.tree.is_some_and(|tree| is_standalone_zxid(tree.zxid));
-        let is_disproved = needs_proof && info.check == TreeCheck::Differs && !was_standalone;
+        let is_disproved = needs_proof
+            && matches!(info.check, TreeCheck::Differs | TreeCheck::Unknown)
+            && info.tree.is_some_and(|tree| !is_standalone_zxid(tree.zxid));
         mutant!(FounderOverwritesData, let is_disproved = false);
         if !is_disproved && ctx.may_lead(server, report, Zxid::ZERO) {
             return true;
         }
         self.remove(server);
+        if needs_proof && report.is_some_and(|it| it.is_blank) {
+            // It is admitted once the epoch is established.
+            ctx.disconnect(server, None);
+            return false;
+        }
         ctx.report_foreign(server, report, false);
         let mut own = ctx.leader_report();
         if let Some(Identity { roster: Roster::Only(servers), .. }) = &mut own.identity {
@@ -305,11 +311,10 @@ impl LearnerSet {
     }
 
     /// Records that a learner gets the ensemble's data, and sends it the identity first.
-    fn enroll<P>(&mut self, server: ServerId, feed: Feed, ctx: &mut Context<'_, P>) {
+    fn enroll<P>(&mut self, server: ServerId, ctx: &mut Context<'_, P>) {
         let report = self.report(server);
-        // A follower that knows no ids may become the leader, and then admits any server.
-        let may_admit_others = report.is_none() && feed != Feed::Informs;
-        let joined = if may_admit_others { Roster::Any } else { Roster::Only([server].into()) };
+        // A server that knows no ids keeps the data without the id, and may pass it on.
+        let joined = if report.is_none() { Roster::Any } else { Roster::Only([server].into()) };
         ctx.change_identity(|state| {
             if let Some(report) = report {
                 state.inherit(report);
@@ -366,12 +371,12 @@ impl LearnerSet {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
-        let Some(&LearnerProgress { last: Some(last), sent_upto: None, feed, .. }) =
+        let Some(&LearnerProgress { last: Some(last), sent_upto: None, .. }) =
             self.learners.get(&server)
         else {
             return;
         };
-        self.enroll(server, feed, ctx);
+        self.enroll(server, ctx);
         let Some(learner) = self.learners.get_mut(&server) else { return };
         learner.sent_upto = Some(commit_point);
         let mode = if learner.has_other_history {

@@ -62,6 +62,16 @@ impl<P: Clone> Peer<P> {
         })
     }
 
+    /// True if the server's data lacks the id that all of this ensemble's data has. It gets no vote
+    /// from this server, because only an established leader can tell whose data that is.
+    pub(super) fn has_unknown_data(&self, server: ServerId) -> bool {
+        let pair = self.identity.as_ref().zip(self.last_report(server).flatten());
+        self.history.last() > Zxid::ZERO
+            && pair.is_some_and(|(state, report)| {
+                state.own().is_some_and(|own| own.is_committed) && state.needs_proof_from(&report)
+            })
+    }
+
     /// True if this server may adopt the configurations that `server` reports.
     ///
     /// A new voter that has not synchronized yet has no id, and is on no roster. It may still be
@@ -111,8 +121,11 @@ impl<P: Clone> Peer<P> {
             self.role.epoch().is_some() && report.is_some_and(|it| state.needs_proof_from(it));
         let is_foreign_sender = self.is_foreign_leader(now_ms, from);
         let own = Vote { epoch: self.epochs.current(), zxid: last, leader: self.me };
-        let is_foreign_vote =
-            self.is_foreign_leader(now_ms, vote.leader) && (!is_looking || vote > own);
+        let is_foreign_vote = match is_looking {
+            true if vote <= own => false,
+            true if self.has_unknown_data(vote.leader) => true,
+            _ => self.is_foreign_leader(now_ms, vote.leader),
+        };
         if !is_foreign_vote && (may_follow_us || !is_foreign_sender) {
             if let Some(state) = self.identity.as_mut().filter(|_| !is_foreign_sender) {
                 state.conflicts.remove(&from);
