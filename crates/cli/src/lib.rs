@@ -11,6 +11,7 @@ mod connection;
 pub mod direct;
 mod dump;
 mod editor;
+mod ensemble_check;
 mod events;
 mod export_file;
 pub mod fuzz;
@@ -25,6 +26,7 @@ mod words;
 
 pub use commands::{Command as ShellCommand, all as shell_commands};
 pub use connection::{ConnectionOptions, jvm_variable};
+pub use ensemble_check::EnsembleCheck;
 pub use invocation::{Invocation, translate_shell_arguments};
 use shell::Shell;
 use tools::{CommandError, CommandResult};

@@ -1,6 +1,7 @@
 //! `rookeeper doctor`.
 
 mod java_server;
+mod members;
 mod security;
 mod tls_peers;
 
@@ -54,6 +55,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         outln!("\ndifferences from Apache ZooKeeper");
         report.differences.iter().for_each(|line| outln!("  ! {line}"));
     }
+    let has_member_errors = examined.is_ok() && members::print_members(&config);
     outln!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
     match examined {
         Ok(report) => {
@@ -68,6 +70,12 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
             if security.has_errors || !report.problems.is_empty() {
                 report.problems.iter().for_each(|problem| outln!("  error: {problem}"));
                 outln!("\nRookeeper would start, but not serve all clients. Nothing was changed.");
+                return ExitCode::FAILURE;
+            }
+            if has_member_errors {
+                outln!(
+                    "\nRookeeper would start, but the ensemble has errors. Nothing was changed."
+                );
                 return ExitCode::FAILURE;
             }
             if loses_protection {

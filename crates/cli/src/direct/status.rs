@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use ops::members::{Mode, Probe, Row, assess};
+use ops::members::{Probe, Row, assess};
 use serde_json::json;
 use tools::{Color, CommandResult, escape_field, write_output};
 
@@ -80,19 +80,11 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
     text += "\n";
     text.extend(rows.iter().filter_map(describe_history));
     for row in rows {
-        if let Some(error) = row.error.as_ref().or(row.divergence.as_ref()) {
+        for error in row.problems() {
             let [id, address, ..] = cells(row);
             let name = if row.address.is_some() { address } else { format!("server {id}") };
             text += &format!("{name}: {error}\n");
         }
-    }
-    if rows.iter().any(|row| row.divergence.is_some()) {
-        text += "stop the member whose tree you do not want, run `rookeeper recover resync zoo.cfg` \
-                 there, and start it; repeat that for one member at a time\n";
-    }
-    if rows.iter().filter(|row| row.srvr.mode == Mode::Leader).count() > 1 {
-        text += "several servers lead; if that lasts, they are separate ensembles with their own \
-                 data, so compare their server.N lines\n";
     }
     if !has_members && rows.iter().any(|row| row.srvr.mode.is_member()) {
         text += "the member list cannot be read; allow the word conf, or use --auth or SASL\n";

@@ -100,7 +100,8 @@ function describeMembers({ members }) {
   const about = (member, message) => `${memberName(member)}: ${translateMessage(message)}`;
   const problems = members.map((it) => it.error && h("p", { class: "hint" }, about(it, it.error)));
   const divergences = members.map((it) => it.divergence && notice(about(it, it.divergence), "bad"));
-  return [table(headings, rows), ...divergences, ...problems];
+  const warnings = members.map((it) => it.warning && notice(about(it, it.warning), "warn"));
+  return [table(headings, rows), ...divergences, ...warnings, ...problems];
 }
 
 /** @param {typeof monitor.events} events */

@@ -25,6 +25,7 @@ import { ensembleName } from "./session.js";
  * @property {string | null} version
  * @property {string | null} error
  * @property {string | null} divergence
+ * @property {string | null} warning
  * @property {number | null} lag
  * @property {number | null} latencyAvgMs
  * @property {number | null} latencyMaxMs

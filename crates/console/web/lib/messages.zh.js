@@ -90,9 +90,34 @@ export default {
   "the server runs, but is starting or has no quorum": "服务器正在启动，或集群未达到法定人数",
   "it is quarantined, with newer data than the leader": "已被隔离，其数据比 Leader 新",
   "its data belongs to another ensemble": "其数据属于另一个集群",
-  "to take the running ensemble's data, stop it and run {command}": "如需改用当前集群的数据，请停止它并运行 {command}",
+  "if the running members have the data that you want, stop it and run `rookeeper recover resync zoo.cfg`":
+    "如果运行中的成员持有所需的数据，请停止它并运行 `rookeeper recover resync zoo.cfg`",
+  "otherwise, {Remedy}": "否则，{Remedy}",
+  "if they stay down, {Remedy}": "若仍无法服务，{Remedy}",
+  "stop all members and replace their version-2 with copies of the right one":
+    "请停止所有成员，并用正确的 version-2 的副本替换各成员的 version-2",
   "its files are incomplete, so it has no vote": "文件不完整，因此没有投票权",
-  "start all voters, and if it stays out, run {command} there": "请启动所有投票成员；若仍未加入，请在该成员上运行 {command}",
+  "start all voters with this release": "请用当前版本启动所有投票成员",
+  "start all voters": "请启动所有投票成员",
+  "its files are incomplete, and no voter is known to have all that it had":
+    "文件不完整，且无法确认有投票成员持有其全部数据",
+  "put the files back": "请放回这些文件",
+  "or, to go on with the data of the other members, stop it and run {command}":
+    "如需改用其他成员的数据，请停止它并运行 {command}",
+  "server {id} has lost files and has no vote; run {command} there":
+    "服务器 {id} 丢失了文件，没有投票权；请在该成员上运行 {command}",
+  "server {id} has data with another ensemble id, or one of the two has none":
+    "服务器 {id} 的数据带有不同的集群 ID，或其中一方没有 ID",
+  "it has no vote, because the leader does not list it": "Leader 的列表中没有它，因此没有投票权",
+  "it observes, but the leader counts it as a voter": "它是 Observer，但 Leader 将其计为投票成员",
+  "it lists other voters than the leader": "其投票成员列表与 Leader 的不同",
+  "restart the members with equal server.N lines, or change them with {command}":
+    "请用相同的 server.N 配置重启各成员，或用 {command} 修改成员",
+  "it leads, and so does {name}; {Remedy}": "它和 {name} 都是 Leader；{Remedy}",
+  "if that lasts, they are separate ensembles, so stop one and correct its server.N lines":
+    "若持续如此，则它们是两个独立的集群，请停止其中一个并修正其 server.N 配置",
+  "stop the member whose tree you do not want, run {command} there, and start it":
+    "请停止数据有误的成员，在其上运行 {command}，然后启动它",
   "it is empty, and waits for the data of server {id}": "没有数据，正在等待服务器 {id} 的数据",
   "server {id} has other server.N lines": "服务器 {id} 的 server.N 配置不同",
   "start a quorum of both lists, or make them equal": "请让两份列表都达到法定人数，或将它们改为一致",
@@ -100,7 +125,7 @@ export default {
   "no response within {count} s": "{count} 秒内没有响应",
   "the port expects TLS, but this client sent plaintext; use --tls or --trust-store":
     "该端口要求 TLS，请使用 --tls 或 --trust-store",
-  "its tree differs from that of {name}: {Evidence}": "其数据与 {name} 不一致：{Evidence}",
+  "its tree differs from that of {name}: {Evidence}; {Remedy}": "其数据与 {name} 不一致：{Evidence}；{Remedy}",
   "at zxid {zxid} its digest is {ours}, not {theirs}": "在 zxid {zxid} 处摘要为 {ours}，应为 {theirs}",
   "{count} bytes": "{count} 字节",
   "{count} bytes, {acl}": "{count} 字节，{acl}",

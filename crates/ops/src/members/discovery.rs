@@ -65,6 +65,25 @@ impl Inspector {
         Members { targets, is_complete: source.is_some() }
     }
 
+    /// Returns the members in `list`, which is that of the server `id` at the address `own`.
+    pub async fn locate_listed(&self, list: &str, id: i64, own: &Server) -> Members {
+        let identity = Identity { id, members: parse(list) };
+        let seeds = [(own.clone(), Some(Identity { id, members: Vec::new() }))];
+        let host = |member: &Member| member.peer_addresses.first().map(|it| it.host.clone());
+        let own_host = identity.members.iter().find(|member| member.id == id).and_then(host);
+        let is_down = matches!(self.srvr(own).await, Err(WordError::Unreachable(_)));
+        let locate = async |member: &Member| {
+            // A guess of another port on this host needs a port that is known to be a member's.
+            let needs_guess = member.id != id && member.client_address().is_none();
+            if is_down && needs_guess && host(member) == own_host {
+                return Target { id: Some(member.id), server: None, is_guess: true };
+            }
+            self.locate(member, &seeds, (own, &identity)).await
+        };
+        let targets = join_all(identity.members.iter().map(|member| locate(member))).await;
+        Members { targets, is_complete: true }
+    }
+
     /// Finds a member's client address: among the seeds, in the configuration, or by a guess.
     async fn locate(
         &self,

@@ -14,6 +14,7 @@ use futures_util::future::join_all;
 use rookeeper_client::{Client, Server};
 
 use super::replies::{field, hex};
+use super::votes::{Voters, check_vote, parse_voters};
 use super::{Inspector, Mode, Row, Srvr};
 
 /// Java reads its zxid and its znode count separately, so they must last this long.
@@ -28,16 +29,38 @@ pub enum Probe {
     AfterMismatch,
 }
 
-/// The evidence against each member that differs, by its address.
+const RESYNC: &str = "stop the member whose tree you do not want, run \
+                      `rookeeper recover resync zoo.cfg` there, and start it";
+
+/// How each member compares with the leader, by its address.
 #[derive(Default)]
-pub struct Divergences(BTreeMap<String, String>);
+pub struct Divergences(BTreeMap<String, Comparison>);
+
+#[derive(Clone, Default)]
+struct Comparison {
+    divergence: Option<String>,
+    warning: Option<String>,
+    /// True if digests show that the trees are equal.
+    is_equal: bool,
+}
 
 impl Divergences {
+    fn of(&self, row: &Row) -> Comparison {
+        row.address.as_ref().and_then(|it| self.0.get(it)).cloned().unwrap_or_default()
+    }
+
     /// Records the findings in the rows of the members that still serve.
     pub fn mark(&self, rows: &mut [Row]) {
         for row in rows.iter_mut().filter(|row| row.srvr.mode.is_serving()) {
-            row.divergence = row.address.as_ref().and_then(|it| self.0.get(it)).cloned();
+            let Comparison { divergence, warning, .. } = self.of(row);
+            (row.divergence, row.warning) = (divergence, warning);
         }
+    }
+
+    /// True if digests show that the member has the leader's tree.
+    #[must_use]
+    pub fn is_equal(&self, row: &Row) -> bool {
+        self.of(row).is_equal
     }
 }
 
@@ -51,6 +74,7 @@ struct Sample {
     mismatches: Option<u64>,
     /// The digests of every 128th zxid.
     history: BTreeMap<u64, i64>,
+    voters: Option<Voters>,
 }
 
 impl Sample {
@@ -62,6 +86,7 @@ impl Sample {
             digest: digest.and_then(|(digest, zxid)| hex(zxid).zip(hex(digest))),
             mismatches: field(srvr, "Digest mismatches").and_then(|it| it.parse().ok()),
             history: BTreeMap::new(),
+            voters: parse_voters(srvr),
         }
     }
 
@@ -119,6 +144,15 @@ fn evidence(n: usize, before: &[Sample], now: &[Sample]) -> Option<String> {
     now[n].other_digest(&now[0]).or(count).or(history).or(rising)
 }
 
+/// True if member `n` has the reference's digest, or has applied a transaction without a mismatch.
+fn is_equal(n: usize, before: &[Sample], now: &[Sample]) -> bool {
+    let is_steady =
+        |n: usize| now[n].mismatches.is_some() && now[n].mismatches == before[n].mismatches;
+    let has_applied = now[n].znodes.zip(before[n].znodes).is_some_and(|(now, then)| now.0 > then.0);
+    [before, now].iter().any(|samples| samples[n].has_digest_of(&samples[0]))
+        || has_applied && is_steady(n) && is_steady(0)
+}
+
 impl Inspector {
     /// Compares the members that serve in `rows` with the leader, or else with the first of them.
     pub async fn find_divergences(&self, rows: &[Row], probe: Probe) -> Divergences {
@@ -126,11 +160,21 @@ impl Inspector {
         let mut members: Vec<_> =
             members.filter_map(|it| Some((it, it.server.as_ref()?))).collect();
         members.sort_by_key(|(row, _)| row.srvr.mode != Mode::Leader);
-        // With two leaders, it is not known which members belong together.
-        if members.get(1).is_none_or(|(row, _)| row.srvr.mode == Mode::Leader) {
+        let [(reference, address), (second, other), ..] = members[..] else {
             return Divergences::default();
+        };
+        let name = reference.id.map_or_else(|| address.to_string(), |id| format!("server {id}"));
+        // With two leaders, it is not known which members belong together.
+        if second.srvr.mode == Mode::Leader {
+            let divergence = Some(format!(
+                "it leads, and so does {name}; if that lasts, they are separate ensembles, so stop \
+                 one and correct its server.N lines"
+            ));
+            let comparison = Comparison { divergence, ..Comparison::default() };
+            return Divergences([(other.to_string(), comparison)].into());
         }
-        let mut samples = self.sample_all(&members).await;
+        let first = self.sample_all(&members).await;
+        let mut samples = first.clone();
         let mut found: Vec<_> = samples.iter().map(|it| it.other_digest(&samples[0])).collect();
         if samples
             .iter()
@@ -144,16 +188,18 @@ impl Inspector {
             |n: &usize| found[*n].is_none() && samples[*n].needs_probe(&samples[0], probe);
         let probes = (1..members.len()).filter(is_open).map(|n| self.probe(members[n].1));
         if !join_all(probes).await.is_empty() {
-            self.sample_again(&members, &samples, &mut found).await;
+            samples = self.sample_again(&members, &samples, &mut found).await;
         }
-        let (reference, address) = members[0];
-        let name = reference.id.map_or_else(|| address.to_string(), |id| format!("server {id}"));
-        let describe = |((_, server), found): (&(&Row, &Server), Option<String>)| {
-            let role = reference.srvr.mode.name();
-            let text = format!("its tree differs from that of {name} ({role}): {}", found?);
-            Some((server.to_string(), text))
+        let role = &reference.srvr.mode;
+        let voters = samples[0].voters.as_ref().filter(|_| *role == Mode::Leader);
+        let describe =
+            |it| format!("its tree differs from that of {name} ({}): {it}; {RESYNC}", role.name());
+        let compare = |n: usize| Comparison {
+            divergence: found[n].as_ref().map(describe),
+            warning: voters.and_then(|it| check_vote(members[n].0, samples[n].voters.as_ref(), it)),
+            is_equal: found[n].is_none() && is_equal(n, &first, &samples),
         };
-        Divergences(members.iter().zip(found).filter_map(describe).collect())
+        Divergences((1..members.len()).map(|n| (members[n].1.to_string(), compare(n))).collect())
     }
 
     /// Takes new samples, and adds what they prove together with those from `before` to `found`.

@@ -25,10 +25,25 @@ pub struct Row {
     pub error: Option<String>,
     /// How its tree is known to differ from the leader's.
     pub divergence: Option<String>,
+    /// Why it does not vote as the member lists say.
+    pub warning: Option<String>,
     /// The start of the member's history, if `srvrhistory` has reported one.
     pub history: Option<HistoryStart>,
     #[serde(skip)]
     pub(crate) server: Option<Server>,
+}
+
+impl Row {
+    /// What is wrong with the server, with the remedies.
+    pub fn problems(&self) -> impl Iterator<Item = &String> {
+        [&self.error, &self.divergence, &self.warning].into_iter().flatten()
+    }
+
+    /// True if the server runs, and has named what keeps it from serving.
+    #[must_use]
+    pub fn has_obstacle(&self) -> bool {
+        self.srvr.mode == Mode::NotServing && self.error != Some(WordError::NotServing.to_string())
+    }
 }
 
 impl Inspector {
@@ -92,6 +107,7 @@ pub fn assess(rows: &[Row], has_members: bool) -> (&'static str, u8) {
         0 if count(Mode::Down) == rows.len() => ("unreachable", CommandError::UNAVAILABLE),
         0 => ("unavailable", 3),
         _ if rows.iter().any(|row| row.divergence.is_some()) => ("diverged", 1),
+        _ if rows.iter().any(|row| row.warning.is_some()) => ("degraded", 1),
         _ if serving == rows.len() && has_valid_roles => ("healthy", 0),
         _ => ("degraded", 1),
     }

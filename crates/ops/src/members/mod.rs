@@ -8,6 +8,7 @@ mod history_start;
 mod inspector;
 mod replies;
 mod tls_port;
+mod votes;
 
 pub use cache::MemberCache;
 pub use discovery::{Members, guess_client, low_byte, server_id_byte};

@@ -1,9 +1,10 @@
 //! `rookeeper status` and `rookeeper 4lw`.
 
+use std::fs;
 use std::time::Duration;
 
 use compat::ensemble::{Ensemble, Id};
-use compat::{Kind, Settings, wait_until};
+use compat::{Kind, Settings, ours, ports, wait_until};
 
 use crate::Workspace;
 
@@ -55,6 +56,85 @@ fn members_are_found_through_conf() {
 #[test]
 fn members_are_found_with_the_default_whitelist() {
     check_ensemble("srvr");
+}
+
+#[test]
+fn members_that_do_not_vote_as_listed_are_named() {
+    let workspace = Workspace::without_server();
+    let mut ensemble = Ensemble::of(&ours(4)).observers(1).start().unwrap();
+    let status = format!("rookeeper status --timeout 30 --server {}", ensemble.connect_string());
+    let follower = ensemble.leader().unwrap() % 3 + 1;
+    let mut check = |id: Id, change: &dyn Fn(Settings) -> Settings, expected: &str| {
+        let original = ensemble[id].settings().clone();
+        ensemble[id].respawn_with(change).unwrap();
+        ensemble[id].wait_until_ready().unwrap();
+        let text = workspace.run(&status, 1).stdout;
+        assert!(text.contains(&format!("{}: {expected}", ensemble.addr(id))), "{text}");
+        ensemble[id].respawn_with(|_| original).unwrap();
+        ensemble[id].wait_until_ready().unwrap();
+        workspace.run(&status, 0);
+    };
+    let port = ports::free(2);
+    let more = |it: Settings| it.line(format!("server.5=127.0.0.1:{port}:{}", port + 1));
+    check(4, &more, "it lists other voters");
+    let edit = |mut settings: Settings, edit: &dyn Fn(&String) -> String| {
+        settings.lines = settings.lines.iter().map(edit).collect();
+        settings
+    };
+    check(4, &|it| edit(it, &|line| line.replace("observer", "participant")), "it has no vote");
+    let observes = |line: &String| match line.starts_with(&format!("server.{follower}=")) {
+        true => format!("{}:observer", line.trim_end_matches(":participant")),
+        false => line.clone(),
+    };
+    check(follower, &|it| edit(it, &observes), "it observes, but");
+}
+
+#[test]
+fn two_leaders_have_diverged() {
+    let mut ensemble = Ensemble::of(&ours(3)).start().unwrap();
+    let alone = |mut settings: Settings| {
+        settings.lines.retain(|it| !it.starts_with("server.1") && !it.starts_with("server.2"));
+        settings.line("standaloneEnabled=false")
+    };
+    ensemble.kill(&[3]).unwrap();
+    ensemble.wait_for_write(1).unwrap();
+    fs::remove_dir_all(ensemble[3].files()).unwrap();
+    ensemble[3].respawn_with(alone).unwrap();
+    ensemble.wait_for_mode(3, "leader").unwrap();
+    let status = format!("rookeeper status --timeout 30 --server {}", ensemble.connect_string());
+    let text = Workspace::without_server().run(&status, 1).stdout;
+    assert!(text.contains("it leads, and so does") && text.contains("diverged: 3 of 3"), "{text}");
+}
+
+/// Only a member that has missed a write keeps its files.
+#[test]
+fn the_remedy_that_doctor_prints_for_lost_data_suffices() {
+    let workspace = Workspace::without_server();
+    let mut ensemble = Ensemble::of(&ours(3)).start().unwrap();
+    workspace.stdout(&format!("rookeeper create /old --server {}", ensemble.addr(1)));
+    ensemble[1].terminate().unwrap();
+    ensemble.wait_for_write(2).unwrap();
+    let folders = [2, 3].map(|id| (id, format!("cd {}", ensemble.folder(id).display())));
+    for (id, enter) in &folders {
+        ensemble[*id].terminate().unwrap();
+        workspace.stdout(&format!("{enter}; rm data/version-2/{{log,snapshot}}.*"));
+    }
+    ensemble.respawn_all().unwrap();
+    let remedy = "rookeeper recover resync zoo.cfg && rookeeper recover accept-restored zoo.cfg";
+    let says_why = || {
+        let text = workspace.run(&format!("{}; rookeeper doctor zoo.cfg", folders[0].1), 1).stdout;
+        Ok(text.matches(remedy).count() == 2 && text.contains("server 2 has lost files"))
+    };
+    wait_until("doctor names the remedy", Duration::from_secs(30), says_why).unwrap();
+    for (id, enter) in &folders {
+        ensemble[*id].terminate().unwrap();
+        workspace.stdout(&format!("{enter}; {remedy}"));
+        ensemble[*id].respawn().unwrap();
+    }
+    ensemble.wait_until_ready().unwrap();
+    assert!(ensemble.read(3).unwrap().contains_key("/old"));
+    let text = workspace.stdout(&format!("{}; rookeeper doctor zoo.cfg", folders[0].1));
+    assert_eq!(text.matches("are equal, by digest").count(), 2, "{text}");
 }
 
 #[test]

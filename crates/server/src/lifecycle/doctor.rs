@@ -1,10 +1,7 @@
 //! The checks of `rookeeper doctor`: a dry run of startup and recovery that changes no file.
 
-use std::io::{Read, Write};
-use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use base::Zxid;
 use engine::{quarantine_notice, read_identity};
@@ -87,7 +84,6 @@ impl DoctorReport {
             differences: differences::find(config, facts),
             problems: quarantine
                 .map(|reason| quarantine_notice(&reason))
-                .or_else(|| ask_running_member(config))
                 .into_iter()
                 .chain(auth_gaps::find(config, tree))
                 .collect(),
@@ -108,23 +104,6 @@ impl DoctorReport {
                 .collect(),
         })
     }
-}
-
-/// Why the member that runs on these files does not serve. Only its peers can have shown that.
-fn ask_running_member(config: &ServerConfig) -> Option<String> {
-    const TIMEOUT: Duration = Duration::from_secs(3);
-    let (listen, dirs) = (&config.listen, config.dirs.options());
-    let is_running = || DataDirectory::is_in_use(&dirs) && !DataDirectory::is_used_by_java(&dirs);
-    if config.ensemble.is_none() || !listen.has_plain_port || !is_running() {
-        return None;
-    }
-    let address = (listen.ip.unwrap_or(Ipv4Addr::LOCALHOST.into()), listen.port).into();
-    let (mut stream, mut reply) =
-        (TcpStream::connect_timeout(&address, TIMEOUT).ok()?, String::new());
-    stream.set_read_timeout(Some(TIMEOUT)).and_then(|()| stream.write_all(b"srvrcause")).ok()?;
-    stream.take(4096).read_to_string(&mut reply).ok()?;
-    let cause = reply.lines().find_map(|line| line.strip_prefix("Cause: "))?;
-    Some(format!("the running server does not serve: {}", tools::escape_field(cause)))
 }
 
 fn low_space(config: &ServerConfig) -> impl Iterator<Item = String> {

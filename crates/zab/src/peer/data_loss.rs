@@ -86,17 +86,21 @@ impl<P: Clone> Peer<P> {
         self.update_least_history(now_ms);
     }
 
+    /// True if the looking voters with intact data are a quorum.
+    pub(super) fn can_elect(&self) -> bool {
+        let has_data = |voter| self.evidence_of(voter).is_some_and(Evidence::has_intact_data);
+        self.config.is_election_quorum(has_data)
+    }
+
     /// The voter that the evidence makes the leader. All voters come to the same result.
     fn find_leader_by_evidence(&self) -> Option<(ServerId, Evidence)> {
         let evidence = |voter| Some((voter, self.evidence_of(voter)?));
         let all: Vec<_> = self.config.voters().map(evidence).collect::<Option<_>>()?;
-        let has_data = |voter| self.evidence_of(voter).is_some_and(Evidence::has_intact_data);
-        let can_elect = self.config.is_election_quorum(has_data);
         let is_fit = |(voter, it): &(ServerId, Evidence)| {
             self.config.may_lead(*voter, it.last) && it.may_lead(all.iter().map(|(_, it)| *it))
         };
         let fit = all.iter().copied().filter(is_fit);
-        fit.max_by_key(|(voter, it)| (it.is_intact, *voter)).filter(|_| !can_elect)
+        fit.max_by_key(|(voter, it)| (it.is_intact, *voter)).filter(|_| !self.can_elect())
     }
 
     /// Takes the leader that the evidence names. A live copy becomes an intact history first.

@@ -147,6 +147,10 @@ impl Process {
         self.engine.core.is_holding_clients()
     }
 
+    pub(crate) fn obstacle(&self) -> Option<node::zab::Obstacle> {
+        self.engine.core.obstacle()
+    }
+
     pub(crate) fn serves_beyond_lease(&self) -> bool {
         self.engine.core.serves_beyond_lease()
     }

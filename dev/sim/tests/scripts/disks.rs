@@ -18,8 +18,8 @@ const SETUP: &str = "ensemble 1,2,3; unchecked; c connect 1; c create /a; copy 1
     start 1 members=none; c connect 1; c create /standalone; crash 1; copy 1 standalone
     wipe 1; copy stale 1; start 1; c connect 1; c create /diverged; crash 1
     copy 1 diverged except=rookeeper.standalone
-    wipe 1,2,3; start 1,2,3 members=1,2,3; tick 1000; c connect 1; c create /foreign; crash 1,2,3
-    recover 1 new-id 7; copy 1 foreign";
+    wipe 1,2,3; start 1,2,3 members=1,2,3; tick 1000; c connect 1; c create /foreign
+    c connect 1; crash 1,2,3; recover 1 new-id 7; copy 1 foreign";
 
 /// Each kind of disk, with its znodes.
 const KINDS: [(&str, &[&str]); 8] = [
@@ -79,6 +79,8 @@ struct Outcome {
     /// True if it has neither changed nor removed a log.
     has_same_logs: bool,
     has_truncated: bool,
+    /// True if it can tell `status` why it does not serve.
+    has_cause: bool,
 }
 
 impl Case {
@@ -121,6 +123,7 @@ impl Case {
                 tree: znodes(ask("tree #")),
                 replaced: znodes(ask("tree # replaced")),
                 has_truncated: ask("logged # truncated uncommitted").ends_with("yes"),
+                has_cause: !ask("obstacle #").ends_with("None"),
                 has_same_logs: !changes.contains("changed log.")
                     && !changes.contains("removed log."),
             }
@@ -170,7 +173,13 @@ impl Case {
                 && (disk.kind == "foreign") != it.tree.contains("/foreign")
         };
         let all_serve = |disk: Disk| trees.len() == 3 && trees.iter().all(|tree| disk.is_in(tree));
+        let with_id = |kinds| self.disks.iter().filter(|it| it.has_id && it.is_any(kinds)).count();
+        let is_founded = with_id(&["current", "stale"]) >= 2;
+        let has_older_data = with_id(&["current"]) >= 2 && self.count(&["current", "stale"]) == 3;
         let rules = [
+            ("other data without an id stays out", !is_founded || !members().any(has_mixed)),
+            ("older data is admitted", !has_older_data || self.has_larger_list || trees.len() == 3),
+            ("a member says why", outcomes.iter().all(|it| it.is_serving || it.has_cause)),
             ("history that is given up is kept", members().all(is_kept)),
             (
                 "no empty tree is served beside data",

@@ -167,6 +167,7 @@ impl ScriptRunner {
             ("snapshot", []) => cluster.snapshot(host).unwrap(),
             ("fault", words) => cluster.inject(host, fault(words)),
             ("status", []) => return vec![cluster.status(host)],
+            ("obstacle", []) => return vec![format!("{:?}", cluster.obstacle(host))],
             ("members", []) => {
                 let (voters, observers) = cluster.members(host);
                 return vec![format!("voters {voters:?}, observers {observers:?}")];

@@ -4,9 +4,9 @@ use std::fmt::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use node::zab::Obstacle;
 use tree::ConnId;
 
+use super::cause::explain;
 use super::text::truncation_notice;
 use super::{
     BoundedText, CONNECTION_STATS_RESET, IMOK, NOT_SERVING, SERVER_STATS_RESET, Word, answer, conf,
@@ -106,31 +106,14 @@ pub(crate) fn answer_word(
     }
 }
 
-/// The cause and the remedy that `srvrcause` adds, for `rookeeper status`.
-fn explain(obstacle: Obstacle) -> String {
-    const RESYNC: &str =
-        "to take the running ensemble's data, stop it and run `rookeeper recover resync zoo.cfg`";
-    match obstacle {
-        Obstacle::Quarantined => {
-            format!("it is quarantined, with newer data than the leader; {RESYNC}")
-        }
-        Obstacle::OtherEnsemble => format!("its data belongs to another ensemble; {RESYNC}"),
-        Obstacle::NoDatabase => "its files are incomplete, so it has no vote; start all voters, \
-            and if it stays out, run `rookeeper doctor zoo.cfg` there"
-            .into(),
-        Obstacle::AwaitsData(voter) => {
-            format!("it is empty, and waits for the data of server {}", voter.0)
-        }
-        Obstacle::OtherList(voter) => format!(
-            "server {} has other server.N lines; start a quorum of both lists, or make them equal",
-            voter.0
-        ),
-    }
-}
-
 /// The lines that `srvrdigest` adds to `srvr`, with which `rookeeper status` compares the members
 /// under the default whitelist (C-143).
 fn write_digest(status: &StatusCollector, out: &mut BoundedText) -> fmt::Result {
+    let config = status.driver.lock().engine.core.membership().map(|it| it.committed.clone());
+    if let Some(config) = config {
+        let voters: Vec<_> = config.quorum.voters().map(|voter| voter.0.to_string()).collect();
+        writeln!(out, "Voters: {}", voters.join(","))?;
+    }
     if let Some((zxid, digest)) = status.digest() {
         writeln!(out, "Digest: {digest:#x} at {zxid}")?;
     }

@@ -5,6 +5,7 @@
 //! writes the response.
 
 mod address;
+mod cause;
 mod connections;
 mod dispatch;
 mod dump;

@@ -295,6 +295,11 @@ impl ScriptedCluster {
         parts.join(", ")
     }
 
+    /// What keeps a running server from serving.
+    pub fn obstacle(&mut self, host: usize) -> Option<node::zab::Obstacle> {
+        self.process(host).obstacle()
+    }
+
     /// The ids of the voters and of the observers in a host's stored list.
     #[must_use]
     pub fn members(&self, host: usize) -> (Vec<usize>, Vec<usize>) {

@@ -1,0 +1,81 @@
+//! What `rookeeper doctor` learns from the running members.
+
+use std::time::Duration;
+
+use ops::ClientSettings;
+use ops::members::{Inspector, Mode, Probe, Row};
+use rookeeper_client::Server;
+use tools::CommandResult;
+
+/// How long one server may take for one request.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The versions, the quorum and the trees of the members.
+#[derive(Default)]
+pub struct EnsembleCheck {
+    /// The lines to print. They contain text from other servers.
+    pub lines: Vec<String>,
+    /// True if trees differ, or if the member that asks runs and is kept out.
+    pub has_errors: bool,
+}
+
+impl EnsembleCheck {
+    /// Asks the members in `list`, which is that of the server `id` at the address `own`.
+    ///
+    /// # Errors
+    /// Returns an error if the event loop cannot start.
+    pub fn collect(list: &str, id: i64, own: &Server, has_digests: bool) -> CommandResult<Self> {
+        let (rows, found) = crate::block_on(async {
+            let inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
+            let mut rows = inspector.survey(&inspector.locate_listed(list, id, own).await).await;
+            let found = inspector.find_divergences(&rows, Probe::UnlessEqual).await;
+            found.mark(&mut rows);
+            Ok((rows, found))
+        })?;
+        let mut check = EnsembleCheck::default();
+        rows.iter().for_each(|row| check.add_member(row, row.id == Some(id)));
+        check.add_trees(&rows, |row| has_digests && found.is_equal(row));
+        Ok(check)
+    }
+
+    fn add_member(&mut self, row: &Row, is_own: bool) {
+        let (id, mode) = (row.id.unwrap_or_default(), &row.srvr.mode);
+        let Some(address) = &row.address else {
+            return self
+                .lines
+                .push(format!("! server {id}: not checked; its client port is unknown"));
+        };
+        if matches!(mode, Mode::Down | Mode::Unknown) {
+            // The rest is advice on an option of `status`.
+            let cause = row.error.as_ref().and_then(|it| it.split("; ").next()).unwrap_or_default();
+            return self.lines.push(format!("! server {id} at {address}: not checked: {cause}"));
+        }
+        let version = row.srvr.version.as_ref().and_then(|it| it.split(',').next());
+        let version = version.map(|it| format!(", version {it}")).unwrap_or_default();
+        self.lines.push(format!("server {id} at {address}: {}{version}", mode.name()));
+        let is_error = row.divergence.is_some() || is_own && row.has_obstacle();
+        let mark = if is_error { "error:" } else { "!" };
+        self.lines.extend(row.problems().map(|problem| format!("  {mark} {problem}")));
+        self.has_errors |= is_error;
+    }
+
+    fn add_trees(&mut self, rows: &[Row], is_equal: impl Fn(&Row) -> bool) {
+        let mut serving: Vec<_> = rows.iter().filter(|row| row.srvr.mode.is_member()).collect();
+        serving.sort_by_key(|row| row.srvr.mode != Mode::Leader);
+        let Some((first, others)) = serving.split_first() else {
+            return self.lines.push("! no quorum was found, so no trees were compared".into());
+        };
+        self.lines.push(format!("there is a quorum: {} of {} serve", serving.len(), rows.len()));
+        for row in others.iter().filter(|row| row.divergence.is_none()) {
+            let [one, other] = [first, row].map(|it| it.id.unwrap_or_default());
+            let [from, to] = [first, row].map(|it| it.address.as_deref().unwrap_or_default());
+            self.lines.push(match is_equal(row) {
+                true => format!("the trees of servers {one} and {other} are equal, by digest"),
+                false => format!(
+                    "! the digests of servers {one} and {other} cannot be compared; run \
+                     `rookeeper diff / / --server {from} --right-server {to}`"
+                ),
+            });
+        }
+    }
+}

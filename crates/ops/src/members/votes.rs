@@ -1,0 +1,28 @@
+//! Finds members that serve, but do not vote as their own list or the leader's says.
+
+use std::collections::BTreeSet;
+
+use super::replies::field;
+use super::{Mode, Row};
+
+/// The ids of the voters in one member's list.
+pub(super) type Voters = BTreeSet<i64>;
+
+/// Reads the reply to `srvrdigest`. Java servers and releases up to 0.1.1 name no voters.
+pub(super) fn parse_voters(reply: &str) -> Option<Voters> {
+    field(reply, "Voters")?.split(',').map(|id| id.parse().ok()).collect()
+}
+
+/// The warning for a learner with the list `own`, if it needs one.
+pub(super) fn check_vote(row: &Row, own: Option<&Voters>, of_leader: &Voters) -> Option<String> {
+    let cause = match (&row.srvr.mode, row.id.map(|id| of_leader.contains(&id))) {
+        (Mode::Follower, Some(false)) => "it has no vote, because the leader does not list it",
+        (Mode::Observer, Some(true)) => "it observes, but the leader counts it as a voter",
+        _ if own.is_some_and(|own| own != of_leader) => "it lists other voters than the leader",
+        _ => return None,
+    };
+    Some(format!(
+        "{cause}; restart the members with equal server.N lines, or change them with \
+         `rookeeper cluster`"
+    ))
+}
