@@ -10,6 +10,10 @@ use tools::CommandResult;
 /// How long one server may take for one request.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
+const OLD_MEMBER: &str = "! while a member runs ZooKeeper 3.4, or you may go back to it, avoid \
+    container and TTL znodes and reconfig; a leader refuses them only once it has heard from such a \
+    member (C-221)";
+
 /// The versions, the quorum and the trees of the members.
 #[derive(Default)]
 pub struct EnsembleCheck {
@@ -35,6 +39,9 @@ impl EnsembleCheck {
         let mut check = EnsembleCheck::default();
         rows.iter().for_each(|row| check.add_member(row, row.id == Some(id)));
         check.add_trees(&rows, |row| has_digests && found.is_equal(row));
+        if rows.iter().any(|row| row.srvr.is_3_4()) {
+            check.lines.push(OLD_MEMBER.into());
+        }
         Ok(check)
     }
 

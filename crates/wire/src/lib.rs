@@ -20,6 +20,7 @@ mod error_code;
 mod frame;
 pub mod keeper;
 mod lease;
+mod legacy;
 mod multi;
 mod op;
 mod password;

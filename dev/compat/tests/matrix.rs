@@ -78,8 +78,15 @@ const TOPOLOGIES: &[Topology] = &[
     },
 ];
 
-const RELEASES: [Release; 5] =
-    [Release::V3_5, Release::V3_6, Release::V3_7, Release::V3_8, Release::V3_9];
+const RELEASES: [Release; 7] = [
+    Release::V3_4,
+    Release::V3_4_14,
+    Release::V3_5,
+    Release::V3_6,
+    Release::V3_7,
+    Release::V3_8,
+    Release::V3_9,
+];
 
 /// A running mixed ensemble.
 struct Fixture {
@@ -193,7 +200,17 @@ impl Fixture {
                 WriteRequest::SetData(set(b)),
             ]),
         ];
+        let has_3_4 = self.ensemble.servers.values().any(|it| is_before(it, Release::V3_5));
         for request in requests {
+            let is_for_3_4 = has_3_4 && at == self.theirs;
+            let request = request.without_create2().filter(|_| is_for_3_4).unwrap_or(request);
+            if is_for_3_4 && request.is_after_3_4() {
+                continue;
+            } else if has_3_4 && request.is_after_3_4() && request.op() != OpCode::Create2 {
+                let refusal = session.write(&request)?.into_body().map_err(anyhow::Error::downcast);
+                ensure!(matches!(refusal, Err(Ok(ErrorCode::Unimplemented))), "{refusal:?}");
+                continue;
+            }
             session.write(&request)?.into_body().with_context(|| format!("{request:?}"))?;
         }
         session.close()?;
@@ -348,9 +365,13 @@ fn run_scenarios(release: Release, topology: &Topology) -> Result<Vec<u128>> {
     Ok(took_ms)
 }
 
+fn is_before(server: &Server, release: Release) -> bool {
+    matches!(server.kind(), Kind::Java(own) if *own < release)
+}
+
 fn check_digests(ensemble: &Ensemble) -> Result<()> {
     // Digests were introduced in 3.6.
-    let compares = |server: &&Server| *server.kind() != Kind::Java(Release::V3_5);
+    let compares = |server: &&Server| !is_before(server, Release::V3_6);
     for server in ensemble.servers.values().filter(compares) {
         let mismatches = server.metric("zk_digest_mismatches_count")?;
         ensure!(mismatches == 0, "{mismatches} digest mismatches on {}", server.kind());
@@ -370,8 +391,8 @@ fn mixed_ensembles_stay_consistent() -> Result<()> {
     let mut columns = Vec::new();
     let mut failures = Failures::default();
     for number in 0..chosen {
-        // A stride of 7 changes both the release and the topology.
-        let topology = (first.wrapping_add(number * 7)) % all.len() as u64;
+        // A stride of 6 changes both the release and the topology.
+        let topology = (first.wrapping_add(number * 6)) % all.len() as u64;
         let (release, topology) = all[usize::try_from(topology)?];
         let what = format!("ZooKeeper {}: {}", release.line(), topology.what);
         let Some(took_ms) = failures.run(&what, || run_scenarios(release, topology)) else {
@@ -544,7 +565,7 @@ fn tls_peer_is_reported() -> Result<()> {
 fn document(columns: &[(Release, &Topology, Vec<u128>)]) -> Result<String> {
     let mut text = String::from(
         "# Compatibility matrix\n\n\
-         Rookeeper passes these scenarios in mixed ensembles with Apache ZooKeeper 3.5 to 3.9:\n\
+         Rookeeper passes these scenarios in mixed ensembles with Apache ZooKeeper 3.4 to 3.9:\n\
          all trees are equal, and no server reports a digest mismatch. Each cell is the duration\n\
          of a scenario in milliseconds, including its restarts. To regenerate this page, run\n\
          `ROOKEEPER_MATRIX=all cargo test -p compat --test matrix`.\n",

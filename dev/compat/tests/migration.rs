@@ -23,7 +23,8 @@ const WORKERS: u64 = 4;
 const ACKNOWLEDGED: usize = 500;
 
 /// End-of-life releases that are still widely used. CI runs the oldest, and `--full` all.
-const OLDER: [Release; 4] = [Release::V3_5, Release::V3_6, Release::V3_7, Release::V3_8];
+const OLDER: [Release; 6] =
+    [Release::V3_4, Release::V3_4_14, Release::V3_5, Release::V3_6, Release::V3_7, Release::V3_8];
 
 #[test]
 fn rolling_migration_and_rollback() -> Result<()> {
@@ -56,6 +57,7 @@ fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
     let kinds = vec![Kind::Java(release); 3];
     let mut ensemble = Ensemble::of(&kinds).settings(settings).start()?;
     let mut load = Load::new(ensemble.addr(1), WORKERS, workspace::seed()?)?.led_by(&kinds);
+    run_trial(&mut ensemble, &mut load).context("the trial")?;
     let probe = AvailabilityProbe::start(ensemble.socket_addrs(&ensemble.ids()));
     for kind in steps {
         // Replace the leader last, as operators do, so that leadership changes only once.
@@ -69,6 +71,24 @@ fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
         let pause = probe.longest_pause(Instant::now())?;
         println!("migrated to {kind}: longest pause in writes {} ms", pause.as_millis());
     }
+    Ok(())
+}
+
+/// The trial of the guide: an observer that no other member lists.
+fn run_trial(ensemble: &mut Ensemble, load: &mut Load) -> Result<()> {
+    let (leader, port) = (ensemble.leader()?, compat::ports::free(2));
+    let mut settings = load::settings(&ensemble.folder(100));
+    settings.lines.clone_from(&ensemble[1].settings().lines);
+    settings.lines.push(format!("server.100=127.0.0.1:{port}:{}:observer", port + 1));
+    settings.write_myid(100)?;
+    let mut trial = Server::start(Kind::rookeeper(), &settings)?;
+    load.burst(ensemble.addr(1), ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
+    let words = format!("diff / / --server {} --right-server {}", ensemble.addr(1), trial.addr());
+    let diff = Command::new(workspace::binary()).args(words.split(' ')).output()?;
+    ensure!(diff.status.success(), "{diff:?}");
+    load.verify(&load::observed::read(trial.addr())?)?;
+    trial.terminate()?;
+    ensure!(ensemble.leader()? == leader, "the leader changed");
     Ok(())
 }
 

@@ -14,6 +14,7 @@ pub struct Jars {
 /// here.
 pub const JARS: &[Jars] = &[
     Jars { name: "3.4", artifacts: &["org.apache.zookeeper:zookeeper:3.4.10"] },
+    Jars { name: "3.4.14", artifacts: &["org.apache.zookeeper:zookeeper:3.4.14"] },
     Jars {
         name: "3.5",
         artifacts: &[

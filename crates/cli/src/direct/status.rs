@@ -87,7 +87,12 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
         }
     }
     if !has_members && rows.iter().any(|row| row.srvr.mode.is_member()) {
-        text += "the member list cannot be read; allow the word conf, or use --auth or SASL\n";
+        text += match rows.iter().any(|row| row.srvr.is_3_4()) {
+            true => {
+                "ZooKeeper 3.4 publishes no member list; `rookeeper doctor` reads it from zoo.cfg\n"
+            }
+            false => "the member list cannot be read; allow the word conf, or use --auth or SASL\n",
+        };
     }
     let color = match health {
         "healthy" => Color::Green,

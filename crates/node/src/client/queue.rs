@@ -40,6 +40,8 @@ pub(crate) struct KeptWrite {
     pub(crate) body: Bytes,
     /// The identities that the connection had when the write arrived.
     pub(crate) identities: Arc<[Id<'static>]>,
+    /// True for a multi with a create2, whose reply depends on the body.
+    pub(crate) has_create2: bool,
 }
 
 /// A request with its connection and body.
@@ -47,6 +49,16 @@ pub(crate) struct ClientRequest {
     pub(crate) conn: ConnId,
     pub(crate) meta: RequestMeta,
     pub(crate) body: Bytes,
+}
+
+impl ClientRequest {
+    /// The request with another write in its place.
+    pub(crate) fn replaced_by(&self, write: &wire::WriteRequest<'_>) -> ClientRequest {
+        let mut body = alloc::vec::Vec::with_capacity(self.body.len());
+        write.write(&mut body);
+        let meta = RequestMeta { op: write.op(), ..self.meta };
+        ClientRequest { conn: self.conn, meta, body: body.into() }
+    }
 }
 
 /// A request in a connection's queue.

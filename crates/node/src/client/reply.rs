@@ -4,7 +4,11 @@ use alloc::vec::Vec;
 
 use base::Zxid;
 use tree::Outcome;
-use wire::{DataResponse, MultiResult, Record, ReplyHeader, write_reply};
+use wire::{
+    DataResponse, Limits, MultiResult, OpCode, Record, ReplyHeader, WriteRequest, write_reply,
+};
+
+use super::PendingRequest;
 
 /// The error code of a write that had this outcome.
 pub(crate) fn error_of(outcome: &Outcome<'_>) -> i32 {
@@ -17,6 +21,29 @@ pub(crate) fn error_of(outcome: &Outcome<'_>) -> i32 {
         | Outcome::Checked
         | Outcome::Session
         | Outcome::Multi(_) => 0,
+    }
+}
+
+impl PendingRequest {
+    /// Makes the outcome of each create2 in this write carry its stat, although it was logged as a
+    /// create (C-221).
+    pub(crate) fn restore_stats(&self, outcome: &mut Outcome<'_>) {
+        let (PendingRequest::Write(meta, kept) | PendingRequest::Forwarded(meta, kept)) = self
+        else {
+            return;
+        };
+        let restore = |op: OpCode, outcome: &mut Outcome<'_>| {
+            if let (OpCode::Create2, Outcome::Created { plain, .. }) = (op, outcome) {
+                *plain = false;
+            }
+        };
+        restore(meta.op, outcome);
+        if let Outcome::Multi(outcomes) = outcome
+            && let Some(kept) = kept.as_ref().filter(|kept| kept.has_create2)
+            && let Ok(multi) = WriteRequest::decode(meta.op, &kept.body, Limits::new(u32::MAX, 0))
+        {
+            multi.parts().iter().zip(outcomes).for_each(|(part, it)| restore(part.op(), it));
+        }
     }
 }
 

@@ -140,9 +140,12 @@ impl Preparer {
         is_accepted
     }
 
-    /// Deletes the expired containers and TTL nodes that are due.
-    pub(crate) fn reap(&mut self, tree: &Tree, now: Now) {
+    /// Deletes the expired containers and TTL nodes that are due, or only passes over them.
+    pub(crate) fn reap(&mut self, tree: &Tree, now: Now, is_suspended: bool) {
         while let Some(path) = self.reaper.next(tree, &self.overlay, now) {
+            if is_suspended {
+                continue;
+            }
             let request = WriteRequest::DeleteContainer(PathRequest { path: path.into() });
             self.prepare(tree, now, Caller::server(SessionId::NONE), &request);
         }

@@ -52,6 +52,15 @@ impl Replication {
         if let Replication::Quorum(member) = self { Some(member) } else { None }
     }
 
+    /// True if a write from here must suit a member that runs ZooKeeper 3.4 (C-221). A learner
+    /// leaves the other learners to its leader, which has heard from each since its start.
+    pub(crate) fn has_member_on_3_4(&self) -> bool {
+        self.member().is_some_and(|member| {
+            !member.on_3_4.is_empty()
+                && member.peer.followed_leader().is_none_or(|it| member.on_3_4.contains(&it))
+        })
+    }
+
     pub(crate) fn member_mut(&mut self) -> Option<&mut QuorumMember> {
         if let Replication::Quorum(member) = self { Some(member) } else { None }
     }

@@ -146,7 +146,7 @@ impl ServerCore {
         let mut events = 0;
         let notifier = Notifier { rules: &self.settings.rules, connections: &self.connections };
         let overlay = self.role.preparer_mut().map(|preparer| &mut preparer.overlay);
-        let outcome = tree.apply_prepared(&header, &entry.txn, overlay, &mut |change| {
+        let mut outcome = tree.apply_prepared(&header, &entry.txn, overlay, &mut |change| {
             sink.on_change(&change);
             events += notifier.trigger_watches(watches, &change, zxid, acls, sink);
         });
@@ -173,7 +173,7 @@ impl ServerCore {
             self.handle_session_closed(cx, header.session, waiter);
         }
         if let Some(conn) = waiter {
-            self.reply_to_write(cx, conn, &entry, &outcome, events);
+            self.reply_to_write(cx, conn, &entry, &mut outcome, events);
         } else if is_move(&header) {
             self.handle_move(cx, &header);
         }
@@ -184,7 +184,7 @@ impl ServerCore {
         cx: &mut Context<'_>,
         conn: ConnId,
         entry: &LogEntry<'_>,
-        outcome: &Outcome<'_>,
+        outcome: &mut Outcome<'_>,
         events: usize,
     ) {
         let (zxid, err) = (entry.header.zxid, error_of(outcome));
@@ -196,6 +196,9 @@ impl ServerCore {
         let Some((connection, totals)) = self.connections.get_mut(conn) else { return };
         let meta = *connection.requests.next_write().expect("the waiter's next request is a write");
         let write = connection.requests.pop(totals);
+        if let Some(write) = &write {
+            write.restore_stats(outcome);
+        }
         connection.output.record_events(events);
         if meta.op.is_keeper() {
             connection.reply_as_keeper(cx.sink, meta, write, zxid, outcome);

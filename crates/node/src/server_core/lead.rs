@@ -20,6 +20,7 @@ impl ServerCore {
     ) {
         let ForwardedRequest { session, cxid, .. } = *request;
         let may_be_local = self.may_be_local_elsewhere(session);
+        let has_member_on_3_4 = self.replication.has_member_on_3_4();
         let Role::Leading(preparer, leader) = &mut self.role else { return };
         let (tree, now) = (&cx.replica.tree, cx.now);
         let caller = Caller { session, cxid, identities: &request.identities };
@@ -59,6 +60,9 @@ impl ServerCore {
                 };
                 match (rejection, write) {
                     (Some(code), _) => preparer.prepare_error(now, caller, code),
+                    (None, Some(write)) if has_member_on_3_4 && write.is_after_3_4() => {
+                        preparer.prepare_error(now, caller, ErrorCode::Unimplemented);
+                    }
                     (None, Some(WriteRequest::Reconfig(reconfig))) => {
                         self.start_reconfig(cx, caller, reconfig);
                     }

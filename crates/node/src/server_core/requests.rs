@@ -156,7 +156,7 @@ impl ServerCore {
 
     /// Prepares a write, forwards it to the leader, or holds it until there is one. `kept` is set if
     /// the write has been started before. With fast failover a new write is kept, for the next
-    /// leader. One of Keeper's is always kept, for its reply.
+    /// leader. One of Keeper's, or a multi with a create2, is always kept, for its reply.
     pub(super) fn start_write(
         &mut self,
         cx: &mut Context<'_>,
@@ -168,13 +168,26 @@ impl ServerCore {
         if is_keeper {
             self.check_keeper_write(cx, request.conn);
         }
+        let plain = write.filter(|_| !is_keeper).and_then(WriteRequest::without_create2);
+        if self.replication.has_member_on_3_4()
+            && plain.as_ref().or(write).is_some_and(WriteRequest::is_after_3_4)
+        {
+            self.report_rejected(cx, request);
+            let rejected = PendingRequest::Rejected(request.meta, ErrorCode::Unimplemented);
+            self.connections.enqueue(request.conn, rejected);
+            return self.drain_requests(cx, request.conn);
+        }
         let Some((connection, totals)) = self.connections.get_mut(request.conn) else { return };
         let (session, meta) = (connection.session, request.meta);
         if kept.is_none() {
             let (identities, xid, op) = (&connection.identities, meta.xid, meta.op);
             cx.sink.on_write_started(&ClientWrite { session, identities, xid, op, request: write });
-            let keep = || KeptWrite { body: request.body.clone(), identities: identities.clone() };
-            kept = (!self.failover.is_off() || is_keeper).then(keep);
+            let has_create2 = plain.is_some() && op == OpCode::Multi;
+            kept = (!self.failover.is_off() || is_keeper || has_create2).then(|| KeptWrite {
+                body: request.body.clone(),
+                identities: identities.clone(),
+                has_create2,
+            });
         }
         if meta.op == OpCode::CloseSession {
             self.sessions.set_closing(session);
@@ -186,7 +199,8 @@ impl ServerCore {
         let Some(preparer) = self.role.preparer_mut() else {
             let identities = identities.to_vec();
             connection.requests.push(PendingRequest::Forwarded(meta, kept), totals);
-            return self.forward(session, identities, request);
+            let plain = plain.map(|plain| request.replaced_by(&plain));
+            return self.forward(session, identities, plain.as_ref().unwrap_or(request));
         };
         if let Some(WriteRequest::Reconfig(reconfig)) = write {
             let identities = &identities.to_vec();
@@ -195,7 +209,7 @@ impl ServerCore {
             return self.start_reconfig(cx, caller, reconfig);
         }
         let caller = Caller { session, cxid: meta.xid, identities };
-        preparer.prepare_request(&cx.replica.tree, cx.now, caller, write);
+        preparer.prepare_request(&cx.replica.tree, cx.now, caller, plain.as_ref().or(write));
         connection.requests.push(PendingRequest::Write(meta, kept), totals);
         if let Some(path) = preparer.overlay.take_exceeded_quota() {
             cx.sink.on_quota_exceeded(&path);

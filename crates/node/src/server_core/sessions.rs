@@ -60,7 +60,7 @@ impl ServerCore {
             self.handle_idle_session(cx, session);
         }
         if let Some(preparer) = self.role.preparer_mut() {
-            preparer.reap(tree, now);
+            preparer.reap(tree, now, self.replication.has_member_on_3_4());
         }
     }
 

@@ -75,14 +75,17 @@ struct Sample {
     /// The digests of every 128th zxid.
     history: BTreeMap<u64, i64>,
     voters: Option<Voters>,
+    /// ZooKeeper 3.4 has `/zookeeper/config` only from the snapshot of a later release.
+    may_lack_config: bool,
 }
 
 impl Sample {
     fn parse(srvr: &str) -> Sample {
-        let Srvr { zxid, znodes, .. } = Srvr::parse(srvr);
+        let parsed = Srvr::parse(srvr);
         let digest = field(srvr, "Digest").and_then(|it| it.split_once(" at "));
         Sample {
-            znodes: zxid.zip(znodes),
+            znodes: parsed.zxid.zip(parsed.znodes),
+            may_lack_config: parsed.is_3_4(),
             digest: digest.and_then(|(digest, zxid)| hex(zxid).zip(hex(digest))),
             mismatches: field(srvr, "Digest mismatches").and_then(|it| it.parse().ok()),
             history: BTreeMap::new(),
@@ -103,7 +106,8 @@ impl Sample {
     /// Counts only if a later sample gives the same result.
     fn other_count(&self, reference: &Sample) -> Option<String> {
         let ((zxid, ours), (at, theirs)) = self.znodes.zip(reference.znodes)?;
-        (zxid == at && ours != theirs)
+        let smaller = if ours < theirs { self } else { reference };
+        (zxid == at && ours.abs_diff(theirs) > smaller.may_lack_config.into())
             .then(|| format!("at zxid {zxid:#x} it has {ours} znodes, not {theirs}"))
     }
 

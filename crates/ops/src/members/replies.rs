@@ -89,6 +89,12 @@ impl Srvr {
         self.version.as_ref().is_some_and(|it| it.contains("-rookeeper."))
     }
 
+    /// True for Apache ZooKeeper 3.4.
+    #[must_use]
+    pub fn is_3_4(&self) -> bool {
+        self.version.as_ref().is_some_and(|it| it.starts_with("3.4."))
+    }
+
     pub(super) fn parse(srvr: &str) -> Srvr {
         let number = |name| field(srvr, name)?.parse().ok();
         let latency = |n| field(srvr, "Latency min/avg/max")?.split('/').nth(n)?.parse().ok();

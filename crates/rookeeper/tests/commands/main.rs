@@ -17,6 +17,7 @@ mod interruptions;
 mod keeper;
 mod large_trees;
 mod local_cluster;
+mod old_servers;
 mod records;
 mod runbooks;
 mod scripts;

@@ -79,12 +79,19 @@ impl Tree {
     pub fn new(options: Options) -> Tree {
         let mut tree = Tree::root_only(options);
         let open = StatPersisted::default();
-        let read_only = tree.acls.acquire(Some(&[Acl::world(Perms::READ)]));
         let zookeeper = tree.insert_empty(NodeId::ROOT, "/zookeeper", AclId::OPEN, open);
         tree.insert_empty(zookeeper, quota::ROOT, AclId::OPEN, open);
-        let config = StatPersisted { aversion: -1, ..open };
-        tree.insert_empty(zookeeper, CONFIG, read_only, config);
+        tree.add_config_node();
         tree
+    }
+
+    /// Adds `/zookeeper/config` if it is missing, as in the data of ZooKeeper 3.4.
+    pub(crate) fn add_config_node(&mut self) {
+        if let (Some(parent), None) = (self.store.find("/zookeeper"), self.store.find(CONFIG)) {
+            let read_only = self.acls.acquire(Some(&[Acl::world(Perms::READ)]));
+            let stat = StatPersisted { aversion: -1, ..StatPersisted::default() };
+            self.insert_empty(parent, CONFIG, read_only, stat);
+        }
     }
 
     /// Creates a tree that has only a root.

@@ -426,7 +426,7 @@ impl Tree {
             op: OpCode::Reconfig.code(),
         };
         let set = SetDataTxn { path: CONFIG.into(), data: Some(list.as_bytes()), version: -1 };
-        // Data from an old server may lack the node, which then stays absent.
+        self.add_config_node();
         let _ = self.set_data(&header, &set, None, &mut |_| {});
     }
 

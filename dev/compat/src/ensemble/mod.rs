@@ -263,7 +263,11 @@ impl Ensemble {
         let first = self.read(ids[0])?;
         for id in &ids[1..] {
             let other = self.read(*id)?;
-            for path in first.keys().chain(other.keys()).filter(|path| *path != CONFIG_NODE) {
+            // ZooKeeper 3.4 may lack the config node, which also shows in the stat of its parent.
+            let have_config = first.contains_key(CONFIG_NODE) && other.contains_key(CONFIG_NODE);
+            let is_shared =
+                |path: &&String| *path != CONFIG_NODE && (have_config || *path != "/zookeeper");
+            for path in first.keys().chain(other.keys()).filter(is_shared) {
                 let both = [first.get(path), other.get(path)];
                 ensure!(both[0] == both[1], "{path} differs on {} and {id}: {both:#?}", ids[0]);
             }

@@ -12,9 +12,11 @@ pub(crate) const SHORT_RUN: &str = "-XX:TieredStopAtLevel=1";
 /// An Apache ZooKeeper release line, as downloaded by `xtask fetch`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Release {
-    /// The oldest client still in use. Tested only as a client.
+    /// 3.4.10, which many guides install.
     V3_4,
-    /// The oldest release that supports a rolling migration to Rookeeper.
+    /// The last release of the 3.4 line.
+    V3_4_14,
+    /// The 3.5 line.
     V3_5,
     /// The 3.6 line.
     V3_6,
@@ -27,10 +29,11 @@ pub enum Release {
 }
 
 impl Release {
-    /// Major and minor version.
+    /// The name of the release, and of its folder.
     pub fn line(self) -> &'static str {
         match self {
             Self::V3_4 => "3.4",
+            Self::V3_4_14 => "3.4.14",
             Self::V3_5 => "3.5",
             Self::V3_6 => "3.6",
             Self::V3_7 => "3.7",

@@ -80,9 +80,10 @@ impl WriteGenerator {
         }
     }
 
-    /// Generates a create. Inside a multi, modes that need their own opcode are omitted.
+    /// Generates a create. In a multi or for 3.4, modes that need their own opcode are omitted.
     fn create(&mut self, subtree: &Subtree, ordinal: Ordinal, any_mode: bool) -> Write {
         let (parent, _) = self.node(subtree);
+        let any_mode = any_mode && self.java.is_none_or(|release| release >= Release::V3_5);
         let shallow = parent.matches('/').count() < SLASHES_MAX;
         let modes = if any_mode { &MODES[..] } else { &MODES[..5] };
         let mode = modes[self.below(modes.len())];

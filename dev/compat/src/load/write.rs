@@ -13,7 +13,7 @@ const LISTS: [&[(i32, &str, &str)]; 4] = [
     &[(31, "world", "anyone")],
     &[(31, "world", "anyone"), (1, "ip", "127.0.0.1")],
     &[(7, "digest", "joe:2Lc7wj0HVkAm0Lj9NzkOzr0OW20="), (31, "world", "anyone")],
-    &[(31, "world", "anyone"), (3, "ip", "10.0.0.0/8"), (16, "digest", "ann:x")],
+    &[(31, "world", "anyone"), (3, "ip", "10.0.0.8"), (16, "digest", "ann:x")],
 ];
 
 /// Number of ACLs to choose from.

@@ -90,7 +90,7 @@ fn standalone_server() -> Result<()> {
     installation.expect_output("bin/zkServer.sh stop", "no zookeeper to stop")?;
     let newest = "data/version-2/$(ls -t data/version-2 | grep log | head -n 1)";
     installation
-        .expect_output(&format!("bin/zkTxnLogToolkit.sh {newest}"), "create2 /first,hello,")?;
+        .expect_output(&format!("bin/zkTxnLogToolkit.sh {newest}"), "create /first,hello,")?;
     let snapshot = "data/version-2/$(ls -t data/version-2 | grep snapshot | head -n 1)";
     installation.expect_output(&format!("bin/zkSnapShotToolkit.sh {snapshot}"), "ZNode Details")?;
     installation.expect_output(

@@ -269,7 +269,7 @@ const CORRUPTIONS: &[Corruption] = &[
         let owners = RefCell::new(BTreeSet::new());
         entry(history, |entry| match &entry.txn {
             // Pick a session that already owns an ephemeral node.
-            Txn::Create2(create)
+            Txn::Create(create)
                 if create.ephemeral && !owners.borrow_mut().insert(entry.header.session) =>
             {
                 let txn = Txn::CloseSession(Some(CloseSessionTxn { paths: vec![] }));
@@ -280,7 +280,7 @@ const CORRUPTIONS: &[Corruption] = &[
     }),
     ("ephemerals", "an ephemeral is created for a closed session", |history| {
         entry(history, |entry| match &entry.txn {
-            txn @ Txn::Create2(create) if create.ephemeral => {
+            txn @ Txn::Create(create) if create.ephemeral => {
                 Some((TxnHeader { session: SessionId(7), ..entry.header }, txn.clone()))
             }
             _ => None,

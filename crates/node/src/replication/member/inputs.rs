@@ -40,6 +40,10 @@ impl QuorumMember {
             }
             PeerInput::Zab(input) => self.handle_zab_input(role, now, input),
             PeerInput::Notified(from, message) => {
+                match message.config.is_none() && self.peer.config().contains(from) {
+                    true => self.on_3_4.insert(from),
+                    false => self.on_3_4.remove(&from),
+                };
                 self.handle_zab_input(role, now, identity_input(from, &message));
                 self.handle_zab_input(role, now, notification_input(from, &message));
             }

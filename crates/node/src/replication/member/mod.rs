@@ -106,6 +106,8 @@ pub(crate) struct QuorumMember {
     pub(crate) epoch_start: Zxid,
     /// What the last leader or observer master of this server announced, and this release knows.
     pub(crate) leader_capabilities: Capabilities,
+    /// The listed members whose last notification had the form of ZooKeeper 3.4.
+    pub(super) on_3_4: BTreeSet<ServerId>,
     /// What this server announces when it leads.
     pub(crate) own_capabilities: Capabilities,
     pub(crate) leader_serves: bool,
@@ -156,6 +158,7 @@ impl QuorumMember {
             next_heartbeat_ms: 0,
             epoch_start: Zxid::ZERO,
             leader_capabilities: Capabilities::NONE,
+            on_3_4: BTreeSet::new(),
             own_capabilities: Capabilities::SUPPORTED,
             leader_serves: settings.leader_serves,
             supports_failover: timing.failover_ms.is_some(),

@@ -56,6 +56,10 @@ impl QuorumMember {
         if is_blank && info.check != TreeCheck::Matches && self.peer.serving_epoch().is_some() {
             info.check = TreeCheck::Blank;
         }
+        if self.on_3_4.contains(&from) {
+            // It gets a snapshot, because the log may have transactions that it cannot read.
+            info.check = TreeCheck::Suspect;
+        }
         let input = Input::Received(from, Packet::LearnerInfo(info));
         self.handle_zab_input(role, now, input);
         if is_replaced {

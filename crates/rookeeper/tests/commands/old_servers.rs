@@ -1,0 +1,42 @@
+//! The commands and the server beside ZooKeeper 3.4 (C-221).
+
+use compat::ensemble::Ensemble;
+use compat::{Kind, Release, Server, Settings};
+
+use crate::Workspace;
+
+const OLD: Kind = Kind::Java(Release::V3_4);
+
+#[test]
+fn a_log_without_a_snapshot_is_taken_over_and_handed_back() {
+    for old in [OLD, Kind::Java(Release::V3_4_14)] {
+        let mut here = Workspace::without_server();
+        let settings = Settings::new(here.folder.path()).line("snapshot.trust.empty=true");
+        let mut server = Server::start(old.clone(), &settings).unwrap();
+        here.address = server.addr().to_string();
+        here.stdout("rookeeper create /a 1; test -z $(find data -name 'snapshot.*')");
+        server.restart_as(Kind::rookeeper()).unwrap();
+        here.stdout("rookeeper create /b 2; rookeeper mv /a /c; rookeeper config set app key=3");
+        server.restart_as(old).unwrap();
+        let read = "rookeeper get /c; rookeeper get /b; rookeeper config get app key";
+        assert_eq!(here.stdout(read), "123\n");
+    }
+}
+
+#[test]
+fn an_old_member_gets_every_write_in_either_role() {
+    for kinds in [[OLD, Kind::rookeeper()], [Kind::rookeeper(), OLD]] {
+        let mut here = Workspace::without_server();
+        let mut ensemble = Ensemble::of(&kinds).start().unwrap();
+        let ours = if kinds[0] == OLD { 2 } else { 1 };
+        here.address = ensemble.addr(ours).to_string();
+        here.stdout("rookeeper create /x y; rookeeper config set app a=1 b=2");
+        here.stdout("rookeeper lock /locks/a -- true");
+        here.expect("rookeeper create --container /c", 1, "ZooKeeper 3.5");
+        ensemble.assert_same_tree(&[1, 2]).unwrap();
+        here.stdout("rookeeper status --timeout 30");
+        let doctor = format!("rookeeper doctor {}/zoo.cfg", ensemble.folder(ours).display());
+        let report = here.stdout(&doctor);
+        assert!(report.contains("avoid container") && report.contains("diff / /"), "{report}");
+    }
+}
