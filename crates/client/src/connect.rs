@@ -214,6 +214,7 @@ impl ClientBuilder {
         let runtime = self.runtime;
         let now_ms = i64::try_from(runtime.now().as_millis()).unwrap_or(i64::MAX);
         let mut session = Session::new(settings, runtime.random(), now_ms);
+        session.adapt_to_old_servers();
         for (scheme, credentials) in &self.credentials {
             session.authenticate(now_ms, scheme, credentials);
         }

@@ -1,4 +1,4 @@
-//! An asynchronous client for Apache ZooKeeper 3.5 and later, and for Rookeeper.
+//! An asynchronous client for Apache ZooKeeper 3.4 and later, and for Rookeeper.
 //!
 //! A [`Client`] is a handle to one session. It picks a server, keeps the session alive, and fails
 //! over to another server when the connection is lost. Requests are pipelined and complete in the

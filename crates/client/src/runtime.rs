@@ -79,9 +79,7 @@ impl Runtime for Tokio {
         Box::pin(async move {
             let mut addresses: Vec<_> =
                 lookup_host((base::resolvable_host(&host), port)).await?.collect();
-            // Spreads clients over the servers that share one name.
-            let first = first % addresses.len().max(1);
-            addresses.rotate_left(first);
+            order_addresses(&mut addresses, first);
             let socket = connect_to_any(addresses).await?;
             socket.set_nodelay(true)?;
             let peer = socket.peer_addr()?.ip();
@@ -117,6 +115,15 @@ impl Runtime for Tokio {
     fn random(&self) -> u64 {
         // Each `RandomState` has different random keys.
         RandomState::new().build_hasher().finish()
+    }
+}
+
+/// Puts IPv4 first, as Java does and as `ip` ACLs expect. Within the first family, `random` spreads
+/// clients over the servers that share one name.
+fn order_addresses(addresses: &mut [SocketAddr], random: usize) {
+    addresses.sort_by_key(SocketAddr::is_ipv6);
+    if let Some(family) = addresses.chunk_by_mut(|a, b| a.is_ipv6() == b.is_ipv6()).next() {
+        family.rotate_left(random % family.len());
     }
 }
 
@@ -165,5 +172,15 @@ mod tests {
         }
         let socket = timeout(Duration::from_secs(30), connect_to_any(addresses.clone())).await;
         assert_eq!(socket.unwrap().unwrap().peer_addr().unwrap(), addresses[1]);
+    }
+
+    #[test]
+    fn each_ipv4_address_comes_first_in_turn() {
+        let first_port = |random| {
+            let mut all = ["[::1]:1", "127.0.0.1:2", "127.0.0.2:3"].map(|it| it.parse().unwrap());
+            order_addresses(&mut all, random);
+            all[0].port()
+        };
+        assert_eq!([0, 1, 2, 3].map(first_port), [2, 3, 2, 3]);
     }
 }

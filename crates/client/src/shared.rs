@@ -11,6 +11,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
+use base::Zxid;
 use session::{
     Chroot, Effect, Input, Outcome, Reply, Request, RequestId, Session, WatchKind, Watching,
 };
@@ -32,6 +33,7 @@ use crate::watch::{Unwatched, Watchers};
 pub(crate) struct Response {
     /// The error code, or 0 on success.
     pub(crate) err: i32,
+    pub(crate) zxid: Zxid,
     pub(crate) body: Vec<u8>,
 }
 
@@ -348,8 +350,8 @@ impl Future for ResponseFuture<'_> {
         drop(core);
         self.key = None;
         Poll::Ready(match slot.map(|slot| slot.stage) {
-            Some(Stage::Done(Outcome::Answered(Reply { err, body, .. }))) => {
-                Ok(Response { err, body })
+            Some(Stage::Done(Outcome::Answered(Reply { err, body, zxid }))) => {
+                Ok(Response { err, zxid, body })
             }
             Some(Stage::Done(Outcome::ConnectionLost)) => Err(RequestError::ConnectionLost),
             Some(Stage::Done(Outcome::Unreachable)) => Err(RequestError::Unreachable),

@@ -562,3 +562,39 @@ fn session_uses_only_listed_servers_whenever_the_list_changes() {
         }
     }
 }
+
+/// Submits a read, a create2 and a delete, and returns when the create2 is in flight.
+fn start_trial() -> Fixture {
+    let mut fixture = Fixture::connected();
+    fixture.session.adapt_to_old_servers();
+    fixture.submit(1, OpCode::GetData, Watching::Unchanged).unwrap();
+    let create = Request { op: OpCode::Create2, body: vec![0; 16], watching: Watching::Unchanged };
+    fixture.session.submit(0, RequestId(2), create).unwrap();
+    fixture.submit(3, OpCode::Delete, Watching::Unchanged).unwrap();
+    assert_eq!(fixture.sent(), [(1, OpCode::GetData)]);
+    fixture.reply(1, 5, 0);
+    assert_eq!(fixture.sent(), [(2, OpCode::Create2)]);
+    fixture.effects();
+    fixture
+}
+
+#[test]
+fn requests_keep_their_order_on_a_server_without_create2() {
+    let mut fixture = start_trial();
+    fixture.reply(2, -1, ErrorCode::Unimplemented.code());
+    assert_eq!(fixture.effects(), [Effect::Disconnect, Effect::Changed(State::Suspended)]);
+    fixture.wait();
+    fixture.connect();
+    fixture.submit(4, OpCode::AddWatch, Watching::Unchanged).unwrap();
+    assert_eq!(fixture.sent(), [(3, OpCode::Create), (4, OpCode::Delete)]);
+    let refused = Effect::Done(RequestId(4), answered(5, ErrorCode::Unimplemented.code()));
+    assert_eq!(fixture.effects().pop(), Some(refused));
+}
+
+#[test]
+fn requests_are_pipelined_after_one_trial() {
+    let mut fixture = start_trial();
+    fixture.reply(2, 6, ErrorCode::NodeExists.code());
+    fixture.submit(4, OpCode::AddWatch, Watching::Unchanged).unwrap();
+    assert_eq!(fixture.sent(), [(3, OpCode::Delete), (4, OpCode::AddWatch)]);
+}

@@ -55,6 +55,14 @@ impl CommandError {
         Self { text: self.text + "\n" + line, ..self }
     }
 
+    /// Names the release that `feature` needs, if the server has called it unimplemented.
+    pub fn requiring(self, feature: &str, release: &str) -> Self {
+        match self.code == Some(ErrorCode::Unimplemented) {
+            true => self.advise(&format!("{feature} needs ZooKeeper {release} or later")),
+            false => self,
+        }
+    }
+
     /// Appends advice after a semicolon.
     pub fn advise(self, advice: &str) -> Self {
         Self { text: self.text + "; " + advice, ..self }

@@ -195,7 +195,15 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
             "warning: {name} ignores the extra words `{extra}`; quote a value that contains spaces"
         ));
     }
-    (command.run)(shell, &args)
+    (command.run)(shell, &args).map_err(|error| match command.name {
+        "create" if args.has("c") => error.requiring("a container", "3.5"),
+        "reconfig" => error.requiring(name, "3.5"),
+        "addWatch" | "watch" | "getAllChildrenNumber" | "getEphemerals" => {
+            error.requiring(name, "3.6")
+        }
+        "whoami" => error.requiring(name, "3.7"),
+        _ => error,
+    })
 }
 
 /// Parses a number. The error has the text of Java's `NumberFormatException`.

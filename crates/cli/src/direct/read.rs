@@ -125,7 +125,9 @@ impl Operation for Watch {
             true => client.watch_subtree(path).await,
             false => client.watch(path).await,
         };
-        let mut watch = watch.map_err(|error| CommandError::request(path, error.code(), &error))?;
+        let mut watch = watch.map_err(|error| {
+            CommandError::request(path, error.code(), &error).requiring("a persistent watch", "3.6")
+        })?;
         eprint_line(&format!("watching {path}"));
         let mut status = client.status_watch();
         for _ in 0..self.count.unwrap_or(u64::MAX) {

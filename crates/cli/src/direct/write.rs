@@ -186,6 +186,7 @@ impl Operation for Create {
                 Some(ErrorCode::Unimplemented) if self.ttl.is_some() => {
                     error.advise("--ttl needs extendedTypesEnabled=true on the servers")
                 }
+                Some(ErrorCode::Unimplemented) => error.requiring("a container", "3.5"),
                 code => self.value.explain(error, code),
             }
         })?;

@@ -3,7 +3,7 @@
 use std::future::IntoFuture;
 use std::time::Duration;
 
-use base::mutant;
+use base::{Zxid, mutant};
 use wire::{
     Acl, CreateMode, CreateRequest, ErrorCode, OpCode, Perms, Stat, Text, WriteRequest, path,
 };
@@ -328,8 +328,32 @@ impl Client {
         let response = self.call::<CreateError>(request.op(), body).await?;
         let mut input = body_reader(&response.body);
         let path: Text<'_> = input.read().map_err(RequestError::Unreadable)?;
-        let stat = input.read().map_err(RequestError::Unreadable)?;
-        Ok(Created { path: self.shared().chroot.to_client(&path).to_owned(), stat })
+        let path = self.shared().chroot.to_client(&path).to_owned();
+        let stat = match request.as_create().filter(|_| input.rest().is_empty()) {
+            Some(create) => self.rebuild_stat(create, &path, response.zxid).await,
+            None => input.read().map_err(RequestError::Unreadable)?,
+        };
+        Ok(Created { path, stat })
+    }
+
+    /// The first stat of a znode on ZooKeeper 3.4, which does not send it. Its times are 0 if the
+    /// znode cannot be read any more.
+    async fn rebuild_stat(&self, create: &CreateRequest<'_>, path: &str, zxid: Zxid) -> Stat {
+        let is_ephemeral =
+            CreateMode::from_code(create.flags).is_some_and(CreateMode::is_ephemeral);
+        let owner = self.status().session.filter(|_| is_ephemeral);
+        let current = self.exists(path).await.ok().flatten().filter(|stat| stat.czxid == zxid);
+        let time = current.map_or(0, |stat| stat.ctime);
+        Stat {
+            czxid: zxid,
+            mzxid: zxid,
+            pzxid: zxid,
+            ctime: time,
+            mtime: time,
+            ephemeral_owner: owner.map_or(0, |session| session.0),
+            data_length: create.data.map_or(0, |it| i32::try_from(it.len()).unwrap_or(i32::MAX)),
+            ..Stat::default()
+        }
     }
 }
 

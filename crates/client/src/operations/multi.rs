@@ -19,7 +19,7 @@ use crate::runtime::BoxFuture;
 /// The result of one operation of a successful multi.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OpResult {
-    /// A znode was created.
+    /// A znode was created. The stat is empty if the server, such as ZooKeeper 3.4, sends none.
     Created(Created),
     /// A znode's data was set. Contains the new metadata.
     Set(Stat),

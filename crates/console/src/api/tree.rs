@@ -123,7 +123,10 @@ pub(super) async fn previews(client: &Client, arguments: &Arguments, limits: &Li
 
 /// Counts the writes to each readable znode for a few seconds, with a recursive watch.
 pub(super) async fn sample_writes(client: &Client, limits: &Limits) -> Reply {
-    let mut watch = client.watch_subtree("/").await?;
+    let mut watch = client.watch_subtree("/").await.map_err(|error| {
+        tools::CommandError::request("/", error.code(), &error)
+            .requiring("a recursive watch", "3.6")
+    })?;
     let (started, mut counts) = (tokio::time::Instant::now(), BTreeMap::<String, usize>::new());
     let mut bytes = 0;
     for _ in 0..SAMPLE_EVENTS_MAX {

@@ -111,8 +111,6 @@ pub async fn ttl_notice(client: &Client) -> Option<&'static str> {
     // An empty ACL is always rejected, but only after a TTL that the server does not support.
     let probe = client.create("/", b"").acl(&[]).ttl(Duration::from_secs(1)).await;
     let has_no_ttls = probe.is_err_and(|error| error.code() == Some(ErrorCode::Unimplemented));
-    // ZooKeeper 3.4 disconnects after an unknown request. That must not fail the next command.
-    let _ = client.exists("/").await;
     (!has_no_ttls).then_some(
         "a copy cannot keep a TTL, because servers do not reveal it; \
          TTL and container znodes, if there are any, become persistent",

@@ -40,3 +40,42 @@ fn an_old_member_gets_every_write_in_either_role() {
         assert!(report.contains("avoid container") && report.contains("diff / /"), "{report}");
     }
 }
+
+#[test]
+fn commands_work_or_name_the_release_that_they_need() {
+    let mut here = Workspace::without_server();
+    let server = Server::start(OLD, &Settings::new(here.folder.path())).unwrap();
+    here.address = server.addr().to_string();
+    for line in [
+        "shell create /x y",
+        "create -p /a/b/c 1",
+        "create -s /a/n- 2",
+        "cp /a /copy",
+        "diff /a /copy",
+        "mv /copy /moved",
+        "tree /moved",
+        "rm -r /moved",
+        "lock /locks/a -- true",
+        "elect /leader -- true",
+        "barrier enter /barrier 1 -- true",
+        "queue put /mails hello",
+        "queue take /mails",
+        "config set app a=1 b=2",
+        "config get app b",
+        "name bind db 1",
+        "name number invoices",
+        "service register orders 127.0.0.1:80 -- true",
+        "status",
+    ] {
+        here.stdout(&format!("rookeeper {line}"));
+    }
+    for (line, release) in [
+        ("watch /a", "3.6"),
+        ("cluster list", "3.5"),
+        ("shell create -c /c", "3.5"),
+        ("shell getAllChildrenNumber /", "3.6"),
+        ("shell whoami", "3.7"),
+    ] {
+        here.expect(&format!("rookeeper {line}"), 1, &format!("needs ZooKeeper {release}"));
+    }
+}

@@ -108,6 +108,7 @@ impl Session {
     /// Fails the requests in flight, and drops the bytes of the closed connection.
     fn discard_in_flight(&mut self) {
         self.conn.output.clear();
+        self.versions.forget_connection();
         self.conn.sasl_event = None;
         self.conn.move_by_ms = None;
         for sent in core::mem::take(&mut self.requests.sent) {

@@ -13,6 +13,7 @@
 
 mod connection;
 mod keep_alive;
+mod legacy;
 mod replies;
 mod requests;
 
@@ -27,6 +28,7 @@ use wire::{
 
 use self::connection::{Connection, Link};
 use self::keep_alive::KeepAlive;
+use self::legacy::Versions;
 use self::requests::Requests;
 use crate::effect::{Effect, SaslEvent, State};
 use crate::request::{Outcome, OversizedReply, Request, RequestId};
@@ -96,6 +98,7 @@ pub struct Session {
     conn: Connection,
     keep_alive: KeepAlive,
     requests: Requests,
+    versions: Versions,
     state: State,
     id: SessionId,
     password: [u8; PASSWORD_LEN],
@@ -123,6 +126,7 @@ impl Session {
             conn: Connection::default(),
             keep_alive: KeepAlive::new(settings.timeout_ms),
             requests: Requests::default(),
+            versions: Versions::default(),
             state: State::New,
             id: SessionId::NONE,
             password: [0; PASSWORD_LEN],
@@ -398,12 +402,6 @@ impl Session {
         self.conn.output.extend_from_slice(body);
         end_frame(&mut self.conn.output, start);
         self.keep_alive.record_sent(now_ms, xid);
-    }
-
-    fn send_waiting(&mut self, now_ms: i64) {
-        while let Some((request_id, request, _)) = self.requests.waiting.pop_front() {
-            self.send_request(now_ms, Some(request_id), request);
-        }
     }
 
     fn send_request(&mut self, now_ms: i64, request_id: Option<RequestId>, request: Request) {

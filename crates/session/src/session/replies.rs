@@ -49,6 +49,8 @@ impl Session {
         }
         if self.conn.move_by_ms.is_some() && self.requests.sent.is_empty() {
             self.disconnect(now_ms);
+        } else if self.conn.link == Link::Up && self.requests.sent.is_empty() {
+            self.send_waiting(now_ms);
         }
     }
 
@@ -183,7 +185,9 @@ impl Session {
         self.update_watches(&sent, header.err);
         if sent.op == OpCode::CloseSession {
             self.finish(State::Closed);
-        } else if let Some(request_id) = sent.request_id {
+        } else if let Some(request_id) = sent.request_id
+            && !self.end_trial(now_ms, request_id, header)
+        {
             let reply = Reply { zxid: header.zxid, err: header.err, body: input.rest().to_vec() };
             self.effects.push_back(Effect::Done(request_id, Outcome::Answered(reply)));
         }

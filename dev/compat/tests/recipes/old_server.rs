@@ -51,3 +51,14 @@ fn a_cache_follows_an_old_server() -> Result<()> {
         Ok(())
     })
 }
+
+#[test]
+fn a_create_on_an_old_server_has_its_stat() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let server = Server::start(Kind::Java(Release::V3_4), &Settings::new(folder.path()))?;
+    block_on(async {
+        let client = rookeeper_client::Client::connect(&server.addr().to_string()).await?;
+        let created = client.create("/a-", b"abc").ephemeral().sequential().await?;
+        expect("the stat", &Some(created.stat), &client.exists(&created.path).await?)
+    })
+}

@@ -102,6 +102,10 @@ impl Admin {
                 Ok(Err(_)) if self.client.status().state == State::Expired => {
                     self.client = open_session(&self.connection).await?;
                 }
+                Ok(Err((Some(ErrorCode::NoNode), _))) => {
+                    let text = "there is no member list; that needs ZooKeeper 3.5 or later";
+                    return Err(CommandError::new(text));
+                }
                 Ok(Err((code, text))) => {
                     let error = CommandError::request(CONFIG, code, &text);
                     return Err(explain_session_error(&self.client, error));
