@@ -30,6 +30,7 @@ mod word;
 pub use error::{ConfigError, USAGE};
 pub use formats::properties::{Entry, MalformedEscape, Properties};
 pub use host_env::{HostEnv, SystemEnv};
+pub use jvm::charset::Charset;
 pub use jvm::command_line::{CommandLine, JvmSources};
 pub use jvm::options::read_options_file;
 pub use jvm::system::SystemProperties;

@@ -40,7 +40,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         }
     };
     print_configuration(&config);
-    let loses_protection = java_server::print_lost_settings(&arguments.words, &config);
+    let java = java_server::print_lost_settings(&arguments.words, &config);
     let security = SecurityReport::collect(&config);
     if !security.lines.is_empty() {
         outln!("\nsecurity");
@@ -58,7 +58,10 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let has_member_errors = examined.is_ok() && members::print_members(&config);
     outln!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
     match examined {
-        Ok(report) => {
+        Ok(mut report) => {
+            if report.has_digest_logins {
+                report.problems.extend(java_server::check_charset(&arguments.words, java.charset));
+            }
             print_data_report(&report);
             if let Some(loss) = &report.loss {
                 outln!("  error: {loss}");
@@ -78,7 +81,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
                 );
                 return ExitCode::FAILURE;
             }
-            if loses_protection {
+            if java.lost.iter().any(|setting| setting.is_protection) {
                 outln!("\nRookeeper would start, but lose security settings. Nothing was changed.");
                 return ExitCode::FAILURE;
             }

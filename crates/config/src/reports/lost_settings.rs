@@ -12,7 +12,7 @@ use crate::reports::disclosed::disclose;
 use crate::settings::{Setting, Settings};
 use crate::table::{self, Key, Scope, Support};
 use crate::topics::tls::{FIPS_MODE, SSL_QUORUM};
-use crate::{ConfigError, Notice};
+use crate::{Charset, ConfigError, Notice};
 
 /// Parts of the names of the settings that authenticate, encrypt, audit or confine the admin port.
 const PROTECTIONS: [&str; 8] =
@@ -46,12 +46,14 @@ pub struct LostSetting {
 }
 
 /// The settings of a running Java server, compared with those of this server.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct JavaComparison {
     /// The settings that would be missing or different.
     pub lost: Vec<LostSetting>,
     /// The reasons why that list may be incomplete.
     pub gaps: Vec<String>,
+    /// The default charset of the JVM.
+    pub charset: Option<Charset>,
 }
 
 impl JavaComparison {
@@ -82,7 +84,9 @@ impl JavaComparison {
             let text = format!("environment: {TICKET_CACHE}={cache} would be lost");
             lost.push(LostSetting { text, is_protection: false });
         }
-        Ok(Self { lost, gaps })
+        let charset =
+            Charset::of_flags(&line).or_else(|| Some(Charset::of_process(java, &environment)));
+        Ok(Self { lost, gaps, charset })
     }
 }
 

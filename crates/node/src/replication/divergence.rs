@@ -59,6 +59,7 @@ pub(crate) fn check_tree(
     let common = history.last_common(learner.zxid);
     let common = common.filter(|zxid| *zxid == learner.zxid || learner.zxid.counter() == 0);
     let logged = common.and_then(|zxid| logged_digest(zxid, tree, history));
+    let logged = logged.filter(|digest| *digest == learner.digest || tree.has_portable_digest());
     let own = tree_digest(tree).filter(|own| Some(own.zxid) == common);
     let own = own.or(first.filter(|first| first.zxid == learner.zxid)).map(|own| own.digest);
     // Either one suffices: Java logs some wrong digests, and this server's tree may be corrupt.

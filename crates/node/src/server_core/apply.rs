@@ -2,7 +2,7 @@
 
 use alloc::collections::BTreeMap;
 
-use base::Zxid;
+use base::{Capabilities, Zxid};
 use tree::{AclCache, Change, ConnId, Outcome, Rules, Tree, Watches, permits};
 use wire::{ErrorCode, EventType, LogEntry, OpCode, Perms, WatcherEvent, path};
 
@@ -155,7 +155,11 @@ impl ServerCore {
             let offset = tree.digest().wrapping_sub(digest.tree_digest.cast_unsigned());
             let is_own = || self.role.preparer().is_some() && self.replication.has_prepared(zxid);
             assert!(offset == 0 || !is_own(), "digest mismatch after applying transaction {zxid}");
-            if let Some(member) = self.replication.member_mut()
+            // Only a Rookeeper leader is known to hash paths in UTF-8.
+            let is_comparable = offset == 0
+                || tree.has_portable_digest()
+                || self.leader_capabilities() != Capabilities::NONE;
+            if let Some(member) = self.replication.member_mut().filter(|_| is_comparable)
                 && !tree.options().digest_disabled
                 && let Some(is_first) = member.digests.record(zxid, offset)
             {

@@ -75,6 +75,8 @@ struct Sample {
     /// The digests of every 128th zxid.
     history: BTreeMap<u64, i64>,
     voters: Option<Voters>,
+    /// True if a Java server may have another digest of the same tree (C-222).
+    depends_on_charset: bool,
     /// ZooKeeper 3.4 has `/zookeeper/config` only from the snapshot of a later release.
     may_lack_config: bool,
 }
@@ -90,6 +92,7 @@ impl Sample {
             mismatches: field(srvr, "Digest mismatches").and_then(|it| it.parse().ok()),
             history: BTreeMap::new(),
             voters: parse_voters(srvr),
+            depends_on_charset: field(srvr, "Path charset").is_some(),
         }
     }
 
@@ -222,7 +225,11 @@ impl Inspector {
 
     async fn sample_all(&self, members: &[(&Row, &Server)]) -> Vec<Sample> {
         let mut samples = join_all(members.iter().map(|(row, it)| self.sample(row, it))).await;
-        if samples.iter().any(|sample| sample.mismatches.is_none()) {
+        if samples.iter().any(|sample| sample.depends_on_charset) {
+            for sample in samples.iter_mut().filter(|sample| sample.digest.is_none()) {
+                sample.mismatches = None;
+            }
+        } else if samples.iter().any(|sample| sample.mismatches.is_none()) {
             let replies = join_all(members.iter().map(|(_, it)| self.send(it, b"hash"))).await;
             let entry = |line: &str| {
                 let (zxid, digest) = line.split_once(": ")?;

@@ -7,6 +7,7 @@
 mod backup;
 mod bench;
 mod certs;
+mod charsets;
 mod connection;
 mod copies;
 mod differences;

@@ -111,9 +111,10 @@ impl StatusCollector {
     }
 
     /// The last zxid and the tree's digest at it, unless digests are disabled.
-    pub(super) fn digest(&self) -> Option<(Zxid, u64)> {
+    pub(super) fn digest(&self) -> Option<(Zxid, u64, bool)> {
         let tree = &self.driver.shared.replica.read().tree;
-        (!tree.options().digest_disabled).then(|| (tree.last_zxid(), tree.digest()))
+        (!tree.options().digest_disabled)
+            .then(|| (tree.last_zxid(), tree.digest(), tree.has_portable_digest()))
     }
 
     pub(super) fn digests(&self) -> Vec<(Zxid, i64)> {

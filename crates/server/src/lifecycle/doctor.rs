@@ -31,6 +31,8 @@ pub struct DoctorReport {
     pub sessions: usize,
     /// Number of ephemeral znodes.
     pub ephemerals: usize,
+    /// True if an ACL or `superDigest` has the hash of a password.
+    pub has_digest_logins: bool,
     /// The epoch files.
     pub epochs: Epochs,
     /// The committed id of the member's ensemble, if it has one.
@@ -88,6 +90,8 @@ impl DoctorReport {
                 .chain(auth_gaps::find(config, tree))
                 .collect(),
             loss,
+            has_digest_logins: config.access.super_digest.is_some()
+                || tree.acl_schemes().contains("digest"),
             zxid: tree.last_zxid(),
             origin: recovered.origin,
             znodes: tree.node_count(),

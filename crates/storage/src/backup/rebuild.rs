@@ -71,7 +71,8 @@ impl Rebuild {
         let is_timed = timed.0 == exact_from || timed.0 == changed && !has_set_acl;
         Ok(Rebuild {
             changed_ms: (is_timed && timed.0 > Zxid::ZERO).then_some(timed.1),
-            matches_digest: loaded.digest.is_none_or(|(_, sum)| sum == loaded.tree.digest()),
+            matches_digest: loaded.digest.is_none_or(|(_, sum)| sum == loaded.tree.digest())
+                || !loaded.tree.has_portable_digest(),
             tree: loaded.tree,
             exact_from,
             missing_acls: loaded.missing_acls,

@@ -58,6 +58,23 @@ impl JavaProcess {
         Ok(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     }
 
+    /// The major version in the `release` file of its JDK. That is 1 up to Java 8.
+    #[must_use]
+    pub fn major_version(&self) -> Option<u32> {
+        let program = fs::read_link(format!("/proc/{}/exe", self.pid)).ok()?;
+        let release = self.read_file(&program.parent()?.with_file_name("release")).ok()?;
+        let release = String::from_utf8_lossy(&release);
+        let version = release.lines().find_map(|line| line.strip_prefix("JAVA_VERSION=\""))?;
+        version.split(|it: char| !it.is_ascii_digit()).next()?.parse().ok()
+    }
+
+    /// True if glibc has loaded no locale for the process, whichever its variables name.
+    #[must_use]
+    pub fn lacks_locale(&self) -> bool {
+        let maps = fs::read_to_string(format!("/proc/{}/maps", self.pid));
+        maps.is_ok_and(|maps| !maps.contains("/locale/") && !maps.contains("musl"))
+    }
+
     /// Reads a configuration file at the path by which the process knows it.
     ///
     /// # Errors

@@ -396,7 +396,8 @@ impl Replay {
         };
         self.digest = None;
         let actual = self.tree.digest();
-        if zxid == self.last && expected != actual && !self.tree.options().digest_disabled {
+        let is_comparable = !self.tree.options().digest_disabled && self.tree.has_portable_digest();
+        if zxid == self.last && expected != actual && is_comparable {
             let detail = format!("{actual:x} instead of {expected:x}");
             let finding = self.finding(Case::SnapshotDigest, Path::new(""), None, detail);
             self.mismatch.get_or_insert(finding);

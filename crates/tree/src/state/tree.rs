@@ -70,6 +70,7 @@ pub struct Tree {
     pub(crate) last_zxid: Zxid,
     pub(crate) digest_log: VecDeque<(Zxid, u64)>,
     pub(crate) path_bytes: usize,
+    has_portable_digest: bool,
     pub(crate) data_bytes: usize,
 }
 
@@ -114,6 +115,7 @@ impl Tree {
             last_zxid: Zxid::ZERO,
             digest_log: VecDeque::new(),
             path_bytes: 1,
+            has_portable_digest: true,
             data_bytes: 0,
         }
     }
@@ -182,6 +184,13 @@ impl Tree {
     #[must_use]
     pub fn longest_acl(&self) -> usize {
         self.acls.all().map(|(_, list)| list.len()).max().unwrap_or(0)
+    }
+
+    /// False once the tree has had a path that is not ASCII. Java hashes paths in the JVM's default
+    /// charset, so its digest of an equal tree may then differ (C-222).
+    #[must_use]
+    pub fn has_portable_digest(&self) -> bool {
+        self.has_portable_digest
     }
 
     /// Number of ephemeral nodes.
@@ -340,6 +349,7 @@ impl Tree {
         let content = Content { name, data, stat, acl, digest_prefix: digest.prefix };
         let id = self.store.insert(parent, &content);
         self.path_bytes += path.len();
+        self.has_portable_digest &= name.is_ascii();
         let data_len = data.map_or(0, <[u8]>::len);
         self.data_bytes += data_len;
         self.totals.record_insertion(&self.store, parent, data_len);

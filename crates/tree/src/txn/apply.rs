@@ -135,7 +135,7 @@ impl Outcome<'_> {
 /// The result of replaying a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Replayed {
-    /// The entry was applied, and its digest, if any, matches.
+    /// The entry was applied, and its digest matches or cannot be compared.
     Applied,
     /// The tree's digest differs from the entry's.
     DigestMismatch {
@@ -182,7 +182,7 @@ impl Tree {
         self.apply_one(&entry.header, &entry.txn, &mut Hints::default(), &mut |_| {});
         self.advance_zxid(zxid);
         let expected = entry.digest.map(|digest| digest.tree_digest.cast_unsigned());
-        match expected {
+        match expected.filter(|it| *it == self.digest || self.has_portable_digest()) {
             Some(expected) if !self.options.digest_disabled && expected != self.digest => {
                 return Replayed::DigestMismatch { expected, actual: self.digest };
             }

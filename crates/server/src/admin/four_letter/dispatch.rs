@@ -114,7 +114,10 @@ fn write_digest(status: &StatusCollector, out: &mut BoundedText) -> fmt::Result 
         let voters: Vec<_> = config.quorum.voters().map(|voter| voter.0.to_string()).collect();
         writeln!(out, "Voters: {}", voters.join(","))?;
     }
-    if let Some((zxid, digest)) = status.digest() {
+    if let Some((zxid, digest, is_portable)) = status.digest() {
+        if !is_portable {
+            writeln!(out, "Path charset: UTF-8")?;
+        }
         writeln!(out, "Digest: {digest:#x} at {zxid}")?;
     }
     let mismatches = status.driver.metrics.snapshot().counter(Counter::DigestMismatchesCount);
