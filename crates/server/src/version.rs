@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use jiff::Timestamp;
 
 /// The release of Apache ZooKeeper whose behavior is reproduced.
-pub const ZOOKEEPER_VERSION: &str = "3.9.6";
+pub const ZOOKEEPER_VERSION: &str = "3.9.7";
 
 static VERSION: OnceLock<String> = OnceLock::new();
 
@@ -21,7 +21,7 @@ pub fn set_build(commit: &str, seconds: i64) {
     assert!(is_first, "the build must be named before the version is read");
 }
 
-/// Returns `3.9.6-rookeeper.<version>-<commit>, built on yyyy-MM-dd HH:mm UTC`.
+/// Returns `3.9.7-rookeeper.<version>-<commit>, built on yyyy-MM-dd HH:mm UTC`.
 ///
 /// Clients parse the digits before the first `-` as the ZooKeeper version (C-001).
 #[must_use]
@@ -57,7 +57,7 @@ mod tests {
     fn leading_digits_are_the_zookeeper_version() {
         let digits = |c: char| c.is_ascii_digit() || c == '.';
         let end = full_version().find(|c| !digits(c)).unwrap();
-        assert_eq!(&full_version()[..end], "3.9.6");
+        assert_eq!(&full_version()[..end], "3.9.7");
         let word = full_version().split([' ', ',']).next().unwrap();
         assert!(word.chars().all(|c| c.is_ascii_alphanumeric() || ".-_".contains(c)), "{word}");
     }

@@ -463,8 +463,9 @@ fn quotas_count_and_limit() {
         flags: 0,
         ttl_ms: 0,
     };
-    server.run(1, &WriteRequest::Create(limits));
-    server.run(1, &create("/zookeeper/quota/a/zookeeper_stats", 0));
+    server.run(1, &WriteRequest::Create(limits.clone()));
+    let path = "/zookeeper/quota/a/zookeeper_stats".into();
+    server.run(1, &WriteRequest::Create(CreateRequest { path, data: Some(b""), ..limits }));
     let stats = |server: &Server| {
         let node = server.tree.node("/zookeeper/quota/a/zookeeper_stats").unwrap();
         String::from_utf8(node.data().unwrap().to_vec()).unwrap()

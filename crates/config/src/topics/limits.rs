@@ -32,6 +32,13 @@ topic! { "Memory and request limits";
     /// Total size of large requests in flight. A request that would exceed it closes its
     /// connection.
     LARGE_MAX_BYTES: Number = property("largeRequestMaxBytes").number("bytes", 100 << 20);
+    /// Operations in one `multiRead`; more get `BadArguments`. 0 or less disables the check.
+    MULTI_READ_OPS: Limit = property("multiRead.maxOps").limit("operations", 0)
+        .new_effect("a multiRead with more operations is refused");
+    /// Data and names in the reply to a `multiRead`; more get `BadArguments`. 0 or less leaves
+    /// the [fixed limit](limits.md).
+    MULTI_READ_BYTES: LongLimit = property("multiRead.maxResponseBytes").long_limit("bytes", 0)
+        .new_effect("a multiRead with a larger reply is refused");
 }
 
 /// Caps on connections, frames and requests in flight.
@@ -47,6 +54,8 @@ pub struct Limits {
     pub large_request_max_bytes: u32,
     /// `None` disables the check.
     pub large_request_threshold_bytes: Option<u32>,
+    pub multi_read_ops_max: Option<u32>,
+    pub multi_read_bytes_max: Option<u64>,
 }
 
 impl Limits {
@@ -67,6 +76,8 @@ impl Limits {
             global_outstanding_limit: outstanding_limit(settings, ensemble),
             large_request_max_bytes: settings.get(&LARGE_MAX_BYTES),
             large_request_threshold_bytes: settings.get(&LARGE_THRESHOLD),
+            multi_read_ops_max: settings.get(&MULTI_READ_OPS),
+            multi_read_bytes_max: settings.get(&MULTI_READ_BYTES),
         })
     }
 }

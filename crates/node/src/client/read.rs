@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use core::ops::Range;
 
 use base::{SessionId, Zxid, mutant};
-use tree::{AclCache, Authenticator, ConnId, NodeRef, Tree, Watches, mask_digests, permits};
+use tree::{AclCache, ConnId, NodeRef, Rules, Tree, Watches, mask_digests, permits};
 use wire::{
     AddWatchMode, CheckWatchesRequest, ClientInfo, DataResponse, ErrorCode, EventType, Id, Limits,
     MultiHeader, MultiReadPart, MultiResult, OpCode, Perms, ReadRequest, Record, ReplyHeader,
@@ -51,8 +51,7 @@ pub struct ReadContext<'a> {
     identities: &'a [Id<'static>],
     /// Cached ACL decisions, for a request that reads many nodes.
     acl_cache: Option<&'a AclCache>,
-    schemes: &'a Authenticator,
-    skip_acl: bool,
+    rules: &'a Rules,
     pub(super) limits: Limits,
     pub(super) list_bytes_max: usize,
     /// True once the memory for a long list is reserved.
@@ -68,15 +67,13 @@ impl<'a> ReadContext<'a> {
         session: SessionId,
         identities: &'a [Id<'static>],
     ) -> ReadContext<'a> {
-        let (schemes, skip_acl) = (&settings.rules.schemes, settings.rules.skip_acl);
         let (limits, list_bytes_max) = (settings.limits, settings.list_bytes_max);
         ReadContext {
             conn,
             session,
             identities,
             acl_cache: None,
-            schemes,
-            skip_acl,
+            rules: &settings.rules,
             limits,
             list_bytes_max,
             is_reserved: false,
@@ -106,8 +103,8 @@ impl<'a> ReadContext<'a> {
     }
 
     pub(super) fn check_acl(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {
-        let (schemes, acl, identities) = (self.schemes, node.acl(), self.identities);
-        let permitted = self.skip_acl
+        let (schemes, acl, identities) = (&self.rules.schemes, node.acl(), self.identities);
+        let permitted = self.rules.skip_acl
             || match self.acl_cache {
                 Some(acl_cache) => acl_cache.permits(schemes, acl, perms, identities),
                 None => permits(schemes, acl, perms, identities),
@@ -421,6 +418,7 @@ fn multi_read(
     let end = out.len() + bytes_max.min(context.list_bytes());
     let (acl_cache, mut lists) = (AclCache::default(), BTreeMap::new());
     let context = context.with_acl_cache(&acl_cache);
+    check_multi_read(tree, &context, parts)?;
     for part in parts {
         write_part(tree, &context, part, &mut lists, end - out.len(), out)?;
         if out.len() > end {
@@ -428,6 +426,30 @@ fn multi_read(
         }
     }
     MultiResult::write_end(out);
+    Ok(())
+}
+
+/// Applies the configured limits of a multiRead. As in Java, only data and names count as its size.
+fn check_multi_read(
+    tree: &Tree,
+    context: &ReadContext<'_>,
+    parts: &[MultiReadPart<'_>],
+) -> Result<(), ErrorCode> {
+    if context.rules.multi_read_ops_max.is_some_and(|max| parts.len() > max as usize) {
+        return Err(ErrorCode::BadArguments);
+    }
+    let Some(mut free_bytes) = context.rules.multi_read_bytes_max else { return Ok(()) };
+    let mut lists = BTreeMap::new();
+    for part in parts {
+        let (MultiReadPart::GetChildren(args) | MultiReadPart::GetData(args)) = part;
+        let bytes = readable(tree, context, &args.path).map_or(0, |node| match part {
+            MultiReadPart::GetData(_) => node.data().map_or(0, <[u8]>::len),
+            MultiReadPart::GetChildren(_) => *lists.entry(&args.path).or_insert_with(|| {
+                node.children().map(|name| size_of::<i32>() + name.encode_utf16().count()).sum()
+            }),
+        });
+        free_bytes = free_bytes.checked_sub(bytes as u64).ok_or(ErrorCode::BadArguments)?;
+    }
     Ok(())
 }
 
@@ -489,7 +511,7 @@ fn remove_watches(
 fn who_am_i(context: &ReadContext<'_>, out: &mut Vec<u8>) {
     let to_info = |id: &Id<'static>| ClientInfo {
         auth_scheme: Text::Owned(id.scheme().into()),
-        user: Text::Owned(context.schemes.user_name(id)),
+        user: Text::Owned(context.rules.schemes.user_name(id)),
     };
     context.identities.iter().map(to_info).collect::<Vec<ClientInfo<'_>>>().write(out);
 }

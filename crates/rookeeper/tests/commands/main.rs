@@ -17,6 +17,7 @@ mod import;
 mod interruptions;
 mod keeper;
 mod large_trees;
+mod limits;
 mod local_cluster;
 mod old_servers;
 mod records;

@@ -105,9 +105,22 @@ impl DoctorReport {
                 .chain(found)
                 .chain(unwritable_config(config))
                 .chain(low_space(config))
+                .chain(high_counter(tree))
                 .collect(),
         })
     }
+}
+
+/// Warns once half of a counter's range is used.
+fn high_counter(tree: &tree::Tree) -> Option<String> {
+    let (path, counter) = tree.highest_counter();
+    (counter > i32::MAX / 2).then(|| {
+        format!(
+            "the sequence counter of {} is {counter}; it stops at 2147483647, and sequential names \
+             then repeat; delete and create that znode again before then (C-223)",
+            tools::escape_field(&path)
+        )
+    })
 }
 
 fn low_space(config: &ServerConfig) -> impl Iterator<Item = String> {

@@ -5,7 +5,7 @@ use alloc::string::String;
 use core::fmt;
 use core::ops::Bound;
 
-use wire::WriteRequest;
+use wire::{ErrorCode, WriteRequest};
 
 /// The root of the quota nodes.
 pub(crate) const ROOT: &str = "/zookeeper/quota";
@@ -34,6 +34,28 @@ pub(crate) fn triggers_recount(request: &WriteRequest<'_>) -> bool {
         .path
         .rsplit_once('/')
         .is_some_and(|(parent, name)| name == STATS && limited_path(parent).is_some())
+}
+
+/// Refuses a limits or stats node on which Java before 3.9.7 fails, at each write or at its start.
+pub(crate) fn validate(path: &str, data: Option<&[u8]>) -> Result<(), ErrorCode> {
+    let below = path.strip_prefix(ROOT).filter(|rest| rest.starts_with('/'));
+    let Some((limited, LIMITS | STATS)) = below.and_then(|it| it.rsplit_once('/')) else {
+        return Ok(());
+    };
+    // Java's `split` drops trailing empty parts.
+    let is_pair = |pair: &str| {
+        let mut parts = pair.trim_end_matches('=').split('=');
+        parts.next().is_some_and(|key| !key.is_empty())
+            && parts.next().is_some_and(|value| value.is_empty() || value.parse::<i64>().is_ok())
+    };
+    let is_list = |text: &str| {
+        let text = text.trim_end_matches([',', ';']);
+        !text.starts_with([',', ';'])
+            && text.split([',', ';']).all(|it| it.is_empty() || is_pair(it))
+    };
+    let is_valid =
+        !limited.is_empty() && data.is_some_and(|it| is_list(&String::from_utf8_lossy(it)));
+    is_valid.then_some(()).ok_or(ErrorCode::BadArguments)
 }
 
 impl Limits {
@@ -176,6 +198,18 @@ mod tests {
         assert_eq!(limits.count_limit(), Some((2, true)));
         assert_eq!(Limits::parse(b"count=4").count_limit(), Some((4, false)));
         assert_eq!(Limits::parse(b"nonsense").bytes_limit(), None);
+    }
+
+    #[test]
+    fn malformed_quota_nodes_are_refused() {
+        let check = |path: &str, text: &str| validate(path, Some(text.as_bytes())).is_ok();
+        for text in ["", "count=1,", "count=-1,bytes=-1=;byteHardLimit=-1;;countHardLimit=2"] {
+            assert!(check(&limits_path("/a"), text) && !check(&limits_path(""), text), "{text}");
+        }
+        for text in ["count=10k", "count", "count=", "=1", ",count=1", "count= 1", "count=1\n"] {
+            assert!(!check(&stats_path("/a"), text) && check("/zookeeper/quota/a", text), "{text}");
+        }
+        assert!(validate(&limits_path("/a"), None).is_err());
     }
 
     #[test]

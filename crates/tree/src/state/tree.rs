@@ -193,6 +193,16 @@ impl Tree {
         self.has_portable_digest
     }
 
+    /// The path and the value of the highest sequence counter. This visits every node.
+    #[must_use]
+    pub fn highest_counter(&self) -> (String, i32) {
+        let counter = |id: &NodeId| self.store.node(*id).stat().cversion;
+        let next = |id: &NodeId| self.store.next_preorder(*id, NodeId::ROOT);
+        let all = core::iter::successors(Some(NodeId::ROOT), next);
+        let highest = all.max_by_key(counter).unwrap_or(NodeId::ROOT);
+        (self.store.path(highest), counter(&highest))
+    }
+
     /// Number of ephemeral nodes.
     #[must_use]
     pub fn ephemeral_count(&self) -> usize {

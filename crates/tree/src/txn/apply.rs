@@ -320,8 +320,8 @@ impl Tree {
     fn update_parent_on_create(&mut self, parent: NodeId, path: &str, cversion: i32, zxid: Zxid) {
         self.update_stat(parent, path, |stat| {
             let cversion = if cversion == -1 { stat.cversion.wrapping_add(1) } else { cversion };
-            // Wrapping order: after 2147483647 comes -2147483648, which is newer.
-            if cversion.wrapping_sub(stat.cversion) > 0 {
+            // As in Java, the counter stays at 2147483647 (C-223).
+            if cversion > stat.cversion {
                 stat.cversion = cversion;
                 stat.pzxid = zxid;
             }

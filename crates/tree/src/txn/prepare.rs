@@ -44,6 +44,10 @@ pub struct Rules {
     /// request that would exceed it is rejected (C-005). Java writes such an entry, and then fails
     /// to restart (ZOOKEEPER-4306) or loses its quorum (ZOOKEEPER-3496).
     pub entry_bytes_max: usize,
+    /// `multiRead.maxOps`, if it is set.
+    pub multi_read_ops_max: Option<u32>,
+    /// `multiRead.maxResponseBytes`, if it is set.
+    pub multi_read_bytes_max: Option<u64>,
 }
 
 /// The sender of a request, and the zxid and time of its transaction.
@@ -281,13 +285,15 @@ impl Preparer<'_> {
         if let Owner::Session(_) = self.owner_of(&parent) {
             return Err(ErrorCode::NoChildrenForEphemerals);
         }
+        quota::validate(&path, create.data)?;
         let data_len = create.data.map_or(0, length);
         self.check_quota(overlay, &path, data_len, 1)?;
 
-        parent.stat.cversion = self.next_counter(&parent, counter)?;
-        parent.stat.pzxid = zxid;
+        let parent_cversion = self.next_counter(&parent, counter)?;
+        if parent_cversion > parent.stat.cversion {
+            (parent.stat.cversion, parent.stat.pzxid) = (parent_cversion, zxid);
+        }
         parent.children += 1;
-        let parent_cversion = parent.stat.cversion;
         let owner = self.owner_for(create, mode);
         let node = PendingNode {
             zxid,
@@ -322,11 +328,11 @@ impl Preparer<'_> {
 
     /// Returns the parent's counter after a create, which may ask for a higher one (C-209).
     fn next_counter(&self, parent: &PendingNode, requested: Option<i32>) -> Result<i32, ErrorCode> {
-        let next = parent.stat.cversion.wrapping_add(1);
+        let next = parent.stat.cversion.saturating_add(1);
         let Some(requested) = requested else { return Ok(next) };
         self.check_permission(Perms::ADMIN, &parent.acl)?;
-        // Past the overflow, Java and Rookeeper disagree on which of two counters is the higher.
-        if next > 0 { Ok(next.max(requested)) } else { Err(ErrorCode::BadArguments) }
+        let has_room = (0..i32::MAX).contains(&parent.stat.cversion);
+        if has_room { Ok(next.max(requested)) } else { Err(ErrorCode::BadArguments) }
     }
 
     /// Returns the create mode if it is valid for the operation. Java accepts a createTTL with a
@@ -440,6 +446,7 @@ impl Preparer<'_> {
         validate(&set.path)?;
         let mut node = overlay.node(self.tree, &set.path)?;
         self.check_permission(Perms::WRITE, &node.acl)?;
+        quota::validate(&set.path, set.data)?;
         let data_len = set.data.map_or(0, length);
         self.check_quota(overlay, &set.path, data_len - node.data_len, 0)?;
         let version = next_version(node.stat.version, set.version)?;

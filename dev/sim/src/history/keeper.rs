@@ -41,7 +41,7 @@ impl KeeperOperation {
         let (path, watch, with_data) = (random_path(prng), prng.one_in(2), prng.one_in(2));
         let filter = [ListFilter::All, ListFilter::Persistent, ListFilter::Ephemeral][prng.pick(3)];
         let part = |prng: &mut Prng, number: u64| {
-            let name = format!("{name}.{number}");
+            let name = format!("{number}.{name}");
             match Operation::random_write(prng, &name) {
                 write if prng.one_in(4) && !matches!(write, Operation::SetAcl { .. }) => write,
                 _ => Operation::Keeper(Box::new(KeeperOperation::random_write(prng, name))),

@@ -212,7 +212,7 @@ impl Operation {
             20..24 => {
                 let parts = (0..1 + prng.below(3)).map(|n| {
                     let path = random_path(prng);
-                    match Operation::random_write(prng, &format!("{name}.{n}")) {
+                    match Operation::random_write(prng, &format!("{n}.{name}")) {
                         // A multi cannot contain setACL.
                         Operation::SetAcl { version, .. } => Operation::Check { path, version },
                         write => write,

@@ -131,9 +131,9 @@ impl Client {
         &self.history
     }
 
-    /// A value for the next request that no other request has.
+    /// A value for the next request that no other request has. A quota znode accepts it too.
     fn next_name(&self) -> String {
-        format!("{}:{}", self.number, self.request_count + 1)
+        format!("{}={}", self.number, self.request_count + 1)
     }
 
     fn is_connected(&self) -> bool {
