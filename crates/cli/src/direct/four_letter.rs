@@ -1,7 +1,10 @@
 //! `rookeeper 4lw`.
 
+use std::time::Duration;
+
 use futures_util::future::join_all;
-use ops::members::WordError;
+use ops::members::{Inspector, WordError};
+use rookeeper_client::Server;
 use serde_json::json;
 use tools::{CommandError, CommandResult, eprint_line, print_line};
 
@@ -14,6 +17,9 @@ const WORDS: [&str; 18] = [
 ];
 
 const TRUNCATED: &str = "The response is truncated at ";
+
+/// How long `ruok` may go unanswered before the server is asked whether it is loading.
+const LOADING_DELAY: Duration = Duration::from_millis(100);
 
 #[derive(clap::Args)]
 #[command(mut_arg("server", |arg| arg.help("Servers to query: a:2181,b:2181")))]
@@ -55,7 +61,7 @@ impl FourLetterWord {
         request.extend(self.mask.iter().flat_map(|mask| mask.to_be_bytes()));
         let inspector = self.connection.inspector(TIMEOUT);
         let responses =
-            join_all(servers.iter().map(|server| inspector.send(server, &request))).await;
+            join_all(servers.iter().map(|server| ask(&inspector, server, &request))).await;
         let mut exit_code = 0;
         for (server, response) in servers.iter().zip(responses) {
             let last_line = response.as_ref().ok().and_then(|text| text.lines().next_back());
@@ -83,5 +89,18 @@ impl FourLetterWord {
             }
         }
         Ok(exit_code)
+    }
+}
+
+/// A server that is loading answers only `ruoklive` (C-045). That is not sent first, because Java
+/// resets a connection that has unread bytes.
+async fn ask(inspector: &Inspector, server: &Server, request: &[u8]) -> Result<String, WordError> {
+    let live = async {
+        tokio::time::sleep(LOADING_DELAY).await;
+        inspector.send(server, b"ruoklive").await
+    };
+    tokio::select! {
+        response = inspector.send(server, request) => response,
+        response @ (Ok(_) | Err(WordError::NotAllowed)) = live, if request == b"ruok" => response,
     }
 }

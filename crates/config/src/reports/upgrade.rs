@@ -63,6 +63,7 @@ mod tests {
             "superUser.1=admin",
             "allowSaslFailedClients=true",
             "tcpKeepAlive=true",
+            "4lw.commands.whitelist=ruok",
             "observerMasterPort=2191",
             "oraclePath=/oracle",
             "admin.serverPort=9090",

@@ -27,7 +27,14 @@ topic! { "Client connections";
         .int("threads", "half the cores, from 1 to 8").min(1);
     /// Enabled [four-letter words](four-letter-words.md), separated by commas; `*` enables all.
     /// `srvr` is always enabled.
-    WHITELIST: Raw = property("4lw.commands.whitelist").raw("list", "`srvr`");
+    WHITELIST: Raw = property("4lw.commands.whitelist").raw("list", "`srvr`")
+        .changed(describe_ruok);
+}
+
+fn describe_ruok(_: &Setting, config: &ServerConfig) -> Option<String> {
+    let text = "allows ruok, which now waits for the data, as on Java; for liveness during the \
+                start, use `rookeeper 4lw ruok`";
+    config.whitelist.allows(crate::Word::Ruok).then(|| text.into())
 }
 
 /// The client port of a server without any configuration.

@@ -17,10 +17,12 @@ use crate::{ACLS_PENDING, Result};
 const DEFAULT_TIMEOUT_SECONDS: u32 = 5;
 const REPLY_BYTES_MAX: usize = 64 * 1024;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd)]
 pub(super) enum Level {
     /// The server responds, even without a quorum. If it serves, its initial ACLs are set.
     Alive,
+    /// It has also loaded its data, as Java has when it answers the `ruok` of Bitnami's check.
+    Loaded,
     /// It serves clients, and its initial ACLs are set.
     Ready,
     /// It serves clients, whatever its ACLs are.
@@ -33,9 +35,10 @@ pub(super) fn run(system: &System<'_>, words: &[String]) -> ExitCode {
     }
     let result = match words.join(" ").as_str() {
         "" => check(system, Level::Alive),
+        "--loaded" => check(system, Level::Loaded),
         "--ready" => check(system, Level::Ready),
         "--serving" => check(system, Level::Serving),
-        _ => Err("usage: healthcheck.sh [--ready | --serving]".into()),
+        _ => Err("usage: healthcheck.sh [--loaded | --ready | --serving]".into()),
     };
     let code = if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     // The exit code is the result, also if the output is closed.
@@ -59,14 +62,17 @@ pub(super) fn check(system: &System<'_>, level: Level) -> Result<String> {
         path => ZooCfg::read(system, path).ok_or_else(|| format!("cannot read {path}"))?,
     };
     let (reply, address) = if let Some(address) = config.client_address(system) {
-        (
-            request("srvr", &address, Duration::from_secs(seconds.into())).unwrap_or_default(),
-            address,
-        )
+        let ask =
+            |word| request(word, &address, Duration::from_secs(seconds.into())).unwrap_or_default();
+        // Any reply will do, also that the word is not in the whitelist.
+        if level == Level::Loaded && ask("ruok").is_empty() {
+            return Err(format!("no reply from {address}; the server may be loading its data"));
+        }
+        (ask("srvr"), address)
     } else {
         let host = config.get("secureClientPortAddress").unwrap_or("localhost");
         let address = format!("{host}:{}", config.get("secureClientPort").unwrap_or_default());
-        if level == Level::Alive {
+        if level <= Level::Loaded {
             return check_handshake(&address, seconds);
         }
         let words =
@@ -98,7 +104,7 @@ pub(super) fn judge(reply: &str, level: Level, are_acls_pending: bool) -> Option
         }
         Some(mode) => Ok(mode.into()),
         None if !reply.contains("not currently serving") => return None,
-        None if level == Level::Alive => Ok("running, but not serving".into()),
+        None if level <= Level::Loaded => Ok("running, but not serving".into()),
         None => Err("the server has no quorum, or is loading or syncing".into()),
     })
 }

@@ -1,9 +1,10 @@
 //! Serves the client port during startup, while the server waits for its name to resolve or loads
 //! its data.
 //!
-//! `ruok` is answered, so that a liveness probe passes (C-045). A member answers other words with
-//! "not serving" and closes session connections at once, because its clients have other servers to
-//! try. A standalone server keeps all other connections waiting until it serves.
+//! `ruok` waits, as on Java, because rolling restarts take `imok` as the end of the start.
+//! `ruoklive` is answered, so that a liveness probe passes (C-045). A member answers other words
+//! with "not serving" and closes session connections at once, because its clients have other
+//! servers to try. A standalone server keeps all other connections waiting until it serves.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -81,6 +82,7 @@ impl StartupPort {
             },
         };
         let answer = match word {
+            Some(Word::Ruok) if !is_liveness_probe(&socket).await => return Some((socket, peer)),
             Some(Word::Ruok) if self.whitelist.allows(Word::Ruok) => four_letter::IMOK.to_owned(),
             _ if !self.is_member => return Some((socket, peer)),
             Some(word) if !self.whitelist.allows(word) => word.not_in_whitelist(),
@@ -93,6 +95,12 @@ impl StartupPort {
         socket.write_all(answer.as_bytes()).await.ok()?;
         None
     }
+}
+
+/// Does not wait, because the word has arrived.
+async fn is_liveness_probe(socket: &TcpStream) -> bool {
+    let mut text = [0; 8];
+    socket.peek(&mut text).await.is_ok() && text == *b"ruoklive"
 }
 
 /// Peeks at the first four bytes. Returns `None` if the connection closes first.

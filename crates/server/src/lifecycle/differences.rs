@@ -1,7 +1,7 @@
 //! The warnings of `doctor` about differences from Apache ZooKeeper on which scripts, dashboards or
 //! clients may rely. Each applies to this installation, and ends with its row of the ledger.
 
-use crate::config::{ServerConfig, Word};
+use crate::config::ServerConfig;
 
 /// Below this size, 100,000 transactions usually outgrow the snapshot, and none is postponed.
 const LARGE_SNAPSHOT_BYTES: u64 = 16 << 20;
@@ -23,11 +23,6 @@ pub(super) fn find(config: &ServerConfig, data: DataFacts) -> Vec<String> {
     let client_tls = config.tls.client.as_ref();
     let admin = config.http.admin.as_ref();
     let warnings = [
-        (
-            ensemble.is_some() && config.whitelist.allows(Word::Ruok),
-            "ruok gets imok while a member still loads its data; make readiness probes and rolling \
-             restarts wait for \"Mode:\" in srvr (C-045)",
-        ),
         (
             ensemble.is_some_and(|it| it.failover_timeout_ms.is_some() && it.oracle_path.is_none()),
             "once all voters are Rookeeper servers, a leader that pauses for \
@@ -124,14 +119,13 @@ mod tests {
     fn a_setting_is_named_only_where_it_differs() {
         let prometheus = "metricsProvider.className=\
             org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
-        let (slow, ruok) = ("rookeeper.failoverTimeout=0\n", "4lw.commands.whitelist=ruok");
+        let slow = "rookeeper.failoverTimeout=0\n";
         let admin = "admin.enableServer=true\n";
         for (lines, expected) in [
-            (&[ruok][..], ""),
+            (&[][..], ""),
             (&[MEMBER], "(C-125, C-129)"),
             (&[MEMBER, slow], ""),
             (&[MEMBER, "oraclePath=/oracle"], ""),
-            (&[MEMBER, slow, ruok], "(C-045)"),
             (&["txnLogSizeLimitInKb=1024"], "(C-130)"),
             (&[TLS], "(C-062)"),
             (&[TLS, "ssl.clientHostnameVerification=true"], "(C-062)(C-064)"),

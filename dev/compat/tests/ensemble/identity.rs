@@ -121,7 +121,7 @@ fn empty_members_wait_for_one_that_is_loading() -> Result<()> {
     ensemble.kill_all()?;
     let delay = ["-qq", "-o/dev/null", "--trace=flock", "--inject=flock:delay_exit=6000000:when=1"];
     ensemble[2].respawn_with(|settings| traced(settings, &delay))?;
-    wait_until("member 2 runs", TIMEOUT, || Ok(ensemble[2].four_letter("ruok").is_ok()))?;
+    wait_until("member 2 runs", TIMEOUT, || Ok(ensemble[2].four_letter("ruoklive").is_ok()))?;
     for id in [1, 3] {
         fs::remove_dir_all(ensemble[id].files())?;
         ensemble[id].respawn()?;

@@ -162,7 +162,7 @@ fn loading_member_rejects_peers_and_clients() -> Result<()> {
         ensure!(TcpStream::connect(address).is_err(), "{address} accepts connections");
     }
     // A loading server answers four-letter words and closes client connections (C-045).
-    ensure!(loading.four_letter("ruok")? == "imok");
+    ensure!(loading.four_letter("ruoklive")? == "imok");
     ensure!(loading.status()?.is_not_serving());
     let mut client = TcpStream::connect(loading.addr())?;
     client.set_read_timeout(Some(Duration::from_secs(30)))?;

@@ -36,7 +36,9 @@ fn waiting_member(folder: &TempDir) -> Settings {
 }
 
 fn wait_for_imok(server: &Server) {
-    assert_soon("imok", || server.four_letter("ruok").is_ok_and(|answer| answer == "imok"));
+    let words = ["4lw", "ruok", "--server", &server.addr().to_string()];
+    let ask = || std::process::Command::new(compat::workspace::binary()).args(words).output();
+    assert_soon("imok", || ask().unwrap().stdout == b"imok\n");
 }
 
 #[test]
@@ -57,13 +59,23 @@ fn process_1_answers_probes_and_signals_while_it_waits_for_its_address() {
 }
 
 #[test]
-fn a_standalone_server_answers_ruok_and_keeps_clients_waiting_while_it_loads() {
+fn a_standalone_server_answers_a_probe_and_keeps_clients_waiting_while_it_loads() {
     let folder = folder();
     let server =
         Server::spawn(Kind::under_test(), &with_fsync_delay(settings(&folder), 500_000)).unwrap();
     wait_for_imok(&server);
     assert!(!server.log().contains("data loaded"));
     Session::open(server.addr(), 30_000).unwrap().ping().unwrap();
+}
+
+#[test]
+fn plain_ruok_is_answered_only_once_the_data_is_loaded() {
+    let folder = folder();
+    let server =
+        Server::spawn(Kind::under_test(), &with_fsync_delay(settings(&folder), 500_000)).unwrap();
+    wait_for_imok(&server);
+    assert_eq!(server.four_letter("ruok").unwrap(), "imok");
+    assert!(server.log().contains("data loaded"));
 }
 
 #[test]
