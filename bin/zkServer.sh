@@ -39,7 +39,9 @@ prepare() {
     mkdir -p "$(dirname "$ZOOPIDFILE")" "$ZOO_LOG_DIR"
     log="$ZOO_LOG_DIR/${ZOO_LOG_FILE:-zookeeper-$USER-server-$HOSTNAME.log}"
     out="$ZOO_LOG_DIR/zookeeper-$USER-server-$HOSTNAME.out"
-    server=("$ROOKEEPER" server --log-file "$log" $autocreate "$ZOOCFG")
+    # Scripts look for the main class in the output of ps.
+    main=org.apache.zookeeper.server.quorum.QuorumPeerMain
+    server=("$ROOKEEPER" server --log-file "$log" --log-console $autocreate $main "$ZOOCFG")
 }
 
 # Succeeds if the pid file names a running server, and sets pid. The number in a stale file may
@@ -70,8 +72,6 @@ start() {
         echo "already running as process $pid."
         exit 1
     fi
-    touch "$log"
-    lines="$(wc -l < "$log")"
     ready="$ZOOPIDFILE.ready"
     rm -f "$ready"
     ROOKEEPER_READY_FILE="$ready" nohup "${server[@]}" > "$out" 2>&1 < /dev/null &
@@ -89,7 +89,6 @@ start() {
         rm -f "$ZOOPIDFILE" "$ready"
         echo FAILED TO START
         # Its log says why.
-        tail -n "+$((lines + 1))" "$log" | tail -n 3 >&2
         tail -n 3 "$out" >&2
         exit 1
     fi
@@ -207,7 +206,7 @@ case "$1" in
     start-foreground)
         prepare
         # To be read here, and not in a file.
-        unset 'server[2]' 'server[3]'
+        unset 'server[2]' 'server[3]' 'server[4]'
         [ -n "$ZOO_NOEXEC" ] || exec "${server[@]}"
         "${server[@]}"
         ;;
@@ -231,7 +230,9 @@ case "$1" in
         echo "> \"$out\" 2>&1 < /dev/null"
         ;;
     version)
-        "$ROOKEEPER" --version
+        version="$("$ROOKEEPER" --version)" || exit
+        echo "$version"
+        echo "Apache ZooKeeper, version ${version#* }"
         ;;
     *)
         usage

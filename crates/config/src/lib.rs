@@ -54,8 +54,8 @@ pub use topics::tls::{ClientTls, QuorumTls, Tls};
 pub use topics::znodes::{Features, Reaper};
 pub use topics::{
     audit::Audit, console::WebConsole, directories::Dirs, ensemble::Ensemble, limits::Limits,
-    membership::MultiAddress, prometheus::Prometheus, quorum_sasl::QuorumSasl, sessions::Sessions,
-    txn_log::TxnLog,
+    log::LogFormat, membership::MultiAddress, prometheus::Prometheus, quorum_sasl::QuorumSasl,
+    sessions::Sessions, txn_log::TxnLog,
 };
 pub use whitelist::Whitelist;
 pub use word::Word;

@@ -53,7 +53,9 @@ impl ServerConfig {
         let sessions = sessions::read(&settings, settings.number(&TICK_TIME))?;
         prometheus::check_class(&settings)?;
         let (listen, ensemble) = listen(&settings, &dirs, env)?;
-        Ok(finish(Self::read(&settings, dirs, sessions, listen, ensemble)?, settings, line))
+        let config = Self::read(&settings, dirs, sessions, listen, ensemble)?;
+        crate::topics::log::check_java_logging(path, &settings, &config, env);
+        Ok(finish(config, settings, line))
     }
 
     /// Builds the configuration from system properties alone: port 2181 and a daily purge.

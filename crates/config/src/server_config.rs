@@ -7,8 +7,8 @@ use crate::settings::{Setting, Settings};
 use crate::topics::{admin, console, limits, prometheus, request_throttle, sessions};
 use crate::{
     Access, Admin, Audit, ConfigError, ConnectionThrottle, Dirs, Ensemble, Features, History,
-    Limits, Listen, Notice, Prometheus, Purge, Reaper, RequestThrottle, Sessions, Snapshots, Tls,
-    TxnLog, WebConsole, Whitelist,
+    Limits, Listen, LogFormat, Notice, Prometheus, Purge, Reaper, RequestThrottle, Sessions,
+    Snapshots, Tls, TxnLog, WebConsole, Whitelist,
 };
 
 /// The complete configuration of a server.
@@ -35,6 +35,7 @@ pub struct ServerConfig {
     pub access: Access,
     /// The audit log; `None` if it is disabled.
     pub audit: Option<Audit>,
+    pub log_format: LogFormat,
     pub tls: Tls,
     pub features: Features,
     pub reaper: Reaper,
@@ -114,6 +115,7 @@ impl ServerConfig {
             history: History::read(settings)?,
             access,
             audit,
+            log_format: LogFormat::read(settings)?,
             reaper: Reaper::read(settings),
             whitelist: Whitelist::read(settings, features.read_only_mode),
             http: Http { admin, prometheus, console },

@@ -1,11 +1,13 @@
 //! The server's log: where lines go, and the limits that keep logging from harming the server.
 
 mod file;
+mod java_layout;
 mod queue;
 mod rate_limit;
 
 use std::fs::File;
 use std::io::{self, IsTerminal, Write};
+use std::os::fd::AsFd;
 use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -16,6 +18,7 @@ use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use tracing_subscriber::prelude::*;
 
 use self::file::LogFile;
+use self::java_layout::JavaLayout;
 use self::queue::{LogQueue, QueueWriter};
 use self::rate_limit::RateLimit;
 
@@ -28,20 +31,35 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 static QUEUE: LogQueue = LogQueue::new();
 static RATE_LIMIT: RateLimit = RateLimit::new();
 
-/// Starts logging, as text or JSON, to a file or to standard error. `RUST_LOG` selects the lines.
-pub(crate) fn start(json: bool, file: Option<&Path>) -> io::Result<()> {
+/// The form of a line.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Format {
+    Text,
+    Json,
+    /// Java's layout, with a member's id. Its console is standard output.
+    ZooKeeper(Option<i64>),
+}
+
+/// Starts logging to the console, or to a file and optionally the console too. `RUST_LOG` selects
+/// the lines.
+pub(crate) fn start(format: Format, file: Option<&Path>, keeps_console: bool) -> io::Result<()> {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info"));
     let audit = format!("{}=info", server::AUDIT_TARGET).parse().map_err(io::Error::other)?;
     let filter = filter.add_directive(audit);
-    let is_file = fstat(io::stderr()).is_ok_and(|it| FileType::from_raw_mode(it.st_mode).is_file());
+    let console = || match format {
+        Format::Text | Format::Json => open_console(io::stderr),
+        Format::ZooKeeper(_) => open_console(io::stdout),
+    };
     let writer = match file {
+        // There is one queue, so such a file takes the place of the console.
         Some(path) if path.metadata().is_ok_and(|it| !it.is_file()) => {
             start_queue(File::options().append(true).open(path)?)?
         }
+        Some(path) if keeps_console => {
+            BoxMakeWriter::new(Mutex::new(LogFile::open(path)?).and(console()?))
+        }
         Some(path) => BoxMakeWriter::new(Mutex::new(LogFile::open(path)?)),
-        // A file has no reader that could block the write, and loses no line to a kill.
-        None if is_file => BoxMakeWriter::new(io::stderr),
-        None => start_queue(io::stderr())?,
+        None => console()?,
     };
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
@@ -49,13 +67,21 @@ pub(crate) fn start(json: bool, file: Option<&Path>) -> io::Result<()> {
         .with_target(false)
         // Reporting a failed write would panic if standard error cannot be written either.
         .log_internal_errors(false)
-        .with_ansi(file.is_none() && io::stderr().is_terminal());
-    if json {
-        subscriber.json().flatten_event(true).finish().with(&RATE_LIMIT).init();
-    } else {
-        subscriber.finish().with(&RATE_LIMIT).init();
+        .with_ansi(format == Format::Text && file.is_none() && io::stderr().is_terminal());
+    match format {
+        Format::Text => subscriber.finish().with(&RATE_LIMIT).init(),
+        Format::Json => subscriber.json().flatten_event(true).finish().with(&RATE_LIMIT).init(),
+        Format::ZooKeeper(myid) => {
+            subscriber.event_format(JavaLayout::new(myid)).finish().with(&RATE_LIMIT).init();
+        }
     }
     Ok(())
+}
+
+/// A file needs no queue: it has no reader that could block the write, and loses no line to a kill.
+fn open_console<W: Write + AsFd + Send + 'static>(stream: fn() -> W) -> io::Result<BoxMakeWriter> {
+    let is_file = fstat(stream()).is_ok_and(|it| FileType::from_raw_mode(it.st_mode).is_file());
+    if is_file { Ok(BoxMakeWriter::new(stream)) } else { start_queue(stream()) }
 }
 
 /// Puts the queue in front of a pipe, a socket or a terminal, whose reader may stop reading.

@@ -4,11 +4,12 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use server::config::{CommandLine, ConfigError, ServerConfig, Severity, SystemEnv};
+use server::config::{CommandLine, ConfigError, LogFormat, ServerConfig, Severity, SystemEnv};
 use server::{ExitReason, Server, ServerError, Signals};
 use tools::{CommandError, CommandResult};
 
 use crate::allocator::{purge, with_decay_thread};
+use crate::logging::Format;
 use crate::{logging, web_console};
 
 /// The data directory of a server that is started without a configuration.
@@ -36,6 +37,10 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE")]
     log_file: Option<PathBuf>,
 
+    /// With a regular --log-file, also write the log to the console.
+    #[arg(long, requires = "log_file")]
+    log_console: bool,
+
     /// Create this file once the data is loaded and all ports are open.
     #[arg(long, env = "ROOKEEPER_READY_FILE", value_name = "FILE")]
     ready_file: Option<PathBuf>,
@@ -57,14 +62,32 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let (switch, words): (Vec<_>, Vec<_>) =
         arguments.words.iter().cloned().partition(|word| word == "--log-json");
     let json = arguments.log_json || !switch.is_empty();
-    let signals = Signals::install();
-    if let Err(error) = logging::start(json, arguments.log_file.as_deref()) {
+    let mut signals = Signals::install().map_err(start_error);
+    // The configuration chooses the log's format, so it is read first.
+    let read = |signals: &mut Signals| signals.during_start(move || configure(&words));
+    let config = match signals.as_mut().map(read) {
+        Ok(Ok(Err(end))) => return exit_code(Ok(end)),
+        Ok(Ok(Ok(config))) => config,
+        Ok(Err(error)) => Err(start_error(error)),
+        Err(error) => Err(CommandError::new(&error.text)),
+    };
+    let like_java = config.as_ref().ok().filter(|it| it.log_format == LogFormat::ZooKeeper);
+    let format = match like_java {
+        _ if json => Format::Json,
+        Some(config) => Format::ZooKeeper(config.ensemble.as_ref().map(|it| it.my_id)),
+        None => Format::Text,
+    };
+    if let Err(error) = logging::start(format, arguments.log_file.as_deref(), arguments.log_console)
+    {
         let path = arguments.log_file.as_deref().unwrap_or(Path::new("standard error"));
         eprintln!("cannot open log file {}: {error}", path.display());
         return ExitCode::FAILURE;
     }
-    let serve = |signals| serve(signals, words, arguments.ready_file.as_deref());
-    let code = exit_code(signals.map_err(start_error).and_then(serve));
+    if json && like_java.is_some() {
+        tracing::warn!("rookeeper.logFormat has no effect with --log-json");
+    }
+    let serve = |signals| serve(signals, config?, arguments.ready_file.as_deref());
+    let code = exit_code(signals.and_then(serve));
     logging::finish();
     code
 }
@@ -84,7 +107,10 @@ fn exit_code(end: CommandResult<ExitReason>) -> ExitCode {
             ExitCode::from(DISK_FAILED)
         }
         Ok(ExitReason::DiskFailed(error)) => {
-            tracing::error!("cannot write the transaction log; shutting down: {error}");
+            tracing::error!(
+                phrase = "Severe unrecoverable error",
+                "cannot write the transaction log; shutting down: {error}"
+            );
             tracing::error!(
                 "no acknowledged write is lost; free space or repair the disk, then restart"
             );
@@ -120,10 +146,10 @@ fn read_config(words: &[String]) -> Result<ServerConfig, ConfigError> {
 
 fn serve(
     mut signals: Signals,
-    words: Vec<String>,
+    config: ServerConfig,
     ready_file: Option<&Path>,
 ) -> CommandResult<ExitReason> {
-    match signals.during_start(move || start(&words)).map_err(start_error)? {
+    match signals.during_start(move || start(&config)).map_err(start_error)? {
         Ok(started) => {
             let server = started?;
             if let Some(path) = ready_file
@@ -140,8 +166,7 @@ fn serve(
     }
 }
 
-fn start(words: &[String]) -> CommandResult<Server> {
-    let config = configure(words)?;
+fn start(config: &ServerConfig) -> CommandResult<Server> {
     for notice in &config.notices {
         match notice.severity {
             Severity::Note => tracing::info!("{}", notice.text),
@@ -149,7 +174,7 @@ fn start(words: &[String]) -> CommandResult<Server> {
         }
     }
     server::set_memory_purge(purge);
-    let server = Server::start(&config).map_err(start_error)?;
+    let server = Server::start(config).map_err(start_error)?;
     let (version, address) = (server::version::full_version(), server.address());
     let data_dir = config.dirs.data_dir.display();
     match &config.ensemble {
@@ -168,6 +193,7 @@ fn start(words: &[String]) -> CommandResult<Server> {
             config.http.admin.as_ref().zip(server.admin_address()),
         );
     }
+    tracing::info!("Server environment:zookeeper.version={version}");
     log_binding(address);
     Ok(server)
 }

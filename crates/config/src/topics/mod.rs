@@ -13,6 +13,7 @@ pub mod ensemble;
 pub mod history;
 pub mod inactive;
 pub mod limits;
+pub mod log;
 pub mod membership;
 pub mod prometheus;
 pub mod quorum_sasl;
@@ -45,6 +46,7 @@ pub const TOPICS: &[(&str, &[prelude::Key])] = &[
     znodes::TOPIC,
     access::TOPIC,
     sasl::TOPIC,
+    log::TOPIC,
     audit::TOPIC,
     tls::TOPIC,
     admin::TOPIC,

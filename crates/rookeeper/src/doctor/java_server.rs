@@ -1,6 +1,6 @@
 //! The section of `doctor` that compares the settings with those of a running Java server.
 
-use server::config::{Charset, JavaComparison, JavaProcess, ServerConfig};
+use server::config::{Charset, JavaComparison, JavaProcess, LogFormat, ServerConfig};
 use tools::{escape_field, outln};
 
 use crate::serve::read_command_line;
@@ -26,6 +26,10 @@ pub(super) fn print_lost_settings(words: &[String], config: &ServerConfig) -> Ja
         outln!("  Put the flags that you need into SERVER_JVMFLAGS, and the keys into zoo.cfg.");
     } else if gaps.is_empty() {
         outln!("  all carry over");
+    }
+    let is_advised = config.notices.iter().any(|notice| notice.text.ends_with(LogFormat::ADVICE));
+    if config.log_format == LogFormat::Text && !is_advised {
+        outln!("  - {}", LogFormat::ADVICE);
     }
     compared
 }

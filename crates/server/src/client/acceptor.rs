@@ -98,6 +98,14 @@ impl ConnectionLimiter {
         total < guaranteed_connections() || headroom::has_room(total * TABLE_GROWTH_BYTES)
     }
 
+    /// Java's words for a refusal, which alerts match (C-224).
+    fn describe_refusal(&self, ip: IpAddr) -> String {
+        match self.total_max > 0 && self.counts.lock().total >= self.total_max {
+            true => format!("Too many connections max allowed = {}", self.total_max),
+            false => format!("Too many connections from /{ip} - max is {}", self.per_ip_max),
+        }
+    }
+
     fn try_acquire(self: &Arc<ConnectionLimiter>, ip: IpAddr) -> Option<ConnectionPermit> {
         let mut counts = self.counts.lock();
         let ConnectionCounts { by_ip, total } = &mut *counts;
@@ -172,7 +180,8 @@ pub(crate) async fn accept(
         let Some(permit) = limiter.try_acquire(peer.ip()) else {
             metrics.add(Counter::ConnectionRejected, 1);
             metrics.refused(Refusal::ConnectionLimit);
-            tracing::warn!(%peer, "too many connections: maxClientCnxns or maxCnxns is reached");
+            let phrase = limiter.describe_refusal(peer.ip());
+            tracing::warn!(%peer, phrase, "too many connections: maxClientCnxns or maxCnxns is reached");
             continue;
         };
         let (Ok(socket), Some(worker)) = (socket.into_std(), next.next()) else { continue };

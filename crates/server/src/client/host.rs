@@ -169,7 +169,8 @@ impl ConnectionHost for Host<'_> {
             ClientError::TooLarge(_) => self.worker.recorder.add(Counter::LargeRequestsRejected, 1),
             _ => {}
         }
-        tracing::warn!(%peer, %session, %error, "closing the connection");
+        let phrase = matches!(error, ClientError::BadFrame(_)).then_some("Len error");
+        tracing::warn!(%peer, %session, %error, phrase, "closing the connection");
     }
 
     fn is_outbox_full(&self) -> bool {

@@ -155,6 +155,11 @@ impl DiskThread {
             tracing::warn!(
                 took_ms,
                 myid = self.driver.myid(),
+                phrase = format!(
+                    "fsync-ing the write ahead log in SyncThread:{} took {took_ms}ms which will \
+                     adversely effect operation latency",
+                    self.driver.myid().unwrap_or(0)
+                ),
                 "slow fsync of the transaction log; check the disk's load"
             );
         }

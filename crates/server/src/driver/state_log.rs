@@ -45,6 +45,7 @@ impl StateLog {
                 tracing::info!(
                     myid, %from, after_ms, leader = self.leader, epoch = epoch.0, %zxid,
                     failover_timeout_ms = core.failover_timeout_ms(),
+                    phrase = format!("{state} - LEADER ELECTION TOOK - {after_ms} MS"),
                     "state changed to {state}; this server serves clients"
                 );
                 if *mode == ServerMode::Leading && core.may_lack_writes() {

@@ -258,7 +258,12 @@ impl ElectionLink {
                 let why = error.to_string();
                 if self.unreachable.as_ref() != Some(&why) {
                     let address = describe(&endpoints);
-                    tracing::warn!(server = self.peer.0, address, %error, "cannot connect to peer's election port");
+                    let server = self.peer.0;
+                    tracing::warn!(
+                        server, address, %error,
+                        phrase = format!("Cannot open channel to {server} at election address /{address}"),
+                        "cannot connect to peer's election port"
+                    );
                 }
                 self.unreachable = Some(why);
                 self.submit(Input::Unreachable(self.peer));

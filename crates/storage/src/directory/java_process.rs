@@ -125,7 +125,8 @@ fn pid_in_file(options: &DirectoryOptions, dirs: &[PathBuf]) -> Option<u32> {
     // The process id may have been reused, for example by a server with another directory. It may
     // also be this process's own, just written by a start script.
     let is_elsewhere = !data_dirs(pid).is_empty() && !uses_dirs(pid, dirs);
-    (!own_pids().contains(&pid) && is_java_server(&arguments(pid)) && !is_elsewhere).then_some(pid)
+    (!own_pids().contains(&pid) && main_class(&arguments(pid)).is_some() && !is_elsewhere)
+        .then_some(pid)
 }
 
 fn check_pid_file(options: &DirectoryOptions, dirs: &[PathBuf]) -> Result<(), Error> {
@@ -196,7 +197,7 @@ fn uses_dirs(pid: u32, dirs: &[PathBuf]) -> bool {
 /// The data directories that a Java server's arguments or configuration name, as it sees them.
 fn data_dirs(pid: u32) -> Vec<PathBuf> {
     let arguments = arguments(pid);
-    let Some(main) = arguments.iter().position(|a| a.starts_with(JAVA_PACKAGE)) else {
+    let Some(main) = main_class(&arguments) else {
         return Vec::new();
     };
     match &arguments[main + 1..] {
@@ -219,8 +220,10 @@ fn configured_dirs(pid: u32, path: &Path) -> Vec<PathBuf> {
     text.lines().filter_map(value).collect()
 }
 
-fn is_java_server(arguments: &[String]) -> bool {
-    arguments.iter().any(|argument| argument.starts_with(JAVA_PACKAGE))
+/// The position of a Java server's main class. `rookeeper server` accepts one too.
+fn main_class(arguments: &[String]) -> Option<usize> {
+    let main = arguments.iter().position(|argument| argument.starts_with(JAVA_PACKAGE))?;
+    (!arguments[..main].iter().any(|argument| argument == "server")).then_some(main)
 }
 
 fn arguments(pid: u32) -> Vec<String> {

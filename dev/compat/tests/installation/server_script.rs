@@ -106,3 +106,22 @@ fn doctor_names_pitfalls_and_keys_with_a_new_effect() -> Result<()> {
     installation
         .expect_output("bin/rookeeper doctor zoo.cfg", "line 4: ensembleAuthName now takes effect")
 }
+
+#[test]
+fn scripts_around_the_server_find_what_they_look_for() -> Result<()> {
+    let installation = Installation::new()?;
+    installation.configure("conf/zoo.cfg", "rookeeper.logFormat=zookeeper\nmaxClientCnxns=1\n")?;
+    installation.expect_output("bin/zkServer.sh version", "Apache ZooKeeper, version 3.9.")?;
+    installation.expect_output("TZ=CST-8 bin/zkServer.sh start", "STARTED")?;
+    installation.expect_output("cat /proc/$(cat data/*.pid)/cmdline", "QuorumPeerMain")?;
+    installation.expect_output("! bin/rookeeper doctor conf/zoo.cfg | grep 'running Java'", "")?;
+    let port = "/dev/tcp/127.0.0.1/$(sed -n s/clientPort=//p conf/zoo.cfg)";
+    installation.expect_output(&format!("bash -c 'cat 3<{port} <{port}'"), "")?;
+    installation.expect_output("bin/zkServer.sh stop && cmp logs/*.out logs/*.log", "STOPPED")?;
+    installation
+        .expect_output("cat logs/*.out", "Too many connections from /127.0.0.1 - max is 1")?;
+    let layout = r"^[-0-9]{10} [:0-9]{8},[0-9]{3} \[myid:\] - [A-Z ]{5} \[.+:\w+@[0-9]+\] - ";
+    installation.expect_output(&format!("! grep -vE '{layout}' logs/*.out"), "")?;
+    let logged = r#"$(TZ=CST-8 date +%s -d "$(head -c 19 logs/*.out)")"#;
+    installation.expect_output(&format!("test $((($(date +%s) - {logged}) / 3600)) = 0"), "")
+}

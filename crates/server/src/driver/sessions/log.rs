@@ -78,6 +78,7 @@ impl DriverShell<'_> {
             member = seen.and_then(|seen| self.member_of(seen)),
             // A learner reports activity some time after it.
             idle_ms = seen.map_or(0, |seen| now_ms - seen.at_ms).max(timeout_ms.into()),
+            phrase = format!("Expiring session {session}, timeout of {timeout_ms}ms exceeded"),
             "session expired"
         );
     }
@@ -119,6 +120,7 @@ impl DriverShell<'_> {
             %session,
             client_zxid = %seen,
             server_zxid = %own,
+            phrase = "Refusing session request for client",
             "refusing a client that has seen a newer zxid; if every server refuses it, the data was \
              reset or restored, and the client must be restarted"
         );
