@@ -42,7 +42,7 @@ pub(crate) fn parse(
         Some(Format::Properties) => properties::parse(&text, &mut file)?,
         Some(Format::Yaml) => file.settings = yaml::parse(&text, &mut file.warnings)?,
         Some(Format::Json) => file.settings = json::parse(&text, &mut file.warnings)?,
-        None => parse_flat(&text, &mut file)?,
+        None => parse_flat(&text, is_stream(path), &mut file)?,
     }
     // Indentation that is copied from a web page consists of no-break spaces.
     let is_odd_space = |character: char| character.is_whitespace() && !character.is_ascii();
@@ -72,9 +72,15 @@ fn detect_format(path: &Path, text: &str, warnings: &mut Vec<String>) -> Option<
     }
 }
 
-/// Parses a text without nesting. `key: value` is valid in both formats, but means YAML far more
-/// often. If the formats disagree about a key, a warning names it.
-fn parse_flat(text: &str, file: &mut SettingsFile) -> Result<(), String> {
+/// True for standard input and for a shell's process substitution.
+fn is_stream(path: &Path) -> bool {
+    path == Path::new("-")
+        || ["/dev/stdin", "/dev/fd", "/proc/self/fd"].iter().any(|it| path.starts_with(it))
+}
+
+/// Parses a text without nesting. `key: value` is valid in both formats. It is YAML in a stream,
+/// and properties in a named file. If the formats disagree about a key, a warning names it.
+fn parse_flat(text: &str, is_stream: bool, file: &mut SettingsFile) -> Result<(), String> {
     let mut warnings = Vec::new();
     let as_yaml = yaml::parse(text, &mut warnings);
     // YAML reads `message=Error: none` as the key `message=Error`.
@@ -83,7 +89,14 @@ fn parse_flat(text: &str, file: &mut SettingsFile) -> Result<(), String> {
         Ok(settings) if !settings.is_empty() && is_yaml(&settings) => {
             let mut other = SettingsFile::default();
             if properties::parse(text, &mut other).is_ok() {
-                file.warnings.extend(describe_disagreement(&settings, &other.settings));
+                let choice = match is_stream {
+                    true => "read as YAML; as properties",
+                    false => "read as properties; as YAML",
+                };
+                file.warnings.extend(describe_disagreement(choice, &settings, &other.settings));
+                if !is_stream {
+                    return properties::parse(text, file);
+                }
             }
             file.warnings.append(&mut warnings);
             file.settings = settings;
@@ -99,6 +112,7 @@ fn parse_flat(text: &str, file: &mut SettingsFile) -> Result<(), String> {
 }
 
 fn describe_disagreement(
+    choice: &str,
     yaml: &[(String, String)],
     properties: &[(String, String)],
 ) -> Option<String> {
@@ -107,7 +121,7 @@ fn describe_disagreement(
     let keys: Vec<&str> = keys.collect();
     (!keys.is_empty()).then(|| {
         let keys = keys.join(", ");
-        format!("read as YAML; as properties, {keys} would differ; --format selects the format")
+        format!("{choice}, {keys} would differ; --format selects the format")
     })
 }
 

@@ -128,7 +128,7 @@ fn flat_yaml_is_recognized_without_a_file_name() {
         ("%YAML 1.2\n---\nport: 80", "port=80"),
         ("dir: C:\\temp", "dir=C:\\temp"),
     ] {
-        for name in ["-", "/dev/fd/63", "app.yml.tmpl"] {
+        for name in ["-", "/dev/fd/63", "/dev/stdin"] {
             assert_eq!(read(name, text).0, [setting], "{text}");
         }
     }
@@ -142,6 +142,7 @@ fn flat_yaml_is_recognized_without_a_file_name() {
 fn no_key_or_value_changes_without_a_warning() {
     for (name, text, setting, warning) in [
         ("-", "a: 1\nport: 80 # http", "port=80", "read as YAML; as properties, port would differ"),
+        ("app.conf", "pw: ab #1", "pw=ab #1", "read as properties; as YAML, pw would differ"),
         ("-", "pattern: %d # date", "pattern=%d # date", "read as properties, because"),
         ("a.properties", "port: 80 # http", "port=80 # http", "line 1: the text from # on is part"),
         ("a.properties", "db:\n  size: 5", "size=5", "looks like YAML"),
