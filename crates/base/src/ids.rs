@@ -7,6 +7,9 @@ use core::fmt;
 pub struct Epoch(pub u32);
 
 impl Epoch {
+    /// How far a restore raises the epoch.
+    pub const RESTORE_GAP: u32 = 10_000;
+
     /// The epoch of a server that has never had a leader, and of a standalone server.
     pub const ZERO: Epoch = Epoch(0);
 

@@ -23,7 +23,7 @@ use crate::progress::Progress;
 use crate::terminal::eprint_line;
 
 /// How far the new epoch is above the archive's, since elections may have followed the backup.
-const EPOCH_GAP: u32 = 10_000;
+const EPOCH_GAP: u32 = base::Epoch::RESTORE_GAP;
 
 const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
 

@@ -184,6 +184,18 @@ fn needs_proof<P>(info: &LearnerInfo, ctx: &Context<'_, P>) -> bool {
     pair.is_some_and(|(state, report)| state.needs_proof_from(report))
 }
 
+/// True if this server's data has no id, although all of the learner's ensemble has one, and
+/// nothing relates the two. A restore does: it raises the epoch by far more than elections have
+/// since.
+fn is_of_other_ensemble<P>(info: &LearnerInfo, ctx: &Context<'_, P>) -> bool {
+    let theirs = info.identity.as_ref().and_then(|report| report.identity.as_ref());
+    ctx.identity.as_ref().is_some_and(|state| state.own().is_none())
+        && theirs.is_some_and(|it| it.is_committed && it.is_sealed())
+        && info.tree.is_some()
+        && info.check != TreeCheck::Matches
+        && ctx.epochs.current().0.saturating_sub(info.accepted.0) < Epoch::RESTORE_GAP / 2
+}
+
 impl LearnerSet {
     /// Adds a learner that has connected, in place of its record from an earlier link.
     pub(crate) fn insert<P>(&mut self, server: ServerId, info: &LearnerInfo, ctx: &Context<'_, P>) {
@@ -260,6 +272,11 @@ impl LearnerSet {
         ctx: &mut Context<'_, P>,
     ) -> bool {
         let (report, needs_proof) = (info.identity.as_deref(), needs_proof(info, ctx));
+        if is_of_other_ensemble(info, ctx) {
+            self.remove(server);
+            ctx.disconnect(server, Some(PeerFault::ForeignEnsemble));
+            return false;
+        }
         if needs_proof && matches!(info.check, TreeCheck::Matches | TreeCheck::Blank) {
             ctx.change_identity(|state| state.add_to_roster(&Roster::Only([server].into())));
         }
@@ -311,10 +328,11 @@ impl LearnerSet {
     }
 
     /// Records that a learner gets the ensemble's data, and sends it the identity first.
-    fn enroll<P>(&mut self, server: ServerId, ctx: &mut Context<'_, P>) {
+    fn enroll<P>(&mut self, server: ServerId, feed: Feed, ctx: &mut Context<'_, P>) {
         let report = self.report(server);
-        // A server that knows no ids keeps the data without the id, and may pass it on.
-        let joined = if report.is_none() { Roster::Any } else { Roster::Only([server].into()) };
+        // A follower that knows no ids may become the leader, and then admits any server.
+        let may_admit_others = report.is_none() && feed != Feed::Informs;
+        let joined = if may_admit_others { Roster::Any } else { Roster::Only([server].into()) };
         ctx.change_identity(|state| {
             if let Some(report) = report {
                 state.inherit(report);
@@ -371,12 +389,12 @@ impl LearnerSet {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
-        let Some(&LearnerProgress { last: Some(last), sent_upto: None, .. }) =
+        let Some(&LearnerProgress { last: Some(last), sent_upto: None, feed, .. }) =
             self.learners.get(&server)
         else {
             return;
         };
-        self.enroll(server, ctx);
+        self.enroll(server, feed, ctx);
         let Some(learner) = self.learners.get_mut(&server) else { return };
         learner.sent_upto = Some(commit_point);
         let mode = if learner.has_other_history {

@@ -179,6 +179,23 @@ fn a_volume_without_an_id_that_is_mounted_late_stays_out() -> Result<()> {
     Ok(())
 }
 
+/// Members 2 and 3 get other data without an id. Member 1 runs on, so it reports no tree.
+#[test]
+fn a_member_that_follows_data_without_an_id_keeps_its_files() -> Result<()> {
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    let mut other = Ensemble::of(&ours(3)).start()?;
+    found_again(&mut other)?.terminate()?;
+    fs::remove_file(id_file(&other[1]))?;
+    create(&mut ensemble, 1, "/own")?;
+    ensemble.kill(&[2, 3])?;
+    (2..=3).try_for_each(|id| copy_data(&other[1].files(), &ensemble[id].files()))?;
+    ensemble.respawn(&[2, 3])?;
+    ensemble[1].wait_for_log("received snapshot from leader")?;
+    ensemble.assert_same_tree(&[1, 2])?;
+    ensure!(!names(&ensemble[1].files(), "replaced.")?.is_empty(), "{}", ensemble.logs());
+    Ok(())
+}
+
 #[test]
 fn a_new_member_may_start_from_a_copy_of_the_snapshots_and_logs() -> Result<()> {
     let folder = tempfile::tempdir()?;

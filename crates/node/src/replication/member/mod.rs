@@ -98,6 +98,9 @@ pub(crate) struct QuorumMember {
     matching_voters: BTreeSet<ServerId>,
     /// True if the server has had data and no id since it last served.
     was_unattributed: bool,
+    /// True if this server has led without an id since the last election, and met a learner with
+    /// one.
+    inherits_id: bool,
     tree_stage: TreeStage,
     /// When the next [`PeerMessage::SyncHeartbeat`] may be sent, on the monotonic clock.
     next_heartbeat_ms: i64,
@@ -154,6 +157,7 @@ impl QuorumMember {
             first_tree: None,
             matching_voters: BTreeSet::new(),
             was_unattributed: false,
+            inherits_id: false,
             tree_stage: TreeStage::Loaded,
             next_heartbeat_ms: 0,
             epoch_start: Zxid::ZERO,

@@ -56,15 +56,27 @@ impl QuorumMember {
         if is_blank && info.check != TreeCheck::Matches && self.peer.serving_epoch().is_some() {
             info.check = TreeCheck::Blank;
         }
-        if self.on_3_4.contains(&from) {
-            // It gets a snapshot, because the log may have transactions that it cannot read.
+        // A member on 3.4 gets a snapshot, because it may be unable to read the log.
+        let is_unrelated = self.may_be_unrelated(&info);
+        if is_unrelated || self.on_3_4.contains(&from) {
             info.check = TreeCheck::Suspect;
         }
         let input = Input::Received(from, Packet::LearnerInfo(info));
         self.handle_zab_input(role, now, input);
-        if is_replaced {
+        if is_replaced || is_unrelated {
             self.push_effect(Effect::Send(from, PeerMessage::Resync));
         }
+    }
+
+    /// True if a learner's data has an id that this leader's lacked at its election, and is not
+    /// known to be part of its history.
+    fn may_be_unrelated(&mut self, info: &LearnerInfo) -> bool {
+        let has_id = info.identity.as_ref().is_some_and(|it| it.has_data && !it.is_unattributed());
+        let lacks_id = self.peer.identity_report().is_some_and(|own| own.id().is_none());
+        self.inherits_id |= has_id && lacks_id;
+        let is_new =
+            lacks_id || self.peer.serving_epoch().is_none_or(|epoch| info.accepted < epoch);
+        self.inherits_id && has_id && is_new && info.check != TreeCheck::Matches
     }
 
     fn electorate(&self) -> Electorate<'_> {

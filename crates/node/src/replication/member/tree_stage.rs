@@ -103,6 +103,7 @@ impl QuorumMember {
 
     /// Announces an election, and returns to the tree of the files if it interrupts a snapshot.
     pub(crate) fn handle_election(&mut self, cause: Option<ElectionCause>) {
+        self.inherits_id = false;
         if let Some(staged) = self.take_staged() {
             self.push_effect(Effect::DropTree(staged));
             self.push_disk_op(DiskOp::AbortStaged);
