@@ -11,8 +11,8 @@ use tools::CommandResult;
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 const OLD_MEMBER: &str = "! while a member runs ZooKeeper 3.4, or you may go back to it, avoid \
-    container and TTL znodes and reconfig; a leader refuses them only once it has heard from such a \
-    member (C-221)";
+    container and TTL znodes and reconfig; a leader refuses them only once it has heard from such \
+    a member (C-221)";
 
 /// The versions, the quorum and the trees of the members.
 #[derive(Default)]
@@ -24,13 +24,20 @@ pub struct EnsembleCheck {
 }
 
 impl EnsembleCheck {
-    /// Asks the members in `list`, which is that of the server `id` at the address `own`.
+    /// Asks the members in `list`, which is that of the server `id` at the address `own`. Digests
+    /// count if they are enabled, and those of Java only if the tree's digest is portable.
     ///
     /// # Errors
     /// Returns an error if the event loop cannot start.
-    pub fn collect(list: &str, id: i64, own: &Server, has_digests: bool) -> CommandResult<Self> {
+    pub fn collect(
+        list: &str,
+        id: i64,
+        own: &Server,
+        (has_digests, is_portable): (bool, bool),
+    ) -> CommandResult<Self> {
         let (rows, found) = crate::block_on(async {
-            let inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
+            let mut inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
+            inspector.ignores_java_digests = !is_portable;
             let mut rows = inspector.survey(&inspector.locate_listed(list, id, own).await).await;
             let found = inspector.find_divergences(&rows, Probe::UnlessEqual).await;
             found.mark(&mut rows);
@@ -80,7 +87,8 @@ impl EnsembleCheck {
                 true => format!("the trees of servers {one} and {other} are equal, by digest"),
                 false => format!(
                     "! the digests of servers {one} and {other} cannot be compared; run \
-                     `rookeeper diff / / --server {from} --right-server {to}`"
+                     `rookeeper diff / / --server {from} --right-server {to}`, with --auth if \
+                     needed"
                 ),
             });
         }

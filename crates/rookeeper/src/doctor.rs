@@ -55,13 +55,12 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         outln!("\ndifferences from Apache ZooKeeper");
         report.differences.iter().for_each(|line| outln!("  ! {line}"));
     }
-    let has_member_errors = examined.is_ok() && members::print_members(&config);
+    let has_member_errors =
+        examined.as_ref().is_ok_and(|data| members::print_members(&config, data));
     outln!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
     match examined {
         Ok(mut report) => {
-            if report.has_digest_logins {
-                report.problems.extend(java_server::check_charset(&arguments.words, java.charset));
-            }
+            java_server::check_charset(&arguments.words, java.charset, &mut report);
             print_data_report(&report);
             if let Some(loss) = &report.loss {
                 outln!("  error: {loss}");

@@ -60,6 +60,7 @@ impl Cluster {
         Cluster {
             seeds: seeds.expect("the connect string is checked before the port opens"),
             inspector: Inspector {
+                ignores_java_digests: false,
                 settings,
                 timeout: WORD_TIMEOUT,
                 response_bytes_max: limits.word_bytes as u64,

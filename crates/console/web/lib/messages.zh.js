@@ -89,10 +89,11 @@ export default {
   "the member list cannot be read, so other members may be missing": "无法读取成员列表，可能遗漏了其他成员",
   "the server runs, but is starting or has no quorum": "服务器正在启动，或集群未达到法定人数",
   "it is quarantined, with newer data than the leader": "已被隔离，其数据比 Leader 新",
-  "its data belongs to another ensemble": "其数据属于另一个集群",
+  "its data belongs to another ensemble, or lacks the id": "其数据属于另一个集群，或缺少集群 ID",
   "if the running members have the data that you want, stop it and run `rookeeper recover resync zoo.cfg`":
     "如果运行中的成员持有所需的数据，请停止它并运行 `rookeeper recover resync zoo.cfg`",
   "otherwise, {Remedy}": "否则，{Remedy}",
+  "if it stays out, {Remedy}": "若仍未加入，{Remedy}",
   "if they stay down, {Remedy}": "若仍无法服务，{Remedy}",
   "stop all members and replace their version-2 with copies of the right one":
     "请停止所有成员，并用正确的 version-2 的副本替换各成员的 version-2",
@@ -114,8 +115,11 @@ export default {
   "restart the members with equal server.N lines, or change them with {command}":
     "请用相同的 server.N 配置重启各成员，或用 {command} 修改成员",
   "it leads, and so does {name}; {Remedy}": "它和 {name} 都是 Leader；{Remedy}",
-  "if that lasts, they are separate ensembles, so stop one and correct its server.N lines":
-    "若持续如此，则它们是两个独立的集群，请停止其中一个并修正其 server.N 配置",
+  "if that lasts, they are separate ensembles, so stop one, correct its server.N lines, and run {command} on its members":
+    "若持续如此，则它们是两个独立的集群，请停止其中一个，修正其 server.N 配置，并在其成员上运行 {command}",
+  "it runs standalone, with data of its own": "它以单机模式运行，持有独立的数据",
+  "to make it a member, restart it with the ensemble's server.N lines": "如需加入集群，请用集群的 server.N 配置重启它",
+  "stop it if it was removed": "若它已被移除，请停止它",
   "stop the member whose tree you do not want, run {command} there, and start it":
     "请停止数据有误的成员，在其上运行 {command}，然后启动它",
   "it is empty, and waits for the data of server {id}": "没有数据，正在等待服务器 {id} 的数据",

@@ -32,6 +32,9 @@ pub enum Probe {
 const RESYNC: &str = "stop the member whose tree you do not want, run \
                       `rookeeper recover resync zoo.cfg` there, and start it";
 
+const STANDALONE: &str = "it runs standalone, with data of its own; to make it a member, restart \
+                          it with the ensemble's server.N lines";
+
 /// How each member compares with the leader, by its address.
 #[derive(Default)]
 pub struct Divergences(BTreeMap<String, Comparison>);
@@ -51,9 +54,12 @@ impl Divergences {
 
     /// Records the findings in the rows of the members that still serve.
     pub fn mark(&self, rows: &mut [Row]) {
+        let has_members = rows.iter().any(|row| row.srvr.mode.is_member());
         for row in rows.iter_mut().filter(|row| row.srvr.mode.is_serving()) {
             let Comparison { divergence, warning, .. } = self.of(row);
-            (row.divergence, row.warning) = (divergence, warning);
+            let is_apart = has_members && row.srvr.mode == Mode::Standalone;
+            (row.divergence, row.warning) =
+                (divergence, warning.or(is_apart.then(|| STANDALONE.into())));
         }
     }
 
@@ -77,8 +83,7 @@ struct Sample {
     voters: Option<Voters>,
     /// True if a Java server may have another digest of the same tree (C-222).
     depends_on_charset: bool,
-    /// ZooKeeper 3.4 has `/zookeeper/config` only from the snapshot of a later release.
-    may_lack_config: bool,
+    ensemble_id: Option<String>,
 }
 
 impl Sample {
@@ -87,7 +92,7 @@ impl Sample {
         let digest = field(srvr, "Digest").and_then(|it| it.split_once(" at "));
         Sample {
             znodes: parsed.zxid.zip(parsed.znodes),
-            may_lack_config: parsed.is_3_4(),
+            ensemble_id: field(srvr, "Ensemble id").map(str::to_owned),
             digest: digest.and_then(|(digest, zxid)| hex(zxid).zip(hex(digest))),
             mismatches: field(srvr, "Digest mismatches").and_then(|it| it.parse().ok()),
             history: BTreeMap::new(),
@@ -101,6 +106,12 @@ impl Sample {
     }
 
     fn other_digest(&self, reference: &Sample) -> Option<String> {
+        let ids = self.ensemble_id.as_ref().zip(reference.ensemble_id.as_ref());
+        if let Some((ours, theirs)) = ids.filter(|(ours, theirs)| ours != theirs) {
+            return Some(format!(
+                "it is in ensemble {ours}, not {theirs}, so correct its server.N lines"
+            ));
+        }
         let ((zxid, ours), (at, theirs)) = self.digest.zip(reference.digest)?;
         (zxid == at && ours != theirs)
             .then(|| format!("at zxid {zxid:#x} its digest is {ours:#x}, not {theirs:#x}"))
@@ -109,8 +120,7 @@ impl Sample {
     /// Counts only if a later sample gives the same result.
     fn other_count(&self, reference: &Sample) -> Option<String> {
         let ((zxid, ours), (at, theirs)) = self.znodes.zip(reference.znodes)?;
-        let smaller = if ours < theirs { self } else { reference };
-        (zxid == at && ours.abs_diff(theirs) > smaller.may_lack_config.into())
+        (zxid == at && ours != theirs)
             .then(|| format!("at zxid {zxid:#x} it has {ours} znodes, not {theirs}"))
     }
 
@@ -156,8 +166,9 @@ fn is_equal(n: usize, before: &[Sample], now: &[Sample]) -> bool {
     let is_steady =
         |n: usize| now[n].mismatches.is_some() && now[n].mismatches == before[n].mismatches;
     let has_applied = now[n].znodes.zip(before[n].znodes).is_some_and(|(now, then)| now.0 > then.0);
+    let epoch = |n: usize| now[n].znodes.map(|(zxid, _)| zxid >> 32);
     [before, now].iter().any(|samples| samples[n].has_digest_of(&samples[0]))
-        || has_applied && is_steady(n) && is_steady(0)
+        || has_applied && epoch(n) == epoch(0) && is_steady(n) && is_steady(0)
 }
 
 impl Inspector {
@@ -175,7 +186,8 @@ impl Inspector {
         if second.srvr.mode == Mode::Leader {
             let divergence = Some(format!(
                 "it leads, and so does {name}; if that lasts, they are separate ensembles, so stop \
-                 one and correct its server.N lines"
+                 one, correct its server.N lines, and run `rookeeper recover resync zoo.cfg` on \
+                 its members"
             ));
             let comparison = Comparison { divergence, ..Comparison::default() };
             return Divergences([(other.to_string(), comparison)].into());
@@ -197,6 +209,13 @@ impl Inspector {
         if !join_all(probes).await.is_empty() {
             samples = self.sample_again(&members, &samples, &mut found).await;
         }
+        for n in 1..members.len() {
+            let pair = [0, n].map(|it| (members[it].1, &first[it]));
+            let is_count = found[n].is_some() && found[n] == first[n].other_count(&first[0]);
+            if is_count && self.differ_by_config_node(pair).await {
+                found[n] = None;
+            }
+        }
         let role = &reference.srvr.mode;
         let voters = samples[0].voters.as_ref().filter(|_| *role == Mode::Leader);
         let describe =
@@ -207,6 +226,20 @@ impl Inspector {
             is_equal: found[n].is_none() && is_equal(n, &first, &samples),
         };
         Divergences((1..members.len()).map(|n| (members[n].1.to_string(), compare(n))).collect())
+    }
+
+    /// True if `/zookeeper/config` accounts for two znode counts. Data from ZooKeeper 3.4 lacks it,
+    /// and each later server adds it at another time.
+    async fn differ_by_config_node(&self, pair: [(&Server, &Sample); 2]) -> bool {
+        let has_config =
+            async |it: &Client| it.exists("/zookeeper/config").await.map(|it| it.is_some());
+        let count_others = async |(server, sample): (&Server, &Sample)| {
+            let found =
+                tokio::time::timeout(self.timeout, self.in_session(server, has_config)).await;
+            sample.znodes?.1.checked_sub(found.ok()?.ok()?.ok()?.into())
+        };
+        let (one, other) = tokio::join!(count_others(pair[0]), count_others(pair[1]));
+        one.is_some() && one == other
     }
 
     /// Takes new samples, and adds what they prove together with those from `before` to `found`.
@@ -225,7 +258,7 @@ impl Inspector {
 
     async fn sample_all(&self, members: &[(&Row, &Server)]) -> Vec<Sample> {
         let mut samples = join_all(members.iter().map(|(row, it)| self.sample(row, it))).await;
-        if samples.iter().any(|sample| sample.depends_on_charset) {
+        if self.ignores_java_digests || samples.iter().any(|sample| sample.depends_on_charset) {
             for sample in samples.iter_mut().filter(|sample| sample.digest.is_none()) {
                 sample.mismatches = None;
             }
@@ -304,6 +337,12 @@ mod tests {
                 "{found:?} for {expected:?}"
             );
         }
+    }
+
+    #[test]
+    fn a_member_of_another_ensemble_differs_at_any_zxid() {
+        let samples = ["a", "b"].map(|id| Sample::parse(&format!("Ensemble id: {id}")));
+        assert!(evidence(1, &samples, &samples).unwrap().contains("ensemble b, not a"));
     }
 
     #[test]

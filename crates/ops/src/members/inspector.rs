@@ -52,12 +52,19 @@ pub struct Inspector {
     pub timeout: Duration,
     /// The size limit of the response to a four-letter word.
     pub response_bytes_max: u64,
+    /// True if the tree is known to have paths whose digest depends on the JVM (C-222).
+    pub ignores_java_digests: bool,
 }
 
 impl Inspector {
     /// An inspector with the default size limit.
     pub fn new(settings: &ClientSettings, timeout: Duration) -> Inspector {
-        Inspector { settings: settings.clone(), timeout, response_bytes_max: RESPONSE_BYTES_MAX }
+        Inspector {
+            settings: settings.clone(),
+            timeout,
+            response_bytes_max: RESPONSE_BYTES_MAX,
+            ignores_java_digests: false,
+        }
     }
 
     /// Sends `srvr`, which every server allows.

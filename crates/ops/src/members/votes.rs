@@ -16,7 +16,9 @@ pub(super) fn parse_voters(reply: &str) -> Option<Voters> {
 /// The warning for a learner with the list `own`, if it needs one.
 pub(super) fn check_vote(row: &Row, own: Option<&Voters>, of_leader: &Voters) -> Option<String> {
     let cause = match (&row.srvr.mode, row.id.map(|id| of_leader.contains(&id))) {
-        (Mode::Follower, Some(false)) => "it has no vote, because the leader does not list it",
+        (Mode::Follower, Some(false)) => {
+            "it has no vote, because the leader does not list it; stop it if it was removed"
+        }
         (Mode::Observer, Some(true)) => "it observes, but the leader counts it as a voter",
         _ if own.is_some_and(|own| own != of_leader) => "it lists other voters than the leader",
         _ => return None,

@@ -1,6 +1,7 @@
 //! The section of `doctor` that compares the settings with those of a running Java server.
 
-use server::config::{Charset, JavaComparison, JavaProcess, LogFormat, ServerConfig};
+use server::DoctorReport;
+use server::config::{Charset, CommandLine, JavaComparison, JavaProcess, LogFormat, ServerConfig};
 use tools::{escape_field, outln};
 
 use crate::serve::read_command_line;
@@ -34,18 +35,26 @@ pub(super) fn print_lost_settings(words: &[String], config: &ServerConfig) -> Ja
     compared
 }
 
-/// The problem of digest logins that Java has read in another charset. No hash shows whether its
-/// password is ASCII, so only the operator can rule that out.
-pub(super) fn check_charset(words: &[String], of_java: Option<Charset>) -> Option<String> {
-    let own = read_command_line(words).ok().and_then(|line| Charset::of_flags(&line));
-    if own.as_ref().is_some_and(|own| own.is_utf8) {
-        return None;
+/// Reports digest logins that Java has read in another charset. No hash shows whether its password
+/// is ASCII, so only the operator can rule that out, with a flag among the arguments.
+pub(super) fn check_charset(words: &[String], of_java: Option<Charset>, report: &mut DoctorReport) {
+    let of_flags = |line: Result<CommandLine, _>| Charset::of_flags(&line.ok()?);
+    let is_confirmed = of_flags(CommandLine::read(words, |_| None)).is_some_and(|it| it.is_utf8);
+    if is_confirmed || !report.has_digest_logins {
+        return;
     }
-    let source = of_java.or(own).filter(|charset| !charset.is_utf8)?.source;
-    Some(format!(
+    let Some(Charset { source, is_utf8 }) = of_java.or(of_flags(read_command_line(words))) else {
+        let note = "not checked, because no Java server runs: if one has hashed digest logins that \
+                    are not ASCII in another charset than UTF-8, they get NoAuth (C-222)";
+        return report.notes.push(note.into());
+    };
+    if is_utf8 {
+        return;
+    }
+    report.problems.push(format!(
         "Java reads digest logins by {}, and Rookeeper as UTF-8, so a user or password that is not \
          ASCII would get NoAuth; first add an ASCII login to the ACLs of such a client, and switch \
          to it; once all are ASCII, run `rookeeper doctor -Dfile.encoding=UTF-8 zoo.cfg` (C-222)",
         escape_field(&source)
-    ))
+    ));
 }

@@ -4,11 +4,12 @@ use std::net::Ipv4Addr;
 
 use cli::EnsembleCheck;
 use rookeeper_client::Server;
+use server::DoctorReport;
 use server::config::ServerConfig;
 use tools::{escape_field, outln};
 
 /// Prints the section for a member. Returns true if it has errors.
-pub(super) fn print_members(config: &ServerConfig) -> bool {
+pub(super) fn print_members(config: &ServerConfig, data: &DoctorReport) -> bool {
     let Some(ensemble) = &config.ensemble else { return false };
     outln!("\nensemble");
     if !config.listen.has_plain_port {
@@ -19,7 +20,8 @@ pub(super) fn print_members(config: &ServerConfig) -> bool {
     let host = ip.unwrap_or(Ipv4Addr::LOCALHOST.into()).to_string();
     let own = Server { host, port: config.listen.port };
     let list = ensemble.membership.committed.to_text();
-    match EnsembleCheck::collect(&list, ensemble.my_id, &own, config.features.digest) {
+    let digests = (config.features.digest, data.has_portable_digest);
+    match EnsembleCheck::collect(&list, ensemble.my_id, &own, digests) {
         Ok(check) => {
             check.lines.iter().for_each(|line| outln!("  {}", escape_field(line)));
             check.has_errors

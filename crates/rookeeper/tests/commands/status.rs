@@ -87,6 +87,7 @@ fn members_that_do_not_vote_as_listed_are_named() {
         false => line.clone(),
     };
     check(follower, &|it| edit(it, &observes), "it observes, but");
+    check(4, &|it| edit(it, &|line| line.replace("server.", "#")), "it runs standalone");
 }
 
 #[test]

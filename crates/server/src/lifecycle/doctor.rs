@@ -33,6 +33,8 @@ pub struct DoctorReport {
     pub ephemerals: usize,
     /// True if an ACL or `superDigest` has the hash of a password.
     pub has_digest_logins: bool,
+    /// False if a path is not ASCII.
+    pub has_portable_digest: bool,
     /// The epoch files.
     pub epochs: Epochs,
     /// The committed id of the member's ensemble, if it has one.
@@ -90,6 +92,7 @@ impl DoctorReport {
                 .chain(auth_gaps::find(config, tree))
                 .collect(),
             loss,
+            has_portable_digest: tree.has_portable_digest(),
             has_digest_logins: config.access.super_digest.is_some()
                 || tree.acl_schemes().contains("digest"),
             zxid: tree.last_zxid(),

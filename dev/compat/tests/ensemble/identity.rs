@@ -86,7 +86,7 @@ fn check_growth_with_old_volumes(have_id: bool) -> Result<()> {
     wait_until("doctor fails with the remedy", TIMEOUT, || {
         let doctor = rookeeper(&["doctor"], &ensemble[1])?;
         Ok(!doctor.status.success()
-            && String::from_utf8(doctor.stdout)?.contains("another ensemble; if"))
+            && String::from_utf8(doctor.stdout)?.contains("or lacks the id; if"))
     })?;
     ensemble[1].terminate()?;
     ensure!(history_files(&ensemble[1])? == before, "member 1 has changed its files");

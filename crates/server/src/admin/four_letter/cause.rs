@@ -12,7 +12,9 @@ pub(super) fn explain(obstacle: Obstacle) -> String {
             format!("it is quarantined, with newer data than the leader; {RESYNC}")
         }
         Obstacle::OtherEnsemble => {
-            format!("its data belongs to another ensemble; {RESYNC}; otherwise, {COPY}")
+            format!(
+                "its data belongs to another ensemble, or lacks the id; {RESYNC}; otherwise, {COPY}"
+            )
         }
         Obstacle::NoDatabase => format!(
             "its files are incomplete, so it has no vote; start all voters with this release; if \
@@ -30,7 +32,7 @@ pub(super) fn explain(obstacle: Obstacle) -> String {
         ),
         Obstacle::OtherData(voter) => format!(
             "server {} has data with another ensemble id, or one of the two has none; start all \
-             voters; if they stay down, {COPY}",
+             voters; if it stays out, {COPY}",
             voter.0
         ),
         Obstacle::AwaitsData(voter) => {
