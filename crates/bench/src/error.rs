@@ -48,6 +48,9 @@ pub enum BenchError {
         /// Xid of the reply.
         found: i32,
     },
+    /// The server does not know an operation of the workload.
+    #[error("an operation of this workload needs ZooKeeper 3.6 or later")]
+    UnknownOperation,
     /// A zxid was lower than one seen before on the same connection.
     #[error("zxid went backwards from {before:#x} to {after:#x}")]
     ZxidDecreased {

@@ -333,6 +333,9 @@ impl<T, S: Read + Write> Connection<T, S> {
             PING_XID => return Ok(Some(Message::Pong)),
             _ => {}
         }
+        if header.code == super::frame::code::UNIMPLEMENTED && header.zxid < 0 {
+            return Err(BenchError::UnknownOperation);
+        }
         let request = self
             .outstanding
             .pop_front()

@@ -197,6 +197,9 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
     }
     (command.run)(shell, &args).map_err(|error| match command.name {
         "create" if args.has("c") => error.requiring("a container", "3.5"),
+        "config" if error.code == Some(rookeeper_client::ErrorCode::NoNode) => {
+            error.advise("config needs ZooKeeper 3.5 or later")
+        }
         "reconfig" => error.requiring(name, "3.5"),
         "addWatch" | "watch" | "getAllChildrenNumber" | "getEphemerals" => {
             error.requiring(name, "3.6")

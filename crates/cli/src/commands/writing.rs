@@ -135,7 +135,7 @@ fn create(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
                 Some(code @ ErrorCode::InvalidAcl) => eprint_line(&keeper_error(code, path)),
                 Some(ErrorCode::Unimplemented) if ttl.is_some() => {
                     eprint_line(
-                        "TTL znodes require servers started with -Dzookeeper.extendedTypesEnabled=true",
+                        "TTL znodes require servers of 3.5.4 or later, started with -Dzookeeper.extendedTypesEnabled=true",
                     );
                 }
                 _ => {}

@@ -183,9 +183,9 @@ impl Operation for Create {
             let error = CommandError::request(&self.path, cause.code(), &cause);
             match cause.code() {
                 Some(ErrorCode::NoNode) if !self.parents => error.advise("-p creates parents"),
-                Some(ErrorCode::Unimplemented) if self.ttl.is_some() => {
-                    error.advise("--ttl needs extendedTypesEnabled=true on the servers")
-                }
+                Some(ErrorCode::Unimplemented) if self.ttl.is_some() => error.advise(
+                    "--ttl needs extendedTypesEnabled=true on the servers, and ZooKeeper 3.5.4",
+                ),
                 Some(ErrorCode::Unimplemented) => error.requiring("a container", "3.5"),
                 code => self.value.explain(error, code),
             }

@@ -92,7 +92,13 @@ pub(super) async fn create(client: &Client, arguments: &Arguments) -> Reply {
     match created {
         Err(CreateError::NoNode) => Err(CreateError::NoAuth.into()),
         Err(error) if mode == "ttl" && error.code() == Some(ErrorCode::Unimplemented) => {
-            Err(ApiError::new("Failed", "TTL znodes need extendedTypesEnabled=true on the servers"))
+            Err(ApiError::new(
+                "Failed",
+                "TTL znodes need extendedTypesEnabled=true on the servers, and ZooKeeper 3.5.4",
+            ))
+        }
+        Err(error) if error.code() == Some(ErrorCode::Unimplemented) => {
+            Err(ApiError::new("Failed", "a container needs ZooKeeper 3.5 or later"))
         }
         created => Ok(json!({ "path": created?.path })),
     }

@@ -31,7 +31,9 @@ export default {
   "Quota has exceeded: {path}": "超出配额：{path}",
   "invalid path {path}: {reason}": "路径 {path} 无效：{reason}",
   "a container cannot be sequential": "容器节点不能是顺序节点",
-  "TTL znodes need extendedTypesEnabled=true on the servers": "TTL 节点要求服务器设置 extendedTypesEnabled=true",
+  "TTL znodes need extendedTypesEnabled=true on the servers, and ZooKeeper 3.5.4":
+    "TTL 节点要求 ZooKeeper 3.5.4 及以上，且服务器设置 extendedTypesEnabled=true",
+  "a container needs ZooKeeper 3.5 or later": "容器节点要求 ZooKeeper 3.5 及以上",
   "the access token is missing or wrong": "访问令牌缺失或错误",
   "this console is read-only": "此控制台为只读",
   "this console has no such ensemble": "此控制台没有该集群",

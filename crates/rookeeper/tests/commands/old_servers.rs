@@ -74,6 +74,8 @@ fn commands_work_or_name_the_release_that_they_need() {
         ("cluster list", "3.5"),
         ("shell create -c /c", "3.5"),
         ("shell getAllChildrenNumber /", "3.6"),
+        ("shell config", "3.5"),
+        ("bench load --mix multi-read=1 --keys 10 --seconds 1 --server $ROOKEEPER_SERVER", "3.6"),
         ("shell whoami", "3.7"),
     ] {
         here.expect(&format!("rookeeper {line}"), 1, &format!("needs ZooKeeper {release}"));

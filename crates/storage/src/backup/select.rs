@@ -197,7 +197,12 @@ fn select_once(
             Err(error) => newest_error = Some((snapshot.zxid, error)),
         }
     }
-    let none = || unusable("there is no complete snapshot", "check dataDir");
+    let none = || {
+        unusable(
+            "there is no complete snapshot",
+            "check dataDir; ZooKeeper 3.4 may have none yet, so copy its logs",
+        )
+    };
     Err(newest_error.map_or_else(none, |(_, error)| error))
 }
 
