@@ -281,9 +281,8 @@ impl LearnerSet {
             ctx.change_identity(|state| state.add_to_roster(&Roster::Only([server].into())));
         }
         // A standalone server that joins gives up its data, and keeps its files.
-        let is_disproved = needs_proof
-            && matches!(info.check, TreeCheck::Differs | TreeCheck::Unknown)
-            && info.tree.is_some_and(|tree| !is_standalone_zxid(tree.zxid));
+        let was_standalone = info.tree.is_some_and(|tree| is_standalone_zxid(tree.zxid));
+        let is_disproved = needs_proof && info.check == TreeCheck::Differs && !was_standalone;
         mutant!(FounderOverwritesData, let is_disproved = false);
         if !is_disproved && ctx.may_lead(server, report, Zxid::ZERO) {
             return true;

@@ -174,16 +174,12 @@ impl Case {
         };
         let all_serve = |disk: Disk| trees.len() == 3 && trees.iter().all(|tree| disk.is_in(tree));
         let with_id = |kinds| self.disks.iter().filter(|it| it.has_id && it.is_any(kinds)).count();
-        let is_founded = with_id(&["current", "stale"]) >= 2;
-        let is_foreign_quorum =
-            with_id(&["current", "stale"]) == 1 && self.count(&["foreign", "empty"]) == 2;
+        let own = with_id(&["current", "stale"]);
+        let is_founded = own >= 2 || own == 1 && self.count(&["foreign", "empty"]) == 2;
+        let is_led_by_other = members().any(|it| it.0.has_id && has_mixed(it));
         let has_older_data = with_id(&["current"]) >= 2 && self.count(&["current", "stale"]) == 3;
         let rules = [
-            ("other data without an id stays out", !is_founded || !members().any(has_mixed)),
-            (
-                "it leads no member with an id",
-                !is_foreign_quorum || !members().any(|it| it.0.has_id && has_mixed(it)),
-            ),
+            ("other data leads no founded ensemble", !is_founded || !is_led_by_other),
             ("older data is admitted", !has_older_data || self.has_larger_list || trees.len() == 3),
             ("a member says why", outcomes.iter().all(|it| it.is_serving || it.has_cause)),
             ("history that is given up is kept", members().all(is_kept)),
