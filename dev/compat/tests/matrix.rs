@@ -282,13 +282,14 @@ impl Fixture {
 
     fn check_acl(&mut self, path: &str) -> Result<()> {
         const CREDENTIALS: &str = "user:password";
-        let (mut owner, mut other) = (self.open(self.ours)?, self.open(self.theirs)?);
+        let mut owner = self.open(self.ours)?;
         owner.auth_digest(CREDENTIALS)?;
         let id = wire::Id::new("digest", DigestScheme::default().identity(CREDENTIALS));
         let acl = Some(vec![Acl { perms: Perms::ALL, id }]);
         let request = CreateRequest { acl, ..create(OpCode::Create, path, CreateMode::Persistent) };
         owner.write(&WriteRequest::Create(request))?.into_body()?;
-        other.sync(path)?;
+        // A new session is ordered after the create, which a `sync` on a Java leader is not.
+        let mut other = self.open(self.theirs)?;
         let refused = other.get_data(path, false).map_err(|error| error.downcast::<ErrorCode>());
         ensure!(matches!(refused, Err(Ok(ErrorCode::NoAuth))), "expected NoAuth: {refused:?}");
         other.auth_digest(CREDENTIALS)?;
