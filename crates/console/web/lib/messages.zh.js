@@ -117,8 +117,9 @@ export default {
   "restart the members with equal server.N lines, or change them with {command}":
     "请用相同的 server.N 配置重启各成员，或用 {command} 修改成员",
   "it leads, and so does {name}; {Remedy}": "它和 {name} 都是 Leader；{Remedy}",
-  "if that lasts, they are separate ensembles, so stop one, correct its server.N lines, and run {command} on its members":
-    "若持续如此，则它们是两个独立的集群，请停止其中一个，修正其 server.N 配置，并在其成员上运行 {command}",
+  "if that lasts, {Remedy}": "若持续如此，{Remedy}",
+  "they are separate ensembles, so stop one, correct its server.N lines, and run {command} on its members":
+    "则它们是两个独立的集群，请停止其中一个，修正其 server.N 配置，并在其成员上运行 {command}",
   "it runs standalone, with data of its own": "它以单机模式运行，持有独立的数据",
   "to make it a member, restart it with the ensemble's server.N lines": "如需加入集群，请用集群的 server.N 配置重启它",
   "stop it if it was removed": "若它已被移除，请停止它",
