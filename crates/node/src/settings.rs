@@ -25,6 +25,8 @@ pub struct Settings {
     pub limits: Limits,
     /// The size limit of a reply that lists children or ephemerals, or answers a multiRead.
     pub list_bytes_max: usize,
+    /// The most memory that cached child lists take.
+    pub list_cache_bytes: usize,
     /// Interval between scans for expired containers and TTL nodes, in milliseconds.
     pub reap_interval_ms: i64,
     /// The maximum number of containers and TTL nodes deleted per minute.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base::mutant;
 use storage::{Error, SnapshotFile, SnapshotSource, Throttle};
-use tree::{NodeView, View};
+use tree::{NodeView, ReleasedView, Tree, View};
 
 use crate::shared::Shared;
 
@@ -20,6 +20,9 @@ pub struct LiveSnapshot {
 impl LiveSnapshot {
     /// Znodes visited per hold of the read lock, which blocks writes.
     const BATCH: usize = 64;
+
+    /// Visited pre-images are freed in batches of this size, because that takes the write lock.
+    const RELEASE_BYTES: usize = 64 << 10;
 
     /// Takes over a view of the replica's tree. Dropping the result ends the view.
     #[must_use]
@@ -42,6 +45,15 @@ impl LiveSnapshot {
         let shared = self.shared.clone();
         shared.directory.write_snapshot(&mut self, shared.snapshot_options, throttle)
     }
+
+    /// Takes pre-images out of the view's tree, and frees them outside the lock.
+    fn release(&mut self, take: fn(&mut Tree, &mut View) -> ReleasedView) {
+        let mut replica = self.shared.replica.write();
+        let released =
+            self.view.is_of(&replica.tree).then(|| take(&mut replica.tree, &mut self.view));
+        drop(replica);
+        drop(released);
+    }
 }
 
 impl SnapshotSource for LiveSnapshot {
@@ -50,6 +62,9 @@ impl SnapshotSource for LiveSnapshot {
     }
 
     fn visit(&mut self, visit: &mut dyn FnMut(NodeView<'_>) -> bool) -> bool {
+        if self.view.releasable_bytes() > Self::RELEASE_BYTES {
+            self.release(Tree::release_visited);
+        }
         let mut remaining = Self::BATCH;
         let is_wanted = self.outlives_shutdown || !self.shared.disk_queue.lock().is_closed();
         let replica = self.shared.replica.read();
@@ -68,9 +83,6 @@ impl SnapshotSource for LiveSnapshot {
 
 impl Drop for LiveSnapshot {
     fn drop(&mut self) {
-        let mut replica = self.shared.replica.write();
-        let released = self.view.is_of(&replica.tree).then(|| replica.tree.end_view(&self.view));
-        drop(replica);
-        drop(released);
+        self.release(|tree, view| tree.end_view(view));
     }
 }

@@ -54,6 +54,7 @@ pub struct ReadContext<'a> {
     rules: &'a Rules,
     pub(super) limits: Limits,
     pub(super) list_bytes_max: usize,
+    list_cache_bytes: usize,
     /// True once the memory for a long list is reserved.
     is_reserved: bool,
 }
@@ -76,6 +77,7 @@ impl<'a> ReadContext<'a> {
             rules: &settings.rules,
             limits,
             list_bytes_max,
+            list_cache_bytes: settings.list_cache_bytes,
             is_reserved: false,
         }
     }
@@ -98,8 +100,9 @@ impl<'a> ReadContext<'a> {
         bytes_max: usize,
         out: &mut Vec<u8>,
     ) -> Result<usize, ErrorCode> {
-        let may_cache = !self.conn.backpressure.is_memory_short();
-        node.write_children(out, bytes_max, may_cache).ok_or(TOO_LONG)
+        let is_short = self.conn.backpressure.is_memory_short();
+        let cache_bytes_max = if is_short { 0 } else { self.list_cache_bytes };
+        node.write_children(out, bytes_max, cache_bytes_max).ok_or(TOO_LONG)
     }
 
     pub(super) fn check_acl(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {

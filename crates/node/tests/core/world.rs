@@ -41,6 +41,7 @@ pub fn settings() -> Settings {
         reap_per_minute: 10_000,
         never_used_ms: 0,
         list_bytes_max: 1 << 30,
+        list_cache_bytes: 1 << 20,
         keeper_extensions: false,
         window: WindowLimits::UNLIMITED,
         throttle: RequestThrottle {

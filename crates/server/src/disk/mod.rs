@@ -26,7 +26,7 @@ use self::membership_files::MembershipFiles;
 use self::watermark_schedule::WatermarkSchedule;
 use crate::config::ServerConfig;
 use crate::driver::Driver;
-use crate::driver::log_queue::LogQueue;
+use crate::memory::MemoryBudget;
 use crate::metrics::{Counter, Summary};
 use crate::net::tls::stream::DeferEncryption;
 
@@ -36,14 +36,21 @@ const IDLE_SNAPSHOT_DELAY: Duration = Duration::from_secs(1);
 /// How often an idle disk thread checks whether a requested snapshot can start.
 const SNAPSHOT_REQUEST_INTERVAL: Duration = Duration::from_millis(20);
 
+/// What the snapshot throttle knows of the log.
+#[derive(Default)]
+struct LogActivity {
+    /// The bytes since startup.
+    bytes: AtomicU64,
+    last_fsync_us: AtomicU64,
+}
+
 /// The state of the disk thread, apart from the worker.
 pub(crate) struct DiskThread {
     driver: Arc<Driver>,
     fsync_warning: Duration,
     /// `None` unless the membership can change.
     membership_files: Option<MembershipFiles>,
-    /// Bytes logged since startup. The snapshot throttle reads this.
-    logged: Arc<AtomicU64>,
+    logged: Arc<LogActivity>,
     /// When the watermark was last known to be durable.
     watermark_synced: Instant,
     watermark: WatermarkSchedule,
@@ -148,7 +155,9 @@ impl DiskThread {
 
     /// Records a write that took `total` from dequeuing to the end of its `fsync`.
     fn record_synced(&self, synced: &Synced, total: Duration, fsync: Duration) {
-        self.logged.fetch_add(synced.bytes as u64, Ordering::Relaxed);
+        let fsync_us = u64::try_from(fsync.as_micros()).unwrap_or(u64::MAX);
+        self.logged.last_fsync_us.store(fsync_us, Ordering::Relaxed);
+        self.logged.bytes.fetch_add(synced.bytes as u64, Ordering::Release);
         let (now_ms, total_ms, took_ms) = (self.now_ms(), whole_ms(total), whole_ms(fsync));
         if fsync > self.fsync_warning {
             self.driver.log.slow_fsyncs.fetch_add(1, Ordering::Relaxed);
@@ -235,12 +244,11 @@ fn whole_ms(duration: Duration) -> u64 {
 fn write_snapshot(
     snapshot: LiveSnapshot,
     driver: &Driver,
-    logged: &AtomicU64,
+    logged: &LogActivity,
 ) -> Option<SnapshotFile> {
     let started = Instant::now();
-    let shared = SharedDiskThrottle::new(logged.load(Ordering::Relaxed));
-    let mut throttle =
-        SnapshotThrottle { shared, logged, log: &driver.log, chunk_started: started };
+    let shared = SharedDiskThrottle::new(logged.bytes.load(Ordering::Relaxed));
+    let mut throttle = SnapshotThrottle { shared, logged, driver, chunk_started: started };
     let written = snapshot.write(&mut throttle);
     match &written {
         Ok(file) => {
@@ -262,16 +270,22 @@ fn write_snapshot(
 /// Throttles a snapshot that shares the disk with the transaction log.
 struct SnapshotThrottle<'h> {
     shared: SharedDiskThrottle,
-    logged: &'h AtomicU64,
-    log: &'h LogQueue,
+    logged: &'h LogActivity,
+    driver: &'h Driver,
     chunk_started: Instant,
 }
 
 impl Throttle for SnapshotThrottle<'_> {
     fn next_chunk(&mut self, synced: u64) -> u64 {
-        let (took, logged) = (self.chunk_started.elapsed(), self.logged.load(Ordering::Relaxed));
-        let ThrottleStep { delay, chunk } = self.shared.next(ChunkSynced { synced, took, logged });
-        if !delay.is_zero() && !self.log.is_closed() {
+        let pre_image_bytes = self.driver.shared.replica.read().tree.pre_image_bytes();
+        let ThrottleStep { delay, chunk } = self.shared.next(ChunkSynced {
+            synced,
+            took: self.chunk_started.elapsed(),
+            logged: self.logged.bytes.load(Ordering::Acquire),
+            log_fsync_us: self.logged.last_fsync_us.load(Ordering::Relaxed),
+            is_urgent: pre_image_bytes > MemoryBudget::PRE_IMAGES.bytes(),
+        });
+        if !delay.is_zero() && !self.driver.log.is_closed() {
             thread::sleep(delay);
         }
         self.chunk_started = Instant::now();

@@ -16,7 +16,8 @@ const WATCH_BYTES: usize = 4;
 impl Driver {
     /// Measures memory usage and disconnects clients that exceed a budget. No lock may be held.
     pub(crate) fn enforce_memory_limits(&self) {
-        let is_critical = self.memory.measure();
+        let pre_image_bytes = self.shared.replica.read().tree.pre_image_bytes();
+        let is_critical = self.memory.measure(pre_image_bytes);
         if let Some(links) = self.links.as_ref().filter(|_| is_critical)
             && self.lock().engine.core.mode() == ServerMode::Leading
         {

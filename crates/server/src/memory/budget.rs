@@ -32,6 +32,10 @@ impl MemoryBudget {
     pub(crate) const WATCHES_UNDER_PRESSURE: MemoryBudget = MemoryBudget(16, UNLIMITED);
     /// One reply that lists children or ephemerals, or answers a multiRead.
     pub(crate) const LIST_REPLY: MemoryBudget = MemoryBudget(8, 1024);
+    /// The encoded child lists of large directories. Beyond it, idle ones are evicted.
+    pub(crate) const CHILD_LISTS: MemoryBudget = MemoryBudget(32, 48);
+    /// The old values that snapshots have yet to write. Beyond it, they are not throttled.
+    pub(crate) const PRE_IMAGES: MemoryBudget = MemoryBudget(64, UNLIMITED);
     /// One response to a four-letter word or an admin command. The large responses that wait for
     /// the clients of one HTTP port may take as much together.
     pub(crate) const ANSWER: MemoryBudget = MemoryBudget(16, 64);

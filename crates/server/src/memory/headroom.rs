@@ -11,7 +11,7 @@ use super::MemoryBudget;
 use super::limit::{GAUGE, LIMIT_BYTES};
 
 /// Long replies, connections and sessions may fill the memory up to this percentage of the limit.
-const ADMISSION_PERCENT: usize = 94;
+pub(super) const ADMISSION_PERCENT: usize = 94;
 /// Above this percentage, clients that hold buffers are disconnected.
 const EXHAUSTED_PERCENT: usize = 96;
 
@@ -26,16 +26,20 @@ pub fn set_memory_purge(purge: fn()) {
     PURGE.get_or_init(|| purge);
 }
 
+/// Has the allocator return its free pages to the system.
+pub(super) fn purge() {
+    if let Some(purge) = PURGE.get() {
+        purge();
+    }
+}
+
 /// The free bytes below `percent` of the limit. Purges first if they are fewer than `wanted`.
 fn free_bytes(percent: usize, wanted: usize) -> usize {
     let measure = || (*LIMIT_BYTES / 100 * percent).saturating_sub(GAUGE.used_bytes().unwrap_or(0));
-    match (measure(), PURGE.get()) {
-        (free, Some(purge)) if free < wanted => {
-            purge();
-            measure()
-        }
-        (free, _) => free,
-    }
+    Some(measure()).filter(|free| *free >= wanted).unwrap_or_else(|| {
+        purge();
+        measure()
+    })
 }
 
 /// True if more than `bytes` are left for further connections and sessions.

@@ -36,7 +36,7 @@ const HIGH_WATER_PERCENT: usize = 80;
 /// Above this percentage, a leader gives up lagging learners so that it is not killed itself.
 const CRITICAL_PERCENT: usize = 90;
 /// Memory stays short until usage falls to this percentage.
-const LOW_WATER_PERCENT: usize = 75;
+const LOW_WATER_PERCENT: usize = 78;
 
 /// The memory limit of this process. In a server, call it only after [`crate::Server::start`], which
 /// applies `rookeeper.memoryLimit`.
@@ -102,9 +102,18 @@ impl Memory {
     }
 
     /// Reads the current usage and updates the low-memory state. Returns true if it is critical.
-    pub(crate) fn measure(&self) -> bool {
-        let Some(used_bytes) = self.gauge.used_bytes() else { return false };
-        self.record_usage(used_bytes);
+    ///
+    /// The pre-images of snapshots are freed soon, so they count only once the limit is almost
+    /// reached.
+    pub(crate) fn measure(&self, pre_image_bytes: usize) -> bool {
+        let reserve = self.limit_bytes / 100 * (headroom::ADMISSION_PERCENT - HIGH_WATER_PERCENT);
+        let lasting = |used_bytes: usize| used_bytes.saturating_sub(pre_image_bytes.min(reserve));
+        let Some(mut used_bytes) = self.used_bytes() else { return false };
+        if !self.is_short() && lasting(used_bytes) > self.limit_bytes / 100 * HIGH_WATER_PERCENT {
+            headroom::purge();
+            used_bytes = self.used_bytes().unwrap_or(used_bytes);
+        }
+        self.record_usage(lasting(used_bytes));
         used_bytes > self.critical_bytes()
     }
 
@@ -139,7 +148,7 @@ mod tests {
     fn low_memory_state_has_hysteresis() {
         let memory =
             Memory::with_limit(100 * MIB, Arc::new(Backpressure::new(node::LoadLimits::UNLIMITED)));
-        for (used, expect) in [(79, false), (81, true), (76, true), (74, false), (79, false)] {
+        for (used, expect) in [(79, false), (81, true), (79, true), (77, false), (79, false)] {
             memory.record_usage(used * MIB);
             assert_eq!(memory.is_short(), expect, "{used}");
         }

@@ -14,7 +14,7 @@ use crate::acl::table::AclList;
 use crate::state::tree::Tree;
 use crate::store::NodeId;
 use crate::store::chunk::Node;
-use crate::store::pre_images::{PreImages, ViewId};
+use crate::store::pre_images::{PreImage, PreImages, ViewId};
 use crate::store::record::Links;
 
 /// The tree as of one transaction, for writing a snapshot while the tree keeps changing.
@@ -32,6 +32,8 @@ pub struct View {
     digest: u64,
     node_count: usize,
     walk: Walk,
+    /// The visited nodes whose pre-images are not released yet, and the memory of those.
+    releasable: (Vec<NodeId>, usize),
 }
 
 /// A preorder traversal that never reads a visited node again.
@@ -39,6 +41,8 @@ pub struct View {
 struct Walk {
     /// The next node; [`NodeId::NONE`] at the end.
     at: NodeId,
+    /// The sibling before `at`, if there is one.
+    previous: NodeId,
     /// Where to continue after each open subtree, from the root down.
     above: Vec<Level>,
     /// The path of the parent of `at`.
@@ -47,6 +51,7 @@ struct Walk {
 
 #[derive(Debug)]
 struct Level {
+    top: NodeId,
     next: NodeId,
     /// The length of the path of the parent of `next`.
     path_len: usize,
@@ -65,11 +70,12 @@ pub struct NodeView<'a> {
     pub stat: StatPersisted,
 }
 
-/// The pre-images of an ended view. They may be as large as the tree, so drop this value outside
-/// any lock.
+/// Pre-images that a view needs no longer. They may be as large as the tree, so drop this value
+/// outside any lock.
 #[must_use]
 pub struct ReleasedView {
-    _pre_images: Option<PreImages>,
+    _all: Option<PreImages>,
+    _visited: Vec<PreImage>,
 }
 
 impl Tree {
@@ -84,13 +90,32 @@ impl Tree {
             last_zxid: self.last_zxid,
             digest: self.digest,
             node_count: self.store.len(),
-            walk: Walk { at: NodeId::ROOT, above: Vec::new(), path: String::new() },
+            releasable: (Vec::new(), 0),
+            walk: Walk {
+                at: NodeId::ROOT,
+                previous: NodeId::NONE,
+                above: Vec::new(),
+                path: String::new(),
+            },
         }
     }
 
     /// Ends a view, so that no more pre-images are saved for it.
     pub fn end_view(&mut self, view: &View) -> ReleasedView {
-        ReleasedView { _pre_images: self.store.end_view(view.id) }
+        ReleasedView { _all: self.store.end_view(view.id), _visited: Vec::new() }
+    }
+
+    /// Takes out the pre-images of the nodes that the view has visited.
+    pub fn release_visited(&mut self, view: &mut View) -> ReleasedView {
+        let (ids, _) = core::mem::take(&mut view.releasable);
+        let release = |id| self.store.pre_images_mut(view.id)?.release(id);
+        ReleasedView { _all: None, _visited: ids.into_iter().filter_map(release).collect() }
+    }
+
+    /// The most memory that ending all views would free.
+    #[must_use]
+    pub fn pre_image_bytes(&self) -> usize {
+        self.store.pre_image_bytes()
     }
 }
 
@@ -120,6 +145,12 @@ impl View {
         self.node_count
     }
 
+    /// The memory that [`Tree::release_visited`] would free.
+    #[must_use]
+    pub fn releasable_bytes(&self) -> usize {
+        self.releasable.1
+    }
+
     /// Sessions with their timeouts in milliseconds.
     pub fn sessions(&self) -> impl ExactSizeIterator<Item = (SessionId, i32)> + '_ {
         self.sessions.iter().copied()
@@ -143,7 +174,14 @@ impl View {
         let walk = &mut self.walk;
         while walk.at != NodeId::NONE {
             let id = walk.at;
-            let node = pre_images.node(id).unwrap_or_else(|| tree.store.node(id));
+            if id.chunk() != walk.previous.chunk() {
+                tree.store.prefetch_subtrees(id);
+            }
+            let pre_image = pre_images.visit(id).inspect(|pre_image| {
+                self.releasable.0.push(id);
+                self.releasable.1 += pre_image.bytes();
+            });
+            let node = pre_image.map_or_else(|| tree.store.node(id), PreImage::node);
             let path_len = walk.enter(id, node);
             let wants_more = visit(NodeView {
                 path: &walk.path,
@@ -151,8 +189,8 @@ impl View {
                 acl_id: node.acl().number(),
                 stat: node.stat(),
             });
+            tree.store.prefetch_chunks(id, node.links().children);
             walk.leave(node.links(), path_len);
-            pre_images.mark_visited(id);
             if !wants_more {
                 break;
             }
@@ -176,17 +214,17 @@ impl Walk {
     /// the parent's path.
     fn leave(&mut self, links: Links, path_len: usize) {
         if links.first_child != NodeId::NONE {
-            self.above.push(Level { next: links.next, path_len });
-            self.at = links.first_child;
+            self.above.push(Level { top: self.at, next: links.next, path_len });
+            (self.previous, self.at) = (NodeId::NONE, links.first_child);
             return;
         }
         self.path.truncate(path_len);
-        self.at = links.next;
+        (self.previous, self.at) = (self.at, links.next);
         while self.at == NodeId::NONE
             && let Some(level) = self.above.pop()
         {
             self.path.truncate(level.path_len);
-            self.at = level.next;
+            (self.previous, self.at) = (level.top, level.next);
         }
     }
 }

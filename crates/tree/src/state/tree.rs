@@ -569,7 +569,7 @@ impl<'t> NodeRef<'t> {
 
     /// The names of the children, in no order.
     pub fn children(&self) -> impl Iterator<Item = &'t str> + use<'t> {
-        self.tree.store.children(self.id).map(Node::name)
+        self.child_nodes().map(|child| child.name())
     }
 
     /// The children, in no order.
@@ -588,7 +588,7 @@ impl<'t> NodeRef<'t> {
     #[must_use]
     pub fn children_bytes(&self) -> usize {
         let store = &self.tree.store;
-        let names = store.children(self.id).map(|it| size_of::<i32>() + it.name_bytes().len());
+        let names = store.child_names(self.id).map(|name| size_of::<i32>() + name.len());
         size_of::<i32>()
             + match store.child_lists.find(self.id) {
                 Some(pieces) => pieces.map(<[u8]>::len).sum(),
@@ -598,12 +598,13 @@ impl<'t> NodeRef<'t> {
 
     /// Appends the names of the children in wire format. Returns the total length of the names in
     /// bytes.
-    /// Returns `None`, with a part of the list in `out`, if the list exceeds `bytes_max`.
+    /// Returns `None`, with a part of the list in `out`, if the list exceeds `bytes_max`. A long
+    /// list is cached, if all cached lists then take at most `cache_bytes_max`.
     pub fn write_children(
         &self,
         out: &mut Vec<u8>,
         bytes_max: usize,
-        may_cache: bool,
+        cache_bytes_max: usize,
     ) -> Option<usize> {
         const LENGTH_BYTES: usize = size_of::<i32>();
         let (store, begin) = (&self.tree.store, out.len());
@@ -619,14 +620,12 @@ impl<'t> NodeRef<'t> {
             pieces.for_each(|names| out.extend_from_slice(names));
         } else {
             // There may be millions of names, so write each as a buffer, without UTF-8 validation.
-            store.children(self.id).try_for_each(|child| {
-                Some(child.name_bytes()).write(out);
+            store.child_names(self.id).try_for_each(|name| {
+                Some(name).write(out);
                 (out.len() - begin <= bytes_max).then_some(())
             })?;
-            if may_cache {
-                let names = &out[begin + LENGTH_BYTES..];
-                store.child_lists.insert(self.id, names, count, store.child_ids(self.id));
-            }
+            let (names, ids) = (&out[begin + LENGTH_BYTES..], store.child_ids(self.id));
+            store.child_lists.insert(self.id, names, count, ids, cache_bytes_max);
         }
         Some(out.len() - begin - LENGTH_BYTES * (1 + count))
     }

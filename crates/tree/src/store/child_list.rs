@@ -5,8 +5,7 @@
 //! change moves a name. A list that has used up its allowance is dropped, and a reader rebuilds it.
 //!
 //! # Invariants
-//! - A node's children, newest first, are the added names and then the original ones, without the
-//!   holes.
+//! - A node's children are the added names and then the original ones, without the holes.
 //! - An id among the added names refers to no original child, which was deleted to free that id.
 //! - A list is dropped before or with its last original name, so a deleted node has none.
 

@@ -1,13 +1,13 @@
 //! Decides which child lists are cached: a set-associative cache with CLOCK eviction.
 //!
 //! Walking a large parent costs a CPU cache miss for each child, so a parent that is listed
-//! repeatedly keeps its [encoded list](super::child_list). The cache never changes a result.
+//! repeatedly keeps its [encoded list](super::child_list). The cache changes only the order of names.
 //!
 //! # Invariants
 //! - Readers insert concurrently, but only the writer changes and drops lists, with exclusive
 //!   access to the tree.
 //! - A parent has at most one slot. A reader claims the slot first, and then fills it.
-//! - `bytes` is the sum of the lists' footprints, and at most [`BYTES_MAX`].
+//! - `bytes` is the sum of the lists' footprints.
 
 use alloc::boxed::Box;
 
@@ -26,9 +26,6 @@ const SLOTS: usize = 512;
 
 /// The number of slots that can hold the list of a given parent.
 const WAYS: usize = 8;
-
-/// The limit on the memory of all lists.
-const BYTES_MAX: usize = 48 << 20;
 
 /// The sizes that are cached, in bytes. Shorter lists are cheap to encode, and few clients accept
 /// longer ones.
@@ -89,7 +86,7 @@ fn ways(parent: NodeId) -> Range<usize> {
 }
 
 impl ChildListCache {
-    /// The encoded names of a node's children, newest first, in pieces.
+    /// The encoded names of a node's children, in pieces.
     pub(crate) fn find(&self, parent: NodeId) -> Option<impl Iterator<Item = &[u8]> + Clone> {
         let slot = &self.slots[self.position(parent)?];
         slot.unread_changes.store(0, Relaxed);
@@ -103,13 +100,14 @@ impl ChildListCache {
     }
 
     /// Caches the encoded names of `count` children, if their size qualifies, their parent was
-    /// listed before, and there is room.
+    /// listed before, and all lists then fit in `bytes_max`.
     pub(crate) fn insert(
         &self,
         parent: NodeId,
         names: &[u8],
         count: usize,
         ids: impl Iterator<Item = NodeId>,
+        bytes_max: usize,
     ) {
         if !CACHED_BYTES.contains(&names.len())
             || !self.mark_listed(parent)
@@ -118,7 +116,7 @@ impl ChildListCache {
             return;
         }
         let bytes = footprint(names.len(), count);
-        let reserve = |used| Some(used + bytes).filter(|sum| *sum <= BYTES_MAX);
+        let reserve = |used| Some(used + bytes).filter(|sum| *sum <= bytes_max);
         if self.bytes.fetch_update(Relaxed, Relaxed, reserve).is_err() {
             self.refusals.fetch_add(1, Relaxed);
         } else if let Some(slot) = self.claim_slot(parent) {
@@ -206,6 +204,7 @@ impl ChildListCache {
 mod tests {
     use super::*;
 
+    const BYTES_MAX: usize = 48 << 20;
     const PARENT: NodeId = NodeId(1);
     const NAME: &[u8] = &[b'n'; 1020];
 
@@ -213,7 +212,13 @@ mod tests {
     fn list(cache: &ChildListCache, parent: NodeId, children: u32) {
         if cache.find(parent).is_none() {
             let names = [&1020u32.to_be_bytes(), NAME].concat().repeat(children as usize);
-            cache.insert(parent, &names, children as usize, (0..children).rev().map(NodeId));
+            cache.insert(
+                parent,
+                &names,
+                children as usize,
+                (0..children).rev().map(NodeId),
+                BYTES_MAX,
+            );
         }
     }
 

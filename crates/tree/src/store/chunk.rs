@@ -8,6 +8,7 @@ use alloc::borrow::ToOwned;
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::hint::black_box;
 
 use bstr::ByteSlice;
 use wire::StatPersisted;
@@ -63,7 +64,7 @@ pub(crate) const CACHE_LINE: usize = 64;
 
 const _: () = assert!(size_of::<Chunk>() == CACHE_LINE);
 
-/// The concatenated name and data of each large node, shared with views.
+/// The data of each large node, after its name if that is long. Views share it.
 #[derive(Default)]
 struct Large(Vec<Option<Arc<[u8]>>>);
 
@@ -71,7 +72,7 @@ struct Large(Vec<Option<Arc<[u8]>>>);
 #[derive(Clone, Copy)]
 pub(crate) struct Node<'a> {
     record: Record<'a>,
-    /// Name and data, if they are stored outside the record.
+    /// The part that is stored outside the record.
     large: Option<&'a [u8]>,
 }
 
@@ -103,7 +104,7 @@ impl<'a> Node<'a> {
 
     #[inline(always)]
     pub(crate) fn name_bytes(self) -> &'a [u8] {
-        match self.large() {
+        match self.large().filter(|(_, overflow)| overflow.name_len > 0) {
             None => self.record.name(),
             Some((bytes, overflow)) => &bytes[..overflow.name_len as usize],
         }
@@ -119,7 +120,7 @@ impl<'a> Node<'a> {
     }
 
     fn large(self) -> Option<(&'a [u8], OverflowRef)> {
-        self.large.zip(self.record.overflow())
+        Some((self.large?, self.record.overflow()?))
     }
 
     pub(crate) fn data_len(self) -> usize {
@@ -132,10 +133,35 @@ impl Chunk {
         Chunk { heap: Vec::new(), offsets: [FREE; CHUNK], large: None }
     }
 
-    /// Creates the chunk that is filled next. It has room for any records, and shrinks once it is
-    /// full.
-    pub(crate) fn with_max_capacity() -> Chunk {
-        Chunk { heap: Vec::with_capacity(CHUNK * record::RECORD_MAX), ..Chunk::new() }
+    pub(crate) fn is_empty(&self) -> bool {
+        self.heap.is_empty()
+    }
+
+    pub(crate) fn free_slots(&self) -> impl Iterator<Item = usize> {
+        (0..CHUNK).filter(|slot| self.offsets[*slot] == FREE)
+    }
+
+    pub(crate) fn used_slots(&self) -> impl DoubleEndedIterator<Item = usize> {
+        (0..CHUNK).filter(|slot| self.offsets[*slot] != FREE)
+    }
+
+    /// All records, for a prefetch.
+    pub(crate) fn heap(&self) -> &[u8] {
+        &self.heap
+    }
+
+    /// Prefetches the links and the start of the name of every record.
+    pub(crate) fn prefetch_names(&self) {
+        let byte = |at: usize| self.heap.get(at).copied().unwrap_or(0);
+        let starts = self.offsets.iter().map(|offset| usize::from(*offset));
+        black_box(starts.fold(0, |all, at| all ^ byte(at) ^ byte(at + CACHE_LINE * 3 / 4)));
+    }
+
+    /// Prefetches the whole records, and the start of each large value.
+    pub(crate) fn prefetch_nodes(&self) {
+        let values = self.large.iter().flat_map(|large| &large.0).flatten();
+        let bytes = self.heap.iter().step_by(CACHE_LINE).chain(values.filter_map(|it| it.first()));
+        black_box(bytes.fold(0, |all, byte| all ^ byte));
     }
 
     /// # Panics
@@ -152,7 +178,7 @@ impl Chunk {
         Some(record::record_at(&self.heap[usize::from(offset)..]))
     }
 
-    /// The name and data of a large node, which are stored outside the heap.
+    /// The part of a large node that is stored outside the heap.
     pub(crate) fn large_of(&self, slot: usize) -> Option<&Arc<[u8]>> {
         Record(self.record(slot)?).overflow().map(|overflow| self.large(overflow))
     }
@@ -176,15 +202,34 @@ impl Chunk {
         old
     }
 
-    /// Stores a node in a free slot.
-    pub(crate) fn insert(&mut self, slot: usize, content: &Content<'_>, links: Links) {
+    /// Stores a node in a free slot. A heap that must grow gets room for up to `ahead` more nodes
+    /// of that size.
+    pub(crate) fn insert(
+        &mut self,
+        slot: usize,
+        content: &Content<'_>,
+        links: Links,
+        ahead: usize,
+    ) {
         debug_assert_eq!(self.offsets[slot], FREE, "the slot is free");
-        let bytes = record::len(content.name.as_bytes(), content.data, &content.stat);
-        self.heap.reserve(bytes + SPARE_BYTES);
         self.offsets[slot] = to_offset(self.heap.len());
+        let bytes = record::len(content.name.as_bytes(), content.data, &content.stat);
+        let free = self.free_slots().count();
+        let spare = if ahead >= free { SPARE_BYTES } else { 0 };
+        if self.heap.len() + bytes + spare > self.heap.capacity() {
+            self.reserve(bytes * (1 + ahead.min(free)) + spare);
+        }
         pack(content, links, &mut self.large, &mut self.heap);
-        if !self.offsets.contains(&FREE) {
+        if free == 0 {
             self.heap.shrink_to(size_class(self.heap.len() + SPARE_BYTES));
+        }
+    }
+
+    /// Frees the room of removed nodes, once that is about a third of the heap.
+    pub(crate) fn shrink(&mut self) {
+        let tight = size_class(self.heap.len() + SPARE_BYTES);
+        if tight <= self.heap.capacity() / 4 * 3 {
+            self.heap.shrink_to(tight);
         }
     }
 
@@ -224,7 +269,9 @@ impl Chunk {
         let mut packed = Vec::with_capacity(old.0.len() + 60);
         match old.overflow() {
             None => record::put_small(&old.header(), old.name(), old.data(), stat, &mut packed),
-            Some(overflow) => record::put_large(&old.header(), overflow, stat, &mut packed),
+            Some(overflow) => {
+                record::put_large(&old.header(), old.name(), overflow, stat, &mut packed)
+            }
         }
         self.put(slot, &packed);
     }
@@ -269,7 +316,7 @@ impl Chunk {
         Some(&mut Arc::get_mut(bytes)?[overflow.name_len as usize..])
     }
 
-    /// Frees the slot's name and data if they are stored outside the heap.
+    /// Frees the part of the slot's node that is stored outside the heap.
     fn free_large(&mut self, slot: usize) {
         if let (Some(overflow), Some(large)) = (self.node(slot).record.overflow(), &mut self.large)
         {
@@ -332,20 +379,21 @@ fn pack(content: &Content<'_>, links: Links, large: &mut Option<Box<Large>>, out
     if record::is_small(name, *data) {
         return record::put_small(&head, name, *data, stat, out);
     }
+    let ((inline_name, long_name), value) = (record::split_name(name), data.unwrap_or_default());
+    let bytes =
+        if long_name.is_empty() { value.into() } else { [long_name, value].concat().into() };
     let overflow = OverflowRef {
-        index: large
-            .get_or_insert_default()
-            .insert([name, data.unwrap_or_default()].concat().into()),
-        name_len: u32::try_from(name.len()).expect("names are shorter than a frame"),
+        index: large.get_or_insert_default().insert(bytes),
+        name_len: u32::try_from(long_name.len()).expect("names are shorter than a frame"),
         has_data: data.is_some(),
     };
-    record::put_large(&head, overflow, stat, out);
+    record::put_large(&head, inline_name, overflow, stat, out);
 }
 
 /// Rounds up to the allocator's size class, of which there are four per power of two (decision
 /// 0005). A heap that requests the whole class absorbs the first updates of its nodes without
 /// reallocation.
-fn size_class(bytes: usize) -> usize {
+pub(super) fn size_class(bytes: usize) -> usize {
     bytes.next_multiple_of(bytes.next_power_of_two().div_ceil(8))
 }
 
@@ -413,7 +461,7 @@ mod tests {
         let (mut chunk, stat) = (Chunk::new(), StatPersisted::default());
         let data = Some(&[1; 300][..]);
         let content = Content { name: "n", data, stat, acl: AclId::OPEN, digest_prefix: 0 };
-        chunk.insert(0, &content, Links::NONE);
+        chunk.insert(0, &content, Links::NONE, CHUNK);
         let shared = chunk.large_of(0).unwrap().clone();
         for (byte, version) in [(2, 0), (3, 1), (4, 2)] {
             let stat = StatPersisted { version, ..stat };
@@ -421,7 +469,7 @@ mod tests {
             assert_eq!(observed(&chunk, 0), ("n".into(), Some(vec![byte; 300]), stat));
             assert_eq!(chunk.node(0).digest_prefix(), u32::from(byte));
         }
-        assert_eq!(Some(&shared[1..]), data);
+        assert_eq!(Some(&shared[..]), data);
     }
 
     /// Compares random changes against a list model.
@@ -443,7 +491,7 @@ mod tests {
                         acl: AclId::OPEN,
                         digest_prefix: 0,
                     };
-                    chunk.insert(index, &content, Links::NONE);
+                    chunk.insert(index, &content, Links::NONE, CHUNK);
                     *free = Some((name, new_data, new_stat));
                 }
                 taken if random.one_in(4) => {
@@ -465,13 +513,13 @@ mod tests {
 
     #[test]
     fn relocation_keeps_nodes_and_frees_deleted_space() {
-        let mut chunk = Chunk::with_max_capacity();
+        let mut chunk = Chunk::new();
         let mut model: Vec<Option<Observed>> = vec![None; CHUNK];
         for (slot, expected) in model.iter_mut().enumerate() {
             let (data, stat) = (vec![1; if slot == 5 { 2000 } else { 100 }], Default::default());
             let content =
                 Content { name: "n", data: Some(&data), stat, acl: AclId::OPEN, digest_prefix: 0 };
-            chunk.insert(slot, &content, Links::NONE);
+            chunk.insert(slot, &content, Links::NONE, CHUNK);
             *expected = (slot % 5 == 0).then(|| ("n".into(), Some(data), stat));
         }
         (0..CHUNK).filter(|slot| slot % 5 != 0).for_each(|slot| chunk.remove(slot));
@@ -484,7 +532,7 @@ mod tests {
     /// A write of the same size is done in place.
     #[test]
     fn repeated_writes_do_not_grow_the_heap() {
-        let mut chunk = Chunk::with_max_capacity();
+        let mut chunk = Chunk::new();
         let stat = StatPersisted::default();
         for index in 0..CHUNK {
             let content = Content {
@@ -494,7 +542,7 @@ mod tests {
                 acl: AclId::OPEN,
                 digest_prefix: 0,
             };
-            chunk.insert(index, &content, Links::NONE);
+            chunk.insert(index, &content, Links::NONE, CHUNK);
         }
         assert_eq!((chunk.heap.len(), chunk.heap.capacity()), (CHUNK * 163, 3072));
         for round in 1..1000 {

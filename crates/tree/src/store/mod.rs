@@ -14,9 +14,11 @@ pub(crate) mod record;
 pub(crate) mod chunk;
 pub(crate) mod index;
 
+mod arena;
 mod child_list;
 mod child_list_cache;
 pub(crate) mod pre_images;
+mod prefetch;
 
 use alloc::borrow::ToOwned;
 use alloc::string::String;
@@ -27,21 +29,15 @@ use foldhash::fast::FixedState;
 use wire::StatPersisted;
 
 use core::hash::BuildHasher;
-use core::hint::black_box;
 
 use crate::acl::table::AclId;
-use crate::paged::PagedVec;
+use arena::{Arena, Placement};
 use child_list_cache::ChildListCache;
-use chunk::{CACHE_LINE, CHUNK, Chunk, Content, Node};
+use chunk::{CHUNK, Chunk, Content, Node};
 use index::{Index, IndexBuilder};
 use pre_images::{PreImages, ViewId};
+pub(crate) use prefetch::{PREFETCH_MAX, fill_from};
 use record::{Links, Record};
-
-/// See [`Tree::PREFETCH_MAX`](crate::Tree::PREFETCH_MAX).
-pub(crate) const PREFETCH_MAX: usize = 32;
-
-/// The cache lines that are prefetched of a record that will be read whole.
-const RECORD_LINES: usize = 4;
 
 /// Identifies a node's slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -55,7 +51,17 @@ impl NodeId {
     /// The highest valid id.
     pub(crate) const MAX: u32 = (1 << 31) - 1;
 
-    fn chunk(self) -> usize {
+    fn at(chunk: usize, slot: usize) -> NodeId {
+        let id = u32::try_from(chunk * CHUNK + slot).ok().filter(|id| *id <= NodeId::MAX);
+        NodeId(id.expect("fewer than 2^31 slots"))
+    }
+
+    /// Another slot of the same chunk.
+    fn with_slot(self, slot: usize) -> NodeId {
+        NodeId::at(self.chunk(), slot)
+    }
+
+    pub(crate) fn chunk(self) -> usize {
         self.0 as usize / CHUNK
     }
 
@@ -73,8 +79,7 @@ pub(crate) struct PathLookup {
 
 /// All nodes, with lookup by path.
 pub(crate) struct Store {
-    chunks: PagedVec<Chunk>,
-    free: Vec<NodeId>,
+    chunks: Arena,
     index: Index,
     hasher: FixedState,
     len: usize,
@@ -91,17 +96,17 @@ impl Store {
     /// Creates a store that holds only `root`.
     pub(crate) fn new(hash_seed: u64, root: &Content<'_>) -> Store {
         let mut store = Store {
-            chunks: PagedVec::new(),
-            free: Vec::new(),
+            chunks: Arena::new(),
             index: Index::new(),
             hasher: FixedState::with_seed(hash_seed),
-            len: 0,
+            len: 1,
             parent: (String::new(), NodeId::ROOT),
             child_lists: ChildListCache::default(),
             pre_images: Vec::new(),
             next_view: ViewId(0),
         };
-        store.allocate(root, Links::NONE);
+        let Placement { id, ahead, .. } = store.chunks.place(NodeId::NONE, Links::NONE);
+        store.chunk_mut(id).insert(id.slot(), root, Links::NONE, ahead);
         store
     }
 
@@ -132,6 +137,15 @@ impl Store {
     /// The pre-images of a view, or `None` if the view has ended.
     pub(crate) fn pre_images(&self, view: ViewId) -> Option<&PreImages> {
         self.pre_images.iter().find(|pre_images| pre_images.view == view)
+    }
+
+    pub(crate) fn pre_images_mut(&mut self, view: ViewId) -> Option<&mut PreImages> {
+        self.pre_images.iter_mut().find(|pre_images| pre_images.view == view)
+    }
+
+    /// The memory that the pre-images of all views take.
+    pub(crate) fn pre_image_bytes(&self) -> usize {
+        self.pre_images.iter().map(PreImages::bytes).sum()
     }
 
     /// Ends a view, and returns its pre-images for the caller to drop.
@@ -188,47 +202,20 @@ impl Store {
         chunk
     }
 
-    /// Prefetches the memory that lookups of these paths will read. A lookup has about five
-    /// dependent cache misses, which dominate a read in a large tree; batching overlaps the misses
-    /// of all paths. Only the first [`PREFETCH_MAX`] paths count.
-    ///
-    /// Each step is a short loop that does not branch on the fetched data, because the CPU runs
-    /// ahead by only a few hundred instructions, and not past a mispredicted branch.
-    pub(crate) fn prefetch(&self, paths: &[&[u8]]) {
-        let mut hashes = [0; PREFETCH_MAX];
-        let hashes = fill_from(&mut hashes, paths.iter().map(|path| self.hash_bytes(path)));
-        black_box(hashes.iter().fold(0, |all, hash| all ^ self.index.prefetch(*hash)));
-        let (mut ids, mut records) = ([NodeId::ROOT; PREFETCH_MAX], [&[][..]; PREFETCH_MAX]);
-        let found = hashes.iter().filter_map(|hash| self.index.find(*hash, |_| true));
-        let mut level = fill_from(&mut ids, found);
-        // A lookup compares names up to the root. For ancestors the first two cache lines suffice,
-        // and the topmost ones are already cached.
-        for lines in [RECORD_LINES, 2, 2] {
-            let records = fill_from(&mut records, level.iter().map(|id| self.heap_from(*id)));
-            touch(records, lines);
-            let parents = records.iter().map(|bytes| Record(bytes).links().parent);
-            level = fill_from(&mut ids, parents.filter(|id| *id != NodeId::ROOT));
-            if level.iter().all(|id| *id == level[0]) {
-                return;
-            }
-        }
-    }
-
-    /// Prefetches the records of the first [`PREFETCH_MAX`] of these nodes.
-    pub(crate) fn prefetch_nodes(&self, ids: impl Iterator<Item = NodeId>) {
-        let mut records = [&[][..]; PREFETCH_MAX];
-        touch(fill_from(&mut records, ids.map(|id| self.heap_from(id))), RECORD_LINES);
-    }
-
     #[inline(always)]
     fn heap_from(&self, id: NodeId) -> &[u8] {
         self.chunks[id.chunk()].heap_from(id.slot())
     }
 
-    /// The node's parent, read without decoding the rest of its record.
+    /// The node's links, read without decoding the rest of its record.
+    #[inline(always)]
+    fn links(&self, id: NodeId) -> Links {
+        Record(self.heap_from(id)).links()
+    }
+
     #[inline(always)]
     pub(crate) fn parent(&self, id: NodeId) -> NodeId {
-        Record(self.heap_from(id)).links().parent
+        self.links(id).parent
     }
 
     fn hash(&self, path: &str) -> u32 {
@@ -298,16 +285,25 @@ impl Store {
     /// Inserts a node below `parent`. The caller must then [index](Store::index) it or [add it to a
     /// builder](Store::add_to_builder).
     pub(crate) fn insert(&mut self, parent: NodeId, content: &Content<'_>) -> NodeId {
-        let sibling = self.node(parent).links().first_child;
-        let id = self.allocate(content, Links { parent, next: sibling, ..Links::NONE });
-        self.child_lists.record_insertion(parent, id, content.name.as_bytes());
-        if sibling != NodeId::NONE {
-            self.relink(sibling, |links| links.prev = id);
+        let above = self.links(parent);
+        let Placement { id, next, ahead } = self.chunks.place(parent, above);
+        let mut prev = NodeId::NONE;
+        if next != NodeId::NONE {
+            self.relink(next, |links| prev = core::mem::replace(&mut links.prev, id));
         }
+        if prev != NodeId::NONE {
+            self.relink(prev, |links| links.next = id);
+        }
+        let links = Links { parent, next, prev, ..Links::NONE };
+        self.chunk_mut(id).insert(id.slot(), content, links, ahead);
+        self.child_lists.record_insertion(parent, id, content.name.as_bytes());
         self.relink(parent, |above| {
-            above.first_child = id;
             above.children += 1;
+            if prev == NodeId::NONE {
+                above.first_child = id;
+            }
         });
+        self.len += 1;
         id
     }
 
@@ -330,19 +326,6 @@ impl Store {
         let index = pile.build(|one, other| name(one) == name(other));
         self.index = index.map_err(|duplicate| self.path(duplicate))?;
         Ok(())
-    }
-
-    fn allocate(&mut self, content: &Content<'_>, links: Links) -> NodeId {
-        self.len += 1;
-        let id = self.free.pop().unwrap_or_else(|| {
-            let fresh = u32::try_from(self.len - 1).ok().filter(|fresh| *fresh <= NodeId::MAX);
-            NodeId(fresh.expect("fewer than 2^31 nodes"))
-        });
-        if id.chunk() == self.chunks.len() {
-            self.chunks.push(Chunk::with_max_capacity());
-        }
-        self.chunk_mut(id).insert(id.slot(), content, links);
-        id
     }
 
     /// Removes the childless node at `path`.
@@ -368,7 +351,7 @@ impl Store {
                 above.first_child = links.next;
             }
         });
-        self.free.push(id);
+        self.chunks.release(id);
         self.len -= 1;
     }
 
@@ -377,36 +360,36 @@ impl Store {
         core::iter::successors(Some(top), move |id| self.next_preorder(*id, top))
     }
 
-    /// The ids of the children of a node, newest first.
+    /// The ids of the children of a node.
     pub(crate) fn child_ids(&self, id: NodeId) -> impl Iterator<Item = NodeId> {
-        let live = |id| Some(id).filter(|id| *id != NodeId::NONE);
-        let first = live(self.node(id).links().first_child);
-        core::iter::successors(first, move |id| live(self.node(*id).links().next))
+        self.children(id).map(|(child, _)| child)
     }
 
-    /// The children of a node, newest first.
-    pub(crate) fn children(&self, id: NodeId) -> impl Iterator<Item = Node<'_>> {
-        let mut at = self.node(id).links().first_child;
-        core::iter::from_fn(move || {
-            let child = (at != NodeId::NONE).then(|| self.node(at))?;
-            at = child.links().next;
-            Some(child)
+    /// The names of the children of a node.
+    pub(crate) fn child_names(&self, id: NodeId) -> impl Iterator<Item = &[u8]> {
+        self.children(id).map(|(child, record)| {
+            record.inline_name().unwrap_or_else(|| self.node(child).name_bytes())
         })
     }
-}
 
-/// Reads a byte from each of the first cache lines of these records.
-#[inline(always)]
-fn touch(records: &[&[u8]], lines: usize) {
-    for at in (0..lines).map(|line| line * CACHE_LINE) {
-        black_box(records.iter().fold(0, |all, bytes| all ^ bytes.get(at).unwrap_or(&0)));
+    /// The children of a node. Other bytes may follow each record.
+    fn children(&self, id: NodeId) -> impl Iterator<Item = (NodeId, Record<'_>)> {
+        let links = self.links(id);
+        self.prefetch_chunks(id, links.children);
+        let (mut next, mut current) = (links.first_child, (0, &self.chunks[0]));
+        core::iter::from_fn(move || {
+            let child = Some(next).filter(|id| *id != NodeId::NONE)?;
+            if current.0 != child.chunk() {
+                current = (child.chunk(), &self.chunks[child.chunk()]);
+                if self.chunks.is_owned(child) {
+                    current.1.prefetch_names();
+                }
+            }
+            let record = Record(current.1.heap_from(child.slot()));
+            next = record.links().next;
+            Some((child, record))
+        })
     }
-}
-
-/// Fills `buffer` with as many items as fit, and returns the filled part.
-pub(crate) fn fill_from<T>(buffer: &mut [T], items: impl Iterator<Item = T>) -> &[T] {
-    let len = buffer.iter_mut().zip(items).map(|(place, item)| *place = item).count();
-    &buffer[..len]
 }
 
 #[cfg(test)]
@@ -430,7 +413,7 @@ mod tests {
     fn names(store: &Store, path: &str) -> Vec<String> {
         let id = store.find(path).expect("there");
         let mut names: Vec<String> =
-            store.children(id).map(|node| node.name().to_string()).collect();
+            store.child_ids(id).map(|id| store.node(id).name().to_string()).collect();
         names.sort();
         names
     }
@@ -472,6 +455,40 @@ mod tests {
     }
 
     use std::vec;
+
+    #[test]
+    fn children_stay_together_through_interleaved_growth_and_churn() {
+        let (mut store, mut random) = (Store::new(5, &node("")), base::Prng::new(1));
+        let parents = ["/a", "/b", "/c"].map(|path| (path, add(&mut store, NodeId::ROOT, path)));
+        for number in 0..2000 {
+            for (path, parent) in parents {
+                if number >= 320 {
+                    let drawn = usize::try_from(random.below(320)).unwrap();
+                    let child = store.child_ids(parent).nth(drawn).unwrap();
+                    store.remove(child, &store.path(child));
+                }
+                add(&mut store, parent, &std::format!("{path}/{number}"));
+            }
+        }
+        for (_, parent) in parents {
+            let mut visits: Vec<usize> = store.child_ids(parent).map(NodeId::chunk).collect();
+            assert_eq!(visits.len(), 320);
+            visits.dedup();
+            assert!(visits.len() <= 320 / CHUNK + 2, "{visits:?}");
+        }
+    }
+
+    #[test]
+    fn chunks_of_a_deleted_directory_serve_the_next_one() {
+        let mut store = Store::new(5, &node(""));
+        for path in ["/a", "/b", "/c"] {
+            let parent = add(&mut store, NodeId::ROOT, path);
+            let paths: Vec<String> = (0..160).map(|it| std::format!("{path}/{it}")).collect();
+            let ids: Vec<NodeId> = paths.iter().map(|it| add(&mut store, parent, it)).collect();
+            assert_eq!(store.chunks.len(), 11);
+            ids.iter().zip(&paths).for_each(|(id, path)| store.remove(*id, path));
+        }
+    }
 
     #[test]
     fn cached_parent_is_invalidated_on_removal() {

@@ -7,96 +7,93 @@
 //! - A slot that was free counts as visited from its first change on, because no link of the view
 //!   leads to it.
 
+use alloc::boxed::Box;
 use alloc::sync::Arc;
-use alloc::vec;
 use alloc::vec::Vec;
-use core::sync::atomic::{AtomicU64, Ordering};
+use core::sync::atomic::AtomicU64;
+use core::sync::atomic::Ordering::Relaxed;
 
-use foldhash::fast::FixedState;
-use hashbrown::HashMap;
-
+use crate::sharded::ShardedMap;
 use crate::store::NodeId;
-use crate::store::chunk::{Chunk, Node};
-use crate::store::record::{self, Record};
+use crate::store::chunk::{Chunk, Node, size_class};
+use crate::store::record::Record;
 
-/// The size of a slab of saved records, in bytes.
-const SLAB: usize = 256 << 10;
-/// The alignment of records, which lets a slab number and an offset fit in 32 bits.
-const ALIGN: usize = 4;
+/// The memory of an entry in the table, at its average load.
+const ENTRY_BYTES: usize = 64;
+
+/// The size of the reference counts before a large value.
+const COUNTS_BYTES: usize = 2 * size_of::<usize>();
 
 /// Identifies a view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ViewId(pub(crate) u64);
 
+/// A node as it was when the view was taken.
+pub(crate) struct PreImage {
+    record: Box<[u8]>,
+    large: Option<Arc<[u8]>>,
+}
+
+impl PreImage {
+    pub(crate) fn node(&self) -> Node<'_> {
+        Node::new(Record(&self.record), self.large.as_deref())
+    }
+
+    /// The memory that it takes, with a large value that the tree may still share.
+    pub(crate) fn bytes(&self) -> usize {
+        let large = self.large.as_ref().map_or(0, |it| size_class(COUNTS_BYTES + it.len()));
+        ENTRY_BYTES + size_class(self.record.len()) + large
+    }
+}
+
 /// The old records that one view still needs.
 pub(crate) struct PreImages {
     pub(crate) view: ViewId,
-    /// One bit per slot that existed when the view was taken. The view's thread sets bits under the
-    /// tree's read lock, and the writer reads them under the write lock, which orders the two.
-    visited: Vec<AtomicU64>,
-    /// The location of each slot's saved record, or 0 if there is none.
-    offsets: Vec<u32>,
-    slabs: Vec<Vec<u8>>,
-    /// Names and data of large nodes.
-    large: HashMap<NodeId, Arc<[u8]>, FixedState>,
+    /// One bit per slot that existed when the view was taken, set once its node is saved or
+    /// visited. Only the view's thread sets bits under the tree's read lock, and the writer under
+    /// the write lock.
+    settled: Vec<AtomicU64>,
+    saved: ShardedMap<NodeId, PreImage>,
+    bytes: usize,
 }
 
 impl PreImages {
     pub(crate) fn new(view: ViewId, slots: usize, hash_seed: u64) -> PreImages {
-        PreImages {
-            view,
-            visited: (0..slots.div_ceil(64)).map(|_| AtomicU64::new(0)).collect(),
-            offsets: vec![0; slots],
-            slabs: Vec::new(),
-            large: HashMap::with_hasher(FixedState::with_seed(hash_seed)),
-        }
+        let settled = (0..slots.div_ceil(64)).map(|_| AtomicU64::new(0)).collect();
+        PreImages { view, settled, saved: ShardedMap::new(hash_seed), bytes: 0 }
     }
 
-    /// Records that the view has visited the node.
-    pub(crate) fn mark_visited(&self, id: NodeId) {
-        if let Some(word) = self.visited.get(id.0 as usize / 64) {
-            word.fetch_or(1 << (id.0 % 64), Ordering::Relaxed);
-        }
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
     }
 
-    fn is_visited(&self, id: NodeId) -> bool {
-        let word = self.visited.get(id.0 as usize / 64);
-        word.is_none_or(|word| word.load(Ordering::Relaxed) & 1 << (id.0 % 64) != 0)
+    /// Sets the slot's bit. Returns false if the view needed nothing from the slot anymore.
+    fn settle(&self, id: NodeId) -> bool {
+        let Some(word) = self.settled.get(id.0 as usize / 64) else { return false };
+        let (bits, mask) = (word.load(Relaxed), 1 << (id.0 % 64));
+        word.store(bits | mask, Relaxed);
+        bits & mask == 0
     }
 
     /// Saves the node's current record, unless the view has visited it or it is saved already.
     pub(crate) fn save(&mut self, id: NodeId, chunk: &Chunk, slot: usize) {
-        let is_needed = self.offsets.get(id.0 as usize) == Some(&0) && !self.is_visited(id);
-        if !is_needed {
-            return;
-        }
-        let Some(record) = chunk.record(slot) else { return self.mark_visited(id) };
-        let location = self.put(record);
-        self.offsets[id.0 as usize] = location;
-        if let Some(large) = chunk.large_of(slot) {
-            self.large.insert(id, large.clone());
+        if self.settle(id)
+            && let Some(record) = chunk.record(slot)
+        {
+            let pre_image =
+                PreImage { record: record.into(), large: chunk.large_of(slot).cloned() };
+            self.bytes += pre_image.bytes();
+            self.saved.insert(id, pre_image);
         }
     }
 
-    /// The node's pre-image, if it has changed.
-    pub(crate) fn node(&self, id: NodeId) -> Option<Node<'_>> {
-        let location = *self.offsets.get(id.0 as usize)?;
-        let location = location.checked_sub(1)? as usize;
-        let (slab, offset) = (location / (SLAB / ALIGN), location % (SLAB / ALIGN) * ALIGN);
-        let record = Record(record::record_at(&self.slabs[slab][offset..]));
-        Some(Node::new(record, self.large.get(&id).map(|large| &large[..])))
+    /// Records the view's only visit of a node. Returns its pre-image, if it has changed.
+    pub(crate) fn visit(&self, id: NodeId) -> Option<&PreImage> {
+        (!self.settle(id)).then(|| self.saved.get(&id).expect("a node is saved before it changes"))
     }
 
-    /// Copies a record into a slab and returns its location, counted from 1.
-    fn put(&mut self, record: &[u8]) -> u32 {
-        if self.slabs.last().is_none_or(|slab| slab.len() + record.len() > SLAB) {
-            self.slabs.push(Vec::with_capacity(SLAB));
-        }
-        let number = self.slabs.len() - 1;
-        let slab = &mut self.slabs[number];
-        let location = number * (SLAB / ALIGN) + slab.len() / ALIGN;
-        slab.extend_from_slice(record);
-        slab.resize(slab.len().next_multiple_of(ALIGN).min(SLAB), 0);
-        u32::try_from(location + 1).expect("pre-images take at most 16 GiB")
+    /// Takes out the pre-image of a visited node.
+    pub(crate) fn release(&mut self, id: NodeId) -> Option<PreImage> {
+        self.saved.remove(&id).inspect(|pre_image| self.bytes -= pre_image.bytes())
     }
 }

@@ -1,10 +1,10 @@
 //! The packed in-memory format of a node.
 //!
 //! ```text
-//! record: u16 length | links | u32 ACL | u32 digest prefix | flags | small or large
+//! record: u16 length | links | u32 ACL | u32 digest prefix | flags | u8 name length | name | stat
+//!         | data, or overflow if LARGE
 //! links:  u32 parent | u32 first child | u32 next | u32 previous | u32 number of children
-//! small:  u8 name length | name | stat | data
-//! large:  u8 index of the overflow entry with name and data | u32 name length | stat
+//! overflow: u8 index of the entry with the data | u32 length of a LONG_NAME before that data
 //! stat:   czxid, ctime | mzxid, mtime if CHANGED | pzxid if PARENT | owner if OWNED
 //!         | version, cversion, aversion if VERSIONED
 //! ```
@@ -63,14 +63,13 @@ const LINKS_AT: usize = 2;
 const ACL_AT: usize = LINKS_AT + LINKS_LEN;
 const PREFIX_AT: usize = ACL_AT + 4;
 const FLAGS_AT: usize = PREFIX_AT + 4;
-/// The offset of a small node's name length, or of a large node's overflow index.
-const BYTE_AT: usize = FLAGS_AT + 1;
-const SMALL_HEAD: usize = BYTE_AT + 1;
-const LARGE_HEAD: usize = SMALL_HEAD + 4;
+const NAME_LEN_AT: usize = FLAGS_AT + 1;
+const NAME_AT: usize = NAME_LEN_AT + 1;
+const OVERFLOW_LEN: usize = 5;
 
 /// The data is not null, though it may be empty.
 const HAS_DATA: u8 = 1;
-/// Name and data are stored outside the record.
+/// The data is stored outside the record.
 const LARGE: u8 = 1 << 1;
 /// `mzxid` or `mtime` differs from `czxid` or `ctime`.
 const CHANGED: u8 = 1 << 2;
@@ -80,23 +79,30 @@ const PARENT: u8 = 1 << 3;
 const VERSIONED: u8 = 1 << 4;
 /// `ephemeral_owner` is not zero.
 const OWNED: u8 = 1 << 5;
+/// The name is stored outside the record too.
+const LONG_NAME: u8 = 1 << 6;
 const STAT: u8 = CHANGED | PARENT | VERSIONED | OWNED;
 
 /// The longest name and data that are stored inline, in bytes.
 pub(crate) const NAME_MAX: usize = 255;
 pub(crate) const DATA_MAX: usize = 256;
 /// The longest record, in bytes.
-pub(crate) const RECORD_MAX: usize = SMALL_HEAD + NAME_MAX + 60 + DATA_MAX;
+pub(crate) const RECORD_MAX: usize = NAME_AT + NAME_MAX + 60 + DATA_MAX;
 
 /// True if name and data fit inline.
 pub(crate) fn is_small(name: &[u8], data: Option<&[u8]>) -> bool {
     name.len() <= NAME_MAX && data.map_or(0, <[u8]>::len) <= DATA_MAX
 }
 
+/// The parts of a name that are stored in the record and outside it. One of them is empty.
+pub(crate) fn split_name(name: &[u8]) -> (&[u8], &[u8]) {
+    if name.len() <= NAME_MAX { (name, &[]) } else { (&[], name) }
+}
+
 /// The length of the node's record, in bytes.
 pub(crate) fn len(name: &[u8], data: Option<&[u8]>, stat: &StatPersisted) -> usize {
-    let inline = SMALL_HEAD + name.len() + data.map_or(0, <[u8]>::len);
-    stat_len(stat_flags(stat)) + if is_small(name, data) { inline } else { LARGE_HEAD }
+    let tail = if is_small(name, data) { data.map_or(0, <[u8]>::len) } else { OVERFLOW_LEN };
+    NAME_AT + split_name(name).0.len() + stat_len(stat_flags(stat)) + tail
 }
 
 /// Appends a record with inline name and data.
@@ -107,43 +113,51 @@ pub(crate) fn put_small(
     stat: &StatPersisted,
     out: &mut Vec<u8>,
 ) {
-    let name_len = u8::try_from(name.len()).expect("an inline name fits in 255 bytes");
-    let flags = stat_flags(stat) | has_data(data.is_some());
-    put_header(len(name, data, stat), header, [flags, name_len], out);
-    out.extend_from_slice(name);
-    put_stat(stat, out);
-    out.extend_from_slice(data.unwrap_or_default());
+    put(header, has_data(data.is_some()), name, stat, data.unwrap_or_default(), out);
 }
 
-/// Refers to the name and data of a large node, which are stored outside its record.
+/// Refers to the part of a large node that is stored outside its record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OverflowRef {
     pub(crate) index: u8,
+    /// 0 if the name is in the record.
     pub(crate) name_len: u32,
     pub(crate) has_data: bool,
 }
 
-/// Appends a record whose name and data are stored outside it.
+/// Appends a record whose data is stored outside it. `name` is the inline part of the name.
 pub(crate) fn put_large(
     header: &Header,
+    name: &[u8],
     overflow: OverflowRef,
     stat: &StatPersisted,
     out: &mut Vec<u8>,
 ) {
-    let flags = stat_flags(stat) | LARGE | has_data(overflow.has_data);
-    put_header(LARGE_HEAD + stat_len(flags), header, [flags, overflow.index], out);
-    out.extend_from_slice(&overflow.name_len.to_le_bytes());
-    put_stat(stat, out);
+    let long_name = if overflow.name_len > 0 { LONG_NAME } else { 0 };
+    let mut tail = [overflow.index; OVERFLOW_LEN];
+    tail[1..].copy_from_slice(&overflow.name_len.to_le_bytes());
+    put(header, LARGE | long_name | has_data(overflow.has_data), name, stat, &tail, out);
 }
 
-fn put_header(len: usize, header: &Header, flags_and_byte: [u8; 2], out: &mut Vec<u8>) {
-    out.extend_from_slice(
-        &u16::try_from(len).expect("a record is shorter than 64 KiB").to_le_bytes(),
-    );
+fn put(
+    header: &Header,
+    flags: u8,
+    name: &[u8],
+    stat: &StatPersisted,
+    tail: &[u8],
+    out: &mut Vec<u8>,
+) {
+    let flags = flags | stat_flags(stat);
+    let len = u16::try_from(NAME_AT + name.len() + stat_len(flags) + tail.len());
+    out.extend_from_slice(&len.expect("a record is shorter than 64 KiB").to_le_bytes());
     out.extend_from_slice(&header.links.pack());
     out.extend_from_slice(&header.acl.0.to_le_bytes());
     out.extend_from_slice(&header.digest_prefix.to_le_bytes());
-    out.extend_from_slice(&flags_and_byte);
+    let name_len = u8::try_from(name.len()).expect("an inline name fits in 255 bytes");
+    out.extend_from_slice(&[flags, name_len]);
+    out.extend_from_slice(name);
+    pack(stat, |field| out.extend_from_slice(field));
+    out.extend_from_slice(tail);
 }
 
 /// The record at the front of `bytes`.
@@ -227,25 +241,25 @@ impl<'a> Record<'a> {
         u32::from_le_bytes(array(&self.0[at..]))
     }
 
-    /// The reference to name and data, or `None` if they are inline.
+    /// The reference to the data, or `None` if it is inline.
     pub(crate) fn overflow(self) -> Option<OverflowRef> {
         (self.flags() & LARGE != 0).then(|| OverflowRef {
-            index: self.0[BYTE_AT],
-            name_len: self.int(SMALL_HEAD),
+            index: self.0[self.0.len() - OVERFLOW_LEN],
+            name_len: self.int(self.0.len() - size_of::<u32>()),
             has_data: self.has_data(),
         })
     }
 
-    /// The name of a small node.
+    /// The name, or nothing if it is too long for a record.
     pub(crate) fn name(self) -> &'a [u8] {
-        &self.0[SMALL_HEAD..][..usize::from(self.0[BYTE_AT])]
+        &self.0[NAME_AT..][..usize::from(self.0[NAME_LEN_AT])]
     }
 
-    /// The name, or `None` for a large node. Other bytes may follow the record.
+    /// The name, or `None` if it is too long for a record. Other bytes may follow the record.
     #[inline(always)]
     pub(crate) fn inline_name(self) -> Option<&'a [u8]> {
-        let (head, rest) = self.0.split_first_chunk::<SMALL_HEAD>()?;
-        rest.get(..usize::from(head[BYTE_AT])).filter(|_| head[FLAGS_AT] & LARGE == 0)
+        let (head, rest) = self.0.split_first_chunk::<NAME_AT>()?;
+        rest.get(..usize::from(head[NAME_LEN_AT])).filter(|_| head[FLAGS_AT] & LONG_NAME == 0)
     }
 
     /// The data of a small node.
@@ -290,10 +304,7 @@ impl<'a> Record<'a> {
     }
 
     fn stat_at(self) -> usize {
-        match self.flags() & LARGE {
-            0 => SMALL_HEAD + usize::from(self.0[BYTE_AT]),
-            _ => LARGE_HEAD,
-        }
+        NAME_AT + usize::from(self.0[NAME_LEN_AT])
     }
 }
 
@@ -331,10 +342,6 @@ fn pack(stat: &StatPersisted, mut put: impl FnMut(&[u8])) {
             put(&count.to_le_bytes());
         }
     }
-}
-
-fn put_stat(stat: &StatPersisted, out: &mut Vec<u8>) {
-    pack(stat, |field| out.extend_from_slice(field));
 }
 
 fn stat_len(flags: u8) -> usize {
@@ -432,11 +439,13 @@ mod tests {
     #[test]
     fn large_record_round_trips() {
         for stat in all_stats() {
-            for has_data in [false, true] {
-                let overflow = OverflowRef { index: 31, name_len: u32::MAX, has_data };
+            for (name, name_len, has_data) in [(None, u32::MAX, false), (Some(&b"n"[..]), 0, true)]
+            {
+                let overflow = OverflowRef { index: 31, name_len, has_data };
                 let mut bytes = Vec::new();
-                put_large(&HEAD, overflow, &stat, &mut bytes);
+                put_large(&HEAD, name.unwrap_or_default(), overflow, &stat, &mut bytes);
                 let record = Record(&bytes);
+                assert_eq!(record.inline_name(), name);
                 assert_eq!((record.overflow(), record.stat()), (Some(overflow), stat));
             }
         }

@@ -34,7 +34,7 @@ impl Fixture {
 
     /// Creates the znode, or else sets its data.
     fn put(&mut self, path: &str, bytes: usize, ephemeral: bool) {
-        let data = Some(&[0; 400][..bytes]);
+        let data = Some(&[0; 600][..bytes]);
         let create =
             CreateTxn { path: path.into(), data, acl: None, ephemeral, parent_cversion: -1 };
         if self.apply(&Txn::Create(create))
@@ -111,6 +111,14 @@ fn ephemerals_are_found_by_any_prefix_and_in_slices() {
     }
 }
 
+fn sorted_names(list: &[u8]) -> Vec<Option<&[u8]>> {
+    let mut list = wire::Reader::new(list, wire::Limits::default());
+    let count: i32 = list.read().unwrap();
+    let mut names: Vec<_> = (0..count).map(|_| list.read().unwrap()).collect();
+    names.sort();
+    names
+}
+
 /// Compares a listing with a walk of the children. Returns true if it came from the cache.
 fn check_listing(tree: &Tree, path: &str) -> bool {
     let is_cached = tree.store.child_lists.find(tree.store.find(path).unwrap()).is_some();
@@ -120,10 +128,14 @@ fn check_listing(tree: &Tree, path: &str) -> bool {
     let name_bytes = names.map(str::len).sum();
     assert_eq!(node.children_bytes(), walked.len());
     if name_bytes > 0 {
-        assert_eq!(node.write_children(&mut Vec::new(), walked.len() - 1, true), None);
+        assert_eq!(node.write_children(&mut Vec::new(), walked.len() - 1, usize::MAX), None);
     }
-    assert_eq!(node.write_children(&mut written, walked.len(), true), Some(name_bytes));
-    assert!(written == walked, "wrong list of {path} at {}", tree.last_zxid());
+    assert_eq!(node.write_children(&mut written, walked.len(), usize::MAX), Some(name_bytes));
+    assert!(
+        sorted_names(&written) == sorted_names(&walked),
+        "wrong list of {path} at {}",
+        tree.last_zxid()
+    );
     is_cached
 }
 
@@ -155,4 +167,39 @@ fn cached_child_lists_follow_creations_and_deletions() {
         }
         assert!(hits > 500, "seed {seed}: only {hits} lists came from the cache");
     }
+}
+
+#[test]
+fn a_view_is_exact_and_frees_each_old_value_that_it_has_visited() {
+    let (mut random, mut fixture) = (Prng::new(1), Fixture::new(1));
+    let mut churn = |fixture: &mut Fixture, steps| {
+        for _ in 0..steps {
+            let parent = format!("/d{}", random.below(3));
+            let path = format!("{parent}/{}", random.below(200));
+            fixture.put(&parent, 0, false);
+            fixture.put(&path, usize::try_from(random.below(600)).unwrap(), false);
+            if random.one_in(3) {
+                fixture.delete(if random.one_in(200) { &parent } else { &path });
+            }
+        }
+    };
+    churn(&mut fixture, 1000);
+    let owned = |it: crate::NodeView<'_>| (String::from(it.path), it.data.map(Vec::from), it.stat);
+    let (mut expected, mut seen) = (Vec::new(), Vec::new());
+    fixture.tree.view().visit(&fixture.tree, |node| {
+        expected.push(owned(node));
+        true
+    });
+    let (mut view, mut peak_bytes, mut has_more) = (fixture.tree.view(), 0, true);
+    while has_more {
+        churn(&mut fixture, 5);
+        peak_bytes = peak_bytes.max(fixture.tree.pre_image_bytes());
+        has_more = view.visit(&fixture.tree, |node| {
+            seen.push(owned(node));
+            false
+        });
+        drop(fixture.tree.release_visited(&mut view));
+    }
+    assert!(seen == expected && peak_bytes > 0);
+    assert_eq!(fixture.tree.pre_image_bytes(), 0);
 }

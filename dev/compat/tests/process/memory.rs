@@ -122,6 +122,24 @@ fn full_memory_rejects_creates_and_allows_deletes() {
     assert!((1..10).contains(&counts[0]) && counts[0] == counts[1], "{}", server.log());
 }
 
+#[test]
+fn the_old_values_of_a_snapshot_cause_no_refusals() {
+    let folder = folder();
+    let settings = settings(&folder).line("rookeeper.memoryLimit=96m").line("snapCount=400");
+    let server = start(&compat::slow_disk::with_fsync_delay(settings, 5000));
+    let (mut session, data, count) = (open(&server), vec![7; 112_000], 541);
+    for number in 0..count {
+        session.create(&format!("/{number}"), &data, CreateMode::Persistent).unwrap();
+    }
+    let snapshots = || server.log().matches("snapshot written").count();
+    let (before, mut number) = (snapshots(), 0);
+    while snapshots() < before + 2 {
+        number = (number + 199) % count;
+        session.set_data(&format!("/{number}"), &data).unwrap();
+    }
+    assert!(!server.log().contains("memory low"), "{}", server.log());
+}
+
 /// A few leftover bytes of a large request or reply must not keep the whole buffer allocated.
 #[test]
 fn large_buffers_are_released() {

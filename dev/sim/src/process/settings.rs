@@ -124,6 +124,7 @@ pub(super) fn settings(
             reap_per_minute: 10_000,
             never_used_ms: 0,
             list_bytes_max: 1 << 30,
+            list_cache_bytes: 1 << 20,
             keeper_extensions: has_keeper,
             window: if capacity == Capacity::Small { SMALL_WINDOW } else { WindowLimits::DEFAULT },
             throttle: RequestThrottle { max_requests, ..RequestThrottle::default() },

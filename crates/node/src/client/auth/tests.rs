@@ -100,6 +100,7 @@ impl Client {
             reap_per_minute: 1,
             never_used_ms: 0,
             list_bytes_max: 1 << 30,
+            list_cache_bytes: 1 << 20,
             keeper_extensions: false,
             window: crate::WindowLimits::DEFAULT,
             throttle: RequestThrottle::default(),
