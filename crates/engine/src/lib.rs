@@ -16,6 +16,7 @@ mod disk;
 mod identity;
 mod inbox;
 mod links;
+mod transfer;
 mod turn;
 
 pub use boot::{EngineSettings, boot, recover};

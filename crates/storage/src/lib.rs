@@ -54,7 +54,7 @@ pub use error::Error;
 pub use file_name::{Compression, FileName};
 pub use history::{HistoryFiles, LogStop, VisitEntry, history_start};
 pub use log::{
-    LogEnd, LogEntryBytes, LogOptions, LogRange, LogReader, LogStep, LogWriter, NEEDED_LOGS_MAX,
+    LogCursor, LogEnd, LogEntryBytes, LogOptions, LogReader, LogStep, LogWriter, NEEDED_LOGS_MAX,
     frame_entry, truncate_log,
 };
 pub use own_files::FileCheck;

@@ -8,8 +8,8 @@
 //! - No packet or notification causes a panic. An invalid one is ignored, or ends its link.
 //! - [`Effect::Commit`]: all transactions up to that zxid are committed for good, and must be
 //!   applied.
-//! - [`Effect::Looking`]: the server commits nothing, and cannot reach a leader, until the next
-//!   [`Effect::Established`].
+//! - [`Effect::Looking`]: the server cannot reach a leader until the next [`Effect::Established`].
+//!   Before that, it commits only what it gets by synchronization.
 
 use alloc::sync::Arc;
 
@@ -93,8 +93,13 @@ pub enum Input<P> {
     IdentitySaved(Option<EnsembleId>),
     /// More of the snapshot that [`Effect::ReceiveSnapshot`] asked for has arrived.
     SnapshotReceiving,
-    /// A learner has consumed more of the data that [`Effect::SendSnapshot`] asked for.
+    /// A learner has consumed more of [`Effect::SendSnapshot`] or [`Effect::SendLog`].
     SnapshotSending(ServerId),
+    /// All that [`Effect::SendSnapshot`] or [`Effect::SendLog`] asked for is sent to this learner.
+    TransferSent(ServerId),
+    /// The transactions of a synchronization take much memory. The learner commits those that it
+    /// can without waiting for UPTODATE. After a snapshot, they apply to the staged tree.
+    HistoryFull,
     /// The whole snapshot has arrived, and is staged durably.
     SnapshotReceived(LogPosition),
     /// The server is shutting down. A leader hands over first. [`ElectionCause::Shutdown`] signals
@@ -141,7 +146,7 @@ pub enum Effect<P> {
     Send(ServerId, Packet<P>),
     /// Brings a learner up to a zxid, in order with the other packets on its link. The caller sends
     /// [`Packet::Snap`] and a snapshot or, if the log on disk still has the missing transactions, a
-    /// DIFF ([`Packet::diff_packets`]).
+    /// [`Packet::Diff`] and those ([`Packet::committed`]). It then reports [`Input::TransferSent`].
     SendSnapshot {
         /// The learner.
         to: ServerId,
@@ -150,6 +155,17 @@ pub enum Effect<P> {
         /// The learner's last zxid, if its log may be a prefix of this server's
         /// ([`History::may_have_logged`](crate::History::may_have_logged)).
         since: Option<Zxid>,
+    },
+    /// Sends transactions from the log on disk ([`Packet::committed`]), in order with the other
+    /// packets on the link. The caller reports [`Input::TransferSent`], or closes the link if the
+    /// log lacks any.
+    SendLog {
+        /// The learner.
+        to: ServerId,
+        /// The last zxid that the learner has been sent.
+        since: Zxid,
+        /// The last zxid to include.
+        upto: Zxid,
     },
     /// Closes a link, with the peer's fault if there is one.
     Disconnect(ServerId, Option<PeerFault>),

@@ -138,6 +138,12 @@ impl<P: Clone> History<P> {
         LogPosition { generation: self.generation, zxid }
     }
 
+    /// The limits on the applied entries.
+    #[must_use]
+    pub fn retention(&self) -> Retention {
+        self.retention
+    }
+
     /// The last durable zxid.
     #[must_use]
     pub fn persisted(&self) -> Zxid {

@@ -1,7 +1,7 @@
 //! The messages of ZAB's discovery, synchronization and broadcast phases.
 
 use alloc::sync::Arc;
-use core::{fmt, iter};
+use core::fmt;
 
 use base::{Capabilities, Epoch, ServerId, Zxid};
 
@@ -208,13 +208,8 @@ pub enum Packet<P> {
 }
 
 impl<P> Packet<P> {
-    /// The packets of a DIFF: the `missing` transactions, which must be consecutive, committed and
-    /// end at `at`.
-    pub fn diff_packets(
-        missing: impl IntoIterator<Item = (Zxid, P)>,
-        at: Zxid,
-    ) -> impl Iterator<Item = Packet<P>> {
-        let each = |(zxid, txn)| [Packet::Proposal(zxid, txn), Packet::Commit(zxid)];
-        iter::once(Packet::Diff(at)).chain(missing.into_iter().flat_map(each))
+    /// The packets for a committed transaction during synchronization.
+    pub fn committed(zxid: Zxid, txn: P) -> [Packet<P>; 2] {
+        [Packet::Proposal(zxid, txn), Packet::Commit(zxid)]
     }
 }

@@ -101,8 +101,20 @@ pub enum Effect {
         to: ServerId,
         /// The learner's last zxid, if its log may be a prefix of this server's.
         since: Option<Zxid>,
+        /// True if `view` ends in the current epoch. Only then can the learner apply a DIFF as it
+        /// arrives, instead of holding all of it.
+        is_in_epoch: bool,
         /// A point-in-time view of the tree.
         view: View,
+    },
+    /// See [`zab::Effect::SendLog`].
+    SendLog {
+        /// The learner.
+        to: ServerId,
+        /// The last zxid that the learner has been sent.
+        since: Zxid,
+        /// The last zxid to include.
+        upto: Zxid,
     },
     /// Receives a snapshot from the leader. Nothing else is read from the link until that is
     /// reported.

@@ -21,7 +21,7 @@ impl Driver {
         if let Some(links) = self.links.as_ref().filter(|_| is_critical)
             && self.lock().engine.core.mode() == ServerMode::Leading
         {
-            links.close_lagging();
+            links.close_lagging(pre_image_bytes);
         }
         self.enforce_output_limit();
         let has_excess = is_critical && self.has_excess_connections();

@@ -24,8 +24,11 @@ pub(crate) enum BackgroundJob {
         to: Option<SyncWriter>,
         /// The learner's last zxid, if a DIFF from the log may be possible.
         since: Option<Zxid>,
+        is_in_epoch: bool,
         view: View,
     },
+    /// Send a learner the transactions after `since` from the log.
+    SendLog { to: SyncWriter, since: Zxid, upto: Zxid },
 }
 
 pub(crate) struct JobQueue {

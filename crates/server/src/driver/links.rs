@@ -154,9 +154,14 @@ impl PeerLinks {
                 }
             }
             Effect::Send(to, message) => self.send(to, &message),
-            Effect::SendSnapshot { to, since, view } => {
+            Effect::SendSnapshot { to, since, is_in_epoch, view } => {
                 let to = self.link_to(to).map(|link| link.begin_sync());
-                self.jobs.push(BackgroundJob::SyncLearner { to, since, view });
+                self.jobs.push(BackgroundJob::SyncLearner { to, since, is_in_epoch, view });
+            }
+            Effect::SendLog { to, since, upto } => {
+                if let Some(link) = self.link_to(to) {
+                    self.jobs.push(BackgroundJob::SendLog { to: link.begin_sync(), since, upto });
+                }
             }
             Effect::ReceiveSnapshot(position) => {
                 self.table.lock().admitted().for_each(|link| link.request_snapshot(position));
@@ -230,8 +235,8 @@ impl PeerLinks {
     }
 
     /// Frees the memory that lagging learners take.
-    pub(crate) fn close_lagging(&self) {
-        self.admitted().iter().for_each(|link| link.close_if_lagging());
+    pub(crate) fn close_lagging(&self, pre_image_bytes: usize) {
+        self.admitted().iter().for_each(|link| link.close_if_lagging(pre_image_bytes));
     }
 
     /// Waits until the core has left the ensemble or the timeout passes, then closes all links.

@@ -58,7 +58,7 @@ impl StateLog {
             Effect::Send(to, PeerMessage::Zab(Packet::Trunc(zxid))) => {
                 log_sync(me, *to, "TRUNC", *zxid)
             }
-            Effect::SendSnapshot { to, since, view } => {
+            Effect::SendSnapshot { to, since, view, .. } => {
                 let mode = if since.is_some() { "DIFF-from-log-or-SNAP" } else { "SNAP" };
                 log_sync(me, *to, mode, view.last_zxid());
             }

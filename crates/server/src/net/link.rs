@@ -15,6 +15,7 @@ use node::zab::Packet;
 use node::{Entry, LogPosition, PeerMessage};
 use parking_lot::{Condvar, Mutex};
 use rustix::net::Shutdown;
+use storage::LogCursor;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
@@ -44,6 +45,8 @@ pub(crate) struct Link {
     pub(crate) peer: ServerId,
     pub(crate) transport: Transport,
     pub(crate) stats: LinkStats,
+    /// Set once transfers read the log: where the next one starts, so that it need not search.
+    pub(crate) log_cursor: Mutex<Option<LogCursor>>,
     /// True once the peer has announced support for the extension packets.
     has_extensions: AtomicBool,
     /// A heartbeat that confirms no ping round. Unset until the core has sent one of its own.
@@ -121,6 +124,7 @@ impl Link {
             peer,
             transport,
             stats: LinkStats::start(),
+            log_cursor: Mutex::default(),
             has_extensions: AtomicBool::new(false),
             keepalive: OnceLock::new(),
             outbox: Mutex::default(),
@@ -171,11 +175,12 @@ impl Link {
         }
     }
 
-    /// Closes the link if the peer lags by so much that this frees memory. That also ends a snapshot
-    /// transfer, which retains the old values of the znodes that were changed meanwhile.
-    pub(crate) fn close_if_lagging(&self) {
+    /// Closes the link if the peer lags by so much that this frees memory. A snapshot transfer also
+    /// retains the old values of the znodes that were changed meanwhile.
+    pub(crate) fn close_if_lagging(&self, pre_image_bytes: usize) {
         let mut outbox = self.outbox.lock();
-        let bytes = outbox.unsent_bytes();
+        let has_view = outbox.is_syncing && self.log_cursor.lock().is_none();
+        let bytes = outbox.unsent_bytes() + if has_view { pre_image_bytes } else { 0 };
         if bytes > MemoryBudget::LINK_UNDER_PRESSURE.bytes() + outbox.longest {
             tracing::warn!(
                 server = self.peer.0,

@@ -343,18 +343,23 @@ pub(crate) async fn run_jobs(quorum: Rc<QuorumContext>, mut jobs: mpsc::Receiver
             BackgroundJob::ConnectToMaster(master, attempt) => {
                 tokio::task::spawn_local(observe(quorum.clone(), master, attempt));
             }
-            BackgroundJob::SyncLearner { to, since, view } => {
+            BackgroundJob::SyncLearner { to, since, is_in_epoch, view } => {
                 // Dropping this releases the view, even if the thread cannot be spawned.
                 let state = LiveSnapshot::new(&quorum.driver.shared, view);
-                let (driver, log_share) = (quorum.driver.clone(), quorum.log_share);
-                let started = std::thread::Builder::new().name("state".into()).spawn(move || {
-                    SyncSource { driver: &driver, log_share }.sync_learner(state, since, to);
-                });
-                if let Err(error) = started {
-                    tracing::error!(%error, "failed to spawn snapshot transfer thread");
-                }
+                spawn_transfer(&quorum, move |it| it.sync_learner(state, (since, is_in_epoch), to));
+            }
+            BackgroundJob::SendLog { to, since, upto } => {
+                spawn_transfer(&quorum, move |it| it.send_backlog(since, upto, to));
             }
         }
+    }
+}
+
+fn spawn_transfer(quorum: &QuorumContext, run: impl FnOnce(SyncSource<'_>) + Send + 'static) {
+    let (driver, log_share) = (quorum.driver.clone(), quorum.log_share);
+    let run = move || run(SyncSource { driver: &driver, log_share });
+    if let Err(error) = std::thread::Builder::new().name("state".into()).spawn(run) {
+        tracing::error!(%error, "failed to spawn snapshot transfer thread");
     }
 }
 

@@ -32,7 +32,7 @@ use crate::error::Error;
 use crate::exclusive::Exclusive;
 use crate::file_name::FileName;
 use crate::log::{
-    LogOptions, LogRange, LogWriter, NewestSnapshot, list_logs, needed_logs, read_range,
+    LogCursor, LogOptions, LogWriter, NewestSnapshot, list_logs, needed_logs, read_range,
     truncate_log,
 };
 use crate::own_files::OwnFiles;
@@ -274,20 +274,19 @@ impl DataDirectory {
         purge_keeping(&*self.disk, &self.layout, retain, history, &mut |_| {})
     }
 
-    /// Reads the entries after `since` up to `upto`, for a learner whose log ends at `since`.
-    /// Returns `None` if the log does not reach back that far, or if the entries exceed
-    /// `bytes_max`. Any thread may call this. Entries that Java omitted at the end of an epoch are
-    /// not detected.
+    /// Visits the entries from `cursor` up to `upto`, for a learner, and returns the cursor after
+    /// them. Returns `None` if the log lacks any, or if `visit` returns false. Any thread may call
+    /// this. Entries that Java omitted at the end of an epoch are not detected.
     ///
     /// # Errors
     /// Returns an error if the log cannot be read.
     pub fn read_log_range(
         &self,
-        since: Zxid,
+        cursor: LogCursor,
         upto: Zxid,
-        bytes_max: u64,
-    ) -> Result<Option<LogRange>, Error> {
-        read_range(&*self.disk, &self.layout.log_dir, since, upto, bytes_max)
+        visit: &mut dyn FnMut(Zxid, &[u8]) -> bool,
+    ) -> Result<Option<LogCursor>, Error> {
+        read_range(&*self.disk, &self.layout.log_dir, cursor, upto, visit)
     }
 
     /// The size of the newest snapshot in bytes, or 0 if there is none.

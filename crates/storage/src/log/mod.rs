@@ -21,7 +21,7 @@ mod writer;
 pub(crate) use entries::EntryBatch;
 pub use needed::NEEDED_LOGS_MAX;
 pub(crate) use needed::{NewestSnapshot, needed_logs};
-pub use range::LogRange;
+pub use range::LogCursor;
 pub(crate) use range::read_range;
 pub use reader::{LogEnd, LogEntryBytes, LogReader, LogStep};
 pub(crate) use truncate::list_logs;

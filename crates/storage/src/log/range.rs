@@ -1,4 +1,4 @@
-//! Reads a range of log entries from disk, to synchronize a learner with DIFF.
+//! Reads a range of log entries from disk, to synchronize a learner.
 
 use std::path::Path;
 
@@ -9,11 +9,24 @@ use crate::disk::Disk;
 use crate::error::Error;
 use crate::file_name::FileName;
 
-/// Log entries with their zxids, in order.
-pub type LogRange = Vec<(Zxid, Vec<u8>)>;
+/// The place in the log after a transaction. It keeps no file open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogCursor {
+    last: Zxid,
+    /// The name of that transaction's file and its offset there, once it has been found.
+    found_at: Option<(Zxid, u64)>,
+}
 
-/// Reads the entries after `since` up to `upto`. Both must be in the log. Returns `None` if the log
-/// does not reach back that far, has a gap, or if the entries exceed `bytes_max`. The writer may
+impl LogCursor {
+    /// The place after `last`, which the first read searches for.
+    #[must_use]
+    pub fn after(last: Zxid) -> LogCursor {
+        LogCursor { last, found_at: None }
+    }
+}
+
+/// Visits the entries from `cursor` up to `upto`, and returns the cursor after them. Returns `None`
+/// if the log does not reach back that far, has a gap, or if `visit` returns false. The writer may
 /// append concurrently.
 ///
 /// If an epoch ends within a file, the caller must know that its end is complete. If it ends with a
@@ -21,36 +34,38 @@ pub type LogRange = Vec<(Zxid, Vec<u8>)>;
 pub(crate) fn read_range(
     disk: &dyn Disk,
     dir: &Path,
-    since: Zxid,
+    mut cursor: LogCursor,
     upto: Zxid,
-    bytes_max: u64,
-) -> Result<Option<LogRange>, Error> {
+    visit: &mut dyn FnMut(Zxid, &[u8]) -> bool,
+) -> Result<Option<LogCursor>, Error> {
     let names = list_logs(disk, dir)?;
-    let first = names.partition_point(|zxid| *zxid <= since).saturating_sub(1);
-    let (mut last, mut bytes, mut found) = (None, 0, LogRange::new());
-    for name in names[first..].iter().take_while(|name| **name <= upto) {
-        let mut reader = LogReader::open(disk, &dir.join(FileName::Log(*name).to_string()))?;
-        if last.is_some_and(|last: Zxid| *name != last.next() && reader.prev_zxid() != last) {
-            return Ok(None);
+    let first = names.partition_point(|zxid| *zxid <= cursor.last).saturating_sub(1);
+    for &name in names[first..].iter().take_while(|name| **name <= upto) {
+        let mut reader = LogReader::open(disk, &dir.join(FileName::Log(name).to_string()))?;
+        if let Some((_, offset)) = cursor.found_at.filter(|(file, _)| *file == name) {
+            reader.seek(offset);
         }
-        while last < Some(upto)
-            && let LogStep::Entry(entry) = reader.step()?
-        {
+        // True if the next entry of this file is known to follow the cursor.
+        let mut is_linked = name == cursor.last.next()
+            || cursor.last != Zxid::ZERO && reader.prev_zxid() == cursor.last;
+        while let LogStep::Entry(entry) = reader.step()? {
             let Some(zxid) = entry.zxid() else { return Ok(None) };
-            let Some(before) = last else {
-                if zxid > since {
-                    return Ok(None);
-                }
-                last = Some(zxid).filter(|zxid| *zxid == since);
+            if !is_linked && zxid < cursor.last {
                 continue;
+            }
+            let is_next = match is_linked {
+                true => zxid.follows(cursor.last) && zxid <= upto && visit(zxid, entry.payload),
+                false => zxid == cursor.last,
             };
-            bytes += entry.payload.len() as u64;
-            if !zxid.follows(before) || bytes > bytes_max {
+            if !is_next {
                 return Ok(None);
             }
-            found.push((zxid, entry.payload.to_vec()));
-            last = Some(zxid);
+            (cursor, is_linked) =
+                (LogCursor { last: zxid, found_at: Some((name, entry.offset)) }, true);
+            if zxid == upto {
+                return Ok(Some(cursor));
+            }
         }
     }
-    Ok((last == Some(upto)).then_some(found))
+    Ok(None)
 }

@@ -180,6 +180,11 @@ impl LogReader {
         self.has_blank_start
     }
 
+    /// Continues at the offset of an entry.
+    pub(crate) fn seek(&mut self, offset: u64) {
+        self.next = offset.min(self.len);
+    }
+
     /// Skips the entries up to and including `zxid`. Also stops where no complete entry follows;
     /// [`step`](Self::step) then reports why.
     pub(crate) fn skip_through(&mut self, zxid: Zxid) {

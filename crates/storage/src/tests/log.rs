@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use super::{DIR, at, create, only};
 use crate::disk::fake::FakeDisk;
-use crate::log::read_range;
+use crate::log::{LogCursor, read_range};
 use crate::{Disk, LogEnd, LogOptions, LogReader, LogStep, LogWriter, frame_entry, truncate_log};
 
 fn writer(disk: &FakeDisk, preallocate_bytes: u64) -> LogWriter {
@@ -159,6 +159,31 @@ proptest! {
     }
 }
 
+/// The zxids from the cursor on, which moves past them.
+fn zxids_upto(disk: &FakeDisk, cursor: &mut LogCursor, upto: i64) -> Option<Vec<i64>> {
+    let mut found = Vec::new();
+    let visit = &mut |zxid: Zxid, _: &[u8]| {
+        found.push(zxid.0);
+        true
+    };
+    *cursor = read_range(disk, Path::new(DIR), *cursor, Zxid(upto), visit).unwrap()?;
+    Some(found)
+}
+
+#[test]
+fn cursor_follows_a_growing_log_whose_old_files_are_purged() {
+    let disk = FakeDisk::new();
+    let (mut log, mut cursor) = (writer(&disk, 65_536), LogCursor::after(Zxid(2)));
+    for zxid in 3..9 {
+        log.append(only(zxid), &create(zxid)).unwrap();
+        assert_eq!(zxids_upto(&disk, &mut cursor, zxid), Some(vec![zxid]));
+        if zxid == 5 {
+            log.roll().unwrap();
+            disk.remove(&at("log.3")).unwrap();
+        }
+    }
+}
+
 /// The log has three files, and the last one ends in padding.
 #[test]
 fn log_range_is_returned_only_without_gaps() {
@@ -171,22 +196,16 @@ fn log_range_is_returned_only_without_gaps() {
             log.roll().unwrap();
         }
     }
-    let since = |since, upto, bytes| {
-        let found = read_range(&disk, Path::new(DIR), Zxid(since), Zxid(upto), bytes).unwrap();
-        found.map(|found| found.into_iter().map(|(zxid, _)| zxid.0).collect::<Vec<_>>())
-    };
-    assert_eq!(since(3, 7, u64::MAX), Some(vec![4, 5, 6, 7]));
-    assert_eq!(since(6, 8, u64::MAX), Some(vec![7, 8]));
-    let one = create(5).len() as u64;
-    assert_eq!(since(4, 5, one), Some(vec![5]));
-    assert_eq!(since(7, next + 1, u64::MAX), Some(vec![8, next + 1]));
-    // In order: too many bytes; before the start of the log; zxids that were never logged.
-    let none = [(4, 6, one), (2, 6, u64::MAX), (9, 10, u64::MAX), (6, 9, u64::MAX)];
-    for (last, upto, bytes) in none.into_iter().chain([(9, next + 1, u64::MAX)]) {
-        assert_eq!(since(last, upto, bytes), None, "{last} {upto}");
+    let since = |since, upto| zxids_upto(&disk, &mut LogCursor::after(Zxid(since)), upto);
+    assert_eq!(since(3, 7), Some(vec![4, 5, 6, 7]));
+    assert_eq!(since(6, 8), Some(vec![7, 8]));
+    assert_eq!(since(7, next + 1), Some(vec![8, next + 1]));
+    // Before the start of the log, and then zxids that were never logged.
+    for (last, upto) in [(1, 6), (9, 10), (6, 9), (9, next + 1)] {
+        assert_eq!(since(last, upto), None, "{last} {upto}");
     }
     disk.remove(&at("log.5")).unwrap();
-    assert_eq!(since(3, 7, u64::MAX), None);
+    assert_eq!(since(3, 7), None);
 }
 
 #[test]
@@ -198,8 +217,10 @@ fn lost_end_of_an_epoch_is_a_gap() {
         log.append(only(zxid), &create(zxid)).unwrap();
         log.roll().unwrap();
     }
-    let found = || read_range(&disk, Path::new(DIR), Zxid(3), Zxid(next), u64::MAX).unwrap();
+    let found = || zxids_upto(&disk, &mut LogCursor::after(Zxid(3)), next);
     assert_eq!(found().map(|found| found.len()), Some(2));
     disk.remove(&at("log.4")).unwrap();
+    assert_eq!(found(), None);
+    disk.remove(&at("log.3")).unwrap();
     assert_eq!(found(), None);
 }

@@ -318,6 +318,18 @@ impl Leader {
         self.learners.send_history(server, (commit_point, new_leader), history, ctx);
     }
 
+    /// Sends a learner what follows its transfer.
+    pub(crate) fn handle_transfer_sent<P: Clone>(
+        &mut self,
+        server: ServerId,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        if self.learners.end_transfer(server, ctx.now_ms) {
+            self.sync_learner(server, history, ctx);
+        }
+    }
+
     /// Records that a learner's synchronization has advanced. Extends the phase deadline if a
     /// quorum is synchronized or still making progress.
     pub(crate) fn handle_sync_progress<P>(&mut self, server: ServerId, ctx: &Context<'_, P>) {

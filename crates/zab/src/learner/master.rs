@@ -144,9 +144,32 @@ impl ObserverMaster {
             return Err(PeerFault::AheadOfMaster);
         }
         self.observers.record_position(from, last, is_standalone_zxid(last));
-        let new_leader = Packet::NewLeader(epoch, Some(ctx.config.committed().clone()));
-        self.observers.send_history(from, (committed, new_leader), history, ctx);
+        self.send_history(from, epoch, history, ctx);
         Ok(())
+    }
+
+    /// Sends an observer what follows its transfer.
+    pub(crate) fn handle_transfer_sent<P: Clone>(
+        &mut self,
+        observer: ServerId,
+        epoch: Epoch,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        if self.observers.end_transfer(observer, ctx.now_ms) {
+            self.send_history(observer, epoch, history, ctx);
+        }
+    }
+
+    fn send_history<P: Clone>(
+        &mut self,
+        observer: ServerId,
+        epoch: Epoch,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        let new_leader = Packet::NewLeader(epoch, Some(ctx.config.committed().clone()));
+        self.observers.send_history(observer, (history.committed(), new_leader), history, ctx);
     }
 
     /// Passes on the transactions that have been committed after `since`. `change` is the zxid of a

@@ -99,6 +99,8 @@ pub(crate) struct Learner {
     phase: Phase,
     /// The leader's commit point. It is applied once the epoch is established.
     committed: Zxid,
+    /// The commit point that DIFF has announced.
+    diff_upto: Zxid,
     /// The proposals to acknowledge once the epoch is established, unless this server observes.
     pending_acks: PendingAcks,
     /// The epoch in which this server's data is unusable, so that it asks for a snapshot.
@@ -131,6 +133,7 @@ impl Learner {
             link: LeaderLink { is_observer, due_ms, ..link },
             phase: Phase::AwaitingLeaderInfo,
             committed: Zxid::ZERO,
+            diff_upto: Zxid::ZERO,
             pending_acks: PendingAcks::default(),
             needs_snapshot_in,
         }
@@ -184,7 +187,7 @@ impl Learner {
                 mutant!(EpochBeforeHistory, ctx.save_current_epoch(self.link.epoch));
                 // A Java leader sends the start of its epoch if nothing is committed in it yet.
                 // Missing transactions come with their own COMMIT.
-                self.committed = commit_point.min(history.last());
+                (self.committed, self.diff_upto) = (commit_point.min(history.last()), commit_point);
             }
             (Phase::AwaitingSync, Packet::Trunc(to)) => self.handle_trunc(to, history, ctx)?,
             (Phase::AwaitingSync, Packet::Snap(at)) if at >= Zxid::ZERO => {
@@ -454,6 +457,23 @@ impl Learner {
             self.pending_acks.drop_upto(zxid);
         }
         Ok(())
+    }
+
+    /// Commits before NEWLEADER, if the leader has committed a transaction of its own epoch. That
+    /// proves the epoch to be established, and so all of its history to be committed.
+    pub(crate) fn commit_early<P: Clone>(
+        &self,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        let is_established = self.committed.max(self.diff_upto) > self.link.epoch.start_zxid();
+        if self.phase == Phase::ReceivingDiff
+            && is_established
+            && self.committed > history.applied()
+        {
+            history.commit(self.committed);
+            ctx.effects.push_back(Effect::Commit(self.committed));
+        }
     }
 
     /// Saves `currentEpoch` once the whole history is durable.

@@ -6,7 +6,7 @@
 //! - `currentEpoch` takes a new value only once that is durable, and never falls.
 //! - The previous history is kept until a received snapshot is installed.
 
-use base::Epoch;
+use base::{Epoch, ServerId};
 
 use super::Peer;
 use super::role::Role;
@@ -63,5 +63,23 @@ impl<P: Clone> Peer<P> {
             assert!(self.replaced.is_none(), "a second snapshot is staged over the first");
             self.replaced = Some(core::mem::replace(&mut self.history, new_history));
         }
+    }
+
+    pub(super) fn handle_transfer_sent(&mut self, now_ms: i64, server: ServerId) {
+        self.with_role(now_ms, |role, history, ctx| {
+            if let Role::Leading(leader) = role {
+                leader.handle_transfer_sent(server, history, ctx);
+            } else if let Role::Following(follower) = role {
+                follower.master.handle_transfer_sent(server, follower.link.epoch, history, ctx);
+            }
+        });
+    }
+
+    pub(super) fn handle_history_full(&mut self, now_ms: i64) {
+        self.with_role(now_ms, |role, history, ctx| {
+            if let Role::Learning(learner) = role {
+                learner.commit_early(history, ctx);
+            }
+        });
     }
 }

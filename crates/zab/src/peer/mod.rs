@@ -374,6 +374,8 @@ impl<P: Clone> Peer<P> {
                     follower.master.record_activity(server, now_ms);
                 }
             }),
+            Input::TransferSent(server) => self.handle_transfer_sent(now_ms, server),
+            Input::HistoryFull => self.handle_history_full(now_ms),
             Input::SnapshotReceived(snapshot) => self.handle_snapshot_received(snapshot),
             Input::Shutdown => self.handle_shutdown(now_ms),
             Input::Resync => self.handle_resync(now_ms),

@@ -23,6 +23,7 @@ fn leader() -> Peer<u32> {
         Input::AcceptedEpochSaved(Epoch(2)),
         received(Packet::AckEpoch { current: Some(Epoch::ZERO), last: Zxid::ZERO }),
         Input::CurrentEpochSaved(Epoch(2)),
+        Input::TransferSent(FOLLOWER),
         received(Packet::Ack(Epoch(2).start_zxid())),
     ] {
         peer.handle(0, input);

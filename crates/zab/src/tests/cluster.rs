@@ -43,6 +43,8 @@ impl DiskOp {
 pub(super) enum Frame {
     Packet(Packet<u32>),
     Snapshot(Zxid, Log),
+    /// Ends a transfer. Its arrival is reported to the sender.
+    TransferEnd,
 }
 
 /// One server: its disk, and its volatile state while it runs.
@@ -183,11 +185,21 @@ pub(super) struct Cluster {
 fn sync_frames(mut state: Log, at: Zxid, since: Option<Zxid>) -> Vec<Frame> {
     let since = since.filter(|since| since.0 % 2 == 0);
     match since.and_then(|since| state.iter().position(|(zxid, _)| *zxid == since)) {
-        Some(index) => {
-            Packet::diff_packets(state.split_off(index + 1), at).map(Frame::Packet).collect()
-        }
-        None => Vec::from([Frame::Packet(Packet::Snap(at)), Frame::Snapshot(at, state)]),
+        Some(index) => [Frame::Packet(Packet::Diff(at))]
+            .into_iter()
+            .chain(log_frames(state.split_off(index + 1)))
+            .collect(),
+        None => Vec::from([
+            Frame::Packet(Packet::Snap(at)),
+            Frame::Snapshot(at, state),
+            Frame::TransferEnd,
+        ]),
     }
+}
+
+fn log_frames(log: Log) -> impl Iterator<Item = Frame> {
+    let packets = log.into_iter().flat_map(|(zxid, txn)| Packet::committed(zxid, txn));
+    packets.map(Frame::Packet).chain([Frame::TransferEnd])
 }
 
 fn truncate(log: &mut Log, to: Zxid) {
@@ -408,7 +420,12 @@ impl Cluster {
         let names_successor = |frame: &Frame| matches!(frame, Frame::Packet(Packet::CommitAndActivate(_, next)) if *next != leader);
         if by == Some(leader) && unread.iter().any(names_successor) {
             let packets = unread.into_iter().take_while(|it| matches!(it, Frame::Packet(_)));
-            packets.for_each(|frame| self.receive(leader, learner, frame));
+            for frame in packets {
+                // A learner that has dialed again reads nothing more from the old link.
+                if self.servers[&learner].link.is_none() {
+                    self.receive(leader, learner, frame);
+                }
+            }
         }
         for (end, other) in [(learner, leader), (leader, learner)] {
             if by != Some(end) {
@@ -451,6 +468,11 @@ impl Cluster {
                     sync_frames(state, at, since)
                         .into_iter()
                         .for_each(|sent| self.send(id, to, sent));
+                }
+                Effect::SendLog { to, since, upto } => {
+                    let mut log = server.written.clone();
+                    log.retain(|(zxid, _)| since < *zxid && *zxid <= upto);
+                    log_frames(log).for_each(|sent| self.send(id, to, sent));
                 }
                 Effect::Disconnect(on, _) => {
                     self.cut_link(id, on, Some(id));
@@ -668,8 +690,13 @@ impl Cluster {
                 {
                     self.handle(to, Input::ReconfigProposed(from, next.clone()));
                 }
+                let is_full = matches!(packet, Packet::Commit(zxid) if zxid.0 % 2 == 0);
                 self.handle(to, Input::Received(from, packet));
+                if is_full {
+                    self.handle(to, Input::HistoryFull);
+                }
             }
+            Frame::TransferEnd => self.handle(from, Input::TransferSent(to)),
             Frame::Snapshot(at, log) => {
                 let server = self.servers.get_mut(&to).unwrap();
                 if let Some(state) = server.awaited_snapshot.take_if(|state| state.zxid == at) {

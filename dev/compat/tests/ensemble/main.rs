@@ -3,6 +3,7 @@
 
 mod addresses;
 mod backups;
+mod catch_up;
 mod clickhouse;
 mod curator;
 mod deployments;

@@ -49,6 +49,8 @@ pub(crate) enum HostEffect {
     Send(PeerLink, PeerMessage),
     /// Brings a learner, whose log may end at the zxid, up to the snapshot.
     SyncLearner(Option<PeerLink>, Option<Zxid>, LiveSnapshot),
+    /// Sends a learner the log after the first zxid, up to the second.
+    SendLog(PeerLink, Zxid, Zxid),
     Close(PeerLink),
     /// An effect that needs no link.
     Core(Effect),
@@ -136,9 +138,13 @@ impl Shell for SimShell {
                 self.effects
                     .extend(self.links.get(to).map(|link| HostEffect::Send(*link, message)));
             }
-            Effect::SendSnapshot { to, since, view } => {
+            Effect::SendSnapshot { to, since, view, .. } => {
                 let (snapshot, link) = (LiveSnapshot::new(&self.shared, view), self.links.get(to));
                 self.effects.push_back(HostEffect::SyncLearner(link.copied(), since, snapshot));
+            }
+            Effect::SendLog { to, since, upto } => {
+                self.effects
+                    .extend(self.links.get(to).map(|link| HostEffect::SendLog(*link, since, upto)));
             }
             Effect::ReceiveSnapshot(position) => self.expected_snapshot = Some(position),
             Effect::StartElection(_) => {

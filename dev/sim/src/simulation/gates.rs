@@ -88,6 +88,7 @@ fn kind(event: &PeerEvent) -> String {
         PeerEvent::Message(_, _, message) => format!("{message:?}"),
         PeerEvent::Vote(..) => "Vote".into(),
         PeerEvent::Snapshot(..) => "Snapshot".into(),
+        PeerEvent::TransferEnd(..) => "TransferEnd".into(),
         PeerEvent::Closed(..) => "Closed".into(),
         PeerEvent::Part(..) | PeerEvent::Unreachable(_) | PeerEvent::ConnectResult { .. } => {
             String::new()

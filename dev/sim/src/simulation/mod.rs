@@ -24,6 +24,7 @@ mod peers;
 mod reconfig;
 mod scripted;
 mod servers;
+mod transfers;
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -4,13 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use base::{Epoch, Prng, ServerId, Zxid};
-use bytes::Bytes;
-use engine::{Attempt, LiveSnapshot};
+use engine::Attempt;
 use node::zab::{
     ElectionCause, Input as ZabInput, LeaderLostReason, Notification, Packet, StepDownReason,
 };
 use node::{Effect, PeerInput, PeerMessage, ServerMode};
-use storage::{EpochFile, SnapshotSource, send_snapshot};
+use storage::{EpochFile, LogCursor};
 use wire::{ElectionNotification, Limits, Packets};
 
 use super::gates::Gates;
@@ -46,6 +45,8 @@ pub(super) enum PeerEvent {
     /// A part of the next message has arrived.
     Part(usize, PeerLink),
     Snapshot(usize, PeerLink, Vec<u8>),
+    /// Follows a transfer to the learner, whose host returns it, as TCP acknowledges data.
+    TransferEnd(usize, PeerLink),
     Closed(usize, PeerLink),
 }
 
@@ -59,6 +60,7 @@ impl PeerEvent {
             | PeerEvent::Message(host, ..)
             | PeerEvent::Snapshot(host, ..)
             | PeerEvent::Part(host, _)
+            | PeerEvent::TransferEnd(host, _)
             | PeerEvent::Closed(host, _) => *host,
         }
     }
@@ -68,6 +70,7 @@ impl PeerEvent {
         match self {
             PeerEvent::Message(_, link, _)
             | PeerEvent::Part(_, link)
+            | PeerEvent::TransferEnd(_, link)
             | PeerEvent::Snapshot(_, link, _)
             | PeerEvent::Closed(_, link) => Some(*link),
             PeerEvent::Vote(..) | PeerEvent::Unreachable(_) | PeerEvent::ConnectResult { .. } => {
@@ -90,7 +93,9 @@ pub(super) struct Peers {
     /// By receiver: a snapshot and the events after it, held until the core asks for the snapshot.
     unread: BTreeMap<usize, VecDeque<PeerEvent>>,
     /// The arrival time of the last message, by sender and receiver.
-    last_us: BTreeMap<Ends, u64>,
+    pub(super) last_us: BTreeMap<Ends, u64>,
+    /// By link number: where the next transfer from the log starts.
+    pub(super) log_cursors: BTreeMap<u64, LogCursor>,
     /// The last vote sent, by sender and receiver.
     pub(super) votes: BTreeMap<Ends, Notification>,
     /// The election connections, with the smaller index first. Empty if the membership is fixed.
@@ -126,6 +131,7 @@ impl Peers {
             count: 0,
             unread: BTreeMap::new(),
             last_us: BTreeMap::new(),
+            log_cursors: BTreeMap::new(),
             votes: BTreeMap::new(),
             election_links: BTreeSet::new(),
             blocked_until_us: BTreeMap::new(),
@@ -261,8 +267,9 @@ impl Simulation {
                     );
                 }
                 Some(HostEffect::SyncLearner(Some(link), since, snapshot)) => {
-                    self.sync_learner((server, link.peer_of(server)), link, since, snapshot);
+                    self.sync_learner(link, since, snapshot);
                 }
+                Some(HostEffect::SendLog(link, since, upto)) => self.send_log(link, since, upto),
                 Some(HostEffect::SyncLearner(None, ..)) => {}
                 Some(HostEffect::Close(link)) => {
                     self.send_to_peer(
@@ -391,34 +398,6 @@ impl Simulation {
         } else {
             let result = self.checker.deliveries.on_learner(epoch.into(), last);
             self.checker.record_result(server, result);
-        }
-    }
-
-    /// Sends a learner the missing transactions from the log, or else a snapshot.
-    fn sync_learner(
-        &mut self,
-        (server, to): Ends,
-        link: PeerLink,
-        since: Option<Zxid>,
-        mut snapshot: LiveSnapshot,
-    ) {
-        let Some(process) = &self.hosts[server].process else { return };
-        let (at, directory) = (snapshot.view().last_zxid(), &process.shell.shared.directory);
-        let since = since.filter(|_| !self.profile.forces_snapshots);
-        let missing = since.and_then(|since| directory.read_log_range(since, at, u64::MAX).ok()?);
-        let mut bytes = Vec::new();
-        let is_sent = missing.is_none() && send_snapshot(&mut snapshot, &mut bytes).is_ok();
-        drop(snapshot);
-        let mut send = |event| self.send_to_peer(server, to, event);
-        let message = |packet| PeerEvent::Message(server, link, PeerMessage::Zab(packet));
-        if let Some(missing) = missing {
-            let missing = missing.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
-            Packet::diff_packets(missing, at).map(message).for_each(send);
-        } else if is_sent {
-            send(message(Packet::Snap(at)));
-            send(PeerEvent::Snapshot(server, link, bytes));
-            // The transfer occupies the link, which delays later messages.
-            *self.peers.last_us.entry((server, to)).or_default() += self.peers.prng.below(20_000);
         }
     }
 
@@ -570,6 +549,13 @@ impl Simulation {
             }
             PeerEvent::Message(_, link, message) => {
                 links.is_current(peer, &link).then(|| PeerInput::Message(peer, message))
+            }
+            PeerEvent::TransferEnd(from, link) if link.hosts.0 == server => {
+                self.send_to_peer(server, from, PeerEvent::TransferEnd(server, link));
+                None
+            }
+            PeerEvent::TransferEnd(_, link) => {
+                zab(ZabInput::TransferSent(peer)).filter(|_| links.is_current(peer, &link))
             }
             PeerEvent::Part(_, link) => {
                 zab(ZabInput::Receiving(peer)).filter(|_| links.is_current(peer, &link))

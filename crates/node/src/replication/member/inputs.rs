@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use base::{Capabilities, Now, ServerId, SessionId};
 use tree::Tree;
 use wire::{LeaseId, LeaseRequest, LogEntry, SessionTouch, Txn};
-use zab::{Input, Packet, PeerFault, QuorumConfig};
+use zab::{Input, Packet, PeerFault, QuorumConfig, Retention};
 
 use super::QuorumMember;
 use crate::replication::message::{identity_input, notification_input, parse_config};
@@ -138,6 +138,14 @@ impl QuorumMember {
             && self.peer.followed_leader().is_none()
         {
             self.leader_capabilities = announced.intersection(Capabilities::SUPPORTED);
+        } else if let Packet::Proposal(_, entry) = &packet
+            && self.peer.syncs_with() == Some(from)
+        {
+            self.synced = (self.synced.0 + 1, self.synced.1 + entry.len());
+            let Retention { count, bytes } = self.peer.history().retention();
+            if self.synced.0 > count || self.synced.1 > bytes / 4 {
+                self.handle_zab_input(role, now, Input::HistoryFull);
+            }
         }
         match check_packet(tree, self, &packet) {
             PacketCheck::Valid => {}

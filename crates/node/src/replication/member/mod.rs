@@ -102,6 +102,8 @@ pub(crate) struct QuorumMember {
     /// one.
     inherits_id: bool,
     tree_stage: TreeStage,
+    /// The number and the size of the transactions that the current synchronization has brought.
+    synced: (usize, usize),
     /// When the next [`PeerMessage::SyncHeartbeat`] may be sent, on the monotonic clock.
     next_heartbeat_ms: i64,
     /// The start zxid of the serving epoch. Java servers show it to clients as if it were a
@@ -159,6 +161,7 @@ impl QuorumMember {
             was_unattributed: false,
             inherits_id: false,
             tree_stage: TreeStage::Loaded,
+            synced: (0, 0),
             next_heartbeat_ms: 0,
             epoch_start: Zxid::ZERO,
             leader_capabilities: Capabilities::NONE,
@@ -221,7 +224,7 @@ impl QuorumMember {
         self.queue.retain(|queued| {
             let (Queued::Apply(ApplyStep::Tree(TreeStep::SendSnapshot(to, _)))
             | Queued::Send(to, _)
-            | Queued::Shell(Effect::Disconnect(to, _))) = queued
+            | Queued::Shell(Effect::Disconnect(to, _) | Effect::SendLog { to, .. })) = queued
             else {
                 return true;
             };
@@ -305,6 +308,10 @@ impl QuorumMember {
         use zab::Effect as Zab;
         while let Some(effect) = self.peer.poll_effect() {
             let queued = match effect {
+                Zab::Commit(zxid) if self.apply_to_staged(zxid) => continue,
+                Zab::SendLog { to, since, upto } => {
+                    Queued::Shell(Effect::SendLog { to, since, upto })
+                }
                 Zab::Commit(zxid) => Queued::Apply(ApplyStep::Commit(zxid)),
                 Zab::SendSnapshot { to, since, .. } => {
                     Queued::Apply(ApplyStep::Tree(TreeStep::SendSnapshot(to, since)))

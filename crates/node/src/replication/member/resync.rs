@@ -26,6 +26,7 @@ impl QuorumMember {
             self.is_blank = is_blank(tree);
         }
         self.was_unattributed |= self.peer.identity_report().is_some_and(|it| it.is_unattributed());
+        self.synced = (0, 0);
         self.handle_zab_input(role, now, Input::Connected(leader));
     }
 

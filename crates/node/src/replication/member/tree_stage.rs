@@ -10,11 +10,12 @@ use core::mem;
 
 use base::{Now, Zxid, mutant};
 use tree::Tree;
+use wire::LogEntry;
 use zab::{ElectionCause, Input, LeaderLostReason, LogPosition};
 
 use super::QuorumMember;
 use crate::replication::divergence::epoch_start_digest;
-use crate::replication::{DiskOp, Effect, PeerMessage, Reload, Role, TreeStep};
+use crate::replication::{DiskOp, Effect, Entry, PeerMessage, Reload, Role, TreeStep};
 
 pub(super) enum TreeStage {
     Loaded,
@@ -48,7 +49,14 @@ impl QuorumMember {
                     // files.
                     self.push_effect(Effect::Send(to, PeerMessage::Resync));
                 }
-                self.push_effect(Effect::SendSnapshot { to, since, view: tree.view() });
+                let is_in_epoch =
+                    self.peer.serving_epoch().is_some_and(|it| tree.last_zxid() > it.start_zxid());
+                self.push_effect(Effect::SendSnapshot {
+                    to,
+                    since,
+                    is_in_epoch,
+                    view: tree.view(),
+                });
             }
             TreeStep::Truncate(to) => {
                 let needs_reload = tree.last_zxid() > to.zxid;
@@ -88,6 +96,20 @@ impl QuorumMember {
             "a tree is staged while another replaces the current one"
         );
         self.tree_stage = TreeStage::Staged { tree, freed: self.freed_zxid() };
+    }
+
+    /// Applies committed transactions to the staged tree. Returns false if there is none. No client
+    /// sees that tree, so this needs no lock and triggers no watch.
+    pub(super) fn apply_to_staged(&mut self, upto: Zxid) -> bool {
+        let TreeStage::Staged { tree, .. } = &mut self.tree_stage else { return false };
+        let entries = self.peer.history().after(tree.last_zxid());
+        for (_, entry) in entries.take_while(|(zxid, _)| *zxid <= upto) {
+            let entry = LogEntry::decode(entry, tree.options().limits);
+            let entry = entry.expect("a transaction is decoded before it is logged");
+            tree.apply(&entry.header, &entry.txn, &mut |_| {});
+        }
+        self.peer.record_applied(upto, Entry::len);
+        true
     }
 
     /// Puts a reloaded tree in place, if one waits.

@@ -11,17 +11,19 @@
 //!   one (ZOOKEEPER-4394).
 //! - A learner's acknowledged zxid and ping only rise.
 
+mod catch_up;
+
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use base::{Capabilities, Epoch, ServerId, Zxid, mutant};
 
+use self::catch_up::Transfer;
 use super::is_standalone_zxid;
 use crate::context::Context;
-use crate::contract::{Effect, PeerFault};
+use crate::contract::PeerFault;
 use crate::detector::{LagWatch, is_learner_unheard};
-use crate::history::{History, SyncMode};
 use crate::identity::{Identity, IdentityReport, Roster};
 use crate::packet::{FailoverStatus, KEEPALIVE, LearnerInfo, Packet, PingSeq, TreeCheck};
 
@@ -76,6 +78,8 @@ pub(crate) struct LearnerProgress {
     /// True if the learner's zxids name other transactions than this server's: they come from its
     /// own standalone run, or its tree has diverged.
     has_other_history: bool,
+    /// The last transfer, until the learner is sent the rest of its history.
+    transfer: Option<Transfer>,
     /// The commit point up to which the learner was synchronized. Once set, the learner is sent all
     /// later transactions.
     sent_upto: Option<Zxid>,
@@ -342,12 +346,14 @@ impl LearnerSet {
         self.send_identity(server, ctx);
     }
 
-    /// Sends the identity to the learners that have their history, if it has changed.
+    /// Sends the identity to the learners that get this server's data, if it has changed.
     pub(crate) fn announce_identity<P>(&mut self, ctx: &mut Context<'_, P>) {
         let own = ctx.identity.as_ref().and_then(|state| state.own());
         if own != self.announced.as_ref() {
             self.announced = own.cloned();
-            self.receivers().for_each(|(server, _)| self.send_identity(server, ctx));
+            let enrolled =
+                self.iter().filter(|(_, it)| it.sent_upto.is_some() || it.transfer.is_some());
+            enrolled.for_each(|(server, _)| self.send_identity(server, ctx));
         }
     }
 
@@ -375,72 +381,6 @@ impl LearnerSet {
         if let Some(learner) = self.learners.get_mut(&server) {
             learner.last = Some(last);
             learner.has_other_history |= was_standalone;
-        }
-    }
-
-    /// Sends DIFF, TRUNC or SNAP and the missing transactions, as committed up to `commit_point`,
-    /// and `new_leader`. Sends nothing if the learner's position is unknown or it has been sent its
-    /// history already.
-    pub(crate) fn send_history<P: Clone>(
-        &mut self,
-        server: ServerId,
-        (commit_point, new_leader): (Zxid, Packet<P>),
-        history: &History<P>,
-        ctx: &mut Context<'_, P>,
-    ) {
-        let Some(&LearnerProgress { last: Some(last), sent_upto: None, feed, .. }) =
-            self.learners.get(&server)
-        else {
-            return;
-        };
-        self.enroll(server, feed, ctx);
-        let Some(learner) = self.learners.get_mut(&server) else { return };
-        learner.sent_upto = Some(commit_point);
-        let mode = if learner.has_other_history {
-            SyncMode::Snap
-        } else {
-            history.sync_mode(last, commit_point)
-        };
-        mutant!(
-            DiffInsteadOfTrunc,
-            let mode = if let SyncMode::Trunc(to) = mode { SyncMode::Diff(to) } else { mode }
-        );
-        let from = match mode {
-            SyncMode::Diff(from) => {
-                ctx.send(server, Packet::Diff(commit_point));
-                from
-            }
-            SyncMode::Trunc(to) => {
-                ctx.send(server, Packet::Trunc(to));
-                to
-            }
-            SyncMode::Snap => {
-                learner.catch_up_ping = Some(PingSeq::MAX);
-                let at = history.applied();
-                let is_prefix = !learner.has_other_history && history.may_have_logged(last);
-                let since = is_prefix.then_some(last);
-                ctx.effects.push_back(Effect::SendSnapshot { to: server, at, since });
-                mutant!(SnapOmitsLaterTxns, let at = history.last());
-                at
-            }
-        };
-        mutant!(DiffHasGap, let from = history.after(from).next().map_or(from, |it| it.0));
-        let (mut new_leader, change) =
-            (Some(new_leader), ctx.config.pending().map(|it| it.version));
-        for (zxid, txn) in history.after(from) {
-            if *zxid <= commit_point {
-                ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
-                ctx.send(server, Packet::Commit(*zxid));
-            } else if learner.feed == Feed::Proposals {
-                // NEWLEADER replaces the learner's pending configuration, so it must come first.
-                if let Some(new_leader) = new_leader.take_if(|_| change == Some(*zxid)) {
-                    ctx.send(server, new_leader);
-                }
-                ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
-            }
-        }
-        if let Some(new_leader) = new_leader {
-            ctx.send(server, new_leader);
         }
     }
 

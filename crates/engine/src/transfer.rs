@@ -1,0 +1,60 @@
+//! Streams transactions from the log on disk to a learner.
+
+use std::io;
+
+use base::Zxid;
+use bytes::Bytes;
+use node::Entry;
+use node::zab::Packet;
+use storage::{Error, LogCursor};
+
+use crate::shared::Shared;
+
+impl Shared {
+    /// Returns where the DIFF for a learner at `since` starts, if the log has all of it up to `upto`
+    /// and its size in bytes `is_acceptable`. It is read whole, because a DIFF that has begun cannot
+    /// turn into a snapshot.
+    ///
+    /// # Errors
+    /// Returns an error if the log cannot be read.
+    pub fn find_diff(
+        &self,
+        since: Zxid,
+        upto: Zxid,
+        is_acceptable: &dyn Fn(u64) -> bool,
+    ) -> Result<Option<LogCursor>, Error> {
+        // Only the transaction itself proves that the learner's log is a prefix of this one.
+        let found =
+            self.directory.read_log_range(LogCursor::after(since), since, &mut |_, _| false);
+        let (Some(start), mut bytes) = (found?, 0) else { return Ok(None) };
+        let end = self.directory.read_log_range(start, upto, &mut |_, entry| {
+            bytes += entry.len() as u64;
+            is_acceptable(bytes)
+        });
+        Ok(end?.map(|_| start))
+    }
+
+    /// Sends the transactions from `cursor` up to `upto` as committed. Returns the cursor after them.
+    ///
+    /// # Errors
+    /// Returns an error if `send` fails, or if the log lacks any or cannot be read.
+    pub fn send_log(
+        &self,
+        cursor: LogCursor,
+        upto: Zxid,
+        send: &mut dyn FnMut(Packet<Entry>) -> io::Result<()>,
+    ) -> io::Result<LogCursor> {
+        let mut sent = Ok(());
+        let end = self.directory.read_log_range(cursor, upto, &mut |zxid, entry| {
+            let packets = Packet::committed(zxid, Bytes::copy_from_slice(entry));
+            sent = packets.into_iter().try_for_each(&mut *send);
+            sent.is_ok()
+        });
+        sent?;
+        end.map_err(io::Error::other)?.ok_or_else(|| {
+            io::Error::other(
+                "the transaction log lacks what the learner needs next; it starts over",
+            )
+        })
+    }
+}

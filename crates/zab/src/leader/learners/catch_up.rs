@@ -1,0 +1,146 @@
+//! Sends a learner the history that it lacks.
+//!
+//! What the in-memory history does not have goes in *transfers*, which the caller streams from the
+//! tree or from the log on disk. The first is a snapshot or a DIFF. Each further one has what was
+//! committed during the one before, so they shrink as long as the link outruns the writes.
+//!
+//! # Invariants
+//! - Transactions are queued for a learner only from its last transfer on.
+//! - A further transfer has only committed transactions.
+
+use base::{ServerId, Zxid, mutant};
+
+use super::{Feed, LearnerProgress, LearnerSet};
+use crate::context::Context;
+use crate::contract::Effect;
+use crate::history::{History, SyncMode};
+use crate::packet::{Packet, PingSeq};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Transfer {
+    /// The last zxid that it includes.
+    upto: Zxid,
+    started_ms: i64,
+    is_sent: bool,
+}
+
+impl LearnerProgress {
+    /// Sends DIFF or TRUNC, and returns the zxid after which the in-memory history continues.
+    /// Returns `None` if a transfer starts instead.
+    fn begin_sync<P: Clone>(
+        &mut self,
+        server: ServerId,
+        commit_point: Zxid,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) -> Option<Zxid> {
+        let last = self.last?;
+        let mode = if self.has_other_history {
+            SyncMode::Snap
+        } else {
+            history.sync_mode(last, commit_point)
+        };
+        mutant!(
+            DiffInsteadOfTrunc,
+            let mode = if let SyncMode::Trunc(to) = mode { SyncMode::Diff(to) } else { mode }
+        );
+        match mode {
+            SyncMode::Diff(from) => {
+                ctx.send(server, Packet::Diff(commit_point));
+                Some(from)
+            }
+            SyncMode::Trunc(to) => {
+                ctx.send(server, Packet::Trunc(to));
+                Some(to)
+            }
+            SyncMode::Snap => {
+                self.catch_up_ping = Some(PingSeq::MAX);
+                let at = history.applied();
+                let is_prefix = !self.has_other_history && history.may_have_logged(last);
+                let since = is_prefix.then_some(last);
+                ctx.effects.push_back(Effect::SendSnapshot { to: server, at, since });
+                mutant!(SnapOmitsLaterTxns, let at = history.last());
+                self.transfer = Some(Transfer { upto: at, started_ms: ctx.now_ms, is_sent: false });
+                None
+            }
+        }
+    }
+
+    /// Goes on after a transfer. Returns the zxid after which the in-memory history continues, or
+    /// `None` if another transfer must end first.
+    fn continue_sync<P: Clone>(
+        &mut self,
+        server: ServerId,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) -> Option<Zxid> {
+        let Transfer { upto: since, started_ms, .. } = self.transfer.take_if(|it| it.is_sent)?;
+        if since >= history.base() {
+            return Some(since);
+        }
+        let upto = history.committed().min(history.persisted()).max(history.base());
+        ctx.effects.push_back(Effect::SendLog { to: server, since, upto });
+        // A short history under heavy load may never reach back far enough. But after a quick
+        // transfer the next one is small, so little is queued during it.
+        if ctx.now_ms - started_ms < ctx.timing.tick_ms / 2 {
+            return Some(upto);
+        }
+        self.transfer = Some(Transfer { upto, started_ms: ctx.now_ms, is_sent: false });
+        None
+    }
+}
+
+impl LearnerSet {
+    /// Records that a transfer is sent. Returns true if the owner must call
+    /// [`LearnerSet::send_history`] again.
+    pub(crate) fn end_transfer(&mut self, server: ServerId, now_ms: i64) -> bool {
+        self.record_activity(server, now_ms);
+        let transfer = self.learners.get_mut(&server).and_then(|it| it.transfer.as_mut());
+        transfer.map(|transfer| transfer.is_sent = true).is_some()
+    }
+
+    /// Starts the next transfer, or sends the missing transactions, as committed up to
+    /// `commit_point`, and `new_leader`. Sends nothing if the learner's position is unknown, during
+    /// a transfer, or if it has been sent its history already.
+    pub(crate) fn send_history<P: Clone>(
+        &mut self,
+        server: ServerId,
+        (commit_point, new_leader): (Zxid, Packet<P>),
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        let Some(&LearnerProgress { last: Some(_), sent_upto: None, feed, transfer, .. }) =
+            self.learners.get(&server)
+        else {
+            return;
+        };
+        if transfer.is_none() {
+            self.enroll(server, feed, ctx);
+        }
+        let Some(learner) = self.learners.get_mut(&server) else { return };
+        let from = match transfer {
+            None => learner.begin_sync(server, commit_point, history, ctx),
+            Some(_) => learner.continue_sync(server, history, ctx),
+        };
+        let Some(from) = from else { return };
+        learner.sent_upto = Some(commit_point);
+        mutant!(DiffHasGap, let from = history.after(from).next().map_or(from, |it| it.0));
+        let (mut new_leader, change) =
+            (Some(new_leader), ctx.config.pending().map(|it| it.version));
+        for (zxid, txn) in history.after(from) {
+            if *zxid <= commit_point {
+                ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
+                ctx.send(server, Packet::Commit(*zxid));
+            } else if learner.feed == Feed::Proposals {
+                // NEWLEADER replaces the learner's pending configuration, so it must come first.
+                if let Some(new_leader) = new_leader.take_if(|_| change == Some(*zxid)) {
+                    ctx.send(server, new_leader);
+                }
+                ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
+            }
+        }
+        if let Some(new_leader) = new_leader {
+            ctx.send(server, new_leader);
+        }
+    }
+}
