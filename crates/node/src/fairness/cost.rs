@@ -57,19 +57,31 @@ fn find<'t>(tree: &'t Tree, body: &[u8]) -> Option<NodeRef<'t>> {
 pub(crate) struct OutputCost {
     read: u16,
     write: u16,
+    /// True once a reply was long enough to have a cost.
+    has_long_replies: bool,
 }
 
 impl OutputCost {
     pub(crate) fn record_reply(&mut self, bytes: usize) {
         self.read = peak(self.read, bytes / REPLY_BYTES);
+        self.has_long_replies |= self.read > 0;
     }
 
     pub(crate) fn record_events(&mut self, events: usize) {
         self.write = peak(self.write, events / EVENTS);
     }
 
-    pub(crate) fn expected(self, op: OpCode) -> usize {
-        if op.is_write() { self.write } else { self.read }.into()
+    /// The cost of the connection's next request. The size of a value takes another lookup, which
+    /// a connection that reads only small ones is spared.
+    #[inline]
+    pub(crate) fn estimate(self, tree: &Tree, op: OpCode, body: &[u8]) -> usize {
+        if self.has_long_replies
+            && op == OpCode::GetData
+            && let Some(node) = find(tree, body)
+        {
+            return 1 + node.data().map_or(0, <[u8]>::len) / REPLY_BYTES;
+        }
+        of_request(tree, op, body).max(if op.is_write() { self.write } else { self.read }.into())
     }
 }
 

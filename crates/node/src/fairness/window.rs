@@ -40,8 +40,8 @@ pub(crate) struct Window {
     /// The cost of all requests so far, and of those that have completed.
     started: u64,
     completed: u64,
-    /// A millisecond, and the cost of the reads that were answered at once in it. They are never in
-    /// flight, and yet take the core's time.
+    /// A millisecond, and the cost of the reads that take the core's time from then on. It falls by
+    /// the smallest window in each millisecond.
     answered: (i64, u64),
     timed: Option<TimedRequest>,
     round_trip_ms: u64,
@@ -91,12 +91,17 @@ impl Window {
 
     /// True if a request of any cost may start.
     pub(crate) fn has_room(&self, now_ms: i64) -> bool {
-        let size = if matches!(self.probe, Probe::Waiting(_)) { self.size } else { 1 };
-        self.in_flight() < size && self.answered_at(now_ms) < self.min
+        !self.is_full() && self.answered_at(now_ms) < self.min
+    }
+
+    /// True if only the completion of a request in flight can make room.
+    pub(crate) fn is_full(&self) -> bool {
+        self.in_flight() >= if matches!(self.probe, Probe::Waiting(_)) { self.size } else { 1 }
     }
 
     fn answered_at(&self, now_ms: i64) -> u64 {
-        if self.answered.0 == now_ms { self.answered.1 } else { 0 }
+        let elapsed_ms = u64::try_from(now_ms - self.answered.0).unwrap_or(0);
+        self.answered.1.saturating_sub(self.min.saturating_mul(elapsed_ms))
     }
 
     /// Records a request that is now in flight.
@@ -113,9 +118,9 @@ impl Window {
         self.started += cost;
     }
 
-    /// Records a request that was answered at once.
+    /// Records the cost of replies that the core writes, at once or after a commit.
     pub(crate) fn record_answered(&mut self, cost: usize, now_ms: i64) {
-        self.answered = (now_ms, self.answered_at(now_ms) + cost as u64);
+        self.answered = (now_ms.max(self.answered.0), self.answered_at(now_ms) + cost as u64);
     }
 
     /// Records the cost that is still in flight. Resizes the window once per round trip.

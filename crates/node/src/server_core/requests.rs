@@ -8,7 +8,6 @@ use crate::client::{
     Candidate, ClientInput, ClientRequest, ClientWrite, Decision, KeptWrite, PendingRequest,
     RequestMeta,
 };
-use crate::fairness::cost;
 use crate::primary::Caller;
 
 impl ServerCore {
@@ -48,7 +47,7 @@ impl ServerCore {
                 let connection = self.connections.get(*conn)?;
                 let candidate = Candidate::new(&connection.state, *op, body, tree);
                 let candidate = Candidate { waited_ms: cx.now.mono_ms - received_ms, ..candidate };
-                let cost = cost::of_request(tree, *op, body).max(connection.output.expected(*op));
+                let cost = connection.output.estimate(tree, *op, body);
                 (*conn, candidate, (cost, connection.requests.len()))
             }
             ClientInput::Connected { state, .. } => {

@@ -57,7 +57,7 @@ impl ServerCore {
     /// When deferred inputs need a tick, because no commit may come to start them.
     pub(super) fn deferred_timeout(&self) -> Option<i64> {
         let next_ms = self.scheduled_at_ms + 1;
-        let has_room = || self.connections.bulk_cost() == 0 || self.window.has_room(next_ms);
+        let has_room = || self.connections.bulk_cost() == 0 || !self.window.is_full();
         (!self.deferred.is_empty() && has_room()).then_some(next_ms)
     }
 
@@ -68,11 +68,19 @@ impl ServerCore {
     }
 
     fn start_bulk(&mut self, cx: &mut Context<'_>, Deferred { input, decision, cost }: Deferred) {
+        let is_read = matches!(input, ClientInput::Requested { op, .. } if !op.is_write());
         let before = self.connections.bulk_cost();
         self.start(cx, input, decision, cost.try_into().unwrap_or(u16::MAX));
         match self.connections.bulk_cost().saturating_sub(before) {
             0 => self.window.record_answered(cost, cx.now.mono_ms),
-            added => self.window.record_started(added, cx.now.mono_ms),
+            added => {
+                self.window.record_started(added, cx.now.mono_ms);
+                if is_read {
+                    // All reads that wait for one commit are answered under the write lock, and
+                    // their replies pile up in memory. So long ones start at half the rate.
+                    self.window.record_answered(2 * (added - 1), cx.now.mono_ms);
+                }
+            }
         }
     }
 }

@@ -110,6 +110,28 @@ fn long_reads_behind_a_write_are_answered_a_few_at_a_time() {
     }
 }
 
+/// Commits that take no time let the window grow without bound.
+#[test]
+fn one_commit_releases_few_long_replies_however_large_the_window_is() {
+    let mut harness = with_connections(2);
+    let get = encoded(&WatchRequest { path: "/".into(), watch: false });
+    set(&mut harness, OTHER, LARGE, 1);
+    let failing = encoded(&SetDataRequest { path: "/none".into(), data: None, version: -1 });
+    for (pairs, commits) in [(1, 5), (60, 100)] {
+        for _ in 0..pairs {
+            send(&mut harness, HEAVY, OpCode::SetData, failing.clone());
+            send(&mut harness, HEAVY, OpCode::GetData, get.clone());
+        }
+        for _ in 0..commits {
+            harness.sleep(1);
+            harness.tick();
+            commit(&mut harness);
+            assert!(harness.client(HEAVY).sent().len() <= 8);
+        }
+        assert!(harness.client(HEAVY).state.gate.is_open());
+    }
+}
+
 #[test]
 fn a_write_costs_the_events_that_it_triggers() {
     let mut harness = with_connections(802);
