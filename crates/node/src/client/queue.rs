@@ -147,6 +147,10 @@ impl RequestQueue {
         totals.load.requests += 1;
         totals.load.bytes += queued.held_bytes();
         totals.bulk_cost += queued.bulk_cost();
+        if self.0.capacity() == 0 {
+            // Most connections never have two requests in flight.
+            self.0.reserve_exact(1);
+        }
         self.0.push_back(queued);
     }
 

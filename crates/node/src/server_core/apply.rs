@@ -200,7 +200,7 @@ impl ServerCore {
         let Some((connection, totals)) = self.connections.get_mut(conn) else { return };
         let meta = *connection.requests.next_write().expect("the waiter's next request is a write");
         let write = connection.requests.pop(totals);
-        if let Some(write) = &write {
+        if let (Some(write), OpCode::Create2 | OpCode::Multi) = (&write, meta.op) {
             write.restore_stats(outcome);
         }
         connection.output.record_events(events);

@@ -167,7 +167,8 @@ impl ServerCore {
         if is_keeper {
             self.check_keeper_write(cx, request.conn);
         }
-        let plain = write.filter(|_| !is_keeper).and_then(WriteRequest::without_create2);
+        let may_have_create2 = matches!(request.meta.op, OpCode::Create2 | OpCode::Multi);
+        let plain = write.filter(|_| may_have_create2).and_then(WriteRequest::without_create2);
         if self.replication.has_member_on_3_4()
             && plain.as_ref().or(write).is_some_and(WriteRequest::is_after_3_4)
         {

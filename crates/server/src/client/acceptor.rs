@@ -217,7 +217,12 @@ pub(crate) async fn serve_clients(
     let start = Rc::new(move |transport, peer, permit| {
         let conn = ConnId(ids.0.fetch_add(1, Ordering::Relaxed));
         if let Some(connection) = init_connection(&context, conn, transport, peer, &buffers) {
-            tokio::task::spawn_local(serve(connection, worker.clone(), handshake_timeout, permit));
+            tokio::task::spawn_local(serve(
+                Box::new(connection),
+                worker.clone(),
+                handshake_timeout,
+                permit,
+            ));
         }
     });
     while let Some(Accepted { socket, peer, permit, secure }) = incoming.recv().await {
@@ -289,8 +294,9 @@ fn init_connection(
     Some(connection)
 }
 
+/// The connection is boxed, because a future stores its arguments twice.
 async fn serve(
-    mut connection: Connection,
+    mut connection: Box<Connection>,
     worker: Rc<RefCell<WorkerContext>>,
     handshake_timeout: Duration,
     permit: ConnectionPermit,

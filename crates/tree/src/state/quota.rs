@@ -37,9 +37,15 @@ pub(crate) fn triggers_recount(request: &WriteRequest<'_>) -> bool {
 }
 
 /// Refuses a limits or stats node on which Java before 3.9.7 fails, at each write or at its start.
+#[inline]
 pub(crate) fn validate(path: &str, data: Option<&[u8]>) -> Result<(), ErrorCode> {
     let below = path.strip_prefix(ROOT).filter(|rest| rest.starts_with('/'));
-    let Some((limited, LIMITS | STATS)) = below.and_then(|it| it.rsplit_once('/')) else {
+    below.map_or(Ok(()), |below| validate_below_root(below, data))
+}
+
+#[cold]
+fn validate_below_root(below: &str, data: Option<&[u8]>) -> Result<(), ErrorCode> {
+    let Some((limited, LIMITS | STATS)) = below.rsplit_once('/') else {
         return Ok(());
     };
     // Java's `split` drops trailing empty parts.
