@@ -17,7 +17,10 @@ use crate::escape::escape_lines;
 use crate::progress::Progress;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The limit on silence. A server writes the whole snapshot before it answers.
+/// The wait for a response. A server writes the whole snapshot before it answers, and shows no
+/// progress meanwhile. Rookeeper gives up by itself just before this.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3660);
+/// The limit on silence at any other time.
 const IO_TIMEOUT: Duration = Duration::from_secs(600);
 /// The size limit of the response's head and of an error's body.
 const TEXT_BYTES_MAX: usize = 16 << 10;
@@ -141,11 +144,14 @@ impl Download<'_> {
         socket.set_write_timeout(Some(IO_TIMEOUT))?;
         let config = ureq::Agent::config_builder().proxy(None).max_redirects(0);
         let config = config.http_status_as_error(false).max_response_header_size(TEXT_BYTES_MAX);
-        agent(config.build(), (self.secure)(socket)?, &self.authorization)
+        let stream = (self.secure)(socket.try_clone()?)?;
+        socket.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
+        let response = agent(config.build(), stream, &self.authorization)
             .get(format!("http://{authority}{commands}/{command}"))
             .header("connection", "close")
             .call()
-            .map_err(|it| explain(it, "no HTTP response; check the port and the URL's scheme"))
+            .map_err(|it| explain(it, "no HTTP response; check the port and the URL's scheme"))?;
+        socket.set_read_timeout(Some(IO_TIMEOUT)).map(|()| response)
     }
 }
 

@@ -67,6 +67,13 @@ impl transport::Transport for Transport {
         let amount = loop {
             match self.stream.read(self.buffers.input_append_buf()) {
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                Err(error)
+                    if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) =>
+                {
+                    return Err(
+                        io::Error::other("timed out waiting for the server; see its log").into()
+                    );
+                }
                 // Hide the kind: ureq takes a reset or truncated TLS for the end of the body.
                 read => break read.map_err(io::Error::other)?,
             }
@@ -77,5 +84,23 @@ impl transport::Transport for Transport {
 
     fn is_open(&mut self) -> bool {
         false
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{TcpListener, TcpStream};
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_silent_server_is_reported_as_a_timeout() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let socket = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        socket.set_read_timeout(Some(Duration::from_millis(1))).unwrap();
+        let agent = agent(Agent::config_builder().proxy(None).build(), Box::new(socket), "");
+        let error = agent.get("http://localhost/").call().unwrap_err();
+        assert!(error.to_string().contains("timed out waiting"), "{error}");
     }
 }
