@@ -4,14 +4,13 @@ use std::path::Path;
 
 use ops::check_path;
 use ops::subtree::{
-    Counters, Skipped, WriteOptions, Znodes, check_movable, check_target_outside, delete_copied,
-    differences, export, lacks_counters, read_subtree, source_versions, ttl_notice, write_subtree,
+    Counters, Skipped, SubtreeReader, WriteOptions, Znodes, check_movable, check_target_outside,
+    delete_copied, export, lacks_counters, read_subtree, source_versions, stream_differences,
+    ttl_notice, write_subtree,
 };
 use rookeeper_client::Client;
-use serde_json::json;
-use tools::{
-    CommandError, CommandResult, eprint_if_terminal, eprint_line, escape_field, print_line,
-};
+use serde_json::{Value, json};
+use tools::{CommandError, CommandResult, eprint_if_terminal, eprint_line, escape_field};
 
 use super::Command;
 use crate::connection::explain_oversized_reply;
@@ -155,19 +154,23 @@ fn rename(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
 
 fn diff(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
-    let (left, skipped) = shell.wait(read_subtree(&client, args.word(1), Counters::All))??;
-    let (right, right_skipped) = match args.value("server") {
-        None => shell.wait(read_subtree(&client, args.word(2), Counters::All))??,
-        Some(servers) => {
-            let other_client = shell.connect_secondary(servers)?;
-            let nodes = shell.wait(read_subtree(&other_client, args.word(2), Counters::All));
-            if let Some(explanation) = explain_oversized_reply(&other_client) {
-                eprint_line(&explanation);
-            }
-            shell.wait(other_client.close())?;
-            nodes??
+    let other_client = args.value("server").map(|it| shell.connect_secondary(it)).transpose()?;
+    let mut differing = Vec::new();
+    let compared = shell.wait(async {
+        let left = SubtreeReader::open(&client, args.word(1), Counters::All).await?;
+        let right_client = other_client.as_ref().unwrap_or(&client);
+        let right = SubtreeReader::open(right_client, args.word(2), Counters::All).await?;
+        let report =
+            |path: &str, how, counters| differing.push(difference_row(path, how, counters));
+        stream_differences([left, right], args.has("counters"), report).await
+    });
+    if let Some(other_client) = other_client {
+        if let Some(explanation) = explain_oversized_reply(&other_client) {
+            eprint_line(&explanation);
         }
-    };
+        shell.wait(other_client.close())?;
+    }
+    let [skipped, right_skipped] = compared??;
     let unreadable = skipped.unreadable + right_skipped.unreadable;
     let (skipped, right_skipped) = (skipped.count, right_skipped.count);
     if skipped + right_skipped > 0 {
@@ -176,40 +179,48 @@ fn diff(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
             "not compared: {skipped} ephemeral or unreadable znodes under {one} and {right_skipped} under {other}"
         ));
     }
-    let differing =
-        differences(&left, &right, args.has("counters")).into_iter().map(|(path, how)| {
-            let shown = if path.is_empty() { "." } else { path };
-            let mut value = json!({ "path": path, "is": how });
-            let row = match how {
-                "left" => format!("< {shown}"),
-                "right" => format!("> {shown}"),
-                "counter" => {
-                    let [one, other] = [&left, &right].map(|side| side[path].counter.unwrap_or(0));
-                    value["counters"] = json!([one, other]);
-                    format!("! {shown} (counter {one} and {other})")
-                }
-                _ => format!("! {shown}"),
-            };
-            (row, value)
-        });
     let output = CommandOutput::rows(differing);
     let differs = !output.lines.is_empty();
     shell.print_output(output);
     if differs { Err(CommandError::new("they differ")) } else { check_complete(shell, unreadable) }
 }
 
+fn difference_row(path: &str, how: &str, [one, other]: [u32; 2]) -> (String, Value) {
+    let shown = if path.is_empty() { "." } else { path };
+    let mut value = json!({ "path": path, "is": how });
+    let row = match how {
+        "left" => format!("< {shown}"),
+        "right" => format!("> {shown}"),
+        "counter" => {
+            value["counters"] = json!([one, other]);
+            format!("! {shown} (counter {one} and {other})")
+        }
+        _ => format!("! {shown}"),
+    };
+    (row, value)
+}
+
 fn export(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let (client, counters) = (shell.client()?, counters(args)?);
-    let (nodes, skipped) = shell.wait(read_subtree(&client, args.word(1), counters))??;
-    let (text, notice) = export::format(&nodes, counters)?;
+    let file = args.words.get(2).filter(|file| *file != "-");
+    let (mut export, mut count) = (export_file::begin(file.map(Path::new), counters), 0_u64);
+    let skipped = shell.wait(async {
+        let mut reader = SubtreeReader::open(&client, args.word(1), counters).await?;
+        while let Some((path, node)) = reader.next().await? {
+            export.push(&path, &node)?;
+            count += 1;
+        }
+        CommandResult::Ok(reader.finish())
+    })??;
+    let notice = export.finish()?;
     report_ttls(shell, &client)?;
-    match args.words.get(2).filter(|file| *file != "-") {
-        None => print_line(&text),
+    match file {
+        None => export_file::print(&mut export).map_err(CommandError::new)?,
         Some(file) => {
-            let saved = export_file::save(Path::new(file), &text);
+            let saved = export_file::save(Path::new(file), &mut export);
             saved.map_err(|error| CommandError::new(format!("{file}: {error}")))?;
-            eprint_line(&format!("exported {} znodes to {file}", nodes.len()));
-            shell.print_summary(json!({ "path": args.word(1), "exported": nodes.len() }));
+            eprint_line(&format!("exported {count} znodes to {file}"));
+            shell.print_summary(json!({ "path": args.word(1), "exported": count }));
         }
     }
     if let Some(notice) = notice {

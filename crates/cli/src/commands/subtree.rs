@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ops::subtree::{DELETE_BATCH, Subtree, error_of, for_each, matches_pattern};
-use ops::{PathContext, Progress, check_path};
-use rookeeper_client::{Node, ReadError};
+use ops::check_path;
+use ops::subtree::{DELETE_BATCH, Subtree, matches_pattern, stream_data};
 use serde_json::{Value, json};
 use tools::{CommandError, CommandResult, eprint_if_terminal, escape_field, escape_lines};
 
@@ -53,23 +52,16 @@ fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     }
 }
 
-/// Reads each znode. The result is `None` for one that is deleted or not readable.
-///
-/// # Errors
-/// Returns an error if a read fails otherwise, since a skipped znode would look absent.
-fn data(shell: &Shell, paths: &[String]) -> CommandResult<Vec<Option<Node>>> {
-    let client = shell.client()?;
-    let mut progress = Progress::new("reading", paths.len());
-    let nodes = shell.wait(for_each(&mut progress, paths.to_vec(), error_of, |path: String| {
-        let client = client.clone();
-        async move {
-            match client.get(&path).await {
-                Err(ReadError::NoNode | ReadError::NoAuth) => Ok(None),
-                node => node.for_path(&path).map(Some),
-            }
+/// Visits the path and the data of each znode in a subtree.
+fn visit_data(shell: &Shell, root: &str, mut visit: impl FnMut(&str, &[u8])) -> CommandResult {
+    let (root, client) = (check_path(root)?, shell.client()?);
+    shell.wait(async {
+        let mut stream = stream_data(&client, root).await?;
+        while let Some((path, data)) = stream.next().await? {
+            visit(&path, &data);
         }
-    }))?;
-    nodes.into_iter().collect()
+        Ok(())
+    })?
 }
 
 /// Prints the paths in a subtree, including its root, that pass the filter.
@@ -119,6 +111,11 @@ fn name(path: &str) -> &str {
     path.rsplit('/').next().unwrap_or_default()
 }
 
+/// The names above a znode, from the top down.
+fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    path[..path.len() - name(path).len()].split('/')
+}
+
 fn find(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let pattern = args.word(2);
     list(shell, args.word(1), |path| matches_pattern(name(path), pattern))
@@ -127,41 +124,41 @@ fn find(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
 fn grep(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let folded = |text: &str| if args.has("i") { text.to_lowercase() } else { text.to_owned() };
     let wanted = folded(args.word(2));
-    let paths = load(shell, args.word(1))?.paths()?;
     let mut found = Vec::new();
-    for (path, node) in paths.iter().zip(data(shell, &paths)?) {
-        let Some(node) = node else { continue };
-        let text = String::from_utf8_lossy(&node.data);
+    visit_data(shell, args.word(1), |path, data| {
+        let text = String::from_utf8_lossy(data);
         let lines = text.lines().filter(|line| folded(line).contains(&wanted));
-        found.extend(lines.map(|line| {
-            let row = format!("{}: {}", escape_field(path), escape_lines(line));
-            (row, json!({ "path": path, "line": line }))
-        }));
-    }
-    shell.print_output(CommandOutput::list(found));
+        found.extend(lines.map(|line| (path.to_owned(), line.to_owned())));
+    })?;
+    // The order of `ls -R`, in which siblings come before their descendants.
+    found.sort_by(|(one, _), (other, _)| ancestors(one).cmp(ancestors(other)));
+    shell.print_output(CommandOutput::list(found.into_iter().map(|(path, line)| {
+        let row = format!("{}: {}", escape_field(&path), escape_lines(&line));
+        (row, json!({ "path": path, "line": line }))
+    })));
     Ok(())
 }
 
 fn du(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let root = args.word(1);
-    let paths = load(shell, root)?.paths()?;
-    let mut sums: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
+    let mut sums: BTreeMap<String, (usize, usize)> = BTreeMap::new();
     let (mut znodes, mut bytes) = (0, 0);
-    for (path, node) in paths.iter().zip(data(shell, &paths)?) {
-        let length = node.map_or(0, |node| node.data.len());
+    visit_data(shell, root, |path, data| {
+        let length = data.len();
         let below = path[root.len().min(path.len())..].trim_start_matches('/');
         let end = below.find('/').map_or(path.len(), |end| path.len() - below.len() + end);
         if !below.is_empty() {
-            let sum = sums.entry(&path[..end]).or_default();
+            let sum = sums.entry(path[..end].to_owned()).or_default();
             (sum.0, sum.1) = (sum.0 + 1, sum.1 + length);
         }
         (znodes, bytes) = (znodes + 1, bytes + length);
-    }
-    let mut sums: Vec<_> = sums.into_iter().chain([(root, (znodes, bytes))]).collect();
+    })?;
+    let mut sums: Vec<_> = sums.into_iter().chain([(root.to_owned(), (znodes, bytes))]).collect();
     sums.sort_by_key(|(_, (znodes, bytes))| std::cmp::Reverse((*bytes, *znodes)));
     let rows = sums.into_iter().map(|(path, (znodes, bytes))| {
-        let value = json!({ "path": path, "znodes": znodes, "bytes": bytes });
-        (format!("{bytes:>12} {znodes:>12}  {path}"), value)
+        let value =
+            shell.prints_json().then(|| json!({ "path": path, "znodes": znodes, "bytes": bytes }));
+        (format!("{bytes:>12} {znodes:>12}  {path}"), value.unwrap_or_default())
     });
     let mut output = CommandOutput::rows(rows);
     output.lines.insert(0, format!("{:>12} {:>12}  path", "bytes", "znodes"));

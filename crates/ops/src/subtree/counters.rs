@@ -104,17 +104,27 @@ pub(crate) struct Children<'z> {
     pub(super) ignored: Option<&'z str>,
 }
 
+impl Children<'_> {
+    /// Counts a child. Returns false if its ten final digits are not taken for a sequence number.
+    pub(super) fn add(&mut self, path: &str) -> bool {
+        self.count += 1;
+        match sequence_number(path) {
+            Some(number) if is_other_number(path, number) => return false,
+            Some(number) => self.above_highest = self.above_highest.max(number + 1),
+            None => {}
+        }
+        true
+    }
+}
+
 /// Summarizes the children of each parent, by the parent's relative path.
 pub(crate) fn children_by_parent(znodes: &Znodes) -> BTreeMap<&str, Children<'_>> {
     let mut parents: BTreeMap<&str, Children<'_>> = BTreeMap::new();
     for path in znodes.keys() {
         let Some((parent, _)) = path.rsplit_once('/') else { continue };
         let children = parents.entry(parent).or_default();
-        children.count += 1;
-        match sequence_number(path) {
-            Some(number) if is_other_number(path, number) => children.ignored = Some(path),
-            Some(number) => children.above_highest = children.above_highest.max(number + 1),
-            None => {}
+        if !children.add(path) {
+            children.ignored = Some(path);
         }
     }
     parents

@@ -1,5 +1,6 @@
 //! Walks, compares, copies and deletes subtrees.
 
+mod compare;
 pub(crate) mod counters;
 pub mod export;
 mod moving;
@@ -7,21 +8,24 @@ mod pattern;
 mod plan;
 mod read;
 mod recorded;
+mod stream;
 mod walk;
 mod write;
 mod znode;
 
+pub use compare::{differences, stream_differences};
 pub use counters::{Counters, lacks_counters};
 pub use moving::{
     check_movable, check_removable, check_target_outside, delete_copied, source_versions,
 };
 pub use pattern::matches_pattern;
 pub use plan::WriteOptions;
-pub use read::{Skipped, read_parent, read_subtree, ttl_notice};
+pub use read::{Skipped, SubtreeReader, read_parent, read_subtree, ttl_notice};
 pub use recorded::copy_recorded;
+pub use stream::{SubtreeStream, stream_data};
 pub use walk::{DELETE_BATCH, Subtree, delete_all, error_of, for_each};
 pub use write::{WriteSummary, write_subtree};
-pub use znode::{NodeCopy, Znodes, differences};
+pub use znode::{NodeCopy, Znodes};
 
 pub(crate) use write::{own_entry, try_writes};
 pub(crate) use znode::counter_of;

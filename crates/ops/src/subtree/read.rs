@@ -1,4 +1,4 @@
-//! Reads a subtree into memory.
+//! Reads the znodes of a subtree for a copy.
 
 use std::time::Duration;
 
@@ -6,20 +6,20 @@ use rookeeper_client::{Client, ErrorCode, Node, ReadError};
 use tools::{CommandError, CommandResult};
 
 use super::counters::Counters;
-use super::walk::{Subtree, error_of, for_each};
-use super::znode::{NodeCopy, Znodes, counter_of, join};
-use crate::Progress;
+use super::stream::SubtreeStream;
+use super::znode::{NodeCopy, Znodes, counter_of};
 use crate::error::{PathContext, check_path};
 
 /// What [`read_subtree`] left out.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Skipped {
     /// The number of znodes.
     pub count: usize,
     /// How many of them this session may not read. The others are ephemeral or were deleted.
     pub unreadable: usize,
-    /// The znodes whose children were all deleted, and whose counter is not kept.
-    emptied: Vec<String>,
+    /// The first znode whose children were all deleted and whose counter is not kept, and the
+    /// number of such znodes.
+    emptied: Option<(String, usize)>,
 }
 
 impl Skipped {
@@ -27,8 +27,8 @@ impl Skipped {
     /// counter matters.
     #[must_use]
     pub fn counter_notice(&self) -> Option<String> {
-        let (first, others) = self.emptied.split_first()?;
-        let others = match others.len() {
+        let (first, count) = self.emptied.as_ref()?;
+        let others = match count - 1 {
             0 => String::new(),
             count => format!(" and {count} more"),
         };
@@ -39,8 +39,11 @@ impl Skipped {
     }
 }
 
-/// Reads one znode. Returns `None` if it is ephemeral or was deleted.
-pub(super) async fn read_znode(client: &Client, path: &str) -> CommandResult<Option<NodeCopy>> {
+/// Reads one znode, and whether it has children. Returns `None` if it is ephemeral or was deleted.
+pub(super) async fn read_znode(
+    client: &Client,
+    path: &str,
+) -> CommandResult<Option<(NodeCopy, bool)>> {
     let (node, (acl, _)) = match tokio::try_join!(client.get(path), client.acl(path)) {
         Err(ReadError::NoNode) => return Ok(None),
         read => read.for_path(path)?,
@@ -48,7 +51,7 @@ pub(super) async fn read_znode(client: &Client, path: &str) -> CommandResult<Opt
     let Node { data, is_null, stat } = node;
     let (data, counter) = ((!is_null).then_some(data), Some(counter_of(&stat)));
     let copy = NodeCopy { data, acl: Some(acl), version: stat.version, counter };
-    Ok((stat.ephemeral_owner == 0).then_some(copy))
+    Ok((stat.ephemeral_owner == 0).then_some((copy, stat.num_children > 0)))
 }
 
 /// Reads a znode without its children. Also returns the size of its data.
@@ -57,52 +60,118 @@ pub async fn read_parent(
     path: &str,
     counters: Counters,
 ) -> CommandResult<(NodeCopy, usize)> {
-    let mut copy = read_znode(client, path).await?.ok_or(ReadError::NoNode).for_path(path)?;
+    let (mut copy, _) = read_znode(client, path).await?.ok_or(ReadError::NoNode).for_path(path)?;
     let children = client.children(path).await.for_path(path)?;
     copy.counter = Some(counters.select(copy.counter.unwrap_or(0), &children.names));
     let data_bytes = copy.data.as_ref().map_or(0, Vec::len);
     Ok((copy, data_bytes))
 }
 
-/// Reads a subtree, except the znodes that are ephemeral, unreadable or deleted meanwhile.
+/// What a copy finds at a path.
+enum Found {
+    Znode {
+        copy: NodeCopy,
+        is_emptied: bool,
+    },
+    /// An ephemeral znode, or none anymore.
+    Nothing,
+    Unreadable,
+}
+
+async fn find(
+    client: &Client,
+    path: &str,
+    counters: Counters,
+) -> CommandResult<(Found, Vec<String>)> {
+    let Some((mut copy, has_children)) = read_znode(client, path).await? else {
+        return Ok((Found::Nothing, Vec::new()));
+    };
+    let (mut counter, mut names) = (copy.counter.unwrap_or(0), Vec::new());
+    if has_children {
+        let children = match client.children(path).await {
+            Err(ReadError::NoNode) => return Ok((Found::Nothing, names)),
+            children => children.for_path(path)?,
+        };
+        // The counter must cover the children that were created since the first read.
+        (counter, names) = (counter_of(&children.stat), children.names);
+    }
+    copy.counter = Some(counters.select(counter, &names));
+    let is_emptied = counters == Counters::Sequential && counter > 0 && names.is_empty();
+    // `/zookeeper` belongs to the ensemble and is not copied.
+    names.retain(|name| path != "/" || name != "zookeeper");
+    Ok((Found::Znode { copy, is_emptied }, names))
+}
+
+/// Reads a subtree one znode at a time, except those that are ephemeral, unreadable or deleted
+/// meanwhile.
+pub struct SubtreeReader {
+    stream: SubtreeStream<Found>,
+    root_len: usize,
+    skipped: Skipped,
+}
+
+impl SubtreeReader {
+    /// Fails if the root does not exist.
+    pub async fn open(
+        client: &Client,
+        root: &str,
+        counters: Counters,
+    ) -> CommandResult<SubtreeReader> {
+        let read = move |client: Client, path: String| async move {
+            match find(&client, &path, counters).await {
+                Err(CommandError { code: Some(ErrorCode::NoAuth), .. }) => {
+                    Ok((Found::Unreadable, Vec::new()))
+                }
+                found => found,
+            }
+        };
+        let bytes_of = |found: &Found| match found {
+            Found::Znode { copy, .. } => copy.data.as_ref().map_or(0, Vec::len),
+            Found::Nothing | Found::Unreadable => 0,
+        };
+        let stream = SubtreeStream::open(client, check_path(root)?, bytes_of, read).await?;
+        Ok(SubtreeReader {
+            stream,
+            root_len: root.trim_end_matches('/').len(),
+            skipped: Skipped::default(),
+        })
+    }
+
+    /// Returns the znode with the next relative path, or `None` at the end.
+    pub async fn next(&mut self) -> CommandResult<Option<(String, NodeCopy)>> {
+        while let Some((path, found)) = self.stream.next().await? {
+            if let Found::Znode { copy, is_emptied } = found {
+                let below = path[self.root_len..].trim_end_matches('/').to_owned();
+                if is_emptied {
+                    self.skipped.emptied.get_or_insert((path, 0)).1 += 1;
+                }
+                return Ok(Some((below, copy)));
+            }
+            self.skipped.count += 1;
+            self.skipped.unreadable += usize::from(matches!(found, Found::Unreadable));
+        }
+        Ok(None)
+    }
+
+    /// Returns what was left out.
+    #[must_use]
+    pub fn finish(self) -> Skipped {
+        self.skipped
+    }
+}
+
+/// Reads all that a [`SubtreeReader`] returns into memory.
 pub async fn read_subtree(
     client: &Client,
     root: &str,
     counters: Counters,
 ) -> CommandResult<(Znodes, Skipped)> {
-    let subtree = Subtree::load(client, check_path(root)?).await?;
-    let mut paths = subtree.readable_paths()?;
-    if root == "/" {
-        // `/zookeeper` belongs to the ensemble and is not copied.
-        paths.retain(|path| !path.starts_with("/zookeeper/") && path != "/zookeeper");
+    let (mut reader, mut copies) =
+        (SubtreeReader::open(client, root, counters).await?, Znodes::new());
+    while let Some((below, copy)) = reader.next().await? {
+        copies.insert(below, copy);
     }
-    let count = paths.len();
-    let below =
-        |path: &str| path[root.trim_end_matches('/').len()..].trim_end_matches('/').to_owned();
-    let mut progress = Progress::new("reading", count);
-    let copy = for_each(&mut progress, paths, error_of, |path: String| {
-        let (client, below) = (client.clone(), below(&path));
-        async move { Ok((below, read_znode(&client, &path).await?)) }
-    });
-    let (mut copies, mut unreadable) = (Znodes::new(), 0);
-    for read in copy.await {
-        match read {
-            Ok((below, copy)) => copies.extend(copy.map(|copy| (below, copy))),
-            Err(CommandError { code: Some(ErrorCode::NoAuth), .. }) => unreadable += 1,
-            Err(error) => return Err(error),
-        }
-    }
-    let mut emptied = Vec::new();
-    for (below, copy) in &mut copies {
-        let path = join(root, below);
-        let (counter, children) = (copy.counter.unwrap_or(0), subtree.children(&path)?);
-        copy.counter = Some(counters.select(counter, children));
-        if counters == Counters::Sequential && counter > 0 && children.is_empty() {
-            emptied.push(path);
-        }
-    }
-    let skipped = Skipped { count: count - copies.len(), unreadable, emptied };
-    Ok((copies, skipped))
+    Ok((copies, reader.finish()))
 }
 
 /// Returns a notice if the ensemble can have TTL znodes. No reply tells them from persistent ones,

@@ -11,7 +11,7 @@ use crate::Progress;
 use crate::error::{PathContext, is_connection_error};
 
 /// The maximum number of requests in flight.
-const IN_FLIGHT_MAX: usize = 64;
+pub(super) const IN_FLIGHT_MAX: usize = 64;
 
 /// The number of deletes in one multi, unless the user chooses another.
 pub const DELETE_BATCH: usize = 1000;
@@ -111,9 +111,7 @@ impl Subtree {
         root: &str,
         depth: usize,
     ) -> CommandResult<Subtree> {
-        if client.exists(root).await.for_path(root)?.is_none() {
-            return Err(CommandError::new(format!("Node does not exist: {root}")));
-        }
+        check_exists(client, root).await?;
         let mut progress = Progress::new("listing", 1);
         let mut children = HashMap::new();
         let mut in_flight = JoinSet::new();
@@ -142,7 +140,9 @@ impl Subtree {
             if found.as_ref().is_err_and(|error| is_connection_error(error.code())) {
                 connection_error = found.clone().err();
             }
-            children.insert(path, found);
+            if !found.as_ref().is_ok_and(Vec::is_empty) {
+                children.insert(path, found);
+            }
             progress.advance(1, 0);
         }
         Ok(Subtree { root: root.to_owned(), children })
@@ -204,14 +204,26 @@ impl Subtree {
     }
 }
 
+pub(super) async fn check_exists(client: &Client, root: &str) -> CommandResult {
+    if client.exists(root).await.for_path(root)?.is_none() {
+        return Err(CommandError::new(format!("Node does not exist: {root}")));
+    }
+    Ok(())
+}
+
+/// The names of a znode's children; none if it is deleted.
+pub(super) async fn child_names(client: &Client, path: &str) -> Result<Vec<String>, ReadError> {
+    match client.children(path).await {
+        Err(ReadError::NoNode) => Ok(Vec::new()),
+        children => Ok(children?.names),
+    }
+}
+
 async fn children_of(client: &Client, path: &str) -> Result<Vec<String>, ReadError> {
-    let mut names = match client.children(path).await {
-        Err(ReadError::NoNode) => Vec::new(),
-        children => children?.names,
-    };
+    let mut names = child_names(client, path).await?;
     names.sort();
     let parent = path.trim_end_matches('/');
-    Ok(names.into_iter().map(|name| format!("{parent}/{name}")).collect())
+    Ok(names.into_iter().map(|name| [parent, "/", &name].concat()).collect())
 }
 
 #[cfg(test)]

@@ -263,7 +263,7 @@ async fn fill_root(client: &Client, node: &NodeCopy) -> CommandResult<bool> {
         Err(error) if error.code == Some(ErrorCode::NoAuth) => None,
         read => read?,
     };
-    let Some(root) = root else { return Ok(false) };
+    let Some((root, _)) = root else { return Ok(false) };
     if node.acl.is_some() && node.acl != root.acl {
         return Ok(false);
     }

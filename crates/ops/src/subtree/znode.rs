@@ -1,6 +1,6 @@
-//! The copy of a znode in memory, and the comparison of subtrees.
+//! The copy of a znode in memory.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use rookeeper_client::{Acl, Perms, Stat};
 use tools::{CommandError, CommandResult};
@@ -54,32 +54,4 @@ pub(super) fn join(root: &str, below: &str) -> String {
     } else {
         format!("{}{below}", root.trim_end_matches('/'))
     }
-}
-
-/// Returns the relative paths at which two subtrees differ, each with `left` or `right` if only
-/// that side has it, `other` if the data or the ACL differs, and otherwise with `counter`. An
-/// unspecified ACL equals any.
-#[must_use]
-pub fn differences<'a>(
-    left: &'a Znodes,
-    right: &'a Znodes,
-    compares_counters: bool,
-) -> Vec<(&'a str, &'static str)> {
-    let is_equal = |one: &NodeCopy, other: &NodeCopy| {
-        one.data == other.data && (one.acl == other.acl || one.acl.is_none() || other.acl.is_none())
-    };
-    let all: BTreeSet<&String> = left.keys().chain(right.keys()).collect();
-    let compare = |path: &'a String| {
-        let how = match (left.get(path), right.get(path)) {
-            (Some(one), Some(other)) if !is_equal(one, other) => "other",
-            (Some(one), Some(other)) if compares_counters && one.counter != other.counter => {
-                "counter"
-            }
-            (Some(_), Some(_)) => return None,
-            (Some(_), None) => "left",
-            (None, _) => "right",
-        };
-        Some((path.as_str(), how))
-    };
-    all.into_iter().filter_map(compare).collect()
 }

@@ -1,0 +1,121 @@
+//! Reads a subtree in the order of its paths, without holding it.
+//!
+//! The lowest unread paths are requested first. So memory holds only the results that wait for a
+//! lower path, and the names in the directories that are being read.
+
+use std::collections::BTreeMap;
+use std::future::Future;
+
+use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use rookeeper_client::{Client, ReadError};
+use tools::CommandResult;
+
+use super::walk::{IN_FLIGHT_MAX, check_exists, child_names};
+use crate::Progress;
+use crate::error::PathContext;
+
+/// While more data than this waits for lower paths, only the next path is requested.
+const WAITING_BYTES_MAX: usize = 8 << 20;
+
+/// The read of one znode. It yields the result, and the names of the children to read.
+type Read<T> = BoxFuture<'static, (String, CommandResult<(T, Vec<String>)>)>;
+
+/// A result for each znode of a subtree.
+pub struct SubtreeStream<T> {
+    read: Box<dyn Fn(String) -> Read<T> + Send + Sync>,
+    /// The next unread child of each directory, with the names after it. Those are in descending
+    /// order, and each has a slash before it.
+    unread: BTreeMap<String, String>,
+    in_flight: FuturesUnordered<Read<T>>,
+    /// The paths that are requested and not yet returned.
+    results: BTreeMap<String, Option<T>>,
+    bytes_of: fn(&T) -> usize,
+    waiting_bytes: usize,
+    progress: Progress,
+}
+
+impl<T> SubtreeStream<T> {
+    pub(super) async fn open<F>(
+        client: &Client,
+        root: &str,
+        bytes_of: fn(&T) -> usize,
+        read: impl Fn(Client, String) -> F + Send + Sync + 'static,
+    ) -> CommandResult<SubtreeStream<T>>
+    where
+        F: Future<Output = CommandResult<(T, Vec<String>)>> + Send + 'static,
+    {
+        check_exists(client, root).await?;
+        let client = client.clone();
+        Ok(SubtreeStream {
+            read: Box::new(move |path| {
+                let read = read(client.clone(), path.clone());
+                Box::pin(async { (path, read.await) })
+            }),
+            unread: [(root.to_owned(), String::new())].into(),
+            in_flight: FuturesUnordered::new(),
+            results: BTreeMap::new(),
+            bytes_of,
+            waiting_bytes: 0,
+            progress: Progress::new("reading", 1),
+        })
+    }
+
+    /// Returns the next path with its result, or `None` at the end.
+    pub async fn next(&mut self) -> CommandResult<Option<(String, T)>> {
+        loop {
+            if let Some(first) = self.results.first_entry().filter(|it| it.get().is_some())
+                && self.unread.keys().next().is_none_or(|unread| first.key() < unread)
+            {
+                let (path, result) = first.remove_entry();
+                self.waiting_bytes -= result.as_ref().map_or(0, self.bytes_of);
+                return Ok(Some(path).zip(result));
+            }
+            while let Some((path, rest)) = self.take_unread() {
+                self.queue_children(path.rsplit_once('/').map_or("", |(parent, _)| parent), rest);
+                self.results.insert(path.clone(), None);
+                self.in_flight.push((self.read)(path));
+            }
+            let Some((path, read)) = self.in_flight.next().await else { return Ok(None) };
+            let (result, mut names) = read?;
+            self.progress.advance(1, names.len());
+            names.sort_unstable();
+            self.queue_children(&path, names.iter().rev().flat_map(|name| ["/", name]).collect());
+            self.waiting_bytes += (self.bytes_of)(&result);
+            self.results.insert(path, Some(result));
+        }
+    }
+
+    /// Takes the lowest unread path, unless too many lower ones are requested and not returned.
+    fn take_unread(&mut self) -> Option<(String, String)> {
+        let first = self.unread.first_entry().filter(|_| self.in_flight.len() < IN_FLIGHT_MAX)?;
+        let window = if self.waiting_bytes > WAITING_BYTES_MAX { 1 } else { IN_FLIGHT_MAX };
+        let limit = self.results.keys().nth(window - 1);
+        limit.is_none_or(|limit| first.key() < limit).then(|| first.remove_entry())
+    }
+
+    fn queue_children(&mut self, parent: &str, mut names: String) {
+        if let Some(last) = names.rfind('/') {
+            let path = [parent.trim_end_matches('/'), &names[last..]].concat();
+            names.truncate(last);
+            self.unread.insert(path, names);
+        }
+    }
+}
+
+/// Streams the data of all znodes. That of one which is deleted meanwhile is empty, and one that
+/// may not be read is an error.
+pub async fn stream_data(client: &Client, root: &str) -> CommandResult<SubtreeStream<Vec<u8>>> {
+    let read = |client: Client, path: String| async move {
+        let node = match client.get(&path).await {
+            Err(ReadError::NoNode) => return Ok((Vec::new(), Vec::new())),
+            node => node.for_path(&path)?,
+        };
+        match node.stat.num_children {
+            0 => Ok((node.data, Vec::new())),
+            _ => Ok((node.data, child_names(&client, &path).await.for_path(&path)?)),
+        }
+    };
+    SubtreeStream::open(client, root, Vec::len, read).await
+}
