@@ -8,6 +8,7 @@
 mod published;
 mod row;
 mod rows;
+mod setups;
 mod subject;
 
 // The results.

@@ -56,12 +56,13 @@ pub fn leader_cost_rows() -> impl Iterator<Item = &'static Row> {
     ROWS.iter().filter(|row| matches!(row.work, Work::LeaderCost(..)))
 }
 
-pub fn isolation_rows() -> impl Iterator<Item = &'static Row> {
-    ROWS.iter().filter(|row| row.setup.section == Section::Isolation)
+pub fn rows_of(section: Section) -> impl Iterator<Item = &'static Row> {
+    ROWS.iter().filter(move |row| row.setup.section == section)
 }
 
 /// Returns the ids of all rows of the page, except for the gray failures.
 pub fn ids() -> impl Iterator<Item = &'static str> {
-    let others = leader_cost_rows().chain(isolation_rows()).map(|row| row.id);
+    let sections = [Section::Isolation, Section::OldTrees].into_iter().flat_map(rows_of);
+    let others = leader_cost_rows().chain(sections).map(|row| row.id);
     TABLE.iter().map(|it| it.id).chain(others)
 }

@@ -68,6 +68,8 @@ pub enum Section {
     History,
     /// A light client beside a heavy one.
     Isolation,
+    /// Large trees that have grown interleaved and been churned.
+    OldTrees,
     /// Leader faults, beside etcd.
     ///
     /// Each of its rows is a [`Trial`].
@@ -90,7 +92,7 @@ impl Setup {
 pub struct TreeSpec {
     /// Number of znodes.
     pub keys: u32,
-    /// `flat`, `deep` or `production`.
+    /// `flat`, `deep` or `production`; or `old`, which this program grows itself.
     pub shape: &'static str,
     /// Size of each value in bytes. `None` lets the shape decide.
     pub value_bytes: Option<u32>,
@@ -193,6 +195,27 @@ pub enum Work {
     Trial(Trial),
     /// Measures a light client's latency beside a heavy client.
     Isolation(HeavyClient, Placement),
+    /// A workload of the section on old trees.
+    OldTree(OldTreeWork),
+}
+
+/// What is measured on an old tree.
+#[derive(Debug, Clone, Copy)]
+pub enum OldTreeWork {
+    /// The CPU time of listings in random order, and of a snapshot.
+    Walks,
+    /// [`OldTreeWork::Walks`] after a restart.
+    WalksAfterRestart,
+    /// The time and memory of `rookeeper export` of a fifth of the tree.
+    Export,
+    /// A snapshot alone, and then a snapshot and a backup beside 100 small writes per second.
+    SnapshotBesideWrites,
+    /// The lock creates that are refused during snapshots, while large values are rewritten.
+    RefusedWrites,
+    /// A follower rejoins after it has missed 150 MB of writes.
+    MissedWrites,
+    /// An empty member joins over 10 MB/s, during 7 MB/s of writes.
+    SlowJoin,
 }
 
 /// What the heavy client of the isolation section does.

@@ -1,4 +1,4 @@
-//! The benchmark rows and their setups.
+//! The benchmark rows.
 
 use crate::row::HeavyClient::{CreateAndList, Disconnect, LargeSets, ListWatches, Multis};
 use crate::row::Placement::{Apart, Follower, Leader};
@@ -6,263 +6,22 @@ use crate::row::Unit::{
     Attained, Bytes, Count, FewMicroseconds, Microseconds, PerSecond, Seconds, Share,
 };
 use crate::row::{
-    FailoverCause, HeavyClient, LeaderFault, Metric, Placement, Row, Section, Setup, StartData,
-    Task, Traffic, TreeSpec, Trial, Unit, WatchLayout, Work,
+    FailoverCause, HeavyClient, LeaderFault, Metric, OldTreeWork, Placement, Row, Setup, StartData,
+    Task, Traffic, Trial, Unit, WatchLayout, Work,
 };
-use crate::subject::Subject::{self, Etcd, Java, Null, Rookeeper};
+use crate::setups::{
+    BAD_CLIENTS, BESIDE_ETCD, BURST, CLICKHOUSE, CONSOLE, CURATOR, CURATOR_SILENT, DIRECTORY,
+    FAN_OUT, GROWTH_1K, GROWTH_1M, GROWTH_10M, GROWTH_20M, GROWTH_100K, IDLE, ISOLATION, KAFKA,
+    KILOBYTES, LISTED, LOCK, LONG_LOG, MASTERS, MILLION, MISSING, OBSERVERS, OLD, OLD_SLOW_DISK,
+    OLD_THREE, OPERATED, PRODUCTION, QUERIED, RECONNECT, RECONNECT_TLS, REWRITTEN, SATURATED,
+    SERVICE, SHARED, SHORT_LOG, SILENT_LEADER, SIZE, SLOW_DISK, SLOW_LINKS, SNAPSHOTS, SPARSE,
+    START_EMPTY, START_LARGE, START_LOG, START_SNAPSHOT, STEADY, TEN_KILOBYTES, THOUSAND, THREADS,
+    THREE, THREE_IDLE, THREE_SHORT_EPOCHS, THREE_SLOW_DISKS, THREE_SLOW_WITH_MILLION,
+    THREE_WITH_MILLION, TLS, TLS_IDLE, VOTERS_3, VOTERS_5, VOTERS_7,
+};
 
-const BOTH: &[Subject] = &[Java, Rookeeper];
-const ALL: &[Subject] = &[Java, Rookeeper, Null];
 /// Number of operations over which CPU time is measured.
 const CPU_OPERATIONS: u64 = 2_000_000;
-
-const EMPTY: Setup = Setup {
-    name: "an empty server",
-    tree: None,
-    lines: &[],
-    heap: "4g",
-    sync_delay_us: 0,
-    uses_tls: false,
-    members: 1,
-    observers: 0,
-    has_observer_masters: false,
-    subjects: BOTH,
-    rounds: 5,
-    section: Section::Main,
-    is_long: false,
-};
-
-const fn flat(keys: u32, value_bytes: u32) -> Option<TreeSpec> {
-    Some(TreeSpec { keys, shape: "flat", value_bytes: Some(value_bytes) })
-}
-
-const fn production(keys: u32) -> Option<TreeSpec> {
-    Some(TreeSpec { keys, shape: "production", value_bytes: None })
-}
-
-static MILLION: Setup =
-    Setup { name: "1M znodes of 100 B", tree: flat(1_000_000, 100), subjects: ALL, ..EMPTY };
-static THOUSAND: Setup = Setup { name: "1k znodes of 100 B", tree: flat(1000, 100), ..MILLION };
-static PRODUCTION: Setup =
-    Setup { name: "1M znodes of the production shape", tree: production(1_000_000), ..EMPTY };
-static DIRECTORY: Setup =
-    Setup { name: "100k children of one znode", tree: flat(100_000, 100), ..EMPTY };
-static KILOBYTES: Setup =
-    Setup { name: "100k znodes of 1 KB", tree: flat(100_000, 1024), subjects: ALL, ..EMPTY };
-static TEN_KILOBYTES: Setup =
-    Setup { name: "20k znodes of 10 KB", tree: flat(20_000, 10_240), subjects: ALL, ..EMPTY };
-static SLOW_DISK: Setup = Setup {
-    name: "100k znodes, 2 ms added to each fsync",
-    tree: flat(100_000, 100),
-    sync_delay_us: 2000,
-    subjects: ALL,
-    ..EMPTY
-};
-/// A long listen backlog for rows that do not measure connecting. With Java's default of 50,
-/// connecting takes minutes.
-const LONG_QUEUE: &[&str] = &["clientPortListenBacklog=4096"];
-static IDLE: Setup = Setup { name: "idle sessions", lines: LONG_QUEUE, ..EMPTY };
-static SPARSE: Setup = Setup { name: "sparse watches", ..EMPTY };
-static MISSING: Setup = Setup { name: "watches on missing paths", ..EMPTY };
-static SHARED: Setup = Setup { name: "shared watches", lines: LONG_QUEUE, ..EMPTY };
-static FAN_OUT: Setup = Setup { name: "watchers", lines: LONG_QUEUE, subjects: ALL, ..EMPTY };
-static BAD_CLIENTS: Setup = Setup { name: "misbehaving clients", lines: LONG_QUEUE, ..EMPTY };
-static LOCK: Setup = Setup { name: "one lock", ..EMPTY };
-static SERVICE: Setup = Setup { name: "one service", ..EMPTY };
-static BURST: Setup = Setup { name: "a burst of sessions", subjects: ALL, ..EMPTY };
-static RECONNECT: Setup =
-    Setup { name: "reconnecting clients", lines: LONG_QUEUE, rounds: 3, ..EMPTY };
-static RECONNECT_TLS: Setup =
-    Setup { name: "reconnecting TLS clients", uses_tls: true, ..RECONNECT };
-static LISTED: Setup = Setup {
-    name: "50k children of one znode",
-    tree: flat(50_000, 100),
-    lines: &["snapCount=1000000000"],
-    rounds: 3,
-    ..EMPTY
-};
-static SNAPSHOTS: Setup = Setup {
-    name: "1M znodes, no automatic snapshots",
-    tree: flat(1_000_000, 100),
-    lines: &["snapCount=1000000000"],
-    subjects: ALL,
-    ..EMPTY
-};
-static START_EMPTY: Setup = Setup { name: "start of an empty server", ..EMPTY };
-static START_SNAPSHOT: Setup = Setup { name: "start from a snapshot", ..EMPTY };
-static START_LOG: Setup = Setup { name: "start from a log", ..EMPTY };
-static START_LARGE: Setup = Setup {
-    name: "starts from a small and a large snapshot",
-    subjects: &[Rookeeper],
-    rounds: 1,
-    ..EMPTY
-};
-static SIZE: Setup = Setup { name: "installed files", rounds: 1, ..EMPTY };
-static THREADS: Setup = Setup { name: "I/O threads", subjects: &[Rookeeper], rounds: 9, ..EMPTY };
-static STEADY: Setup =
-    Setup { name: "100k znodes of 100 B", tree: flat(100_000, 100), rounds: 1, ..EMPTY };
-
-static KAFKA: Setup =
-    Setup { name: "Kafka's metadata", section: Section::Applications, rounds: 3, ..EMPTY };
-static CLICKHOUSE: Setup = Setup { name: "ClickHouse's metadata", ..KAFKA };
-
-static BESIDE_ETCD: Setup = Setup {
-    name: "1M keys of 100 B, beside etcd",
-    tree: flat(1_000_000, 100),
-    subjects: &[Java, Etcd, Rookeeper],
-    section: Section::Etcd,
-    rounds: 3,
-    ..EMPTY
-};
-
-static TLS: Setup = Setup {
-    name: "TLS, 100k znodes of 100 B",
-    tree: flat(100_000, 100),
-    uses_tls: true,
-    section: Section::Tls,
-    rounds: 3,
-    ..EMPTY
-};
-static TLS_IDLE: Setup = Setup { name: "idle TLS sessions", tree: None, lines: LONG_QUEUE, ..TLS };
-
-const QUERIED: Setup = Setup {
-    name: "100k znodes of 10 B, for history",
-    tree: flat(100_000, 10),
-    // The digest of bench:bench.
-    lines: &["DigestAuthenticationProvider.superDigest=bench:4886CvLdoHxFb52wcO5FIwJyJCU="],
-    subjects: &[Rookeeper],
-    rounds: 3,
-    section: Section::History,
-    ..EMPTY
-};
-const SHORT_LOG: Setup =
-    Setup { name: "100k znodes of 10 B, a short log", lines: &["snapCount=1000000000"], ..QUERIED };
-static LONG_LOG: Setup = Setup { name: "100k znodes of 10 B, a long log", rounds: 1, ..SHORT_LOG };
-
-static OPERATED: Setup = Setup {
-    name: "1M znodes of 100 B, HTTP ports open",
-    tree: flat(1_000_000, 100),
-    subjects: &[Rookeeper],
-    rounds: 3,
-    section: Section::Operations,
-    ..EMPTY
-};
-
-static CONSOLE: Setup = Setup {
-    name: "100k children of one znode, with the web console",
-    tree: flat(100_000, 100),
-    subjects: &[Rookeeper],
-    lines: &["rookeeper.consolePort=0"],
-    ..EMPTY
-};
-
-static THREE: Setup = Setup {
-    name: "three servers, 100k znodes of 100 B",
-    tree: flat(100_000, 100),
-    heap: "2g",
-    members: 3,
-    ..EMPTY
-};
-static ISOLATION: Setup = Setup {
-    name: "three servers, 1M znodes of 100 B, a light and a heavy client",
-    tree: flat(1_000_000, 100),
-    lines: &["maxSessionTimeout=120000"],
-    members: 3,
-    rounds: 3,
-    section: Section::Isolation,
-    ..EMPTY
-};
-static THREE_SHORT_EPOCHS: Setup = Setup {
-    name: "three servers, 2,000 zxids per epoch",
-    lines: &["testingonly.initialZxid=4294965295"],
-    members: 3,
-    subjects: &[Rookeeper],
-    ..EMPTY
-};
-
-static VOTERS_3: Setup = Setup {
-    name: "3 voters",
-    tree: flat(10_000, 100),
-    members: 3,
-    subjects: &[Rookeeper],
-    rounds: 3,
-    ..EMPTY
-};
-static VOTERS_5: Setup = Setup { name: "5 voters", members: 5, ..VOTERS_3 };
-static VOTERS_7: Setup = Setup { name: "7 voters", members: 7, ..VOTERS_3 };
-static OBSERVERS: Setup =
-    Setup { name: "3 voters, 20 observers", members: 23, observers: 20, ..VOTERS_3 };
-static MASTERS: Setup = Setup {
-    name: "3 voters, 20 observers, observer masters",
-    has_observer_masters: true,
-    ..OBSERVERS
-};
-
-/// More writes than either implementation keeps in memory. The count is fixed, so it does not
-/// depend on a server's speed.
-const MISSED_WRITES: u64 = 100_000;
-
-static THREE_WITH_MILLION: Setup = Setup {
-    name: "three servers, 1M znodes of 100 B",
-    tree: flat(1_000_000, 100),
-    heap: "4g",
-    members: 3,
-    rounds: 3,
-    ..EMPTY
-};
-
-static THREE_SLOW_DISKS: Setup = Setup {
-    name: "three servers, 2 ms added to each fsync",
-    tree: flat(100_000, 100),
-    heap: "2g",
-    members: 3,
-    sync_delay_us: 2000,
-    rounds: 3,
-    ..EMPTY
-};
-
-static THREE_SLOW_WITH_MILLION: Setup = Setup {
-    name: "three servers, 1M znodes of 100 B, 2 ms added to each fsync",
-    sync_delay_us: 2000,
-    ..THREE_WITH_MILLION
-};
-
-static SILENT_LEADER: Setup = Setup {
-    name: "three new members, beside etcd",
-    heap: "2g",
-    members: 3,
-    subjects: &[Java, Etcd, Rookeeper],
-    rounds: 3,
-    section: Section::Failover,
-    ..EMPTY
-};
-static CURATOR: Setup =
-    Setup { name: "three new members, Curator clients", subjects: BOTH, ..SILENT_LEADER };
-static CURATOR_SILENT: Setup =
-    Setup { name: "three new members, Curator clients, a silent leader", ..CURATOR };
-static THREE_IDLE: Setup = Setup { name: "three idle members", rounds: 1, ..SILENT_LEADER };
-static SATURATED: Setup = Setup {
-    name: "three members, 1M znodes of 100 B, ten minutes",
-    tree: flat(1_000_000, 100),
-    subjects: &[Rookeeper],
-    is_long: true,
-    ..THREE_IDLE
-};
-static SLOW_LINKS: Setup = Setup {
-    name: "three members behind a proxy, two minutes",
-    tree: flat(10_000, 100),
-    ..SATURATED
-};
-
-const fn growth(name: &'static str, keys: u32, subjects: &'static [Subject]) -> Setup {
-    Setup { name, tree: production(keys), heap: "14g", subjects, rounds: 1, ..EMPTY }
-}
-
-static GROWTH_1K: Setup = Setup { rounds: 3, ..growth("1k znodes", 1000, BOTH) };
-static GROWTH_100K: Setup = Setup { rounds: 3, ..growth("100k znodes", 100_000, BOTH) };
-static GROWTH_1M: Setup = Setup { rounds: 3, ..growth("1M znodes", 1_000_000, BOTH) };
-static GROWTH_10M: Setup = growth("10M znodes", 10_000_000, BOTH);
-static GROWTH_20M: Setup = growth("20M znodes", 20_000_000, &[Rookeeper]);
 
 const fn traffic(mix: &'static str, connections: u32, outstanding: u32) -> Traffic {
     Traffic { mix, connections, outstanding, multi_size: 1000 }
@@ -345,6 +104,15 @@ const GROWTH_AND_SNAPSHOT: &[Metric] = &[
 ];
 /// The snapshot time is measured only for Rookeeper, which logs it.
 const GROWTH: &[Metric] = GROWTH_AND_SNAPSHOT.split_at(GROWTH_AND_SNAPSHOT.len() - 1).0;
+
+const WALKS: &[Metric] = &[
+    metric("list_us", "server CPU per listing of 500", FewMicroseconds),
+    metric("snapshot_cpu_s", "server CPU per snapshot", Seconds),
+];
+
+/// More writes than either implementation keeps in memory. The count is fixed, so it does not
+/// depend on a server's speed.
+const MISSED_WRITES: u64 = 100_000;
 
 const GET: &str = "get=100";
 const SET: &str = "set=100";
@@ -859,7 +627,7 @@ pub static ROWS: &[Row] = &[
     isolation("IS-gets", "get 4×1000", HeavyClient::Load(traffic(GET, 4, 1000)), Leader),
     isolation("IS-sets", "set 4×1000", HeavyClient::Load(traffic(SET, 4, 1000)), Leader),
     isolation("IS-count", "`getAllChildrenNumber` of 1M", HeavyClient::Count, Leader),
-    isolation("IS-list", "create and list, 50k children", CreateAndList(50_000), Leader),
+    isolation("IS-list", "create and list, 50k children, 4×40", CreateAndList(50_000), Leader),
     isolation("IS-herd", "list 50k children, 60×1", HeavyClient::List(50_000, 60), Leader),
     isolation("IS-multi", "multi of 10k sets", Multis(10_000), Leader),
     isolation("IS-multi-follower", "the same, both on a follower", Multis(10_000), Follower),
@@ -868,6 +636,99 @@ pub static ROWS: &[Row] = &[
     isolation("IS-disconnect", "one disconnect with 1M watches", Disconnect, Leader),
     isolation("IS-wchp", "one `wchp` with 1M watches", ListWatches, Leader),
     isolation("IS-alone", "none", HeavyClient::Idle, Leader),
+    row(
+        "OT-memory",
+        "grown and churned",
+        &OLD,
+        Work::Fill,
+        &[metric("rss_bytes", "resident memory", Bytes)],
+    ),
+    row("OT-walks", "listings and a snapshot", &OLD, Work::OldTree(OldTreeWork::Walks), WALKS),
+    row(
+        "OT-export",
+        "`export` of 1M znodes",
+        &OLD,
+        Work::OldTree(OldTreeWork::Export),
+        &[
+            metric("task_s", "time", Seconds),
+            metric("peak_bytes", "the command's peak memory", Bytes),
+        ],
+    ),
+    row(
+        "OT-kafka",
+        "Kafka-style metadata 32×4",
+        &OLD,
+        Work::Application { name: "kafka", size: ("--partitions", 100_000) },
+        &[THROUGHPUT, P99],
+    ),
+    row(
+        "OT-clickhouse",
+        "ClickHouse-style inserts 32×4",
+        &OLD,
+        Work::Application { name: "clickhouse", size: ("--parts", 2000) },
+        &[THROUGHPUT, P99],
+    ),
+    row(
+        "OT-reloaded",
+        "listings and a snapshot, after a restart",
+        &OLD,
+        Work::OldTree(OldTreeWork::WalksAfterRestart),
+        WALKS,
+    ),
+    row(
+        "OT-snapshot",
+        "5 ms per fsync",
+        &OLD_SLOW_DISK,
+        Work::OldTree(OldTreeWork::SnapshotBesideWrites),
+        &[
+            metric("idle_s", "snapshot alone", Seconds),
+            metric("busy_s", "snapshot beside 100 writes/s", Seconds),
+            metric("p99_us", "p99 of those writes", Microseconds),
+            metric("backup_s", "`backup --url` beside them", Seconds),
+        ],
+    ),
+    row(
+        "OT-refused",
+        "305 MiB rewritten in 512 MiB",
+        &REWRITTEN,
+        Work::OldTree(OldTreeWork::RefusedWrites),
+        &[metric("refused", "lock creates refused during snapshots", Count)],
+    ),
+    row(
+        "OT-isolation",
+        "create and list 50k children, 4×40",
+        &OLD_THREE,
+        Work::Isolation(CreateAndList(50_000), Leader),
+        &[metric("get_p99_us", "p99 of a light client's get", Microseconds), THROUGHPUT],
+    ),
+    row(
+        "OT-missed",
+        "a member misses 150 MB",
+        &OLD_THREE,
+        Work::OldTree(OldTreeWork::MissedWrites),
+        &[
+            metric("join_s", "time from its start", Seconds),
+            metric("snapshots", "snapshots sent", Count),
+        ],
+    ),
+    row(
+        "OT-failover",
+        "leader killed",
+        &OLD_THREE,
+        Work::Failover(FailoverCause::Killed),
+        &[PAUSE, REJOIN],
+    ),
+    row(
+        "OT-join",
+        "a new member; 10 MB/s link, 7 MB/s of writes",
+        &OLD_THREE,
+        Work::OldTree(OldTreeWork::SlowJoin),
+        &[
+            metric("join_s", "time until it is current", Seconds),
+            metric("leader_bytes", "the leader's peak memory", Bytes),
+            metric("peak_bytes", "its peak memory", Bytes),
+        ],
+    ),
     row("N1-1k", "1k production-like znodes", &GROWTH_1K, Work::Growth, GROWTH),
     row("N1-100k", "100k production-like znodes", &GROWTH_100K, Work::Growth, GROWTH),
     row("N1-1M", "1M production-like znodes", &GROWTH_1M, Work::Growth, GROWTH),

@@ -158,7 +158,11 @@ impl Summary {
     fn comparison_cells(&self) -> Vec<String> {
         let [java, ours, null] =
             [Subject::Java, Subject::Rookeeper, Subject::Null].map(|it| self.cell(it));
-        let ratio = if self.metric.key == "expired" { String::new() } else { self.format_ratio() };
+        let ratio = if ["expired", "refused", "snapshots"].contains(&self.metric.key) {
+            String::new()
+        } else {
+            self.format_ratio()
+        };
         vec![java, ours, ratio, null]
     }
 
@@ -185,6 +189,9 @@ pub fn table(section: Section, summaries: &[Summary]) -> String {
     let (columns, cells): (&[&str], Cells) = match section {
         Section::Main | Section::Applications | Section::Tls => {
             (&["Apache ZooKeeper", "Rookeeper", "ratio", "null server"], Summary::comparison_cells)
+        }
+        Section::OldTrees => {
+            (&["Apache ZooKeeper", "Rookeeper", "ratio"], |it| it.comparison_cells()[..3].to_vec())
         }
         Section::GrayFailures => unreachable!("no setup belongs to this section"),
         Section::Isolation => return isolation_table(summaries),

@@ -160,9 +160,13 @@ impl ProxyState {
         lock(&self.held)
     }
 
-    fn pass(&self, link: Link, bytes: usize) {
+    /// `free_at` is when the connection's earlier bytes have passed.
+    fn pass(&self, link: Link, bytes: usize, free_at: &mut Instant) {
         let byte_time = lock(&self.byte_times).get(&link).copied().unwrap_or_default();
-        thread::sleep(byte_time.mul_f64(bytes as f64));
+        // The time that a sleep overshoots must not lower the bandwidth.
+        *free_at += free_at.elapsed().saturating_sub(Duration::from_millis(10));
+        *free_at += byte_time.mul_f64(bytes as f64);
+        thread::sleep(free_at.saturating_duration_since(Instant::now()));
         let is_held = |held: &mut BTreeMap<Link, usize>| held.get(&link) == Some(&0);
         let held = self.changed.wait_while(self.held(), is_held);
         let mut held = held.unwrap_or_else(PoisonError::into_inner);
@@ -228,10 +232,10 @@ fn forward(
 ) {
     let mut to = Outlet::new(to, *lock(&state.delay));
     thread::spawn(move || {
-        let mut bytes = vec![0; BATCH];
+        let (mut bytes, mut free_at) = (vec![0; BATCH], Instant::now());
         loop {
             let read = from.read(&mut bytes).unwrap_or(0);
-            state.pass(link, read);
+            state.pass(link, read, &mut free_at);
             if read == 0 {
                 break;
             }

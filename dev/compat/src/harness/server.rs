@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
-use crate::harness::kind::{Kind, SHORT_RUN};
+use crate::harness::kind::{Kind, Release, SHORT_RUN, class_path};
 use crate::harness::ports;
 use crate::harness::status::{Status, WORD_DEADLINE, four_letter_word, send_word};
 use crate::harness::usage::Usage;
@@ -107,6 +107,15 @@ impl Settings {
     #[must_use]
     pub fn line(mut self, line: impl Into<String>) -> Self {
         self.lines.push(line.into());
+        self
+    }
+
+    /// Adds the libraries that ZooKeeper 3.9 needs for its HTTP ports.
+    #[must_use]
+    pub fn with_http_libraries(mut self) -> Self {
+        // The last class path wins.
+        let classes = format!("{}:{}", Release::V3_9.class_path(), class_path("http"));
+        self.jvm.extend(["-cp".to_owned(), classes]);
         self
     }
 

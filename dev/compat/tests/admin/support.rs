@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use compat::client::{Session, create_body, encoded};
 use compat::ensemble::{Ensemble, EnsembleBuilder};
 use compat::http::{self, Reply};
-use compat::{Kind, Release, Server, Settings, class_path, ports, wait_until};
+use compat::{Kind, Server, Settings, ports, wait_until};
 use tempfile::TempDir;
 use wire::{Acl, CreateMode, OpCode, SetAclRequest};
 
@@ -29,10 +29,7 @@ pub fn settings(folder: &Path, lines: &str) -> Settings {
         format!("DigestAuthenticationProvider.superDigest={super_digest}"),
     ]);
     settings.lines.extend(lines.split_whitespace().map(String::from));
-    // The last class path wins.
-    let classes = format!("{}:{}", Release::V3_9.class_path(), class_path("http"));
-    settings.jvm.extend(["-cp".to_owned(), classes]);
-    settings
+    settings.with_http_libraries()
 }
 
 /// The lines that open the Prometheus endpoint on a free port.

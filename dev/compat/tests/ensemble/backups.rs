@@ -9,9 +9,7 @@ use std::thread;
 use anyhow::{Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
-use compat::{
-    JAVA, Kind, Release, Server, Settings, class_path, ours, ports, wait_until, workspace,
-};
+use compat::{JAVA, Kind, Server, Settings, ours, ports, wait_until, workspace};
 use wire::CreateMode;
 
 use crate::TIMEOUT;
@@ -147,15 +145,13 @@ fn check_pipe(folder: &Path, source: &str, name: &str) -> Result<()> {
 
 fn check_standalone_backups(kind: Kind) -> Result<()> {
     let (folder, port) = (tempfile::tempdir()?, ports::free(1));
-    let mut settings = Settings::new(folder.path().join("source"))
+    let settings = Settings::new(folder.path().join("source"))
+        .with_http_libraries()
         .line("admin.enableServer=true")
         .line("admin.serverAddress=127.0.0.1")
         .line(format!("admin.serverPort={port}"))
         .line("admin.rateLimiterIntervalInMS=0")
         .line("snapshot.compression.method=gz");
-    // Java needs these libraries for its AdminServer. The last class path wins.
-    let classes = format!("{}:{}", Release::V3_9.class_path(), class_path("http"));
-    settings.jvm.extend(["-cp".to_owned(), classes]);
     let server = Server::start(kind, &settings)?;
     let mut session = Session::open(server.addr(), 30_000)?;
     session.create("/ephemeral", b"", CreateMode::Ephemeral)?;

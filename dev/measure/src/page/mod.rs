@@ -26,13 +26,15 @@ pub fn write(docs: &Path, store: &RecordStore) -> Result<()> {
     let figures = published::TABLE.iter().flat_map(|it| it.metrics.iter().map(|key| (it.id, *key)));
     let main = summarize(figures, store)?;
     let leader = summarize(published::leader_cost_rows().flat_map(all_metrics), store)?;
-    let isolation = summarize(published::isolation_rows().flat_map(all_metrics), store)?;
-    ensure_measured(main.iter().chain(&leader).chain(&isolation))?;
+    let isolation = summarize(published::rows_of(Section::Isolation).flat_map(all_metrics), store)?;
+    let old = summarize(published::rows_of(Section::OldTrees).flat_map(all_metrics), store)?;
+    ensure_measured(main.iter().chain(&leader).chain(&isolation).chain(&old))?;
     let (gray_tables, gray_records) = gray::recorded_tables(store)?;
 
     let mut records = Vec::from_iter(per_row(&main).flat_map(|it| named(it.row.title, it)));
     records.extend(per_row(&leader).flat_map(|it| named("Larger ensembles", it)));
     records.extend(per_row(&isolation).flat_map(|it| named("Isolation", it)));
+    records.extend(per_row(&old).flat_map(|it| named("Large, old trees", it)));
     records.extend(gray_records.iter().map(|it| ("Gray failures", *it)));
     let rounds =
         gray_records.chunk_by(|a, b| a.subject == b.subject).map(|it| it.len().to_string());
@@ -41,6 +43,7 @@ pub fn write(docs: &Path, store: &RecordStore) -> Result<()> {
         .replace("{origin}", &origin::describe(&records))
         .replace("{leader}", &summary::leader_cost_table(&leader))
         .replace("{isolation}", &summary::table(Section::Isolation, &isolation))
+        .replace("{old}", &summary::table(Section::OldTrees, &old))
         .replace("{gray}", &gray_tables)
         .replace("{rounds}", &Vec::from_iter(BTreeSet::from_iter(rounds)).join(" or "));
     let plot = plot::ratios(per_row(&main))?;

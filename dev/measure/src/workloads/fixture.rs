@@ -71,8 +71,12 @@ impl<'a> Fixture<'a> {
     }
 
     pub(super) fn fill(&self, tree: TreeSpec) -> Result<(String, Measurements)> {
-        let (path, report) = self.tool().fill(self.scale.tree(tree))?;
-        let mut figures = load_figures(&report)?;
+        let (path, mut figures) = if tree.shape == "old" {
+            (self.grow_old_tree()?, Measurements::new())
+        } else {
+            let (path, report) = self.tool().fill(self.scale.tree(tree))?;
+            (path, load_figures(&report)?)
+        };
         let Usage { rss_bytes, peak_bytes, .. } = self.running.usage()?;
         figures.insert("rss_bytes".into(), rss_bytes as f64);
         figures.insert("peak_of_rss".into(), peak_bytes as f64 / rss_bytes as f64);
@@ -137,6 +141,7 @@ impl<'a> Fixture<'a> {
             Work::Instances(count) => {
                 recipes::instances(self.address(), self.foreign_client()?, self.scale.count(*count))
             }
+            Work::OldTree(work) => self.old_tree(*work),
             Work::Growth => self.growth(),
             Work::Trial(_) => anyhow::bail!("a trial belongs to the failover section"),
             Work::ConsoleDirectory => {

@@ -15,7 +15,7 @@ use super::tool::{RunLength, Tool};
 use crate::record::Measurements;
 use crate::row::{HeavyClient, Placement};
 
-const SESSION_TIMEOUT_MS: i32 = 120_000;
+pub(super) const SESSION_TIMEOUT_MS: i32 = 120_000;
 
 /// How often the light client sends a get and a set.
 const INTERVAL: Duration = Duration::from_millis(5);
@@ -93,7 +93,7 @@ impl Fixture<'_> {
                 let body = encoded(&PathRequest { path: tree.into() });
                 repeat(PIPELINED, vec![(OpCode::GetAllChildrenNumber, body)])
             }
-            HeavyClient::CreateAndList(_) => repeat(PIPELINED, vec![create, list]),
+            HeavyClient::CreateAndList(_) => repeat((4, 40), vec![create, list]),
             HeavyClient::List(_, connections) => repeat((connections, 1), vec![list]),
             HeavyClient::Multis(_) => {
                 let names = session.children(&own, false)?;
@@ -123,17 +123,17 @@ impl Fixture<'_> {
     }
 }
 
-fn set(path: String, data: &[u8]) -> WriteRequest<'_> {
+pub(super) fn set(path: String, data: &[u8]) -> WriteRequest<'_> {
     WriteRequest::SetData(SetDataRequest { path: path.into(), data: Some(data), version: -1 })
 }
 
-fn request(write: &WriteRequest<'_>) -> Request {
+pub(super) fn request(write: &WriteRequest<'_>) -> Request {
     let mut body = Vec::new();
     write.write(&mut body);
     (write.op(), body)
 }
 
-fn send_all(session: &mut Session, requests: &[Request]) -> Result<()> {
+pub(super) fn send_all(session: &mut Session, requests: &[Request]) -> Result<()> {
     for batch in requests.chunks(1000) {
         for (op, body) in batch {
             session.queue(*op, body);
@@ -177,7 +177,7 @@ fn flood(
     Ok(replies as f64 / started.elapsed().as_secs_f64())
 }
 
-fn percentile_us(waits: &mut [Duration], percent: usize) -> f64 {
+pub(super) fn percentile_us(waits: &mut [Duration], percent: usize) -> f64 {
     waits.sort_unstable();
     let rank = (waits.len() * percent).div_ceil(100);
     waits[..rank].last().map_or(0.0, |wait| wait.as_secs_f64() * 1e6)

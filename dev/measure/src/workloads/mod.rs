@@ -14,6 +14,7 @@ mod history;
 mod isolation;
 mod listing;
 mod loads;
+mod old_tree;
 mod overhead;
 mod prepared;
 mod recipes;

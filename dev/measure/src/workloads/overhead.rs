@@ -24,14 +24,21 @@ const DEADLINE: Duration = Duration::from_secs(300);
 const METRICS_PORT: &str = "metricsProvider.httpPort=";
 const ADMIN_PORT: &str = "admin.serverPort=";
 
-/// Returns the lines of `zoo.cfg` that open the Prometheus endpoint and the admin server.
-pub fn http_lines() -> [String; 7] {
+/// Returns the lines of `zoo.cfg` that open the Prometheus endpoint.
+pub fn metrics_lines() -> [String; 3] {
     [
         "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider"
             .to_owned(),
         "metricsProvider.httpHost=127.0.0.1".to_owned(),
         format!("{METRICS_PORT}{}", ports::free(1)),
+    ]
+}
+
+/// Returns the lines of `zoo.cfg` that open the admin server.
+pub fn admin_lines() -> [String; 5] {
+    [
         "admin.enableServer=true".to_owned(),
+        "admin.snapshot.enabled=true".to_owned(),
         "admin.serverAddress=127.0.0.1".to_owned(),
         format!("{ADMIN_PORT}{}", ports::free(1)),
         "admin.rateLimiterIntervalInMS=0".to_owned(),
@@ -145,7 +152,7 @@ fn received(server: &Server) -> Result<u64> {
 }
 
 /// Sets the process's `VmHWM` to its current RSS.
-fn reset_peak_memory(server: &Server) -> Result<()> {
+pub(super) fn reset_peak_memory(server: &Server) -> Result<()> {
     let path = format!("/proc/{}/clear_refs", server.pid());
     fs::write(&path, "5").context(path)
 }
@@ -158,6 +165,25 @@ fn open_console(server: &Server) -> Result<OpenPages> {
     OpenPages::open(address.context("the log has no address of the console")?.parse()?)
 }
 
+/// Has the server write a snapshot, and returns how long that took.
+pub(super) fn take_snapshot(server: &Server) -> Result<Duration> {
+    let (line, started) = ("GET /commands/snapshot?streaming=false", Instant::now());
+    let reply = http::send(
+        address(server, ADMIN_PORT)?,
+        line,
+        "Authorization: digest bench:bench",
+        b"",
+        DEADLINE,
+    )?;
+    ensure!(
+        reply.header("snapshot_size").is_some(),
+        "no snapshot: {} {}",
+        reply.status,
+        reply.text()
+    );
+    Ok(started.elapsed())
+}
+
 /// Reads the metrics page.
 fn scrape(server: &Server) -> Result<()> {
     let page =
@@ -167,7 +193,7 @@ fn scrape(server: &Server) -> Result<()> {
 }
 
 /// Returns a command with the source of `task`.
-fn with_source(arguments: &[&str], server: &Server, task: Task) -> Result<Command> {
+pub(super) fn with_source(arguments: &[&str], server: &Server, task: Task) -> Result<Command> {
     let mut command = Command::new(workspace::binary());
     command.args(arguments).args(["--server", &server.addr().to_string()]);
     if matches!(task, Task::BackupByHttp | Task::HistoryByHttp) {

@@ -23,7 +23,11 @@ pub fn settings(setup: &Setup, folder: &Path) -> Settings {
         Settings { jvm: vec![format!("-Xmx{}", setup.heap)], ..Settings::new(folder) };
     settings.lines.extend(setup.lines.iter().map(|&line| line.to_owned()));
     if matches!(setup.section, Section::Operations | Section::History) {
-        settings.lines.extend(overhead::http_lines());
+        settings.lines.extend(overhead::metrics_lines());
+    }
+    if matches!(setup.section, Section::Operations | Section::History | Section::OldTrees) {
+        settings.lines.extend(overhead::admin_lines());
+        settings = settings.with_http_libraries();
     }
     if setup.sync_delay_us > 0 {
         settings = with_fsync_delay(settings, setup.sync_delay_us);
