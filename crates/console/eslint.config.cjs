@@ -28,5 +28,5 @@ module.exports = [
       "no-restricted-properties": ["error", ...markup.map((property) => ({ property, message: "Use lib/dom.js." }))],
     },
   },
-  { files: ["dev/compat/console/**"], languageOptions: { sourceType: "commonjs", globals: globals.node } },
+  { files: ["dev/compat/**"], languageOptions: { sourceType: "commonjs", globals: globals.node } },
 ];

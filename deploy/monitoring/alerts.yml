@@ -152,7 +152,7 @@ groups:
           severity: warning
         annotations:
           summary: "The limits file of {{ $labels.instance }} has an error."
-          description: "The previous rules apply, and the server would not start again. The log names the line."
+          description: "The last valid rules apply. The log names the line."
 
       - alert: RookeeperSessionsExpire
         expr: increase(stale_sessions_expired{job=~"rookeeper.*"}[5m]) > 50

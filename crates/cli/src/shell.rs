@@ -385,7 +385,8 @@ impl Shell {
         }
         if let Err(error) = commands::execute(self, words) {
             self.fail(&error);
-            if let Some(trouble) = self.diagnose_failure() {
+            let refusal = self.wait(self.invocation.connection.find_refusal(error.code));
+            if let Some(trouble) = refusal.ok().flatten().or_else(|| self.diagnose_failure()) {
                 eprint_line(&trouble);
             }
         }

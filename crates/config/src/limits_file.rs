@@ -12,6 +12,9 @@ use node::{LimitRule, LimitScope};
 
 use crate::topics::limits::parse_size;
 
+/// The name of the copy of the last valid file, in `dataDir`.
+pub const SAVED_NAME: &str = "rookeeper.limits";
+
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Each limit is a series of one metric. An exemption counts as one.
@@ -74,6 +77,23 @@ pub fn parse(bytes: &[u8]) -> Result<Vec<LimitRule>, String> {
     Ok(rules)
 }
 
+/// Parses a file that is to take the place of `previous` rules.
+///
+/// # Errors
+/// Fails like [`parse`], and for the empty file that a failed write leaves.
+pub fn parse_replacement(bytes: &[u8], previous: usize) -> Result<Vec<LimitRule>, String> {
+    if bytes.is_empty() && previous > 0 {
+        return Err("the file is empty; to remove all rules, leave a comment in it".into());
+    }
+    parse(bytes)
+}
+
+/// The last valid rules that a server has saved in `data_dir`; none if it has no usable copy.
+#[must_use]
+pub fn saved_rules(data_dir: &Path) -> Vec<LimitRule> {
+    read(&data_dir.join(SAVED_NAME)).and_then(|bytes| parse(&bytes)).unwrap_or_default()
+}
+
 /// Describes a rule in the words of the file, with control characters escaped.
 #[must_use]
 pub fn format_rule(rule: &LimitRule) -> String {
@@ -101,6 +121,15 @@ fn parse_line(line: &str) -> Result<Option<LimitRule>, String> {
     let words =
         shlex::split(line.trim()).ok_or("a quote is not closed, or the line ends with \\")?;
     let Some((name, words)) = words.split_first() else { return Ok(None) };
+    if name.parse::<IpAddr>().is_ok() && !words.iter().any(|word| word.starts_with("address=")) {
+        return Err(format!("{name} is only the rule's name; add address={name}"));
+    }
+    let typed = line.split(" #").next().unwrap_or_default();
+    let escapes_letter =
+        typed.split('\\').skip(1).any(|rest| rest.starts_with(char::is_alphanumeric));
+    if escapes_letter && !words.iter().any(|word| word.contains('\\')) {
+        return Err("put a name with \\ in single quotes".into());
+    }
     let is_plain = name.chars().all(|it| it.is_alphanumeric() || "-_.".contains(it));
     if !is_plain || !(1..=NAME_BYTES_MAX).contains(&name.len()) || FLAGS.contains(&name.as_str()) {
         return Err(format!(
@@ -131,6 +160,7 @@ fn parse_word(
     scope: &mut Option<LimitScope>,
 ) -> Result<(), &'static str> {
     let count = |text: &str| text.parse().or(Err("write a whole number, 0 or more"));
+    check_characters(word)?;
     match word.split_once('=') {
         None if word == "deny" => rule.denies = true,
         None if word == "exempt" => rule.exempts = true,
@@ -157,20 +187,66 @@ fn parse_word(
     Ok(())
 }
 
+/// Finds what an editor, a template or a missing space has left in a word. A name or a path with it
+/// would silently match nothing.
+fn check_characters(word: &str) -> Result<(), &'static str> {
+    let is_invisible = |it: char| {
+        it.is_control()
+            || it.is_whitespace() && it != ' '
+            || matches!(it, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
+    };
+    let value = word.split_once('=').map_or("", |(_, value)| value);
+    let has_any = |texts: &[&str]| texts.iter().any(|text| value.contains(text));
+    let keys = [
+        "identity=",
+        "address=",
+        "sessionId=",
+        "path=",
+        "PerSecond=",
+        "watches=",
+        "ephemerals=",
+        "sessions=",
+        ",deny",
+        ",exempt",
+        ",reportOnly",
+    ];
+    let mistakes = [
+        (value.contains(['“', '”', '‘', '’', '„', '`']), "use straight quotes"),
+        (value.contains(is_invisible), "remove the invisible character"),
+        (
+            value.ends_with([',', ';', '#', ' ']) || has_any(&keys),
+            "separate words with spaces alone",
+        ),
+        (has_any(&["${", ":$", "{{", ":<", "/<"]), "variables and placeholders are not replaced"),
+    ];
+    mistakes.into_iter().find(|it| it.0).map_or(Ok(()), |it| Err(it.1))
+}
+
 fn set_once<T>(field: &mut Option<T>, value: T) -> Result<(), &'static str> {
     field.replace(value).map_or(Ok(()), |_| Err("the rule sets this twice"))
 }
 
 fn parse_identity(text: &str) -> Result<(String, String), &'static str> {
     match text.split_once(':') {
-        Some(("digest" | "sasl", name)) if name.contains(',') && name.contains(':') => {
+        Some(("digest" | "sasl", name)) if name.contains([',', ';', '|', '，']) => {
             Err("repeat identity= for each identity")
         }
-        Some(("digest", name)) if name.contains(':') => Err("write only the user's name"),
+        Some(("digest", name)) if name.contains([':', '#']) || name.starts_with(' ') => {
+            Err("write only the user's name")
+        }
         Some(("digest" | "sasl", name)) if name.contains('*') && name != "*" => {
             Err("* stands only for a whole name")
         }
-        Some((_, name)) if name.contains(['“', '”']) => Err("use straight quotes"),
+        Some(("x509", name)) if name != "*" && !may_be_subject(name) => {
+            Err("write the whole subject, such as \"CN=app,O=Acme\"")
+        }
+        // A certificate may be for a name like *.example.org.
+        Some(("x509", name)) if name != "*" && name.replace("=*.", "").contains('*') => {
+            Err("* stands only for a whole name")
+        }
+        Some(("x509", name)) if name.replace("\\,", "").contains(", ") || name.contains(" =") => {
+            Err("write the subject as `rookeeper sessions` shows it, without spaces around , and =")
+        }
         Some((scheme @ ("digest" | "sasl" | "x509"), name)) if !name.is_empty() => {
             Ok((scheme.into(), name.into()))
         }
@@ -178,10 +254,25 @@ fn parse_identity(text: &str) -> Result<(String, String), &'static str> {
     }
 }
 
+/// False for a bare word, OpenSSL's form, a list, and a first attribute in lower case.
+fn may_be_subject(name: &str) -> bool {
+    let is_attribute = |(key, _): (&str, &str)| {
+        key.chars().all(|it| it.is_ascii_uppercase() || it.is_ascii_digit() || it == '.')
+    };
+    name.split_once('=').map_or(name.contains([':', '.', '@']), is_attribute)
+        && !name.contains("x509:")
+}
+
 fn parse_range(text: &str) -> Result<IpNet, &'static str> {
     let range = text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from));
     let range =
         range.ok_or("write one IP address without a port, or a range such as 10.1.0.0/16")?;
+    if range != range.trunc() {
+        return Err("write the first address of the range, or one address without /");
+    }
+    if range.addr().is_unspecified() && range.prefix_len() == range.max_prefix_len() {
+        return Err("no client has this address; add /0 for all addresses");
+    }
     // Clients never have an IPv4-mapped address.
     let is_canonical = range.addr().to_canonical() == range.addr();
     is_canonical.then_some(range).ok_or("write the IPv4 address without ::ffff:")
@@ -189,12 +280,16 @@ fn parse_range(text: &str) -> Result<IpNet, &'static str> {
 
 fn parse_session(text: &str) -> Result<SessionId, &'static str> {
     let id = text.strip_prefix("0x").and_then(|digits| u64::from_str_radix(digits, 16).ok());
-    id.map(|id| SessionId(id.cast_signed())).ok_or("write a hexadecimal id, such as 0x100a3f20001")
+    id.filter(|id| *id != 0)
+        .map(|id| SessionId(id.cast_signed()))
+        .ok_or("write a hexadecimal id, such as 0x100a3f20001")
 }
 
 fn parse_subtree(text: &str) -> Result<String, &'static str> {
     let path = text.strip_suffix('/').filter(|path| path.len() > 1).unwrap_or(text);
-    let is_valid = LimitRule::is_valid_path(path) && !path.contains('*') && !path.contains(",/");
+    let is_valid = LimitRule::is_valid_path(path)
+        && !path.contains('*')
+        && ![",/", ";/", " /", "|/"].iter().any(|it| path.contains(it));
     is_valid.then(|| path.into()).ok_or("write the root of one subtree, such as /app, without *")
 }
 
@@ -219,6 +314,10 @@ fn find_conflict(rule: &LimitRule, scope: Option<LimitScope>) -> Option<&'static
         (
             !rule.exempts && limits == 0,
             "the rule has no limit; add one such as requestsPerSecond=100",
+        ),
+        (
+            !rule.exempts && rule.identities.iter().any(|it| it.1 == "super"),
+            "no rule applies to the superuser",
         ),
         (rule.denies && limits > 1, "deny takes no other limit"),
         (
@@ -281,6 +380,23 @@ mod tests {
             ("b sessions=1 path=/a", "a rule of its own"),
             ("b deny address=10.0.0.1:2181", "without a port"),
             ("b deny address=10.0.0.0/33", "a range such as"),
+            ("b deny address=10.0.0.7/8", "the first address"),
+            ("b deny address=0.0.0.0", "add /0"),
+            ("10.0.0.7 requestsPerSecond=1", "add address="),
+            ("b deny identity=digest:ann,bob", "repeat identity="),
+            ("b deny identity=digest:super", "superuser"),
+            ("b deny identity=digest:$USER", "not replaced"),
+            ("b deny identity=sasl:‘bob’", "straight quotes"),
+            ("b deny identity=sasl:bob\u{200b}", "invisible"),
+            ("b deny identity=x509:CN=app*", "a whole name"),
+            ("b deny identity='x509:CN=a, O=b'", "without spaces"),
+            ("b deny identity=x509:app", "whole subject"),
+            ("b deny identity=x509:/CN=a/O=b", "whole subject"),
+            ("b deny identity=sasl:DOM\\bob", "single quotes"),
+            ("b deny identity=digest:bob#old", "only the user's name"),
+            ("b deny path=/a,reportOnly", "spaces alone"),
+            ("b path=/a, deny", "spaces alone"),
+            ("b watches=1 path=/a,ephemerals=1", "spaces alone"),
             ("b deny path=/a/*", "one subtree"),
             ("b deny identity='x509:CN", "not closed"),
             ("b deny identity=digest:bob:secret", "\"identity=digest:bob:\": write only"),

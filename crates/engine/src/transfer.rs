@@ -11,9 +11,9 @@ use storage::{Error, LogCursor};
 use crate::shared::Shared;
 
 impl Shared {
-    /// Returns where the DIFF for a learner at `since` starts, if the log has all of it up to `upto`
-    /// and its size in bytes `is_acceptable`. It is read whole, because a DIFF that has begun cannot
-    /// turn into a snapshot.
+    /// Returns where the DIFF for a learner at `since` starts, if the log has all of it up to
+    /// `upto` and its size in bytes `is_acceptable`. It is read whole, because a DIFF that has
+    /// begun cannot turn into a snapshot.
     ///
     /// # Errors
     /// Returns an error if the log cannot be read.
@@ -34,7 +34,8 @@ impl Shared {
         Ok(end?.map(|_| start))
     }
 
-    /// Sends the transactions from `cursor` up to `upto` as committed. Returns the cursor after them.
+    /// Sends the transactions from `cursor` up to `upto` as committed. Returns the cursor after
+    /// them.
     ///
     /// # Errors
     /// Returns an error if `send` fails, or if the log lacks any or cannot be read.

@@ -24,6 +24,7 @@ extern crate std;
 
 mod replica;
 mod settings;
+mod shortage;
 
 mod client;
 mod failover;

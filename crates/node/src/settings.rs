@@ -27,6 +27,8 @@ pub struct Settings {
     pub list_bytes_max: usize,
     /// The most memory that cached child lists take.
     pub list_cache_bytes: usize,
+    /// The memory that locks and elections may take while memory is low.
+    pub reserve_bytes: usize,
     /// Interval between scans for expired containers and TTL nodes, in milliseconds.
     pub reap_interval_ms: i64,
     /// The maximum number of containers and TTL nodes deleted per minute.

@@ -46,10 +46,10 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         outln!("\nsecurity");
         security.lines.iter().for_each(|line| outln!("  {}", escape_field(line)));
     }
-    if config.limits_file.as_deref().is_some_and(|path| !print_client_limits(path)) {
-        outln!("\nRookeeper would not start with this limits file. Nothing was changed.");
-        return ExitCode::FAILURE;
-    }
+    let has_valid_limits = config
+        .limits_file
+        .as_deref()
+        .is_none_or(|path| print_client_limits(path, &config.dirs.data_dir));
     let examined = with_progress(|progress| DoctorReport::collect(&config, progress));
     if let Some(report) = examined.as_ref().ok().filter(|it| !it.differences.is_empty()) {
         outln!("\ndifferences from Apache ZooKeeper");
@@ -82,6 +82,12 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
             }
             if java.lost.iter().any(|setting| setting.is_protection) {
                 outln!("\nRookeeper would start, but lose security settings. Nothing was changed.");
+                return ExitCode::FAILURE;
+            }
+            if !has_valid_limits {
+                outln!(
+                    "\nRookeeper would start, but not use this limits file. Nothing was changed."
+                );
                 return ExitCode::FAILURE;
             }
             outln!("\nRookeeper would start. Nothing was changed.");
@@ -133,13 +139,17 @@ fn print_configuration(config: &ServerConfig) {
 }
 
 /// Returns false if the file is invalid.
-fn print_client_limits(path: &Path) -> bool {
+fn print_client_limits(path: &Path, data_dir: &Path) -> bool {
     outln!("\nclient limits in {}", escape_field(&path.to_string_lossy()));
-    let rules = limits_file::read(path).and_then(|bytes| limits_file::parse(&bytes));
-    match &rules {
-        Ok(rules) if rules.is_empty() => outln!("  no rules"),
-        Ok(rules) => rules.iter().for_each(|rule| outln!("  {}", limits_file::format_rule(rule))),
-        Err(error) => outln!("  refused: {error}"),
+    let saved = limits_file::saved_rules(data_dir);
+    let rules =
+        limits_file::read(path).and_then(|it| limits_file::parse_replacement(&it, saved.len()));
+    if let Err(error) = &rules {
+        outln!("  refused: {error}\n  the server uses the last valid rules instead:");
+    }
+    match &rules.as_ref().unwrap_or(&saved)[..] {
+        [] => outln!("  no rules"),
+        rules => rules.iter().for_each(|rule| outln!("  {}", limits_file::format_rule(rule))),
     }
     rules.is_ok()
 }

@@ -21,6 +21,7 @@ pub struct Frames<'a> {
     bytes: &'a [u8],
     consumed: usize,
     limit: u32,
+    multi_limit: u32,
     multi_read_limit: u32,
 }
 
@@ -28,13 +29,20 @@ impl<'a> Frames<'a> {
     /// Creates a reader of the frames in `bytes` that enforces the frame size limit.
     #[must_use]
     pub fn new(bytes: &'a [u8], limits: Limits) -> Frames<'a> {
-        Frames { bytes, consumed: 0, limit: limits.frame_bytes_max, multi_read_limit: 0 }
+        Frames {
+            bytes,
+            consumed: 0,
+            limit: limits.frame_bytes_max,
+            multi_limit: 0,
+            multi_read_limit: 0,
+        }
     }
 
-    /// Accepts multiRead requests up to this size, even if that exceeds the limit of other frames.
+    /// Accepts multi and multiRead requests up to these sizes, even beyond the limit of other
+    /// frames.
     #[must_use]
-    pub fn with_multi_read_limit(self, multi_read_limit: u32) -> Frames<'a> {
-        Frames { multi_read_limit, ..self }
+    pub fn with_multi_limits(self, multi_limit: u32, multi_read_limit: u32) -> Frames<'a> {
+        Frames { multi_limit, multi_read_limit, ..self }
     }
 
     /// Passes over bytes that the caller has processed itself.
@@ -60,9 +68,14 @@ impl<'a> Frames<'a> {
         let len = length.cast_unsigned();
         if length < 0 || len > self.limit {
             // The opcode follows the xid, and may have yet to arrive.
-            let is_read =
-                rest.get(4..8).is_none_or(|op| op == OpCode::MultiRead.code().to_be_bytes());
-            let limit = self.limit.max(if is_read { self.multi_read_limit } else { 0 });
+            let extended =
+                [(OpCode::Multi, self.multi_limit), (OpCode::MultiRead, self.multi_read_limit)];
+            let applies =
+                |op: OpCode| rest.get(4..8).is_none_or(|it| it == op.code().to_be_bytes());
+            let limit = extended
+                .iter()
+                .filter(|it| applies(it.0))
+                .fold(self.limit, |max, it| max.max(it.1));
             if length < 0 || len > limit {
                 return Err(FrameError { length, limit });
             }

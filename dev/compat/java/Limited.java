@@ -1,11 +1,6 @@
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.List;
-import org.apache.zookeeper.CreateMode;
-import org.apache.zookeeper.KeeperException;
-import org.apache.zookeeper.Op;
-import org.apache.zookeeper.ZooDefs.Ids;
 import org.apache.zookeeper.ZooKeeper;
 
 /** Exceeds the server's client limits for ten session timeouts. Arguments: server, timeout in ms. */
@@ -38,11 +33,7 @@ public class Limited {
         int timeoutMs = Integer.parseInt(args[1]);
         ZooKeeper deep = connect(args[0], timeoutMs);
         ZooKeeper busy = connect(args[0], timeoutMs);
-        try {
-            deep.multi(List.of(Op.create("/lock", null, Ids.OPEN_ACL_UNSAFE, CreateMode.EPHEMERAL)));
-        } catch (KeeperException.BadArgumentsException expected) {
-            System.out.println("refused");
-        }
+        System.out.println("ready");
         for (int i = 0; i < 1000; i++) {
             set(deep, 100);
         }

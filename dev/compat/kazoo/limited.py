@@ -4,7 +4,6 @@ import sys
 import time
 
 from kazoo.client import KazooClient
-from kazoo.exceptions import BadArgumentsError
 
 
 def connect(server: str, timeout: float, events: list[str]) -> KazooClient:
@@ -17,10 +16,7 @@ def connect(server: str, timeout: float, events: list[str]) -> KazooClient:
 def main(server: str, timeout: float) -> None:
     events: list[str] = []
     deep, busy = connect(server, timeout, events), connect(server, timeout, events)
-    try:
-        deep.create("/lock", ephemeral=True)
-    except BadArgumentsError:
-        print("refused", flush=True)
+    print("ready", flush=True)
     results = [deep.set_async("/slow", bytes(100)) for _ in range(1000)]
     # This is more than the sockets hold, and kazoo disconnects if a write blocks.
     results += [busy.set_async("/slow", bytes(900_000)) for _ in range(14)]

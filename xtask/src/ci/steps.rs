@@ -116,9 +116,11 @@ pub(super) const STEPS: &[Step] = &[
         needs: &["fetch"],
         run: |job| {
             let config = ["--max-warnings=0", "--config", "crates/console/eslint.config.cjs"];
-            job.check(
-                web_tool("eslint").args(config).args(["crates/console/web", "dev/compat/console"]),
-            )
+            job.check(web_tool("eslint").args(config).args([
+                "crates/console/web",
+                "dev/compat/console",
+                "dev/compat/node/refused.js",
+            ]))
         },
         ..CHECK
     },

@@ -95,6 +95,7 @@ pub const JARS: &[Jars] = &[
             "org.apache.curator:curator-x-discovery:5.9.0",
         ],
     },
+    Jars { name: "hadoop", artifacts: &["org.apache.hadoop:hadoop-common:3.4.2"] },
     Jars {
         name: "spring",
         artifacts: &[

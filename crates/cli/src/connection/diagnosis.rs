@@ -1,13 +1,16 @@
-//! Explains early why a client has no session.
+//! Explains early why a client has no session, and why a request has failed.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use ops::ClientSettings;
-use ops::members::find_tls_ports;
-use rookeeper_client::{Client, ConnectCause, Server};
+use ops::members::{Inspector, find_tls_ports};
+use rookeeper_client::{Client, ConnectCause, ErrorCode, Server};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
+use tools::CommandError;
+
+use super::ConnectionOptions;
 
 /// Delay before the servers are probed. A healthy server grants a session sooner, so it is never
 /// probed.
@@ -84,6 +87,36 @@ async fn connect_error(server: &Server) -> Option<String> {
     let connecting = TcpStream::connect((base::resolvable_host(&server.host), server.port));
     let error = timeout(RESPONSE_TIMEOUT, connecting).await.ok()?.err()?;
     Some(format!("{server}: {error}"))
+}
+
+impl ConnectionOptions {
+    /// Asks the servers what may be behind this error. The protocol has no code for low memory or
+    /// for a client limit.
+    pub(crate) async fn find_refusal(&self, code: Option<ErrorCode>) -> Option<String> {
+        let keys: &[&str] = match code? {
+            ErrorCode::OperationTimeout => &["Memory", "Limit"],
+            ErrorCode::NoAuth | ErrorCode::ConnectionLoss => &["Limit"],
+            _ => return None,
+        };
+        let inspector = Inspector::new(&self.settings, RESPONSE_TIMEOUT / 4);
+        let ask = async |server: Server| {
+            Some(format!("server {server}: {}", inspector.cause(&server, keys).await?))
+        };
+        join_all(self.servers().ok()?.into_iter().map(ask)).await.into_iter().flatten().next()
+    }
+
+    /// Adds the result of [`Self::find_refusal`] to an error.
+    pub(crate) async fn explain<T>(
+        &self,
+        mut result: Result<T, CommandError>,
+    ) -> Result<T, CommandError> {
+        if let Err(error) = &mut result
+            && let Some(cause) = self.find_refusal(error.code).await
+        {
+            error.text = format!("{}; {cause}", error.text);
+        }
+        result
+    }
 }
 
 /// Explains the last reply that exceeded the client's size limit.

@@ -190,7 +190,7 @@ async fn run_operation(command: WithOptions<impl Operation>) -> CommandResult<u8
     let result = operation.run(&client, &options).await;
     let result = result.map_err(|it| explain_session_error(&client, it));
     close_session(&client).await;
-    result.map(|()| 0)
+    options.connection.explain(result).await.map(|()| 0)
 }
 
 /// Replaces the error of a request with its cause, if that lies in the session.

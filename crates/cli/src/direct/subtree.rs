@@ -56,7 +56,7 @@ impl SubtreeCommand {
             let result = commands::execute(&mut shell, &self.words);
             let result = result.map_err(|error| explain_session_error(&client, error));
             shell.wait(close_session(&client))?;
-            result
+            shell.wait(connection.explain(result))?
         });
         shell.shut_down();
         result

@@ -59,7 +59,7 @@ impl Undo {
             let result = self.undo(&client, past, connection).await;
             let result = result.map_err(|error| explain_session_error(&client, error));
             close_session(&client).await;
-            result
+            connection.explain(result).await
         })
     }
 

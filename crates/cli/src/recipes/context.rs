@@ -5,8 +5,9 @@ use std::future::{Future, pending};
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
+use futures_util::future::join;
 use ops::{CLOSE_TIMEOUT, is_connection_error};
-use rookeeper_client::{Client, RequestError, State};
+use rookeeper_client::{Client, ErrorCode, RequestError, State};
 use rookeeper_recipes::{Error, Sessions};
 use rustix::process::Signal;
 use tokio::signal::unix::{self as signal, SignalKind};
@@ -16,7 +17,9 @@ use tools::CommandError;
 use super::child::{NOT_FOUND, NOT_STARTED};
 use super::output::report;
 use super::{Connection, FAILED, Outcome, to_message};
-use crate::connection::{ConnectProblem, TIMEOUT, diagnose_connection, explain_oversized_reply};
+use crate::connection::{
+    ConnectProblem, ConnectionOptions, TIMEOUT, diagnose_connection, explain_oversized_reply,
+};
 
 /// The initial and the maximum backoff after a failure.
 const BACKOFF_RANGE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(30)];
@@ -111,26 +114,37 @@ pub(super) async fn run_subcommand(
     };
     let outcome = {
         let mut work = pin!(subcommand.execute(&context));
-        let mut disconnect_reporter = pin!(context.report_disconnects());
+        let mut reporter =
+            pin!(join(context.report_disconnects(), context.report_refusal(connection)));
         loop {
             tokio::select! {
                 biased;
                 outcome = &mut work => break outcome,
-                () = &mut disconnect_reporter => {}
+                _ = &mut reporter => {}
                 signal = signals.next() => if !context.forward_signal(signal) {
                     break Ok(signal_exit_code(signal));
                 },
             }
         }
     };
-    let outcome =
-        outcome.map_err(|error| match explain_oversized_reply(&context.sessions.client()) {
-            Some(explanation) => format!("{error}: {explanation}"),
-            None => error,
-        });
+    let outcome = match outcome {
+        Ok(code) => Ok(code),
+        Err(error) => Err(explain_failure(error, &context.sessions.client(), connection).await),
+    };
     // If no server is reachable, the session expires instead.
     let _ = tokio::time::timeout(CLOSE_TIMEOUT, context.sessions.close()).await;
     outcome
+}
+
+async fn explain_failure(error: String, client: &Client, connection: &ConnectionOptions) -> String {
+    if let Some(explanation) = explain_oversized_reply(client) {
+        return format!("{error}: {explanation}");
+    }
+    // The error has no code any more. This one has every cause.
+    match connection.find_refusal(Some(ErrorCode::OperationTimeout)).await {
+        Some(cause) => format!("{error}; {cause}"),
+        None => error,
+    }
 }
 
 /// Waits for the first connection. A failed attempt is reported at once, with its cause.
@@ -233,6 +247,17 @@ impl CommandContext {
             Err(_) => {
                 Err(Error::Failed { path: self.server.clone(), failure: RequestError::Unreachable })
             }
+        }
+    }
+
+    /// Recipes retry a refused request silently, so this reports what may hold up the start.
+    async fn report_refusal(&self, connection: &ConnectionOptions) {
+        tokio::time::sleep(DISCONNECT_NOTICE_DELAY).await;
+        let has_child = self.child_signals.borrow().is_some();
+        if !has_child
+            && let Some(cause) = connection.find_refusal(Some(ErrorCode::OperationTimeout)).await
+        {
+            report(&cause);
         }
     }
 

@@ -83,7 +83,7 @@ pub(super) fn check_listing(
             "TooLarge",
             format!("{subject} is too long for the server's memory limit"),
         )),
-        Some(ErrorCode::ThrottledOp) => Err(ApiError::new(
+        Some(ErrorCode::ThrottledOp | ErrorCode::OperationTimeout) => Err(ApiError::new(
             "Busy",
             format!("the server is overloaded, or lacks the memory for {subject}"),
         )),

@@ -3,8 +3,7 @@
 
 use alloc::collections::VecDeque;
 
-use tree::Tree;
-use wire::{CreateMode, Limits, OpCode, WriteRequest};
+use wire::OpCode;
 
 use super::backpressure::Load;
 use super::host::ClientInput;
@@ -31,8 +30,6 @@ pub(crate) struct Candidate {
     pub(crate) is_disconnected: bool,
     /// Requests that the core has accepted and not yet answered.
     pub(crate) in_flight: usize,
-    /// True if memory is low and the request may grow the tree.
-    pub(crate) lacks_memory: bool,
 }
 
 /// What happens to a request.
@@ -48,25 +45,15 @@ pub enum Decision {
     Drop,
     /// Reply with ZooKeeper's throttling error.
     Reject,
+    /// Fail an admitted write after all, because memory is low.
+    LacksMemory,
 }
 
 impl Candidate {
     /// Describes a request of this connection.
-    pub(crate) fn new(state: &ConnectionState, op: OpCode, body: &[u8], tree: &Tree) -> Candidate {
-        // The frame already bounds the size. The field lengths are checked later.
-        let limits = || Limits::new(u32::try_from(body.len()).unwrap_or(u32::MAX), 0);
-        let lacks_memory = state.backpressure.is_memory_short()
-            && op.is_write()
-            && WriteRequest::decode(op, body, limits()).is_ok_and(|write| may_grow(tree, &write));
+    pub(crate) fn new(state: &ConnectionState, op: OpCode) -> Candidate {
         let (session_timeout_ms, is_disconnected) = (state.timeout_ms(), state.is_closed());
-        Candidate {
-            op,
-            waited_ms: 0,
-            session_timeout_ms,
-            is_disconnected,
-            in_flight: 0,
-            lacks_memory,
-        }
+        Candidate { op, waited_ms: 0, session_timeout_ms, is_disconnected, in_flight: 0 }
     }
 }
 
@@ -123,7 +110,7 @@ impl Admission {
         }
         let max_wait_ms = i64::from(self.settings.throttled_op_wait_time_ms);
         let is_late = max_wait_ms > 0 && candidate.waited_ms > max_wait_ms;
-        if candidate.lacks_memory || is_late && may_be_throttled(candidate.op) {
+        if is_late && may_be_throttled(candidate.op) {
             return Decision::Reject;
         }
         if is_stale { Decision::AdmitStale } else { Decision::Admit }
@@ -143,35 +130,6 @@ fn may_be_throttled(op: OpCode) -> bool {
     !matches!(op, OpCode::Ping | OpCode::CreateSession | OpCode::CloseSession)
 }
 
-/// True if the write may make the tree larger.
-fn may_grow(tree: &Tree, write: &WriteRequest<'_>) -> bool {
-    let len = |data: Option<&[u8]>| data.map_or(0, <[u8]>::len);
-    let is_larger =
-        |path: &str, data| tree.node(path).is_none_or(|node| len(data) > len(node.data()));
-    match write {
-        // Applications create their parent znodes at startup, and must still get `NodeExists`.
-        WriteRequest::Create(_) | WriteRequest::Keeper(_) => {
-            let Some(create) = write.as_create() else { return false };
-            let is_sequential =
-                CreateMode::from_code(create.flags).is_some_and(CreateMode::is_sequential);
-            // The node may be deleted first, so a create with another ACL or more data can still
-            // add memory.
-            let has_same_acl = tree
-                .node(&create.path)
-                .is_some_and(|node| Some(&node.acl()[..]) == create.acl.as_deref());
-            is_sequential || !has_same_acl || is_larger(&create.path, create.data)
-        }
-        WriteRequest::SetData(set) => is_larger(&set.path, set.data),
-        WriteRequest::SetAcl(_) => true,
-        WriteRequest::Multi(parts) => parts.iter().any(|part| may_grow(tree, part)),
-        WriteRequest::Delete(_)
-        | WriteRequest::DeleteContainer(_)
-        | WriteRequest::Check(_)
-        | WriteRequest::Reconfig(_)
-        | WriteRequest::CloseSession => false,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -182,7 +140,6 @@ mod tests {
         session_timeout_ms: 6_000,
         is_disconnected: false,
         in_flight: 10,
-        lacks_memory: false,
     };
 
     #[track_caller]

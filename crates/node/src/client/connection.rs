@@ -95,6 +95,8 @@ pub struct ClientConnection {
     pub(super) sasl: Option<Box<SaslStage>>,
     /// Set while client limits apply to the connection.
     pub(super) limiter: Option<Box<Limiter>>,
+    /// A handshake that a limit delays until this time.
+    pub(super) delayed_handshake: Option<Box<(i64, Handshake)>>,
     pub(super) selection: Selection,
     pub(super) stage: Stage,
     /// True until a new session's first request has shown whether the client is ClickHouse.
@@ -127,6 +129,7 @@ impl ClientConnection {
             auth_deadline_ms: i64::MAX,
             sasl: None,
             limiter: None,
+            delayed_handshake: None,
             selection: Selection::None,
             settings,
             state,
@@ -356,14 +359,28 @@ impl ClientConnection {
             read_only: request.read_only,
         };
         self.awaits_first_request = request.session == SessionId::NONE;
+        self.stage = Stage::Connecting;
+        match self.awaits_first_request.then(|| host.delay_session_ms(&self.identities)) {
+            None | Some(Some(..=0)) => self.submit_handshake(handshake, host),
+            Some(Some(ms)) => {
+                self.delayed_handshake = Some(Box::new((host.now_ms() + ms, handshake)))
+            }
+            Some(None) => self.close(None, host),
+        }
+        Ok(())
+    }
+
+    pub(super) fn submit_handshake(
+        &mut self,
+        handshake: Handshake,
+        host: &mut impl ConnectionHost,
+    ) {
         if host.admit_handshake(&handshake) {
-            self.stage = Stage::Connecting;
             let (state, identities) = (self.state.clone(), self.identities.clone());
             self.submit(ClientInput::Connected { state, identities, handshake }, host);
         } else {
             self.close(None, host);
         }
-        Ok(())
     }
 
     /// Processes complete requests until backpressure or the budget stops it.

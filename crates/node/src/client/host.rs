@@ -52,6 +52,11 @@ pub trait ConnectionHost {
         WordMatch::None
     }
 
+    /// Returns how long a limit delays a new session of this client; `None` if it refuses one.
+    fn delay_session_ms(&mut self, _identities: &[Id<'static>]) -> Option<i64> {
+        Some(0)
+    }
+
     /// Returns false if too many clients connect at once.
     fn admit_handshake(&mut self, _handshake: &Handshake) -> bool {
         true
@@ -127,6 +132,9 @@ pub enum ClientError<'a> {
     /// A multiRead of ClickHouse exceeds its own limit, which is above that of other frames.
     #[error("multiRead of {} bytes: the limit is {}; lower ClickHouse's max_block_size", .0.length, .0.limit)]
     LongMultiRead(FrameError),
+    /// A multi of ClickHouse is longer than a transaction that Java can read.
+    #[error("multi of {} bytes: the limit is {}; raise jute.maxbuffer on all members", .0.length, .0.limit)]
+    LongMulti(FrameError),
     /// A frame's content cannot be decoded.
     #[error(transparent)]
     Malformed(DecodeError),

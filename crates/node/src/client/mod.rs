@@ -37,7 +37,7 @@ pub use keeper::{KeeperOffer, WideReplies};
 pub use limited::{LimitEvent, LimitHost, LimitStatus};
 pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta};
 pub use read::{ReadContext, read};
-pub(crate) use reply::{error_of, write_outcome};
+pub(crate) use reply::{error_of, refused_multi, write_outcome};
 pub use session::Handshake;
 pub use sink::{ClientWrite, Completion, ForcedClose, Monitor, RejectedReconfig, Sink};
 pub(crate) use slow::first_path;

@@ -75,7 +75,7 @@ pub(crate) enum PendingRequest {
     Read(RequestMeta, Bytes),
     /// A rejected request. It produces no transaction (C-011).
     Rejected(RequestMeta, ErrorCode),
-    /// An operator's request, with the body of its reply.
+    /// An operator's request or a refused multi, with the body of its reply.
     Answered(RequestMeta, Bytes),
     /// closeSession for a local session.
     CloseLocalSession(RequestMeta),

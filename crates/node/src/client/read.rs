@@ -218,7 +218,7 @@ fn respond_long(
     out.truncate(body_start);
     if !(context.conn.reserve_reply)(out, bytes) {
         out.shrink_to_fit();
-        return Err(ErrorCode::ThrottledOp);
+        return Err(ErrorCode::OperationTimeout);
     }
     respond(replica, &context, request, out)
 }

@@ -5,10 +5,26 @@ use alloc::vec::Vec;
 use base::Zxid;
 use tree::Outcome;
 use wire::{
-    DataResponse, Limits, MultiResult, OpCode, Record, ReplyHeader, WriteRequest, write_reply,
+    DataResponse, ErrorCode, Limits, MultiResult, OpCode, Record, ReplyHeader, WriteRequest,
+    write_reply,
 };
 
 use super::PendingRequest;
+
+/// The body of the reply to a multi that is not executed; `None` for any other request. Clients
+/// expect a result for each operation, and no error in the header.
+pub(crate) fn refused_multi(
+    op: OpCode,
+    body: &[u8],
+    limits: Limits,
+    code: ErrorCode,
+) -> Option<Vec<u8>> {
+    let multi = op.is_multi().then(|| WriteRequest::decode(op, body, limits))?.ok()?;
+    let mut results = Vec::new();
+    multi.parts().iter().for_each(|_| MultiResult::Error(code.code()).write(&mut results));
+    MultiResult::write_end(&mut results);
+    Some(results)
+}
 
 /// The error code of a write that had this outcome.
 pub(crate) fn error_of(outcome: &Outcome<'_>) -> i32 {

@@ -20,7 +20,7 @@ pub(crate) struct Deferred {
 }
 
 impl Deferred {
-    fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         size_of::<Deferred>() + self.input.load().bytes
     }
 }

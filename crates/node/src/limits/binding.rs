@@ -9,7 +9,6 @@ use alloc::sync::Arc;
 
 use base::SessionId;
 use tree::ConnId;
-use wire::ErrorCode;
 
 use super::demand::{Demand, Request};
 use super::rate::Meter;
@@ -17,8 +16,11 @@ use super::rule::{Group, LimitKind, LimitRule};
 use super::table::{ActiveRule, LimitTable, SessionSlot};
 use crate::replica::Replica;
 
-/// The error beyond a count. Java clients before 3.7 cannot decode `QuotaExceeded` (C-198).
-const OVER_COUNT: ErrorCode = ErrorCode::BadArguments;
+/// The interval at which a request that exceeds a count is considered again.
+const RETRY_INTERVAL_MS: i64 = 100;
+
+/// How long a new connection's first denial waits, which paces a client with a session per request.
+const FIRST_DENIAL_DELAY_MS: i64 = 500;
 
 /// The most watches or ephemerals that are compared with a rule's subtrees. If a session has more,
 /// all of them count.
@@ -35,6 +37,8 @@ const REPORT_INTERVAL_MS: i64 = 5000;
 struct Charged {
     demand: Demand,
     is_recounted: bool,
+    /// The count that it waits for.
+    waits_for: Option<LimitKind>,
     /// The limits that it has been counted as exceeding.
     exceeded: [bool; LimitKind::COUNT],
 }
@@ -49,7 +53,10 @@ pub(crate) struct Binding {
     watches: usize,
     ephemerals: usize,
     next_scan_ms: i64,
+    first_denial_ms: i64,
     charged: Option<Charged>,
+    /// True once the rule has denied a request.
+    pub(crate) has_denied: bool,
     unreported: Option<LimitKind>,
     next_report_ms: i64,
 }
@@ -75,7 +82,9 @@ impl Binding {
             watches: usize::MAX,
             ephemerals: usize::MAX,
             next_scan_ms: now_ms,
+            first_denial_ms: now_ms + FIRST_DENIAL_DELAY_MS,
             charged: None,
+            has_denied: false,
             unreported: None,
             next_report_ms: now_ms,
         }
@@ -113,10 +122,12 @@ impl Binding {
         }
     }
 
-    /// The limit for which the rule refuses every request of the connection.
+    /// The limit, other than a rate, that keeps the connection from making any request.
     pub(crate) fn exclusion(&self) -> Option<LimitKind> {
-        let is_denied = self.rule().denies && self.rule().paths.is_empty() && self.is_enforced();
-        is_denied.then_some(LimitKind::Deny).or(self.lacks_slot().then_some(LimitKind::Sessions))
+        let denial = self.rule().denies_all().then_some(LimitKind::Deny);
+        denial
+            .or(self.lacks_slot().then_some(LimitKind::Sessions))
+            .or_else(|| self.charged?.waits_for)
     }
 
     pub(crate) fn is_charged(&self) -> bool {
@@ -211,16 +222,31 @@ impl Binding {
         charged.is_recounted = true;
     }
 
-    /// Returns the error with which the rule refuses the request.
-    pub(crate) fn check_request(&mut self) -> Option<ErrorCode> {
-        let (kind, code) = if self.rule().denies && self.covers_request() {
-            (LimitKind::Deny, ErrorCode::NoAuth)
-        } else {
-            let is_exact = self.charged?.is_recounted;
-            (self.exclusion().or(self.exceeded_count().filter(|_| is_exact))?, OVER_COUNT)
-        };
-        self.record(kind);
-        self.is_enforced().then_some(code)
+    /// If the request must wait for a count or for its denial, returns when to check it again.
+    pub(crate) fn check_wait(&mut self, now_ms: i64) -> Option<i64> {
+        if self.rule().denies && self.is_enforced() && self.covers_request() {
+            return Some(self.first_denial_ms).filter(|at_ms| now_ms < *at_ms);
+        }
+        let is_exact = self.charged?.is_recounted;
+        let sessions = self.lacks_slot().then_some(LimitKind::Sessions);
+        let kind = sessions.or(self.exceeded_count().filter(|_| is_exact));
+        kind.into_iter().for_each(|kind| self.record(kind));
+        let waits_for = kind.filter(|_| self.is_enforced());
+        self.charged.as_mut()?.waits_for = waits_for;
+        waits_for?;
+        self.charged.as_mut()?.is_recounted = false;
+        self.next_scan_ms = self.next_scan_ms.max(now_ms + RETRY_INTERVAL_MS);
+        Some(self.next_scan_ms)
+    }
+
+    /// Returns true if the rule denies the request.
+    pub(crate) fn check_denial(&mut self) -> bool {
+        if !self.rule().denies || !self.covers_request() {
+            return false;
+        }
+        self.record(LimitKind::Deny);
+        self.has_denied = self.is_enforced();
+        self.has_denied
     }
 
     /// Ends the request, which has been started or refused.

@@ -56,7 +56,7 @@ impl<'a> Request<'a> {
     }
 
     /// The operations of a multi, or the single write.
-    pub(crate) fn writes(&self) -> &[WriteRequest<'a>] {
+    fn writes(&self) -> &[WriteRequest<'a>] {
         match self {
             Request::Write(write) => write.parts(),
             Request::Read(_) | Request::KeeperReads(_) | Request::Other => &[],

@@ -33,6 +33,14 @@ impl Bucket {
         self.0.load(Relaxed) <= now_ms * NS_PER_MS - BURST_NS
     }
 
+    /// Takes `cost_ms`, and returns when that is paid. Takes nothing if the wait would be too long.
+    pub(super) fn try_reserve(&self, now_ms: i64, cost_ms: i64, wait_ms_max: i64) -> Option<i64> {
+        let fits = |start_ns: i64| start_ns / NS_PER_MS + cost_ms <= now_ms + wait_ms_max;
+        let end = |start_ns| start_ns + if fits(start_ns) { cost_ms * NS_PER_MS } else { 0 };
+        let (start_ns, end_ns) = self.reserve(now_ms * NS_PER_MS, end);
+        fits(start_ns).then_some(end_ns / NS_PER_MS)
+    }
+
     /// Takes the interval from the first unspent time to `end` of that time.
     fn reserve(&self, now_ns: i64, end: impl Fn(i64) -> i64) -> (i64, i64) {
         let start = |spent_ns: i64| spent_ns.max(now_ns - BURST_NS);

@@ -135,6 +135,11 @@ impl LimitRule {
         all.into_iter().flatten()
     }
 
+    /// True if the rule refuses every request of its clients.
+    pub(super) fn denies_all(&self) -> bool {
+        self.denies && self.paths.is_empty() && !self.is_report_only
+    }
+
     /// Returns the client's group, if the rule selects the client.
     pub(super) fn select(&self, client: &Client<'_>) -> Option<Group> {
         let identity = client.identities.iter().map(user).find(|(scheme, name)| {

@@ -4,9 +4,11 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::sync::{Arc, Weak};
 use alloc::vec::Vec;
+use core::net::IpAddr;
 use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use base::SessionId;
+use wire::Id;
 
 use super::held::{HeldBudget, HeldRequests};
 use super::rate::Bucket;
@@ -14,6 +16,11 @@ use super::rule::{Client, Group, LimitKind, LimitRule};
 
 /// Unused entries are removed whenever the table has doubled, from this size on.
 const SWEEP_ENTRIES_MIN: usize = 64;
+
+/// The time between the new sessions of a denied address, and the longest wait for one. Each costs
+/// two transactions, but only with a session can the superuser authenticate.
+const DENIED_SESSION_INTERVAL_MS: i64 = 500;
+const DENIED_SESSION_WAIT_MS_MAX: i64 = 5000;
 
 /// A rule in force. It outlasts a reload that leaves the rule unchanged.
 #[derive(Debug)]
@@ -101,6 +108,26 @@ impl LimitTable {
             selected.clear();
         }
         selected
+    }
+
+    /// Returns when a client may get a new session; `None` if too many wait already.
+    pub fn schedule_session(
+        &mut self,
+        address: IpAddr,
+        identities: &[Id<'static>],
+        now_ms: i64,
+    ) -> Option<i64> {
+        let selected = self.select(&Client { address, session: SessionId::NONE, identities });
+        let Some((rule, _)) = selected.iter().find(|(it, _)| it.rule.denies_all()) else {
+            return Some(now_ms);
+        };
+        let [bucket, _] = self.buckets(rule, &Group::Address(address), now_ms);
+        let start_ms =
+            bucket.try_reserve(now_ms, DENIED_SESSION_INTERVAL_MS, DENIED_SESSION_WAIT_MS_MAX);
+        if start_ms.is_none() {
+            rule.record_exceeded(LimitKind::Deny);
+        }
+        start_ms
     }
 
     pub(super) fn buckets(

@@ -5,6 +5,7 @@
 
 use base::Capabilities;
 use tree::{ConnId, Tree};
+use wire::{CreateMode, WriteRequest};
 
 use super::{Context, ServerCore};
 use crate::client::KeeperOffer;
@@ -28,6 +29,22 @@ impl ServerCore {
         } else {
             Some(KeeperOffer::Reads)
         }
+    }
+
+    /// True if the write would turn the extensions off, or uses ClickHouse's longer frames to store
+    /// a value above `jute.maxbuffer`.
+    #[inline(never)]
+    pub(super) fn breaks_keeper_rules(&self, cx: &Context<'_>, write: &WriteRequest<'_>) -> bool {
+        let bytes_max = self.settings.limits.frame_bytes_max as usize;
+        let is_too_long = |data: Option<&[u8]>| data.is_some_and(|it| it.len() > bytes_max);
+        write.parts().iter().any(|part| match part.as_create() {
+            Some(create) if create.path == wire::keeper::ROOT => {
+                !CreateMode::from_code(create.flags).is_some_and(CreateMode::is_sequential)
+                    && cx.replica.tree.node(&create.path).is_none()
+            }
+            Some(create) => is_too_long(create.data),
+            None => matches!(part, WriteRequest::SetData(set) if is_too_long(set.data)),
+        })
     }
 
     /// Reports the offer if it has changed.

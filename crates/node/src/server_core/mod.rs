@@ -49,6 +49,7 @@ use crate::replication::{
 };
 use crate::sessions::Sessions;
 use crate::settings::Settings;
+use crate::shortage::Shortage;
 
 /// An input for the core.
 pub enum Input {
@@ -99,6 +100,7 @@ impl ApplyContext<'_, '_> {
 pub struct ServerCore {
     settings: Settings,
     admission: Admission,
+    shortage: Option<Box<Shortage>>,
     window: Window,
     deferred: DeferredInputs,
     /// When deferred inputs were last considered, on the monotonic clock.
@@ -155,6 +157,7 @@ impl ServerCore {
         let hash_seed = tree.options().hash_seed;
         ServerCore {
             admission: Admission::new(settings.throttle),
+            shortage: None,
             window: Window::new(settings.window),
             deferred: DeferredInputs::new(settings.window.light),
             scheduled_at_ms: now.mono_ms,
@@ -226,6 +229,7 @@ impl ServerCore {
             self.sessions.poll_timeout(),
             self.is_reclaiming.then_some(0),
             self.deferred_timeout(),
+            self.shortage.as_deref().and_then(Shortage::poll_timeout),
         ];
         deadlines.into_iter().flatten().min()
     }

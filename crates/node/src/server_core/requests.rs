@@ -1,14 +1,17 @@
 //! Admits client requests, and starts them: as a transaction, a forwarded request or a queued read.
 
+use alloc::boxed::Box;
+
 use base::mutant;
 use wire::{DecodeError, ErrorCode, OpCode, WriteRequest};
 
 use super::{Context, ServerCore};
 use crate::client::{
     Candidate, ClientInput, ClientRequest, ClientWrite, Decision, KeptWrite, PendingRequest,
-    RequestMeta,
+    RequestMeta, refused_multi,
 };
 use crate::primary::Caller;
+use crate::shortage::Shortage;
 
 impl ServerCore {
     pub(super) fn handle_client_input(&mut self, cx: &mut Context<'_>, input: ClientInput) {
@@ -45,13 +48,18 @@ impl ServerCore {
                 // The core has closed the connection. Its gate stays closed, so that no later read
                 // overtakes the dropped request.
                 let connection = self.connections.get(*conn)?;
-                let candidate = Candidate::new(&connection.state, *op, body, tree);
+                let backpressure = &connection.state.backpressure;
+                if backpressure.is_memory_short() && self.shortage.is_none() {
+                    self.shortage =
+                        Some(Box::new(Shortage::new(backpressure.clone(), &self.settings)));
+                }
+                let candidate = Candidate::new(&connection.state, *op);
                 let candidate = Candidate { waited_ms: cx.now.mono_ms - received_ms, ..candidate };
                 let cost = connection.output.estimate(tree, *op, body);
                 (*conn, candidate, (cost, connection.requests.len()))
             }
             ClientInput::Connected { state, .. } => {
-                (state.id, Candidate::new(state, OpCode::CreateSession, &[], tree), (0, 0))
+                (state.id, Candidate::new(state, OpCode::CreateSession), (0, 0))
             }
             ClientInput::Authenticated { .. } | ClientInput::Disconnected { .. } => {
                 self.schedule(cx, input, Decision::Admit, (0, 0));
@@ -64,7 +72,7 @@ impl ServerCore {
         match decision {
             Decision::Hold => return Some(input),
             Decision::Drop => self.close_connection(cx, conn),
-            Decision::Admit | Decision::AdmitStale | Decision::Reject => {
+            Decision::Admit | Decision::AdmitStale | Decision::Reject | Decision::LacksMemory => {
                 self.schedule(cx, input, decision, weight)
             }
         }
@@ -98,7 +106,7 @@ impl ServerCore {
                 let meta =
                     RequestMeta { xid, op, bytes: body.len(), bulk_cost, received_ms, queued_ms };
                 let request = ClientRequest { conn, meta, body };
-                self.handle_request(cx, request, decision == Decision::Reject);
+                self.handle_request(cx, request, decision);
             }
             ClientInput::Disconnected { conn } => {
                 self.remove_connection(cx, conn);
@@ -107,7 +115,7 @@ impl ServerCore {
         }
     }
 
-    fn handle_request(&mut self, cx: &mut Context<'_>, request: ClientRequest, is_throttled: bool) {
+    fn handle_request(&mut self, cx: &mut Context<'_>, request: ClientRequest, decision: Decision) {
         let (conn, meta, op) = (request.conn, request.meta, request.meta.op);
         let Some(session) = self.connections.get(conn).map(|it| it.session) else { return };
         // A closing session's requests are dropped, and its gate stays closed. No later request is
@@ -117,8 +125,11 @@ impl ServerCore {
         if !is_accepted {
             return;
         }
-        let pending = if is_throttled {
+        let pending = if decision == Decision::Reject {
             PendingRequest::Rejected(meta, ErrorCode::ThrottledOp)
+        } else if decision == Decision::LacksMemory {
+            cx.sink.on_admission(decision, 0);
+            return self.refuse_write(cx, &request, ErrorCode::OperationTimeout);
         } else if let Some(pending) = self.handle_local_request(cx, session, &request) {
             pending
         } else if op == OpCode::Sync && self.replication.member().is_some() {
@@ -134,6 +145,11 @@ impl ServerCore {
                 Err(error) if op != OpCode::Multi || error == DecodeError::NullAcl => {
                     PendingRequest::Rejected(meta, ErrorCode::MarshallingError)
                 }
+                Ok(write)
+                    if self.settings.keeper_extensions && self.breaks_keeper_rules(cx, &write) =>
+                {
+                    return self.refuse_write(cx, &request, ErrorCode::BadArguments);
+                }
                 write => return self.start_write(cx, &request, write.as_ref().ok(), None),
             }
         };
@@ -142,6 +158,19 @@ impl ServerCore {
         }
         self.connections.enqueue(conn, pending);
         self.drain_requests(cx, conn);
+    }
+
+    /// Fails a write that Java would execute.
+    #[cold]
+    fn refuse_write(&mut self, cx: &mut Context<'_>, request: &ClientRequest, code: ErrorCode) {
+        self.report_rejected(cx, request);
+        let pending =
+            match refused_multi(request.meta.op, &request.body, self.settings.limits, code) {
+                Some(results) => PendingRequest::Answered(request.meta, results.into()),
+                None => PendingRequest::Rejected(request.meta, code),
+            };
+        self.connections.enqueue(request.conn, pending);
+        self.drain_requests(cx, request.conn);
     }
 
     fn report_rejected(&self, cx: &mut Context<'_>, request: &ClientRequest) {

@@ -1,6 +1,7 @@
 //! Starts a light request at once, and bulk requests in fair order, while their window has room.
+//! While memory is low, inputs first pass its guard.
 
-use tree::Tree;
+use tree::{ConnId, Tree};
 use wire::path;
 
 use super::{Context, ServerCore};
@@ -12,6 +13,38 @@ impl ServerCore {
     /// its connection's requests in flight.
     #[inline]
     pub(super) fn schedule(
+        &mut self,
+        cx: &mut Context<'_>,
+        input: ClientInput,
+        decision: Decision,
+        (cost, queued): (usize, usize),
+    ) {
+        let Some(shortage) = &mut self.shortage else {
+            return self.start_or_defer(cx, input, decision, (cost, queued));
+        };
+        let conn = input.conn();
+        if shortage.push(Deferred { input, decision, cost }) {
+            self.release_waiting(cx, conn);
+        }
+    }
+
+    /// Goes on with the inputs of a connection that need not wait for memory.
+    #[cold]
+    fn release_waiting(&mut self, cx: &mut Context<'_>, conn: ConnId) {
+        while let Some(shortage) = &mut self.shortage {
+            let connection = self.connections.get(conn);
+            let queued = connection.map_or(0, |it| it.requests.len());
+            let status =
+                (connection.map(|it| &*it.state), queued == 0 && !self.deferred.contains(conn));
+            let Some(next) = shortage.pop(conn, status, &cx.replica.tree, cx.now.mono_ms) else {
+                break;
+            };
+            self.start_or_defer(cx, next.input, next.decision, (next.cost, queued));
+        }
+    }
+
+    #[inline]
+    fn start_or_defer(
         &mut self,
         cx: &mut Context<'_>,
         input: ClientInput,
@@ -35,6 +68,12 @@ impl ServerCore {
 
     /// Starts the deferred inputs for which there is room by now.
     pub(super) fn start_deferred(&mut self, cx: &mut Context<'_>) {
+        if let Some(shortage) = &mut self.shortage {
+            for conn in shortage.take_due(cx.now.mono_ms) {
+                self.release_waiting(cx, conn);
+            }
+            self.shortage.take_if(|it| it.has_ended());
+        }
         self.scheduled_at_ms = cx.now.mono_ms;
         while !self.deferred.is_empty()
             && self.update_window(cx.now.mono_ms)

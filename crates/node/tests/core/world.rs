@@ -42,6 +42,7 @@ pub fn settings() -> Settings {
         never_used_ms: 0,
         list_bytes_max: 1 << 30,
         list_cache_bytes: 1 << 20,
+        reserve_bytes: 40 << 10,
         keeper_extensions: false,
         window: WindowLimits::UNLIMITED,
         throttle: RequestThrottle {
@@ -148,6 +149,7 @@ pub struct Harness {
     /// Batches that were appended and are not durable yet.
     pub log: VecDeque<AppendBatch>,
     pub settings: Settings,
+    pub backpressure: Arc<Backpressure>,
 }
 
 impl Harness {
@@ -158,7 +160,8 @@ impl Harness {
         let watches = SharedWatches(Box::new(WatchMutex(Watches::new(options.hash_seed).into())));
         let replica = Replica { tree, watches };
         let clients = Clients::default();
-        Harness { now, server_core, replica, clients, log: VecDeque::new(), settings }
+        let backpressure = Arc::new(Backpressure::new(LoadLimits::UNLIMITED));
+        Harness { now, server_core, replica, clients, log: VecDeque::new(), settings, backpressure }
     }
 
     pub fn client(&mut self, conn: ConnId) -> &mut Client {
@@ -176,8 +179,8 @@ impl Harness {
 
     /// Builds the input for a new connection's connect request.
     pub fn connect(&mut self, conn: ConnId, handshake: Handshake) -> ClientInput {
-        let backpressure = Arc::new(Backpressure::new(LoadLimits::UNLIMITED));
-        let state = Arc::new(ConnectionState::new(conn, backpressure, self.now.mono_ms));
+        let state =
+            Arc::new(ConnectionState::new(conn, self.backpressure.clone(), self.now.mono_ms));
         let identities: Arc<[_]> = [Id::new("ip", "10.0.0.1")].into();
         state.gate.enter();
         let client = Client {

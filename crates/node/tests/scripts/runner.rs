@@ -12,6 +12,7 @@
 //! | `persist [N]` | the oldest N batches of the log, or all, become durable |
 //! | `sleep MS`, `tick MS` | time passes; `tick` also runs the timers |
 //! | `overloaded MS` | a `tick` under backpressure |
+//! | `memory low`, `memory recovered` | the state of the memory changes |
 //! | `deadline`, `watches` | prints the next timer deadline; the number of watches |
 //! | `given COMMAND` | runs and persists the command without output |
 
@@ -77,6 +78,7 @@ impl ScriptRunner {
                 self.harness().sleep(args.at(0).parse().unwrap());
                 self.harness().tick();
             }
+            "memory" => _ = self.harness().backpressure.set_memory_short(args.has("low")),
             "overloaded" => {
                 let harness = self.harness();
                 harness.sleep(args.at(0).parse().unwrap());

@@ -58,8 +58,10 @@ impl Divergences {
         for row in rows.iter_mut().filter(|row| row.srvr.mode.is_serving()) {
             let Comparison { divergence, warning, .. } = self.of(row);
             let is_apart = has_members && row.srvr.mode == Mode::Standalone;
-            (row.divergence, row.warning) =
-                (divergence, warning.or(is_apart.then(|| STANDALONE.into())));
+            (row.divergence, row.warning) = (
+                divergence,
+                warning.or(is_apart.then(|| STANDALONE.into())).or(row.warning.take()),
+            );
         }
     }
 

@@ -25,7 +25,7 @@ pub struct Row {
     pub error: Option<String>,
     /// How its tree is known to differ from the leader's.
     pub divergence: Option<String>,
-    /// Why it does not vote as the member lists say.
+    /// Why it does not vote as the member lists say, or what is wrong with its limits file.
     pub warning: Option<String>,
     /// The start of the member's history, if `srvrhistory` has reported one.
     pub history: Option<HistoryStart>,
@@ -61,7 +61,17 @@ impl Inspector {
             Ok(srvr) => (srvr, None),
             Err((mode, error)) => (Srvr { mode, ..Srvr::default() }, Some(error)),
         };
-        Row { id, address, server, srvr, error, ..Row::default() }
+        let warning = match server.as_ref().filter(|_| srvr.is_rookeeper()) {
+            Some(server) => self.cause(server, &["Warning"]).await,
+            None => None,
+        };
+        Row { id, address, server, srvr, error, warning, ..Row::default() }
+    }
+
+    /// The first of these lines that the server adds to `srvrcause`.
+    pub async fn cause(&self, server: &Server, keys: &[&str]) -> Option<String> {
+        let reply = self.send(server, b"srvrcause").await.ok()?;
+        keys.iter().find_map(|key| field(&reply, key)).map(|it| escape_field(it).into_owned())
     }
 
     async fn query(&self, target: &Target) -> Result<Srvr, (Mode, String)> {
@@ -71,8 +81,7 @@ impl Inspector {
             Ok(srvr) if srvr.mode != Mode::Unknown => return Ok(srvr),
             Ok(_) => (Mode::Unknown, "the response is not ZooKeeper's".to_owned()),
             Err(error @ WordError::NotServing) => {
-                let reply = self.send(server, b"srvrcause").await.unwrap_or_default();
-                let cause = field(&reply, "Cause").map(|it| escape_field(it).into_owned());
+                let cause = self.cause(server, &["Cause"]).await;
                 (Mode::NotServing, cause.unwrap_or_else(|| error.to_string()))
             }
             Err(error @ WordError::NotAllowed) => (Mode::Unknown, error.to_string()),

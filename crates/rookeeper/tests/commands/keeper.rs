@@ -5,9 +5,10 @@ use std::net::SocketAddr;
 
 use anyhow::Result;
 use compat::client::{Connection, NEW_SESSION, Session, create_body, encoded, reader, watch_body};
-use compat::{Server, Settings};
+use compat::differential::cross_open::cross_open;
+use compat::{JAVA, Server, Settings};
 use wire::keeper::{FEATURE_FLAGS, SubtreeRequest};
-use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, Text};
+use wire::{CreateMode, DeleteRequest, ErrorCode, MultiHeader, OpCode, Text};
 
 use crate::Workspace;
 
@@ -97,7 +98,7 @@ fn only_the_multi_read_of_clickhouse_may_exceed_the_request_limit() -> Result<()
     let other = Session::open(server(&workspace).addr(), 30_000)?;
     for (mut session, op, length) in [
         (other, OpCode::MultiRead, 1 << 20),
-        (clickhouse(&workspace)?, OpCode::Multi, 1 << 20),
+        (clickhouse(&workspace)?, OpCode::Multi, 2 << 20),
         (session, OpCode::MultiRead, (32 << 20) + 1),
     ] {
         session.connection.queue_bytes(&[length, 9, op.code()].map(i32::to_be_bytes).concat());
@@ -105,6 +106,7 @@ fn only_the_multi_read_of_clickhouse_may_exceed_the_request_limit() -> Result<()
         assert_eq!(session.connection.next_payload()?, None);
     }
     server(&workspace).wait_for_log("refused a Keeper read of too many bytes")?;
+    server(&workspace).wait_for_log("raise jute.maxbuffer on all members")?;
     server(&workspace).wait_for_log("multiRead of 33554433 bytes")?;
     Ok(())
 }
@@ -207,25 +209,53 @@ fn a_client_limit_covers_operations_that_start_above_its_path() -> Result<()> {
         (OpCode::ListRecursive, subtree("/"), Some(ErrorCode::NoAuth)),
         (OpCode::ListWithData, list("/a"), Some(ErrorCode::NoAuth)),
         (OpCode::ListWithData, list("/"), None),
-        (OpCode::MultiRead, exists(3, true), Some(ErrorCode::BadArguments)),
         (OpCode::MultiRead, exists(1200, false), None),
     ] {
         assert_eq!(ErrorCode::from_code(session.call(op, &body)?.header.err), expected, "{op:?}");
     }
+    assert!(session.call(OpCode::MultiRead, &exists(3, true)).is_err(), "too many watches");
     Ok(())
 }
 
 /// C-215
 #[test]
 fn a_stored_keeper_znode_turns_the_extensions_off() -> Result<()> {
-    let workspace = Workspace::with(enabled);
-    clickhouse(&workspace)?.create("/keeper", b"mine", CreateMode::Persistent)?;
+    let mut workspace = Workspace::with(|it| it);
+    let before = workspace.server.as_mut().unwrap();
+    Session::open(before.addr(), 30_000)?.create("/keeper", b"mine", CreateMode::Persistent)?;
+    before.respawn_with(enabled)?;
+    before.wait_until_ready()?;
     let mut session = Session::open(server(&workspace).addr(), 30_000)?;
     assert_eq!(session.exists(FEATURE_FLAGS, false)?, None);
     assert_eq!(session.get_data("/keeper", false)?.0.unwrap(), b"mine");
     server(&workspace).wait_for_log("off because the znode /keeper exists")?;
     session.delete("/keeper")?;
+    let created =
+        session.call(OpCode::Create, &create_body("/keeper", None, CreateMode::Persistent))?;
+    assert_eq!(created.header.err, ErrorCode::BadArguments.code());
     let refused = session.call(OpCode::ListRecursive, &subtree("/"))?;
     assert_eq!(refused.header.err, ErrorCode::Unimplemented.code());
     clickhouse(&workspace)?.close()
+}
+
+/// C-219
+#[test]
+fn clickhouse_trims_a_long_log_in_one_multi_that_java_can_read() -> Result<()> {
+    let mut workspace = Workspace::with(enabled);
+    let mut session = clickhouse(&workspace)?;
+    let paths = Vec::from_iter((0..40_000).map(|number| format!("/csn-{number:029}")));
+    for batch in paths.chunks(5000) {
+        let creates = batch.iter().map(|path| create_body(path, None, CreateMode::Persistent));
+        session.call(OpCode::Multi, &multi(OpCode::Create, creates))?;
+    }
+    let delete = |path: String| encoded(&DeleteRequest { path: path.into(), version: -1 });
+    let reply =
+        session.call(OpCode::Multi, &multi(OpCode::Delete, paths.into_iter().map(delete)))?;
+    assert_eq!(reader(&reply.into_body()?).read::<MultiHeader>()?.op, OpCode::Delete.code());
+    let large = create_body("/large", Some(&vec![0; 1 << 20]), CreateMode::Persistent);
+    session.call(OpCode::Multi, &multi(OpCode::Create, [large].into_iter()))?;
+    assert_eq!(session.children("/", false)?, ["zookeeper"]);
+    session.close()?;
+    assert_eq!(cross_open(workspace.server.as_mut().unwrap(), JAVA)?.mismatches, 0);
+    Ok(())
 }

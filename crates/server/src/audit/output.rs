@@ -11,8 +11,8 @@ use super::AUDIT_TARGET;
 use super::queue::RecordQueue;
 use super::record::{Actor, Event, Record, Verdict};
 
-/// The number of records in one write to the file.
-const CHUNK_RECORDS: usize = 256;
+/// The size of the records in one write to the file.
+const CHUNK_BYTES: usize = 64 << 10;
 
 pub(super) struct Output {
     file: Option<AuditFile>,
@@ -33,7 +33,14 @@ impl Output {
     }
 
     fn write_batch(&mut self, records: &[Record], dropped: u64) {
-        records.chunks(CHUNK_RECORDS).for_each(|chunk| self.write(chunk));
+        let mut bytes = 0;
+        let ends_chunk = |record: &Record| {
+            bytes += record.event.bytes() + record.actor.bytes();
+            let is_full = bytes >= CHUNK_BYTES;
+            bytes %= CHUNK_BYTES;
+            is_full
+        };
+        records.split_inclusive(ends_chunk).for_each(|chunk| self.write(chunk));
         if dropped > 0 {
             tracing::error!(
                 count = dropped,

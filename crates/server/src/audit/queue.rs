@@ -34,7 +34,9 @@ impl RecordQueue {
             state.dropped += 1;
             return;
         }
-        state.bytes += record.event.bytes();
+        let is_shared =
+            state.records.last().is_some_and(|it| it.actor.shares_memory(&record.actor));
+        state.bytes += record.event.bytes() + if is_shared { 0 } else { record.actor.bytes() };
         state.records.push(record);
         self.changed.notify_all();
     }

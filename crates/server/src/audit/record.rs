@@ -32,6 +32,21 @@ pub(super) enum Actor {
     Server(Option<SessionId>),
 }
 
+impl Actor {
+    /// The length of the identities, which a client chooses.
+    pub(super) fn bytes(&self) -> usize {
+        match self {
+            Actor::Client(_, identities) => identities.iter().map(|it| it.name().len()).sum(),
+            Actor::Server(_) => 0,
+        }
+    }
+
+    /// True if both hold the same copy of their identities.
+    pub(super) fn shares_memory(&self, other: &Actor) -> bool {
+        matches!((self, other), (Actor::Client(_, a), Actor::Client(_, b)) if Arc::ptr_eq(a, b))
+    }
+}
+
 /// What was done, without any znode data.
 pub(super) struct Event {
     pub(super) operation: &'static str,

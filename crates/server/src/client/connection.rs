@@ -195,7 +195,9 @@ impl Connection {
             let host = &mut Host { context: &self.context, client: &self.client, worker };
             let is_paused = match self.context.services.limits {
                 None => self.protocol.check_paused(host),
-                Some(_) => self.limit_timer.apply_limits(cx, &mut self.protocol, host),
+                Some(_) => {
+                    self.limit_timer.apply_limits(cx, &mut self.protocol, host, &self.transport)
+                }
             };
             if is_paused {
                 return Poll::Pending;

@@ -12,7 +12,9 @@ use node::{
 };
 use wire::OpCode;
 
-use crate::admin::four_letter::{Word, answer_slow_word, answer_word, is_slow_word};
+use crate::admin::four_letter::{
+    Word, answer_slow_word, answer_word, explain_refusals, is_slow_word,
+};
 use crate::admin::status::StatusCollector;
 use crate::client::connection::{ConnectionContext, WorkerContext};
 use crate::driver::Message;
@@ -59,6 +61,7 @@ impl Host<'_> {
 fn refusal_of(error: &ClientError<'_>) -> Refusal {
     match error {
         ClientError::BadFrame(_)
+        | ClientError::LongMulti(_)
         | ClientError::LongMultiRead(_)
         | ClientError::Malformed(_)
         | ClientError::WrongProtocol(_)
@@ -195,9 +198,18 @@ impl ConnectionHost for Host<'_> {
             tokio::task::spawn_local(answer_later(status.clone(), self.client.clone(), word));
             return WordMatch::Deferred;
         }
-        let answer = answer_word(status, self.client.state.id, word, &bytes[4..]);
+        let mut answer = answer_word(status, self.client.state.id, word, &bytes[4..]);
+        if bytes.starts_with(b"srvrcause") && status.whitelist.allows(word) {
+            answer += &explain_refusals(status, self.client.peer.ip());
+        }
         append_answer(self.client, &self.worker.recorder, answer);
         WordMatch::Answered
+    }
+
+    fn delay_session_ms(&mut self, identities: &[wire::Id<'static>]) -> Option<i64> {
+        let Some(limits) = &self.context.services.limits else { return Some(0) };
+        let (address, now_ms) = (self.client.peer.ip(), self.now_ms());
+        Some(limits.table.lock().schedule_session(address, identities, now_ms)? - now_ms)
     }
 
     fn admit_handshake(&mut self, handshake: &Handshake) -> bool {

@@ -10,6 +10,7 @@ use tokio::time::{Sleep, sleep};
 use crate::client::host::Host;
 use crate::metrics::Refusal;
 use crate::net::client_limits::ClientLimits;
+use crate::net::transport::Transport;
 
 /// The timer of a connection that waits for a limit, with its time on the monotonic clock.
 #[derive(Default)]
@@ -24,8 +25,15 @@ impl LimitTimer {
         cx: &mut Context<'_>,
         protocol: &mut ClientConnection,
         host: &mut Host<'_>,
+        transport: &Transport,
     ) -> bool {
         let status = protocol.apply_limits(host);
+        if status.has_probed {
+            // A client gives up a silent connection after the same time.
+            let timeout_ms = host.client.state.timeout_ms().unsigned_abs() / 3 * 2;
+            // Without this, the probes end when the outbox is full.
+            let _ = transport.set_user_timeout(timeout_ms);
+        }
         if status.has_output {
             host.client.flush();
         }
@@ -71,9 +79,9 @@ impl LimitHost for Host<'_> {
                 self.limits().record_exceeded(self.client, rule, kind, self.now_ms());
             }
             LimitEvent::Overflowed => self.worker.recorder.refused(Refusal::LimitQueue),
-            LimitEvent::SessionClosed(rule, reason) => {
+            LimitEvent::SessionClosed(rule) => {
                 let (peer, session) = (self.client.peer, self.client.state.session());
-                tracing::warn!(%peer, %session, rule = %rule.name, reason, "closing the session of a limited client");
+                tracing::warn!(%peer, %session, rule = %rule.name, "closing the session of a limited client");
             }
         }
     }

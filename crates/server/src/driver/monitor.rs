@@ -69,9 +69,12 @@ impl Monitor for DriverShell<'_> {
                 recorder.refused(Refusal::StaleRequest);
                 return recorder.add(Counter::StaleRequestsDropped, 1);
             }
+            Decision::LacksMemory => {
+                recorder.refused(Refusal::Memory);
+                return recorder.add(Counter::ThrottledOps, 1);
+            }
             Decision::Reject => {
-                let is_short = self.driver.memory.is_short();
-                recorder.refused(if is_short { Refusal::Memory } else { Refusal::QueueTimeout });
+                recorder.refused(Refusal::QueueTimeout);
                 recorder.add(Counter::ThrottledOps, 1);
             }
             Decision::AdmitStale => recorder.add(Counter::StaleRequests, 1),

@@ -75,8 +75,30 @@ pub(super) fn find(config: &ServerConfig, data: DataFacts) -> Vec<String> {
              auditLinesDropped (C-115)",
         ),
     ];
-    let warnings = warnings.into_iter().chain(http_warnings(config));
+    let warnings =
+        warnings.into_iter().chain(http_warnings(config)).chain(refusal_warnings(config));
     warnings.filter(|(applies, _)| *applies).map(|(_, text)| text.into()).collect()
+}
+
+fn refusal_warnings(config: &ServerConfig) -> [(bool, &'static str); 3] {
+    [
+        (
+            config.memory_limit_bytes.is_some(),
+            "from 80% of the memory limit, writes that add data fail with OperationTimeout, not \
+             ThrottledOp; locks and elections keep working (C-042)",
+        ),
+        (
+            config.limits_file.is_some(),
+            "beyond sessions=, watches= or ephemerals=, a client waits and is then disconnected; it \
+             does not get BadArguments (C-198)",
+        ),
+        (
+            config.features.keeper_extensions
+                && config.limits.jute_max_buffer_bytes <= wire::Limits::DEFAULT_MAX_BUFFER,
+            "ClickHouse trims its transaction log in one multi; for over 40,000 entries, set \
+             jute.maxbuffer=16777216 on all members. /keeper cannot be created (C-215, C-219)",
+        ),
+    ]
 }
 
 fn http_warnings(config: &ServerConfig) -> [(bool, &'static str); 2] {

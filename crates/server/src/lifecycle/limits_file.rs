@@ -1,18 +1,18 @@
-//! Loads `rookeeper.limitsFile`, and reloads it when it changes.
+//! Loads `rookeeper.limitsFile`, and reloads it when it changes. The last valid content is saved,
+//! for a start with an invalid file.
 //!
 //! A thread compares the file's content at intervals. Unlike times and notifications, that detects
 //! every kind of replacement, such as the swap of a symbolic link in a Kubernetes volume.
 
+use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::Duration;
 
-use node::LimitRule;
 use tokio::sync::watch;
+use tools::NewFile;
 
-use super::ServerError;
 use crate::config::{ServerConfig, limits_file};
 use crate::driver::Driver;
 use crate::net::client_limits::ClientLimits;
@@ -27,6 +27,7 @@ type Content = Result<Vec<u8>, String>;
 pub(super) struct LimitsFile {
     pub(super) limits: Arc<ClientLimits>,
     path: PathBuf,
+    saved_path: PathBuf,
     last_read: Content,
     /// The content that was last applied or rejected.
     handled: Content,
@@ -34,13 +35,17 @@ pub(super) struct LimitsFile {
 
 impl LimitsFile {
     /// Returns `None` if no file is configured.
-    pub(super) fn load(config: &ServerConfig) -> Result<Option<LimitsFile>, ServerError> {
-        let Some(path) = config.limits_file.clone() else { return Ok(None) };
-        let content = limits_file::read(&path);
-        let rules = content.clone().and_then(|bytes| limits_file::parse(&bytes));
-        let rules = rules.map_err(|error| ServerError::LimitsFile { path: path.clone(), error })?;
-        let limits = Arc::new(ClientLimits::new(rules));
-        Ok(Some(LimitsFile { limits, path, last_read: content.clone(), handled: content }))
+    pub(super) fn load(config: &ServerConfig) -> Option<LimitsFile> {
+        let (path, data_dir) = (config.limits_file.clone()?, &config.dirs.data_dir);
+        let (content, saved_path) =
+            (limits_file::read(&path), data_dir.join(limits_file::SAVED_NAME));
+        let limits = Arc::new(ClientLimits::new(limits_file::saved_rules(data_dir)));
+        let file =
+            LimitsFile { limits, path, saved_path, last_read: content.clone(), handled: content };
+        if file.apply() {
+            file.log_loaded();
+        }
+        Some(file)
     }
 
     fn rule_count(&self) -> usize {
@@ -52,8 +57,7 @@ impl LimitsFile {
         mut self,
         driver: &Arc<Driver>,
         mut stage: watch::Receiver<Stage>,
-    ) -> std::io::Result<()> {
-        self.log_loaded();
+    ) -> io::Result<()> {
         // A strong reference would keep the data directory locked after the server has stopped.
         let (runtime, driver) = (single_threaded()?, Arc::downgrade(driver));
         let reloading = async move {
@@ -84,21 +88,33 @@ impl LimitsFile {
             return false;
         }
         self.handled = before;
-        let result = self.parse_change().map(|rules| self.limits.replace(rules));
-        self.limits.is_file_valid.store(result.is_ok(), Ordering::Relaxed);
+        self.apply()
+    }
+
+    /// Puts the handled content in force, and returns true, if it is valid.
+    fn apply(&self) -> bool {
+        let path = self.path.display();
+        let result = self.handled.clone().and_then(|bytes| {
+            self.limits.replace(limits_file::parse_replacement(&bytes, self.rule_count())?);
+            if let Err(error) = self.save(&bytes) {
+                tracing::warn!(path = %self.saved_path.display(), %error, "cannot save the client limits");
+            }
+            Ok(())
+        });
+        *self.limits.file_error.lock() = result.clone().err();
         if let Err(error) = &result {
-            tracing::error!(path = %self.path.display(), %error, "invalid limits file; the previous rules stay in force");
+            tracing::error!(%path, %error, rules = self.rule_count(), "invalid limits file; the previous rules stay in force");
         }
         result.is_ok()
     }
 
-    fn parse_change(&self) -> Result<Vec<LimitRule>, String> {
-        let bytes = self.handled.as_ref()?;
-        if bytes.is_empty() && self.rule_count() > 0 {
-            // A failed write, as on a full disk, leaves an empty file.
-            return Err("the file is empty; to remove all rules, leave a comment in it".into());
+    fn save(&self, bytes: &[u8]) -> io::Result<()> {
+        if limits_file::read(&self.saved_path).is_ok_and(|saved| saved == bytes) {
+            return Ok(());
         }
-        limits_file::parse(bytes)
+        let copy = NewFile::create(&self.saved_path, 0o644)?;
+        copy.file().write_all(bytes)?;
+        copy.publish(true)
     }
 }
 
@@ -115,7 +131,7 @@ mod tests {
         let mut config = ServerConfig::with_defaults(None, 0, folder.path().into());
         config.limits_file = Some(path.clone());
         fs::write(&path, "a watches=5").unwrap();
-        let mut file = LimitsFile::load(&config).unwrap().unwrap();
+        let mut file = LimitsFile::load(&config).unwrap();
         for (text, reads, watches, is_valid) in [
             (Some("a watches=1"), 1, Some(5), true),
             (Some("a watches=100"), 2, Some(100), true),
@@ -129,12 +145,15 @@ mod tests {
             for _ in 0..reads {
                 file.reload();
             }
-            let in_force = file.limits.table.lock().rules().first().and_then(|it| it.rule.watches);
-            assert_eq!(
-                (in_force, file.limits.is_file_valid.load(Ordering::Relaxed)),
-                (watches, is_valid),
-                "{text:?}"
-            );
+            let restarted = (reads == 2).then(|| LimitsFile::load(&config).unwrap());
+            for LimitsFile { limits, .. } in restarted.iter().chain([&file]) {
+                let in_force = limits.table.lock().rules().first().and_then(|it| it.rule.watches);
+                assert_eq!(
+                    (in_force, limits.file_error.lock().is_none()),
+                    (watches, is_valid),
+                    "{text:?}"
+                );
+            }
         }
     }
 }

@@ -92,14 +92,6 @@ pub enum ServerError {
         /// The operating system's error.
         source: std::io::Error,
     },
-    /// The file of client limits is missing or invalid.
-    #[error("{}: {error} (rookeeper.limitsFile)", path.display())]
-    LimitsFile {
-        /// The file.
-        path: std::path::PathBuf,
-        /// The problem, with its line.
-        error: String,
-    },
     /// A thread or runtime cannot be created.
     #[error("cannot start a thread: {0}")]
     Thread(#[from] std::io::Error),
@@ -116,7 +108,6 @@ impl ServerError {
             | ServerError::Listen { .. }
             | ServerError::Tls(_)
             | ServerError::AuditFile { .. }
-            | ServerError::LimitsFile { .. }
             | ServerError::Thread(_) => 1,
         }
     }
@@ -186,7 +177,6 @@ impl Server {
         let clock = Clock::start();
         let metrics = Metrics::new();
         let tls = ServerTls::load(&config.tls)?;
-        let limits_file = LimitsFile::load(config)?;
         let status = Arc::new(StatusSlot::new());
         let http = HttpThread::start(config, &tls, &metrics, &status)?;
         // Bind first, so that a port in use is reported before any data file is touched.
@@ -222,6 +212,7 @@ impl Server {
         let (stages, stage) = watch::channel(Stage::Serving);
         spawn_purge(config, &directory, stage.clone(), is_lost)?;
         spawn_space_monitor(&directory)?;
+        let limits_file = LimitsFile::load(config);
         let limits = limits_file.as_ref().map(|file| file.limits.clone());
         if let Some(file) = limits_file {
             file.spawn_reloader(&driver, stage.clone())?;

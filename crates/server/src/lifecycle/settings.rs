@@ -71,6 +71,7 @@ fn core_settings(config: &ServerConfig) -> Settings {
         limits,
         list_bytes_max: MemoryBudget::LIST_REPLY.bytes(),
         list_cache_bytes: MemoryBudget::CHILD_LISTS.bytes(),
+        reserve_bytes: MemoryBudget::LOCK_RESERVE.bytes(),
         window: node::WindowLimits::DEFAULT,
         reap_interval_ms: config.reaper.check_interval_ms.into(),
         reap_per_minute: config.reaper.max_per_minute.into(),

@@ -34,6 +34,8 @@ impl MemoryBudget {
     pub(crate) const LIST_REPLY: MemoryBudget = MemoryBudget(8, 1024);
     /// The encoded child lists of large directories. Beyond it, idle ones are evicted.
     pub(crate) const CHILD_LISTS: MemoryBudget = MemoryBudget(32, 48);
+    /// The znodes of locks and elections, while memory is short.
+    pub(crate) const LOCK_RESERVE: MemoryBudget = MemoryBudget(32, 256);
     /// The old values that snapshots have yet to write. Beyond it, they are not throttled.
     pub(crate) const PRE_IMAGES: MemoryBudget = MemoryBudget(64, UNLIMITED);
     /// One response to a four-letter word or an admin command. The large responses that wait for

@@ -47,7 +47,7 @@ metrics! {
         WatchBytes = "watch_bytes",
         /// Stale requests that the request throttle dropped.
         StaleRequestsDropped = "stale_requests_dropped",
-        /// Requests rejected with THROTTLEDOP, because memory is short or they waited too long.
+        /// Requests rejected because memory is short or they waited too long.
         ThrottledOps = "throttled_ops",
         /// Admin requests received without TLS.
         InsecureAdminCount = "insecure_admin_count",

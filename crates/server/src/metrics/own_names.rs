@@ -221,7 +221,7 @@ metrics! {
         Failover = "failover",
         /// A connection with too many watches.
         WatchLimit = "watch_limit",
-        /// A request that failed because too many waited for a rate of the limits file.
+        /// A request that failed while it waited for a client limit.
         LimitQueue = "limit_queue",
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use node::{LimitKind, LimitRule, LimitTable};
 use parking_lot::Mutex;
@@ -18,6 +18,8 @@ const LISTED_MS: i64 = 60_000;
 const LISTED_PER_RULE_MAX: usize = 10;
 const LISTED_MAX: usize = 100;
 
+const ENFORCE: &str = "enforce";
+
 /// A rule's name, its mode and a client's address.
 type Listed = (String, &'static str, IpAddr);
 
@@ -25,14 +27,14 @@ pub(crate) struct ClientLimits {
     /// No other lock is taken while it is held.
     pub(crate) table: Mutex<LimitTable>,
     version: AtomicU32,
-    /// False while the file has an error, and older rules are in force.
-    pub(crate) is_file_valid: AtomicBool,
+    /// The error in the file, while older rules are in force.
+    pub(crate) file_error: Mutex<Option<String>>,
     /// When each listed client last exceeded its rule.
     listed: Mutex<BTreeMap<Listed, i64>>,
 }
 
 fn mode(rule: &LimitRule) -> &'static str {
-    if rule.is_report_only { "report" } else { "enforce" }
+    if rule.is_report_only { "report" } else { ENFORCE }
 }
 
 impl ClientLimits {
@@ -42,7 +44,7 @@ impl ClientLimits {
         ClientLimits {
             table: table.into(),
             version: 0.into(),
-            is_file_valid: true.into(),
+            file_error: Mutex::default(),
             listed: Mutex::default(),
         }
     }
@@ -80,6 +82,16 @@ impl ClientLimits {
         (has_room || listed.contains_key(&key)) && listed.insert(key, now_ms).is_none()
     }
 
+    /// The names of the enforced rules that this address has recently exceeded.
+    pub(crate) fn exceeded_by(&self, address: IpAddr, now_ms: i64) -> Vec<String> {
+        let listed = self.listed.lock();
+        let recent = listed.iter().filter(|(_, last_ms)| now_ms - **last_ms < LISTED_MS);
+        recent
+            .filter(|(it, _)| (it.1, it.2) == (ENFORCE, address))
+            .map(|(it, _)| it.0.clone())
+            .collect()
+    }
+
     pub(crate) fn families(&self, now_ms: i64) -> [Family; 3] {
         let rules = self.table.lock().rules().to_vec();
         let exceeded = rules.iter().flat_map(|it| {
@@ -94,7 +106,7 @@ impl ClientLimits {
                 ([rule, address.to_string(), mode.into()], Sample::Gauge(1.0))
             },
         );
-        let is_valid = self.is_file_valid.load(Ordering::Relaxed);
+        let is_valid = self.file_error.lock().is_none();
         [
             OwnMetric::LimitExceeded.family(exceeded),
             OwnMetric::LimitedClient.family(clients),

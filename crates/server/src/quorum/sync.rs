@@ -1,5 +1,5 @@
-//! Runs the transfers for a learner that lags beyond the leader's in-memory history: a DIFF from the
-//! log files if that is small enough, otherwise a SNAP, and then what was logged meanwhile.
+//! Runs the transfers for a learner that lags beyond the leader's in-memory history: a DIFF from
+//! the log files if that is small enough, otherwise a SNAP, and then what was logged meanwhile.
 
 use std::io::{self, Write};
 use std::time::{Duration, Instant};

@@ -1,7 +1,8 @@
 //! Decides which child lists are cached: a set-associative cache with CLOCK eviction.
 //!
 //! Walking a large parent costs a CPU cache miss for each child, so a parent that is listed
-//! repeatedly keeps its [encoded list](super::child_list). The cache changes only the order of names.
+//! repeatedly keeps its [encoded list](super::child_list). The cache changes only the order of
+//! names.
 //!
 //! # Invariants
 //! - Readers insert concurrently, but only the writer changes and drops lists, with exclusive

@@ -65,7 +65,7 @@ impl Preparer<'_> {
         removals: &mut Removals,
         out: &mut Vec<u8>,
     ) -> Result<Txn<'a>, ErrorCode> {
-        use ErrorCode::{BadArguments, BadVersion, NoNode, NodeExists, NotEmpty};
+        use ErrorCode::{BadArguments, BadVersion, NoAuth, NoNode, NodeExists, NotEmpty};
         match write {
             KeeperWrite::CheckNotExists(check) => match self.check(overlay, check) {
                 Ok(_) => return Err(NodeExists),
@@ -78,6 +78,11 @@ impl Preparer<'_> {
                 }
                 match self.create(overlay, create) {
                     Err(NodeExists) => {}
+                    // ClickHouse sends this for each ancestor, in place of `exists`.
+                    Err(NoAuth) => {
+                        let node = overlay.node(self.tree, &create.path).or(Err(NoAuth))?;
+                        self.check_permission(Perms::READ, &node.acl)?;
+                    }
                     prepared => return prepared,
                 }
             }

@@ -61,13 +61,21 @@ impl ForeignClient {
         ForeignClient::start(python.arg(source).arg(folder).arg(settings), servers)
     }
 
-    fn in_java(jars: &str, class: &str, servers: &str, folder: &Path) -> Result<ForeignClient> {
+    /// Starts a program of `dev/compat/java` in `folder`, with the class path named `jars`.
+    ///
+    /// # Errors
+    /// Returns an error if the program fails to compile or connect.
+    pub fn in_java(jars: &str, class: &str, servers: &str, folder: &Path) -> Result<ForeignClient> {
         let mut java = java(&javac::compile(&class_path(jars), &[class])?, class);
         java.current_dir(folder);
         ForeignClient::start(java.env("JAVA_TOOL_OPTIONS", "-Dzookeeper.log.level=WARN"), servers)
     }
 
-    fn start(command: &mut Command, servers: &str) -> Result<ForeignClient> {
+    /// Starts any program that prints `ready`, and then `COMMAND -> RESULT` for each line of input.
+    ///
+    /// # Errors
+    /// Returns an error if the program fails to start or connect.
+    pub fn start(command: &mut Command, servers: &str) -> Result<ForeignClient> {
         let mut child = ChildProcess::start(command.arg(servers))?;
         child.wait_for_line("ready")?;
         Ok(ForeignClient { child, pending: Vec::new() })

@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use compat::client::{Session, create_body, encoded, reader, watch_body};
@@ -13,37 +14,46 @@ use wire::{AuthPacket, ErrorCode, MultiHeader, OpCode, SetWatchesRequest};
 
 use crate::support::{DEADLINE, address, get, limits_line, prometheus_lines, settings};
 
-const OVER: i32 = ErrorCode::BadArguments.code();
 const DENIED: i32 = ErrorCode::NoAuth.code();
 
-struct Limited {
-    server: Server,
+pub struct Limited {
+    pub server: Server,
     folder: TempDir,
 }
 
 impl Limited {
-    fn start(rules: &str) -> Result<Limited> {
+    pub fn start(rules: &str) -> Result<Limited> {
         let folder = tempfile::tempdir()?;
         let (limits, prometheus) = (limits_line(folder.path(), rules)?, prometheus_lines());
-        let lines = format!("{limits} {prometheus} minSessionTimeout=2000");
+        let lines =
+            format!("{limits} {prometheus} minSessionTimeout=2000 rookeeper.memoryLimit=96m");
         let server = Server::start(Kind::rookeeper(), &settings(folder.path(), &lines))?;
         Ok(Limited { server, folder })
     }
 
-    fn open(&self, credentials: &str, timeout_ms: i32) -> Result<Session> {
+    pub fn open(&self, credentials: &str, timeout_ms: i32) -> Result<Session> {
         let mut session = Session::open(self.server.addr(), timeout_ms)?;
         session.auth_digest(credentials)?;
         Ok(session)
     }
 
     /// Replaces the file as the kubelet does, by renaming a symbolic link.
-    fn swap(&self, rules: &str) -> Result<()> {
+    pub fn swap(&self, rules: &str) -> Result<()> {
         let reloads = || self.server.log().matches("limits.conf").count();
         let (before, folder) = (reloads(), self.folder.path());
         fs::write(folder.join(before.to_string()), rules)?;
         symlink(before.to_string(), folder.join("link"))?;
         fs::rename(folder.join("link"), folder.join("limits.conf"))?;
         wait_until("the file is read", DEADLINE, || Ok(reloads() > before))
+    }
+
+    /// Runs a client command that must fail, and returns what it has printed.
+    pub fn fail(&self, args: &[&str]) -> Result<String> {
+        let mut command = Command::new(workspace::binary());
+        let output =
+            command.args(args).env("ROOKEEPER_SERVER", self.server.addr().to_string()).output()?;
+        ensure!(!output.status.success(), "{output:?}");
+        Ok(String::from_utf8([output.stdout, output.stderr].concat())?)
     }
 
     fn wait_for_metric(&self, text: &str) -> Result<()> {
@@ -93,25 +103,27 @@ fn restore(paths: &[&'static str]) -> Request {
 fn pipelines_multis_and_reconnects_do_not_evade_a_count() -> Result<()> {
     let limited =
         Limited::start("all ephemerals=4 watches=2\napp path=/app ephemerals=1 watches=1")?;
-    let mut session = limited.open("bob:b", 30_000)?;
+    let mut session = limited.open("bob:b", 4000)?;
     session.create("/app", b"", Persistent)?;
     session.create("/apple", b"", Ephemeral)?;
-    let three = multi(OpCode::Multi, &vec![ephemeral("/e"); 3]);
-    let requests = [ephemeral("/app/e"), ephemeral("/app/e"), three];
-    assert_eq!(pipeline(&mut session, &requests)?, [0, OVER, OVER]);
-    let paths = ["/apple", "/app", "/app/x", "/", "/app"];
-    let requests = [vec![ephemeral("/e"); 3], paths.map(watch).into()].concat();
-    assert_eq!(pipeline(&mut session, &requests)?, [0, 0, OVER, 0, 0, OVER, OVER, 0]);
+    for (allowed, excess) in [
+        (vec![ephemeral("/app/e")], ephemeral("/app/e")),
+        (vec![], multi(OpCode::Multi, &vec![ephemeral("/e"); 3])),
+        (vec![ephemeral("/e"); 2], ephemeral("/e")),
+        (["/apple", "/app", "/app"].map(watch).into(), watch("/")),
+        (vec![restore(&["/app/x", "/app/y"])], watch("/app")),
+    ] {
+        for (op, body) in allowed.iter().chain([&excess]) {
+            session.queue(*op, body);
+        }
+        session.connection.flush()?;
+        let replies = std::iter::from_fn(|| session.reply().ok()).filter(|it| it.header.xid > 0);
+        assert_eq!(Vec::from_iter(replies.map(|it| it.header.err)), vec![0; allowed.len()]);
+        session = session.reconnect(limited.server.addr())?;
+    }
+    limited.wait_for_metric(r#"{rule="all",limit="ephemerals",mode="enforce"} 2"#)?;
     session.delete("/apple")?;
     assert_eq!(pipeline(&mut session, &[ephemeral("/e"), watch("/")])?, [0, 0]);
-    limited.wait_for_metric(r#"{rule="all",limit="ephemerals",mode="enforce"} 2"#)?;
-
-    let mut session = session.reconnect(limited.server.addr())?;
-    let requests = [restore(&["/x", "/y"]), watch("/"), ephemeral("/e")];
-    assert_eq!(pipeline(&mut session, &requests)?, [0, OVER, OVER]);
-    let mut session = session.reconnect(limited.server.addr())?;
-    ensure!(pipeline(&mut session, &[restore(&["/x", "/y", "/z"])]).is_err());
-    ensure!(limited.open("ann:a", 30_000)?.children("/app", false)?.is_empty());
     Ok(())
 }
 
@@ -135,21 +147,47 @@ fn a_rule_applies_from_the_request_after_the_authentication() -> Result<()> {
 }
 
 #[test]
-fn a_session_beyond_the_number_is_refused_until_another_leaves() -> Result<()> {
+fn a_session_beyond_the_number_waits_until_another_leaves() -> Result<()> {
     let limited = Limited::start("hosts per=address sessions=1")?;
     let first = limited.open("a:a", 30_000)?;
-    let mut second = limited.open("b:b", 30_000)?;
     limited.swap("hosts per=address sessions=1 watches=9")?;
-    assert_eq!(pipeline(&mut second, &[watch("/")])?, [OVER]);
-    let mut moved = first.reconnect(limited.server.addr())?;
-    wait_until("the session is served", DEADLINE, || Ok(moved.exists("/", false).is_ok()))?;
-    moved.close()?;
-    wait_until("the place is free", DEADLINE, || Ok(second.exists("/", false).is_ok()))
+    let mut second = limited.open("b:b", 30_000)?;
+    second.queue(OpCode::GetData, &watch_body("/", false));
+    second.connection.flush()?;
+    limited.wait_for_metric(r#"{rule="hosts",limit="sessions",mode="enforce"} 1"#)?;
+    first.close()?;
+    assert_eq!(second.reply()?.header.err, 0);
+    Ok(())
+}
+
+#[test]
+fn a_session_with_a_lock_always_has_a_place() -> Result<()> {
+    let limited = Limited::start("")?;
+    let mut holder = limited.open("a:a", 30_000)?;
+    holder.create("/lock", b"", Ephemeral)?;
+    limited.swap("none sessions=0")?;
+    holder.reconnect(limited.server.addr())?.delete("/lock")
+}
+
+#[test]
+fn the_first_denial_of_a_session_waits() -> Result<()> {
+    let (limited, started) = (Limited::start("block identity=digest:a deny")?, Instant::now());
+    assert_eq!(pipeline(&mut limited.open("a:a", 30_000)?, &[watch("/")])?, [DENIED]);
+    ensure!(started.elapsed() > Duration::from_millis(490));
+    Ok(())
+}
+
+#[test]
+fn a_denied_address_gets_two_sessions_a_second() -> Result<()> {
+    let (limited, started) = (Limited::start("block address=127.0.0.1 deny")?, Instant::now());
+    (0..6).try_for_each(|_| limited.open("a:a", 30_000)?.close())?;
+    ensure!(started.elapsed() > Duration::from_millis(1900));
+    Ok(())
 }
 
 #[test]
 fn a_reload_reaches_open_connections_and_a_bad_file_changes_nothing() -> Result<()> {
-    let limited = Limited::start("")?;
+    let mut limited = Limited::start("")?;
     let mut bob = limited.open("bob:b", 30_000)?;
     limited.swap("block address=127.0.0.0/8 deny\nops identity=digest:ops exempt")?;
     limited.swap("# cut off\nblock addr")?;
@@ -159,15 +197,21 @@ fn a_reload_reaches_open_connections_and_a_bad_file_changes_nothing() -> Result<
     for credentials in ["super:secret", "ops:o"] {
         limited.open(credentials, 30_000)?.get_data("/", false)?;
     }
-    let mut doctor = Command::new(workspace::binary());
-    let output = doctor.arg("doctor").arg(limited.folder.path().join("zoo.cfg")).output()?;
-    let report = String::from_utf8(output.stdout)?;
-    ensure!(!output.status.success() && report.contains("refused: line 2"), "{report}");
+    limited.server.restart()?;
+    let config = limited.folder.path().join("zoo.cfg").display().to_string();
+    for (args, cause) in [
+        (&["doctor", &config][..], "refused: line 2"),
+        (&["status"], "limits file is invalid (line 2)"),
+        (&["get", "/"], "client limits (block)"),
+    ] {
+        let output = limited.fail(args)?;
+        ensure!(output.contains(cause), "{output}");
+    }
     Ok(())
 }
 
 #[test]
-fn a_denied_client_and_a_silent_delayed_one_lose_their_locks() -> Result<()> {
+fn a_denied_client_and_a_frozen_delayed_one_lose_their_locks() -> Result<()> {
     let limited = Limited::start(
         "slow identity=digest:slow requestsPerSecond=5\nbad identity=digest:bad deny",
     )?;
@@ -224,7 +268,7 @@ fn the_runbook_limits_the_busiest_client_in_three_commands() -> Result<()> {
     // The thread ends with the server.
     let load = std::thread::spawn(move || {
         while pipeline(&mut heavy, &vec![watch("/"); 200]).is_ok_and(|codes| codes == [0; 200]) {
-            std::thread::sleep(std::time::Duration::from_millis(20));
+            std::thread::sleep(Duration::from_millis(20));
         }
     });
     busiest_rate(find)?;

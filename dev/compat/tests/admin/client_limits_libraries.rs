@@ -16,7 +16,7 @@ const TIMEOUT_MS: &str = "4000";
 #[test]
 fn java_and_kazoo_keep_their_connections_for_ten_timeouts() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let rules = "slow path=/slow requestsPerSecond=2 bytesPerSecond=1k\nall ephemerals=0";
+    let rules = "slow path=/slow requestsPerSecond=2 bytesPerSecond=1k";
     let line = limits_line(folder.path(), rules)?;
     let ensemble =
         Ensemble::of(&ours(3)).folder(&folder).settings(|it| settings(it, &line)).start()?;
@@ -33,7 +33,7 @@ fn java_and_kazoo_keep_their_connections_for_ten_timeouts() -> Result<()> {
     let mut programs = Vec::new();
     for command in &mut commands {
         let mut program = ChildProcess::start(command.arg(follower.to_string()).arg(TIMEOUT_MS))?;
-        program.wait_for_line("refused")?;
+        program.wait_for_line("ready")?;
         programs.push(program);
     }
     for program in &mut programs {

@@ -55,7 +55,7 @@ fn replies_fit_beside_a_full_tree() -> Result<()> {
     for (op, body) in [(OpCode::GetChildren, &path), (OpCode::MultiRead, &multi)] {
         let mut readers = (0..4).map(|_| ask(&server, op, body, 1)).collect::<Result<Vec<_>>>()?;
         server.check_peak(128)?;
-        ensure!(readers[3].reply()?.header.err == ErrorCode::ThrottledOp.code());
+        ensure!(readers[3].reply()?.header.err == ErrorCode::OperationTimeout.code());
         ensure!(readers[0].reply()?.into_body()?.len() > 14_000_000);
         readers[0].ping()?;
     }

@@ -17,4 +17,5 @@ mod memory;
 mod metrics;
 mod ports;
 mod prometheus;
+mod refusals;
 mod support;

@@ -10,7 +10,7 @@ use compat::ensemble::Ensemble;
 use compat::{Server, Settings, assert_soon, ours};
 use rustix::process::Signal;
 use tempfile::TempDir;
-use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, SetDataRequest};
+use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, SetDataRequest, WriteRequest};
 
 use crate::bad_clients::with_healthy_client;
 use crate::{folder, settings, start};
@@ -108,7 +108,7 @@ fn full_memory_rejects_creates_and_allows_deletes() {
             "{} znodes were created",
             created.len()
         );
-        assert!(refused.iter().all(|(_, error)| *error == Some(ErrorCode::ThrottledOp)));
+        assert!(refused.iter().all(|(_, error)| *error == Some(ErrorCode::OperationTimeout)));
         assert_eq!(create(0), Some(ErrorCode::NodeExists));
         let mut operator = open(&server);
         assert!(operator.exists(&format!("/{}", refused[0].0), false).unwrap().is_none());
@@ -200,4 +200,19 @@ fn peer_buffers_stay_within_the_memory_limit() {
     ensemble[paused].signal(Signal::CONT).unwrap();
     assert_eq!(ensemble.read(paused).unwrap()["/large"].stat.version, 300);
     ensemble.servers.values().for_each(assert_memory_released);
+}
+
+/// C-115
+#[test]
+fn a_long_user_name_does_not_multiply_in_the_audit_log() {
+    let folder = folder();
+    let path = folder.path().join("audit.log");
+    let settings = settings(&folder).line("audit.enable=true").line("rookeeper.memoryLimit=128m");
+    let server = start(&settings.line(format!("rookeeper.audit.file={}", path.display())));
+    let mut session = open(&server);
+    session.auth_digest(&format!("{}:password", ",".repeat(60_000))).unwrap();
+    let set = SetDataRequest { path: "/".into(), data: None, version: -1 };
+    session.write(&WriteRequest::Multi(vec![WriteRequest::SetData(set); 200])).unwrap();
+    assert_soon("all lines are written", || path.metadata().unwrap().len() > 200 * 360_000);
+    server.check_peak(48).unwrap();
 }

@@ -43,8 +43,11 @@ fn predict(model: &Model, write: &KeeperOperation, is_user: bool) -> Result<Reco
             }
         }
         KeeperOperation::CreateIfNotExists(create @ Operation::Create { path, .. }) => {
+            let node = model.nodes.get(path);
+            let is_readable = node.is_some_and(|it| it.permissions.allows(Perms::READ, is_user));
             match attempt(model, create, is_user) {
                 Err(NodeExists) => {}
+                Err(ErrorCode::NoAuth) if is_readable => {}
                 result => return result.map(|()| vec![(OpCode::Create, path.clone())]),
             }
         }

@@ -125,6 +125,7 @@ pub(super) fn settings(
             never_used_ms: 0,
             list_bytes_max: 1 << 30,
             list_cache_bytes: 1 << 20,
+            reserve_bytes: 1 << 20,
             keeper_extensions: has_keeper,
             window: if capacity == Capacity::Small { SMALL_WINDOW } else { WindowLimits::DEFAULT },
             throttle: RequestThrottle { max_requests, ..RequestThrottle::default() },

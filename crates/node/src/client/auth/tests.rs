@@ -101,6 +101,7 @@ impl Client {
             never_used_ms: 0,
             list_bytes_max: 1 << 30,
             list_cache_bytes: 1 << 20,
+            reserve_bytes: 1 << 20,
             keeper_extensions: false,
             window: crate::WindowLimits::DEFAULT,
             throttle: RequestThrottle::default(),

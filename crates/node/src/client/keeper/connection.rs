@@ -17,10 +17,16 @@ const REPLY_DIVISOR: usize = 4;
 /// That limit with the least memory.
 const MULTI_READ_BYTES_MIN: u32 = 2 << 20;
 
+/// The limit on ClickHouse's multi: what Java reads as one packet or log entry, less its headers.
+fn multi_bytes_max(limits: Limits) -> u32 {
+    limits.field_bytes_max.saturating_sub(1024)
+}
+
 impl ClientError<'_> {
     /// The error that names the limit which a request's frame exceeds.
     pub(in crate::client) fn of_frame(error: FrameError, limits: Limits) -> Self {
         match error.length > 0 && error.limit > limits.frame_bytes_max {
+            true if error.limit == multi_bytes_max(limits) => ClientError::LongMulti(error),
             true => ClientError::LongMultiRead(error),
             false => ClientError::BadFrame(error),
         }
@@ -74,7 +80,11 @@ impl ClientConnection {
             return frames;
         }
         let share = u32::try_from(self.settings.list_bytes_max / REPLY_DIVISOR).unwrap_or(u32::MAX);
-        frames.with_multi_read_limit(share.clamp(MULTI_READ_BYTES_MIN, MULTI_READ_BYTES_MAX))
+        let read_bytes_max = share.clamp(MULTI_READ_BYTES_MIN, MULTI_READ_BYTES_MAX);
+        // A Java leader may be too old for a longer packet.
+        let write_bytes_max =
+            self.state.keeper.has_writes().then(|| multi_bytes_max(self.settings.limits));
+        frames.with_multi_limits(write_bytes_max.unwrap_or(0), read_bytes_max)
     }
 
     /// Recognizes ClickHouse. A client that only comes across the flags keeps ZooKeeper's multiRead

@@ -44,6 +44,10 @@ impl KeeperState {
         self.has_reads.load(Relaxed)
     }
 
+    pub(super) fn has_writes(&self) -> bool {
+        self.has_writes.load(Relaxed)
+    }
+
     pub(super) fn is_clickhouse(&self) -> bool {
         self.is_clickhouse.load(Relaxed)
     }
@@ -66,7 +70,7 @@ impl KeeperState {
         self.has_seen_flags.store(true, Relaxed);
         Features::LISTS
             .with(Features::MULTI_READ, self.is_clickhouse())
-            .with(Features::WRITES, self.has_writes.load(Relaxed))
+            .with(Features::WRITES, self.has_writes())
     }
 
     /// The operation that this connection means by `code`; `None` if it may not send that.
@@ -81,7 +85,7 @@ impl KeeperState {
 
     #[inline(never)]
     fn resolve_extended(&self, op: OpCode, body: &[u8], limits: Limits) -> Option<OpCode> {
-        let has_writes = self.has_writes.load(Relaxed);
+        let has_writes = self.has_writes();
         if op == OpCode::Multi && has_writes && is_extended_multi(body, limits) {
             Some(OpCode::KeeperMulti)
         } else if op == OpCode::MultiRead && self.is_clickhouse() {

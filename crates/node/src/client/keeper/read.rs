@@ -79,7 +79,7 @@ pub(in crate::client) fn read(
             })?;
             if !(context.conn.reserve_reply)(out, bytes) {
                 out.shrink_to_fit();
-                return Err(ErrorCode::ThrottledOp);
+                return Err(ErrorCode::OperationTimeout);
             }
             run(out, bytes, false)?
         }

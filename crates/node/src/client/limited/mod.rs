@@ -6,10 +6,11 @@
 //!
 //! # Invariants
 //! - Requests are started or refused in order. Only replies to pings overtake them (C-199).
-//! - Starting a delayed request does not renew the session. Only arriving input does.
+//! - Starting a delayed request does not renew the session. Only arriving input does, or a probe.
 //! - A rate leaves a client without a packet for at most half of its session timeout.
 //! - Authentication is never refused, so the superuser can connect from anywhere.
 
+mod exclusion;
 mod release;
 #[cfg(test)]
 mod tests;
@@ -17,14 +18,19 @@ mod tests;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use bytes::Bytes;
 use wire::{Frames, OpCode, Reader, ReplyHeader, RequestHeader, write_reply};
 
 use self::release::{Blocked, PAUSE_DIVISOR};
 use super::connection::{ClientConnection, Stage};
-use super::host::{ClientError, ClientInput, ConnectionEvent, ConnectionHost};
+use super::host::{ClientError, ConnectionEvent, ConnectionHost};
+use super::state::ConnectionState;
 use crate::limits::{Binding, Client, HeldRequests, LimitKind, LimitRule, LimitTable};
 use crate::replica::Replica;
+
+/// The ping replies in one probe, and the probes in one session timeout. Together they fill a
+/// socket's default buffer within half of that time.
+const PROBE_REPLIES: usize = 512;
+const PROBES_PER_TIMEOUT: i64 = 32;
 
 /// What client limits need from the shell.
 pub trait LimitHost: ConnectionHost {
@@ -49,10 +55,10 @@ pub trait LimitHost: ConnectionHost {
 pub enum LimitEvent<'a> {
     /// The client exceeds this limit. Repeated every few seconds while it does.
     Exceeded(&'a LimitRule, LimitKind),
-    /// A request has failed because too many wait for a rate.
+    /// A request has failed because too many wait, or because its session is closing.
     Overflowed,
-    /// This rule ends the session, for this reason.
-    SessionClosed(&'a LimitRule, &'static str),
+    /// This rule has denied the client for one session timeout, and ends its session.
+    SessionClosed(&'a LimitRule),
 }
 
 /// The result of [`ClientConnection::apply_limits`].
@@ -62,6 +68,9 @@ pub struct LimitStatus {
     pub is_paused: bool,
     /// True if the outbox must be flushed.
     pub has_output: bool,
+    /// True if the session has been renewed without input. The shell must then close the connection
+    /// if the client stops taking its output.
+    pub has_probed: bool,
     /// When to call again at the latest, on the monotonic clock.
     pub wake_ms: Option<i64>,
 }
@@ -81,7 +90,7 @@ pub(super) enum Selection {
 pub(super) struct Limiter {
     bindings: Vec<Binding>,
     held: HeldRequests,
-    /// True from a wait for a rate until the queue is empty.
+    /// True from a wait for a limit until the queue is empty.
     is_delayed: bool,
     /// The pings in the queue. The answered ones come first.
     answered_pings: usize,
@@ -91,8 +100,12 @@ pub(super) struct Limiter {
     /// The earliest time at which a full queue causes another keep-alive.
     next_keep_alive_ms: i64,
     has_output: bool,
-    /// When the session ends, if a rule still refuses all of its requests.
-    excluded_until_ms: Option<i64>,
+    /// When a probe last renewed the session.
+    probed_ms: Option<i64>,
+    /// True once `closeSession` is in the queue. The requests before it then wait no longer.
+    is_closing: bool,
+    /// Since when a count or a denial has kept the client from making any request.
+    excluded_since_ms: Option<i64>,
 }
 
 impl Limiter {
@@ -106,7 +119,9 @@ impl Limiter {
             last_reply_ms,
             next_keep_alive_ms: i64::MIN,
             has_output: false,
-            excluded_until_ms: None,
+            probed_ms: None,
+            is_closing: false,
+            excluded_since_ms: None,
         }
     }
 
@@ -134,6 +149,28 @@ impl Limiter {
         }
         self.last_reply_ms + timeout_ms / 2 + 1
     }
+
+    /// Renews the session of a delayed client that is silent, as the C and Node clients are while
+    /// replies arrive. Only a full socket tells a frozen client from them, so it is sent ping
+    /// replies in bulk. Returns when to call again.
+    fn probe(&mut self, state: &ConnectionState, now_ms: i64, host: &mut impl LimitHost) -> i64 {
+        let (timeout_ms, seen_ms) = (i64::from(state.timeout_ms()), state.last_seen_ms(now_ms));
+        let interval_ms = timeout_ms / PROBES_PER_TIMEOUT + 1;
+        let due_ms =
+            seen_ms + if self.probed_ms == Some(seen_ms) { interval_ms } else { timeout_ms / 2 };
+        if now_ms < due_ms {
+            return due_ms;
+        }
+        if !host.is_outbox_full() {
+            host.append(|out| {
+                (0..PROBE_REPLIES).for_each(|_| write_reply(out, ReplyHeader::KEEP_ALIVE, |_| {}))
+            });
+            state.touch(now_ms);
+            self.probed_ms = Some(now_ms);
+            self.record_reply(now_ms);
+        }
+        now_ms + interval_ms
+    }
 }
 
 impl ClientConnection {
@@ -141,9 +178,18 @@ impl ClientConnection {
     /// of [`check_paused`](Self::check_paused), and again after a call that spends the budget.
     pub fn apply_limits(&mut self, host: &mut impl LimitHost) -> LimitStatus {
         if self.stage != Stage::Serving {
+            if let Some(due) = self.delayed_handshake.take_if(|it| it.0 <= host.now_ms()) {
+                self.submit_handshake(due.1, host);
+            }
             let is_paused = self.check_paused(host);
             if self.stage != Stage::Serving {
-                return LimitStatus { is_paused, ..LimitStatus::default() };
+                let wake_ms = self.delayed_handshake.as_ref().map(|it| it.0);
+                return LimitStatus {
+                    is_paused,
+                    wake_ms,
+                    has_output: self.stage == Stage::Closing,
+                    has_probed: false,
+                };
             }
         }
         let version = Selection::Version(host.limits_version());
@@ -189,27 +235,30 @@ impl ClientConnection {
         while let Some(payload) = frames.next_frame().map_err(explain)? {
             count += 1;
             let header = Reader::new(payload, self.settings.limits).read::<RequestHeader>();
-            limiter.unanswered_pings +=
-                usize::from(header.is_ok_and(|it| it.op == OpCode::Ping.code()));
+            let op = header.ok().and_then(|it| OpCode::from_code(it.op));
+            limiter.unanswered_pings += usize::from(op == Some(OpCode::Ping));
+            limiter.is_closing |= op == Some(OpCode::CloseSession);
         }
         limiter.held.push(&bytes[..frames.consumed()], count);
         Ok(())
     }
 
     #[cold]
-    fn select_rules(&mut self, host: &impl LimitHost) {
+    fn select_rules(&mut self, host: &mut impl LimitHost) {
         let (now_ms, session) = (host.now_ms(), self.state.session());
         let client = Client { address: self.peer, session, identities: &self.identities };
-        host.with_limits(|table| {
+        let is_reload = matches!(self.selection, Selection::Version(_));
+        // Without a place, a session could not release its locks.
+        let has_locks = host.with_replica(|it| it.tree.ephemeral_count_of(session) > 0);
+        let is_denial_lifted = host.with_limits(|table| {
             let selected = table.select(&client);
             if selected.is_empty() && self.limiter.is_none() {
-                return;
+                return false;
             }
             let new = || Box::new(Limiter::new(table.new_queue(), self.state.last_seen_ms(now_ms)));
             let limiter = self.limiter.get_or_insert_with(new);
             // A reload counts the sessions that are being served, and ends none for their number.
-            let is_admitted = matches!(self.selection, Selection::Version(_))
-                && limiter.excluded_until_ms.is_none();
+            let is_admitted = has_locks || is_reload && limiter.excluded_since_ms.is_none();
             let mut old = core::mem::take(&mut limiter.bindings);
             for (rule, group) in selected {
                 let mut binding = match old.iter().position(|it| it.is_for(&rule, &group)) {
@@ -219,15 +268,21 @@ impl ClientConnection {
                 binding.acquire_slot(table, session, is_admitted);
                 limiter.bindings.push(binding);
             }
+            is_reload && old.iter().any(|it| it.has_denied)
         });
+        if is_denial_lifted {
+            // Caches and latches repeat a denied request only after a reconnect.
+            self.close(None, host);
+        }
     }
 
     fn run_limiter(&mut self, limiter: &mut Limiter, host: &mut impl LimitHost) -> LimitStatus {
         let (now_ms, timeout_ms) = (host.now_ms(), self.state.timeout_ms().into());
-        self.check_exclusion(limiter, now_ms, host);
+        let excluded_until_ms = self.check_exclusion(limiter, now_ms, host);
         let blocked = self.release_requests(limiter, now_ms, host).err();
         let retry_ms = if let Some(Blocked::Until(at_ms)) = blocked { Some(at_ms) } else { None };
         limiter.is_delayed = retry_ms.is_some() || limiter.is_delayed && blocked.is_some();
+        let probe_ms = limiter.is_delayed.then(|| limiter.probe(&self.state, now_ms, host));
         let keep_alive_ms =
             limiter.is_delayed.then(|| limiter.keep_alive(timeout_ms, now_ms, host));
         // A large reply is paid off even while no request waits for that.
@@ -240,43 +295,17 @@ impl ClientConnection {
         let is_paused = if blocked.is_none() {
             self.check_paused(host)
         } else {
-            let is_paused = !limiter.is_delayed || limiter.held.is_full();
+            let is_paused = !limiter.is_delayed || limiter.held.is_full() || limiter.is_closing;
             let is_backpressured = is_paused && retry_ms.is_none() && !host.is_outbox_full();
             self.state.set_backpressured(is_backpressured, || now_ms);
             is_paused
         };
-        let times = [retry_ms, keep_alive_ms, payment_ms, limiter.excluded_until_ms];
+        let times = [retry_ms, probe_ms, keep_alive_ms, payment_ms, excluded_until_ms];
         LimitStatus {
             is_paused: is_paused || self.selection == Selection::Outdated,
-            has_output: core::mem::take(&mut limiter.has_output),
+            has_output: core::mem::take(&mut limiter.has_output) || self.stage == Stage::Closing,
+            has_probed: limiter.probed_ms == Some(now_ms),
             wake_ms: times.into_iter().flatten().min(),
         }
-    }
-
-    /// Ends a session whose requests have all been refused for one timeout. Its client could not
-    /// release its locks.
-    fn check_exclusion(&mut self, limiter: &mut Limiter, now_ms: i64, host: &mut impl LimitHost) {
-        for binding in limiter.bindings.iter_mut().filter(|it| it.lacks_slot()) {
-            host.with_limits(|table| binding.acquire_slot(table, self.state.session(), false));
-        }
-        let excluded = limiter.bindings.iter_mut().find_map(|it| Some((it.exclusion()?, it)));
-        let first_ms = now_ms + i64::from(self.state.timeout_ms());
-        let until_ms = limiter.excluded_until_ms.take().unwrap_or(first_ms);
-        let Some((kind, binding)) = excluded else { return };
-        if now_ms < until_ms {
-            limiter.excluded_until_ms = Some(until_ms);
-        } else {
-            binding.record(kind);
-            self.close_session(binding.rule(), "refused for one session timeout", host);
-        }
-    }
-
-    fn close_session(&mut self, rule: &LimitRule, reason: &'static str, host: &mut impl LimitHost) {
-        host.on_limit_event(LimitEvent::SessionClosed(rule, reason));
-        self.stage = Stage::Closing;
-        // Clients fail on a reply that they do not expect, unless it has the xid of a ping.
-        let (conn, xid, op) = (self.state.id, ReplyHeader::PING_XID, OpCode::CloseSession);
-        let (body, received_ms) = (Bytes::new(), host.now_ms());
-        self.submit(ClientInput::Requested { conn, xid, op, body, received_ms }, host);
     }
 }

@@ -2,9 +2,7 @@
 
 use core::cell::LazyCell;
 
-use wire::{
-    ErrorCode, Limits, MultiResult, OpCode, Reader, ReplyHeader, RequestHeader, write_reply,
-};
+use wire::{ErrorCode, Limits, OpCode, Reader, ReplyHeader, RequestHeader, write_reply};
 
 use super::{LimitEvent, LimitHost, Limiter};
 use crate::client::connection::{ClientConnection, Stage};
@@ -12,6 +10,7 @@ use crate::client::direct_reads::cost;
 use crate::client::host::ConnectionEvent;
 use crate::client::keeper::KeeperState;
 use crate::client::read::is_read;
+use crate::client::refused_multi;
 use crate::limits::{Binding, Request};
 
 /// A full queue stops the reading for this fraction of the session timeout. kazoo gives up a write
@@ -48,7 +47,8 @@ impl<'a> Head<'a> {
         matches!(self.op, OpCode::Ping | OpCode::Auth | OpCode::Sasl | OpCode::CloseSession)
     }
 
-    /// Most clients ignore an error in the reply to this, and would wait for events forever.
+    /// Most clients ignore an error in the reply to this, and would wait for events forever. So
+    /// only a rate applies to it.
     fn restores_watches(&self) -> bool {
         matches!(self.op, OpCode::SetWatches | OpCode::SetWatches2)
     }
@@ -65,6 +65,7 @@ impl ClientConnection {
         let pause_ms = i64::from(self.state.timeout_ms()) / PAUSE_DIVISOR;
         while self.stage == Stage::Serving {
             let overflow_ms = limiter.held.check_overflow(now_ms, pause_ms);
+            let overflow_ms = if limiter.is_closing { Some(now_ms) } else { overflow_ms };
             let Some(frame) = limiter.held.front() else { break };
             if !self.has_budget() || self.state.gate.pause_unless(|| self.can_read(host)) {
                 return Err(Blocked::Busy);
@@ -82,10 +83,18 @@ impl ClientConnection {
                 Some(head) => self.enforce(bindings, head, overflow_ms, now_ms, host)?,
                 None => false,
             };
+            // The C client closes its socket at the next reply, so its close must start in this
+            // turn.
+            if is_refused && !limiter.is_closing {
+                self.spend(cost(frame.len()));
+            }
             host.take_reply_bytes();
             if is_refused || self.start_frame(frame, host) {
                 let reply_bytes = host.take_reply_bytes();
                 bindings.iter_mut().for_each(|it| it.finish(reply_bytes, now_ms));
+                limiter
+                    .excluded_since_ms
+                    .take_if(|_| bindings.iter().all(|it| it.exclusion().is_none()));
                 limiter.unanswered_pings -= usize::from(is_ping);
                 limiter.held.pop();
                 limiter.record_reply(now_ms);
@@ -134,17 +143,14 @@ impl ClientConnection {
             }
             result => result?,
         }
-        let refusal = bindings.iter_mut().find_map(|it| Some((it.check_request()?, it)));
-        let Some((code, binding)) = refusal else { return Ok(false) };
-        if head.restores_watches() {
-            self.close_session(binding.rule(), "its watches cannot be restored", host);
-        } else {
-            self.refuse(head, code, host)?;
+        let is_denied = !head.restores_watches() && bindings.iter_mut().any(Binding::check_denial);
+        if is_denied {
+            self.refuse(head, ErrorCode::NoAuth, host)?;
         }
-        Ok(true)
+        Ok(is_denied)
     }
 
-    /// Succeeds once the request is paid for, and the counts that it may exceed are known.
+    /// Succeeds once the request is paid for, and exceeds no count.
     fn wait_for_limits(
         &mut self,
         bindings: &mut [Binding],
@@ -161,7 +167,10 @@ impl ClientConnection {
         if let Some(at_ms) = covering.filter_map(|it| it.pay(now_ms)).min() {
             return Err(Blocked::Until(at_ms));
         }
-        for binding in bindings {
+        if head.restores_watches() {
+            return Ok(());
+        }
+        for binding in &mut *bindings {
             if binding.meters_reply() && is_read(head.op) {
                 // Only a direct read shows the size of its reply.
                 self.wait_for_replies()?;
@@ -176,7 +185,8 @@ impl ClientConnection {
             let (request, owner) = (&*request, (self.state.id, self.state.session()));
             host.with_replica(|replica| binding.recount(request, replica, owner, now_ms));
         }
-        Ok(())
+        let retry_ms = bindings.iter_mut().filter_map(|it| it.check_wait(now_ms)).max();
+        retry_ms.map_or(Ok(()), |at_ms| Err(Blocked::Until(at_ms)))
     }
 
     fn wait_for_replies(&self) -> Result<(), Blocked> {
@@ -186,28 +196,21 @@ impl ClientConnection {
 
     /// Answers with an error, after all earlier requests.
     fn refuse(
-        &mut self,
+        &self,
         head: Head<'_>,
         code: ErrorCode,
         host: &mut impl LimitHost,
     ) -> Result<(), Blocked> {
         self.wait_for_replies()?;
-        self.spend(cost(head.frame_bytes));
         host.on_event(ConnectionEvent::PacketReceived);
-        // A failed multi has a result for each operation, and no error in its header.
-        let decode = || Request::decode(head.op, head.body, self.settings.limits);
-        let results = if head.op.is_multi() { decode().writes().len() } else { 0 };
+        let results = refused_multi(head.op, head.body, self.settings.limits, code);
         let zxid = host.with_replica(|replica| replica.tree.last_zxid());
-        let header =
-            ReplyHeader { xid: head.xid, zxid, err: if results > 0 { 0 } else { code.code() } };
-        host.append(|out| {
-            write_reply(out, header, |out| {
-                (0..results).for_each(|_| MultiResult::Error(code.code()).write(out));
-                if head.op.is_multi() {
-                    MultiResult::write_end(out);
-                }
-            });
-        });
+        let header = ReplyHeader {
+            xid: head.xid,
+            zxid,
+            err: if results.is_some() { 0 } else { code.code() },
+        };
+        host.append(|out| write_reply(out, header, |out| out.extend(results.unwrap_or_default())));
         Ok(())
     }
 }

@@ -12,7 +12,7 @@ use wire::{CheckVersionRequest, ErrorCode, Limits, Record, WriteRequest};
 
 use super::*;
 use crate::client::auth::tests::open_connection;
-use crate::{DirectReads, LimitScope, SharedWatches, WatchLock};
+use crate::{ClientInput, DirectReads, LimitScope, SharedWatches, WatchLock};
 
 impl WatchLock for Mutex<Watches> {
     fn lock(&self, work: &mut dyn FnMut(&mut Watches)) {
@@ -200,19 +200,25 @@ fn connections_get_equal_shares_whatever_their_requests() {
 
 /// C-199
 #[test]
-fn a_client_behind_a_huge_request_gets_packets_and_only_its_input_renews_the_session() {
+fn a_silent_client_is_probed_and_renewed_only_while_it_is_delayed() {
     let mut peer = Peer::connect(&table(requests(1)));
     peer.send(OpCode::Multi, &multi(5), 1);
     peer.advance(600);
     peer.send(OpCode::Ping, &[], 1);
     peer.advance(9000);
     let replies = peer.host.replies.iter().map(|(at, it)| (*at, *it == ReplyHeader::KEEP_ALIVE));
-    assert_eq!(
-        replies.collect::<Vec<_>>(),
-        [(600, false), (1601, true), (2602, true), (3603, true)]
-    );
+    assert_eq!(replies.take(3).collect::<Vec<_>>(), [(600, false), (1600, true), (1663, true)]);
     assert_eq!(peer.host.started, 1, "the ping is answered once");
-    assert_eq!(peer.connection.state.last_seen_ms(9000), 600);
+    assert_eq!(peer.connection.state.last_seen_ms(9000), 3994);
+}
+
+#[test]
+fn a_close_fails_the_requests_that_wait_before_it() {
+    let mut peer = Peer::connect(&table(requests(10)));
+    peer.send(OpCode::GetData, GET_ROOT, 2000);
+    peer.send(OpCode::CloseSession, &[], 1);
+    assert_eq!((peer.host.started, peer.host.replies.len()), (11, 1990));
+    assert!(peer.host.replies.iter().all(|it| it.1.err == ErrorCode::OperationTimeout.code()));
 }
 
 #[test]

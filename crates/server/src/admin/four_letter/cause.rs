@@ -1,10 +1,36 @@
-//! The cause and the remedy that `srvrcause` adds, for `rookeeper status`.
+//! The causes and remedies that `srvrcause` adds, for `rookeeper status` and failed commands.
+
+use std::net::IpAddr;
 
 use node::zab::Obstacle;
+
+use crate::admin::status::StatusCollector;
 
 const RESYNC: &str = "if the running members have the data that you want, stop it and run \
                       `rookeeper recover resync zoo.cfg`";
 const COPY: &str = "stop all members and replace their version-2 with copies of the right one";
+
+/// The lines on why a serving member may refuse the client at `peer`, and on its limits file.
+pub(crate) fn explain_refusals(status: &StatusCollector, peer: IpAddr) -> String {
+    let mut lines = Vec::new();
+    if status.driver.memory.is_short() {
+        lines.push("Memory: it is low on memory; delete znodes, or give it more\n".into());
+    }
+    if let Some(limits) = &status.services.limits {
+        let rules = limits.exceeded_by(peer, status.driver.clock.mono_ms()).join(", ");
+        if !rules.is_empty() {
+            lines.push(format!("Limit: {peer} has exceeded its client limits ({rules})\n"));
+        }
+        // The rest quotes the file, and anyone can send this word.
+        if let Some(place) = limits.file_error.lock().as_ref().and_then(|it| it.split(':').next()) {
+            lines.push(format!(
+                "Warning: its limits file is invalid ({place}), so it keeps the last valid rules; \
+                 run `rookeeper doctor zoo.cfg` there\n"
+            ));
+        }
+    }
+    lines.concat()
+}
 
 pub(super) fn explain(obstacle: Obstacle) -> String {
     match obstacle {

@@ -14,6 +14,7 @@ mod text;
 mod watches;
 
 pub use address::JavaAddress;
+pub(crate) use cause::explain_refusals;
 pub use connections::{cons, stat};
 pub(crate) use dispatch::{answer_slow_word, answer_word, is_slow_word};
 pub use dump::dump;

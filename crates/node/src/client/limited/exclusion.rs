@@ -1,0 +1,50 @@
+//! Ends a connection or a session that a limit keeps from making any request.
+
+use bytes::Bytes;
+use wire::{OpCode, ReplyHeader};
+
+use super::{LimitEvent, LimitHost, Limiter};
+use crate::client::connection::{ClientConnection, Stage};
+use crate::client::host::ClientInput;
+use crate::limits::LimitKind;
+
+/// The longest wait for a count, unless half of the session timeout is shorter.
+const COUNT_WAIT_MS_MAX: i64 = 5000;
+
+impl ClientConnection {
+    /// Disconnects a client that has waited for a count: that is the one failure that all recipes
+    /// recover from. Closes the session of a denied one, which could not release its locks. Returns
+    /// when either is due.
+    pub(super) fn check_exclusion(
+        &mut self,
+        limiter: &mut Limiter,
+        now_ms: i64,
+        host: &mut impl LimitHost,
+    ) -> Option<i64> {
+        for binding in limiter.bindings.iter_mut().filter(|it| it.lacks_slot()) {
+            host.with_limits(|table| binding.acquire_slot(table, self.state.session(), false));
+        }
+        let since_ms = limiter.excluded_since_ms.take().unwrap_or(now_ms);
+        let exclusions = limiter.bindings.iter_mut().filter_map(|it| Some((it.exclusion()?, it)));
+        let (kind, binding) = exclusions.max_by_key(|(kind, _)| *kind == LimitKind::Deny)?;
+        let (timeout_ms, is_denied) = (i64::from(self.state.timeout_ms()), kind == LimitKind::Deny);
+        let until_ms =
+            since_ms + if is_denied { timeout_ms } else { COUNT_WAIT_MS_MAX.min(timeout_ms / 2) };
+        if now_ms < until_ms {
+            limiter.excluded_since_ms = Some(since_ms);
+            return Some(until_ms);
+        }
+        binding.record(kind);
+        if is_denied {
+            host.on_limit_event(LimitEvent::SessionClosed(binding.rule()));
+            self.stage = Stage::Closing;
+            // Clients fail on a reply that they do not expect, unless it has the xid of a ping.
+            let (conn, xid, op) = (self.state.id, ReplyHeader::PING_XID, OpCode::CloseSession);
+            let (body, received_ms) = (Bytes::new(), now_ms);
+            self.submit(ClientInput::Requested { conn, xid, op, body, received_ms }, host);
+        } else {
+            self.close(None, host);
+        }
+        None
+    }
+}
