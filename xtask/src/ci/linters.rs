@@ -38,7 +38,7 @@ fn is_shell_script(path: &Path, content: &[u8]) -> bool {
 pub(super) fn python_programs(job: &mut Job) -> Result<()> {
     let options = ["check", "--no-cache", "--select=E,F,ANN", "--line-length=100"];
     let untyped = "--extend-exclude=dev/compat/clients/client.py,dev/compat/kazoo/recipes.py";
-    job.check(program(&pins::RUFF)?.args(options).args([untyped, "dev/compat"]))
+    job.check(program(&pins::RUFF)?.args(options).args([untyped, "dev/compat", "examples"]))
 }
 
 /// Runs actionlint, which passes each `run:` script to shellcheck.

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 
 use super::pins::{JARS, Jars, MAVEN_DEPENDENCY};
 use super::{Item, client, text};
-use crate::workspace::cache;
+use crate::workspace::{cache, root};
 
 /// Logback configuration: one line per event on standard error, without the default debug output.
 const LOGBACK: &str = r#"<configuration>
@@ -38,8 +38,31 @@ const EXCLUDED: &[&str] = &[
     "junit:junit",
 ];
 
+/// Surefire downloads its JUnit runner only when it has a test to run.
+const EMPTY_TEST: &str = "class EmptyTest { @org.junit.jupiter.api.Test void passes() {} }";
+
 pub(super) fn items() -> Result<Vec<Item>> {
-    JARS.iter().map(item).collect()
+    JARS.iter().map(item).chain([tutorial()]).collect()
+}
+
+/// A Maven repository with which `examples/java` builds and runs offline. It is apart from
+/// `~/.m2`, which may be emptied while the stamp in `.cache` remains.
+fn tutorial() -> Result<Item> {
+    let pom = fs::read_to_string(root().join("examples/java/pom.xml"))?;
+    Ok(Item {
+        name: "Java tutorial (Maven)".into(),
+        folder: cache().join("java/tutorial"),
+        recipe: pom.clone(),
+        make: Box::new(move |folder| make_repository(folder, &pom)),
+    })
+}
+
+fn make_repository(folder: &Path, pom: &str) -> Result<()> {
+    let tests = folder.join("src/test/java");
+    fs::create_dir_all(&tests)?;
+    fs::write(tests.join("EmptyTest.java"), EMPTY_TEST)?;
+    let repository = format!("-Dmaven.repo.local={}", text(&folder.join("repository"))?);
+    run_maven(folder, pom, &[&repository, "test", "exec:help"])
 }
 
 fn item(jars: &'static Jars) -> Result<Item> {
@@ -57,16 +80,16 @@ fn make(folder: &Path, pom: &str) -> Result<()> {
     fs::create_dir(&conf)?;
     fs::write(conf.join("logback.xml"), LOGBACK)?;
     fs::write(conf.join("log4j.properties"), LOG4J)?;
-    fs::write(folder.join("pom.xml"), pom)?;
     let to = format!("-DoutputDirectory={}", text(&folder.join("lib"))?);
+    run_maven(folder, pom, &[MAVEN_DEPENDENCY, &to])
+}
+
+fn run_maven(folder: &Path, pom: &str, args: &[&str]) -> Result<()> {
+    fs::write(folder.join("pom.xml"), pom)?;
     // Each run is short, so the JVM's optimizing compiler would only waste CPU time.
     fs::create_dir(folder.join(".mvn"))?;
     fs::write(folder.join(".mvn/jvm.config"), "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")?;
-    client(
-        "mvn",
-        folder,
-        &["--quiet", "--batch-mode", "--no-transfer-progress", MAVEN_DEPENDENCY, &to],
-    )
+    client("mvn", folder, &[&["--quiet", "--batch-mode", "--no-transfer-progress"], args].concat())
 }
 
 /// A project whose only purpose is to depend on `artifacts`.

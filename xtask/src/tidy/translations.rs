@@ -8,7 +8,8 @@ use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 
 use super::text;
 
-const TRANSLATED: &[&str] = &["docs/getting-started", "docs/concepts", "docs/migration"];
+const TRANSLATED: &[&str] =
+    &["docs/getting-started", "docs/concepts", "docs/migration", "docs/java"];
 
 pub(super) fn check() -> Result<Vec<String>> {
     let mut problems = Vec::new();
