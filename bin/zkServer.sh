@@ -39,9 +39,44 @@ prepare() {
     mkdir -p "$(dirname "$ZOOPIDFILE")" "$ZOO_LOG_DIR"
     log="$ZOO_LOG_DIR/${ZOO_LOG_FILE:-zookeeper-$USER-server-$HOSTNAME.log}"
     out="$ZOO_LOG_DIR/zookeeper-$USER-server-$HOSTNAME.out"
+    # On macOS, ps does not show the working directory that a relative path depends on.
+    [[ "$OSTYPE" != darwin* || "$ZOOCFG" = /* ]] || ZOOCFG="$PWD/$ZOOCFG"
     # Scripts look for the main class in the output of ps.
     main=org.apache.zookeeper.server.quorum.QuorumPeerMain
     server=("$ROOKEEPER" server --log-file "$log" --log-console $autocreate $main "$ZOOCFG")
+}
+
+# Succeeds if process $pid is this server, on a system without /proc. Exits if ps cannot tell.
+is_running_by_ps() {
+    local utf8 line config
+    # In other locales, ps escapes the characters of a path that are not ASCII.
+    utf8="$(locale -a 2> /dev/null | grep -iE '^(C|en_US)\.utf-?8$' | head -n 1)"
+    # With -p, a missing process and a failure of ps would have the same exit code.
+    if ! line="$(LC_ALL="$utf8" ps -A -ww -o pid= -o args=)" || [ -z "$line" ]; then
+        echo "Error: cannot tell whether process $pid is this server: ps failed." >&2
+        exit 1
+    fi
+    line="$(LC_ALL=C sed -n "s/^ *$pid  *//p" <<< "$line")"
+    case "$line" in
+        *'zkServer.sh '*start-foreground*) return 0 ;;
+        *' org.apache.zookeeper.server.'*) ;;
+        *'rookeeper server '*)
+            local program="${line%%rookeeper server *}rookeeper"
+            [[ "$program" != *' '* || -x "$program" ]] || return 1
+            ;;
+        *) return 1 ;;
+    esac
+    [ "$ZOOPIDFILE" = "$pid_dir/zookeeper_server.pid" ] || return 0
+    # ps joins the arguments with spaces, so the last one is the longest suffix that names a file.
+    while [[ "$line" = *' /'* ]]; do
+        line="/${line#* /}"
+        [ -f "$line" ] || continue
+        config="$(setting dataDir "$line")" || exit
+        [ "$config" = "$data_dir" ] || [ "$config" -ef "$data_dir" ]
+        return
+    done
+    echo "Error: cannot find the configuration of process $pid; kill it if it is this server, and remove $ZOOPIDFILE" >&2
+    exit 1
 }
 
 # Succeeds if the pid file names a running server, and sets pid. The number in a stale file may
@@ -51,6 +86,10 @@ is_running() {
     pid="$(cat "$ZOOPIDFILE" 2> /dev/null)"
     pid="${pid//[[:space:]]/}"
     [[ "$pid" =~ ^[0-9]+$ ]] || return 1
+    if [[ "$OSTYPE" = darwin* ]]; then
+        is_running_by_ps
+        return
+    fi
     words="$(tr '\0' '\n' 2> /dev/null < "/proc/$pid/cmdline")"
     case "${words#*$'\n'}"$'\n' in
         $'server\n--log-file\n'* | *zkServer.sh$'\n'*start-foreground$'\n'*) ;;

@@ -53,6 +53,9 @@ pub struct Options {
     /// Build without profile-guided optimization, which needs a second build and a training run.
     #[arg(long, conflicts_with = "binary")]
     no_pgo: bool,
+    /// Build nothing, and print the third-party license notices for this Rust target.
+    #[arg(long, value_name = "TRIPLE", exclusive = true)]
+    licenses: Option<String>,
 }
 
 /// A processor architecture. The system is always Linux with glibc.
@@ -124,6 +127,10 @@ fn output_folder() -> PathBuf {
 /// # Errors
 /// Returns an error if a tool is missing, a step fails, or the binary exceeds a limit.
 pub fn run(options: &Options) -> Result<()> {
+    if let Some(triple) = &options.licenses {
+        print!("{}", licenses::render(triple)?);
+        return Ok(());
+    }
     let formats = select_formats(&options.format)?;
     let maintainer = maintainer::from_environment()?;
     fs::create_dir_all(output_folder())?;

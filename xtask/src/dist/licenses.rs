@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use super::{Arch, VERSION, output_of};
+use super::{VERSION, output_of};
 use crate::cargo;
 use crate::workspace::root;
 
@@ -26,14 +26,13 @@ struct Component {
     files: Vec<(String, String)>,
 }
 
-/// The text of the file for one architecture.
-pub(super) fn render(arch: Arch) -> Result<String> {
-    let triple = arch.triple();
+/// The text of the file for one Rust target.
+pub(super) fn render(triple: &str) -> Result<String> {
     let tree = "tree --locked -p rookeeper --edges normal,no-proc-macro --prefix none --target";
-    let tree = output_of(cargo::command(tree).arg(&triple))?;
+    let tree = output_of(cargo::command(tree).arg(triple))?;
     let linked: BTreeSet<(&str, &str)> = tree.lines().filter_map(name_and_version).collect();
     let metadata = "metadata --locked --format-version 1 --filter-platform";
-    let metadata: Value = serde_json::from_str(&output_of(cargo::command(metadata).arg(&triple))?)?;
+    let metadata: Value = serde_json::from_str(&output_of(cargo::command(metadata).arg(triple))?)?;
     let packages = metadata["packages"].as_array().context("cargo listed no packages")?;
 
     let mut components = vec![with_standard_text("Rust standard library", "MIT OR Apache-2.0")?];

@@ -57,7 +57,7 @@ pub(super) fn stage(source: &Path, enforces_limits: bool) -> Result<Staged> {
     let man_pages = folder.join("share/man/man1");
     fs::create_dir_all(&man_pages)?;
     output_of(rookeeper()?.arg("man").arg(man_pages))?;
-    fs::write(folder.join("THIRD-PARTY-LICENSES.txt"), licenses::render(arch)?)?;
+    fs::write(folder.join("THIRD-PARTY-LICENSES.txt"), licenses::render(&arch.triple())?)?;
     // The modes must not depend on the umask.
     output_of(Command::new("chmod").args(["-R", "u=rwX,go=rX"]).arg(&folder))?;
     let staged = Staged { arch, folder, glibc, timestamp: timestamp()? };
@@ -86,6 +86,7 @@ pub fn lay_out(folder: &Path, binary: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Copies a file or a folder, without the scripts for Windows.
 fn copy(from: &Path, to: &Path) -> Result<()> {
     if !from.is_dir() {
         return fs::copy(from, to).map(drop).with_context(|| from.display().to_string());
@@ -93,7 +94,9 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
-        copy(&entry.path(), &to.join(entry.file_name()))?;
+        if entry.path().extension().is_none_or(|it| it != "cmd") {
+            copy(&entry.path(), &to.join(entry.file_name()))?;
+        }
     }
     Ok(())
 }

@@ -77,6 +77,43 @@ fn a_stale_pid_file_harms_no_other_program() -> Result<()> {
 }
 
 #[test]
+fn on_macos_ps_identifies_the_server() -> Result<()> {
+    let installation = Installation::new()?;
+    installation.configure("conf/my 配置.cfg", "")?;
+    let script = |command: &str| format!("OSTYPE=darwin bin/zkServer.sh {command} conf/my*.cfg");
+    let mut bystander = ChildProcess::start(Command::new("sh").args([
+        "-c",
+        "echo $$; cat; true",
+        "rookeeper server zoo.cfg",
+    ]))?;
+    let pid = bystander.wait_for_line("")?;
+    installation
+        .expect_output(&format!("mkdir data; echo {pid} >data/zookeeper_server.pid"), "")?;
+    installation.expect_output(&script("stop"), "stale")?;
+    bystander.request("alive", "alive")?;
+    installation.expect_output(&script("start"), "STARTED")?;
+    installation.expect_failure(&script("start"), &["already running"])?;
+
+    // The stale file of a second server names this one.
+    installation.expect_output("echo dataDir=other > conf/other.cfg", "")?;
+    installation.expect_output("mkdir other; cp data/zookeeper_server.pid other", "")?;
+    installation.expect_output("OSTYPE=darwin bin/zkServer.sh stop other.cfg", "stale")?;
+
+    installation.expect_output("mkdir broken; ln -s /bin/false broken/ps", "")?;
+    let (output, succeeds) = installation.run(&format!("PATH=broken:$PATH {}", script("stop")))?;
+    ensure!(!succeeds && output.contains("ps failed") && !output.contains("STOPPED"), "{output}");
+
+    installation.expect_output(&script("status"), "Mode: standalone")?;
+    installation.expect_output(&script("stop"), "STOPPED")?;
+    installation.expect_failure(&script("status"), &["It is probably not running."])
+}
+
+#[test]
+fn a_linux_installation_has_no_windows_scripts() -> Result<()> {
+    Installation::new()?.expect_output("! ls bin/*.cmd", "")
+}
+
+#[test]
 fn the_configuration_is_found_in_etc_zookeeper() -> Result<()> {
     let installation = Installation::new()?;
     installation.expect_output("mkdir -p etc/zookeeper", "")?;
