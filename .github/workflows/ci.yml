@@ -52,20 +52,17 @@ jobs:
           name: ci-logs
           path: target/ci-logs
 
-  client:
+  native:
     strategy:
       fail-fast: false
       matrix:
         os: [macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 30
-    env:
-      # Without it, AWS-LC needs NASM on Windows.
-      AWS_LC_SYS_PREBUILT_NASM: "1"
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
-      - run: cargo check --locked --all-features -p rookeeper-client -p rookeeper-recipes
+      - run: cargo test --locked

@@ -1,5 +1,6 @@
 # A tag vVERSION publishes the image and the chart, and drafts a release with the files of
-# `cargo xtask dist`. A manual run builds the same and publishes nothing.
+# `cargo xtask dist` and the archives for macOS and Windows. A manual run builds the same and
+# publishes nothing.
 name: Release
 
 on:
@@ -66,6 +67,106 @@ jobs:
           name: dist
           path: target/files
           if-no-files-found: error
+      - name: Write the license notices for macOS and Windows
+        run: |
+          mkdir -p target/licenses
+          for triple in aarch64-apple-darwin x86_64-pc-windows-msvc; do
+            cargo xtask dist --licenses "$triple" > "target/licenses/$triple.txt"
+          done
+      - uses: actions/upload-artifact@v4
+        with:
+          name: licenses
+          path: target/licenses
+          if-no-files-found: error
+
+  native:
+    needs: dist
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - os: macos-latest
+            triple: aarch64-apple-darwin
+            suffix: macos-aarch64.tar.gz
+          - os: windows-latest
+            triple: x86_64-pc-windows-msvc
+            suffix: windows-x86_64.zip
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
+    defaults:
+      run:
+        shell: bash
+    env:
+      TRIPLE: ${{ matrix.triple }}
+      FOLDER: rookeeper-${{ needs.dist.outputs.version }}
+      ARCHIVE: rookeeper-${{ needs.dist.outputs.version }}-${{ matrix.suffix }}
+      CARGO_PROFILE_RELEASE_STRIP: symbols
+      # The binary must start without the Visual C++ Redistributable.
+      CARGO_TARGET_X86_64_PC_WINDOWS_MSVC_RUSTFLAGS: -Ctarget-feature=+crt-static
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install
+      - run: ROOKEEPER_BUILD_COMMIT="${GITHUB_SHA:0:12}" cargo build --locked --release --target "$TRIPLE" -p rookeeper
+      - uses: actions/download-artifact@v5
+        with:
+          name: licenses
+          path: target/licenses
+      - name: Pack the archive
+        run: |
+          stage="target/$FOLDER"
+          mkdir -p "$stage/bin"
+          cp -RL conf deploy docs README.md README.zh-CN.md CHANGELOG.md LICENSE "$stage"
+          cp "target/licenses/$TRIPLE.txt" "$stage/THIRD-PARTY-LICENSES.txt"
+          if [ "$RUNNER_OS" = Windows ]; then
+            cp bin/*.cmd "target/$TRIPLE/release/rookeeper.exe" "$stage/bin"
+            python -m zipfile --create "target/$ARCHIVE" "$stage"
+          else
+            cp bin/*.sh "target/$TRIPLE/release/rookeeper" "$stage/bin"
+            cd "$stage"
+            mkdir -p share/{bash-completion/completions,fish/vendor_completions.d,zsh/site-functions,man/man1}
+            bin/rookeeper completions bash > share/bash-completion/completions/rookeeper
+            bin/rookeeper completions fish > share/fish/vendor_completions.d/rookeeper.fish
+            bin/rookeeper completions zsh > share/zsh/site-functions/_rookeeper
+            bin/rookeeper man share/man/man1
+            COPYFILE_DISABLE=1 tar --no-xattrs -czf "../$ARCHIVE" -C .. "$FOLDER"
+          fi
+      - name: Start a server from the archive on macOS
+        if: runner.os == 'macOS'
+        timeout-minutes: 5
+        run: |
+          tar -xzf "target/$ARCHIVE" -C "$RUNNER_TEMP"
+          cd "$RUNNER_TEMP/$FOLDER"
+          # Only the system's own Bash and tools.
+          PATH=/usr/bin:/bin
+          printf '%s\n' dataDir=data clientPortAddress=127.0.0.1 clientPort=2181 > conf/zoo.cfg
+          bin/zkServer.sh start
+          bin/zkCli.sh -server 127.0.0.1:2181 create /started
+          bin/zkServer.sh status
+          bin/zkServer.sh stop
+          if bin/zkServer.sh status; then exit 1; fi
+      - name: Start a server from the archive on Windows
+        if: runner.os == 'Windows'
+        timeout-minutes: 5
+        shell: pwsh
+        run: |
+          $PSNativeCommandUseErrorActionPreference = $true
+          Expand-Archive "target/$env:ARCHIVE" "$env:RUNNER_TEMP/unpacked (x64)"
+          Set-Location "$env:RUNNER_TEMP/unpacked (x64)/$env:FOLDER"
+          Set-Content conf/zoo.cfg 'dataDir=data', 'clientPortAddress=127.0.0.1', 'clientPort=2181'
+          $server = Start-Process cmd '/c bin\zkServer.cmd start --ready-file=ready' -NoNewWindow -PassThru
+          while (-not (Test-Path ready)) {
+            if ($server.HasExited) { throw 'the server failed to start' }
+            Start-Sleep 1
+          }
+          .\bin\zkCli.cmd -server 127.0.0.1:2181 create /started
+          $server.Kill($true)
+      - uses: actions/upload-artifact@v4
+        with:
+          name: native-${{ matrix.triple }}
+          path: target/${{ env.ARCHIVE }}
+          if-no-files-found: error
 
   deploy:
     needs: dist
@@ -99,7 +200,7 @@ jobs:
       - run: cargo xtask release-check deploy
 
   publish:
-    needs: [ci, audit, dist, deploy]
+    needs: [ci, audit, dist, native, deploy]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     permissions:
@@ -117,6 +218,13 @@ jobs:
         with:
           name: dist
           path: target/dist
+      - uses: actions/download-artifact@v5
+        with:
+          pattern: native-*
+          merge-multiple: true
+          path: target/dist
+      - run: sha256sum "rookeeper-$VERSION"-{macos-aarch64.tar.gz,windows-x86_64.zip} >> SHA256SUMS
+        working-directory: target/dist
       - run: sha256sum --check SHA256SUMS
         working-directory: target/dist
       - name: Check that the chart runs the image of this release
