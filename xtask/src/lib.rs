@@ -8,6 +8,7 @@ pub mod dist;
 pub mod fetch;
 pub mod fuzz;
 pub mod package;
+pub mod platforms;
 pub mod release;
 pub mod tidy;
 

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::{Args, Parser, Subcommand};
-use xtask::{bench, campaign, ci, dist, fetch, fuzz, package, process, release, tidy};
+use xtask::{bench, campaign, ci, dist, fetch, fuzz, package, platforms, process, release, tidy};
 
 /// Checks, tests, benchmarks and packages Rookeeper.
 #[derive(Parser)]
@@ -67,6 +67,8 @@ enum ReleaseCheck {
     Install,
     /// Test the upgrades, the image, the chart and the packages of target/dist. Needs root.
     Deploy,
+    /// Link for macOS, test its code paths on Linux, and test the Windows build under Wine.
+    Platforms,
 }
 
 /// Arguments for another program, which has its own `--help`.
@@ -105,6 +107,7 @@ fn run(command: Command) -> Result<()> {
             release::check_upgrade(release.as_deref(), old_binary.as_deref())
         }
         Command::ReleaseCheck(ReleaseCheck::Deploy) => release::check_deployments(),
+        Command::ReleaseCheck(ReleaseCheck::Platforms) => platforms::check(),
         Command::ReleaseCheck(ReleaseCheck::Install) => package::check_install(),
     }
 }

@@ -5,6 +5,7 @@ mod cycles;
 mod ledger;
 mod links;
 mod map;
+mod portability;
 mod sources;
 mod translations;
 
@@ -39,6 +40,7 @@ pub fn run() -> Result<()> {
         cycles::check(ACYCLIC)?,
         map::check()?,
         sources::check()?,
+        portability::check()?,
         ledger::check()?,
         links::check()?,
         translations::check()?,

@@ -22,6 +22,8 @@
 //! # Ok::<(), bench::BenchError>(())
 //! ```
 
+#![cfg(target_os = "linux")]
+
 mod error;
 mod mix;
 

@@ -1,5 +1,7 @@
 //! A short run of every benchmark command against an in-process null server.
 
+#![cfg(target_os = "linux")]
+
 use std::net::SocketAddr;
 use std::thread::JoinHandle;
 use std::time::Duration;

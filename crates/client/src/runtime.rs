@@ -153,14 +153,15 @@ async fn connect_to_any(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
 
 #[cfg(test)]
 mod tests {
-    use tokio::net::{TcpListener, TcpSocket};
-    use tokio::time::timeout;
-
     use super::*;
 
+    #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn an_address_that_drops_packets_does_not_hide_the_next() {
-        // A port whose accept queue is full drops packets.
+        use tokio::net::{TcpListener, TcpSocket};
+        use tokio::time::timeout;
+
+        // On Linux, a port whose accept queue is full drops packets.
         let silent = TcpSocket::new_v4().unwrap();
         silent.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let silent = silent.listen(0).unwrap();

@@ -25,6 +25,7 @@ pub mod table;
 mod topics;
 mod typed;
 mod whitelist;
+mod windows_paths;
 mod word;
 
 pub use error::{ConfigError, USAGE};

@@ -79,9 +79,14 @@ impl Settings {
         if matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, _, 0, ..] | [_, 0, _, 0, ..]) {
             return Err(ConfigError::Utf16 { path: path.to_owned() });
         }
-        let file = Properties::parse(bytes)
-            .map_err(|bad| ConfigError::Malformed { origin: at(bad.line) })?;
         let mut settings = Self { path: Some(path.to_owned()), ..Self::without_file(properties) };
+        let bytes = crate::windows_paths::prepare(bytes, |line, escaped| {
+            let text =
+                "the path is used as typed; Apache ZooKeeper reads another, unless you write";
+            settings.add_notice(Notice::warning(format!("{}: {text} {escaped}", at(line))));
+        });
+        let file = Properties::parse(&bytes)
+            .map_err(|bad| ConfigError::Malformed { origin: at(bad.line) })?;
         for old in file.shadowed() {
             let text = "is set again later; the last value wins";
             settings.add_notice(Notice::warning(format!("{}: {} {text}", at(old.line), old.key)));

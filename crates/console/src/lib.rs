@@ -136,6 +136,11 @@ impl Console {
         Ok(Console { listener, options, url: format!("{scheme}://{host}/{fragment}") })
     }
 
+    /// The address of the port.
+    pub fn address(&self) -> io::Result<SocketAddr> {
+        self.listener.local_addr()
+    }
+
     /// The address to open in a browser. It includes the access token if that is random.
     #[must_use]
     pub fn url(&self) -> &str {

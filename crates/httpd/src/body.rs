@@ -2,13 +2,13 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
+use platform::file::read_exact_at;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::{JoinHandle, spawn_blocking};
 
@@ -74,7 +74,7 @@ impl Body {
         };
         let task = reading.get_or_insert_with(|| {
             let (file, offset, mut chunk) = (file.clone(), self.sent, vec![0; len]);
-            spawn_blocking(move || file.read_exact_at(&mut chunk, offset).map(|()| chunk.into()))
+            spawn_blocking(move || read_exact_at(&file, &mut chunk, offset).map(|()| chunk.into()))
         });
         let chunk = ready!(Pin::new(task).poll(cx));
         *reading = None;

@@ -4,6 +4,8 @@
 //! changes nothing, and sees the container only through `Host`. `founding` decides how a pod of
 //! the Helm chart starts, and `tasks` what its jobs and probes do. `run` has all I/O.
 
+#![cfg(target_os = "linux")]
+
 mod founding;
 mod host;
 mod kafka_tls;

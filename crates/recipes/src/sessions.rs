@@ -85,7 +85,7 @@ impl Sessions {
                 client: Mutex::new(client),
                 cleanups: Arc::default(),
             }),
-            name: host_name().into(),
+            name: platform::host::name().into(),
             acl: Arc::new([Acl::world(Perms::ALL)]),
             persistent_parents: false,
         }
@@ -152,16 +152,6 @@ impl Sessions {
             }
         }
     }
-}
-
-#[cfg(unix)]
-fn host_name() -> String {
-    rustix::system::uname().nodename().to_string_lossy().into_owned()
-}
-
-#[cfg(not(unix))]
-fn host_name() -> String {
-    std::env::var("COMPUTERNAME").unwrap_or_else(|_| "localhost".into())
 }
 
 /// One session, with the settings and helpers that recipes need.

@@ -1,23 +1,11 @@
-//! jemalloc and its options (decision 0005).
+//! jemalloc and its options (decision 0005). Other systems than Linux keep their own allocator.
 
-use std::ffi::{CStr, c_char};
-use std::ptr::null_mut;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread;
 use std::time::Duration;
 
-use tikv_jemallocator::Jemalloc;
-
-#[global_allocator]
-static ALLOCATOR: Jemalloc = Jemalloc;
-
-/// jemalloc reads its default options from this symbol; `_RJEM_MALLOC_CONF` overrides them.
-/// They are set in the source so that they apply however the binary is built or installed.
-#[allow(unsafe_code, reason = "jemalloc finds its options by symbol name")]
-// SAFETY: jemalloc declares this symbol as a weak `const char *`, to be defined by the program.
-// The pointer refers to a static, zero-terminated string.
-#[unsafe(export_name = "_rjem_malloc_conf")]
-static OPTIONS: &c_char = unsafe { &*c"narenas:1,tcache_gc_incr_bytes:1048576".as_ptr() };
+#[cfg(target_os = "linux")]
+use self::jemalloc::control;
 
 const DECAY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -49,9 +37,31 @@ pub(crate) fn purge() {
     control(c"arena.4096.purge");
 }
 
-/// Runs a control without arguments. Arena 4096 stands for all arenas (`MALLCTL_ARENAS_ALL`).
-#[allow(unsafe_code, reason = "no library has a safe wrapper")]
-fn control(name: &CStr) {
-    // SAFETY: the name is zero-terminated, and with null pointers no value is read or written.
-    unsafe { tikv_jemalloc_sys::mallctl(name.as_ptr(), null_mut(), null_mut(), null_mut(), 0) };
+#[cfg(not(target_os = "linux"))]
+fn control(_name: &std::ffi::CStr) {}
+
+#[cfg(target_os = "linux")]
+mod jemalloc {
+    use std::ffi::{CStr, c_char};
+    use std::ptr::null_mut;
+
+    use tikv_jemallocator::Jemalloc;
+
+    #[global_allocator]
+    static ALLOCATOR: Jemalloc = Jemalloc;
+
+    /// jemalloc reads its default options from this symbol; `_RJEM_MALLOC_CONF` overrides them.
+    /// They are set in the source so that they apply however the binary is built or installed.
+    #[allow(unsafe_code, reason = "jemalloc finds its options by symbol name")]
+    // SAFETY: jemalloc declares this symbol as a weak `const char *`, to be defined by the program.
+    // The pointer refers to a static, zero-terminated string.
+    #[unsafe(export_name = "_rjem_malloc_conf")]
+    static OPTIONS: &c_char = unsafe { &*c"narenas:1,tcache_gc_incr_bytes:1048576".as_ptr() };
+
+    /// Runs a control without arguments. Arena 4096 stands for all arenas (`MALLCTL_ARENAS_ALL`).
+    #[allow(unsafe_code, reason = "no library has a safe wrapper")]
+    pub(super) fn control(name: &CStr) {
+        // SAFETY: the name is zero-terminated, and with null pointers no value is read or written.
+        unsafe { tikv_jemalloc_sys::mallctl(name.as_ptr(), null_mut(), null_mut(), null_mut(), 0) };
+    }
 }

@@ -3,13 +3,13 @@
 //! Members and clients have separate CAs. By default servers enforce no names among themselves, so
 //! with one CA every client's certificate would also admit it to the quorum ports.
 
-use std::fs::{self, DirBuilder};
+use std::fs::{self};
 use std::io::{self, Write};
 use std::net::IpAddr;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use platform::file::{NewFile, create_dirs};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose,
@@ -17,7 +17,7 @@ use rcgen::{
 use tls::CertificateInfo;
 use tls::rustls::pki_types::pem::PemObject;
 use tls::rustls::pki_types::{CertificateDer, DnsName};
-use tools::{NewFile, eprint_line, outln};
+use tools::{eprint_line, outln};
 
 const DAY_SECS: u64 = 86_400;
 const CA_DAYS: u64 = 20 * 365;
@@ -119,7 +119,7 @@ fn write_all(dir: &Path, files: &[PemFile], request: &str) -> Result<(), String>
     if let Some(file) = files.iter().find(|file| file.path.symlink_metadata().is_ok()) {
         return Err(about(&file.path, "the file exists"));
     }
-    DirBuilder::new().recursive(true).mode(0o755).create(dir).map_err(|it| about(dir, it))?;
+    create_dirs(dir, 0o755).map_err(|it| about(dir, it))?;
     let marker = dir.join(UNFINISHED);
     let mut created: Vec<&Path> = Vec::from_iter((!marker.exists()).then_some(&*marker));
     write(&marker, request, 0o644, true).map_err(|error| about(&marker, error))?;
@@ -153,7 +153,8 @@ fn about(path: &Path, problem: impl std::fmt::Display) -> String {
 
 /// A path as a value in a properties file, which is read as ISO-8859-1.
 fn property(path: &Path) -> String {
-    formats::properties::escape_unicode(&path.to_string_lossy().replace('\\', r"\u005c"))
+    let path = path.to_string_lossy().replace(std::path::MAIN_SEPARATOR, "/");
+    formats::properties::escape_unicode(&path.replace('\\', r"\u005c"))
 }
 
 fn member_lines(name: &str, store: &Path, dir: &Path, has_addresses: bool) -> String {

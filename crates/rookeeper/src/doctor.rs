@@ -40,6 +40,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         }
     };
     print_configuration(&config);
+    print_platform_gaps();
     let java = java_server::print_lost_settings(&arguments.words, &config);
     let security = SecurityReport::collect(&config);
     if !security.lines.is_empty() {
@@ -135,6 +136,14 @@ fn print_configuration(config: &ServerConfig) {
     for notice in &config.notices {
         let mark = if notice.severity == Severity::Warning { "!" } else { "-" };
         outln!("  {mark} {}", escape_field(&notice.text));
+    }
+}
+
+fn print_platform_gaps() {
+    let gaps = platform::gaps();
+    if !gaps.is_empty() {
+        outln!("\nthis system is supported for development only");
+        gaps.iter().for_each(|gap| outln!("  ! {gap}"));
     }
 }
 

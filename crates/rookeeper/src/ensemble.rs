@@ -8,7 +8,7 @@ mod supervisor;
 
 use std::ffi::OsString;
 use std::fs;
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, SyncSender};
@@ -113,7 +113,7 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
 /// all ACLs, also for other machines.
 fn random_super_user() -> io::Result<String> {
     let mut bytes = [0; 16];
-    fs::File::open("/dev/urandom")?.read_exact(&mut bytes)?;
+    getrandom::fill(&mut bytes).map_err(io::Error::other)?;
     Ok(format!("super:{:032x}", u128::from_le_bytes(bytes)))
 }
 
@@ -155,7 +155,7 @@ fn server_line(arguments: &Arguments, id: u16) -> String {
 /// Writes the server's `zoo.cfg` and `myid`.
 fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFile> {
     fs::create_dir_all(&arguments.dir)?;
-    let folder = arguments.dir.canonicalize()?.join(format!("server-{id}"));
+    let folder = platform::file::resolve(&arguments.dir)?.join(format!("server-{id}"));
     let data = folder.join("data");
     fs::create_dir_all(&data)?;
     fs::write(data.join("myid"), format!("{id}\n"))?;
@@ -166,7 +166,7 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFi
         "tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir={}\nclientPort={port}\n{admin}\
          4lw.commands.whitelist=*\nstandaloneEnabled=false\n\
          rookeeper.loopbackSessionAccess=close\n{role}{lines}",
-        data.display(),
+        formats::properties::escape(&data.to_string_lossy()),
     );
     let config = ConfigFile { path: folder.join("zoo.cfg"), initial: text };
     config.reset()?;
@@ -198,7 +198,7 @@ fn admin_lines(arguments: &Arguments, id: u16) -> String {
 
 fn java(home: &Path, config: &Path) -> Vec<OsString> {
     let mut classes = OsString::from(home.join("lib/*"));
-    classes.push(":");
+    classes.push(if platform::IS_WINDOWS { ";" } else { ":" });
     classes.push(home.join("conf"));
     let main_class = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
     vec!["java".into(), "-cp".into(), classes, main_class.into(), config.into()]

@@ -7,12 +7,11 @@ mod rate_limit;
 
 use std::fs::File;
 use std::io::{self, IsTerminal, Write};
-use std::os::fd::AsFd;
 use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use rustix::fs::{FileType, fstat};
+use platform::terminal::{Stream, is_file};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use tracing_subscriber::prelude::*;
@@ -79,9 +78,10 @@ pub(crate) fn start(format: Format, file: Option<&Path>, keeps_console: bool) ->
 }
 
 /// A file needs no queue: it has no reader that could block the write, and loses no line to a kill.
-fn open_console<W: Write + AsFd + Send + 'static>(stream: fn() -> W) -> io::Result<BoxMakeWriter> {
-    let is_file = fstat(stream()).is_ok_and(|it| FileType::from_raw_mode(it.st_mode).is_file());
-    if is_file { Ok(BoxMakeWriter::new(stream)) } else { start_queue(stream()) }
+fn open_console<W: Write + Stream + Send + 'static>(
+    stream: fn() -> W,
+) -> io::Result<BoxMakeWriter> {
+    if is_file(&stream()) { Ok(BoxMakeWriter::new(stream)) } else { start_queue(stream()) }
 }
 
 /// Puts the queue in front of a pipe, a socket or a terminal, whose reader may stop reading.

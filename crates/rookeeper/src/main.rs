@@ -2,6 +2,7 @@
 
 mod allocator;
 mod backup;
+#[cfg(target_os = "linux")]
 mod bench;
 mod certs;
 mod doctor;
@@ -9,6 +10,8 @@ mod ensemble;
 mod help;
 mod history;
 mod history_source;
+#[cfg(not(target_os = "linux"))]
+mod linux_only;
 mod logging;
 mod quorum_dump;
 mod read_setting;
@@ -25,8 +28,10 @@ use std::fmt::Display;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
-use rustix::process::{Resource, Signal, getrlimit, setrlimit};
 use tools::{ClosedOutput, CommandError, CommandResult};
+
+#[cfg(not(target_os = "linux"))]
+use self::linux_only::{bench, image};
 
 /// A ZooKeeper-compatible server, client, tools and benchmark in one binary.
 #[derive(Parser)]
@@ -206,15 +211,6 @@ fn report_failure(prefix: &str, result: Result<(), impl Display>) -> ExitCode {
     report(prefix, result.map_err(CommandError::new))
 }
 
-/// Raises the open-file limit to the hard limit, as the JVM does. A server needs one descriptor per
-/// client.
-fn raise_file_limit() {
-    let mut limit = getrlimit(Resource::Nofile);
-    limit.current = limit.maximum;
-    // On failure, the old limit remains.
-    let _ = setrlimit(Resource::Nofile, limit);
-}
-
 /// The command line, with the options of `zkCli.sh` translated for clap.
 fn command_line() -> Vec<OsString> {
     let mut arguments = std::env::args_os();
@@ -242,9 +238,12 @@ fn prints_json(matches: &ArgMatches) -> bool {
 }
 
 fn main() -> ExitCode {
+    platform::process::run_main(parse_and_run)
+}
+
+fn parse_and_run() -> ExitCode {
     let seconds = env!("ROOKEEPER_COMMIT_SECONDS").parse().unwrap_or(0);
     server::version::set_build(env!("ROOKEEPER_COMMIT"), seconds);
-    raise_file_limit();
     let matches = parse_command_line();
     if prints_json(&matches) {
         tools::on_closed_output(ClosedOutput::Fail);
@@ -282,9 +281,7 @@ fn run(command: Command) -> ExitCode {
         Command::Shell(invocation) => cli::run(invocation, server::version::full_version()).into(),
         Command::Direct(command) => cli::direct::run(command).into(),
         Command::Subtree(command) => command.run().into(),
-        Command::Recipe(command) => {
-            cli::recipes::run(&command, server::is_not_ignored(Signal::HUP.as_raw())).into()
-        }
+        Command::Recipe(command) => cli::recipes::run(&command).into(),
         Command::ReadSetting(arguments) => read_setting::run(&arguments),
         Command::Image(arguments) => image::run(&arguments),
         Command::Guarded(command) => ExitCode::from(command.run()),

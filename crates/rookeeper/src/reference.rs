@@ -1,6 +1,7 @@
 //! `rookeeper completions` and `rookeeper man`, generated from the command line's definition.
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod pages;
 
 use std::path::PathBuf;

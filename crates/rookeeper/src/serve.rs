@@ -1,9 +1,11 @@
 //! `rookeeper server`.
 
+use std::io::Write;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use platform::file::save;
 use server::config::{CommandLine, ConfigError, LogFormat, ServerConfig, Severity, SystemEnv};
 use server::{ExitReason, Server, ServerError, Signals};
 use tools::{CommandError, CommandResult};
@@ -41,7 +43,7 @@ pub(crate) struct Arguments {
     #[arg(long, requires = "log_file")]
     log_console: bool,
 
-    /// Create this file once the data is loaded and all ports are open.
+    /// Create this file once the data is loaded and all ports are open. It lists their addresses.
     #[arg(long, env = "ROOKEEPER_READY_FILE", value_name = "FILE")]
     ready_file: Option<PathBuf>,
 
@@ -151,9 +153,9 @@ fn serve(
 ) -> CommandResult<ExitReason> {
     match signals.during_start(move || start(&config)).map_err(start_error)? {
         Ok(started) => {
-            let server = started?;
+            let (server, addresses) = started?;
             if let Some(path) = ready_file
-                && let Err(error) = std::fs::write(path, "")
+                && let Err(error) = save(path, 0o666, |mut it| it.write_all(addresses.as_bytes()))
             {
                 tracing::warn!(path = %path.display(), %error, "failed to create the ready file");
             }
@@ -166,7 +168,8 @@ fn serve(
     }
 }
 
-fn start(config: &ServerConfig) -> CommandResult<Server> {
+/// Returns the server, and the text of its ready file.
+fn start(config: &ServerConfig) -> CommandResult<(Server, String)> {
     for notice in &config.notices {
         match notice.severity {
             Severity::Note => tracing::info!("{}", notice.text),
@@ -186,16 +189,22 @@ fn start(config: &ServerConfig) -> CommandResult<Server> {
             ensemble.describe_ids(),
         ),
     }
-    if let Some(console) = &config.http.console {
-        web_console::start_in_server(
-            console,
-            address,
-            config.http.admin.as_ref().zip(server.admin_address()),
-        );
-    }
+    let admin = config.http.admin.as_ref().zip(server.admin_address());
+    let console = config.http.console.as_ref();
+    let console = console.and_then(|it| web_console::start_in_server(it, address, admin));
     tracing::info!("Server environment:zookeeper.version={version}");
     log_binding(address);
-    Ok(server)
+    let ports = [
+        ("client", config.listen.has_plain_port.then_some(address)),
+        ("secureClient", server.secure_address()),
+        ("admin", server.admin_address()),
+        ("metrics", server.metrics_address()),
+        ("console", console),
+    ];
+    let lines = ports.iter().filter_map(|(name, address)| {
+        Some(format!("{name}={}\n", web_console::reachable((*address)?)))
+    });
+    Ok((server, lines.collect()))
 }
 
 /// Logs the line of Java that Testcontainers programs wait for, once the data is loaded (C-201).

@@ -1,5 +1,7 @@
 //! How the binary under test was built: without mutants, and with our allocator options.
 
+#![cfg(target_os = "linux")]
+
 use std::process::{Command, Output};
 use std::{env, fs};
 

@@ -8,7 +8,7 @@ use std::iter::Peekable;
 use std::path::Path;
 use std::str::Chars;
 
-use crate::platform::{is_predefined, platform_property};
+use crate::properties::{is_predefined, platform_property};
 use crate::{Error, Mechanism, Properties, Result, bail, read_file};
 
 const KERBEROS_MODULE: &str = "Krb5LoginModule";
@@ -319,7 +319,10 @@ mod tests {
             (r#""a // b /* c""#, "a // b /* c"),
             (r#""\"\\\t\101\477\q""#, "\"\\\tA'7q"),
             ("\"unclosed\n", "unclosed"),
-            (r#""${home}${/}x${{y}}${z""#, "/srv/x${{y}}${z"),
+            (
+                r#""${home}${/}x${{y}}${z""#,
+                &"/srv|x${{y}}${z".replace('|', std::path::MAIN_SEPARATOR_STR),
+            ),
             ("first k=last", "last"),
         ] {
             let jaas = parse(&format!("S {{ a.B REQUIRED k={written}; }};")).unwrap();

@@ -13,7 +13,7 @@ pub mod fuzz;
 mod jaas;
 mod kerberos;
 mod names;
-mod platform;
+mod properties;
 mod server;
 
 use std::fs::File;
@@ -23,7 +23,7 @@ use std::{fmt, io};
 
 pub use client::{ClientLogin, Initiator, server_principal};
 pub use jaas::{Jaas, Section};
-pub use platform::platform_property;
+pub use properties::platform_property;
 pub use server::{Acceptor, Identity, ServerLogin, Step};
 
 /// The longest token that an acceptor or initiator takes. Active Directory's limit is 48,000 bytes.

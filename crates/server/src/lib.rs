@@ -34,7 +34,7 @@ pub use config;
 pub use engine::set_ensemble_id;
 pub use lifecycle::doctor::DoctorReport;
 pub use lifecycle::running_members::find_running_members;
-pub use lifecycle::signals::{Signals, is_not_ignored};
+pub use lifecycle::signals::Signals;
 pub use lifecycle::survivor::Survivor;
 pub use lifecycle::{ExitReason, Server, ServerError};
 pub use memory::headroom::{available_memory, set_memory_purge};

@@ -8,7 +8,8 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::disk::is_at;
+use platform::file::{is_at, open_any, sync_dir};
+
 use crate::error::Error;
 
 /// The directories as they were opened. The default has none, and accepts everything.
@@ -25,7 +26,7 @@ struct Place {
 impl Placement {
     pub(crate) fn of<'a>(dirs: impl Iterator<Item = &'a Path>) -> Placement {
         let open = |path: &Path| {
-            Some(Place { path: path.to_owned(), dir: File::open(path).ok()?, is_vacant: false })
+            Some(Place { path: path.to_owned(), dir: open_any(path).ok()?, is_vacant: false })
         };
         Placement(Mutex::new(dirs.filter_map(open).collect()))
     }
@@ -54,9 +55,8 @@ impl Placement {
     ) -> Result<(), Error> {
         for place in self.places().iter_mut().filter(|it| !is_at(&it.dir, &it.path)) {
             let path = &place.path;
-            let sync_parent = |()| File::open(path.join(".."))?.sync_all();
-            let created =
-                fs::create_dir(path).and_then(sync_parent).and_then(|()| File::open(path));
+            let sync_parent = |()| sync_dir(&path.join(".."));
+            let created = fs::create_dir(path).and_then(sync_parent).and_then(|()| open_any(path));
             let dir = created.map_err(|_| moved_error(path))?;
             lock(path)?;
             (place.dir, place.is_vacant) = (dir, true);

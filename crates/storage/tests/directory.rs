@@ -35,6 +35,8 @@ fn missing_directories_are_created_only_with_autocreate() {
     assert!(data.join("version-2").is_dir() && logs.join("version-2").is_dir());
 }
 
+/// Windows has no error code of its own for this.
+#[cfg(unix)]
 #[test]
 fn file_in_place_of_a_directory_is_reported() {
     let dir = tempfile::tempdir().unwrap();
@@ -71,7 +73,13 @@ fn lock_is_released_on_drop() {
     let dir = tempfile::tempdir().unwrap();
     let directory = open(dir.path()).unwrap();
     let message = refused(dir.path());
-    assert!(message.contains(&format!("process {}", std::process::id())), "{message}");
+    // On Windows, a locked file cannot be read.
+    let holder = if cfg!(windows) {
+        "another server".into()
+    } else {
+        format!("process {}", std::process::id())
+    };
+    assert!(message.contains(&holder), "{message}");
     drop(directory);
     open(dir.path()).unwrap();
 }

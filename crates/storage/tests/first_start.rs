@@ -78,6 +78,7 @@ fn trust_empty_is_needed_only_once() {
 }
 
 /// The operator moved the log to a disk that is not mounted.
+#[cfg(unix)]
 #[test]
 fn dangling_log_symlink_is_reported() {
     let dir = tempfile::tempdir().unwrap();

@@ -1,5 +1,6 @@
 //! Files that are moved, removed or replaced under a running server (C-141).
 
+#![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 use std::process::Command;

@@ -1,6 +1,8 @@
 //! Directories that another process uses. These tests do not rely on lock release, because a child
 //! process briefly inherits every lock while it starts.
 
+#![cfg(target_os = "linux")]
+
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;

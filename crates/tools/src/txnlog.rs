@@ -5,10 +5,10 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 
+use platform::file::NewFile;
 use storage::frame_entry;
 
 use crate::error::{CommandError, CommandResult};
-use crate::new_file::NewFile;
 use crate::options::{OptionSpec, Options, ParsedArgs, flag, value};
 use crate::progress::Progress;
 use crate::records;

@@ -8,14 +8,6 @@ use anyhow::{Result, ensure};
 use super::job::Job;
 use crate::fetch::{pins, program};
 use crate::workspace::{files, helm_charts, root};
-use crate::{cargo, process};
-
-/// The other systems for which the client libraries must build, each with the crates that a change
-/// might add by accident although they do not work there.
-const CLIENT_TARGETS: &[(&str, &[&str])] = &[
-    ("aarch64-apple-darwin", &["procfs", "rookeeper-server", "rookeeper-storage"]),
-    ("x86_64-pc-windows-msvc", &["nix", "procfs", "rustix"]),
-];
 
 /// Runs shellcheck on the shell scripts of the packages, the image, the chart and the release build.
 pub(super) fn shell_scripts(job: &mut Job) -> Result<()> {
@@ -76,20 +68,7 @@ fn released_values(job: &mut Job, values: &Path) -> Result<()> {
 /// workflow checks them.
 pub(super) fn dependencies(job: &mut Job) -> Result<()> {
     let arguments = ["--locked", "check", "--hide-inclusion-graph", "bans", "licenses", "sources"];
-    job.check(program(&pins::CARGO_DENY)?.args(arguments))?;
-    for (target, unsupported) in CLIENT_TARGETS {
-        let tree = "tree --locked -p rookeeper-client -p rookeeper-recipes --all-features \
-                    --edges normal --prefix none --target";
-        let mut tree = cargo::command(tree);
-        let mut found: Vec<&str> = Vec::new();
-        let status = job.execute(tree.arg(target), |line| {
-            found.extend(unsupported.iter().find(|name| line.split(' ').next() == Some(name)));
-            !line.contains(" v")
-        })?;
-        ensure!(status.success(), "`{}` failed with {status}", process::name(&tree));
-        ensure!(found.is_empty(), "on {target}, the client libraries depend on {found:?}");
-    }
-    Ok(())
+    job.check(program(&pins::CARGO_DENY)?.args(arguments))
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use super::job::Job;
 use super::prerequisites::{self as tools, Prerequisite};
 use super::{linters, nextest, scenarios};
 use crate::workspace::{BIN, binary, cache, root, target};
-use crate::{cargo, fetch, package, tidy};
+use crate::{cargo, fetch, package, platforms, tidy};
 
 /// The step that runs the suites.
 pub(super) const SUITES: &str = "suites";
@@ -154,7 +154,7 @@ pub(super) const STEPS: &[Step] = &[
     },
     Step {
         name: "dependencies",
-        description: "cargo-deny, and the dependencies of the client libraries on other systems",
+        description: "cargo-deny: bans, licenses and sources",
         requires: &[tools::CARGO_DENY],
         run: linters::dependencies,
         ..CHECK
@@ -241,6 +241,14 @@ pub(super) const STEPS: &[Step] = &[
         lane: Lane::Background,
         run: simulator,
         ..TESTS
+    },
+    Step {
+        name: "platforms",
+        description: "with --full, clippy on the product and its tests for macOS and Windows",
+        lane: Lane::Background,
+        requires: &[tools::CLIPPY],
+        run: other_platforms,
+        ..CHECK
     },
 ];
 
@@ -340,6 +348,16 @@ fn docs(job: &mut Job) -> Result<()> {
         cargo::test_build("doc --no-deps --document-private-items --lib --bins --example lock");
     job.check(doc.env("RUSTDOCFLAGS", "-D warnings"))?;
     job.check(&mut cargo::test_build("test --doc"))
+}
+
+fn other_platforms(job: &mut Job) -> Result<()> {
+    if !job.options.full {
+        job.print("skipped; it needs --full");
+        return Ok(());
+    }
+    [platforms::MACOS, platforms::WINDOWS].into_iter().try_for_each(|triple| {
+        job.check(platforms::cross("clippy --all-targets", triple)?.args(["--", "-D", "warnings"]))
+    })
 }
 
 fn simulator(job: &mut Job) -> Result<()> {

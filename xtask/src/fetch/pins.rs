@@ -234,3 +234,6 @@ pub const LLVM_TOOLS: &str = "llvm-tools=22.1.2";
 
 /// The glibc that a release is linked against, as in RHEL 7. It is the oldest that Rust supports.
 pub const GLIBC: [u32; 2] = [2, 17];
+
+/// The C compiler and linker for macOS and Windows, and the program that makes Cargo use them.
+pub const ZIG: &[&str] = &["cargo-zigbuild==0.24.1", "ziglang==0.17.1"];

@@ -14,33 +14,34 @@ use crate::workspace::root;
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("base", &[]),
     ("formats", &[]),
+    ("platform", &[]),
     ("wire", &["base"]),
     ("tree", &["wire", "base"]),
     ("zab", &["formats", "base"]),
-    ("sasl", &[]),
+    ("sasl", &["platform"]),
     ("node", &["tree", "zab", "wire", "base"]),
-    ("storage", &["tree", "wire", "base"]),
+    ("storage", &["platform", "tree", "wire", "base"]),
     ("tls", &[]),
     ("engine", &["node", "storage", "tree", "wire", "base"]),
-    ("httpd", &[]),
-    ("config", &["formats", "httpd", "node", "sasl", "storage", "tls", "tree", "base"]),
+    ("httpd", &["platform"]),
+    ("config", &["platform", "formats", "httpd", "node", "sasl", "storage", "tls", "tree", "base"]),
     (
         "server",
         &[
-            "config", "engine", "httpd", "node", "sasl", "storage", "tls", "tools", "tree", "wire",
-            "base",
+            "platform", "config", "engine", "httpd", "node", "sasl", "storage", "tls", "tools",
+            "tree", "wire", "base",
         ],
     ),
     ("session", &["wire", "base"]),
     ("client", &["formats", "session", "tls", "sasl", "wire", "base"]),
-    ("recipes", &["client"]),
-    ("tools", &["formats", "storage", "tree", "wire", "base"]),
+    ("recipes", &["platform", "client"]),
+    ("tools", &["platform", "formats", "storage", "tree", "wire", "base"]),
     ("bench", &["tls", "sasl", "wire", "base"]),
     ("ops", &["tools", "wire", "client", "base"]),
-    ("cli", &["ops", "config", "formats", "recipes", "tools", "client", "base"]),
+    ("cli", &["platform", "ops", "config", "formats", "recipes", "tools", "client", "base"]),
     ("console", &["ops", "tools", "httpd", "client", "tls"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
-    ("image", &["config", "formats", "sasl", "storage", "tree", "zab", "base"]),
+    ("image", &["platform", "config", "formats", "sasl", "storage", "tree", "zab", "base"]),
     ("devtools", &[]),
     ("scripts", &["tree", "wire", "base"]),
     ("compat", &["devtools", "server", "storage", "recipes", "client", "tree", "wire", "base"]),
@@ -48,7 +49,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("measure", &[]),
     (
         "rookeeper",
-        &["formats", "image", "server", "cli", "bench", "tools", "console", "client", "tls"],
+        &[
+            "platform", "formats", "image", "server", "cli", "bench", "tools", "console", "client",
+            "tls",
+        ],
     ),
 ];
 
@@ -57,7 +61,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 /// The recipes use tokio's channels and the simulator its I/O traits. Neither uses its runtime.
 const CONFINED: &[(&str, &[&str])] = &[(
     "tokio",
-    &["server", "httpd", "client", "recipes", "ops", "cli", "console", "sim", "compat"],
+    &["platform", "server", "httpd", "client", "recipes", "ops", "cli", "console", "sim", "compat"],
 )];
 
 /// A crate and its direct dependencies, without dev-dependencies. Workspace crates are named by

@@ -33,7 +33,7 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 /// Used if `$EDITOR` is not set.
-const DEFAULT_EDITOR: &str = "vi";
+const DEFAULT_EDITOR: &str = if platform::IS_WINDOWS { "notepad" } else { "vi" };
 
 const ADD: &str = "[-m mode] path # optional mode is one of [PERSISTENT, PERSISTENT_RECURSIVE] - default is PERSISTENT_RECURSIVE";
 
@@ -92,14 +92,15 @@ fn edit(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let path = check_path(args.word(1))?;
     let node = shell.wait(client.get(path))?.for_path(path)?;
     let failed = |error: std::io::Error| CommandError::new(error.to_string());
-    let file = tempfile::NamedTempFile::new().map_err(failed)?;
-    fs::write(file.path(), &node.data).map_err(failed)?;
+    // The file is closed, because editors on Windows cannot save an open one.
+    let file = tempfile::NamedTempFile::new().map_err(failed)?.into_temp_path();
+    fs::write(&file, &node.data).map_err(failed)?;
     let editor = std::env::var("EDITOR").unwrap_or_else(|_| DEFAULT_EDITOR.to_owned());
     let mut words = editor.split_whitespace();
     let mut command = std::process::Command::new(words.next().unwrap_or(DEFAULT_EDITOR));
-    let status = command.args(words).arg(file.path()).status();
+    let status = command.args(words).arg(&file).status();
     let status = status.map_err(|error| CommandError::new(format!("{editor}: {error}")))?;
-    let data = fs::read(file.path()).map_err(failed)?;
+    let data = fs::read(&file).map_err(failed)?;
     if !status.success() {
         return shell.soft_fail_stderr(format!("{editor} failed; {path} is unchanged"));
     }
@@ -110,7 +111,7 @@ fn edit(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let set = client.set(path, &data).version(node.stat.version).into_future();
     let set = shell.wait(set).and_then(|set| set.for_path(path).map(drop));
     if set.is_err() {
-        let (_, kept) = file.keep().map_err(|error| failed(error.error))?;
+        let kept = file.keep().map_err(|error| failed(error.error))?;
         eprint_line(&format!("your edits are saved in {}", kept.display()));
     }
     set

@@ -2,11 +2,11 @@
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal, Read};
-use std::os::unix::ffi::OsStringExt;
 use std::time::Duration;
 
 use ops::acl;
 use ops::subtree::{DELETE_BATCH, Subtree, delete_all};
+use platform::terminal::END_OF_INPUT;
 use rookeeper_client::{Acl, Client, CreateError, DeleteError, ErrorCode, Perms};
 use serde_json::json;
 use tools::{CommandError, CommandResult, eprint_line};
@@ -33,11 +33,11 @@ struct Value {
 impl Value {
     fn load(&mut self) -> CommandResult {
         if let Some(argument) = self.argument.take().filter(|argument| argument != "-") {
-            self.bytes = argument.into_vec();
+            self.bytes = argument.into_encoded_bytes();
             return Ok(());
         }
         if io::stdin().is_terminal() {
-            eprint_line("Type the value and end it with Ctrl-D.");
+            eprint_line(&format!("Type the value and end it with {END_OF_INPUT}."));
         }
         let read = io::stdin().take(VALUE_BYTES_MAX + 1).read_to_end(&mut self.bytes);
         match read

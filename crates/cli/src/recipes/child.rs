@@ -1,25 +1,20 @@
 //! Runs a child command while a lock, leadership or queue item is held.
 //!
 //! On a loss, the command and its descendants get SIGTERM, and SIGKILL after the grace period,
-//! unless `--no-kill` is given. The command is started through `rookeeper guarded`, so the kernel
-//! kills it if this process dies.
+//! unless `--no-kill` is given. The command is started through `rookeeper guarded`, so it is
+//! killed if this process dies.
 
 use std::ffi::OsString;
-use std::fs::{self, File};
 use std::future::{Future, pending};
 use std::io;
-use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::pin::pin;
-use std::process::{ExitStatus, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use rustix::io::ioctl_fionread;
-use rustix::process::{
-    Pid, Signal, WaitOptions, getpid, getppid, kill_process, kill_process_group,
-    set_child_subreaper, set_parent_process_death_signal, test_kill_process_group, waitpid,
-};
+use platform::process::{ProcessTree, exit_code, run_guarded, unread_output_bytes};
+use platform::signal::Signal;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::process::{Child, ChildStdout, Command};
+use tokio::process::{Child, ChildStdout};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -154,6 +149,7 @@ impl ChildCommand {
         let mut running =
             RunningChild::start(&self.command, environment, child_io).map_err(to_message)?;
         let (mut signals, _forwarding) = context.forward_signals();
+        let shares_terminal = running.tree.shares_terminal();
         let mut lost = pin!(lost);
         let (mut is_lost, mut kill_deadline) = (false, None);
         loop {
@@ -168,7 +164,7 @@ impl ChildCommand {
                     if let Some(end) = kill_deadline {
                         // Remaining descendants get the rest of the grace period.
                         running.wait_for_descendants(end).await;
-                        running.send_signal(Signal::KILL);
+                        running.tree.send(Signal::Kill);
                     }
                     running.drain_output(signals.recv()).await?;
                     let code = exit_code(status.map_err(to_message)?);
@@ -178,19 +174,19 @@ impl ChildCommand {
                     is_lost = true;
                     eprint_line(&format!("rookeeper: {why}"));
                     if !self.warn {
-                        running.send_signal(Signal::TERM);
+                        running.tree.send(Signal::Terminate);
                         let grace = self.grace.map_or(GRACE, Duration::from_secs);
                         kill_deadline = Instant::now().checked_add(grace);
                     }
                 }
                 () = grace_expired => {
-                    running.send_signal(Signal::KILL);
+                    running.tree.send(Signal::Kill);
                     kill_deadline = Some(Instant::now() + Duration::from_secs(1));
                 }
-                () = sleep(REAP_INTERVAL), if !running.has_own_group => running.reap_orphans(),
+                () = sleep(REAP_INTERVAL), if shares_terminal => running.tree.reap_orphans(),
                 // The terminal already sends SIGINT to a command in the foreground process group.
-                Some(signal) = signals.recv() => if running.has_own_group || signal != Signal::INT {
-                    running.send_signal(signal);
+                Some(signal) = signals.recv() => if !shares_terminal || signal != Signal::Interrupt {
+                    running.tree.send(signal);
                 },
             }
         }
@@ -199,13 +195,9 @@ impl ChildCommand {
 
 struct RunningChild {
     child: Child,
-    pid: Option<Pid>,
     /// Dropping the sender makes the task finish with what the pipe holds by then.
     output_task: Option<(JoinHandle<()>, oneshot::Sender<()>)>,
-    /// True if the command has its own process group, through which all its descendants are
-    /// signaled. With a terminal, it stays in this process's group so that job control stops both.
-    /// This process is then a subreaper, so orphaned descendants can still be found.
-    has_own_group: bool,
+    tree: ProcessTree,
 }
 
 impl RunningChild {
@@ -214,22 +206,20 @@ impl RunningChild {
         environment: &[(&str, String)],
         child_io: ChildIo,
     ) -> io::Result<RunningChild> {
-        let has_own_group = File::open("/dev/tty").is_err();
         let mut guarded = Command::new(std::env::current_exe()?);
         guarded.args(["guarded", &std::process::id().to_string(), "--"]).args(command);
         guarded.envs(environment.iter().map(|(name, value)| (name, value)));
-        if has_own_group {
-            guarded.process_group(0);
-        } else {
-            set_child_subreaper(Some(getpid()))?;
-        }
         if child_io.input.is_some() {
             guarded.stdin(Stdio::piped());
         }
         if child_io.on_line.is_some() {
             guarded.stdout(Stdio::piped());
         }
-        let mut child = guarded.spawn()?;
+        let (mut child, tree) = ProcessTree::start(guarded, |command| {
+            let child = tokio::process::Command::from(command).spawn()?;
+            let id = child.id().expect("a child has an id until it is waited for");
+            Ok((child, id))
+        })?;
         if let (Some(mut stdin), Some(input)) = (child.stdin.take(), child_io.input) {
             // The command need not read all input. The write ends when the command exits.
             tokio::spawn(async move { stdin.write_all(&input).await });
@@ -239,8 +229,7 @@ impl RunningChild {
             let (stop, stopped) = oneshot::channel();
             (tokio::spawn(forward_output(stdout, on_line, stopped)), stop)
         });
-        let pid = child.id().and_then(|pid| Pid::from_raw(i32::try_from(pid).ok()?));
-        Ok(RunningChild { child, pid, output_task, has_own_group })
+        Ok(RunningChild { child, output_task, tree })
     }
 
     /// Forwards the output that is written within `OUTPUT_DRAIN_TIMEOUT`. As for any program, a slow
@@ -257,56 +246,12 @@ impl RunningChild {
         }
     }
 
-    /// Reaps orphaned descendants that have exited, so that they do not remain as zombies.
-    fn reap_orphans(&self) {
-        for pid in descendants().into_iter().filter(|pid| Some(*pid) != self.pid) {
-            let _ = waitpid(Some(pid), WaitOptions::NOHANG);
-        }
-    }
-
     /// Waits until all descendants of the command have exited, or until `end`.
     async fn wait_for_descendants(&self, end: Instant) {
-        let is_running = || match self.pid {
-            Some(pid) if self.has_own_group => test_kill_process_group(pid).is_ok(),
-            _ => {
-                self.reap_orphans();
-                !descendants().is_empty()
-            }
-        };
-        while is_running() && Instant::now() < end {
+        while self.tree.has_survivors() && Instant::now() < end {
             sleep(EXIT_POLL_INTERVAL).await;
         }
     }
-
-    fn send_signal(&self, signal: Signal) {
-        // Errors are ignored, because the processes may have exited already.
-        if let Some(pid) = self.pid.filter(|_| self.has_own_group) {
-            let _ = kill_process_group(pid, signal);
-            return;
-        }
-        for pid in descendants() {
-            let _ = kill_process(pid, signal);
-        }
-    }
-}
-
-/// Returns all descendants of this process, found in `/proc`.
-fn descendants() -> Vec<Pid> {
-    let parent = |pid: i32| -> Option<i32> {
-        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-        // The state and the parent id follow the command name, which may contain any character.
-        stat.rsplit_once(')')?.1.split_whitespace().nth(1)?.parse().ok()
-    };
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let all = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    let all: Vec<(i32, i32)> = all.filter_map(|pid| Some((parent(pid)?, pid))).collect();
-    let mut found = vec![getpid().as_raw_nonzero().get()];
-    let mut next = 0;
-    while let Some(parent) = found.get(next).copied() {
-        found.extend(all.iter().filter(|(of, _)| *of == parent).map(|(_, pid)| *pid));
-        next += 1;
-    }
-    found.into_iter().skip(1).filter_map(Pid::from_raw).collect()
 }
 
 /// Forwards the command's output to stdout, and calls `on_line` for each line.
@@ -324,7 +269,7 @@ async fn forward_output(
     loop {
         let read = tokio::select! {
             _ = &mut stop, if !stop.is_terminated() => {
-                stdout.set_limit(ioctl_fionread(stdout.get_ref()).unwrap_or(0));
+                stdout.set_limit(unread_output_bytes(stdout.get_ref()));
                 continue;
             }
             read = stdout.read(&mut bytes) => read,
@@ -350,36 +295,31 @@ async fn forward_output(
     }
 }
 
-fn exit_code(status: ExitStatus) -> u8 {
-    let code = status.code().or_else(|| status.signal().map(|signal| 128 + signal));
-    code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX)
-}
-
 /// Execute a command that is killed when its parent exits, even by SIGKILL, so it never runs
 /// unsupervised.
 #[derive(clap::Args)]
 pub struct Guarded {
     /// Process id of the parent.
-    parent: i32,
+    parent: u32,
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
 }
 
 impl Guarded {
-    /// Replaces this process with the command. Returns an exit code if that fails.
+    /// Runs the command, on Unix in place of this process. Returns the exit code.
     #[must_use]
     pub fn run(&self) -> u8 {
-        if let Err(error) = set_parent_process_death_signal(Some(Signal::KILL)) {
+        let Some((program, arguments)) = self.command.split_first() else { return NOT_FOUND };
+        let warn = |error| {
             eprint_line(&format!(
                 "rookeeper: cannot set the parent-death signal; the command may outlive rookeeper: {error}"
             ));
-        }
-        if getppid().map(Pid::as_raw_nonzero).map(i32::from) != Some(self.parent) {
-            return 128 + 9;
-        }
-        let Some((program, arguments)) = self.command.split_first() else { return NOT_FOUND };
-        let error = std::process::Command::new(program).args(arguments).exec();
-        eprint_line(&format!("rookeeper: {}: {error}", program.to_string_lossy()));
-        if error.kind() == io::ErrorKind::NotFound { NOT_FOUND } else { NOT_STARTED }
+        };
+        run_guarded(self.parent, Command::new(program).args(arguments), warn).unwrap_or_else(
+            |error| {
+                eprint_line(&format!("rookeeper: {}: {error}", program.to_string_lossy()));
+                if error.kind() == io::ErrorKind::NotFound { NOT_FOUND } else { NOT_STARTED }
+            },
+        )
     }
 }

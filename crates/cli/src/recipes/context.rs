@@ -7,10 +7,9 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join;
 use ops::{CLOSE_TIMEOUT, is_connection_error};
+use platform::signal::{Listener, Signal};
 use rookeeper_client::{Client, ErrorCode, RequestError, State};
 use rookeeper_recipes::{Error, Sessions};
-use rustix::process::Signal;
-use tokio::signal::unix::{self as signal, SignalKind};
 use tokio::sync::mpsc;
 use tools::CommandError;
 
@@ -67,15 +66,12 @@ pub(super) struct CommandContext {
 
 /// Connects and runs a subcommand. Closes the session afterward, even after an error or a signal,
 /// which releases its ephemeral znodes.
-pub(super) async fn run_subcommand(
-    subcommand: &impl RecipeCommand,
-    handles_sighup: bool,
-) -> Outcome {
+pub(super) async fn run_subcommand(subcommand: &impl RecipeCommand) -> Outcome {
     if let Err(error) = subcommand.check() {
         report(&error);
         return Ok(CommandError::USAGE);
     }
-    let mut signals = Signals::listen(handles_sighup)?;
+    let mut signals = Signals::listen().map_err(to_message)?;
     let Connection { options: connection, acl } = subcommand.connection();
     let timeout = subcommand
         .connect_timeout_secs()
@@ -101,7 +97,7 @@ pub(super) async fn run_subcommand(
         tokio::select! {
             connected = wait_until_connected(&client, &connection.server, timeout) => connected?,
             Some(ConnectProblem::NeedsTls(reason)) = diagnosis => return Err(reason),
-            signal = signals.next() => return Ok(signal_exit_code(signal)),
+            signal = signals.next() => return Ok(signal.exit_code()),
         }
     }
     let sessions = sessions.with_acl(&ops::acl::parse(acl, report));
@@ -122,7 +118,7 @@ pub(super) async fn run_subcommand(
                 outcome = &mut work => break outcome,
                 _ = &mut reporter => {}
                 signal = signals.next() => if !context.forward_signal(signal) {
-                    break Ok(signal_exit_code(signal));
+                    break Ok(signal.exit_code());
                 },
             }
         }
@@ -203,11 +199,6 @@ pub(super) async fn with_notice<T>(
         result = work => result,
         never = delayed => never,
     }
-}
-
-/// Returns 128 plus the signal number, as a shell reports it.
-fn signal_exit_code(signal: Signal) -> u8 {
-    u8::try_from(128 + signal.as_raw()).unwrap_or(u8::MAX)
 }
 
 impl CommandContext {
@@ -358,33 +349,25 @@ impl Drop for SignalForwarding<'_> {
 
 /// Listeners for the signals that terminate this process.
 struct Signals {
-    interrupt: signal::Signal,
-    terminate: signal::Signal,
-    /// `None` if SIGHUP was ignored at startup, as under `nohup`.
-    hangup: Option<signal::Signal>,
+    interrupt: Listener,
+    terminate: Listener,
+    hang_up: Listener,
 }
 
 impl Signals {
-    fn listen(handles_sighup: bool) -> Result<Signals, String> {
-        let listen = |kind| signal::signal(kind).map_err(to_message);
+    fn listen() -> std::io::Result<Signals> {
         Ok(Signals {
-            interrupt: listen(SignalKind::interrupt())?,
-            terminate: listen(SignalKind::terminate())?,
-            hangup: handles_sighup.then(|| listen(SignalKind::hangup())).transpose()?,
+            interrupt: Listener::new(Signal::Interrupt)?,
+            terminate: Listener::new(Signal::Terminate)?,
+            hang_up: Listener::unless_ignored(Signal::HangUp)?,
         })
     }
 
     async fn next(&mut self) -> Signal {
-        let hangup = async {
-            match &mut self.hangup {
-                Some(hangup) => hangup.recv().await,
-                None => pending().await,
-            }
-        };
         tokio::select! {
-            _ = self.interrupt.recv() => Signal::INT,
-            _ = self.terminate.recv() => Signal::TERM,
-            _ = hangup => Signal::HUP,
+            () = self.interrupt.recv() => Signal::Interrupt,
+            () = self.terminate.recv() => Signal::Terminate,
+            () = self.hang_up.recv() => Signal::HangUp,
         }
     }
 }

@@ -22,7 +22,6 @@ use std::time::Duration;
 
 use clap::builder::TypedValueParser;
 use rookeeper_client::Zxid;
-use rustix::system::uname;
 use tools::CommandError;
 
 use crate::connection::ConnectionOptions;
@@ -151,22 +150,21 @@ struct Connection {
     acl: String,
 }
 
-/// Runs a subcommand and returns its exit code. `handles_sighup` is false if SIGHUP is ignored and
-/// must stay so, as under `nohup`.
+/// Runs a subcommand and returns its exit code.
 #[must_use]
-pub fn run(command: &Command, handles_sighup: bool) -> u8 {
+pub fn run(command: &Command) -> u8 {
     let work = async {
         match command {
-            Command::Lock(lock) => run_subcommand(lock, handles_sighup).await,
-            Command::Elect(elect) => run_subcommand(elect, handles_sighup).await,
-            Command::Service(command) => run_subcommand(command, handles_sighup).await,
-            Command::Config(command) => run_subcommand(command, handles_sighup).await,
-            Command::Queue(command) => run_subcommand(command, handles_sighup).await,
-            Command::Job(command) => run_subcommand(command, handles_sighup).await,
-            Command::Member(command) => run_subcommand(command, handles_sighup).await,
-            Command::Barrier(command) => run_subcommand(command, handles_sighup).await,
-            Command::Name(command) => run_subcommand(command, handles_sighup).await,
-            Command::Count(count) => run_subcommand(count, handles_sighup).await,
+            Command::Lock(lock) => run_subcommand(lock).await,
+            Command::Elect(elect) => run_subcommand(elect).await,
+            Command::Service(command) => run_subcommand(command).await,
+            Command::Config(command) => run_subcommand(command).await,
+            Command::Queue(command) => run_subcommand(command).await,
+            Command::Job(command) => run_subcommand(command).await,
+            Command::Member(command) => run_subcommand(command).await,
+            Command::Barrier(command) => run_subcommand(command).await,
+            Command::Name(command) => run_subcommand(command).await,
+            Command::Count(count) => run_subcommand(count).await,
         }
     };
     // Children must be spawned on the main thread, because the parent-death signal fires when the
@@ -204,7 +202,7 @@ fn fence_variable(number: Zxid) -> (&'static str, String) {
 
 /// Returns the default name of this process, `host:pid`.
 fn default_id() -> String {
-    format!("{}:{}", uname().nodename().to_string_lossy(), std::process::id())
+    format!("{}:{}", platform::host::name(), std::process::id())
 }
 
 /// Checks an ACL. The server validates the other schemes and their ids.

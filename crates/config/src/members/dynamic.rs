@@ -161,7 +161,8 @@ pub fn rewrite_main(
     dynamic_file: &str,
     client_keys: ClientKeys<'_>,
 ) -> Result<Vec<u8>, MalformedEscape> {
-    let mut text = remove_entries(old, |key| {
+    let old = crate::windows_paths::prepare(old, |_, _| {});
+    let mut text = remove_entries(&old, |key| {
         (key == CLIENT_PORT.name || key == CLIENT_PORT_ADDRESS.name)
             && !matches!(client_keys, ClientKeys::Keep)
             || is_membership_key(key)

@@ -79,6 +79,7 @@ mod tests {
         (config, warnings)
     }
 
+    #[cfg(unix)]
     #[test]
     fn a_misread_directory_keeps_javas_value_and_gets_a_warning() {
         for (written, directory, warning) in [

@@ -1,6 +1,6 @@
 //! The directories for snapshots and logs.
 
-use std::path::{Path, PathBuf};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use super::prelude::*;
 use crate::HostEnv;
@@ -60,7 +60,7 @@ fn directory(
     }
     let path = Path::new(&setting.value);
     let absolute = env.working_dir().join(path);
-    if path.is_relative() && !setting.value.starts_with("./") {
+    if !path.has_root() && !setting.value.replace(MAIN_SEPARATOR, "/").starts_with("./") {
         settings.add_notice(setting.warning(format!(
             "a relative path, taken as {}; start it with ./ if that is intended",
             absolute.display()

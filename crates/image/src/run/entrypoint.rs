@@ -1,11 +1,13 @@
 //! The entry point: carries out the plan, and executes its arguments.
 
 use std::ffi::OsString;
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, symlink};
+use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::{Command, ExitCode};
+
+use platform::file::{create_dirs, replace, sync_dir};
 
 use super::system::System;
 use super::{environment, exec, initial_acls, log, lossy};
@@ -74,24 +76,21 @@ fn remove(path: &str) -> io::Result<()> {
 
 /// Creates the directory of a private file, and frees its name.
 fn prepare_private(path: &str) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(parent(path))?;
+    create_dirs(parent(path).as_ref(), 0o700)?;
     remove(path)
 }
 
 /// Writes a file durably. A private one is replaced atomically; `myid` may be a mount point.
 fn write(path: &str, text: &str, is_private: bool) -> io::Result<()> {
-    let fill = |mut file: File| file.write_all(text.as_bytes()).and_then(|()| file.sync_all());
+    let dir = Path::new(parent(path));
     if is_private {
-        let new = format!("{path}.new");
-        prepare_private(&new)?;
-        fill(File::options().write(true).create_new(true).mode(0o600).open(&new)?)?;
-        fs::rename(new, path)?;
-    } else {
-        fill(File::create(path)?)?;
+        create_dirs(dir, 0o700)?;
+        return replace(path.as_ref(), 0o600, text.as_bytes());
     }
-    // Some file systems cannot fsync a directory.
-    let _ = File::open(parent(path)).and_then(|dir| dir.sync_all());
-    Ok(())
+    let mut file = File::create(path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    sync_dir(dir)
 }
 
 /// Read-only mounts fail here, and need no new owner unless the next pass says so.

@@ -53,7 +53,7 @@ enum Program {
 pub fn run(Arguments { program, scripts, words }: &Arguments) -> ExitCode {
     // PID 1 gets no signal that it does not handle.
     if std::process::id() == 1
-        && let Err(error) = ctrlc::set_handler(|| std::process::exit(EXIT_SIGTERM))
+        && let Err(error) = platform::signal::on_termination(|| std::process::exit(EXIT_SIGTERM))
     {
         log(&format!("warning: signals are ignored until the server starts: {error}"));
     }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
-use std::{fs, io, io::Write};
+use std::{fs, io};
 
 use futures_util::future::select_all;
 use rookeeper_client::{
@@ -151,12 +151,7 @@ impl Configuration {
 
     fn write_cache(&self, settings: &Settings) -> io::Result<()> {
         let Some(path) = &self.file else { return Ok(()) };
-        let new = path.with_extension("new");
-        let mut file = fs::File::create(&new)?;
-        file.write_all(&serde_json::to_vec_pretty(&settings.values)?)?;
-        // Without the fsync, a power failure could leave an empty file.
-        file.sync_all()?;
-        fs::rename(&new, path)
+        platform::file::replace(path, 0o666, &serde_json::to_vec_pretty(&settings.values)?)
     }
 
     fn read_cache(&self) -> Option<Settings> {

@@ -2,25 +2,18 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, IsTerminal, Read};
-use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread;
 use std::time::Duration;
 
-use rustix::fs::{CWD, Mode, mkfifoat};
-use rustix::io::ioctl_fionread;
-use rustix::process::getpgrp;
-use rustix::termios::tcgetpgrp;
+use platform::terminal::ForegroundInput;
 use tools::eprint_line;
 
 pub(super) const USAGE: &str = "commands: start N, stop N, kill N, restart N";
 
 /// The capacity of the request queue. Senders block when it is full.
 const REQUESTS_MAX: usize = 16;
-
-/// How often the terminal is checked for a typed line.
-const TERMINAL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
@@ -50,9 +43,9 @@ impl Control {
         let signals = sender.clone();
         // A send fails only while the program exits.
         let on_signal = move || signals.send(Request::Shutdown).unwrap_or(());
-        ctrlc::set_handler(on_signal).map_err(io::Error::other)?;
+        platform::signal::on_termination(on_signal)?;
         if io::stdin().is_terminal() {
-            forward_lines(ForegroundTerminal, sender.clone());
+            forward_lines(ForegroundInput, sender.clone());
         } else {
             forward_lines(io::stdin(), sender.clone());
         }
@@ -83,11 +76,7 @@ fn open_pipe(path: &Path) -> io::Result<File> {
     if is_file && fs::read_to_string(path).is_ok_and(|text| parse(&text).is_some()) {
         fs::remove_file(path)?;
     }
-    if !fs::metadata(path).is_ok_and(|file| file.file_type().is_fifo()) {
-        mkfifoat(CWD, path, Mode::RUSR | Mode::WUSR)?;
-    }
-    // Opening the pipe for writing too prevents an end-of-file after each request.
-    File::options().read(true).write(true).open(path)
+    platform::file::open_fifo(path)
 }
 
 fn forward_lines(input: impl Read + Send + 'static, requests: SyncSender<Request>) {
@@ -115,18 +104,4 @@ fn parse(line: &str) -> Option<Request> {
         _ => return None,
     };
     Some(Request::Member(action, id.trim().parse().ok()?))
-}
-
-/// Reads stdin only while this program is the terminal's foreground job. A read in the background
-/// would stop the program with SIGTTIN.
-struct ForegroundTerminal;
-
-impl Read for ForegroundTerminal {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let stdin = io::stdin();
-        while tcgetpgrp(&stdin)? != getpgrp() || ioctl_fionread(&stdin)? == 0 {
-            thread::sleep(TERMINAL_INTERVAL);
-        }
-        Ok(rustix::io::read(&stdin, buffer)?)
-    }
 }

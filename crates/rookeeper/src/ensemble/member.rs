@@ -2,14 +2,14 @@
 
 use std::ffi::OsString;
 use std::io::{self, BufRead, BufReader, Write};
-use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, kill_process};
+use platform::process::{Guard, detach};
+use platform::signal::Signal;
 use tools::outln;
 
 use super::config_file::ConfigFile;
@@ -34,13 +34,14 @@ pub(super) struct Member {
 
 struct Process {
     child: Child,
+    guard: Guard,
     /// Disconnects when all output has been printed.
     output_end: Receiver<()>,
     kill_at: Option<Instant>,
 }
 
 impl Member {
-    /// Prepares `command` to run under `rookeeper guarded`, so that the kernel kills the server
+    /// Prepares `command` to run under `rookeeper guarded`, so that the server ends
     /// even if this program is killed with SIGKILL.
     pub(super) fn new(
         id: u16,
@@ -51,7 +52,7 @@ impl Member {
         let mut guarded = Command::new(rookeeper);
         guarded.args(["guarded", &std::process::id().to_string(), "--"]).args(command);
         // In its own process group, the server gets Ctrl-C only through this program.
-        guarded.stdin(Stdio::null()).process_group(0);
+        detach(guarded.stdin(Stdio::null()));
         // A member that stops must not tell systemd that the whole service is stopping.
         guarded.env_remove("NOTIFY_SOCKET");
         Member { id, starts: 0, is_restarting: false, command: guarded, config, process: None }
@@ -73,9 +74,10 @@ impl Member {
         // The pipe reaches its end only when no copy of the write end is left here.
         self.command.stdout(Stdio::null()).stderr(Stdio::null());
         let (child, id) = (spawned?, self.id);
+        let guard = Guard::new(child.id())?;
         outln!("server {id} is process {}", child.id());
         let (open, output_end) = mpsc::sync_channel(0);
-        self.process = Some(Process { child, output_end, kill_at: None });
+        self.process = Some(Process { child, guard, output_end, kill_at: None });
         self.starts += 1;
         thread::spawn(move || {
             let _open = open;
@@ -91,8 +93,7 @@ impl Member {
     pub(super) fn stop(&mut self, signal: Signal) {
         self.is_restarting = false;
         if let Some(process) = &mut self.process {
-            // The child is not reaped yet, so its id is still valid.
-            let _ = kill_process(Pid::from_child(&process.child), signal);
+            process.guard.send(signal);
             process.kill_at.get_or_insert(Instant::now() + STOP_TIMEOUT);
         }
     }

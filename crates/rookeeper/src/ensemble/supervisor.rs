@@ -5,7 +5,7 @@ use std::process::ExitStatus;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
-use rustix::process::Signal;
+use platform::signal::Signal;
 use tools::{eprint_line, outln};
 
 use super::control::{Action, Control, Request};
@@ -30,11 +30,11 @@ pub(super) fn supervise(
     let outcome =
         members.iter_mut().filter(|it| !delayed.contains(&it.id)).try_for_each(Member::start);
     let outcome = outcome.and_then(|()| run_until_shutdown(members, control, quorum));
-    stop_all(members, Signal::TERM);
+    stop_all(members, Signal::Terminate);
     while members.iter().any(Member::is_running) {
         // A second Ctrl-C does not wait for snapshots.
         if control.next(POLL_INTERVAL) == Some(Request::Shutdown) {
-            stop_all(members, Signal::KILL);
+            stop_all(members, Signal::Kill);
         }
         members.iter_mut().try_for_each(|member| member.reap().map(drop))?;
     }
@@ -94,11 +94,11 @@ fn apply(action: Action, member: &mut Member) -> io::Result<()> {
         (Action::Start, true) if member.is_stopping() => member.is_restarting = true,
         (Action::Start, true) => eprint_line(&format!("server {} is already running", member.id)),
         (Action::Restart, true) => {
-            member.stop(Signal::TERM);
+            member.stop(Signal::Terminate);
             member.is_restarting = true;
         }
-        (Action::Stop, true) => member.stop(Signal::TERM),
-        (Action::Kill, true) => member.stop(Signal::KILL),
+        (Action::Stop, true) => member.stop(Signal::Terminate),
+        (Action::Kill, true) => member.stop(Signal::Kill),
         (Action::Stop | Action::Kill, false) => {
             eprint_line(&format!("server {} is not running", member.id));
         }

@@ -103,7 +103,7 @@ fn load_https(key_store: PathBuf) -> Result<tls::Context, String> {
 }
 
 /// The address at which a local program reaches a listener.
-fn reachable(mut address: SocketAddr) -> SocketAddr {
+pub(crate) fn reachable(mut address: SocketAddr) -> SocketAddr {
     if address.ip().is_unspecified() {
         address.set_ip(Ipv4Addr::LOCALHOST.into());
     }
@@ -132,12 +132,12 @@ fn bind_embedded(options: Options) -> Result<Console, String> {
 }
 
 /// Starts the console of the server whose plain client port is `address`. It is on loopback only
-/// (C-124). A failure does not stop the server.
+/// (C-124). Returns its address; a failure does not stop the server.
 pub(crate) fn start_in_server(
     config: &WebConsole,
     address: SocketAddr,
     admin: Option<(&Admin, SocketAddr)>,
-) {
+) -> Option<SocketAddr> {
     let address = reachable(address);
     let admin = admin.filter(|(admin, _)| admin.scheme != Scheme::Https);
     let admin = admin.and_then(|(admin, address)| local_admin_port(address, &admin.command_url));
@@ -156,10 +156,13 @@ pub(crate) fn start_in_server(
     }) {
         Ok(console) => {
             tracing::info!("console is at {}", console.url());
+            let address = console.address().ok();
             console.spawn(|error| tracing::warn!(%error, "failed to start the console"));
+            address
         }
         Err(error) => {
             tracing::warn!(%error, "failed to start the console; check the rookeeper.console* keys");
+            None
         }
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! The comparison with Apache's shell and toolkits is in `dev/compat/tests`.
 
+#![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 mod backup;

@@ -3,5 +3,7 @@
 //! Each test starts its own server. The tests that need Apache ZooKeeper or another client are in
 //! `dev/compat/tests`.
 
+#![cfg(target_os = "linux")]
+
 mod client;
 mod recipes;

@@ -2,6 +2,8 @@
 //!
 //! `fixtures/README.md` describes the fixtures. Set `ROOKEEPER_BIN` to test another binary.
 
+#![cfg(target_os = "linux")]
+
 mod api;
 mod cli;
 mod config;

@@ -245,9 +245,6 @@ pub(crate) fn file_path(name: &str) -> PathBuf {
 
 /// The name of the ticket cache that `kinit` writes by default.
 pub(crate) fn default_ticket_cache() -> String {
-    #[cfg(unix)]
-    let user = rustix::process::getuid().as_raw();
-    #[cfg(not(unix))]
-    let user = env::var("USERNAME").unwrap_or_default();
+    let user = platform::host::user_id();
     env::var("KRB5CCNAME").unwrap_or_else(|_| format!("/tmp/krb5cc_{user}"))
 }

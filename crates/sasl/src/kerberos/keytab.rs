@@ -35,9 +35,7 @@ struct Loaded {
 struct Stamp {
     length: u64,
     modified: Option<SystemTime>,
-    /// The inode, and the time of its last change.
-    #[cfg(unix)]
-    inode: (u64, i64, i64),
+    change: (u64, i64, i64),
 }
 
 impl Stamp {
@@ -48,13 +46,10 @@ impl Stamp {
     }
 
     fn new(metadata: Metadata) -> Self {
-        #[cfg(unix)]
-        use std::os::unix::fs::MetadataExt;
         Self {
             length: metadata.len(),
             modified: metadata.modified().ok(),
-            #[cfg(unix)]
-            inode: (metadata.ino(), metadata.ctime(), metadata.ctime_nsec()),
+            change: platform::file::change_stamp(&metadata),
         }
     }
 }

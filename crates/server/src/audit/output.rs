@@ -1,11 +1,11 @@
 //! The audit thread: writes records to the server's log, or to a file of their own.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
+use platform::file::{is_at, write_options};
 
 use super::AUDIT_TARGET;
 use super::queue::RecordQueue;
@@ -100,13 +100,12 @@ struct AuditFile {
 
 impl AuditFile {
     fn open(path: &Path) -> io::Result<AuditFile> {
-        let file = File::options().create(true).append(true).mode(0o640).open(path)?;
+        let file = write_options(0o640).create(true).append(true).open(path)?;
         Ok(AuditFile { path: path.to_owned(), file, is_torn: false })
     }
 
     fn append(&mut self, lines: &str) -> io::Result<()> {
-        let identity = |found: io::Result<fs::Metadata>| found.ok().map(|it| (it.dev(), it.ino()));
-        if identity(fs::metadata(&self.path)) != identity(self.file.metadata()) {
+        if !is_at(&self.file, &self.path) {
             *self = AuditFile::open(&self.path)?;
         }
         if std::mem::replace(&mut self.is_torn, true) {
@@ -120,6 +119,8 @@ impl AuditFile {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     fn record(operation: &'static str) -> Record {
@@ -145,6 +146,8 @@ mod tests {
         );
     }
 
+    /// Windows cannot move a directory that has an open file.
+    #[cfg(unix)]
     #[test]
     fn a_moved_file_is_replaced_and_failed_writes_are_counted() {
         let folder = tempfile::tempdir().unwrap();

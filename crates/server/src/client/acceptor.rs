@@ -5,7 +5,6 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::future::{Future, poll_fn};
 use std::net::{IpAddr, SocketAddr, TcpStream};
-use std::os::fd::AsRawFd;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,7 +13,6 @@ use std::time::Duration;
 
 use node::ConnectionState;
 use parking_lot::Mutex;
-use rustix::process::{Resource, getrlimit};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tree::ConnId;
@@ -43,9 +41,9 @@ const TABLE_GROWTH_BYTES: usize = 256;
 
 /// True if keeping this socket leaves enough file descriptors for the server. The kernel assigns
 /// the lowest free descriptor, so its number indicates how many are open.
-pub(crate) fn has_fd_headroom(socket: &impl AsRawFd) -> bool {
-    let Some(limit) = getrlimit(Resource::Nofile).current else { return true };
-    let number = u64::try_from(socket.as_raw_fd()).unwrap_or(0);
+pub(crate) fn has_fd_headroom(socket: &tokio::net::TcpStream) -> bool {
+    let Some(limit) = platform::process::open_files_max() else { return true };
+    let number = platform::socket::descriptor_number(socket).unwrap_or(0);
     number < limit - RESERVED_FDS.min(limit / 4)
 }
 

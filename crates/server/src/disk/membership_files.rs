@@ -7,17 +7,16 @@
 //!
 //! As in Java, a failure is logged and the server goes on: the directory may be a read-only mount.
 
-use std::fs::{self, OpenOptions, Permissions};
+use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use base::ServerId;
 use node::zab::{ClientAddress, Membership, QuorumConfig};
-use storage::{Disk, RealDisk};
+use platform::file::{NewFile, parent, sync_dir};
 
-use crate::config::dynamic::{ClientKeys, format_dynamic, rewrite_main, with_suffix};
+use crate::config::dynamic::{ClientKeys, format_dynamic, rewrite_main};
 use crate::config::{ConfigFiles, Ensemble};
 
 /// A file that could not be read, written or removed.
@@ -136,22 +135,13 @@ impl MembershipFiles {
     }
 
     fn replace(&self, path: &Path, content: &[u8]) -> Result<(), Failure> {
-        let (temporary, permissions) = (with_suffix(path, ".tmp"), self.permissions()?);
-        remove(&temporary)?;
-        let write = || {
-            let mut file =
-                OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
-            file.write_all(content)?;
-            file.set_permissions(permissions)?;
-            file.sync_all()?;
-            fs::rename(&temporary, path)?;
-            sync_parent(path)
-        };
-        write().map_err(|error| {
-            // The first error is the one to report.
-            let _ = fs::remove_file(&temporary);
-            failure_at(path)(error)
-        })
+        let permissions = self.permissions()?;
+        let written = NewFile::create(path, 0o600).and_then(|new| {
+            new.file().write_all(content)?;
+            new.file().set_permissions(permissions)?;
+            new.publish(true)
+        });
+        written.map_err(failure_at(path))
     }
 }
 
@@ -160,15 +150,12 @@ fn remove(path: &Path) -> Result<(), Failure> {
     // On a read-only mount, removing a missing file fails with another error.
     match fs::symlink_metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        _ => fs::remove_file(path).and_then(|()| sync_parent(path)).map_err(failure_at(path)),
+        _ => fs::remove_file(path).and_then(|()| sync_dir(parent(path))).map_err(failure_at(path)),
     }
 }
 
-fn sync_parent(path: &Path) -> io::Result<()> {
-    RealDisk.sync_dir(path.parent().unwrap_or(path))
-}
-
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use std::os::unix::fs::PermissionsExt;
 
@@ -256,14 +243,19 @@ mod tests {
     #[test]
     fn an_activation_that_stops_at_any_file_loses_no_configuration() {
         let proposed = Membership { pending: Some(config(11, &[ONE, TWO])), ..active(10, &[ONE]) };
-        for obstacle in ["zoo.cfg.dynamic.b.tmp", "zoo.cfg.tmp"] {
+        for obstacle in ["zoo.cfg.dynamic.b", "zoo.cfg"] {
             let folder = Folder::new(ONE);
             let mut files = folder.open();
             files.save(&proposed);
+            let main = folder.text("zoo.cfg");
+            assert!(remove(&folder.path(obstacle)).is_ok());
             fs::create_dir(folder.path(obstacle)).unwrap();
             files.save(&active(11, &[ONE, TWO]));
-            assert_eq!(folder.stored(), proposed, "{obstacle}");
             fs::remove_dir(folder.path(obstacle)).unwrap();
+            if obstacle == "zoo.cfg" {
+                fs::write(folder.path(obstacle), main).unwrap();
+            }
+            assert_eq!(folder.stored(), proposed, "{obstacle}");
             let next = folder.text("zoo.cfg.dynamic.next");
             files.save(&active(11, &[ONE, TWO]));
             // A crash before the last step leaves this file.

@@ -1,9 +1,8 @@
 //! Presents a `Transport` to `httpd`.
 
 use std::io::{self, ErrorKind};
+use std::net::Shutdown;
 use std::task::{Context, Poll, ready};
-
-use rustix::net::Shutdown;
 
 use crate::net::send_buffer::Socket;
 use crate::net::transport::Transport;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use base::Zxid;
 use engine::{quarantine_notice, read_identity};
 use node::zab::EnsembleId;
-use rustix::fs::{Access, access};
+use platform::file;
 use storage::{DataDirectory, Epochs, Error, Origin, OverlayDisk, Progress};
 
 use crate::config::ServerConfig;
@@ -135,7 +135,7 @@ fn low_space(config: &ServerConfig) -> impl Iterator<Item = String> {
 /// A member starts without writing its configuration, but forgets each reconfiguration.
 fn unwritable_config(config: &ServerConfig) -> Option<String> {
     let folder = config.ensemble.as_ref()?.files.as_ref()?.main.parent()?;
-    let error = access(folder, Access::WRITE_OK | Access::EXEC_OK).err()?;
+    let error = file::check_writable(folder).err()?;
     Some(format!(
         "reconfigEnabled needs to write in {} ({error}); a restart would begin with outdated members",
         folder.display()
@@ -147,8 +147,13 @@ fn check_writable(data_dir: &Path) -> Result<(), Error> {
     let folder = data_dir.join("version-2");
     // A missing directory is rejected elsewhere.
     let folder = std::path::absolute(&folder).unwrap_or(folder);
-    let Some(nearest) = folder.ancestors().find(|folder| folder.exists()) else { return Ok(()) };
-    access(nearest, Access::WRITE_OK | Access::EXEC_OK).map_err(|error| Error::Directory {
+    let nearest =
+        folder.ancestors().find(|folder| folder.exists()).ok_or_else(|| Error::Directory {
+            path: data_dir.to_owned(),
+            what: "its drive does not exist".into(),
+            remedy: "correct the path",
+        })?;
+    file::check_writable(nearest).map_err(|error| Error::Directory {
         path: nearest.to_owned(),
         what: format!("not writable by this user: {error}"),
         remedy: "give the server's user read and write access, or run this command as that user",

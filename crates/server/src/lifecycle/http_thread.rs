@@ -27,6 +27,7 @@ const METRICS_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) struct HttpThread {
     running: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
     pub(super) admin_address: Option<SocketAddr>,
+    pub(super) metrics_address: Option<SocketAddr>,
 }
 
 impl HttpThread {
@@ -38,7 +39,7 @@ impl HttpThread {
         status: &Arc<StatusSlot>,
     ) -> io::Result<HttpThread> {
         if config.http.admin.is_none() && config.http.prometheus.is_none() {
-            return Ok(HttpThread { running: None, admin_address: None });
+            return Ok(HttpThread { running: None, admin_address: None, metrics_address: None });
         }
         let runtime = single_threaded()?;
         let admin = config.http.admin.as_ref().map(|admin| {
@@ -58,6 +59,8 @@ impl HttpThread {
             let handler = Exporter::new(prometheus, metrics.clone(), status.clone());
             (runtime.block_on(port.open()), port, handler)
         });
+        let metrics_address =
+            exporter.as_ref().and_then(|(listener, ..)| listener.as_ref()?.local_addr().ok());
         let (stop, stopped) = oneshot::channel();
         let thread = thread::Builder::new().name("http".into()).spawn(move || {
             let tasks = LocalSet::new();
@@ -72,7 +75,7 @@ impl HttpThread {
             drop(tasks);
             runtime.shutdown_background();
         })?;
-        Ok(HttpThread { running: Some((stop, thread)), admin_address })
+        Ok(HttpThread { running: Some((stop, thread)), admin_address, metrics_address })
     }
 }
 

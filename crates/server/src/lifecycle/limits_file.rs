@@ -4,14 +4,13 @@
 //! A thread compares the file's content at intervals. Unlike times and notifications, that detects
 //! every kind of replacement, such as the swap of a symbolic link in a Kubernetes volume.
 
-use std::io::{self, Write};
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tools::NewFile;
 
 use crate::config::{ServerConfig, limits_file};
 use crate::driver::Driver;
@@ -112,9 +111,7 @@ impl LimitsFile {
         if limits_file::read(&self.saved_path).is_ok_and(|saved| saved == bytes) {
             return Ok(());
         }
-        let copy = NewFile::create(&self.saved_path, 0o644)?;
-        copy.file().write_all(bytes)?;
-        copy.publish(true)
+        platform::file::replace(&self.saved_path, 0o644, bytes)
     }
 }
 

@@ -222,7 +222,8 @@ mod tests {
         assert_eq!((set.acceptors.0, set.open.len()), (2, 2));
     }
 
-    /// C-098
+    /// C-098. macOS has only one loopback address.
+    #[cfg(not(target_os = "macos"))]
     #[tokio::test]
     async fn the_old_address_stays_until_the_new_one_is_free() {
         let (mut set, ports) = open(&[Client]).await;

@@ -116,6 +116,7 @@ impl ServerError {
 /// A running server. It runs until [`Server::stop`] is called or its disk fails.
 pub struct Server {
     address: SocketAddr,
+    secure_address: Option<SocketAddr>,
     /// Dropped before the driver, which holds the lock of the directory.
     _writers: Option<WritersThread>,
     driver: Arc<Driver>,
@@ -189,6 +190,8 @@ impl Server {
         remove_spool(directory.layout());
         let no_port = || std::io::Error::other("no client port is configured");
         let address = client_ports.first().ok_or_else(no_port)?.listener.local_addr()?;
+        let secure_port = client_ports.get(usize::from(config.listen.has_plain_port));
+        let secure_address = secure_port.map(|it| it.listener.local_addr()).transpose()?;
         let is_lost = recovered.origin == Origin::Unformatted;
         let zxid = recovered.tree.last_zxid();
         let (writers, writers_thread) = WritersThread::start(config, &directory, zxid)?;
@@ -224,6 +227,7 @@ impl Server {
         status.get_or_init(|| connection_context.status.clone());
         Ok(Server {
             address,
+            secure_address,
             _writers: writers_thread,
             driver,
             stages,
@@ -241,6 +245,18 @@ impl Server {
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// The address of the secure client port, if there is one.
+    #[must_use]
+    pub fn secure_address(&self) -> Option<SocketAddr> {
+        self.secure_address
+    }
+
+    /// The address of the Prometheus endpoint, if its port could be opened at the start.
+    #[must_use]
+    pub fn metrics_address(&self) -> Option<SocketAddr> {
+        self.http.metrics_address
     }
 
     /// The address of the admin server, if its port could be opened at the start.

@@ -6,8 +6,8 @@
 use std::io;
 use std::thread;
 
+use platform::signal::{Listener, Signal};
 use tokio::runtime::Runtime;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
 use crate::lifecycle::ExitReason;
@@ -20,10 +20,10 @@ const STACK_BYTES: usize = 8 << 20;
 /// not.
 pub struct Signals {
     runtime: Runtime,
-    terminate: ExitSignal,
-    interrupt: ExitSignal,
-    hang_up: ExitSignal,
-    quit: Signal,
+    terminate: Listener,
+    interrupt: Listener,
+    hang_up: Listener,
+    quit: Listener,
 }
 
 impl Signals {
@@ -34,11 +34,11 @@ impl Signals {
     pub fn install() -> io::Result<Signals> {
         let runtime = single_threaded()?;
         let context = runtime.enter();
-        let terminate = ExitSignal::new(SignalKind::terminate())?;
-        let interrupt = ExitSignal::new(SignalKind::interrupt())?;
-        let hang_up = ExitSignal::new(SignalKind::hangup())?;
+        let terminate = Listener::unless_ignored(Signal::Terminate)?;
+        let interrupt = Listener::unless_ignored(Signal::Interrupt)?;
+        let hang_up = Listener::unless_ignored(Signal::HangUp)?;
         // Like a JVM, this handles SIGQUIT even in a background job, where the shell ignores it.
-        let quit = signal(SignalKind::quit())?;
+        let quit = Listener::new(Signal::Quit)?;
         drop(context);
         Ok(Signals { runtime, terminate, interrupt, hang_up, quit })
     }
@@ -75,54 +75,10 @@ impl Signals {
                     () = terminate.recv() => return Err(ExitReason::Terminated),
                     () = interrupt.recv() => return Err(ExitReason::Interrupted),
                     () = hang_up.recv() => return Err(ExitReason::HungUp),
-                    Some(()) = quit.recv() => log_status(),
+                    () = quit.recv() => log_status(),
                     value = &mut event => return Ok(value),
                 }
             }
         })
-    }
-}
-
-/// A signal that ends the server, unless it was ignored when the process started (`nohup`).
-struct ExitSignal(Option<Signal>);
-
-impl ExitSignal {
-    fn new(kind: SignalKind) -> io::Result<ExitSignal> {
-        Ok(ExitSignal(if is_not_ignored(kind.as_raw_value()) { Some(signal(kind)?) } else { None }))
-    }
-
-    async fn recv(&mut self) {
-        match &mut self.0 {
-            Some(signal) => drop(signal.recv().await),
-            None => std::future::pending().await,
-        }
-    }
-}
-
-/// Returns true unless the process ignores the signal, as it does SIGHUP under `nohup`.
-#[must_use]
-pub fn is_not_ignored(signal: i32) -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    !is_ignored(&status, signal)
-}
-
-/// True if the signal is in the `SigIgn` mask of `/proc/self/status`.
-fn is_ignored(status: &str, number: i32) -> bool {
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let ignored = ignored.and_then(|set| u64::from_str_radix(set.trim(), 16).ok()).unwrap_or(0);
-    let bit = u32::try_from(number - 1).ok().and_then(|bit| 1u64.checked_shl(bit));
-    bit.is_some_and(|bit| ignored & bit != 0)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ignored_signals_are_read_from_the_set() {
-        let status = "Name:\tx\nSigBlk:\tffffffffffffffff\nSigIgn:\t0000000000001001\n";
-        let ignored: Vec<i32> = (1..=64).filter(|number| is_ignored(status, *number)).collect();
-        assert_eq!(ignored, [1, 13]);
-        assert!(!is_ignored("", 1));
     }
 }

@@ -9,16 +9,12 @@
 use std::convert::Infallible;
 use std::ffi::OsStr;
 use std::io;
-#[cfg(target_os = "linux")]
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use node::ServerMode;
-use sd_notify::NotifyState;
+use platform::socket::DatagramSender;
 use storage::Progress;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -37,8 +33,7 @@ const PINGS_PER_TIMEOUT: u32 = 4;
 
 /// The notification socket of the service manager that started this process.
 pub(super) struct ServiceManager {
-    socket: UnixDatagram,
-    address: SocketAddr,
+    socket: DatagramSender,
     watchdog_timeout: Option<Duration>,
     /// True while sends fail, so that only the first failure is logged.
     is_failing: AtomicBool,
@@ -55,18 +50,10 @@ impl ServiceManager {
         opened.ok()
     }
 
-    /// `sd_notify::notify` is not used, because it can block and does not support abstract names.
     fn open(name: &OsStr) -> io::Result<ServiceManager> {
-        let address = match name.as_bytes() {
-            [b'/', ..] => SocketAddr::from_pathname(name)?,
-            #[cfg(target_os = "linux")]
-            [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
-            _ => return Err(io::Error::other("expected an absolute path, or @ and a name")),
-        };
-        let socket = UnixDatagram::unbound()?;
-        socket.set_nonblocking(true)?;
+        let socket = DatagramSender::open(name)?;
         let (watchdog_timeout, is_failing) = (watchdog_timeout(), AtomicBool::new(false));
-        Ok(ServiceManager { socket, address, watchdog_timeout, is_failing })
+        Ok(ServiceManager { socket, watchdog_timeout, is_failing })
     }
 
     /// Shows the progress of loading the data, and extends the start timeout.
@@ -76,8 +63,8 @@ impl ServiceManager {
             Progress::Log { txns, .. } => format!("replaying transaction log: {txns} transactions"),
             Progress::Saving { written } => format!("writing snapshot: {written} bytes"),
         };
-        let extension = NotifyState::ExtendTimeoutUsec(START_EXTENSION_US);
-        self.send(&[NotifyState::Status(&status), extension]);
+        let extension = format!("EXTEND_TIMEOUT_USEC={START_EXTENSION_US}");
+        self.send(&[&format!("STATUS={status}"), &extension]);
     }
 
     /// Reports that the server is ready, and then its mode and liveness until the future is dropped.
@@ -91,14 +78,14 @@ impl ServiceManager {
     }
 
     pub(super) fn report_stopping(&self) {
-        self.send(&[NotifyState::Stopping, NotifyState::Status("shutting down")]);
+        self.send(&["STOPPING=1", "STATUS=shutting down"]);
     }
 
     async fn report_modes(&self, mut modes: watch::Receiver<ServerMode>) {
-        let mut ready = Some(NotifyState::Ready);
+        let mut ready = Some("READY=1");
         loop {
-            let status = NotifyState::Status(describe_mode(*modes.borrow_and_update()));
-            let states: Vec<_> = ready.iter().cloned().chain([status]).collect();
+            let status = format!("STATUS={}", describe_mode(*modes.borrow_and_update()));
+            let states: Vec<_> = ready.into_iter().chain([&*status]).collect();
             if !self.send(&states) {
                 sleep(RESEND_BACKOFF).await;
                 continue;
@@ -124,15 +111,15 @@ impl ServiceManager {
                 // The watchdog is the deadline of this wait.
                 probing.await;
             }
-            self.send(&[NotifyState::Watchdog]);
+            self.send(&["WATCHDOG=1"]);
             sleep(interval).await;
         }
     }
 
     /// Sends one datagram, and returns true on success.
-    fn send(&self, states: &[NotifyState<'_>]) -> bool {
+    fn send(&self, states: &[&str]) -> bool {
         let message: String = states.iter().map(|state| format!("{state}\n")).collect();
-        let sent = self.socket.send_to_addr(message.as_bytes(), &self.address);
+        let sent = self.socket.send(message.as_bytes());
         let was_failing = self.is_failing.swap(sent.is_err(), Ordering::Relaxed);
         if let (Err(error), false) = (&sent, was_failing) {
             tracing::warn!(%error, "failed to notify systemd; check NOTIFY_SOCKET");
@@ -152,7 +139,9 @@ fn watchdog_timeout() -> Option<Duration> {
             return None;
         }
     }
-    sd_notify::watchdog_enabled()
+    let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
+    let is_ours = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
+    number("WATCHDOG_USEC").filter(|_| is_ours).map(Duration::from_micros)
 }
 
 fn describe_mode(mode: ServerMode) -> &'static str {

@@ -21,7 +21,7 @@ pub(crate) use self::budget::MemoryBudget;
 pub(crate) use self::input::{InputBudget, InputPermit};
 pub(crate) use self::limit::configure;
 pub use self::limit::is_limited;
-use self::limit::{GAUGE, LIMIT_BYTES, RssGauge};
+use self::limit::{GAUGE, LIMIT_BYTES};
 pub(crate) use self::output::{OutputBudget, OutputUsage};
 
 const MIB: usize = 1 << 20;
@@ -59,7 +59,7 @@ pub(crate) fn guaranteed_sessions() -> usize {
 #[derive(Debug)]
 pub(crate) struct Memory {
     limit_bytes: usize,
-    gauge: &'static RssGauge,
+    gauge: &'static platform::memory::RssGauge,
     /// Holds the flag that memory is short.
     backpressure: Arc<Backpressure>,
     /// True while memory is exhausted and the connections exceed their guaranteed number.

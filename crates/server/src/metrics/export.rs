@@ -1,7 +1,7 @@
 //! Converts the metrics to families, with the names, types and labels of ZooKeeper's Prometheus
 //! provider.
 
-use rustix::time::{ClockId, clock_gettime};
+use platform::memory::RssGauge;
 
 use super::decimal::approximate;
 use super::family::{Family, Sample};
@@ -77,22 +77,15 @@ fn meaning(gauge: &str) -> &'static str {
     found.map_or("", |(_, meaning)| meaning)
 }
 
-/// The resident memory of the process, on systems that have `/proc`.
+/// The resident memory of the process.
 pub(crate) fn resident_bytes() -> Option<u64> {
-    statm_bytes(1)
-}
-
-fn statm_bytes(field: usize) -> Option<u64> {
-    let statm = std::fs::read_to_string("/proc/self/statm").ok()?;
-    let pages = statm.split(' ').nth(field)?.parse::<u64>().ok()?;
-    Some(pages * rustix::param::page_size() as u64)
+    RssGauge::open().read().map(|it| it.resident_bytes as u64)
 }
 
 /// The standard `process_*` metrics. `started_ms` is the start of the process on the wall clock.
 #[must_use]
 pub fn process_families(started_ms: u64) -> Vec<Family> {
-    let cpu = std::time::Duration::try_from(clock_gettime(ClockId::ProcessCPUTime));
-    let cpu = Sample::Counter(cpu.unwrap_or_default().as_secs_f64());
+    let cpu = Sample::Counter(platform::process::cpu_time().as_secs_f64());
     let files = FileDescriptors::of_process();
     let started = approximate(started_ms) / 1000.0;
     let gauges = [
@@ -102,7 +95,7 @@ pub fn process_families(started_ms: u64) -> Vec<Family> {
         (
             "process_virtual_memory_bytes",
             "Size of the address space.",
-            statm_bytes(0).map(approximate),
+            RssGauge::open().read().map(|it| approximate(it.virtual_bytes as u64)),
         ),
         ("process_resident_memory_bytes", "Resident memory.", resident_bytes().map(approximate)),
     ];

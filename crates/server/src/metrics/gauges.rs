@@ -200,12 +200,8 @@ impl FileDescriptors {
     /// Reads the counts for this process. `open` is 0 if it cannot be determined.
     #[must_use]
     pub fn of_process() -> Self {
-        let open = std::fs::read_dir("/dev/fd").map_or(0, |entries| {
-            // Reading the directory uses one descriptor itself.
-            u64::try_from(entries.count().saturating_sub(1)).unwrap_or(u64::MAX)
-        });
-        let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
-        Self { open, max: limit.current.unwrap_or(u64::MAX) }
+        use platform::process::{open_files, open_files_max};
+        Self { open: open_files().unwrap_or(0), max: open_files_max().unwrap_or(u64::MAX) }
     }
 }
 

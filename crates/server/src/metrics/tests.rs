@@ -217,6 +217,7 @@ fn keys_per_set_are_bounded() {
     assert_eq!(snapshot.summary_set(SummarySet::WritePerNamespace).len(), SET_KEYS_MAX);
 }
 
+#[cfg(unix)]
 #[test]
 fn the_process_has_open_files_and_a_limit() {
     let files = FileDescriptors::of_process();

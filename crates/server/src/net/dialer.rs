@@ -216,16 +216,17 @@ async fn first_success<T, F: Future<Output = io::Result<T>>>(
 mod tests {
     use std::net::Ipv4Addr;
 
-    use tokio::net::{TcpListener, TcpSocket};
+    use tokio::net::TcpListener;
     use tokio::task::LocalSet;
 
     use super::*;
 
     const LONG: Duration = Duration::from_secs(3600);
 
-    /// A port whose accept queue is full drops packets, like a machine that is down.
+    /// On Linux, a port whose accept queue is full drops packets, like a machine that is down.
+    #[cfg(target_os = "linux")]
     async fn black_hole() -> (TcpListener, Vec<TcpStream>) {
-        let socket = TcpSocket::new_v4().unwrap();
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
         socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
         let (listener, mut queued) = (socket.listen(0).unwrap(), Vec::new());
         let address = listener.local_addr().unwrap();
@@ -237,6 +238,7 @@ mod tests {
         (listener, queued)
     }
 
+    #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn an_address_that_drops_packets_does_not_hide_the_next() {
         let (silent, _queued) = black_hole().await;
@@ -249,6 +251,7 @@ mod tests {
     }
 
     /// C-099
+    #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn a_member_is_reached_at_its_only_working_endpoint() {
         let (silent, _queued) = black_hole().await;

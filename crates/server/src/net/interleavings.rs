@@ -7,9 +7,9 @@ mod gate;
 
 use std::cell::OnceCell;
 use std::io::{self, ErrorKind};
+use std::net::Shutdown;
 use std::sync::Arc;
 
-use rustix::net::Shutdown;
 use shuttle::scheduler::RandomScheduler;
 use shuttle::sync::mpsc::{Receiver, Sender, channel};
 use shuttle::sync::{Mutex, atomic};

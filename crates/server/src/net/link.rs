@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
+use std::net::Shutdown;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -14,7 +15,6 @@ use bytes::BytesMut;
 use node::zab::Packet;
 use node::{Entry, LogPosition, PeerMessage};
 use parking_lot::{Condvar, Mutex};
-use rustix::net::Shutdown;
 use storage::LogCursor;
 use tokio::sync::Notify;
 use tokio::time::timeout;

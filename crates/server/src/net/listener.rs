@@ -6,7 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::time::Duration;
 
-use tokio::net::{TcpListener, TcpSocket};
+pub(crate) use platform::socket::listen as bind_to;
+use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, spawn_local};
 use tokio::time::{sleep, timeout};
@@ -34,17 +35,6 @@ pub(crate) fn listen_everywhere(port: u16, backlog: u32) -> io::Result<TcpListen
         }
         bound => bound,
     }
-}
-
-pub(crate) fn bind_to(address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
-    let socket = if address.is_ipv6() { TcpSocket::new_v6() } else { TcpSocket::new_v4() }?;
-    if address.is_ipv6() {
-        // As in Java, accept IPv4 clients regardless of `net.ipv6.bindv6only`.
-        rustix::net::sockopt::set_ipv6_v6only(&socket, false)?;
-    }
-    socket.set_reuseaddr(true)?;
-    socket.bind(address)?;
-    socket.listen(backlog)
 }
 
 /// Accepts peers until shutdown, and runs `handshake` on each connection in a task of its own. A
@@ -114,9 +104,12 @@ impl ConnectionTasks {
     }
 }
 
+/// macOS has only one loopback address.
 #[cfg(test)]
+#[cfg(not(target_os = "macos"))]
 mod tests {
     use bytes::BytesMut;
+    use tokio::net::TcpSocket;
     use tokio::task::LocalSet;
 
     use super::*;

@@ -3,11 +3,11 @@
 //! Replies and watch events share one buffer, so the client receives them in the order in which
 //! they were appended. Unsent bytes count against the `OutputBudget`.
 
+use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::Instant;
 
 use node::WideReplies;
-use rustix::net::Shutdown;
 
 use crate::memory::{OutputBudget, OutputUsage};
 use crate::metrics::Recorder;

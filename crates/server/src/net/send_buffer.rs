@@ -1,8 +1,7 @@
 //! The send buffer of client connections and peer links.
 
 use std::io::{self, ErrorKind};
-
-use rustix::net::Shutdown;
+use std::net::Shutdown;
 
 /// The sending side of a connection: a `Transport`, or a fake in tests.
 pub(crate) trait Socket {

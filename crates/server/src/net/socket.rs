@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
-use rustix::net::{RecvFlags, recv, sockopt};
+use platform::socket::{enable_keepalive, receive, set_keepalive};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
@@ -14,19 +14,18 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Registers a client's socket with the current thread's runtime.
 pub(crate) fn for_client(socket: std::net::TcpStream, keep_alive: bool) -> io::Result<TcpStream> {
     socket.set_nodelay(true)?;
+    let socket = TcpStream::from_std(socket)?;
     if keep_alive {
-        sockopt::set_socket_keepalive(&socket, true)?;
+        enable_keepalive(&socket)?;
     }
-    TcpStream::from_std(socket)
+    Ok(socket)
 }
 
 /// Sets the options of a connection between members.
 pub(super) fn for_peer(socket: TcpStream) -> io::Result<TcpStream> {
     // A second small packet must not wait 40 ms for the first one's ACK.
     socket.set_nodelay(true)?;
-    sockopt::set_socket_keepalive(&socket, true)?;
-    sockopt::set_tcp_keepidle(&socket, KEEPALIVE_IDLE)?;
-    sockopt::set_tcp_keepintvl(&socket, KEEPALIVE_INTERVAL)?;
+    set_keepalive(&socket, KEEPALIVE_IDLE, KEEPALIVE_INTERVAL)?;
     Ok(socket)
 }
 
@@ -36,7 +35,7 @@ pub(super) fn try_read(socket: &TcpStream, buffer: &mut [u8]) -> io::Result<usiz
     // which saves the system call that would find the socket empty.
     let mut short_read = None;
     let read = socket.try_io(Interest::READABLE, || {
-        let (len, _) = recv(socket, &mut *buffer, RecvFlags::empty())?;
+        let len = receive(socket, buffer)?;
         if len == 0 || len == buffer.len() {
             return Ok(len);
         }

@@ -2,10 +2,10 @@
 
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
+use std::net::Shutdown;
 use std::task::{Context, Poll, ready};
 
 use bytes::BytesMut;
-use rustix::net::{Shutdown, sockopt};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
@@ -42,7 +42,7 @@ impl Transport {
 
     /// Limits how long sent data may remain unacknowledged before the connection fails.
     pub(crate) fn set_user_timeout(&self, timeout_ms: u32) -> io::Result<()> {
-        Ok(sockopt::set_tcp_user_timeout(self.socket(), timeout_ms)?)
+        platform::socket::set_user_timeout(self.socket(), timeout_ms)
     }
 
     /// Reads without blocking. Returns 0 at the end of the stream.
@@ -107,7 +107,7 @@ impl Transport {
     /// The number of bytes that can be read without blocking.
     pub(crate) fn bytes_available(&self) -> u64 {
         match self {
-            Transport::Plain(socket) => rustix::io::ioctl_fionread(socket).unwrap_or(0),
+            Transport::Plain(socket) => platform::socket::bytes_available(socket),
             Transport::Tls(stream) => stream.buffered_bytes() as u64,
         }
     }
@@ -142,8 +142,7 @@ impl Socket for Transport {
         if let Some(stream) = self.tls() {
             stream.notify_close();
         }
-        // This fails only if the connection is already closed.
-        let _ = rustix::net::shutdown(self.socket(), how);
+        platform::socket::shutdown(self.socket(), how);
     }
 }
 
@@ -156,7 +155,7 @@ pub(super) mod tests {
 
     impl Transport {
         pub(crate) fn has_keepalive(&self) -> bool {
-            sockopt::socket_keepalive(self.socket()).unwrap()
+            platform::socket::has_keepalive(self.socket())
         }
     }
 

@@ -7,7 +7,9 @@ use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use super::process_paths::{is_same_file, open_as};
+use platform::file::FileId;
+use platform::process::Process;
+
 use super::{DirectoryOptions, Layout};
 use crate::error::Error;
 
@@ -15,8 +17,6 @@ use crate::error::Error;
 const PID_FILE: &str = "zookeeper_server.pid";
 /// Appears in the command line of every Java server.
 const JAVA_PACKAGE: &str = "org.apache.zookeeper.server.";
-/// The access mode bits of `flags` in fdinfo. 0 means read-only.
-const ACCESS_MODE: u32 = 0o3;
 /// The most that is read of another server's configuration.
 const CONFIG_BYTES_MAX: u64 = 1 << 20;
 
@@ -32,9 +32,9 @@ impl JavaProcess {
     #[must_use]
     pub fn find(options: &DirectoryOptions) -> Option<JavaProcess> {
         let dirs = existing_dirs(&Layout::new(&options.data_dir, &options.data_log_dir));
-        let is_jvm = |pid| name(pid) == "java";
+        let is_jvm = |pid| Process(pid).name() == "java";
         let users = other_pids().filter(|&pid| {
-            uses_dirs(pid, &dirs) || is_jvm(pid) && has_file_open_for_writing(pid, &dirs)
+            uses_dirs(pid, &dirs) || is_jvm(pid) && Process(pid).is_writing_in(&dirs)
         });
         // A wrapper such as `sudo` has the same arguments, but not the same environment.
         let pid = users.chain(pid_in_file(options, &dirs)).min_by_key(|&pid| !is_jvm(pid))?;
@@ -44,7 +44,7 @@ impl JavaProcess {
     /// The arguments after the program's name.
     #[must_use]
     pub fn arguments(&self) -> Vec<String> {
-        arguments(self.pid).into_iter().skip(1).collect()
+        Process(self.pid).arguments().into_iter().skip(1).collect()
     }
 
     /// The environment with which the process was started.
@@ -52,16 +52,13 @@ impl JavaProcess {
     /// # Errors
     /// Returns an error if the process is another user's.
     pub fn environment(&self) -> io::Result<BTreeMap<String, String>> {
-        let bytes = fs::read(format!("/proc/{}/environ", self.pid))?;
-        let text = String::from_utf8_lossy(&bytes);
-        let pairs = text.split('\0').filter_map(|entry| entry.split_once('='));
-        Ok(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
+        Process(self.pid).environment()
     }
 
     /// The major version in the `release` file of its JDK. That is 1 up to Java 8.
     #[must_use]
     pub fn major_version(&self) -> Option<u32> {
-        let program = fs::read_link(format!("/proc/{}/exe", self.pid)).ok()?;
+        let program = Process(self.pid).program()?;
         let release = self.read_file(&program.parent()?.with_file_name("release")).ok()?;
         let release = String::from_utf8_lossy(&release);
         let version = release.lines().find_map(|line| line.strip_prefix("JAVA_VERSION=\""))?;
@@ -71,8 +68,7 @@ impl JavaProcess {
     /// True if glibc has loaded no locale for the process, whichever its variables name.
     #[must_use]
     pub fn lacks_locale(&self) -> bool {
-        let maps = fs::read_to_string(format!("/proc/{}/maps", self.pid));
-        maps.is_ok_and(|maps| !maps.contains("/locale/") && !maps.contains("musl"))
+        Process(self.pid).lacks_locale()
     }
 
     /// Reads a configuration file at the path by which the process knows it.
@@ -81,7 +77,7 @@ impl JavaProcess {
     /// Returns an error if the file cannot be reached or read.
     pub fn read_file(&self, path: &Path) -> io::Result<Vec<u8>> {
         let unreachable = || io::Error::new(io::ErrorKind::NotFound, "missing, or another user's");
-        let file = open_as(self.pid, path).ok_or_else(unreachable)?;
+        let file = Process(self.pid).open(path).ok_or_else(unreachable)?;
         let mut bytes = Vec::new();
         file.take(CONFIG_BYTES_MAX).read_to_end(&mut bytes)?;
         Ok(bytes)
@@ -97,13 +93,14 @@ pub(super) fn check_not_in_use(layout: &Layout, options: &DirectoryOptions) -> R
         return Ok(());
     }
     for pid in other_pids() {
+        // A reader, such as a backup tool, is no reason to refuse the start.
         let holder = match () {
-            () if has_file_open_for_writing(pid, &dirs) => "has files open in it",
+            () if Process(pid).is_writing_in(&dirs) => "has files open in it",
             () if uses_dirs(pid, &dirs) => "was started with it",
             () => continue,
         };
         let path = layout.snap_dir.clone();
-        let holder = format!("process {pid} ({}), which {holder}", name(pid));
+        let holder = format!("process {pid} ({}), which {holder}", Process(pid).name());
         return Err(Error::InUse { path, holder });
     }
     Ok(())
@@ -125,7 +122,7 @@ fn pid_in_file(options: &DirectoryOptions, dirs: &[PathBuf]) -> Option<u32> {
     // The process id may have been reused, for example by a server with another directory. It may
     // also be this process's own, just written by a start script.
     let is_elsewhere = !data_dirs(pid).is_empty() && !uses_dirs(pid, dirs);
-    (!own_pids().contains(&pid) && main_class(&arguments(pid)).is_some() && !is_elsewhere)
+    (!own_pids().contains(&pid) && main_class(&Process(pid).arguments()).is_some() && !is_elsewhere)
         .then_some(pid)
 }
 
@@ -140,7 +137,7 @@ fn check_pid_file(options: &DirectoryOptions, dirs: &[PathBuf]) -> Result<(), Er
 /// This process and its ancestors. A start script's command line may look like a Java server's.
 fn own_pids() -> Vec<u32> {
     let mut own_pids = vec![std::process::id()];
-    while let Some(parent) = own_pids.last().and_then(|pid| parent(*pid)) {
+    while let Some(parent) = own_pids.last().and_then(|pid| Process(*pid).parent()) {
         own_pids.push(parent);
     }
     own_pids
@@ -149,38 +146,7 @@ fn own_pids() -> Vec<u32> {
 /// All processes except this one and its ancestors.
 fn other_pids() -> impl Iterator<Item = u32> {
     let own_pids = own_pids();
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries
-        .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-        .filter(move |pid| !own_pids.contains(pid))
-}
-
-fn parent(pid: u32) -> Option<u32> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    let parent = status.lines().find_map(|line| line.strip_prefix("PPid:"))?;
-    parent.trim().parse().ok().filter(|parent| *parent != 0)
-}
-
-fn has_file_open_for_writing(pid: u32, dirs: &[PathBuf]) -> bool {
-    let entries = fs::read_dir(format!("/proc/{pid}/fd"));
-    entries.into_iter().flatten().flatten().any(|entry| {
-        let target = fs::read_link(entry.path()).unwrap_or_default();
-        // Look here first: the process may have files open on a mount that hangs.
-        let mut own =
-            dirs.iter().filter_map(|dir| fs::metadata(dir.join(target.file_name()?)).ok());
-        let is_open = |own: fs::Metadata| {
-            fs::metadata(entry.path()).is_ok_and(|open| own.is_file() && is_same_file(&own, &open))
-        };
-        own.any(is_open) && is_open_for_writing(pid, &entry.file_name().to_string_lossy())
-    })
-}
-
-/// A reader, such as a backup tool, is no reason to refuse the start.
-fn is_open_for_writing(pid: u32, fd: &str) -> bool {
-    let info = fs::read_to_string(format!("/proc/{pid}/fdinfo/{fd}")).unwrap_or_default();
-    let flags = info.lines().find_map(|line| line.strip_prefix("flags:"));
-    let flags = flags.and_then(|octal| u32::from_str_radix(octal.trim(), 8).ok());
-    flags.is_some_and(|flags| flags & ACCESS_MODE != 0)
+    Process::ids().filter(move |pid| !own_pids.contains(pid))
 }
 
 /// True if the process is a Java server whose arguments or configuration name one of `dirs`. An
@@ -188,15 +154,15 @@ fn is_open_for_writing(pid: u32, fd: &str) -> bool {
 fn uses_dirs(pid: u32, dirs: &[PathBuf]) -> bool {
     data_dirs(pid).iter().any(|data_dir| {
         let layout = Layout::new(data_dir, Path::new(""));
-        let used = open_as(pid, &layout.snap_dir).and_then(|dir| dir.metadata().ok());
-        let mut own = dirs.iter().filter_map(|dir| fs::metadata(dir).ok());
-        used.is_some_and(|used| own.any(|own| is_same_file(&own, &used)))
+        let used = Process(pid).open(&layout.snap_dir).and_then(|dir| FileId::of(&dir).ok());
+        let mut own = dirs.iter().filter_map(|dir| FileId::at(dir).ok());
+        used.is_some_and(|used| own.any(|own| own == used))
     })
 }
 
 /// The data directories that a Java server's arguments or configuration name, as it sees them.
 fn data_dirs(pid: u32) -> Vec<PathBuf> {
-    let arguments = arguments(pid);
+    let arguments = Process(pid).arguments();
     let Some(main) = main_class(&arguments) else {
         return Vec::new();
     };
@@ -224,15 +190,4 @@ fn configured_dirs(pid: u32, path: &Path) -> Vec<PathBuf> {
 fn main_class(arguments: &[String]) -> Option<usize> {
     let main = arguments.iter().position(|argument| argument.starts_with(JAVA_PACKAGE))?;
     (!arguments[..main].iter().any(|argument| argument == "server")).then_some(main)
-}
-
-fn arguments(pid: u32) -> Vec<String> {
-    let bytes = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-    let text = String::from_utf8_lossy(&bytes);
-    text.split_terminator('\0').map(str::to_owned).collect()
-}
-
-fn name(pid: u32) -> String {
-    let name = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
-    name.trim().to_owned()
 }

@@ -2,9 +2,10 @@
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
+
+use platform::file::{is_at, is_in_lock_table};
 
 use crate::error::Error;
 
@@ -17,8 +18,8 @@ pub const LOCK_FILE: &str = "rookeeper.lock";
 /// it, because the directory may not be a server's at all.
 ///
 /// Locking needs no more permissions than Java does. Another user's lock file is locked without
-/// being written, and a filesystem without locks is used unlocked. The directory itself is locked
-/// too, which works even if the file is unreadable.
+/// being written, and a filesystem without locks is used unlocked. On Unix the directory itself is
+/// locked too, which works even if the file is unreadable.
 #[derive(Debug)]
 pub(super) struct Lock {
     file: Option<File>,
@@ -100,7 +101,7 @@ fn lock_file(dir: &Path, path: &Path) -> Result<(Option<File>, bool), Error> {
             Err(TryLockError::Error(_)) => return Ok((None, is_new)),
         }
         // Its creator may have removed it since it was opened; the lock would then protect nothing.
-        if is_at(&file, path).map_err(Error::io("read", path))? {
+        if is_at(&file, path) {
             return Ok((Some(file), is_new));
         }
     }
@@ -118,15 +119,6 @@ pub(super) fn is_held(dir: &Path) -> bool {
     is_in_lock_table(&path) || File::open(&path).is_ok_and(is_locked)
 }
 
-/// True if the kernel lists a lock on the file, as `MAJOR:MINOR:INODE`.
-fn is_in_lock_table(path: &Path) -> bool {
-    let (Ok(file), Ok(table)) = (fs::metadata(path), fs::read_to_string("/proc/locks")) else {
-        return false;
-    };
-    let (major, minor) = (libc::major(file.dev()), libc::minor(file.dev()));
-    table.contains(&format!(" {major:02x}:{minor:02x}:{} ", file.ino()))
-}
-
 /// Returns the file, and whether this call created it.
 fn open(path: &Path) -> io::Result<(File, bool)> {
     let mut options = OpenOptions::new();
@@ -140,16 +132,6 @@ fn open(path: &Path) -> io::Result<(File, bool)> {
         opened => opened,
     }
     .map(|file| (file, false))
-}
-
-/// True if `path` still refers to `file`.
-fn is_at(file: &File, path: &Path) -> io::Result<bool> {
-    let opened = file.metadata()?;
-    match fs::metadata(path) {
-        Ok(found) => Ok((found.dev(), found.ino()) == (opened.dev(), opened.ino())),
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(false),
-        Err(e) => Err(e),
-    }
 }
 
 fn in_use_error(dir: &Path, file: Option<&File>) -> Error {

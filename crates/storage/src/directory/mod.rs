@@ -6,7 +6,6 @@ mod file_check;
 mod java_process;
 mod layout;
 mod lock;
-mod process_paths;
 mod quarantine;
 mod restoring;
 mod standalone;

@@ -324,7 +324,7 @@ impl State {
 }
 
 fn eio() -> io::Error {
-    const EIO: i32 = 5;
+    const EIO: i32 = if platform::IS_WINDOWS { 1117 } else { 5 };
     io::Error::from_raw_os_error(EIO)
 }
 

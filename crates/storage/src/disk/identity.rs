@@ -1,8 +1,9 @@
 //! Tells a file from its copies.
 
-use std::fs::Metadata;
-use std::os::unix::fs::MetadataExt;
+use std::fs::File;
 use std::time::UNIX_EPOCH;
+
+use platform::file::FileId;
 
 /// What a file keeps through writes, renames, `chown` and remounts, and a copy does not. The device
 /// number is left out, because it changes when a volume is attached again.
@@ -15,10 +16,13 @@ pub struct FileIdentity {
 }
 
 impl FileIdentity {
-    pub(super) fn of(metadata: &Metadata) -> FileIdentity {
-        let birth = metadata.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+    pub(super) fn of(file: &File) -> Option<FileIdentity> {
+        let metadata = file.metadata().ok()?;
+        // Windows passes a creation time on to the next file of that name, and Wine invents one.
+        let birth = metadata.created().ok().filter(|_| !platform::IS_WINDOWS);
+        let birth = birth.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
         let birth_ns = birth.and_then(|since| u64::try_from(since.as_nanos()).ok());
-        FileIdentity { inode: metadata.ino(), birth_ns: birth_ns.unwrap_or(0) }
+        Some(FileIdentity { inode: FileId::of(file).ok()?.inode, birth_ns: birth_ns.unwrap_or(0) })
     }
 
     /// True if this is another file than `original`. The creation time decides where both have one:

@@ -8,16 +8,12 @@ use std::path::Path;
 #[cfg(any(test, feature = "fakes"))]
 pub mod fake;
 mod identity;
-mod inode;
 mod overlay;
 mod real;
 mod stream;
 mod with_history;
-#[cfg(target_os = "linux")]
-mod writeback;
 
 pub use identity::FileIdentity;
-pub(crate) use inode::is_at;
 pub use overlay::OverlayDisk;
 pub use real::RealDisk;
 pub(crate) use stream::{FileSink, FileSource};

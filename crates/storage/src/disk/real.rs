@@ -2,9 +2,9 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
-use std::sync::Once;
+
+use platform::file;
 
 use super::{Access, Disk, DiskFile, DiskSpace, Entry, FileIdentity};
 use crate::file_name::FileName;
@@ -53,27 +53,12 @@ impl Disk for RealDisk {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        static WARNING: Once = Once::new();
-        match File::open(dir)?.sync_all() {
-            // Some shared folders cannot fsync a directory. Java never tries (C-132).
-            Err(error) if error.raw_os_error() == Some(libc::EINVAL) => {
-                WARNING.call_once(|| {
-                    tracing::warn!(
-                        path = %dir.display(),
-                        "the file system cannot fsync a directory; a power loss may lose new files"
-                    );
-                });
-                Ok(())
-            }
-            synced => synced,
-        }
+        file::sync_dir(dir)
     }
 
     fn space(&self, dir: &Path) -> Option<DiskSpace> {
-        // Some virtual file systems report no blocks at all.
-        let stat = rustix::fs::statvfs(dir).ok().filter(|stat| stat.f_blocks > 0)?;
-        let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
-        Some(DiskSpace { free_bytes: bytes(stat.f_bavail), total_bytes: bytes(stat.f_blocks) })
+        let [free_bytes, total_bytes] = file::free_and_total_bytes(dir)?;
+        Some(DiskSpace { free_bytes, total_bytes })
     }
 }
 
@@ -103,22 +88,15 @@ impl DiskFile for RealFile {
     }
 
     fn used_bytes(&self) -> io::Result<u64> {
-        let metadata = self.0.metadata()?;
-        // Some virtual file systems report no blocks at all.
-        Ok(if metadata.blocks() == 0 { metadata.len() } else { metadata.blocks() * 512 })
+        Ok(file::used_bytes(&self.0.metadata()?))
     }
 
     fn read_at(&self, into: &mut [u8], offset: u64) -> io::Result<usize> {
-        loop {
-            match self.0.read_at(into, offset) {
-                Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
-                result => return result,
-            }
-        }
+        file::read_at(&self.0, into, offset)
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.0.write_all_at(bytes, offset)
+        file::write_all_at(&self.0, bytes, offset)
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
@@ -126,19 +104,18 @@ impl DiskFile for RealFile {
     }
 
     fn identity(&self) -> Option<FileIdentity> {
-        self.0.metadata().ok().as_ref().map(FileIdentity::of)
+        FileIdentity::of(&self.0)
     }
 
-    #[cfg(target_os = "linux")]
     fn begin_writeback(&self) {
-        super::writeback::begin(&self.0);
+        file::begin_writeback(&self.0);
     }
 
     fn is_at(&self, path: &Path) -> bool {
-        super::is_at(&self.0, path)
+        file::is_at(&self.0, path)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        file::sync_data(&self.0)
     }
 }

@@ -286,7 +286,7 @@ fn labels_are_unique_and_refusals_name_file_and_remedy() {
     let refused = start(&fixture(Case::LogChecksum).disk(), &RecoveryOptions::default());
     let reported = refused.map(|_| ()).unwrap_err().to_string();
     for part in ["/data/version-2/log.1", "offset 16", "zxid 0x0", "restore", "[log-checksum]"] {
-        assert!(reported.contains(part), "{reported}");
+        assert!(reported.replace('\\', "/").contains(part), "{reported}");
     }
 }
 
@@ -413,7 +413,7 @@ fn unmounted_log_disk_is_detected() {
     }
     let refused = recover().map(|_| ()).unwrap_err().to_string();
     for part in ["/logs/version-2/log.2", "mount", "[log-absent]"] {
-        assert!(refused.contains(part), "{refused}");
+        assert!(refused.replace('\\', "/").contains(part), "{refused}");
     }
     disk.remove(&at("rookeeper.synced")).unwrap();
     assert_eq!(recover().unwrap().tree.last_zxid(), Zxid(0));

@@ -140,9 +140,13 @@ impl WritersFile {
             if let Some(old) = old {
                 self.copy_lines(old, &*new, floor)?;
             }
-            let end = new.length()?;
-            self.disk.rename(&unfinished, &self.path)?;
-            Ok((new, end))
+            new.length().map(|end| (new, end))
+        });
+        let written = written.and_then(|new| {
+            // Some file systems of Windows cannot replace an open file.
+            self.file.take_if(|_| existing.is_some());
+            drop(existing);
+            self.disk.rename(&unfinished, &self.path).map(|()| new)
         });
         if written.is_err() {
             // The first error is the one to report.

@@ -1,11 +1,10 @@
 //! Writes an archive, from a data directory or from a downloaded snapshot.
 
-use std::fs::File;
 use std::io::{self, BufReader, BufWriter, IsTerminal, Seek, Write};
-use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
+use platform::file::{NewFile, parent};
 use storage::BackupFiles;
 
 use super::Result;
@@ -14,7 +13,6 @@ use super::installation::Members;
 use super::manifest::{FORMAT, HexZxid, Manifest};
 use super::pacer::{Paced, Pacer};
 use super::source::{Source, Synced};
-use crate::new_file::{NewFile, parent};
 use crate::progress::Progress;
 use crate::terminal::eprint_line;
 
@@ -114,7 +112,7 @@ impl Output {
     fn write(&self, manifest: &Manifest, selected: BackupFiles, pacer: &Pacer) -> Result<String> {
         let Output::File { path, overwrite } = self else {
             // `Stdout` itself would flush at every newline byte.
-            let out = io::stdout().as_fd().try_clone_to_owned().map(File::from);
+            let out = platform::terminal::duplicate(&io::stdout());
             out.and_then(|out| write_archive(out, manifest, selected, pacer))
                 .map_err(|error| format!("cannot write to standard output: {error}"))?;
             return Ok("the archive".into());

@@ -73,8 +73,8 @@ pub(super) struct Installation {
 impl Installation {
     /// A data directory on this host.
     pub(super) fn local(data_dir: &Path, members: Option<Members>) -> Installation {
-        let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
-        let place = data_dir.canonicalize().unwrap_or_else(|_| data_dir.to_owned());
+        let host = platform::host::name();
+        let place = platform::file::resolve(data_dir).unwrap_or_else(|_| data_dir.to_owned());
         Installation { host: Some(host), place: place.display().to_string(), members }
     }
 

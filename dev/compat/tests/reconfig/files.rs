@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use compat::ensemble::{Change, Config, Ensemble, Id};
@@ -105,19 +106,20 @@ fn new_dynamic_files_lie_beside_zoo_cfg() -> Result<()> {
     Ok(())
 }
 
-/// A directory in the place of the temporary file makes the rewrite fail, as a read-only mount
-/// does.
+/// A directory in the place of the file makes the rewrite fail, as a read-only mount does.
 #[test]
 fn a_server_serves_on_if_it_cannot_rewrite_zoo_cfg() -> Result<()> {
     let mut ensemble = Ensemble::dynamic(&[]).start()?;
     ensemble.configure(1, &ensemble.voters(&[1]))?;
     let path = ensemble.folder(1).join("zoo.cfg");
-    let before = fs::read_to_string(&path)?;
-    fs::create_dir_all(ensemble.folder(1).join("zoo.cfg.tmp/occupied"))?;
     ensemble.spawn(1, &Kind::under_test())?;
+    compat::wait_until("the first rewrite", Duration::from_secs(30), || {
+        Ok(fs::read_to_string(&path)?.contains("dynamicConfigFile"))
+    })?;
+    fs::remove_file(&path)?;
+    fs::create_dir(&path)?;
     let config = ensemble.reconfig(1, &Change::add(&[ensemble.observer(2)]))?;
     assert_eq!(ensemble.config(1)?, config);
-    ensemble[1].wait_for_log("zoo.cfg.tmp")?;
-    assert_eq!(fs::read_to_string(&path)?, before);
+    ensemble[1].wait_for_log("cannot store the configuration")?;
     Ok(())
 }

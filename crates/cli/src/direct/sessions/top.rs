@@ -4,8 +4,8 @@ use std::cell::Cell;
 use std::num::{NonZeroU64, NonZeroUsize};
 
 use ops::sessions::{Order, SessionRow, Survey, Surveyor};
+use platform::signal::{Listener, Signal};
 use serde_json::json;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tools::{CommandError, CommandResult, print_line};
 
@@ -47,9 +47,9 @@ struct Live {
 
 impl Top {
     pub(in crate::direct) async fn run(mut self) -> CommandResult<u8> {
-        let listen = |kind| signal(kind).map_err(CommandError::unavailable);
+        let listen = |signal| Listener::new(signal).map_err(CommandError::unavailable);
         let (mut interrupt, mut terminate) =
-            (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
+            (listen(Signal::Interrupt)?, listen(Signal::Terminate)?);
         let (keys, pressed) = mpsc::channel(1);
         let live = Live {
             surveyor: new_surveyor(&self.options.connection)?,
@@ -62,8 +62,8 @@ impl Top {
         let result = tokio::select! {
             result = self.show_views(&live) => result,
             () = handle_keys(pressed, &live.order) => Ok(()),
-            _ = interrupt.recv() => Ok(()),
-            _ = terminate.recv() => Ok(()),
+            () = interrupt.recv() => Ok(()),
+            () = terminate.recv() => Ok(()),
         };
         live.surveyor.finish().await;
         result.map(|()| live.exit_code.get())

@@ -74,8 +74,7 @@ fn detect_format(path: &Path, text: &str, warnings: &mut Vec<String>) -> Option<
 
 /// True for standard input and for a shell's process substitution.
 fn is_stream(path: &Path) -> bool {
-    path == Path::new("-")
-        || ["/dev/stdin", "/dev/fd", "/proc/self/fd"].iter().any(|it| path.starts_with(it))
+    path == Path::new("-") || platform::file::is_descriptor(path)
 }
 
 /// Parses a text without nesting. `key: value` is valid in both formats. It is YAML in a stream,

@@ -1,6 +1,6 @@
 //! The job that writes a verified archive, and then deletes the oldest.
 
-use std::fs::{self, File};
+use std::fs;
 use std::process::{ExitCode, Stdio};
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ pub(super) fn run(system: &System<'_>, keep: usize, retry_seconds: u32) -> Resul
     let result = download(system, &release, &path, retry_seconds)
         .and_then(|()| at(&path, fs::rename(&path, format!("{VOLUME}/{name}"))));
     result.and(remove_dir(&unfinished))?;
-    at(VOLUME, File::open(VOLUME).and_then(|dir| dir.sync_all()))?;
+    at(VOLUME, platform::file::sync_dir(VOLUME.as_ref()))?;
     log(&format!("wrote {name}"));
     for old in select_expired(&release.name, at(VOLUME, system.list(VOLUME))?, &name, keep) {
         at(&old, fs::remove_file(format!("{VOLUME}/{old}")))?;

@@ -1,8 +1,7 @@
 //! A pod's variables, and its files outside the data volume. `/tmp` outlasts the container.
 
-use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
+use std::io::{self};
 use std::path::Path;
 
 use crate::Result;
@@ -68,16 +67,11 @@ pub(super) fn set_problem(problem: Option<&str>) -> Result {
 pub(super) fn write_key_stores() -> Result {
     for name in ["client", "quorum"] {
         let key = format!("/tls/{name}/tls.key");
-        // Several processes of a pod can do this at once.
-        let new = format!("/tmp/{name}.{}", std::process::id());
         let write = || {
             // The kubelet replaces a Secret by changing one link, so both are read from its target.
             let key = fs::canonicalize(&key)?;
             let parts = [fs::read(&key)?, fs::read(key.with_file_name("tls.crt"))?];
-            let mut file =
-                File::options().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-            file.write_all(&parts.join(&b'\n'))?;
-            fs::rename(&new, format!("/tmp/{name}.pem"))
+            platform::file::replace(format!("/tmp/{name}.pem").as_ref(), 0o600, &parts.join(&b'\n'))
         };
         if Path::new(&key).exists() {
             at(&key, write())?;

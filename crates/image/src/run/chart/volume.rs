@@ -1,9 +1,10 @@
 //! The files on a pod's data volume. One that cannot be read is an error, and never counts as absent.
 
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
+use platform::file::{replace, sync_dir};
 use storage::{Layout, RealDisk};
 
 use super::pod::{self, at};
@@ -63,16 +64,13 @@ pub(super) fn write(path: &str, text: &str) -> io::Result<()> {
         return Ok(());
     }
     fs::create_dir_all(parent(path))?;
-    let new = format!("{path}.new");
-    let mut file = File::create(&new)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    rename(&new, path)
+    replace(path.as_ref(), 0o666, text.as_bytes())?;
+    sync_dir("/data".as_ref())
 }
 
 fn rename(from: &str, to: &str) -> io::Result<()> {
     fs::rename(from, to)?;
-    [parent(to), "/data"].iter().try_for_each(|dir| File::open(dir)?.sync_all())
+    [parent(to), "/data"].iter().try_for_each(|dir| sync_dir(dir.as_ref()))
 }
 
 pub(super) fn remove_dir(dir: &str) -> Result {

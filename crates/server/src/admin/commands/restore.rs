@@ -2,12 +2,12 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
 use base::Zxid;
+use platform::file::{free_and_total_bytes, parent, write_options};
 use serde_json::json;
 use storage::Layout;
 use tokio::task::spawn_blocking;
@@ -46,8 +46,8 @@ struct Spool {
 
 impl Spool {
     fn create(path: PathBuf) -> io::Result<Spool> {
-        let mut options = File::options();
-        options.read(true).write(true).create(true).truncate(true).mode(0o600);
+        let mut options = write_options(0o600);
+        options.read(true).create(true).truncate(true);
         Ok(Spool { file: options.open(&path)?, path })
     }
 }
@@ -109,8 +109,7 @@ async fn receive(
 ) -> Result<Arc<Spool>, Refusal> {
     let failed = |error: io::Error| Refusal::internal(format!("cannot store the body: {error}"));
     let spool = Arc::new(Spool::create(path).map_err(failed)?);
-    let space = rustix::fs::fstatvfs(&spool.file).map_err(|error| failed(error.into()))?;
-    let free_bytes = space.f_bavail.saturating_mul(space.f_frsize);
+    let free_bytes = free_and_total_bytes(parent(&spool.path)).map_or(u64::MAX, |[free, _]| free);
     while let Some(chunk) = request.next_chunk(bytes_max.min(free_bytes / 2)).await? {
         let spool = spool.clone();
         let written = spawn_blocking(move || (&spool.file).write_all(&chunk)).await;

@@ -3,12 +3,13 @@
 //! Until then it has no name (`O_TMPFILE`). On file systems without that, such as NFS, it has a
 //! temporary name and is locked, and the next file in its directory removes unlocked leftovers.
 
-use std::fs::{self, File, Permissions};
-use std::io;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use tempfile::{Builder, TempPath};
+
+use super::{is_at, parent, sync_dir, write_options};
 
 /// The prefix of temporary names. No server takes such a file for its data.
 const UNFINISHED: &str = ".rookeeper-unfinished.";
@@ -34,12 +35,12 @@ impl NewFile {
     }
 
     fn create_named(path: &Path, mode: u32) -> io::Result<NewFile> {
-        let mut builder = Builder::new();
-        builder.prefix(UNFINISHED).permissions(Permissions::from_mode(mode));
+        let create = |path: &Path| write_options(mode).read(true).create_new(true).open(path);
         loop {
-            let (file, temporary) = builder.tempfile_in(parent(path))?.into_parts();
+            let created = Builder::new().prefix(UNFINISHED).make_in(parent(path), create)?;
+            let (file, temporary) = created.into_parts();
             // Another process may have removed it as a leftover before it was locked.
-            if file.lock().is_err() || file.metadata()?.nlink() > 0 {
+            if file.lock().is_err() || is_at(&file, &temporary) {
                 return Ok(NewFile { file, temporary: Some(temporary), path: path.to_owned() });
             }
         }
@@ -58,12 +59,17 @@ impl NewFile {
     pub fn publish(self, overwrite: bool) -> io::Result<()> {
         let NewFile { file, temporary, path } = self;
         file.sync_all()?;
+        if cfg!(windows) {
+            // A lock would keep readers out. A failure means that there is none.
+            let _ = file.unlock();
+        }
         match temporary {
-            Some(temporary) if overwrite => temporary.persist(&path)?,
+            // Unlike `persist`, this replaces an open file on Windows.
+            Some(temporary) if overwrite => fs::rename(&temporary, &path)?,
             Some(temporary) => temporary.persist_noclobber(&path)?,
             None => match unnamed::link(&file, &path) {
                 // A link cannot replace a file.
-                Err(error) if overwrite && error.kind() == io::ErrorKind::AlreadyExists => {
+                Err(error) if overwrite && error.kind() == ErrorKind::AlreadyExists => {
                     let link = |temporary: &Path| unnamed::link(&file, temporary);
                     let linked = Builder::new().prefix(UNFINISHED).make_in(parent(&path), link)?;
                     linked.into_temp_path().persist(&path)?;
@@ -71,16 +77,73 @@ impl NewFile {
                 linked => linked?,
             },
         }
-        match File::open(parent(&path))?.sync_all() {
-            // Some shared folders cannot fsync a directory.
-            Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(()),
-            synced => synced,
-        }
+        sync_dir(parent(&path))
     }
 }
 
-pub(crate) fn parent(path: &Path) -> &Path {
-    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+/// Creates or replaces a file, atomically and durably. See [`NewFile::create`] for `mode`.
+///
+/// # Errors
+/// Returns an error if the directory cannot be written or the disk fails.
+pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
+    let new = NewFile::create(path, mode)?;
+    new.file().write_all(content)?;
+    new.publish(true)
+}
+
+/// True for `/dev/stdout` and the like, which stand for an open descriptor of any kind.
+#[must_use]
+pub fn is_descriptor(path: &Path) -> bool {
+    let streams = ["/dev/stdin", "/dev/stdout", "/dev/stderr", "/dev/fd"];
+    streams.iter().any(|it| path.starts_with(it))
+        || path.starts_with("/proc") && parent(path).ends_with("fd")
+}
+
+/// True if `path` is a regular file or a free name.
+#[must_use]
+pub fn is_regular(path: &Path) -> bool {
+    !is_descriptor(path) && fs::metadata(path).map_or(!path.is_symlink(), |it| it.is_file())
+}
+
+/// Writes an output that a user has named. An earlier file passes on its owner and permissions, and
+/// stays whole until the new one is durable. What cannot be replaced, such as a pipe or a mounted
+/// file, is written in place, so `write` may be called twice.
+///
+/// # Errors
+/// Returns an error if the output cannot be written.
+pub fn save(
+    path: &Path,
+    mode: u32,
+    mut write: impl FnMut(&File) -> io::Result<()>,
+) -> io::Result<()> {
+    use ErrorKind::{PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
+    if is_regular(path) {
+        let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+        let replaced = NewFile::create(&path, mode).and_then(|new| {
+            copy_access(&path, new.file())?;
+            write(new.file())?;
+            new.publish(true)
+        });
+        let kind = replaced.as_ref().map_err(io::Error::kind);
+        if !matches!(kind, Err(PermissionDenied | ReadOnlyFilesystem | ResourceBusy)) {
+            return replaced;
+        }
+    }
+    write(&write_options(mode).create(true).truncate(true).open(path)?)
+}
+
+/// Fails if the earlier file is write-protected.
+fn copy_access(earlier: &Path, new: &File) -> io::Result<()> {
+    let earlier = match File::options().write(true).open(earlier) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        opened => opened?.metadata()?,
+    };
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::{MetadataExt, fchown};
+        fchown(new, Some(earlier.uid()), Some(earlier.gid()))?;
+    }
+    new.set_permissions(earlier.permissions())
 }
 
 /// Removes the temporary files of processes that have ended. A failure only costs space.
@@ -96,7 +159,7 @@ fn remove_leftovers(dir: &Path) {
     }
 }
 
-#[cfg(target_os = "linux")]
+#[cfg(linux)]
 mod unnamed {
     use std::fs::File;
     use std::io;
@@ -123,7 +186,7 @@ mod unnamed {
     }
 }
 
-#[cfg(not(target_os = "linux"))]
+#[cfg(not(linux))]
 mod unnamed {
     use std::fs::File;
     use std::io;
@@ -140,7 +203,8 @@ mod unnamed {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Write;
+    #[cfg(unix)]
+    use std::os::unix::fs::MetadataExt;
 
     use super::*;
 
@@ -161,6 +225,7 @@ mod tests {
             assert_eq!(fs::read_to_string(&path).unwrap(), "first");
             with("third").publish(true).unwrap();
             assert_eq!(fs::read_to_string(&path).unwrap(), "third");
+            #[cfg(unix)]
             assert_eq!(path.metadata().unwrap().mode() & 0o777, 0o600);
             assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
         }

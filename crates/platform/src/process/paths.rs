@@ -1,12 +1,10 @@
 //! Resolves a path as another process sees it. In another mount namespace, such as a container's,
 //! the same path may be another file, and another path the same file.
 
-use std::fs::{self, File, Metadata};
+use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Opens the file or directory that `path` names for process `pid`. Returns `None` if there is none,
-/// or if it cannot be reached from here.
 pub(super) fn open_as(pid: u32, path: &Path) -> Option<File> {
     let start = if path.is_absolute() { "root" } else { "cwd" };
     let start = PathBuf::from(format!("/proc/{pid}/{start}"));
@@ -18,7 +16,6 @@ pub(super) fn open_as(pid: u32, path: &Path) -> Option<File> {
         let is_shared = tables.is_none_or(|(its, own)| locate(&its, &real) == locate(&own, &real));
         return is_shared.then(|| open(&real).ok())?;
     }
-    #[cfg(target_os = "linux")]
     if path.is_absolute() {
         match open_in_root(&start, path) {
             // An old kernel, a system call filter, or a path through `/proc`.
@@ -37,7 +34,6 @@ fn open(path: &Path) -> io::Result<File> {
 }
 
 /// Opens `path` below `root`, where absolute symbolic links start too.
-#[cfg(target_os = "linux")]
 fn open_in_root(root: &Path, path: &Path) -> io::Result<File> {
     use rustix::fs::{Mode, ResolveFlags, openat2};
     Ok(openat2(open(root)?, path, FLAGS, Mode::empty(), ResolveFlags::IN_ROOT)?.into())
@@ -54,12 +50,6 @@ fn locate<'t>(table: &'t str, path: &Path) -> Option<(&'t str, PathBuf)> {
     });
     // Of the mounts at one point, the last is on top.
     mounts.max_by_key(|(depth, ..)| *depth).map(|(_, device, place)| (device, place))
-}
-
-/// True if both describe the same file.
-pub(super) fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
-    use std::os::unix::fs::MetadataExt;
-    (one.dev(), one.ino()) == (other.dev(), other.ino())
 }
 
 #[cfg(test)]

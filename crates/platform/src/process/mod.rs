@@ -1,0 +1,78 @@
+//! This process, its children, and other processes.
+
+mod child;
+mod other;
+#[cfg(linux)]
+mod paths;
+
+use std::fs;
+use std::process::ExitCode;
+use std::time::Duration;
+
+#[cfg(unix)]
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+pub use self::child::{Guard, ProcessTree, detach, exit_code, run_guarded, unread_output_bytes};
+pub use self::other::Process;
+
+/// Runs a program's `main` with as many open files as the system allows, as the JVM does.
+#[cfg(unix)]
+pub fn run_main(main: fn() -> ExitCode) -> ExitCode {
+    /// macOS refuses an unlimited number, and always accepts this one.
+    const OPEN_MAX: u64 = 10_240;
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let set = |current| setrlimit(Resource::Nofile, Rlimit { current, maximum });
+    // On failure, the old limit remains.
+    let _ = set(maximum).or_else(|_| set(current.map(|it| it.max(OPEN_MAX))));
+    main()
+}
+
+/// Runs a program's `main` with the stack size and the escape sequences of Unix.
+#[cfg(windows)]
+pub fn run_main(main: fn() -> ExitCode) -> ExitCode {
+    crate::terminal::enable_escape_sequences();
+    match std::thread::Builder::new().name("main".into()).stack_size(8 << 20).spawn(main) {
+        Ok(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+        Err(_) => main(),
+    }
+}
+
+/// The limit on open files, if there is one.
+#[must_use]
+pub fn open_files_max() -> Option<u64> {
+    cfg_select! {
+        unix => getrlimit(Resource::Nofile).current,
+        _ => None,
+    }
+}
+
+/// The number of open files, on Unix.
+#[must_use]
+pub fn open_files() -> Option<u64> {
+    let entries = cfg!(unix).then(|| fs::read_dir("/dev/fd"))?.ok()?;
+    // Reading the directory uses one descriptor itself.
+    Some(entries.count().saturating_sub(1) as u64)
+}
+
+/// The CPU time that this process has used.
+#[must_use]
+pub fn cpu_time() -> Duration {
+    cfg_select! {
+        unix => {
+            use rustix::time::{ClockId, clock_gettime};
+            clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
+        }
+        _ => crate::windows::cpu_time(),
+    }
+}
+
+/// True if Linux shows that a thread other than the caller runs or waits for a CPU.
+#[must_use]
+pub fn has_runnable_thread() -> bool {
+    let Some(Ok(threads)) = cfg!(linux).then(|| fs::read_dir("/proc/self/task")) else {
+        return false;
+    };
+    let stats = threads.flatten().filter_map(|it| fs::read_to_string(it.path().join("stat")).ok());
+    // The state follows the name, which is in parentheses. The caller is always running.
+    stats.filter(|stat| stat.rsplit_once(") ").is_some_and(|it| it.1.starts_with('R'))).count() > 1
+}
