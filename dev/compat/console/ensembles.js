@@ -41,6 +41,28 @@ const scenarios = {
     await tab.seeNo(".health", "read-only");
   },
 
+  async "delete and undo dialogs name the ensemble"({ tab, page }) {
+    async function expectName() {
+      await tab.see("dialog .target", `Ensemble: test (${first})`);
+      await tab.confirm("Cancel");
+    }
+    await tab.show("/app");
+    await tab.press("Edit");
+    await tab.type("Data", "first app");
+    await tab.press("Review changes");
+    await tab.confirm("Save");
+    for (const name of ["Delete", "Move", "Undo last edit"]) {
+      await tab.press(name);
+      await expectName();
+    }
+    await page.locator('.row[data-path="/app"] .check').click();
+    await page.locator(".selection").getByText("Delete").click();
+    await expectName();
+    await tab.go("/tree/app?history");
+    await tab.press("Undo to…");
+    await expectName();
+  },
+
   async "a session's key and an unknown name reach no other ensemble"({ page, url }) {
     const key = await page.evaluate('sessionStorage.getItem("tab/test")');
     const request = { method: "POST", headers: { origin: new URL(url).origin, "x-rookeeper-tab": key }, body: "{}" };

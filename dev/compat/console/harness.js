@@ -114,6 +114,31 @@ class Tab {
     await (await this.scope()).getByRole("combobox", { name }).selectOption(value);
   }
 
+  /** Presses a button with the keyboard. */
+  async enter(name) {
+    await (await this.scope()).getByRole("button", { name, exact: true }).press("Enter");
+  }
+
+  /** Fails if axe-core finds a serious or critical problem in what is shown, in either theme. */
+  async checkAccessibility() {
+    if (!(await this.page.evaluate("'axe' in window"))) await this.page.evaluate(require("axe-core").source);
+    await this.seeNo(".loading");
+    const problems = [];
+    // The themes differ only in their colors.
+    for (const [colorScheme, rules] of [
+      ["dark", { runOnly: ["color-contrast", "link-in-text-block"] }],
+      ["light", {}],
+    ]) {
+      await this.page.emulateMedia({ colorScheme });
+      const options = { ...rules, preload: false, resultTypes: ["violations"] };
+      const violations = await this.page.evaluate(async (it) => (await globalThis.axe.run(it)).violations, options);
+      for (const { id, nodes } of violations.filter((it) => ["serious", "critical"].includes(it.impact))) {
+        problems.push(...nodes.map((it) => `${colorScheme}: ${id}: ${it.html}: ${it.failureSummary}`));
+      }
+    }
+    assert.deepEqual(problems, []);
+  }
+
   async signIn(scheme, user, password) {
     await this.press("Sign in");
     await this.choose("Scheme", scheme);

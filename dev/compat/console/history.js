@@ -44,9 +44,13 @@ const scenarios = {
 
   async "a child that was deleted in several requests is restored whole"({ tab }) {
     await tab.see("tr", /\/app\/jobs.*digest:bob/);
+    await tab.checkAccessibility();
     await tab.press("Restore");
     await tab.see("dialog", /Versions, zxids and times will be new.*create\/app\/jobs\/a\/b/);
+    await tab.see("dialog .target", `Ensemble: ${servers}`);
+    await tab.see("dialog", "Only missing znodes are created");
     await tab.confirm("Apply");
+    await tab.see("button:focus", "Undo to…");
     assert.equal(cli.get("/app/jobs/a/b"), "nightly");
     await tab.see(".change", /create\/app\/jobs.*digest:super/);
     await tab.seeNo(".card", "Recently deleted");
@@ -54,7 +58,9 @@ const scenarios = {
 
   async "a change after the plan stops the undo"({ tab, page }) {
     await page.locator(".change", { hasText: "setData" }).getByRole("button").click();
-    await tab.see("dialog tr", "setData/app/db");
+    await tab.see("dialog tr", /setData\/app\/db- host=<b>db2\+ host=db1/);
+    await tab.seeNo("dialog tr", "bytes");
+    await tab.checkAccessibility();
     cli.set("/app/db", "host=<b>db3\nport=5432");
     await tab.press("Apply");
     await tab.see("dialog .notice", "Nothing was written: /app/db has changed");
@@ -67,6 +73,41 @@ const scenarios = {
     await tab.confirm("Apply");
     assert.equal(cli.get("/app/db"), "host=db1\nport=5432");
     assert.equal(cli.run(["ls", "/app/db"]).length, 0);
+  },
+
+  async "a restore leaves existing znodes alone"({ tab, page }) {
+    const [missingOnly, prune] = ["Only create missing", "Delete newer"].map((it) => page.getByLabel(it));
+    cli.create("/live/jobs/a", "lost");
+    cli.run(["shell", "deleteall", "/live/jobs"]);
+    await tab.go("/tree/live?history");
+    await tab.see("tr", "/live/jobs");
+    cli.create("/live/jobs", "recreated");
+    await tab.press("Restore");
+    await tab.press("Back");
+    assert.ok(await missingOnly.isChecked());
+    await prune.check();
+    assert.ok(!(await missingOnly.isChecked()));
+    await missingOnly.check();
+    assert.ok(!(await prune.isChecked()));
+    await tab.checkAccessibility();
+    await tab.press("Show plan");
+    await tab.confirm("Apply");
+    assert.deepEqual(["/live/jobs", "/live/jobs/a"].map(cli.get), ["recreated", "lost"]);
+  },
+
+  async "history, the plan and the search read GBK as the editor does"({ tab, page }) {
+    const [before, after] = ["c5e4d6c3d6d0d0c4", "c5e4d6c3cec4bcfe"].map((it) => Buffer.from(it, "hex"));
+    cli.create("/gbk", before);
+    cli.set("/gbk", after);
+    await tab.show("/gbk");
+    await tab.see(".data", "配置文件");
+    await tab.go("/search?text=文件&in=value&under=/gbk");
+    await tab.see("td:has(mark)", "配置文件");
+    await tab.go("/tree/gbk?history");
+    await page.locator(".change", { hasText: "- 配置中心+ 配置文件" }).getByRole("button").click();
+    await tab.see("dialog .diff", "- 配置文件+ 配置中心");
+    await tab.confirm("Apply");
+    assert.deepEqual(cli.get("/gbk"), before);
   },
 
   async "a read-only console with a chroot shows history, and refuses an undo"({ tab, page }) {

@@ -1,14 +1,16 @@
-// Scenarios for the sessions page of a server without a configuration file or four-letter words.
+// Scenarios for the sessions page and the history of servers without a configuration file or four-letter words.
 
+const assert = require("node:assert/strict");
 const { createHash } = require("node:crypto");
 const { once } = require("node:events");
 const { existsSync } = require("node:fs");
+const { createInterface } = require("node:readline");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { commandLine, runScenarios } = require("./harness.js");
 
 /** @typedef {{ tab: import("./harness.js").Tab, page: import("playwright-core").Page }} Context */
 
-const [port, consolePort, folder] = process.argv.slice(2);
+const [port, consolePort, ensemblePort, folder] = process.argv.slice(2);
 const cli = commandLine(`127.0.0.1:${port}`);
 
 /** Starts a client that holds /lock. @param {string} user */
@@ -17,6 +19,61 @@ async function holdLock(user) {
   holder.stdin.write("held\n");
   await once(holder.stdout, "data");
   return holder;
+}
+
+/**
+ * Checks that a tab without credentials has history and undo, except for what an ACL hides or once hid.
+ * @param {Context} context
+ * @param {typeof cli} client
+ */
+async function checkAnonymousHistory({ tab, page }, client) {
+  const commands = [
+    "create /app",
+    "create /app/open before",
+    "create /app/locked secret-1",
+    "setAcl /app/locked auth::cdrwa",
+    "set /app/locked secret-2",
+    "create /app/opened secret-3 auth::cdrwa",
+    "set /app/opened public",
+    "setAcl /app/opened world:anyone:cdrwa",
+    "create /app/gone secret-4 auth::cdrwa",
+    "set /app/open after",
+    "delete /app/gone",
+  ];
+  client.run(["shell", "--stop-on-error", "--auth", "digest:ann:password"], `${commands.join("\n")}\n`);
+  const [response] = await Promise.all([page.waitForResponse("**/api/history"), tab.go("/tree/app?history")]);
+  await tab.see(".notice", "Some changes are hidden, because an ACL does not let you read them");
+  assert.doesNotMatch(await response.text(), /secret-\d/);
+  const { changes, deleted } = await response.json();
+  assert.deepEqual(new Set([...changes, ...deleted].map((it) => it.path)), new Set(["/app", "/app/open"]));
+  async function planUndo() {
+    await tab.press("Undo to…");
+    await tab.type("Return to", changes[0].before);
+    await tab.press("Show plan");
+  }
+  await planUndo();
+  const refusal = "An ACL hides a part of this subtree's history from you; sign in, or use rookeeper undo";
+  await tab.see("dialog .notice", refusal);
+  await tab.confirm("Cancel");
+  await page.locator(".change", { hasText: "- before+ after" }).getByRole("button").click();
+  await tab.confirm("Apply");
+  assert.equal(client.get("/app/open"), "before");
+  await tab.signIn("digest", "ann", "password");
+  await tab.seeNo("dialog");
+  for (const number of [1, 2, 3, 4]) await tab.see(".change", `secret-${number}`);
+  await tab.seeNo(".notice", "hidden");
+  await planUndo();
+  await tab.see("dialog tr", "create/app/gone");
+  await tab.confirm("Apply");
+}
+
+/** Waits until `rookeeper ensemble` prints its console's address. @param {import("node:stream").Readable} input */
+async function readConsoleUrl(input) {
+  for await (const line of createInterface({ input })) {
+    const url = /console.*(http:\S+)/i.exec(line)?.[1];
+    if (url) return url;
+  }
+  throw new Error("the ensemble printed no address of a console");
 }
 
 /** @type {Record<string, (context: Context) => Promise<void>>} */
@@ -28,6 +85,7 @@ const scenarios = {
     await tab.seeNo(".notice");
     holder.kill("SIGKILL");
     await tab.see("tr", /disconnected.*digest:<b>ann/);
+    await tab.checkAccessibility();
   },
 
   async "a lock leads to its dead holder"({ tab, page }) {
@@ -36,6 +94,7 @@ const scenarios = {
     await tab.seeNo("tr", "this tab");
     await page.locator("tr", { hasText: "disconnected" }).locator("a").click();
     await tab.see(".card", /Ephemeral znodes\/lock\//);
+    await tab.checkAccessibility();
   },
 
   async "only the superuser closes a session"({ tab }) {
@@ -43,6 +102,8 @@ const scenarios = {
     await tab.see("dialog", "deletes 1 ephemeral znode.");
     await tab.press("Close session");
     await tab.see("dialog .notice", "needs the superuser");
+    await tab.see("dialog .target", `:${port}`);
+    await tab.checkAccessibility();
     await tab.confirm("Cancel");
     await tab.signIn("digest", "super", "secret");
     await tab.seeNo("dialog");
@@ -52,6 +113,29 @@ const scenarios = {
     await holdLock("bob");
     await tab.see("tr", "digest:bob");
     await tab.seeNo("tr", "ann");
+  },
+
+  async "rookeeper server has history and undo without a sign-in"({ tab, page }) {
+    await tab.press("super");
+    await tab.confirm("Sign out");
+    await tab.see(".account", "Sign in");
+    await checkAnonymousHistory({ tab, page }, cli);
+  },
+
+  async "rookeeper ensemble has history and undo without a sign-in, on any port"({ tab, page }) {
+    const client = commandLine(`127.0.0.1:${ensemblePort}`);
+    const ensemble = client.start("ensemble", "--servers", "2", "--port", ensemblePort, "--dir", "members");
+    const exited = once(ensemble, "exit");
+    try {
+      await page.goto(await readConsoleUrl(ensemble.stdout));
+      ensemble.stdout.resume();
+      await tab.see(".summary", "2 of 2");
+      await checkAnonymousHistory({ tab, page }, client);
+    } finally {
+      // SIGTERM lets the command stop its members.
+      ensemble.kill();
+      await exited;
+    }
   },
 };
 

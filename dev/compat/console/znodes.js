@@ -153,6 +153,42 @@ const scenarios = {
     await tab.seeNo("dialog");
   },
 
+  async "the focus stays after a save with the keyboard"({ tab, page }) {
+    async function confirm(/** @type {string} */ name) {
+      await tab.see("dialog button:focus", name);
+      await page.keyboard.press("Enter");
+    }
+    cli.create("/focus", "old");
+    await tab.show("/focus");
+    await tab.enter("Edit");
+    await tab.type("Data", "new");
+    await answer(tab, () => page.keyboard.press("Escape"), false);
+    await page.keyboard.press("Control+Enter");
+    await confirm("Save");
+    await tab.see(".facts", "Data version1");
+    await tab.see("button:focus", /^Edit$/);
+    await tab.enter("Undo last edit");
+    await confirm("Undo");
+    await tab.see(".facts", "Data version2");
+    await tab.see(".actions button:focus", "New child");
+    await tab.enter("Edit ACL");
+    // The view is reloaded while the dialog is open.
+    cli.set("/focus", "other");
+    await tab.see(".facts", "Data version3");
+    await page.getByLabel("write", { exact: true }).press("Space");
+    await tab.enter("Review changes");
+    await confirm("Save");
+    await tab.see(".facts", "ACL version1");
+    await tab.see("button:focus", "Edit ACL");
+    await tab.enter("Edit");
+    await tab.type("Data", "refused");
+    await page.keyboard.press("Control+Enter");
+    await confirm("Save");
+    await tab.see("dialog .notice", "Permission denied");
+    await tab.see("dialog button:focus", "Save");
+    await tab.confirm("Cancel");
+  },
+
   async "an edit in another charset changes only its own bytes"({ tab }) {
     // The euro sign in GBK and the numeral in Shift_JIS each have another code too.
     for (const [charset, isGuessed, stored, shown, typed, added] of [
@@ -302,6 +338,35 @@ const scenarios = {
     }
     await page.reload();
     await tab.see("mark", "Port=8080");
+  },
+
+  async "axe-core finds nothing serious in the pages and dialogs"({ tab, page }) {
+    const lines = Array.from({ length: 30 }, (_, index) => `"key${index}": ["text", true]`);
+    cli.create("/axe", `{\n${lines.join(",\n")}\n}`);
+    cli.start("lock", "/axe/lock", "--", "cat");
+    for (const [route, selector] of [
+      ["/cluster", ".legend b"],
+      ["/tree/axe/lock", ".recipe"],
+      ["/recipes?under=/axe", ".recipes-page .recipe"],
+      ["/search?text=key1&under=/axe", "td mark"],
+      ["/missing", ".-page .state"],
+      ["/tree/axe?history", ".notice"],
+      ["/tree/axe", ".data .key"],
+    ]) {
+      await tab.go(route);
+      await tab.see(selector);
+      await tab.checkAccessibility();
+    }
+    for (const name of ["Sign in", "New child", "Move", "Compare", "Export", "Import", "Delete", "Edit ACL", "Edit"]) {
+      await tab.press(name);
+      await tab.checkAccessibility();
+      await page.keyboard.press("Escape");
+      await tab.seeNo("dialog");
+    }
+    await reviewEdit(tab, (text) => text.replaceAll("true", "invalid"));
+    await tab.see("ins mark");
+    await tab.checkAccessibility();
+    await tab.confirm("Cancel");
   },
 };
 

@@ -42,15 +42,18 @@ fn console_is_guarded() -> Result<()> {
 fn console_shows_and_edits_the_data_of_applications() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut server = Server::start(Kind::rookeeper(), &Settings::new(folder.path()))?;
-    run("znodes.js", &[server.addr().to_string()], &mut server, 9)
+    run("znodes.js", &[server.addr().to_string()], &mut server, 11)
 }
 
 /// C-195, C-196
 #[test]
 fn console_lists_and_closes_sessions_without_a_configuration() -> Result<()> {
     let (folder, port) = (tempfile::tempdir()?, compat::ports::free(2));
-    let arguments = [port.to_string(), (port + 1).to_string(), folder.path().display().to_string()];
-    run("sessions.js", &arguments, &mut Mocks, 3)
+    // `rookeeper ensemble` has its quorum and election ports at these distances.
+    let ensemble_port = compat::ports::free_with(2, &[707, 1707]);
+    let mut arguments = [port, port + 1, ensemble_port].map(|it| it.to_string()).to_vec();
+    arguments.push(folder.path().display().to_string());
+    run("sessions.js", &arguments, &mut Mocks, 5)
 }
 
 #[test]
@@ -65,7 +68,7 @@ fn console_shows_history_and_undoes_it() -> Result<()> {
     let mut server = Server::start(Kind::rookeeper(), &settings)?;
     server.wait_for_log("console is at")?;
     let arguments = [server.addr().to_string(), format!("http://127.0.0.1:{port}/"), admin];
-    run("history.js", &arguments, &mut server, 5)
+    run("history.js", &arguments, &mut server, 7)
 }
 
 #[test]
@@ -80,7 +83,7 @@ fn console_keeps_ensembles_apart_and_speaks_chinese() -> Result<()> {
     let second = Server::start(Kind::rookeeper(), &settings)?;
     let admin = format!("http://127.0.0.1:{port}");
     let arguments = [first.addr().to_string(), second.addr().to_string(), admin];
-    run("ensembles.js", &arguments, &mut first, 8)
+    run("ensembles.js", &arguments, &mut first, 9)
 }
 
 #[test]

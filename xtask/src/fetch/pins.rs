@@ -183,10 +183,11 @@ pub const DEBIAN_CHROMIUM: &[&str] = &["chromium", "chromium-common"];
 /// npm packages.
 pub const NODE: &[&str] = &["node-zookeeper-client@1.1.3"];
 
-/// npm packages: the type checker and linter of the console's page, and the browser driver of its
-/// tests.
+/// npm packages: the type checker and linter of the console's page, and the browser driver and
+/// accessibility checker of its tests.
 pub const WEB: &[&str] = &[
     "@eslint/js@9.39.1",
+    "axe-core@4.14.1",
     "eslint@9.39.1",
     "globals@16.5.0",
     "playwright-core@1.66.1",

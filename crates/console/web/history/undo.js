@@ -7,6 +7,7 @@ import { visible } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
 import { translateMessage } from "../lib/messages.js";
 import { badge, checkbox, field, notice, option, table, textInput, toast, truncation } from "../lib/widgets.js";
+import { unifiedDiffView } from "../znode/diff.js";
 
 /** @import { UndoPlan } from "../lib/api.js" */
 /** @import { Step } from "../lib/dialog.js" */
@@ -30,19 +31,29 @@ export const actionBadge = (action) => badge(ACTIONS[action] ?? action, TONES[ac
 
 /**
  * @param {string} path
- * @param {{ to: string, prune: boolean } | undefined} choice Without one, the dialog asks first.
+ * @param {{ to: string, prune: boolean, missingOnly: boolean } | undefined} choice Without one, the dialog asks first.
  * @param {() => void} onDone
  */
 export function undoSubtree(path, choice, onDone) {
   const dialog = new Dialog(t("Undo {path}", { path: visible(path) }), "wide");
+  dialog.nameEnsemble();
   const [moment, prune] = [textInput(choice?.to, { autofocus: true, required: true }), checkbox(choice?.prune)];
-  const prepare = async () => review(await call("undo", { path, to: moment.value, prune: prune.checked }));
+  const missingOnly = checkbox(choice?.missingOnly);
+  prune.onchange = () => (missingOnly.checked = false);
+  missingOnly.onchange = () => (prune.checked = false);
+  const flags = () => ({ prune: prune.checked, missingOnly: missingOnly.checked });
+  const prepare = async () => review(await call("undo", { path, to: moment.value, ...flags() }));
 
   function ask() {
     const text = t("A zxid, an age such as 10m, or a time. Without a zone, that of the console's machine applies.");
     const hint = h("p", { class: "hint" }, text);
     dialog.show({
-      content: [field(t("Return to"), moment), hint, option(t("Delete newer znodes"), prune)],
+      content: [
+        field(t("Return to"), moment),
+        hint,
+        option(t("Only create missing znodes"), missingOnly),
+        option(t("Delete newer znodes"), prune),
+      ],
       action: t("Show plan"),
       run: async () => dialog.show(await prepare()),
     });
@@ -50,21 +61,26 @@ export function undoSubtree(path, choice, onDone) {
 
   /** @param {UndoPlan} plan @param {string} [problem] @returns {Step} */
   function review(plan, problem) {
-    const content = [problem && notice(problem, "bad"), ...planView(plan)];
+    const scope = missingOnly.checked && h("p", {}, t("Only missing znodes are created. Existing ones are kept."));
+    const content = [problem && notice(problem, "bad"), scope, ...planView(plan)];
     if (plan.requests === 0) return { content, back: ask };
     return { content, back: ask, action: t("Apply"), isDangerous: true, run: () => apply(plan) };
   }
 
   /** @param {UndoPlan} shown */
   async function apply(shown) {
-    const plan = await call("undo", { path, to: shown.to, prune: prune.checked, fingerprint: shown.fingerprint });
+    const plan = await call("undo", { path, to: shown.to, ...flags(), fingerprint: shown.fingerprint });
     if (!plan.isApplied) {
       const changed = visible(firstDifference(plan, shown) ?? firstDifference(shown, plan) ?? path);
       const problem = t("Nothing was written: {path} has changed. This is the new plan.", { path: changed });
       return dialog.show(review(plan, problem));
     }
     dialog.close();
-    toast(t("{path} is back at {moment}.", { path: visible(path), moment: plan.toText }));
+    toast(
+      missingOnly.checked
+        ? t("The missing znodes of {path} are restored.", { path: visible(path) })
+        : t("{path} is back at {moment}.", { path: visible(path), moment: plan.toText }),
+    );
     onDone();
   }
 
@@ -80,10 +96,10 @@ function firstDifference(one, other) {
 
 /** @param {UndoPlan} plan */
 function planView({ toText, summary, notes, rows, total }) {
-  const cells = rows.map(({ action, path, detail }) => [
+  const cells = rows.map(({ action, path, detail, diff }) => [
     actionBadge(action),
     h("span", { class: "mono" }, visible(path)),
-    visible(translateMessage(detail)),
+    diff ? unifiedDiffView(diff) : visible(translateMessage(detail)),
   ]);
   return [
     h("p", {}, t("Back to {moment}. {summary}", { moment: toText, summary: translateMessage(summary) })),

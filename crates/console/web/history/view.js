@@ -21,6 +21,7 @@ import {
   truncation,
   znodeHeader,
 } from "../lib/widgets.js";
+import { unifiedDiffView } from "../znode/diff.js";
 import { actionBadge, undoSubtree } from "./undo.js";
 
 /** @import { PastChange, Timeline } from "../lib/api.js" */
@@ -47,6 +48,8 @@ export function showHistory(root, path, signal, onWrite) {
   fill(root, znodeHeader(path, h("div", { class: "actions" }, periods, button(t("Refresh"), load), undo), true), body);
 
   function onDone() {
+    // The reload removes the button of a change, which would drop the focus.
+    if (body.contains(document.activeElement)) undo.focus();
     onWrite();
     load();
   }
@@ -67,13 +70,14 @@ export function showHistory(root, path, signal, onWrite) {
 /** @param {Timeline} timeline @param {() => void} onDone */
 function timelineView({ changes, total, deleted, notes }, onDone) {
   /** @param {string} label @param {PastChange} change */
-  const undoButton = (label, { path, before, operation }) =>
-    canWrite() && button(label, () => undoSubtree(path, { to: before, prune: operation === "create" }, onDone));
+  const undoButton = (label, { path, before, operation }, missingOnly = false) =>
+    canWrite() &&
+    button(label, () => undoSubtree(path, { to: before, prune: operation === "create", missingOnly }, onDone));
   const gone = deleted.map((it) => [
     link(it.path),
     dateTime(it.timeMs),
     clientName(it.client),
-    undoButton(t("Restore"), it),
+    undoButton(t("Restore"), it, true),
   ]);
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   return [
@@ -104,14 +108,6 @@ function changeView({ operation, path, timeMs, zxid, session: id, client, cause,
     { class: "change" },
     h("header", {}, actionBadge(operation), link(path), undo),
     h("div", { class: "hint" }, origin.filter(Boolean).join(" · ")),
-    diff && h("div", { class: "diff" }, diff.split("\n").filter(Boolean).map(diffLine)),
+    diff && unifiedDiffView(diff),
   );
-}
-
-/** @param {string} line @param {number} index */
-function diffLine(line, index) {
-  const [mark, text] = [line.charAt(0), line.slice(1)];
-  if (mark === "@") return (index > 0 || !/^@@ -[01],/.test(line)) && h("div", { class: "gap" }, line);
-  if (mark === "\\") return h("div", { class: "gap" }, translateMessage(text.trim()));
-  return h(mark === "+" ? "ins" : mark === "-" ? "del" : "div", {}, `${mark} ${text}`);
 }

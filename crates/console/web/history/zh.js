@@ -13,6 +13,9 @@ export default {
     "可填写 zxid、距今时长（如 10m）或时间。未指定时区时，使用控制台所在机器的时区。",
   "Return to": "回退到",
   "Delete newer znodes": "删除此后创建的节点",
+  "Only create missing znodes": "仅创建缺失的节点",
+  "Only missing znodes are created. Existing ones are kept.": "仅创建缺失的节点，现有节点保持不变。",
+  "The missing znodes of {path} are restored.": "已恢复 {path} 中缺失的节点。",
   "Show plan": "查看计划",
   "Apply": "执行",
   "Nothing was written: {path} has changed. This is the new plan.":

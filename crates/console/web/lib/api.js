@@ -84,7 +84,7 @@ import { ensembleName } from "./session.js";
  * @typedef {object} UndoPlan
  * @property {string} to
  * @property {string} toText
- * @property {{ action: string, path: string, detail: string, seen: MaybeText }[]} rows
+ * @property {{ action: string, path: string, detail: string, diff?: MaybeText, seen: MaybeText }[]} rows
  * @property {number} total
  * @property {string[]} notes
  * @property {number} requests

@@ -2,6 +2,7 @@
 
 import { fill, h } from "./dom.js";
 import { t } from "./i18n.js";
+import { ensembleName, session } from "./session.js";
 import { button, errorNotice, loading } from "./widgets.js";
 
 /**
@@ -36,6 +37,14 @@ export class Dialog {
     document.body.append(this.#element);
     this.#element.showModal();
     this.show({ content: [loading()] });
+  }
+
+  /** Names the ensemble above every step, so that the user notices a tab of the wrong one. */
+  nameEnsemble() {
+    const name = ensembleName ? `${ensembleName} (${session.servers})` : session.servers;
+    const text = t("Ensemble: {name}", { name });
+    this.#element.ariaDescription = text;
+    this.#form.before(h("p", { class: "target" }, text));
   }
 
   /** @param {KeyboardEvent} event */
@@ -82,6 +91,7 @@ export class Dialog {
   /** @param {() => unknown} run */
   async #submit(run) {
     if (this.#isBusy) return;
+    const focused = document.activeElement;
     this.#setBusy(true);
     fill(this.#problem);
     try {
@@ -90,6 +100,10 @@ export class Dialog {
       fill(this.#problem, errorNotice(error));
     }
     this.#setBusy(false);
+    if (this.#form.contains(document.activeElement)) return;
+    // A button loses the focus while it is disabled.
+    if (focused instanceof HTMLElement && this.#form.contains(focused)) focused.focus();
+    else this.#form.querySelector("button")?.focus();
   }
 
   /** @param {boolean} isBusy */
@@ -97,7 +111,6 @@ export class Dialog {
     this.#isBusy = isBusy;
     this.#form.ariaBusy = String(isBusy);
     for (const it of this.#form.querySelectorAll("footer button")) it.toggleAttribute("disabled", isBusy);
-    if (!isBusy && !this.#form.contains(document.activeElement)) this.#form.querySelector("button")?.focus();
   }
 
   close() {

@@ -97,7 +97,7 @@ export const facts = (pairs) =>
 export const numeric = (heading) => `#${heading}`;
 
 /**
- * A table that scrolls sideways in a narrow window.
+ * A table that scrolls sideways in a narrow window. It takes the focus, so that keys can scroll it.
  * @param {string[]} headings One that starts with `#` is of a numeric column.
  * @param {(Child | Child[])[][]} rows
  */
@@ -111,7 +111,8 @@ export function table(headings, rows) {
       row.map((cell, index) => h("td", { class: style[index] }, cell)),
     ),
   );
-  return h("div", { class: "table" }, h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)));
+  const content = h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body));
+  return h("div", { class: "table", tabindex: 0 }, content);
 }
 
 /** Says how much of a list is shown, if not all. @param {number} shown @param {number} total */

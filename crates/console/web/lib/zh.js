@@ -13,6 +13,7 @@ export default {
   "read-only": "只读",
   "Writes/s": "写入/秒",
   "Client": "客户端",
+  "Ensemble: {name}": "集群：{name}",
   "Cancel": "取消",
   "Close": "关闭",
   "Back": "返回",

@@ -79,6 +79,7 @@ function listPaths(paths, total, none) {
 /** @param {SessionsModel} model @param {string} id */
 function confirm({ rows: [row] }, id) {
   const dialog = new Dialog(t("Close session"));
+  dialog.nameEnsemble();
   const [count, client] = [row?.ephemerals, row?.address ?? t("an unknown client")];
   const counted = count === 1 ? t("1 ephemeral znode") : t("{count} ephemeral znodes", { count: number(count) });
   const znodes = typeof count === "number" ? counted : t("its ephemerals");

@@ -37,6 +37,7 @@ export function undoLastEdit(onDone) {
     { ...undo, onDone },
     new Dialog(t("Undo the last edit of {path}", { path: visible(decodePath(undo.path)) }), "wide"),
   ];
+  dialog.nameEnsemble();
   dialog.load(() => review(dialog, change));
 }
 

@@ -3,6 +3,7 @@
 import { h } from "../lib/dom.js";
 import { number } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
+import { translateMessage } from "../lib/messages.js";
 import { notice } from "../lib/widgets.js";
 import { align, commonEnds } from "./align.js";
 
@@ -50,7 +51,7 @@ export async function diffView(before, after) {
     "div",
     { class: "stack" },
     omitted > 0 && notice(t("Changed lines that are not shown: {count}.", { count: number(omitted) })),
-    h("div", { class: "diff" }, rows, context(old.slice(position), true, false)),
+    h("div", { class: "diff", tabindex: 0 }, rows, context(old.slice(position), true, false)),
   );
 }
 
@@ -106,4 +107,16 @@ function shorten(text) {
   if (hidden < CONTEXT_CHARACTERS) return [text];
   const gap = h("span", { class: "gap" }, t("… {count} characters …", { count: number(hidden) }));
   return [characters.slice(0, CONTEXT_CHARACTERS).join(""), gap, characters.slice(-CONTEXT_CHARACTERS).join("")];
+}
+
+/** Shows a diff that the console's process has computed. @param {string} diff */
+export const unifiedDiffView = (diff) =>
+  h("div", { class: "diff", tabindex: 0 }, diff.split("\n").filter(Boolean).map(unifiedLine));
+
+/** @param {string} line @param {number} index */
+function unifiedLine(line, index) {
+  const [mark, text] = [line.charAt(0), line.slice(1)];
+  if (mark === "@") return (index > 0 || !/^@@ -[01],/.test(line)) && h("div", { class: "gap" }, line);
+  if (mark === "\\") return h("div", { class: "gap" }, translateMessage(text.trim()));
+  return h(mark === "+" ? "ins" : mark === "-" ? "del" : "div", {}, `${mark} ${text}`);
 }

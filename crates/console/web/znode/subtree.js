@@ -37,7 +37,7 @@ const requestFor = ({ path, selected }) => ({ path, selected: selected?.join("\n
 /** @param {string[]} selected */
 function selectionList(selected) {
   const items = selected.slice(0, LISTED_MAX).map((path) => h("li", { class: "mono" }, visible(decodePath(path))));
-  return h("div", {}, h("ul", { class: "paths" }, items), truncation(items.length, selected.length));
+  return h("div", {}, h("ul", { class: "paths", tabindex: 0 }, items), truncation(items.length, selected.length));
 }
 
 /** @param {number} count */
@@ -69,6 +69,7 @@ export function deleteSubtree(scope, onDone) {
     selected ? t("Delete the selected znodes") : t("Delete {path}", { path: visible(decodePath(path)) }),
     selected && "wide",
   );
+  dialog.nameEnsemble();
   dialog.load(async () => {
     const extent = await call("count", requestFor(scope));
     async function run() {
@@ -93,6 +94,7 @@ export function deleteSubtree(scope, onDone) {
 export function copySubtree(path, isMove, onDone) {
   const verb = isMove ? t("Move") : t("Copy");
   const dialog = new Dialog(`${verb} ${visible(decodePath(path))}`);
+  if (isMove) dialog.nameEnsemble();
   dialog.load(async () => {
     const extent = await call("count", { path });
     const [target, overwrite] = [textInput(path, { class: "mono", required: true, autofocus: true }), checkbox()];

@@ -48,7 +48,7 @@ const RECIPE_CHILDREN_MAX = 10_000;
  */
 export function showZnode(root, path, signal, onWrite) {
   const [problem, actions, body] = [h("div"), h("div", { class: "actions" }), h("div", { class: "stack" }, loading())];
-  const [recipe, statCard, aclCard] = [recipePanel(path, signal), h("div"), h("div")];
+  const [recipe, statCard, aclTable] = [recipePanel(path, signal), h("div"), h("div")];
   fill(root, znodeHeader(path, actions), problem, body);
   /** @type {Znode | undefined} */
   let shown;
@@ -61,7 +61,11 @@ export function showZnode(root, path, signal, onWrite) {
     onWrite();
   }
 
-  const data = dataCard(path, onDone);
+  // The buttons outlive a reload of the znode, so that they keep the focus or get it back from a dialog.
+  const [data, buttons] = [dataCard(path, onDone), actionButtons(path, onDone)];
+  const undo = button(t("Undo last edit"), () => undoLastEdit(onDone));
+  const aclButton = canWrite() && button(t("Edit ACL"), () => shown && editAcl(path, shown, onDone));
+  const aclCard = card("ACL", [aclButton], aclTable);
 
   async function update() {
     const [{ stat, error } = {}] = await call("stats", { paths: [path] }, signal);
@@ -78,11 +82,10 @@ export function showZnode(root, path, signal, onWrite) {
     try {
       const znode = await call("get", { path }, signal);
       await data.show(znode);
-      fill(actions, actionButtons(path, onDone));
-      fill(
-        aclCard,
-        card("ACL", [canWrite() && button(t("Edit ACL"), () => editAcl(path, znode, onDone))], aclView(znode.acl)),
-      );
+      if (!canUndo(path) && document.activeElement === undo) buttons[0]?.focus();
+      undo.hidden = !canUndo(path);
+      patch(aclTable, aclView(znode.acl));
+      if (!shown) fill(actions, undo, buttons);
       if (!shown) fill(body, nameCard(nameOf(path)), recipe.element, data.element, statCard, aclCard);
       [shown, shownKey] = [znode, key];
     } catch (error) {
@@ -157,7 +160,6 @@ function recipePanel(path, signal) {
 function actionButtons(path, onDone) {
   const isRemovable = canWrite() && path !== "/";
   return [
-    canUndo(path) && button(t("Undo last edit"), () => undoLastEdit(onDone)),
     canWrite() && button(t("New child"), () => createZnode(join(path, ""), onDone)),
     isRemovable && button(t("Copy"), () => copySubtree(path, false, onDone)),
     isRemovable && button(t("Move"), () => copySubtree(path, true, onDone)),
@@ -165,7 +167,7 @@ function actionButtons(path, onDone) {
     button(t("Export"), () => exportSubtree({ path })),
     canWrite() && button(t("Import"), () => importSubtree(path, onDone)),
     isRemovable && button(t("Delete"), () => deleteSubtree({ path }, onDone), "danger"),
-  ];
+  ].filter((it) => it !== false);
 }
 
 /**
