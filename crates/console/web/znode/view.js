@@ -85,7 +85,7 @@ export function showZnode(root, path, signal, onWrite) {
       if (!canUndo(path) && document.activeElement === undo) buttons[0]?.focus();
       undo.hidden = !canUndo(path);
       patch(aclTable, aclView(znode.acl));
-      if (!shown) fill(actions, undo, buttons);
+      if (!shown) fill(actions, canWrite() && undo, buttons);
       if (!shown) fill(body, nameCard(nameOf(path)), recipe.element, data.element, statCard, aclCard);
       [shown, shownKey] = [znode, key];
     } catch (error) {
