@@ -17,6 +17,7 @@ mod export_file;
 pub mod fuzz;
 pub mod history;
 mod invocation;
+pub mod local;
 mod output;
 mod quota;
 pub mod recipes;

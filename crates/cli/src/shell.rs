@@ -108,9 +108,14 @@ impl Shell {
             shell.execute(&command);
             return shell.exit_code;
         }
+        let Invocation { member, connection, .. } = &mut shell.invocation;
+        if let Err(error) = shell.runtime.block_on(member.apply(connection)) {
+            eprint_line(&error.text);
+            return error.exit_code;
+        }
         let servers = shell.servers().to_owned();
         shell.event_printer.set_enabled(!shell.invocation.is_brief());
-        shell.print_banner(&format!("Connecting to {servers}"));
+        shell.print_banner(&format!("Connecting to {}", tools::secrets::hide(&servers)));
         if let Err(error) = shell.connect(&servers) {
             eprint_line(&error.text);
             return error.exit_code;
@@ -371,6 +376,7 @@ impl Shell {
         if words.is_empty() || line.trim_start().starts_with('#') {
             return;
         }
+        words.iter().for_each(|word| tools::secrets::remember(word));
         if has_unclosed_quote {
             eprint_line("warning: a quote is not closed, and is ignored");
         }

@@ -3,6 +3,8 @@
 use std::io;
 use std::path::PathBuf;
 
+use formats::secrets::{HIDDEN, find, is_secret_key};
+
 use crate::Origin;
 
 /// A configuration error. The message names the origin, the key, the value (unless it is a secret)
@@ -98,10 +100,7 @@ impl ConfigError {
 /// Returns the value for display, with a placeholder for passwords, secrets and digests.
 #[must_use]
 pub fn redact<'a>(key: &str, value: &'a str) -> &'a str {
-    let key = key.to_ascii_lowercase();
-    let secret =
-        ["password", "passwd", "secret", "superdigest"].iter().any(|word| key.contains(word));
-    if secret && !key.ends_with("passwordpath") { "(hidden)" } else { value }
+    if is_secret_key(key) || !find(value).is_empty() { HIDDEN } else { value }
 }
 
 #[cfg(test)]

@@ -1,21 +1,13 @@
-//! Reads `rookeeper.limitsFile`: one rule per line, split into words as a shell does.
+//! Parses `rookeeper.limitsFile`: one rule per line, split into words as a shell does.
 
-use std::fs::{self, File};
-use std::io::Read;
 use std::net::IpAddr;
 use std::num::NonZeroU64;
-use std::path::Path;
 
 use base::SessionId;
 use ipnet::IpNet;
 use node::{LimitRule, LimitScope};
 
 use crate::topics::limits::parse_size;
-
-/// The name of the copy of the last valid file, in `dataDir`.
-pub const SAVED_NAME: &str = "rookeeper.limits";
-
-const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Each limit is a series of one metric. An exemption counts as one.
 const LIMITS_MAX: usize = 1000;
@@ -37,23 +29,6 @@ const SCOPES: [(&str, LimitScope); 4] = [
 const UNKNOWN_WORD: &str = "write identity=, address=, sessionId=, path=, per=, \
     requestsPerSecond=, bytesPerSecond=, watches=, ephemerals=, sessions=, deny, exempt or \
     reportOnly, without spaces around =";
-
-/// Returns the content of a limits file.
-///
-/// # Errors
-/// Describes why the file cannot be read.
-pub fn read(path: &Path) -> Result<Vec<u8>, String> {
-    let unreadable = |error| format!("cannot be read: {error}");
-    // Opening a pipe would block.
-    if !fs::metadata(path).map_err(unreadable)?.is_file() {
-        return Err("not a regular file".into());
-    }
-    let (file, mut bytes) = (File::open(path).map_err(unreadable)?, Vec::new());
-    match file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)? as u64 {
-        ..=FILE_BYTES_MAX => Ok(bytes),
-        _ => Err(format!("larger than {FILE_BYTES_MAX} bytes")),
-    }
-}
 
 /// Parses the content of a limits file.
 ///
@@ -88,10 +63,47 @@ pub fn parse_replacement(bytes: &[u8], previous: usize) -> Result<Vec<LimitRule>
     parse(bytes)
 }
 
-/// The last valid rules that a server has saved in `data_dir`; none if it has no usable copy.
-#[must_use]
-pub fn saved_rules(data_dir: &Path) -> Vec<LimitRule> {
-    read(&data_dir.join(SAVED_NAME)).and_then(|bytes| parse(&bytes)).unwrap_or_default()
+/// Returns the file with `words` as the rule `name`, or without that rule. Other lines stay.
+///
+/// # Errors
+/// Returns an error if the result is invalid, or if there is no rule to remove.
+pub fn edit(bytes: &[u8], name: &str, words: Option<&[String]>) -> Result<String, String> {
+    let mut rule = words.map(|words| join_words(name, words)).transpose()?;
+    let (old, mut new, mut is_found) = (formats::text::decode_text(bytes)?, String::new(), false);
+    for line in old.replace("\r\n", "\n").split_terminator(['\n', '\r']) {
+        // The line may be invalid, and is then replaced or removed all the same.
+        let first =
+            line.split_whitespace().next().map(|it| it.trim_matches(['"', '\'', '\u{feff}']));
+        if first == Some(name) {
+            is_found = true;
+            new.extend(rule.take());
+        } else {
+            new.extend([line, "\n"]);
+        }
+    }
+    if words.is_none() && !is_found {
+        return Err(format!("no rule is named {}", show(name)));
+    }
+    new.extend(rule);
+    if new.is_empty() {
+        new += "# client limits\n";
+    }
+    parse(new.as_bytes()).map(|_| new)
+}
+
+fn join_words(name: &str, words: &[String]) -> Result<String, String> {
+    let mut quoted = Vec::new();
+    for word in std::iter::once(name).chain(words.iter().map(String::as_str)) {
+        let is_plain = !word.is_empty()
+            && !word.contains(|it: char| it.is_whitespace() || "\"'#\\".contains(it));
+        quoted.push(if is_plain {
+            word.into()
+        } else {
+            shlex::try_quote(word).map_err(|it| it.to_string())?
+        });
+    }
+    let line = quoted.join(" ") + "\n";
+    parse_line(&line).map(|_| line)
 }
 
 /// Describes a rule in the words of the file, with control characters escaped.

@@ -23,7 +23,7 @@ pub struct ServerConfig {
     /// `rookeeper.memoryLimit`: the memory limit of the process, unless the system's limit is
     /// lower.
     pub memory_limit_bytes: Option<usize>,
-    /// `rookeeper.limitsFile`, which the server reads when it starts.
+    /// `rookeeper.limitsFile`. See [`LimitsPlace`](crate::LimitsPlace) for the default.
     pub limits_file: Option<PathBuf>,
     pub request_throttle: RequestThrottle,
     pub connection_throttle: ConnectionThrottle,

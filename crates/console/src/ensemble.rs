@@ -16,6 +16,8 @@ pub struct Ensemble {
     pub settings: ClientSettings,
     /// The members' admin ports, which serve their history.
     pub admin_ports: Vec<tools::history::Server>,
+    /// The files of a developer's servers. Every tab gets the history that no ACL hides from it.
+    pub directories: Vec<tools::history::Directory>,
     /// Refuse every write.
     pub is_read_only: bool,
 }

@@ -6,5 +6,6 @@ extern crate alloc;
 
 pub mod number;
 pub mod properties;
+pub mod secrets;
 pub mod server_line;
 pub mod text;

@@ -52,5 +52,7 @@ pub use replication::{
     ServerMode, decode_notification, encode_notification,
 };
 pub use server_core::{Context, Input, ServerCore};
-pub use settings::{AuthPolicy, RequestThrottle, SessionAccess, SessionLimits, Settings};
+pub use settings::{
+    AuthPolicy, LOCAL_SCHEME, RequestThrottle, SessionAccess, SessionLimits, Settings,
+};
 pub use zab::{self, LogPosition};

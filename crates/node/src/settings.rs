@@ -57,6 +57,9 @@ impl Settings {
     }
 }
 
+/// The scheme of a local operator's identity. No client can claim it, and no ACL can name it.
+pub const LOCAL_SCHEME: &str = "local";
+
 /// What happens to clients that do not authenticate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuthPolicy {
@@ -102,7 +105,8 @@ impl AuthPolicy {
     /// True if a connection with these identities is served.
     #[must_use]
     pub fn is_satisfied_by(&self, identities: &[Id<'_>]) -> bool {
-        self.required_schemes.is_empty() || identities.iter().any(|id| self.requires(id.scheme()))
+        self.required_schemes.is_empty()
+            || identities.iter().any(|id| self.requires(id.scheme()) || id.scheme() == LOCAL_SCHEME)
     }
 
     pub(crate) fn requires(&self, scheme: &str) -> bool {

@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use rookeeper_client::{Acl, Id};
 use tools::acl::PERMISSION_LETTERS;
 pub use tools::acl::{letters, text};
+use tools::secrets::redact;
 
 /// The lengths of the hashes that a server's `digestAlg` can yield: MD5, SHA-1, SHA-2 and SHA-3.
 const HASH_BYTES: [usize; 6] = [16, 20, 28, 32, 48, 64];
@@ -18,7 +19,9 @@ pub fn parse(text: &str, report: fn(&str)) -> Vec<Acl<'static>> {
 pub(crate) fn parse_entry_strictly(text: &str) -> Result<Acl<'static>, String> {
     let mut is_valid = true;
     let entry = parse_entry(text, |_| is_valid = false).filter(|_| is_valid);
-    entry.ok_or_else(|| format!("the ACL entry {text:?} does not have the form scheme:id:cdrwa"))
+    entry.ok_or_else(|| {
+        format!("the ACL entry {:?} does not have the form scheme:id:cdrwa", redact(text))
+    })
 }
 
 /// Parses one entry, and rejects one that is malformed or can match no client.
@@ -54,6 +57,11 @@ fn parse_entry(text: &str, mut report: impl FnMut(&str)) -> Option<Acl<'static>>
         report(&format!("{text} does not have the form scheme:id:perm"));
         return None;
     };
+    // The reports of unknown letters would spell a password that lacks its permissions.
+    if redact(text).ends_with(tools::secrets::HIDDEN) && !id.contains(':') && !id.is_empty() {
+        report(&format!("{} does not have the form scheme:id:perm", redact(text)));
+        return None;
+    }
     let perms = letters.chars().map(|letter| {
         let known = PERMISSION_LETTERS.iter().find(|(known, _)| *known == letter);
         known.map_or_else(

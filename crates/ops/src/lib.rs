@@ -4,7 +4,9 @@
 
 pub mod acl;
 mod error;
+mod interim_acl;
 mod json;
+mod local;
 pub mod members;
 mod progress;
 mod session;
@@ -14,5 +16,6 @@ pub mod undo;
 
 pub use error::{PathContext, check_path, is_connection_error, keeper_error, request_error};
 pub use json::{NodeContent, stat_json};
+pub use local::LocalMember;
 pub use progress::Progress;
 pub use session::{CLOSE_TIMEOUT, ClientSettings, Credentials, Login, close_session};

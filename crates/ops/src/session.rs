@@ -2,9 +2,12 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use rookeeper_client::{Client, ClientBuilder, Sasl, Security};
+use rookeeper_client::{Client, ClientBuilder, Sasl, Security, Server, Tokio};
+
+use crate::local::{LocalMember, LocalRuntime};
 
 /// How long to wait for a session to close. The session expires otherwise.
 pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -20,12 +23,26 @@ pub struct ClientSettings {
     pub login: Login,
     /// The size limit of a reply (`jute.maxbuffer`), if it is not the library's default.
     pub reply_bytes_max: Option<u32>,
+    /// The member that is reached as a local operator, without TLS and SASL.
+    pub local: Option<LocalMember>,
 }
 
 impl ClientSettings {
+    /// The local member, if `servers` names it and no other.
+    #[must_use]
+    pub fn local_member(&self, servers: &[Server]) -> Option<&LocalMember> {
+        self.local.as_ref().filter(|it| std::slice::from_ref(&it.address) == servers)
+    }
+
     /// Prepares a session with `servers`.
     pub fn connect_to(&self, servers: &str) -> ClientBuilder {
-        let mut connect = Client::connect(servers).security(self.security.clone());
+        let connect = Client::connect(servers);
+        let mut connect = match self.local_member(&connect.servers().unwrap_or_default()) {
+            Some(member) => {
+                connect.runtime(Arc::new(LocalRuntime(member.clone(), Tokio::default())))
+            }
+            None => connect.security(self.security.clone()),
+        };
         if let Some(Credentials { scheme, id }) = &self.auth {
             connect = connect.credentials(scheme, id.as_bytes());
         }

@@ -58,23 +58,38 @@ pub fn user_id() -> String {
     }
 }
 
+/// The number of the user whose permissions this process has; 0 on Windows.
+#[must_use]
+pub fn effective_uid() -> u32 {
+    cfg_select! {
+        unix => rustix::process::geteuid().as_raw(),
+        _ => 0,
+    }
+}
+
+/// The name of a user, or else the number.
+#[must_use]
+pub fn name_of_user(uid: u32) -> String {
+    account(&uid.to_string(), 0).unwrap_or_else(|| uid.to_string())
+}
+
 /// The user's name. As in Java, the user database comes first: after `su` or `sudo`, the variables
 /// may be another user's.
 #[must_use]
 pub fn user_name() -> Option<String> {
-    own_account(0).or_else(|| env::var(if cfg!(unix) { "USER" } else { "USERNAME" }).ok())
+    account(&user_id(), 0).or_else(|| env::var(if cfg!(unix) { "USER" } else { "USERNAME" }).ok())
 }
 
 /// The user's home directory.
 #[must_use]
 pub fn user_home() -> Option<PathBuf> {
-    own_account(5).map(PathBuf::from).or_else(env::home_dir)
+    account(&user_id(), 5).map(PathBuf::from).or_else(env::home_dir)
 }
 
-/// A field of this process's user in `/etc/passwd`.
-fn own_account(field: usize) -> Option<String> {
+/// A field of a user in `/etc/passwd`.
+fn account(id: &str, field: usize) -> Option<String> {
     let users = cfg!(unix).then(|| std::fs::read("/etc/passwd"))?.ok()?;
-    account_field(&String::from_utf8_lossy(&users), &user_id(), field).map(str::to_owned)
+    account_field(&String::from_utf8_lossy(&users), id, field).map(str::to_owned)
 }
 
 /// A line is `name:password:id:group:comment:home:shell`.

@@ -6,6 +6,7 @@
 
 pub mod file;
 pub mod host;
+pub mod local_socket;
 pub mod memory;
 pub mod process;
 pub mod signal;
@@ -29,11 +30,13 @@ const ON_OTHER_UNIX: &[&str] =
     &["at a terminal, a recipe command cannot stop a descendant whose parent has exited"];
 
 const ON_WINDOWS: &[&str] = &[
-    "keys, backups, exports and audit files get the permissions of their folder",
+    "keys, backups, exports and audit files get the permissions of their folder, and those of \
+     limits.conf are not checked",
     "a child process is ended at once: --grace has no effect, and the ensemble's `stop` is `kill`",
     "what a recipe's command leaves running in the background ends with it",
     "`rookeeper ensemble` reads its commands only from stdin",
     "open files are not counted",
+    "there are no local operators: `sessions`, `top` and `shell` cannot use --config",
     "TLS clients need a trust store, and Kerberos a keytab or a ticket file; those of Windows are \
      not read",
 ];

@@ -36,8 +36,8 @@ pub fn limit_bytes() -> Option<usize> {
     #[cfg(linux)]
     let limits = {
         use rustix::process::{Resource, getrlimit};
-        // Linux does not enforce `RLIMIT_RSS`, but it states the intent. The other two limit address
-        // space, which allocators reserve well ahead, so only half counts.
+        // Linux does not enforce `RLIMIT_RSS`, but it states the intent. The other two limit
+        // address space, which allocators reserve well ahead, so only half counts.
         let own = [(Resource::Rss, 1), (Resource::Data, 2), (Resource::As, 2)];
         limits.chain(own.map(|(it, part)| usize::try_from(getrlimit(it).current? / part).ok()))
     };
@@ -105,7 +105,8 @@ impl RssGauge {
             linux => {
                 let mut text = [0; 128];
                 let len = crate::file::read_at(self.statm.as_ref()?, &mut text, 0).ok()?;
-                let mut pages = str::from_utf8(&text[..len]).ok()?.split(' ').map(str::parse::<usize>);
+                let text = str::from_utf8(&text[..len]).ok()?;
+                let mut pages = text.split(' ').map(str::parse::<usize>);
                 let mut next = || Some(pages.next()?.ok()? * rustix::param::page_size());
                 Some(Usage { virtual_bytes: next()?, resident_bytes: next()?, file_bytes: next()? })
             }

@@ -1,12 +1,13 @@
 //! `rookeeper backup`: its arguments, and the `sync` that tells how far the archive must reach.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use cli::ConnectionOptions;
+use cli::local::client_address;
 use server::config::ServerConfig;
 use tls::rustls::StreamOwned;
 use tools::backup::{
@@ -62,15 +63,15 @@ pub(crate) struct Arguments {
 pub(crate) struct Location {
     /// The server's zoo.cfg, which names its directories.
     #[arg(long, value_name = "ZOO.CFG")]
-    config: Option<String>,
+    pub(crate) config: Option<String>,
 
     /// The server's dataDir.
     #[arg(long, value_name = "DIR")]
-    data_dir: Option<PathBuf>,
+    pub(crate) data_dir: Option<PathBuf>,
 
     /// The server's dataLogDir [default: --data-dir].
     #[arg(long, value_name = "DIR", requires = "data_dir", conflicts_with = "config")]
-    data_log_dir: Option<PathBuf>,
+    pub(crate) data_log_dir: Option<PathBuf>,
 }
 
 impl Location {
@@ -150,17 +151,6 @@ fn write(
     };
     let (is_paced, version) = (!arguments.full_speed, server::version::full_version());
     tools::backup::backup(&Backup { source, output, began, synced, is_paced, version })
-}
-
-/// The client address of the server with this configuration, on its own machine.
-pub(crate) fn client_address(config: &ServerConfig, connection: &ConnectionOptions) -> SocketAddr {
-    let (listen, has_tls) = (&config.listen, connection.settings.security.tls().is_some());
-    let (ip, port) = match listen.secure {
-        Some(secure) if has_tls || !listen.has_plain_port => (secure.ip, secure.port),
-        _ => (listen.ip, listen.port),
-    };
-    let ip = ip.filter(|ip| !ip.is_unspecified()).unwrap_or(Ipv4Addr::LOCALHOST.into());
-    SocketAddr::new(ip, port)
 }
 
 /// The address, or `None` if its server refuses connections and so is stopped.

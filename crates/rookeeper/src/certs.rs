@@ -3,7 +3,7 @@
 //! Members and clients have separate CAs. By default servers enforce no names among themselves, so
 //! with one CA every client's certificate would also admit it to the quorum ports.
 
-use std::fs::{self};
+use std::fs;
 use std::io::{self, Write};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};

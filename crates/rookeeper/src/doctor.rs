@@ -5,10 +5,9 @@ mod members;
 mod security;
 mod tls_peers;
 
-use std::path::Path;
 use std::process::ExitCode;
 
-use server::config::{ServerConfig, Severity, limits_file};
+use server::config::{LimitsPlace, ServerConfig, Severity, limits_file};
 use server::{DoctorReport, Origin, Progress};
 use tools::{escape_field, escape_lines, outln};
 
@@ -34,7 +33,10 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let config = match configure(&arguments.words) {
         Ok(config) => config,
         Err(error) => {
-            outln!("configuration\n  refused: {}", escape_lines(&error.text));
+            outln!(
+                "configuration\n  refused: {}",
+                escape_lines(&tools::secrets::hide(&error.text))
+            );
             outln!("\nRookeeper would not start with this configuration.");
             return ExitCode::from(error.exit_code);
         }
@@ -47,10 +49,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         outln!("\nsecurity");
         security.lines.iter().for_each(|line| outln!("  {}", escape_field(line)));
     }
-    let has_valid_limits = config
-        .limits_file
-        .as_deref()
-        .is_none_or(|path| print_client_limits(path, &config.dirs.data_dir));
+    let has_valid_limits = print_client_limits(&crate::limits::place(&config));
     let examined = with_progress(|progress| DoctorReport::collect(&config, progress));
     if let Some(report) = examined.as_ref().ok().filter(|it| !it.differences.is_empty()) {
         outln!("\ndifferences from Apache ZooKeeper");
@@ -130,6 +129,9 @@ fn print_configuration(config: &ServerConfig) {
     if let Some(prometheus) = &config.http.prometheus {
         outln!("  Prometheus endpoint on {}:{}", prometheus.host, prometheus.port);
     }
+    if config.access.has_local_operators && !platform::IS_WINDOWS {
+        outln!("  the server's user and root are its superusers (rookeeper.localOperators)");
+    }
     for note in &config.upgrade_notes {
         outln!("  ! {note}");
     }
@@ -148,11 +150,11 @@ fn print_platform_gaps() {
 }
 
 /// Returns false if the file is invalid.
-fn print_client_limits(path: &Path, data_dir: &Path) -> bool {
-    outln!("\nclient limits in {}", escape_field(&path.to_string_lossy()));
-    let saved = limits_file::saved_rules(data_dir);
-    let rules =
-        limits_file::read(path).and_then(|it| limits_file::parse_replacement(&it, saved.len()));
+fn print_client_limits(place: &LimitsPlace) -> bool {
+    let Some(content) = place.read().transpose() else { return true };
+    outln!("\nclient limits in {}", escape_field(&place.path.to_string_lossy()));
+    let saved = place.saved_rules();
+    let rules = content.and_then(|it| limits_file::parse_replacement(&it, saved.len()));
     if let Err(error) = &rules {
         outln!("  refused: {error}\n  the server uses the last valid rules instead:");
     }

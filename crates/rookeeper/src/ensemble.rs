@@ -99,6 +99,7 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
         console_port,
         addresses.join(","),
         admin_addresses(arguments),
+        (1..).zip(&addresses).map(|(id, address)| history_files(arguments, id, address)).collect(),
         arguments.java.is_some(),
     );
     outln!("{}", control::USAGE);
@@ -171,6 +172,16 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFi
     let config = ConfigFile { path: folder.join("zoo.cfg"), initial: text };
     config.reset()?;
     Ok(config)
+}
+
+fn history_files(arguments: &Arguments, id: u16, address: &str) -> tools::history::Directory {
+    let data_dir = arguments.dir.join(format!("server-{id}/data"));
+    let dirs = tools::backup::DirectoryOptions {
+        data_log_dir: data_dir.clone(),
+        data_dir,
+        autocreate: false,
+    };
+    crate::web_console::history_files(dirs, Some(address.to_owned()))
 }
 
 /// The admin ports that the members will get. The console sends passwords there, so a port that

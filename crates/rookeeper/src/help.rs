@@ -14,7 +14,10 @@ pub(crate) const GROUPS: [(&str, &[&str]); 8] = [
             "count",
         ],
     ),
-    ("Operate an ensemble", &["status", "sessions", "top", "cluster", "console", "4lw", "bench"]),
+    (
+        "Operate an ensemble",
+        &["status", "sessions", "top", "limits", "cluster", "console", "4lw", "bench"],
+    ),
     ("Back up and maintain data", &["backup", "restore", "history", "undo", "recover", "purge"]),
     ("Inspect files", &["txnlog", "snapshot", "snapshot-diff", "snapshot-sum", "quorum-dump"]),
     ("Get help", &["help", "man", "completions"]),

@@ -10,6 +10,7 @@ use crate::history_source::SourceOptions;
 
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
+  rookeeper history /hello
   rookeeper history /app --recursive --since 1h --config conf/zoo.cfg
   rookeeper history /app/db --diff --url http://zk1:8080 --auth digest:root:secret
   rookeeper history /app --recursive --at 10m --archive backup.tar > app.json")]
@@ -31,17 +32,23 @@ pub(crate) struct Arguments {
 pub(crate) fn run(
     Arguments { question, clients_from, source, connection }: &Arguments,
 ) -> CommandResult {
-    let source = source.open(connection).map_err(CommandError::new)?;
+    let (mut undo_options, (source, own)) = (source.words(), source.open(connection)?);
+    let (servers, chroot) = connection.server.split_once('/').unwrap_or((&connection.server, ""));
+    if connection.has_server_option() || !chroot.is_empty() {
+        undo_options.extend(["--server".into(), servers.into()]);
+    } else if own.is_none() && !connection.is_server_named {
+        undo_options.extend(["--server".into(), "SERVERS".into()]);
+    }
     let others: Result<Vec<_>> =
         clients_from.iter().map(|it| open_member(it, connection)).collect();
     let others =
         others.map_err(|it| CommandError::usage(format!("invalid --clients-from: {it}")))?;
-    if connection.server.trim_end_matches('/').contains('/') {
+    if !chroot.is_empty() {
         tools::eprint_line(
             "note: the chroot of --server does not apply; history has absolute paths",
         );
     }
-    question.answer(&source, others)
+    question.answer(&source, others, &undo_options)
 }
 
 fn open_member(place: &str, connection: &ConnectionOptions) -> Result<Source> {

@@ -4,15 +4,16 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use cli::ConnectionOptions;
-use server::config::ServerConfig;
+use cli::local::{DevelopmentServer, connect_to_member, find_development_server};
 use tools::backup::AdminUrl;
-use tools::history::{Directory, Result, Server, Source, SyncServer};
+use tools::history::{Directory, Server, Source, SyncServer};
+use tools::{CommandError, CommandResult};
 
-use crate::backup::{Location, admin_port, client_address, running};
+use crate::backup::{Location, admin_port, running};
 
 // A doc comment would replace the help of the subcommand.
 #[derive(clap::Args)]
-#[command(group = clap::ArgGroup::new("source").required(true).args(["config", "data_dir", "archive", "url"]))]
+#[command(group = clap::ArgGroup::new("source").args(["config", "data_dir", "archive", "url"]))]
 pub(crate) struct SourceOptions {
     #[command(flatten)]
     pub(crate) location: Location,
@@ -34,34 +35,69 @@ pub(crate) struct SourceOptions {
     full_speed: bool,
 }
 
+/// A source, and the connection to the server that has its files, if that is known.
+pub(crate) type Opened = (Source, Option<ConnectionOptions>);
+
 impl SourceOptions {
-    pub(crate) fn open(&self, connection: &ConnectionOptions) -> Result<Source> {
-        let (is_paced, (config, dirs)) = (!self.full_speed, self.location.resolve()?);
-        match (&self.url, &self.archive, dirs) {
+    pub(crate) fn open(&self, connection: &ConnectionOptions) -> CommandResult<Opened> {
+        let (config, dirs) = self.location.resolve().map_err(CommandError::new)?;
+        let is_paced = !self.full_speed;
+        let (dirs, is_member, own) = match (&self.url, &self.archive, dirs) {
             (Some(url), ..) => {
-                Ok(Source::Server(Server { is_paced, ..admin_port(url, connection)? }))
+                let server = admin_port(url, connection).map_err(CommandError::new)?;
+                return Ok((Source::Server(Server { is_paced, ..server }), None));
             }
-            (_, Some(archive), _) => Ok(Source::Archive(archive.clone())),
-            (.., Some(dirs)) => Ok(Source::Directory(Directory {
-                dirs,
-                is_member: config.as_ref().map(|it| it.ensemble.is_some()),
-                is_log_dir_named: self.location.names_log_dir(),
-                sync: (!self.no_sync).then(|| sync_server(config.as_ref(), connection.clone())),
-                is_paced,
-            })),
-            _ => Err("name --config, --data-dir, --archive or --url".to_owned()),
-        }
+            (_, Some(archive), _) => return Ok((Source::Archive(archive.clone()), None)),
+            (.., Some(dirs)) => {
+                let own = config.as_ref().map(|it| connect_to_member(it, connection));
+                (dirs, config.map(|it| it.ensemble.is_some()), own)
+            }
+            _ => {
+                let missing = format!(
+                    "no server without a zoo.cfg runs at {} on this machine; name --config, \
+                     --data-dir, --archive or --url",
+                    connection.server
+                );
+                let DevelopmentServer { dirs, is_member, connection } =
+                    find_development_server(connection)?.ok_or(CommandError::usage(missing))?;
+                (dirs, Some(is_member), Some(connection))
+            }
+        };
+        let is_log_dir_named = own.is_some() || self.location.names_log_dir();
+        let sync = (!self.no_sync).then(|| sync_server(own.clone(), connection.clone()));
+        Ok((
+            Source::Directory(Directory { dirs, is_member, is_log_dir_named, sync, is_paced }),
+            own,
+        ))
+    }
+
+    /// The words that name this source to another command. None for a development server.
+    pub(crate) fn words(&self) -> Vec<String> {
+        let Location { config, data_dir, data_log_dir } = &self.location;
+        let text = |path: &Option<PathBuf>| path.as_ref().map(|it| it.display().to_string());
+        let options = [
+            ("--config", config.clone()),
+            ("--data-dir", text(data_dir)),
+            ("--data-log-dir", text(data_log_dir)),
+            ("--archive", text(&self.archive)),
+            ("--url", self.url.as_ref().map(ToString::to_string)),
+        ];
+        options
+            .into_iter()
+            .filter_map(|(name, value)| Some([name.to_owned(), value?]))
+            .flatten()
+            .collect()
     }
 }
 
 /// Prefers the directory's own member, which cannot belong to another installation.
-fn sync_server(config: Option<&ServerConfig>, connection: ConnectionOptions) -> SyncServer {
-    let own = config.map(|config| client_address(config, &connection));
+pub(crate) fn sync_server(own: Option<ConnectionOptions>, named: ConnectionOptions) -> SyncServer {
     Arc::new(move |is_running| {
-        let named = (is_running && connection.is_server_named).then(|| connection.server.clone());
-        let Some(server) = own.and_then(running).or(named) else { return Ok(None) };
-        let options = ConnectionOptions { server, ..connection.clone() };
+        let own =
+            own.as_ref().filter(|it| it.server.parse().ok().is_none_or(|it| running(it).is_some()));
+        let named = (is_running && named.is_server_named).then_some(&named);
+        let Some(options) = own.or(named) else { return Ok(None) };
         let advice = "to read whatever this member has logged, pass --no-sync";
-        cli::direct::while_synced(&options, Some).map_err(|error| error.advise(advice).text)
+        cli::direct::while_synced(options, Some).map_err(|error| error.advise(advice).text)
     })
 }

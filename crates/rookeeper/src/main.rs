@@ -10,6 +10,7 @@ mod ensemble;
 mod help;
 mod history;
 mod history_source;
+mod limits;
 #[cfg(not(target_os = "linux"))]
 mod linux_only;
 mod logging;
@@ -79,7 +80,8 @@ enum Command {
     /// Show who changed a znode or a subtree, and what it held at an earlier moment.
     ///
     /// Reads the snapshots and logs of a data directory, also while its server runs, of an archive
-    /// of `rookeeper backup`, or of a server through its AdminServer.
+    /// of `rookeeper backup`, or of a server through its AdminServer. A local server without a
+    /// zoo.cfg, and `rookeeper ensemble`, need no option.
     History(Box<history::Arguments>),
 
     /// Bring a subtree back to an earlier moment, while the ensemble serves.
@@ -88,6 +90,11 @@ enum Command {
     /// alone. It prints the plan, and applies it only with --yes. The exit code is 1 if a znode is
     /// skipped or a concurrent change stops it, and 125 if the connection fails.
     Undo(Box<undo::Arguments>),
+
+    /// List, set or remove the client limits of the member on this machine.
+    ///
+    /// A change needs no restart. The command returns once the server has put it in force.
+    Limits(limits::Arguments),
 
     /// Write a verified archive of a server's data.
     ///
@@ -170,7 +177,8 @@ enum Command {
 
     /// Remove old logs and snapshots, as zkCleanup.sh does.
     ///
-    /// Keeps the newest COUNT snapshots, at least 3, and the logs that they need.
+    /// Keeps the newest COUNT snapshots, at least 3, and the logs that they need. It also keeps
+    /// what the server's rookeeper.historyRetention needs.
     #[command(override_usage = "rookeeper purge DATA_LOG_DIR [DATA_DIR] -n COUNT")]
     #[command(after_help = "Example:\n  rookeeper purge /var/lib/zookeeper -n 3")]
     Purge(ToolArguments),
@@ -225,10 +233,11 @@ fn command_line() -> Vec<OsString> {
 
 fn parse_command_line() -> ArgMatches {
     let (binary, line) = (Arguments::command(), command_line());
+    secrets::remember(&line);
     // A subcommand never prints the main help, so it does not pay for rendering it.
     let has_subcommand = line.get(1).is_some_and(|name| binary.find_subcommand(name).is_some());
     let binary = if has_subcommand { binary } else { help::group_commands(binary) };
-    binary.try_get_matches_from(&line).unwrap_or_else(|error| secrets::hide(error, &line).exit())
+    binary.try_get_matches_from(&line).unwrap_or_else(|error| secrets::exit(error, &line))
 }
 
 /// True if the subcommand was given `--json`.
@@ -271,6 +280,7 @@ fn run(command: Command) -> ExitCode {
         Command::Undo(it) => {
             undo::run(*it).map_or_else(|error| report("rookeeper: ", Err(error)), ExitCode::from)
         }
+        Command::Limits(it) => report("error: ", limits::run(&it)),
         Command::Recover(command) => report("", recover::run(&command)),
         Command::QuorumDump(it) => report_failure("", quorum_dump::run(&it)),
         Command::Txnlog(it) => report("", tools::txnlog(&it.arguments)),

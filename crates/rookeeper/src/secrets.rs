@@ -1,17 +1,38 @@
-//! Keeps passwords out of clap's errors, which repeat the word that they reject.
+//! Keeps the passwords in arguments and variables out of errors, also out of clap's.
 
 use std::ffi::OsString;
 
 use clap::error::{ContextKind, ContextValue};
+use tools::secrets;
 
-/// The options whose values can hold a password, also when they come from a variable.
-const SECRET_OPTIONS: [&str; 2] = ["--auth ", "--url "];
+/// Records the secrets that the user has passed to this process.
+pub(crate) fn remember(line: &[OsString]) {
+    let variables =
+        std::env::vars_os().filter(|it| it.0.to_string_lossy().starts_with("ROOKEEPER_"));
+    for word in line.iter().cloned().chain(variables.map(|it| it.1)) {
+        let word = word.to_string_lossy();
+        // The value of `--ensemble` has options of its own.
+        shlex::split(&word).iter().flatten().for_each(|it| secrets::remember(it));
+        secrets::remember(&word);
+    }
+}
 
-/// Hides the rejected value of a secret option. It also hides a rejected word that is the rest of
-/// such a value, as in `--auth digest user:password`.
-pub(crate) fn hide(mut error: clap::Error, line: &[OsString]) -> clap::Error {
+/// Prints clap's error or help, and exits.
+pub(crate) fn exit(error: clap::Error, line: &[OsString]) -> ! {
+    let error = hide_credentials(error, line);
+    let text = error.to_string();
+    if !error.use_stderr() || secrets::hide(&text) == text {
+        error.exit();
+    }
+    tools::eprint_line(text.trim_end());
+    std::process::exit(error.exit_code())
+}
+
+/// Hides a rejected value of `--auth`, which has no form by which to find its password. It also
+/// hides a rejected word that is the rest of such a value, as in `--auth digest user:password`.
+fn hide_credentials(mut error: clap::Error, line: &[OsString]) -> clap::Error {
     let option = error.get(ContextKind::InvalidArg).map(ToString::to_string).unwrap_or_default();
-    let is_secret = SECRET_OPTIONS.iter().any(|name| option.starts_with(name));
+    let is_secret = option.starts_with("--auth ");
     let words: Vec<_> = line.iter().map(|word| word.to_string_lossy()).collect();
     let follows_auth = |text: &str| {
         !text.starts_with('-')
@@ -25,9 +46,41 @@ pub(crate) fn hide(mut error: clap::Error, line: &[OsString]) -> clap::Error {
         if let Some(text) = error.get(kind).map(ToString::to_string).filter(|it| !it.is_empty())
             && (is_secret && kind == ContextKind::InvalidValue || follows_auth(&text))
         {
-            error.insert(kind, ContextValue::String("(hidden)".into()));
+            error.insert(kind, ContextValue::String(secrets::HIDDEN.into()));
             error.remove(ContextKind::Suggested);
         }
     }
     error
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, CommandFactory};
+
+    use super::*;
+
+    /// Each subcommand by itself, and followed by each of its options.
+    fn prefixes(command: &Command) -> Vec<Vec<String>> {
+        let options =
+            command.get_arguments().filter_map(|it| Some(vec![format!("--{}", it.get_long()?)]));
+        let rests = options.chain(command.get_subcommands().flat_map(prefixes)).chain([Vec::new()]);
+        rests.map(|rest| [vec![command.get_name().to_owned()], rest].concat()).collect()
+    }
+
+    #[test]
+    fn no_option_repeats_a_password() {
+        let (mut binary, mut hidden) = (crate::Arguments::command(), 0);
+        for value in ["digest:a:hunter2:cdrwa", "http://a:hunter2@host", "x.password=hunter2"] {
+            remember(&[value.into()]);
+            for prefix in prefixes(&crate::Arguments::command()) {
+                let line: Vec<OsString> =
+                    prefix.iter().map(Into::into).chain([value.into()]).collect();
+                let Err(error) = binary.try_get_matches_from_mut(&line) else { continue };
+                let text = secrets::hide(&hide_credentials(error, &line).to_string());
+                assert!(!text.contains("hunter2"), "{line:?}: {text}");
+                hidden += usize::from(text.contains(secrets::HIDDEN));
+            }
+        }
+        assert!(hidden > 100, "{hidden}");
+    }
 }

@@ -119,7 +119,7 @@ fn exit_code(end: CommandResult<ExitReason>) -> ExitCode {
             ExitCode::from(DISK_FAILED)
         }
         Err(CommandError { text, exit_code, .. }) => {
-            tracing::error!("cannot start: {text}");
+            tracing::error!("cannot start: {}", tools::secrets::hide(&text));
             ExitCode::from(exit_code)
         }
     }
@@ -191,7 +191,10 @@ fn start(config: &ServerConfig) -> CommandResult<(Server, String)> {
     }
     let admin = config.http.admin.as_ref().zip(server.admin_address());
     let console = config.http.console.as_ref();
-    let console = console.and_then(|it| web_console::start_in_server(it, address, admin));
+    let is_development =
+        config.access.trusts_loopback() && console.is_some_and(|it| it.is_for_development);
+    let files = is_development.then(|| web_console::history_files(config.dirs.options(), None));
+    let console = console.and_then(|it| web_console::start_in_server(it, address, admin, files));
     tracing::info!("Server environment:zookeeper.version={version}");
     log_binding(address);
     let ports = [

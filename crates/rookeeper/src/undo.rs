@@ -2,15 +2,15 @@
 
 use cli::ConnectionOptions;
 use cli::direct::Undo;
+use tools::history::Source;
 use tools::{CommandError, CommandResult};
 
-use crate::backup::client_address;
 use crate::history_source::SourceOptions;
 
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   rookeeper undo /app --to 10m --config conf/zoo.cfg
-  rookeeper undo /app --to 0x500000a12 --config conf/zoo.cfg --server zoo1 --yes
+  rookeeper undo /app --before 0x500000a13 --missing-only --config conf/zoo.cfg --yes
   rookeeper undo /app --to '2026-12-26 14:00' --prune --archive backup.tar --server zoo1 --yes")]
 pub(crate) struct Arguments {
     #[command(flatten)]
@@ -25,14 +25,19 @@ pub(crate) struct Arguments {
 
 /// Returns the exit code.
 pub(crate) fn run(arguments: Arguments) -> CommandResult<u8> {
-    let Arguments { undo, source: options, mut connection } = arguments;
-    let source = options.open(&connection).map_err(CommandError::new)?;
+    let Arguments { undo, source: options, connection } = arguments;
+    let (source, own) = options.open(&connection)?;
     // The default, localhost:2181, may belong to another ensemble than the source.
-    if !connection.is_server_named {
-        let (Some(config), _) = options.location.resolve().map_err(CommandError::new)? else {
+    let connection = match own {
+        _ if connection.is_server_named && !options.words().is_empty() => connection,
+        Some(own) => own,
+        None => {
             return Err(CommandError::usage("without --config, name the servers with --server"));
-        };
-        connection.server = client_address(&config, &connection).to_string();
-    }
-    Ok(undo.run(&source, &connection))
+        }
+    };
+    let ensemble_id = match &source {
+        Source::Directory(it) => server::read_ensemble_id(&it.dirs).map(|id| id.to_string()),
+        Source::Archive(_) | Source::Server(_) => None,
+    };
+    Ok(undo.run(source, ensemble_id, &connection))
 }

@@ -59,7 +59,7 @@ pub use log::{
 };
 pub use own_files::FileCheck;
 pub use policy::SnapshotPolicy;
-pub use purge::purge;
+pub use purge::{purge, purge_keeping};
 pub use recovery::{
     Case, Epochs, Finding, LogTail, Origin, Progress, Recovered, RecoveryOptions, Remains, Verdict,
     recover,

@@ -33,7 +33,10 @@ pub fn purge(
 }
 
 /// Like [`purge`], but also keeps the files that `history` needs.
-pub(crate) fn purge_keeping(
+///
+/// # Errors
+/// See [`purge`].
+pub fn purge_keeping(
     disk: &dyn Disk,
     layout: &Layout,
     retain: usize,

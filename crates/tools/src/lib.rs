@@ -12,6 +12,8 @@ pub mod options;
 mod progress;
 mod purge;
 mod records;
+pub mod retention_file;
+pub mod secrets;
 mod snapshot;
 mod terminal;
 mod txnlog;

@@ -50,7 +50,8 @@ pub fn purge(arguments: &[String]) -> CommandResult {
     }
     on_closed_output(ClosedOutput::Continue);
     let layout = Layout::new(Path::new(snap_dir), Path::new(log_dir));
-    storage::purge(&RealDisk, &layout, count, &mut |path| {
+    let history = crate::retention_file::read(Path::new(snap_dir)).map_err(CommandError::new)?;
+    storage::purge_keeping(&RealDisk, &layout, count, history, &mut |path| {
         let changed = path.metadata().and_then(|metadata| metadata.modified());
         let changed = changed.ok().and_then(|changed| changed.duration_since(UNIX_EPOCH).ok());
         let ms = changed.map_or(0, |changed| i64::try_from(changed.as_millis()).unwrap_or(0));

@@ -3,7 +3,6 @@
 //! [`print_line`] and [`eprint_line`] escape control characters on a terminal, so stored text
 //! cannot control it. Colored text therefore goes through [`eprint_colored`] or [`write_output`].
 
-use std::borrow::Cow;
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{LazyLock, OnceLock};
@@ -92,8 +91,9 @@ pub fn eprint_colored(color: Color, text: &str) {
     write_error(&paint(color, &escape_for_stderr(text), &io::stderr()));
 }
 
-fn escape_for_stderr(text: &str) -> Cow<'_, str> {
-    if io::stderr().is_terminal() { escape_lines(text) } else { Cow::Borrowed(text) }
+fn escape_for_stderr(text: &str) -> String {
+    let text = crate::secrets::hide(text);
+    if io::stderr().is_terminal() { escape_lines(&text).into_owned() } else { text }
 }
 
 fn write_error(line: &str) {

@@ -31,6 +31,7 @@ mod expiry;
 
 pub use acl::auth::{
     AuthError, Authenticator, DigestAlgorithm, DigestScheme, IpRange, SaslScheme, X509Scheme,
+    is_bare_secret,
 };
 pub use acl::permission::{ACL_ENTRIES_MAX, AclCache, mask_digests, permits};
 pub use acl::table::AclList;

@@ -34,6 +34,8 @@ tagged_records! {
             /// The session id.
             session: SessionId,
         }
+        /// Like `BusiestPaths`, with the address of a client in the place of each path.
+        5 => BusiestAddresses {}
     }
 }
 

@@ -37,7 +37,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("recipes", &["platform", "client"]),
     ("tools", &["platform", "formats", "storage", "tree", "wire", "base"]),
     ("bench", &["tls", "sasl", "wire", "base"]),
-    ("ops", &["tools", "wire", "client", "base"]),
+    ("ops", &["platform", "storage", "tools", "wire", "client", "base"]),
     ("cli", &["platform", "ops", "config", "formats", "recipes", "tools", "client", "base"]),
     ("console", &["ops", "tools", "httpd", "client", "tls"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),

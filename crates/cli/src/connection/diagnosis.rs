@@ -44,6 +44,12 @@ pub(crate) async fn diagnose_connection(
     settings: &ClientSettings,
 ) -> Option<ConnectProblem> {
     let diagnosis = async {
+        if settings.local_member(servers).is_some() {
+            tokio::time::sleep(RESPONSE_TIMEOUT).await;
+            return ConnectProblem::NoSession(
+                "no session from this member, which may have no quorum".into(),
+            );
+        }
         tokio::time::sleep(PROBE_DELAY).await;
         let errors = join_all(servers.iter().map(connect_error)).await;
         let errors: Vec<String> = errors.into_iter().flatten().collect();

@@ -36,7 +36,26 @@ pub struct ConnectionOptions<const HAS_AUTH_AND_TIMEOUT: bool = true> {
     pub settings: ClientSettings,
 }
 
+impl<const HAS_AUTH_AND_TIMEOUT: bool> ConnectionOptions<HAS_AUTH_AND_TIMEOUT> {
+    /// True if `--server` itself names the servers, and not its variable.
+    #[must_use]
+    pub fn has_server_option(&self) -> bool {
+        self.is_server_named && !std::env::var("ROOKEEPER_SERVER").is_ok_and(|it| it == self.server)
+    }
+}
+
 impl ConnectionOptions {
+    /// The options of `--server` alone.
+    #[must_use]
+    pub fn for_server(server: String) -> ConnectionOptions {
+        ConnectionOptions {
+            server,
+            is_server_named: true,
+            timeout: None,
+            settings: ClientSettings::default(),
+        }
+    }
+
     pub(crate) fn servers(&self) -> CommandResult<Vec<Server>> {
         let servers = Client::connect(&self.server).servers();
         servers.map_err(|error| CommandError::usage(format!("invalid --server: {error}")))

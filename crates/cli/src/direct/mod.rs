@@ -83,7 +83,7 @@ pub enum Command {
 
     /// List the sessions of all members, or close one.
     ///
-    /// It needs the superuser, unless the servers run on this machine without a configuration file.
+    /// It needs --config on a member, the superuser, or local servers without a configuration file.
     /// The exit code is 1 if the list is not complete, as with a member that is down or runs Apache
     /// ZooKeeper, and 125 if no server responds.
     #[command(
@@ -91,11 +91,11 @@ pub enum Command {
     )]
     Sessions(Box<sessions::Sessions>),
 
-    /// Show the busiest sessions and paths, live.
+    /// Show the busiest hosts, sessions and paths, live.
     ///
     /// It has the permissions and exit codes of `rookeeper sessions`. On a terminal, s changes the
     /// order and q quits. A pipe gets one view after the other, with --json one on each line. The
-    /// filters apply to the sessions, and not to the paths.
+    /// filters apply to the sessions, and not to the hosts and paths.
     #[command(
         after_help = "Examples:\n  rookeeper top\n  rookeeper top --sort bytes --count 1 --json"
     )]

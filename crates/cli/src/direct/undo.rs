@@ -1,7 +1,9 @@
 //! `rookeeper undo`: prints a plan, and applies it.
 
-use ops::undo::{Action, Chroot, Past, Plan, Row, UndoOptions};
-use rookeeper_client::Client;
+use futures_util::future::join_all;
+use ops::PathContext;
+use ops::undo::{Action, Chroot, Past, Plan, Row, UndoOptions, is_other_ensemble, other_ensemble};
+use rookeeper_client::{Client, Zxid};
 use serde_json::json;
 use tools::history::{Moment, Source, progress_bar};
 use tools::{
@@ -12,6 +14,9 @@ use tools::{
 use super::{close_session, explain_session_error, open_session, parse_path, report};
 use crate::connection::ConnectionOptions;
 
+/// How long a server may take to name its ensemble.
+const ID_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
+
 /// What to undo.
 #[derive(clap::Args)]
 pub struct Undo {
@@ -20,8 +25,29 @@ pub struct Undo {
     path: String,
 
     /// The moment to return to: a zxid, whose change is included, a time, or an age such as 10m.
-    #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
-    to: Moment,
+    #[arg(
+        long,
+        value_name = "MOMENT",
+        allow_hyphen_values = true,
+        required_unless_present = "before"
+    )]
+    to: Option<Moment>,
+
+    /// Return to just before the change with this zxid, as `rookeeper history` lists it.
+    #[arg(long, value_name = "ZXID", value_parser = tools::backup::parse_zxid, conflicts_with = "to")]
+    before: Option<Zxid>,
+
+    /// Only create the znodes that are missing. Those that exist stay as they are.
+    #[arg(long, conflicts_with = "prune")]
+    missing_only: bool,
+
+    /// Leave this znode and its descendants alone. Can be repeated.
+    #[arg(long, value_name = "PATH", value_parser = parse_path)]
+    exclude: Vec<String>,
+
+    /// Go on even if the history is not that of these servers.
+    #[arg(long)]
+    other_ensemble: bool,
 
     /// Also delete the znodes that did not exist then, except ephemerals and their ancestors.
     #[arg(long)]
@@ -41,42 +67,86 @@ pub struct Undo {
 }
 
 impl Undo {
-    /// Runs the command and returns its exit code.
+    /// Runs the command and returns its exit code. `ensemble_id` is that of the source.
     #[must_use]
-    pub fn run(&self, source: &Source, connection: &ConnectionOptions) -> u8 {
+    pub fn run(
+        &self,
+        source: Source,
+        ensemble_id: Option<String>,
+        connection: &ConnectionOptions,
+    ) -> u8 {
         on_closed_output(ClosedOutput::Fail);
         crate::output::show_progress();
-        self.try_run(source, connection).map_or_else(|error| report(&error), |()| 0)
+        self.try_run(source, ensemble_id, connection).map_or_else(|error| report(&error), |()| 0)
     }
 
-    fn try_run(&self, source: &Source, connection: &ConnectionOptions) -> CommandResult {
-        connection.servers()?;
-        let chroot = Chroot::of(&connection.server);
-        let past = Past::read(source, chroot, &self.path, self.to, usize::MAX, &mut progress_bar());
-        let past = past.map_err(CommandError::new)?;
+    fn try_run(
+        &self,
+        source: Source,
+        ensemble_id: Option<String>,
+        connection: &ConnectionOptions,
+    ) -> CommandResult {
         crate::block_on(async {
             let client = open_session(connection).await?;
-            let result = self.undo(&client, past, connection).await;
+            let result = match self.plan(&client, source, ensemble_id, connection).await {
+                Ok(plan) => self.undo(&client, &plan, connection).await,
+                Err(error) if is_other_ensemble(&error) => Err(error.with_line(&format!(
+                    "nothing was written to {}; correct --server or ROOKEEPER_SERVER, or pass \
+                     --other-ensemble",
+                    connection.server
+                ))),
+                Err(error) => Err(error),
+            };
             let result = result.map_err(|error| explain_session_error(&client, error));
             close_session(&client).await;
             connection.explain(result).await
         })
     }
 
-    async fn undo(
+    async fn plan(
         &self,
         client: &Client,
-        past: Past,
+        source: Source,
+        ensemble_id: Option<String>,
         connection: &ConnectionOptions,
-    ) -> CommandResult {
+    ) -> CommandResult<Plan> {
+        // A local operator has reached the server that holds the source's files.
+        let allows_other_ensemble = self.other_ensemble || connection.settings.local.is_some();
+        if let Some(id) = ensemble_id.filter(|_| !allows_other_ensemble) {
+            check_ensemble_id(&id, connection).await?;
+        }
+        client.sync(&self.path).await.for_path(&self.path)?;
+        let reached =
+            (!allows_other_ensemble && is_up_to_date(&source)).then(|| client.last_zxid());
+        let before = self.before.map(|zxid| Moment::Zxid(Zxid(zxid.0.saturating_sub(1).max(0))));
+        let to = self.to.or(before).expect("clap requires one of them");
+        let (chroot, root) = (Chroot::of(&connection.server), self.path.clone());
+        let read = move || Past::read(&source, chroot, &root, to, usize::MAX, &mut progress_bar());
+        let past = tokio::task::spawn_blocking(read).await.map_err(CommandError::new)?;
+        let past = past.map_err(CommandError::new)?;
+        if let Some(evidence) = reached.and_then(|zxid| past.lacks(zxid)) {
+            return Err(other_ensemble(&evidence));
+        }
         let options = UndoOptions {
+            only_creates: self.missing_only,
+            excluded: self.exclude.clone(),
+            allows_other_ensemble,
+            keeps_values: false,
             prunes: self.prune,
             raises_counters: !self.no_counters,
             request_bytes_max: connection.settings.reply_bytes_max,
         };
-        let plan = Plan::new(client, past, options).await?;
+        Plan::new(client, past, options).await
+    }
+
+    async fn undo(
+        &self,
+        client: &Client,
+        plan: &Plan,
+        connection: &ConnectionOptions,
+    ) -> CommandResult {
         if !self.json {
-            self.print(&plan, &connection.server);
+            self.print(plan, &connection.server);
         }
         plan.notes.iter().for_each(|note| eprint_line(&format!("note: {}", escape_field(note))));
         let requests = plan.requests();
@@ -111,9 +181,39 @@ impl Undo {
         match (plan.requests(), self.yes) {
             (0, _) => {}
             (_, true) => outln!("To revert this undo, use --to {} --prune.", plan.before),
+            (_, false) if self.before.is_some() => {
+                outln!("Nothing was changed. To apply it, add --yes.")
+            }
             (_, false) => {
                 outln!("Nothing was changed. To apply it, use --to {} --yes.", plan.to.zxid)
             }
         }
+    }
+}
+
+/// True if the source has every write that its own servers have acknowledged.
+fn is_up_to_date(source: &Source) -> bool {
+    match source {
+        Source::Directory(it) => {
+            it.is_member == Some(false) || it.sync.is_some() && source.is_running()
+        }
+        Source::Server(_) => true,
+        Source::Archive(_) => false,
+    }
+}
+
+async fn check_ensemble_id(id: &str, connection: &ConnectionOptions) -> CommandResult {
+    let (inspector, servers) = (connection.inspector(ID_TIMEOUT), connection.servers()?);
+    let replies = join_all(servers.iter().map(|it| inspector.send(it, b"srvrdigest"))).await;
+    let mut ids = replies
+        .iter()
+        .flatten()
+        .flat_map(|it| it.lines())
+        .filter_map(|it| it.strip_prefix("Ensemble id: "));
+    match ids.find(|other| *other != id) {
+        Some(other) => {
+            Err(other_ensemble(&format!("its id is {id}, and that of the servers is {other}")))
+        }
+        None => Ok(()),
     }
 }

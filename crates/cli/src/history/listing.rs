@@ -13,6 +13,7 @@ use tools::{
     write_output,
 };
 
+use super::undo_hints::UndoHints;
 use super::warn;
 
 /// Output is written once there is so much of it, and at each report of progress.
@@ -26,8 +27,8 @@ pub(super) fn print(
     mut others: Vec<Source>,
     listing: &Listing,
     is_json: bool,
+    undo_options: &[String],
 ) -> CommandResult {
-    let has_others = !others.is_empty();
     others.push(source.clone());
     let (clients, unread) = Clients::read(&others);
     let printer = RefCell::new(Printer {
@@ -42,10 +43,13 @@ pub(super) fn print(
         lacks_member: false,
     });
     let mut progress = |done, total| printer.borrow_mut().show_progress(done, total);
-    let scanned = source.changes(listing, &mut progress, &mut |it| printer.borrow_mut().add(&it));
+    let mut hints = UndoHints::default();
+    let scanned = source.changes(listing, &mut progress, &mut |change| {
+        printer.borrow_mut().add(&change).map(|()| hints.add(change))
+    });
     let (count, lacks_member) = printer.into_inner().finish();
-    let Summary { from, to, mut missing, mut notes } = scanned.map_err(CommandError::new)?;
-    if has_others { &mut missing } else { &mut notes }.extend(unread);
+    let Summary { from, to, mut missing, notes } = scanned.map_err(CommandError::new)?;
+    missing.extend(unread);
     warn(&notes);
     let changes = if count == 1 { "change" } else { "changes" };
     let range = match listing.since.filter(|_| missing.is_empty()) {
@@ -54,7 +58,12 @@ pub(super) fn print(
     };
     eprint_line(&format!("{count} {changes} {range}; time zone {}", zone_name()));
     if lacks_member {
-        eprint_line("note: a Rookeeper member knows its own clients; ask it with --clients-from");
+        eprint_line(
+            "note: a member knows only its own clients; add the others with --clients-from",
+        );
+    }
+    if !is_json {
+        hints.print(listing.selection.depth, undo_options);
     }
     if missing.is_empty() { Ok(()) } else { Err(CommandError::new(missing.join("\n"))) }
 }

@@ -2,6 +2,7 @@
 
 mod listing;
 mod state;
+mod undo_hints;
 
 use ops::subtree::Counters;
 use tools::history::{Depth, Listing, Moment, Selection, Source, progress_bar, zone_name};
@@ -43,15 +44,21 @@ pub struct Question {
 
 impl Question {
     /// Prints the answer. The `others` are only asked for their records of clients.
+    /// `undo_options` end each `rookeeper undo` command that a listing suggests.
     ///
     /// # Errors
     /// Returns an error if a source fails, or does not cover all that is asked.
-    pub fn answer(&self, source: &Source, others: Vec<Source>) -> CommandResult {
+    pub fn answer(
+        &self,
+        source: &Source,
+        others: Vec<Source>,
+        undo_options: &[String],
+    ) -> CommandResult {
         let depth = if self.recursive { Depth::Subtree } else { Depth::Node };
         let selection = Selection { path: self.path.clone(), depth };
         let Some(moment) = self.at else {
             let listing = Listing { selection, since: self.since, has_values: self.diff };
-            return listing::print(source, others, &listing, self.json);
+            return listing::print(source, others, &listing, self.json, undo_options);
         };
         let state = source.state_at(&selection, moment, &mut progress_bar());
         let state = state.map_err(CommandError::new)?;

@@ -33,6 +33,9 @@ topic! { "Authentication";
     /// The superuser may always list and close them.
     LOOPBACK_ACCESS: Raw = property("rookeeper.loopbackSessionAccess")
         .raw("none, list, close", "`none`; without a file `close`, or `list` with a superuser");
+    /// The server's own user and root are [superusers on this
+    /// machine](../operations/incidents.md#local-operators), through `--config`.
+    LOCAL_OPERATORS: Flag = property("rookeeper.localOperators").flag(true);
 }
 
 /// The package of Apache's providers.
@@ -42,6 +45,7 @@ const PROVIDER_PACKAGE: &str = "org.apache.zookeeper.server.auth.";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Access {
     pub skip_acl: bool,
+    pub has_local_operators: bool,
     pub digest_provider_enabled: bool,
     pub digest_alg: DigestAlgorithm,
     pub super_digest: Option<Secret>,
@@ -60,6 +64,7 @@ impl Access {
                 .yes_or_no(&SKIP_ACL, "ACL checks are disabled, so every client has full access"),
             digest_provider_enabled: settings.get(&DIGEST_PROVIDER)
                 || is_registered(settings, "Digest"),
+            has_local_operators: settings.get(&LOCAL_OPERATORS),
             digest_alg: digest_alg(settings)?,
             super_digest: settings.value(&SUPER_DIGEST).map(Secret::new),
             ensemble_names: names.or_else(|| is_registered(settings, "Ensemble").then(Vec::new)),
@@ -80,6 +85,12 @@ impl Access {
         let loopback_access = loopback_access(settings, &access)?;
         access.policy = AuthPolicy { required_schemes, allow_sasl_failure, loopback_access };
         Ok(access)
+    }
+
+    /// True if clients on this machine may see other sessions, as on a server without a file.
+    #[must_use]
+    pub fn trusts_loopback(&self) -> bool {
+        self.policy.loopback_access != SessionAccess::None
     }
 }
 

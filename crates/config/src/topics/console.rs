@@ -23,6 +23,8 @@ pub struct WebConsole {
     pub port: u16,
     pub is_read_only: bool,
     pub allowed_hosts: Vec<String>,
+    /// True for the console of a server without a `zoo.cfg`.
+    pub is_for_development: bool,
 }
 
 /// With a `zoo.cfg`, the console is on only if its port is set (C-124).
@@ -50,7 +52,12 @@ pub(crate) fn read(
         let text = format!("ignored: {} (the console is off)", setting.key);
         settings.add_notice(Notice::note(text));
     }
-    Ok(port.map(|port| WebConsole { port, is_read_only, allowed_hosts }))
+    Ok(port.map(|port| WebConsole {
+        port,
+        is_read_only,
+        allowed_hosts,
+        is_for_development: settings.path().is_none(),
+    }))
 }
 
 fn host_names(setting: &Setting) -> Result<Vec<String>, ConfigError> {

@@ -14,7 +14,7 @@ topic! { "Memory and request limits";
         .raw("bytes, or k, m, g", "the system's limit").min(32 << 20)
         .new_effect("the server keeps within this much memory");
     /// A file of [client limits](../operations/client-limits.md), which is reloaded when it changes.
-    LIMITS_FILE: Raw = property("rookeeper.limitsFile").raw("path", "no limits")
+    LIMITS_FILE: Raw = property("rookeeper.limitsFile").raw("path", "limits.conf in dataDir")
         .new_effect("clients are limited by the rules in this file")
         .when(|it| it.limits_file.is_some());
     /// Largest request that the server accepts. Use the same value on all servers.

@@ -1,15 +1,18 @@
-//! The history of a subtree, and its undo. History holds old secrets, so it comes only from an admin
-//! port, which checks the tab's credentials as it does for a restore.
+//! The history of a subtree, and its undo. History holds old secrets. An admin port checks the
+//! tab's credentials as it does for a restore, and what comes from files passes through
+//! `visibility`.
 
 use ops::Login;
 use ops::undo::{Action, Chroot, Past, Plan, Row, UndoOptions};
 use rookeeper_client::Client;
 use serde_json::{Value, json};
 use sha1::{Digest, Sha1};
-use tools::history::{Clients, Depth, Listing, Moment, Selection, Server, Source};
+use tools::history::{Clients, Depth, Listing, Moment, Selection, Server, Source, write_hunks};
 
+use super::charset::to_utf8;
 use super::extent::check_content;
-use super::timeline::Timeline;
+use super::timeline::{Timeline, shorten};
+use super::visibility::Visibility;
 use super::{Api, Arguments, Reply, wait_for_turn};
 use crate::error::ApiError;
 use crate::limits::Limits;
@@ -17,19 +20,33 @@ use crate::limits::Limits;
 /// The number of a plan's rows, and of its notes, that a reply has.
 const ROWS_MAX: usize = 500;
 
+/// The number of rows that have a diff.
+const DIFFS_MAX: usize = 100;
+
 impl Api {
-    pub(super) async fn history(&self, tab: &str, arguments: &Arguments) -> Reply {
+    pub(super) async fn history(&self, tab: &str, client: &Client, arguments: &Arguments) -> Reply {
         let chroot = Chroot::of(&self.ensemble.servers);
         let path = chroot.to_server(arguments.path("path")?);
         let since = arguments.has("since").then(|| moment(arguments, "since")).transpose()?;
         let selection = Selection { path, depth: Depth::Subtree };
         let (listing, limits) = (Listing { selection, since, has_values: true }, self.limits());
-        self.scan(tab, move |source, all| {
-            let mut timeline = Timeline::new(&listing.selection.path, limits.subtree_data_bytes);
-            let summary = source.changes(&listing, &mut |_, _| {}, &mut |change| {
-                timeline.add(change);
-                Ok(())
-            })?;
+        self.scan(tab, client, move |source, all, mut visibility| {
+            let bytes_max = limits.subtree_data_bytes;
+            let mut timeline = Timeline::new(&listing.selection.path, bytes_max);
+            let mut summary =
+                source.changes_within(&listing, 2 * bytes_max, &mut |_, _| {}, &mut |change| {
+                    visibility.iter_mut().try_for_each(|it| it.follow(&change))?;
+                    timeline.add(change);
+                    Ok(())
+                })?;
+            if let Some(mut visibility) = visibility {
+                visibility.read_state(source, &listing.selection, Moment::Zxid(summary.to.zxid))?;
+                if timeline.restrict(|path| visibility.shows(path)) {
+                    summary.notes.push(
+                        "some changes are hidden, because an ACL does not let you read them".into(),
+                    );
+                }
+            }
             let (clients, problems) = Clients::read(all);
             let mut reply = timeline.describe(&clients, &chroot);
             reply["notes"] = [summary.missing, summary.notes, problems].concat().into();
@@ -50,8 +67,10 @@ impl Api {
         let (path, to) = (arguments.path("path")?, moment(arguments, "to")?);
         let (root, chroot) = (path.to_owned(), Chroot::of(&self.ensemble.servers));
         let bytes_max = 2 * limits.subtree_data_bytes;
-        let past = self.scan(tab, move |source, _| {
-            Past::read(source, chroot.clone(), &root, to, bytes_max, &mut |_, _| {})
+        let past = self.scan(tab, client, move |source, _, visibility| {
+            let selection = Selection { path: chroot.to_server(&root), depth: Depth::Subtree };
+            let past = Past::read(source, chroot.clone(), &root, to, bytes_max, &mut |_, _| {})?;
+            visibility.map_or(Ok(()), |it| it.check_undo(source, selection, to)).map(|()| past)
         });
         let past = past.await?;
         match check_content(client, &[path], limits).await {
@@ -60,11 +79,18 @@ impl Api {
         }
         let options = UndoOptions {
             prunes: arguments.flag("prune"),
+            only_creates: arguments.flag("missingOnly"),
+            keeps_values: true,
+            excluded: Vec::new(),
+            allows_other_ensemble: false,
             raises_counters: true,
             request_bytes_max: self.ensemble.settings.reply_bytes_max,
         };
+        if options.prunes && options.only_creates {
+            return Err(ApiError::invalid("missingOnly excludes prune"));
+        }
         let plan = Plan::new(client, past, options).await?;
-        let mut reply = describe(&plan);
+        let (mut reply, plan) = super::compute::on_thread(move || (describe(&plan), plan)).await?;
         if arguments.has("fingerprint") && reply["fingerprint"] == arguments.text("fingerprint")? {
             plan.apply(client).await?;
             plan.check_complete()?;
@@ -77,14 +103,31 @@ impl Api {
     async fn scan<T: Send + 'static>(
         &self,
         tab: &str,
-        read: impl Fn(&Source, &[Source]) -> Result<T, String> + Send + 'static,
+        client: &Client,
+        read: impl Fn(&Source, &[Source], Option<Visibility>) -> Result<T, String> + Send + 'static,
     ) -> Result<T, ApiError> {
-        let sources = self.sources(tab)?;
+        let files: Vec<_> =
+            self.ensemble.directories.iter().cloned().map(Source::Directory).collect();
+        let ports = match self.sources(tab) {
+            Err(_) if !files.is_empty() => Vec::new(),
+            ports => ports?,
+        };
+        if !files.is_empty() {
+            super::session::check_accepted(client).await?;
+        }
+        let visibility =
+            Visibility::new(&self.tabs.login(tab), 2 * self.limits().subtree_data_bytes);
         let turn = wait_for_turn(self.scan_turn.clone().acquire_owned()).await?;
         let scan = tokio::task::spawn_blocking(move || {
-            let (_turn, mut results) = (turn, sources.iter().map(|it| read(it, &sources)));
-            let first = results.next().expect("there is a source");
-            first.or_else(|error| results.find_map(Result::ok).ok_or(error))
+            let _turn = turn;
+            let whole = first_success(ports.iter().map(|it| read(it, &ports, None)));
+            if let Some(Ok(whole)) = whole {
+                return Ok(whole);
+            }
+            let running = files.iter().filter(|it| it.is_running());
+            let visible =
+                first_success(running.map(|it| read(it, &files, Some(visibility.clone()))));
+            visible.or(whole).unwrap_or_else(|| Err("no server is running".into()))
         });
         let result = scan.await.unwrap_or_else(|error| Err(error.to_string()));
         result.map_err(|message| ApiError::new("Failed", message.replace(" (--auth)", "")))
@@ -115,12 +158,19 @@ impl Api {
     }
 }
 
+/// The first success, or else the first error.
+fn first_success<T>(
+    mut results: impl Iterator<Item = Result<T, String>>,
+) -> Option<Result<T, String>> {
+    Some(results.next()?.or_else(|error| results.find_map(Result::ok).ok_or(error)))
+}
+
 fn moment(arguments: &Arguments, name: &str) -> Result<Moment, ApiError> {
     arguments.text(name)?.parse().map_err(ApiError::invalid)
 }
 
 fn describe(plan: &Plan) -> Value {
-    let row = |Row { action, path, detail, seen }: &Row| {
+    let row = |Row { action, path, detail, seen, .. }: &Row| {
         let seen = seen.map(|(zxid, acl_version)| format!("{zxid} {acl_version}"));
         json!({ "action": action, "path": path, "detail": detail, "seen": seen })
     };
@@ -129,12 +179,22 @@ fn describe(plan: &Plan) -> Value {
     let (kept, written): (Vec<_>, Vec<_>) =
         plan.rows.iter().partition(|it| it.action == Action::Keep);
     written.iter().for_each(|it| hash.update(row(it).to_string()));
+    let mut diffs = 0..DIFFS_MAX;
+    let with_diff = |it: &Row| {
+        let (mut row, mut diff) = (row(it), String::new());
+        if let Some([now, then]) = it.values.as_ref().filter(|_| diffs.next().is_some()) {
+            write_hunks(&to_utf8(now), &to_utf8(then), &mut diff);
+        }
+        row["diff"] = (!diff.is_empty()).then(|| shorten(&diff)).into();
+        row
+    };
+    let incomplete = plan.check_complete().err().map(|it| it.text);
     json!({
         "to": plan.to.zxid.to_string(),
         "toText": plan.to.to_string(),
-        "rows": written.into_iter().chain(kept).take(ROWS_MAX).map(row).collect::<Value>(),
+        "rows": written.into_iter().chain(kept).take(ROWS_MAX).map(with_diff).collect::<Value>(),
         "total": plan.rows.len(),
-        "notes": plan.notes[..plan.notes.len().min(ROWS_MAX)],
+        "notes": Vec::from_iter(incomplete.iter().chain(&plan.notes).take(ROWS_MAX)),
         "requests": plan.requests(),
         "summary": plan.summary(),
         "fingerprint": format!("{:x}", hash.finalize()),

@@ -3,6 +3,7 @@
 
 mod acls;
 mod arguments;
+mod charset;
 mod cluster;
 mod compute;
 mod diff;
@@ -16,6 +17,7 @@ mod sessions;
 mod subtree;
 mod timeline;
 mod tree;
+mod visibility;
 mod znode;
 
 use std::sync::Arc;
@@ -147,7 +149,7 @@ impl Api {
             "set" => znode::set(self.writable(client)?, arguments).await,
             "set-acl" => znode::set_acl(self.writable(client)?, arguments).await,
             "create" => znode::create(self.writable(client)?, arguments).await,
-            "history" => self.history(tab, arguments).await,
+            "history" => self.history(tab, client, arguments).await,
             _ => self.run_on_subtree(operation, tab, client, arguments).await,
         }
     }

@@ -73,7 +73,8 @@ impl Matcher {
 
     /// Returns the first match with the text around it.
     pub(super) fn excerpt(&self, data: &[u8]) -> Option<Excerpt> {
-        let text = String::from_utf8_lossy(data);
+        let data = super::charset::to_utf8(data);
+        let text = String::from_utf8_lossy(&data);
         let found = self.find(&text)?;
         let start = found.start.saturating_sub(EXCERPT_MARGIN);
         let mut rest = text.chars().skip(start);

@@ -77,7 +77,13 @@ impl Timeline {
             self.runs.extend(next.map(|run| (top.to_owned(), run)));
         } else if is_delete {
             self.deleted.truncate(ENTRIES_MAX - 1);
-            let bare = Change { path: change.path.clone(), before: None, after: None, ..*change };
+            let bare = Change {
+                path: change.path.clone(),
+                before: None,
+                after: None,
+                acls: [None, None],
+                ..*change
+            };
             self.deleted.push_front((bare, first));
         } else if operation == Operation::Create {
             self.deleted.retain(|(deleted, _)| deleted.path != top);
@@ -85,6 +91,15 @@ impl Timeline {
         if self.runs.len() > RUNS_MAX {
             self.runs.pop_last();
         }
+    }
+
+    /// Keeps the entries whose paths are shown. Returns true if it has removed any.
+    pub(super) fn restrict(&mut self, shows: impl Fn(&str) -> bool) -> bool {
+        let (changes, deleted) = (self.latest.len(), self.deleted.len());
+        self.latest.retain(|change| shows(&change.path));
+        self.deleted.retain(|(change, _)| shows(&change.path));
+        self.total -= changes - self.latest.len();
+        (changes, deleted) != (self.latest.len(), self.deleted.len())
     }
 
     /// Both lists have the newest entry first.
@@ -102,18 +117,28 @@ impl Timeline {
             })
         };
         let changes = self.latest.iter().rev().map(|change| {
-            let (mut entry, diff) =
-                (entry(change, change.zxid), super::diff::abridge(&change.diff()));
-            let (shown, rest) = diff.split_at(diff.floor_char_boundary(DIFF_BYTES_MAX));
-            let more =
-                if rest.is_empty() { "" } else { "\n\\ rookeeper history --diff shows the rest" };
-            entry["diff"] = format!("{shown}{more}").into();
+            let (mut entry, mut decoded) = (entry(change, change.zxid), change.clone());
+            let values = decoded.before.iter_mut().chain(&mut decoded.after);
+            for data in values.filter_map(|it| it.data.as_mut()?.0.as_mut()) {
+                *data = super::charset::to_utf8(data).into_owned();
+            }
+            // Only the charset may have changed.
+            let shown = if decoded.before == decoded.after { change } else { &decoded };
+            entry["diff"] = shorten(&shown.diff()).into();
             entry
         });
         let deleted: Value =
             self.deleted.iter().map(|(change, first)| entry(change, *first)).collect();
         json!({ "changes": changes.collect::<Value>(), "total": self.total, "deleted": deleted })
     }
+}
+
+/// Returns as much of a unified diff as a reply has room for.
+pub(super) fn shorten(diff: &str) -> String {
+    let diff = super::diff::abridge(diff);
+    let (shown, rest) = diff.split_at(diff.floor_char_boundary(DIFF_BYTES_MAX));
+    let more = if rest.is_empty() { "" } else { "\n\\ rookeeper history --diff shows the rest" };
+    format!("{shown}{more}")
 }
 
 fn size_of_change(change: &Change) -> usize {

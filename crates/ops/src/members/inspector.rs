@@ -94,10 +94,12 @@ impl Inspector {
     pub async fn send(&self, server: &Server, request: &[u8]) -> Result<String, WordError> {
         let (security, timeout) = (&self.settings.security, self.timeout);
         let bytes_max = self.response_bytes_max;
+        let local = self.settings.local_member(std::slice::from_ref(server));
         let exchange = async {
-            let mut stream: Box<dyn Transport> = match security.tls() {
-                Some(tls) => tls.connect(server).await?,
-                None => Box::new(
+            let mut stream: Box<dyn Transport> = match (local, security.tls()) {
+                (Some(member), _) => member.connect().await?,
+                (None, Some(tls)) => tls.connect(server).await?,
+                (None, None) => Box::new(
                     TcpStream::connect((base::resolvable_host(&server.host), server.port)).await?,
                 ),
             };
@@ -109,7 +111,9 @@ impl Inspector {
         };
         let deadline = Instant::now() + timeout;
         let needs_tls = || async {
-            security.tls().is_none() && timeout_at(deadline, is_tls_port(server)).await == Ok(true)
+            local.is_none()
+                && security.tls().is_none()
+                && timeout_at(deadline, is_tls_port(server)).await == Ok(true)
         };
         let response = tokio::select! {
             response = timeout_at(deadline, exchange) => response,

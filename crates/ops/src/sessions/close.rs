@@ -100,7 +100,8 @@ async fn wait_for_end(link: &Link, session: SessionId) -> CommandResult {
 fn explain(session: SessionId, errors: &[(&Row, LinkError)]) -> CommandError {
     let has = |wanted| errors.iter().any(|(_, error)| *error == wanted);
     let others: Vec<_> = errors.iter().filter(|it| it.1 != LinkError::NoSession).collect();
-    let error = if has(LinkError::Denied) {
+    // A local operator is denied by all other members.
+    let error = if has(LinkError::Denied) && !has(LinkError::NoSession) {
         let text = "permission denied: closing a session needs the superuser";
         return CommandError { code: Some(ErrorCode::NoAuth), ..CommandError::new(text) };
     } else if has(LinkError::NoSession) {

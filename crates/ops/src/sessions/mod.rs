@@ -5,11 +5,13 @@
 
 mod close;
 mod cons;
+mod hosts;
 mod link;
 mod owner;
 mod row;
 mod survey;
 
+pub use hosts::HostRow;
 pub use owner::{find_owner, sequence_number};
 pub use row::{Order, SessionRow, SessionState, parse_session_id};
 pub use survey::{PathRow, Problem, Survey, Surveyor};

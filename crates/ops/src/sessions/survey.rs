@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -12,6 +13,7 @@ use rookeeper_client::{Server, SessionId};
 use serde::Serialize;
 
 use super::cons;
+use super::hosts::{self, HostRow};
 use super::link::{Link, LinkError};
 use super::row::{Counters, SessionRow, SessionState, per_second};
 use crate::close_session;
@@ -28,6 +30,8 @@ const SESSION_BYTES: u64 = 128;
 pub struct Survey {
     /// The sessions, apart from the surveyor's own.
     pub sessions: Vec<SessionRow>,
+    /// The client addresses, the busiest first.
+    pub hosts: Vec<HostRow>,
     /// The busiest paths, in descending order.
     pub paths: Vec<PathRow>,
     /// What is missing. The survey is complete if there is none.
@@ -88,6 +92,7 @@ struct Findings {
     survey: Survey,
     sessions: HashMap<SessionId, SessionRow>,
     paths: BTreeMap<String, [f64; 2]>,
+    hosts: BTreeMap<IpAddr, f64>,
 }
 
 impl Findings {
@@ -129,7 +134,7 @@ impl Surveyor {
         let members = &*self.members().await;
         let (rows, findings) = (self.inspector.survey(members).await, RefCell::default());
         let own = join_all(rows.iter().map(|row| self.visit(row, only, &findings))).await;
-        let Findings { mut survey, mut sessions, paths } = findings.into_inner();
+        let Findings { mut survey, mut sessions, paths, hosts } = findings.into_inner();
         survey.problems.sort_by_key(|problem| problem.member);
         let lacks_members = !members.is_complete && rows.iter().any(|it| it.srvr.mode.is_member());
         if lacks_members {
@@ -147,6 +152,7 @@ impl Surveyor {
             }
             survey.sessions.push(row);
         }
+        survey.hosts = hosts::total(&survey.sessions, hosts);
         for (path, rates) in paths {
             let [reads_per_second, writes_per_second] = rates.map(|it| (it * 10.0).round() / 10.0);
             survey.paths.push(PathRow { path, reads_per_second, writes_per_second });
@@ -238,6 +244,17 @@ impl Surveyor {
             let rates = findings.paths.entry(path.into()).or_default();
             rates[0] += per_second(reads, window_ms);
             rates[1] += per_second(writes, window_ms);
+        }
+        let reply = match link.ask(AdminRequest::BusiestAddresses {}).await {
+            Err(LinkError::OldRelease) => None,
+            reply => Some(reply?),
+        };
+        for rate in
+            reply.as_ref().map(|it| it.read::<Vec<PathRate<'_>>>()).transpose()?.unwrap_or_default()
+        {
+            let Ok(ip) = rate.path.parse() else { continue };
+            *findings.borrow_mut().hosts.entry(ip).or_default() +=
+                per_second(rate.reads.saturating_add(rate.writes), rate.window_ms);
         }
         if let Some(session) = only {
             return link.describe(session).await.map(|row| findings.borrow_mut().add(row));

@@ -27,5 +27,5 @@ pub use walk::{DELETE_BATCH, Subtree, delete_all, error_of, for_each};
 pub use write::{WriteSummary, write_subtree};
 pub use znode::{NodeCopy, Znodes};
 
-pub(crate) use write::{own_entry, try_writes};
+pub(crate) use write::try_writes;
 pub(crate) use znode::counter_of;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use rookeeper_client::{Client, ErrorCode, ReadError};
+use rookeeper_client::{Acl, Client, ErrorCode, ReadError};
 use tools::{CommandError, CommandResult};
 
 use super::counters::{Children, Counters, Raise, children_by_parent, choose_jumps};
@@ -27,8 +27,10 @@ pub struct WriteOptions<'n> {
 }
 
 /// A znode that exists at the target.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Default)]
 pub(super) struct Existing {
+    /// Its ACL, if both that and the data are replaced.
+    pub(super) old_acl: Option<Vec<Acl<'static>>>,
     pub(super) data_differs: bool,
     pub(super) acl_differs: bool,
     /// The znode may be ephemeral, or complete after an interrupted copy. It is not written.
@@ -82,8 +84,8 @@ pub(super) async fn plan(
     let counts: Vec<(u32, u32)> = counts.collect();
     let mut levels: BTreeMap<usize, Vec<Step>> = BTreeMap::new();
     for ((below, node), (new_children, steps)) in znodes.into_iter().zip(counts) {
-        let (path, existing) = (join(target, &below), existing.get(&below).copied());
-        let from = existing.map(|it| it.counter);
+        let (path, existing) = (join(target, &below), existing.get(&below).cloned());
+        let from = existing.as_ref().map(|it| it.counter);
         let raise = (steps > 0).then(|| Raise {
             parent: path.clone(),
             from,
@@ -187,6 +189,7 @@ async fn inspect(
     };
     let acl_differs = node.acl.as_ref().is_some_and(|wanted| *wanted != acl);
     Ok(Some(Existing {
+        old_acl: (data_differs && acl_differs).then_some(acl),
         data_differs,
         acl_differs,
         is_unreadable: false,

@@ -1,17 +1,16 @@
 //! Writes a subtree, level by level, with concurrent requests within a level.
 //!
 //! # Invariants
-//! - A znode has its ACL before it has its data, and its counter before it has its children.
-//! - A znode whose ACL would forbid the rest of the copy gets an interim ACL: the final one plus an
-//!   entry for this client. It is named before it is written, since SIGKILL allows no later notice.
+//! - No data is open to a client that its own ACL refuses. A znode has its counter before it has
+//!   its children.
+//! - A znode whose final ACL would expose its old data, or forbid the rest of the copy, gets an
+//!   interim ACL. It is named before it is written, since SIGKILL allows no later notice.
 //! - An interim ACL stays until the znode is complete, and an equal znode is not written. So a
 //!   repetition with `overwrite` can complete a copy that stopped at any point.
 
 use std::collections::{BTreeMap, HashMap};
 
-use rookeeper_client::{
-    Acl, Client, Create, Delete, ErrorCode, Id, MultiError, Perms, Set, SetError,
-};
+use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, MultiError, Perms, Set, SetError};
 use tokio::sync::OnceCell;
 use tools::{CommandError, CommandResult};
 
@@ -23,6 +22,7 @@ use super::znode::{NodeCopy, Znodes};
 use crate::Progress;
 use crate::acl;
 use crate::error::{PathContext, is_connection_error};
+use crate::interim_acl::{self, OwnIdentity};
 
 /// The result of [`write_subtree`].
 pub struct WriteSummary {
@@ -76,7 +76,7 @@ struct Writer<'a> {
     client: &'a Client,
     trace: &'a dyn Fn(&str),
     progress: Progress,
-    own: OnceCell<Option<Acl<'static>>>,
+    own: OnceCell<OwnIdentity>,
     /// Whether an ACL grants this client a set of permissions.
     permitted: HashMap<(Vec<String>, i32), bool>,
     /// The znodes that may have an interim ACL, with their final ones.
@@ -88,17 +88,23 @@ impl Writer<'_> {
         // The children of these znodes are in this level.
         let mut complete: Vec<String> = self.interim.keys().cloned().collect();
         for step in &mut level {
-            if !self.needs_interim_acl(step).await? {
+            let old = step.existing.as_ref().and_then(|it| it.old_acl.as_deref());
+            let common = old
+                .zip(step.node.acl.as_deref())
+                .and_then(|(old, new)| interim_acl::common(old, new));
+            if common.is_none() && !self.needs_interim_acl(step).await? {
                 continue;
             }
-            let own = self.own.get_or_try_init(|| own_entry(self.client)).await?;
-            let (Some(own), Some(acl)) = (own, &mut step.node.acl) else { continue };
-            (self.trace)(&format!(
-                "{} gets an interim ACL, which also grants this client all permissions",
-                step.path
-            ));
+            let own = self.own.get_or_try_init(|| OwnIdentity::ask(self.client)).await?;
+            let own = own
+                .entries(needed_perms(step), old.filter(|_| common.is_some()).unwrap_or_default());
+            let Some(acl) = step.node.acl.as_mut().filter(|_| common.is_some() || !own.is_empty())
+            else {
+                continue;
+            };
+            (self.trace)(&interim_acl::notice(&step.path));
             self.interim.insert(step.path.clone(), acl.clone());
-            acl.push(own.clone());
+            *acl = [common.as_deref().unwrap_or(acl), &own].concat();
             if let Some(existing) = &mut step.existing {
                 existing.acl_differs = true;
             }
@@ -156,7 +162,7 @@ impl Writer<'_> {
             return Ok(!is_permitted);
         }
         // A multi cannot set an ACL, so the new ACL of an existing znode cannot be tried.
-        if step.existing.is_some_and(|existing| existing.acl_differs) {
+        if step.existing.as_ref().is_some_and(|existing| existing.acl_differs) {
             return Ok(true);
         }
         let new_acl = step.existing.is_none().then_some(acl.as_slice());
@@ -175,13 +181,13 @@ impl Writer<'_> {
 }
 
 fn is_unreadable(step: &Step) -> bool {
-    step.existing.is_some_and(|existing| existing.is_unreadable)
+    step.existing.as_ref().is_some_and(|existing| existing.is_unreadable)
 }
 
 /// Returns the permissions on a znode that the copy needs after it has set the znode's ACL.
 fn needed_perms(step: &Step) -> i32 {
     let needs = [
-        (step.existing.is_some_and(|existing| existing.data_differs), Perms::WRITE),
+        (step.existing.as_ref().is_some_and(|existing| existing.data_differs), Perms::WRITE),
         (step.new_children > 0, Perms::CREATE),
     ];
     let for_counter = step.raise.as_ref().map_or(0, Raise::perms);
@@ -227,7 +233,7 @@ pub(crate) async fn try_writes(
 /// under the old ACL.
 async fn write_with_acl(client: &Client, step: &Step) -> CommandResult {
     let Step { path, node, .. } = step;
-    if let Some(existing) = step.existing {
+    if let Some(existing) = &step.existing {
         return match node.acl.as_deref().filter(|_| existing.acl_differs) {
             Some(acl) => client.set_acl(path, acl).await.for_path(path).map(drop),
             None => Ok(()),
@@ -244,7 +250,7 @@ async fn write_with_acl(client: &Client, step: &Step) -> CommandResult {
 }
 
 async fn write_data(client: &Client, step: &Step) -> CommandResult {
-    match step.existing.is_some_and(|existing| existing.data_differs) {
+    match step.existing.as_ref().is_some_and(|existing| existing.data_differs) {
         true => set_data(client, &step.path, &step.node).await.for_path(&step.path),
         false => Ok(()),
     }
@@ -277,16 +283,4 @@ async fn fill_root(client: &Client, node: &NodeCopy) -> CommandResult<bool> {
         Err(SetError::NoAuth) => Ok(false),
         set => set.for_path("/").map(|()| true),
     }
-}
-
-/// Returns an entry that grants everything to this client's identity. Returns `None` for servers
-/// before 3.7, which lack `whoAmI`.
-pub(crate) async fn own_entry(client: &Client) -> CommandResult<Option<Acl<'static>>> {
-    let ids = match client.who_am_i().await {
-        Err(error) if error.code() == Some(ErrorCode::Unimplemented) => return Ok(None),
-        ids => ids.for_path("")?,
-    };
-    let is_authenticated = ids.iter().any(|id| id.scheme() != "ip");
-    let id = if is_authenticated { Some(Id::new("auth", "")) } else { ids.into_iter().next() };
-    Ok(id.map(|id| Acl { perms: Perms::ALL, id }))
 }

@@ -1,5 +1,5 @@
-//! Gives an interim ACL to each znode whose old ACL would forbid the rest of the undo: the old one
-//! plus an entry for this client. An ACL that the undo does not restore is never widened.
+//! Gives an interim ACL to each znode whose old ACL would expose what it has now, or forbid the
+//! rest of the undo. An ACL that the undo does not restore is never widened.
 
 use std::collections::HashMap;
 
@@ -11,8 +11,9 @@ use super::present::Present;
 use super::write::{AclWrite, Kind, Write};
 use super::{Plan, ancestors, parent_of};
 use crate::acl;
+use crate::interim_acl::{self, OwnIdentity};
 use crate::subtree::counters::interim_child;
-use crate::subtree::{own_entry, try_writes};
+use crate::subtree::try_writes;
 
 impl Plan {
     pub(super) async fn add_interim_acls(
@@ -38,11 +39,15 @@ impl Plan {
         for (path, acl, version) in set.chain(created) {
             let perms = needs.get(path).copied().unwrap_or(0);
             let is_open = |it: &Acl<'_>| *it == Acl::world(it.perms) && it.perms & perms == perms;
-            if perms == 0 || acl.iter().any(is_open) {
+            // The names of children that are to be deleted are hidden like data.
+            let replaced =
+                now.znodes.get(path).filter(|_| perms & (Perms::WRITE | Perms::DELETE) != 0);
+            let common = replaced.and_then(|it| interim_acl::common(&it.acl, acl));
+            if common.is_none() && (perms == 0 || acl.iter().any(is_open)) {
                 continue;
             }
             let key = (acl.iter().map(acl::text).collect::<Vec<_>>(), perms);
-            if !verdicts.contains_key(&key) {
+            if common.is_none() && !verdicts.contains_key(&key) {
                 let mut above = std::iter::once(path.as_str()).chain(ancestors(path));
                 let base = above.find(|it| now.znodes.contains_key(*it)).unwrap_or(&outside);
                 // A trial can delete only a child that it has created.
@@ -50,15 +55,19 @@ impl Plan {
                 let verdict = try_writes(client, &interim_child(base), Some(acl), perms).await?;
                 verdicts.insert(key.clone(), verdict);
             }
-            if verdicts[&key] {
+            if common.is_none() && verdicts[&key] {
                 continue;
             }
-            let Some(own) = own.get_or_try_init(|| own_entry(client)).await? else { continue };
-            self.notes.push(format!(
-                "{path} gets an interim ACL, which also grants this client all permissions"
-            ));
+            let old = replaced.filter(|_| common.is_some()).map_or(&[][..], |it| &it.acl);
+            // A repetition must read what this client can read now.
+            let perms = if now.znodes.contains_key(path) { perms | Perms::READ } else { perms };
+            let own = own.get_or_try_init(|| OwnIdentity::ask(client)).await?.entries(perms, old);
+            if common.is_none() && own.is_empty() {
+                continue;
+            }
+            self.notes.push(interim_acl::notice(path));
             self.final_acls.push(AclWrite { path: path.clone(), acl: acl.clone(), version });
-            *acl = acl.iter().chain([own]).cloned().collect();
+            *acl = [common.as_deref().unwrap_or(acl), &own].concat().into();
         }
         Ok(())
     }

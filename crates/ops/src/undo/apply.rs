@@ -35,10 +35,16 @@ impl Plan {
         )))
     }
 
-    /// Fails if the plan leaves out a znode that it should restore.
+    /// Fails if the plan leaves out a znode or a counter that it should restore.
     pub fn check_complete(&self) -> CommandResult {
         let mut skipped = self.rows.iter().filter(|row| row.action == Action::Skip);
-        let Some(first) = skipped.next() else { return Ok(()) };
+        let Some(first) = skipped.next() else {
+            return self.gaps.first().map_or(Ok(()), |gap| {
+                Err(CommandError::new(format!(
+                    "the undo is incomplete: sequence numbers may recur, because {gap}"
+                )))
+            });
+        };
         Err(CommandError::new(format!(
             "the undo is incomplete: it skips {}, because {} ({} skipped in all)",
             first.path,

@@ -4,15 +4,17 @@
 //! - A plan has only the differences between the past and the present. So a new plan completes an
 //!   undo that stopped at any point.
 //! - No ephemeral znode is written, and no counter is lowered.
-//! - A znode has its old ACL before it has its old data.
+//! - Neither the old nor the present data is ever open to a client that its own ACL refuses.
 
 mod access;
 mod apply;
+mod origin;
 mod past;
 mod plan;
 mod present;
 mod write;
 
+pub use origin::{is_other_ensemble, other_ensemble};
 pub use past::{Chroot, Past};
 pub use plan::{Action, Plan, Row, UndoOptions};
 pub use wire::counter::INTERIM_CHILD;
@@ -26,4 +28,9 @@ fn parent_of(path: &str) -> Option<&str> {
 /// The ancestors of a path, nearest first.
 fn ancestors(path: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(parent_of(path), |path| parent_of(path))
+}
+
+/// True if `path` is `root` or below it.
+fn is_within(path: &str, root: &str) -> bool {
+    path == root || ancestors(path).any(|it| it == root)
 }

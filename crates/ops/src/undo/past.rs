@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use tools::history::{Change, Depth, Listing, Moment, Owner, Point, Selection, Source, Znode};
+use base::Zxid;
+use tools::history::{
+    Change, Depth, Listing, Moment, Operation, Owner, Point, Selection, Source, Znode,
+};
 
 use super::parent_of;
 
@@ -44,6 +47,12 @@ pub struct Past {
     /// By the client's path. Each has the highest counter that its path has had since.
     pub(super) znodes: BTreeMap<String, Znode>,
     pub(super) notes: Vec<String>,
+    /// The end of the source, if all changes up to it were read.
+    pub(super) end: Option<Point>,
+    /// The zxid and time of the first and the last later write of each znode that exists at the end.
+    pub(super) later: BTreeMap<String, [(Zxid, i64); 2]>,
+    /// The later ranges that could not be read.
+    pub(super) gaps: Vec<String>,
 }
 
 impl Past {
@@ -69,7 +78,17 @@ impl Past {
         }
         // A parent may have given out more numbers between the moment and its deletion.
         let listing = Listing { selection, since: Some(Moment::Zxid(at.zxid)), has_values: false };
-        let mut raise_parent = |change: Change| {
+        let mut writes = BTreeMap::new();
+        let mut follow = |change: Change| {
+            let path = chroot.to_client(&change.path);
+            let stamp = (change.zxid, change.time_ms);
+            match change.operation {
+                Operation::Create | Operation::SetData => {
+                    writes.entry(path.to_owned()).or_insert([stamp; 2])[1] = stamp
+                }
+                Operation::Delete => drop(writes.remove(path)),
+                Operation::SetAcl | Operation::Reconfig => {}
+            }
             let parent = parent_of(&change.path).and_then(|parent| znodes.get_mut(parent));
             if let Some((parent, counter)) = parent.zip(change.parent_counter) {
                 parent.stat.cversion = parent.stat.cversion.max(counter);
@@ -80,13 +99,13 @@ impl Past {
             Source::Archive(path) if !path.is_file() || path.as_os_str() == "-" => {
                 Err("an archive from a pipe is read only up to the moment".to_owned())
             }
-            _ => source.changes(&listing, progress, &mut raise_parent),
+            _ => source.changes(&listing, progress, &mut follow),
         };
+        let end = later.as_ref().ok().filter(|it| it.missing.is_empty()).map(|it| it.to);
         // Damage after the moment must not prevent the undo.
         let gaps = later.map_or_else(|error| vec![error], |summary| summary.missing);
-        notes.extend(gaps.iter().map(|gap| format!("later sequence numbers may recur: {gap}")));
         let znodes = znodes.into_iter().map(|(path, it)| (chroot.to_client(&path).to_owned(), it));
         let znodes = znodes.filter(|(path, _)| !chroot.is_reserved(path)).collect();
-        Ok(Past { root: root.to_owned(), chroot, at, znodes, notes })
+        Ok(Past { root: root.to_owned(), chroot, at, znodes, notes, end, later: writes, gaps })
     }
 }

@@ -12,7 +12,7 @@ use wire::counter::request_data;
 
 use super::present::{Current, Present};
 use super::write::{AclWrite, Capacity, Kind, Write};
-use super::{Past, ancestors, parent_of};
+use super::{Past, ancestors, is_within, other_ensemble, parent_of};
 use crate::subtree::counter_of;
 use crate::subtree::counters::{Raise, choose_jumps, interim_child, sequence_number};
 use crate::{PathContext, acl};
@@ -21,8 +21,16 @@ use crate::{PathContext, acl};
 const HEADER_BYTES: u32 = 256;
 
 /// What an undo does.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct UndoOptions {
+    /// True if znodes that exist are left as they are.
+    pub only_creates: bool,
+    /// The roots of the subtrees to leave alone.
+    pub excluded: Vec<String>,
+    /// True if the history need not be that of these servers.
+    pub allows_other_ensemble: bool,
+    /// True if the rows keep their [`values`](Row::values).
+    pub keeps_values: bool,
     /// True if znodes that did not exist then are deleted.
     pub prunes: bool,
     /// True if sequence counters are raised.
@@ -77,6 +85,9 @@ pub struct Row {
     /// The last data change and the ACL version of a znode that is overwritten or deleted.
     #[serde(skip)]
     pub seen: Option<(Zxid, i32)>,
+    /// For [`Action::SetData`], on request: the present data and the old data.
+    #[serde(skip)]
+    pub values: Option<[Vec<u8>; 2]>,
 }
 
 /// The writes that bring a subtree back.
@@ -89,6 +100,8 @@ pub struct Plan {
     pub rows: Vec<Row>,
     /// The ways in which the result may surprise the user.
     pub notes: Vec<String>,
+    /// The missing history in which a restored znode may have given out more sequence numbers.
+    pub(super) gaps: Vec<String>,
     pub(super) first_acls: Vec<AclWrite>,
     pub(super) writes: Vec<Write>,
     /// These replace the interim ACLs.
@@ -101,8 +114,13 @@ impl Plan {
     pub async fn new(client: &Client, past: Past, options: UndoOptions) -> CommandResult<Plan> {
         client.sync(&past.root).await.for_path(&past.root)?;
         let before = client.last_zxid();
-        let present = Present::read(client, &past).await?;
-        let Past { root, chroot, at: to, mut znodes, mut notes } = past;
+        let mut present = Present::read(client, &past).await?;
+        if let Some(evidence) = past.contradicts(&present, before, options.prunes)
+            && !options.allows_other_ensemble
+        {
+            return Err(other_ensemble(&evidence));
+        }
+        let Past { root, chroot, at: to, mut znodes, mut notes, mut gaps, .. } = past;
         if znodes.is_empty() {
             let note = format!("{root} did not exist at {to}, or was ephemeral");
             if !options.prunes {
@@ -110,24 +128,32 @@ impl Plan {
             }
             notes.push(note);
         }
-        if to.zxid > before {
-            let note = format!("the servers are only at {before}, so {to} is not in their history");
-            if options.prunes {
-                return Err(CommandError::new(note).advise("refusing to prune"));
-            }
-            notes.push(note);
+        options
+            .excluded
+            .iter()
+            .try_for_each(|path| check_excluded(path, &root, &znodes, &present))?;
+        znodes.retain(|path, _| !options.excluded.iter().any(|it| is_within(path, it)));
+        present.exclude(&options.excluded);
+        // A znode that has existed all the time has kept its counter.
+        let is_same = |(path, then): (&String, &Znode)| {
+            present.znodes.get(path).is_some_and(|now| now.stat.czxid == then.stat.czxid)
+        };
+        if !options.raises_counters || znodes.iter().all(is_same) {
+            gaps.clear();
         }
         let default = Limits::default().frame_bytes_max;
         let bytes = options.request_bytes_max.unwrap_or(default).min(default);
         let bytes = bytes.saturating_sub(HEADER_BYTES) as usize;
         let capacity = Capacity { bytes, chroot_bytes: chroot.0.len() };
         let (rows, first_acls, writes, final_acls) = Default::default();
-        let mut plan = Plan { to, before, rows, notes, first_acls, writes, final_acls, capacity };
-        plan.list_skipped(&znodes, &present);
+        let mut plan =
+            Plan { to, before, rows, notes, gaps, first_acls, writes, final_acls, capacity };
+        plan.list_skipped(&znodes, &present, options.only_creates);
         znodes.retain(|path, _| !present.is_blocked(path));
         for (path, then) in &mut znodes {
             match present.znodes.get(path) {
-                Some(now) => plan.overwrite(path, then, now),
+                Some(_) if options.only_creates => {}
+                Some(now) => plan.overwrite(path, then, now, options.keeps_values),
                 None => plan.create(path, then),
             }
         }
@@ -136,7 +162,9 @@ impl Plan {
             choose_jumps(client, raises.iter_mut().collect()).await?;
             plan.add_counters(raises);
         }
-        plan.handle_newer(&znodes, &present, options.prunes);
+        if !options.only_creates {
+            plan.handle_newer(&znodes, &present, options.prunes);
+        }
         plan.add_interim_acls(client, &present).await?;
         plan.rows.sort_by(|one, other| one.path.cmp(&other.path));
         Ok(plan)
@@ -161,14 +189,28 @@ impl Plan {
 
     fn list(&mut self, action: Action, path: &str, detail: impl Into<String>, seen: Option<Stat>) {
         let seen = seen.map(|stat| (stat.mzxid, stat.aversion));
-        self.rows.push(Row { action, path: path.to_owned(), detail: detail.into(), seen });
+        self.rows.push(Row {
+            action,
+            path: path.to_owned(),
+            detail: detail.into(),
+            seen,
+            values: None,
+        });
     }
 
-    fn list_skipped(&mut self, past: &BTreeMap<String, Znode>, present: &Present) {
+    fn list_skipped(
+        &mut self,
+        past: &BTreeMap<String, Znode>,
+        present: &Present,
+        only_creates: bool,
+    ) {
         for path in present.ephemerals.iter().filter(|path| past.contains_key(*path)) {
             self.list(Action::Skip, path, "an ephemeral znode has taken its place", None);
         }
-        for path in &present.unreadable {
+        let parents: BTreeSet<&str> = past.keys().filter_map(|path| parent_of(path)).collect();
+        for path in
+            present.unreadable.iter().filter(|it| !only_creates || parents.contains(it.as_str()))
+        {
             self.list(Action::Skip, path, "this client may not read it", None);
         }
     }
@@ -193,7 +235,7 @@ impl Plan {
         self.writes.extend(set.map(|kind| Write { path: path.to_owned(), kind }));
     }
 
-    fn overwrite(&mut self, path: &str, then: &mut Znode, now: &Current) {
+    fn overwrite(&mut self, path: &str, then: &mut Znode, now: &Current, keeps_values: bool) {
         let seen = Some(now.stat);
         match now.has_acl_of(then) {
             Some(true) => {}
@@ -215,6 +257,9 @@ impl Plan {
         if now.data != then.data {
             let [from, to] = [&now.data, &then.data].map(|data| size_text(data.as_deref()));
             self.list(Action::SetData, path, format!("{from} -> {to}"), seen);
+            if let Some(row) = self.rows.last_mut().filter(|_| keeps_values) {
+                row.values = Some([&now.data, &then.data].map(|it| it.clone().unwrap_or_default()));
+            }
             let kind = Kind::Set { data: then.data.take(), seen };
             self.writes.push(Write { path: path.to_owned(), kind });
         }
@@ -276,9 +321,11 @@ impl Plan {
     fn handle_newer(&mut self, past: &BTreeMap<String, Znode>, present: &Present, prunes: bool) {
         let staying = present.ephemerals.iter().chain(&present.unreadable);
         let needed: BTreeSet<&str> = staying.flat_map(|path| ancestors(path)).collect();
+        let excluded: BTreeSet<&str> =
+            present.excluded.iter().flat_map(|path| ancestors(path)).collect();
         let newer = present.znodes.iter().filter(|(path, _)| !past.contains_key(*path));
         for (path, now) in newer.rev() {
-            if !prunes {
+            if !prunes || excluded.contains(path.as_str()) {
                 self.list(Action::Keep, path, "newer", None);
             } else if needed.contains(path.as_str()) {
                 let why = "newer, but above an ephemeral or unreadable znode";
@@ -290,6 +337,23 @@ impl Plan {
             }
         }
     }
+}
+
+/// A typo must not let the undo overwrite what was meant to be excluded.
+fn check_excluded(
+    path: &str,
+    root: &str,
+    past: &BTreeMap<String, Znode>,
+    now: &Present,
+) -> CommandResult {
+    if path != root
+        && (past.contains_key(path) || now.znodes.contains_key(path) || now.is_blocked(path))
+    {
+        return Ok(());
+    }
+    Err(CommandError::new(format!(
+        "cannot exclude {path}: {root} has no such descendant, then or now"
+    )))
 }
 
 fn size_text(data: Option<&[u8]>) -> String {

@@ -6,7 +6,7 @@ use rookeeper_client::{Acl, Client, ReadError, Stat};
 use tools::history::Znode;
 use tools::{CommandError, CommandResult};
 
-use super::{Past, ancestors};
+use super::{Past, ancestors, is_within};
 use crate::subtree::{Subtree, error_of, for_each};
 use crate::{PathContext, Progress};
 
@@ -45,6 +45,8 @@ pub(super) struct Present {
     pub(super) ephemerals: BTreeSet<String>,
     /// Their descendants are unknown.
     pub(super) unreadable: BTreeSet<String>,
+    /// The roots of the subtrees that were left out on request.
+    pub(super) excluded: Vec<String>,
 }
 
 impl Present {
@@ -82,6 +84,13 @@ impl Present {
             }
         }
         Ok(present)
+    }
+
+    pub(super) fn exclude(&mut self, roots: &[String]) {
+        let stays = |path: &String| !roots.iter().any(|root| is_within(path, root));
+        self.znodes.retain(|path, _| stays(path));
+        self.unreadable.retain(stays);
+        self.excluded = roots.to_vec();
     }
 
     /// True if the path is, or is below, a znode that an undo leaves alone.

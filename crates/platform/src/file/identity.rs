@@ -40,6 +40,12 @@ impl FileId {
     }
 }
 
+impl std::fmt::Display for FileId {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}-{}", self.device, self.inode)
+    }
+}
+
 /// False if `path` is missing or names another file. True if that cannot be told.
 #[must_use]
 pub fn is_at(file: &File, path: &Path) -> bool {

@@ -215,6 +215,49 @@ pub fn check_writable(dir: &Path) -> io::Result<()> {
     }
 }
 
+/// The user who owns a file; 0 on Windows.
+#[must_use]
+#[cfg_attr(windows, expect(unused_variables, reason = "files have no numeric owner"))]
+pub fn owner(metadata: &Metadata) -> u32 {
+    cfg_select! {
+        unix => metadata.uid(),
+        _ => 0,
+    }
+}
+
+/// Opens a file for reading. On Unix, it must be one that only the user `uid` and root can write.
+///
+/// # Errors
+/// Returns an error for any other file, and for a symbolic link, which anyone may have made.
+#[cfg_attr(windows, expect(unused_variables, reason = "files have no numeric owner"))]
+pub fn open_trusted(path: &Path, uid: u32) -> io::Result<File> {
+    cfg_select! {
+        unix => {
+            let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
+            let file = File::options().read(true).custom_flags(flags).open(path)?;
+            let metadata = file.metadata()?;
+            if ![0, uid].contains(&metadata.uid()) || metadata.mode() & 0o022 != 0 {
+                let text = "users other than the server's and root can write it; check its content, \
+                            then correct its owner, and run chmod go-w";
+                return Err(io::Error::other(text));
+            }
+            Ok(file)
+        }
+        _ => File::open(path),
+    }
+}
+
+/// Sets the permissions of a file on Unix, whatever the umask.
+///
+/// # Errors
+/// Returns an error if the file is another user's.
+#[cfg_attr(windows, expect(unused_variables, reason = "files inherit their permissions"))]
+pub fn set_mode(file: &File, mode: u32) -> io::Result<()> {
+    #[cfg(unix)]
+    file.set_permissions(std::os::unix::fs::PermissionsExt::from_mode(mode))?;
+    Ok(())
+}
+
 /// Opens a named pipe, after creating it for this user if it is missing. It never reaches its end.
 ///
 /// # Errors

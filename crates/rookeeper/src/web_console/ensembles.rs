@@ -33,6 +33,7 @@ impl EnsembleOptions {
         Ok(Ensemble {
             name,
             admin_ports: admin_ports.collect::<Result<_, _>>().map_err(|it| it.to_string())?,
+            directories: Vec::new(),
             servers: self.connection.server,
             settings: self.connection.settings,
             is_read_only: self.read_only,
@@ -41,12 +42,10 @@ impl EnsembleOptions {
 
     /// Refuses what would apply to all named ensembles, but can belong to only one.
     fn check_shared(&self) -> Result<(), String> {
-        let ConnectionOptions { server, is_server_named, settings, .. } = &self.connection;
-        let is_from_variable = std::env::var("ROOKEEPER_SERVER").is_ok_and(|it| it == *server);
-        let security = &settings.security;
+        let security = &self.connection.settings.security;
         // A key among the JVM's flags would serve every ensemble that turns TLS on.
         let has_key = security.unused_properties().iter().any(|it| it == KEY_STORE);
-        let setting = if *is_server_named && !is_from_variable {
+        let setting = if self.connection.has_server_option() {
             "--server"
         } else if !self.admin_url.is_empty() {
             "--admin-url"

@@ -10,7 +10,8 @@ use std::sync::Arc;
 use console::{Console, DEFAULT_PORT, Ensemble, Options, StartError};
 use server::config::{Admin, Scheme, WebConsole};
 use server::memory_limit_bytes;
-use tools::history::Server;
+use tools::backup::DirectoryOptions;
+use tools::history::{Directory, Server};
 use tools::{CommandError, CommandResult, eprint_line, outln};
 
 use self::ensembles::EnsembleOptions;
@@ -119,6 +120,20 @@ fn local_admin_port(address: SocketAddr, path: &str) -> Option<Server> {
     })
 }
 
+/// The files of a developer's server as a source of history. `member` is its client address, unless
+/// it is standalone.
+pub(crate) fn history_files(dirs: DirectoryOptions, member: Option<String>) -> Directory {
+    let sync = member
+        .map(|it| crate::history_source::sync_server(None, cli::ConnectionOptions::for_server(it)));
+    Directory {
+        dirs,
+        is_member: Some(sync.is_some()),
+        is_log_dir_named: true,
+        sync,
+        is_paced: true,
+    }
+}
+
 /// Opens the port of a console that runs beside its servers.
 fn bind_embedded(options: Options) -> Result<Console, String> {
     // A template that has no value for the variable leaves it empty.
@@ -137,6 +152,7 @@ pub(crate) fn start_in_server(
     config: &WebConsole,
     address: SocketAddr,
     admin: Option<(&Admin, SocketAddr)>,
+    files: Option<Directory>,
 ) -> Option<SocketAddr> {
     let address = reachable(address);
     let admin = admin.filter(|(admin, _)| admin.scheme != Scheme::Https);
@@ -144,6 +160,7 @@ pub(crate) fn start_in_server(
     let ensemble = Ensemble {
         servers: address.to_string(),
         admin_ports: Vec::from_iter(admin),
+        directories: Vec::from_iter(files),
         is_read_only: config.is_read_only,
         ..Ensemble::default()
     };
@@ -172,11 +189,12 @@ pub(crate) fn start_for_ensemble(
     port: u16,
     servers: String,
     admins: Vec<SocketAddr>,
+    directories: Vec<Directory>,
     has_java_member: bool,
 ) {
     let admin_ports = admins.into_iter().filter_map(|it| local_admin_port(it, "")).collect();
     let report: fn(&io::Error) = |error| eprint_line(&format!("no console: {error}"));
-    let ensemble = Ensemble { servers, admin_ports, ..Ensemble::default() };
+    let ensemble = Ensemble { servers, admin_ports, directories, ..Ensemble::default() };
     let options = Options::on_loopback(port, ensemble, memory_limit_bytes() / 4);
     match bind_embedded(Options { has_own_servers: !has_java_member, ..options }) {
         Ok(console) => {

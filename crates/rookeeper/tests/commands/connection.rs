@@ -81,3 +81,30 @@ fn a_rejected_option_does_not_repeat_a_password() {
         assert!(stderr.contains("(hidden)") && !stderr.contains("hunter2"), "{script}: {stderr}");
     }
 }
+
+/// A unit test covers the values that clap rejects, for every option.
+#[test]
+fn a_later_error_repeats_no_password() {
+    let here = Workspace::new();
+    for command in [
+        "create /a x --acl",
+        "ls / --trust-store",
+        "ls / --jaas",
+        "lock /a --acl",
+        "history /a --config",
+        "history /a --config zoo.cfg --clients-from",
+        "console --admin-url",
+        "console --ensemble a=$CLOSED\\ --admin-url=",
+        "shell -e setAcl /",
+        "limits --config zoo.cfg set a",
+        "doctor",
+        "server",
+        "purge",
+    ] {
+        for value in ["digest:a:hunter2:cdrwa", "digest:a:hunter2", "http://a:hunter2@$CLOSED"] {
+            let script = format!("! rookeeper {command} {value} 2>&1").replace("= ", "=");
+            let output = here.stdout(&script);
+            assert!(!output.contains("hunter2"), "{script}: {output}");
+        }
+    }
+}

@@ -160,7 +160,9 @@ fn a_member_counts_only_what_is_committed_and_names_the_member_to_ask() {
     workspace.stdout(&format!("rookeeper create /a --server {}", ensemble.addr(2)));
     let config = ensemble.folder(1).join("zoo.cfg");
     let history = format!("rookeeper history /a --config {}", config.display());
-    assert!(workspace.stdout(&format!("{history} --since 1h")).contains("unknown; ask member 2"));
+    assert!(
+        workspace.stdout(&format!("{history} --since 1h")).contains("session opened on member 2")
+    );
     let joined = format!("{history} --clients-from {}", ensemble[2].data_dir().display());
     compat::assert_soon("the client is named", || workspace.stdout(&joined).contains("127.0.0.1:"));
     let unnamed = format!(

@@ -20,6 +20,9 @@ fn members_change_without_credentials_and_acls_still_hold() {
     let mut ensemble = start("server 3 is process");
     workspace.stdout("rookeeper create --auth digest:u:p --acl auth::cdrwa /secret kept");
     workspace.expect("rookeeper get /secret", 1, "permission denied");
+    workspace.stdout(
+        "rookeeper rm /secret; $(rookeeper history /secret 2>&1 | grep 'rookeeper undo') --yes",
+    );
     workspace.stdout("rookeeper cluster transfer-leader");
     workspace.stdout("rookeeper cluster promote 4; rookeeper cluster remove 3");
     ensemble.request("restart 3", "server 3 is process").unwrap();

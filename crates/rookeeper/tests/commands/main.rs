@@ -21,6 +21,7 @@ mod large_trees;
 mod limits;
 mod local_cluster;
 mod old_servers;
+mod operators;
 mod records;
 mod runbooks;
 mod scripts;

@@ -1,10 +1,17 @@
 //! The steps of `docs/operations/incidents.md`.
 
 use std::fs;
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
+use std::sync::mpsc::{self, TryRecvError};
+use std::time::Duration;
 
 use anyhow::Result;
+use compat::client::Session;
 use compat::ensemble::{Ensemble, Id};
-use compat::ours;
+use compat::{Settings, ours};
+use rustix::net;
 
 use crate::Workspace;
 use crate::sessions::owner;
@@ -16,24 +23,102 @@ fn documented(start: &str) -> String {
     text.split("```").map(str::trim).find(|block| block.starts_with(start)).unwrap().to_owned()
 }
 
+/// Three members without any setting of ours, and the script that goes to a follower's folder.
+fn unprepared() -> Result<(Workspace, Ensemble, String)> {
+    let plain = |folder: &Path| Settings::new(folder).line("4lw.commands.whitelist=srvr");
+    let (mut workspace, ensemble) =
+        (Workspace::without_server(), Ensemble::of(&ours(3)).settings(plain).start()?);
+    let follower = ensemble.leader_first()?[1];
+    workspace.address = ensemble.addr(follower).to_string();
+    let on_member = format!("unset ROOKEEPER_SERVER; cd {}", ensemble.folder(follower).display());
+    Ok((workspace, ensemble, on_member))
+}
+
+/// Repeats `step` on another thread while `work` runs.
+fn beside<T>(mut step: impl FnMut() + Send, work: impl FnOnce() -> T) -> T {
+    std::thread::scope(|scope| {
+        let (_running, ended) = mpsc::channel::<()>();
+        scope.spawn(move || {
+            while ended.try_recv() == Err(TryRecvError::Empty) {
+                step();
+            }
+        });
+        work()
+    })
+}
+
 #[test]
-fn a_super_user_on_one_follower_repairs_an_acl() -> Result<()> {
-    let (mut workspace, mut ensemble) =
-        (Workspace::without_server(), Ensemble::of(&ours(3)).start()?);
-    let order = ensemble.leader_first()?;
-    workspace.address = ensemble.addr(order[0]).to_string();
+fn deleted_znodes_return_while_a_sibling_is_written() -> Result<()> {
+    let (workspace, _ensemble, on_member) = unprepared()?;
+    workspace.stdout(
+        "export ROOKEEPER_AUTH=digest:app:secret; rookeeper create -p /app/live 0
+         for job in a b/c 'd e'; do rookeeper create -p --acl auth::cdrwa \"/app/jobs/$job\" x; done
+         rookeeper create /app/db x; rookeeper export /app/jobs before.json
+         printf 'deleteall /app/jobs\ndelete /app/db\n' | rookeeper shell",
+    );
+    let (mut writer, mut count) = (Session::open(workspace.address.parse()?, 30_000)?, 0);
+    let write = || {
+        count += 1;
+        assert_eq!(
+            writer.set_data("/app/live", count.to_string().as_bytes()).unwrap().version,
+            count
+        );
+        std::thread::sleep(Duration::from_millis(10));
+    };
+    beside(write, || {
+        let listing =
+            workspace.run(&format!("{on_member}; {}", documented("rookeeper history")), 0);
+        let undo = listing.stderr.lines().find(|it| it.contains("--missing-only")).unwrap();
+        workspace.stdout(&format!("{on_member}; {undo}; {undo} --yes"));
+    });
+    workspace.stdout("rookeeper export /app/jobs --auth digest:app:secret | cmp - before.json");
+    Ok(())
+}
+
+/// Opens a session from another loopback address, and closes it.
+fn open_session_from(ip: [u8; 4], server: SocketAddr) -> std::io::Result<()> {
+    let socket = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None)?;
+    net::bind(&socket, &SocketAddr::from((ip, 0)))?;
+    net::connect(&socket, &server)?;
+    let mut stream = TcpStream::from(socket);
+    stream.set_read_timeout(Some(Duration::from_secs(5)))?;
+    let (handshake, close) = ([28, 0, 0, 0, 4000, 0, 0, 0], [8, 1, -11]);
+    stream.write_all(handshake.map(i32::to_be_bytes).as_flattened())?;
+    stream.write_all(close.map(i32::to_be_bytes).as_flattened())?;
+    stream.read_to_end(&mut Vec::new()).map(drop)
+}
+
+#[test]
+fn a_host_with_a_session_per_request_is_found_and_limited() -> Result<()> {
+    let (workspace, _ensemble, on_member) = unprepared()?;
+    let address = workspace.address.parse()?;
+    let _innocent = owner(address, "innocent", 30_000)?;
+    // The limit may refuse a session.
+    let flood = || drop(open_session_from([127, 0, 0, 7], address));
+    let script = documented("rookeeper top").replace("10.0.0.7", "127.0.0.7").replace("=100", "=2");
+    let steps: Vec<_> = script.lines().map(|line| format!("{on_member}; {line}")).collect();
+    beside(flood, || {
+        let top = workspace.run(&steps[0], 1);
+        assert!(top.stdout.lines().nth(3).unwrap().starts_with("127.0.0.7 "), "{}", top.stdout);
+        assert_eq!(top.stderr.matches("its clients are missing").count(), 2, "{}", top.stderr);
+        workspace.expect(&steps[1], 0, "repeat this on servers");
+        // The rates cover the last seconds.
+        compat::wait_until("the host is slow", Duration::from_secs(60), || {
+            let view = workspace.json(&format!("{} --json", steps[2]), 1);
+            Ok(view["hosts"][0]["requestsPerSecond"].as_f64().unwrap() <= 6.0)
+        })
+    })
+}
+
+#[test]
+fn a_local_operator_on_a_follower_repairs_an_acl() -> Result<()> {
+    let (workspace, _ensemble, on_member) = unprepared()?;
     workspace.stdout(
         "rookeeper create /app; rookeeper create /app/db kept
          for path in /app/db /app /; do rookeeper shell setAcl $path ip:192.0.2.1:r; done",
     );
     workspace.expect("rookeeper get /app/db", 1, "permission denied");
-    let line = "DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
-    ensemble[order[1]].terminate()?;
-    ensemble[order[1]].respawn_with(|settings| settings.line(line))?;
-    ensemble.wait_until_ready()?;
-    let script = documented("export ROOKEEPER_SERVER")
-        .replace("zoo2:2181", &ensemble.addr(order[1]).to_string());
-    workspace.stdout(&format!("PASSWORD=test\n{script}"));
+    workspace.stdout(&format!("{on_member}; {}", documented("rookeeper shell")));
     assert_eq!(workspace.stdout("rookeeper set /app 1 >&2; rookeeper get /app/db"), "kept");
     Ok(())
 }

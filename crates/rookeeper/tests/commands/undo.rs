@@ -152,10 +152,105 @@ fn what_cannot_be_undone_is_refused_with_its_cause() {
     let remote = "unset ROOKEEPER_SERVER; rookeeper undo /a --to -1m --url http://$CLOSED";
     here.expect(remote, 2, "name the servers with --server");
     here.expect(&format!("{undo} /typo --yes"), 1, "nothing to restore");
-    let other = Workspace::new();
-    here.expect(
-        &format!("{undo} / --prune --yes --server {}", other.address),
-        1,
-        "refusing to prune",
+}
+
+#[test]
+fn the_history_of_another_ensemble_is_refused_whichever_is_ahead() {
+    let (production, test) = (Workspace::new(), Workspace::new());
+    let undo = undo_after(&test, "rookeeper create -p /app/test ''");
+    test.stdout("rookeeper backup --config zoo.cfg b.tar");
+    let there = format!("ROOKEEPER_SERVER={}", production.address);
+    let undo = format!("{there} {undo} /app --prune --yes");
+    test.expect(&undo, 1, "another ensemble: the servers are only at");
+    production
+        .stdout("for n in $(seq 9); do rookeeper ls /; done; rookeeper create -p /app/real ''");
+    test.expect(&undo, 1, "another ensemble: it ends at");
+    test.expect(&undo.replace("--config zoo.cfg", "--archive b.tar"), 1, "the creation of /app");
+    test.stdout("for n in $(seq 20); do rookeeper ls /; done");
+    test.expect(&undo.replace("--prune", ""), 1, "the servers are only at");
+    assert_eq!(production.stdout("rookeeper ls /app"), "real\n");
+    test.stdout(&format!("{undo} --other-ensemble"));
+    assert_eq!(production.stdout("rookeeper ls /app"), "test\n");
+}
+
+#[test]
+fn no_value_is_readable_under_the_acl_of_the_other_at_any_step() {
+    let here = Workspace::new();
+    let admin = "--auth digest:admin:p";
+    let set = |acl: &str, value: &str| {
+        format!(
+            "rookeeper shell -e {admin} setAcl /db {acl},auth::cdrwa; rookeeper set {admin} /db {value}"
+        )
+    };
+    let acl_of = |user: &str| {
+        format!("digest:{}:r", tools::DigestScheme::default().identity(&format!("{user}:p")))
+    };
+    here.stdout("rookeeper create /db ''");
+    for (old_acl, refused) in
+        [("world:anyone:r".to_owned(), "ann:new"), (acl_of("ann"), "ann:new bob:old")]
+    {
+        let undo = undo_after(
+            &here,
+            &format!("{}; rookeeper export {admin} /db db.json", set(&old_acl, "old")),
+        );
+        let check = format!(
+            "for it in {refused}; do test \"$(rookeeper get /db --auth digest:${{it%:*}}:p)\" != ${{it#*:}}; done"
+        );
+        for command in [format!("{undo} /db --yes"), "rookeeper import -f db.json /db".into()] {
+            for write in 0.. {
+                here.stdout(&set(&acl_of("bob"), "new"));
+                let mut check = here.command(&check);
+                let check = move |_| {
+                    assert!(check.output().unwrap().status.success(), "before write {write}")
+                };
+                let (output, is_reached) =
+                    run_disturbed(&here, &format!("{command} {admin}"), write, check);
+                assert!(output.status.success(), "{output:?}");
+                here.stdout(&format!("rookeeper export {admin} /db | cmp - db.json"));
+                if !is_reached {
+                    break;
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn an_excluded_subtree_stays_with_its_ancestors() {
+    let here = Workspace::new();
+    let undo = undo_after(&here, "for p in live live2; do rookeeper create -p /app/$p old; done");
+    here.stdout(
+        "for p in live live2; do rookeeper set /app/$p new; rookeeper create -p /app/x/$p ''; done",
     );
+    here.expect(&format!("{undo} /app --exclude /app/lvie --yes"), 1, "no such descendant");
+    here.stdout(&format!("{undo} /app --exclude /app/live --exclude /app/x/live --prune --yes"));
+    assert_eq!(
+        here.stdout("rookeeper get /app/live; rookeeper get /app/live2; rookeeper ls /app/x"),
+        "newoldlive\n"
+    );
+}
+
+#[test]
+fn unknown_counters_and_unknown_clients_are_no_success() {
+    let here = Workspace::new();
+    let undo = undo_after(&here, "rookeeper create /q ''");
+    here.stdout("rookeeper rm /q; rookeeper backup --history --config zoo.cfg b.tar");
+    let piped = undo.replace("--config zoo.cfg", "--archive -") + " /q < b.tar";
+    here.expect(&piped, 1, "sequence numbers may recur");
+    here.stdout(&format!("{piped} --no-counters"));
+    here.stdout(
+        "cp -r data copy; cd copy/version-2; rm -f rookeeper.writers; mkdir rookeeper.writers",
+    );
+    here.expect("rookeeper history /q --data-dir copy", 1, "cannot read a record of clients");
+}
+
+#[test]
+fn the_printed_command_covers_a_loop_of_deletes_and_no_lock() {
+    let here = Workspace::new();
+    here.stdout(
+        "for n in 1 2 3; do rookeeper create -p /app/$n ''; done
+         for n in 1 2 3; do rookeeper rm /app/$n; done; rookeeper lock /app -- true
+         $(rookeeper history /app -r --config zoo.cfg 2>&1 | grep 'rookeeper undo') --yes",
+    );
+    assert_eq!(here.stdout("rookeeper ls /app"), "1\n2\n3\n");
 }

@@ -71,7 +71,8 @@ fn a_running_server_has_history_backups_and_exports() -> Result<()> {
     sandbox.expect("set /app second", "")?;
     sandbox.expect("export /app app.json", "")?;
     assert!(fs::read_to_string(sandbox.path("app.json"))?.contains("second"));
-    sandbox.expect("history /app --data-dir data", "setData")?;
+    sandbox.expect("history /app", "rookeeper undo /app --before")?;
+    sandbox.expect("undo /app --to now --yes", "Nothing to write")?;
     sandbox.expect("backup --data-dir data 备份.tar", "")?;
     drop(server);
     sandbox.expect("restore 备份.tar --data-dir restored", "")?;

@@ -30,7 +30,7 @@ pub(super) fn own_gauges(status: Option<&StatusCollector>) -> Vec<Family> {
         families.extend(memory(&status.driver));
         families.extend(disk_space(&status.driver));
         let now_ms = status.driver.clock.mono_ms();
-        families.extend(status.services.limits.iter().flat_map(|it| it.families(now_ms)));
+        families.extend(status.services.limits.families(now_ms));
         let view = status.busiest(BUSIEST_EXPORTED);
         families.push(OwnMetric::BusiestPaths.family(by_kind(&view.paths)));
         families.push(OwnMetric::BusiestClients.family(by_kind(&view.clients)));

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use base::SessionId;
 use jiff::Timestamp;
+use tools::secrets::{HIDDEN, may_be_password};
+use tree::is_bare_secret;
 use wire::keeper::KeeperWrite;
 use wire::{Acl, CreateMode, Id, Perms, WriteRequest};
 
@@ -112,27 +114,11 @@ fn acl_text(acl: &Acl<'_>) -> String {
     // Java's clients send an empty id as null, and Java prints that.
     let [scheme, id] = [&acl.id.scheme, &acl.id.id].map(|text| text.as_deref().unwrap_or("null"));
     match id.split_once(':') {
+        _ if is_bare_secret(id) => format!("{scheme}:{HIDDEN}:{perms}"),
         Some((user, rest)) if may_be_password(scheme, rest) => {
-            format!("{scheme}:{user}:(hidden):{perms}")
+            format!("{scheme}:{user}:{HIDDEN}:{perms}")
         }
         _ => format!("{scheme}:{id}:{perms}"),
-    }
-}
-
-/// Judges what follows the colon in an id. Many guides write `auth:USER:PASSWORD`, whose id the
-/// server ignores, and `digest:USER:PASSWORD` is a common mistake (C-191).
-fn may_be_password(scheme: &str, text: &str) -> bool {
-    /// The hashes of MD5, SHA-1, SHA-2 and SHA-3 in Base64: their lengths without and with padding.
-    const HASHES: [(usize, usize); 6] =
-        [(22, 24), (27, 28), (38, 40), (43, 44), (64, 64), (86, 88)];
-    match scheme {
-        "ip" | "x509" => false,
-        "digest" => {
-            let digits = text.trim_end_matches('=');
-            let is_base64 = digits.chars().all(|c| c.is_ascii_alphanumeric() || "+/".contains(c));
-            !(is_base64 && HASHES.contains(&(digits.len(), text.len())))
-        }
-        _ => true,
     }
 }
 
@@ -201,6 +187,8 @@ fn user_name(identity: &Id<'_>) -> Option<String> {
     let id = identity.id.as_deref()?;
     match identity.scheme() {
         "super" => None,
+        node::LOCAL_SCHEME => Some(format!("local:{}", escape(id))),
+        "digest" if is_bare_secret(id) => Some(HIDDEN.into()),
         // Any client can choose this name, which must not read as two users.
         "digest" => id.split(':').next().map(|name| escape(name).replace(',', "\\u{2c}")),
         _ => Some(escape(id)),
@@ -223,6 +211,13 @@ fn escape(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn credentials_without_a_colon_are_hidden() {
+        let id = Id::new("digest", tree::DigestScheme::default().identity("hunter2"));
+        assert_eq!(user_name(&id).unwrap(), HIDDEN);
+        assert_eq!(acl_text(&Acl { perms: Perms::READ, id }), "digest:(hidden):r");
+    }
 
     /// C-114
     #[test]

@@ -49,10 +49,12 @@ pub(crate) fn has_fd_headroom(socket: &tokio::net::TcpStream) -> bool {
 
 /// An accepted connection on its way to an I/O thread.
 pub(crate) struct Accepted {
-    socket: TcpStream,
-    peer: SocketAddr,
-    permit: ConnectionPermit,
-    secure: Option<Arc<SecurePort>>,
+    pub(super) socket: TcpStream,
+    pub(super) peer: SocketAddr,
+    pub(super) permit: ConnectionPermit,
+    pub(super) secure: Option<Arc<SecurePort>>,
+    /// The user's name, if the socket is that of a local operator.
+    pub(super) operator: Option<String>,
 }
 
 /// A bound port for clients.
@@ -104,7 +106,10 @@ impl ConnectionLimiter {
         }
     }
 
-    fn try_acquire(self: &Arc<ConnectionLimiter>, ip: IpAddr) -> Option<ConnectionPermit> {
+    pub(super) fn try_acquire(
+        self: &Arc<ConnectionLimiter>,
+        ip: IpAddr,
+    ) -> Option<ConnectionPermit> {
         let mut counts = self.counts.lock();
         let ConnectionCounts { by_ip, total } = &mut *counts;
         let ip_count = by_ip.get(&ip).copied().unwrap_or(0);
@@ -183,7 +188,8 @@ pub(crate) async fn accept(
             continue;
         };
         let (Ok(socket), Some(worker)) = (socket.into_std(), next.next()) else { continue };
-        if worker.send(Accepted { socket, peer, permit, secure: secure.clone() }).await.is_err() {
+        let accepted = Accepted { socket, peer, permit, secure: secure.clone(), operator: None };
+        if worker.send(accepted).await.is_err() {
             return;
         }
     }
@@ -212,9 +218,12 @@ pub(crate) async fn serve_clients(
     let buffers = BufferPool::default();
     let handshake_timeout = Duration::from_millis(listen.sessionless_cnxn_timeout_ms.into());
     let (services, metrics) = (context.services.clone(), context.driver.metrics.clone());
-    let start = Rc::new(move |transport, peer, permit| {
+    let start = Rc::new(move |transport, peer, permit, operator| {
         let conn = ConnId(ids.0.fetch_add(1, Ordering::Relaxed));
-        if let Some(connection) = init_connection(&context, conn, transport, peer, &buffers) {
+        if let Some(mut connection) = init_connection(&context, conn, transport, peer, &buffers) {
+            if let Some(user) = operator {
+                connection.protocol.authenticate_operator(user);
+            }
             tokio::task::spawn_local(serve(
                 Box::new(connection),
                 worker.clone(),
@@ -223,16 +232,20 @@ pub(crate) async fn serve_clients(
             ));
         }
     });
-    while let Some(Accepted { socket, peer, permit, secure }) = incoming.recv().await {
-        match (socket::for_client(socket, listen.tcp_keep_alive), secure) {
-            (Ok(socket), None) => start(Transport::Plain(socket), peer, permit),
+    while let Some(Accepted { socket, peer, permit, secure, operator }) = incoming.recv().await {
+        let socket = match operator {
+            Some(_) => tokio::net::TcpStream::from_std(socket),
+            None => socket::for_client(socket, listen.tcp_keep_alive),
+        };
+        match (socket, secure) {
+            (Ok(socket), None) => start(Transport::Plain(socket), peer, permit, operator),
             (Ok(socket), Some(port)) => {
                 // A task of its own, so that the connection's task keeps no space for a handshake.
                 let (start, services, metrics) = (start.clone(), services.clone(), metrics.clone());
                 tokio::task::spawn_local(async move {
                     if let Some(transport) = port.establish(socket, peer, &services, &metrics).await
                     {
-                        start(transport, peer, permit);
+                        start(transport, peer, permit, None);
                     }
                 });
             }

@@ -193,11 +193,9 @@ impl Connection {
                 return Poll::Pending;
             }
             let host = &mut Host { context: &self.context, client: &self.client, worker };
-            let is_paused = match self.context.services.limits {
-                None => self.protocol.check_paused(host),
-                Some(_) => {
-                    self.limit_timer.apply_limits(cx, &mut self.protocol, host, &self.transport)
-                }
+            let is_paused = match self.context.services.limits.version() {
+                0 => self.protocol.check_paused(host),
+                _ => self.limit_timer.apply_limits(cx, &mut self.protocol, host, &self.transport),
             };
             if is_paused {
                 return Poll::Pending;

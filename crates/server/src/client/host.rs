@@ -17,6 +17,7 @@ use crate::admin::four_letter::{
 };
 use crate::admin::status::StatusCollector;
 use crate::client::connection::{ConnectionContext, WorkerContext};
+use crate::client::operators;
 use crate::driver::Message;
 use crate::metrics::{Counter, Recorder, Refusal, SampledRequest, Summary};
 use crate::net::connection_handle::{ConnectionHandle, TimedRequest};
@@ -202,12 +203,20 @@ impl ConnectionHost for Host<'_> {
         if bytes.starts_with(b"srvrcause") && status.whitelist.allows(word) {
             answer += &explain_refusals(status, self.client.peer.ip());
         }
+        let is_trusted =
+            self.context.settings.auth_policy.loopback_access != node::SessionAccess::None;
+        if bytes.starts_with(b"srvrdirs") && is_trusted && self.client.peer.ip().is_loopback() {
+            answer += &describe_directories(status);
+        }
         append_answer(self.client, &self.worker.recorder, answer);
         WordMatch::Answered
     }
 
     fn delay_session_ms(&mut self, identities: &[wire::Id<'static>]) -> Option<i64> {
-        let Some(limits) = &self.context.services.limits else { return Some(0) };
+        if let Some(operator) = identities.iter().find(|it| it.scheme() == node::LOCAL_SCHEME) {
+            tracing::info!(user = operator.name(), "opening a session for a local operator");
+        }
+        let limits = &self.context.services.limits;
         let (address, now_ms) = (self.client.peer.ip(), self.now_ms());
         Some(limits.table.lock().schedule_session(address, identities, now_ms)? - now_ms)
     }
@@ -223,6 +232,8 @@ impl ConnectionHost for Host<'_> {
         if *driver.mode.borrow() == ServerMode::Looking {
             recorder.add(Counter::CnxnClosedWithoutZkServerRunning, 1);
             recorder.refused(Refusal::NotServing);
+        } else if self.client.peer == operators::ADDRESS {
+            return true;
         } else if is_new && driver.memory.has_excess_sessions.load(Ordering::Relaxed) {
             recorder.refused(Refusal::Memory);
             recorder.add(Counter::ConnectionRejected, 1);
@@ -236,6 +247,8 @@ impl ConnectionHost for Host<'_> {
             return false;
         }
         recorder.sample(Summary::ConnectionTokenDeficit, throttle.deficit());
+        drop(throttle);
+        self.context.services.busiest.lock().record_handshake(self.client.peer.ip(), self.now_ms());
         recorder.add(Counter::ConnectionRequestCount, 1);
         recorder.add(Counter::ConnectionRevalidateCount, u64::from(!is_new));
         true
@@ -270,6 +283,17 @@ impl ConnectionHost for Host<'_> {
             ConnectionEvent::EnsembleNameSkipped => recorder.add(Counter::EnsembleAuthSkip, 1),
         }
     }
+}
+
+/// The line with which `rookeeper history` finds the files of a developer's server.
+fn describe_directories(status: &StatusCollector) -> String {
+    let storage::Layout { snap_dir, log_dir } = status.driver.shared.directory.layout();
+    let [data, logs] = [snap_dir, log_dir].map(|it| platform::file::parent(it).to_string_lossy());
+    let port = status.client_port.load(Ordering::Relaxed);
+    format!(
+        "Directories: {}\n",
+        serde_json::json!([data, logs, port, status.driver.links.is_some()])
+    )
 }
 
 fn append_answer(client: &ConnectionHandle, recorder: &Recorder, answer: String) {

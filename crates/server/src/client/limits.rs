@@ -52,7 +52,7 @@ impl LimitTimer {
 
 impl Host<'_> {
     fn limits(&self) -> &ClientLimits {
-        self.context.services.limits.as_ref().expect("limits are applied only with a limits file")
+        &self.context.services.limits
     }
 }
 

@@ -5,6 +5,7 @@ pub(crate) mod acceptor;
 pub(crate) mod connection;
 mod host;
 mod limits;
+pub(crate) mod operators;
 mod scheduler;
 pub(crate) mod secure;
 pub(crate) mod startup_port;

@@ -107,11 +107,29 @@ impl DoctorReport {
                 .map(in_use)
                 .chain(found)
                 .chain(unwritable_config(config))
+                .chain(short_history(config))
                 .chain(low_space(config))
                 .chain(high_counter(tree))
                 .collect(),
         })
     }
+}
+
+/// The committed id of the ensemble to which these directories belong, if it can be read.
+#[must_use]
+pub fn read_ensemble_id(dirs: &storage::DirectoryOptions) -> Option<EnsembleId> {
+    let directory = DataDirectory::open_on(Arc::new(OverlayDisk::default()), dirs).ok()?;
+    Some(read_identity(&directory).ok()??.identity).filter(|it| it.is_committed).map(|it| it.id)
+}
+
+fn short_history(config: &ServerConfig) -> Option<String> {
+    (config.purge.interval_hours.is_some() && config.history.retention_ms.is_none()).then(|| {
+        format!(
+            "autopurge keeps only {} snapshots, so a few restarts can erase what `rookeeper undo` \
+             needs; set rookeeper.historyRetention=7d",
+            config.purge.snap_retain_count
+        )
+    })
 }
 
 /// Warns once half of a counter's range is used.

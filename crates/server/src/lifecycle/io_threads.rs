@@ -11,6 +11,7 @@ use super::acceptors::ClientAcceptors;
 use super::liveness::LivenessProbe;
 use crate::client::acceptor::{Accepted, ClientPort, ConnIds, ConnectionLimiter, serve_clients};
 use crate::client::connection::ConnectionContext;
+use crate::client::operators;
 use crate::config::ServerConfig;
 use crate::driver::timer::tick;
 use crate::quorum::QuorumTasks;
@@ -52,7 +53,9 @@ pub(super) fn io_threads(
     }
     let limiter = ConnectionLimiter::new(config.limits.max_client_cnxns, config.limits.max_cnxns);
     let Listeners { runtime, ports, members } = listeners;
-    let mut first = Some((ports, members, workers));
+    let bind = || runtime.block_on(async { operators::bind(&config.dirs.data_dir) });
+    let local_socket = config.access.has_local_operators.then(bind).flatten();
+    let mut first = Some((ports, members, workers, local_socket));
     // Create all runtimes first, so that a failure occurs before any client is served.
     let others = (1..receivers.len()).map(|_| single_threaded());
     let runtimes = std::iter::once(Ok(runtime)).chain(others).collect::<Result<Vec<_>, _>>()?;
@@ -69,7 +72,10 @@ pub(super) fn io_threads(
             local.spawn_local(async move { driver.run().await });
             local.spawn_local(probes);
             let serving = serve_clients(connection_context.clone(), ids, listen.clone(), receiver);
-            if let Some((ports, members, workers)) = listeners {
+            if let Some((ports, members, workers, local_socket)) = listeners {
+                if let Some(socket) = local_socket {
+                    local.spawn_local(operators::accept(socket, workers[0].clone(), stage.clone()));
+                }
                 for endpoint in connection_context.services.tls.reloaded() {
                     local.spawn_local(endpoint.clone().reload_forever());
                 }

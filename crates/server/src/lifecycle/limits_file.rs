@@ -1,18 +1,17 @@
-//! Loads `rookeeper.limitsFile`, and reloads it when it changes. The last valid content is saved,
+//! Loads the limits file, and reloads it when it changes. The last valid content is saved,
 //! for a start with an invalid file.
 //!
 //! A thread compares the file's content at intervals. Unlike times and notifications, that detects
 //! every kind of replacement, such as the swap of a symbolic link in a Kubernetes volume.
 
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
 use tokio::sync::watch;
 
-use crate::config::{ServerConfig, limits_file};
+use crate::config::{LimitsPlace, ServerConfig, limits_file};
 use crate::driver::Driver;
 use crate::net::client_limits::ClientLimits;
 use crate::runtime::{Stage, closing, single_threaded};
@@ -20,31 +19,26 @@ use crate::runtime::{Stage, closing, single_threaded};
 /// A change takes effect once two consecutive reads agree, so that a writer can finish.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The file's bytes, or why they cannot be read.
-type Content = Result<Vec<u8>, String>;
+/// The result of [`LimitsPlace::read`].
+type Content = Result<Option<Vec<u8>>, String>;
 
 pub(super) struct LimitsFile {
     pub(super) limits: Arc<ClientLimits>,
-    path: PathBuf,
-    saved_path: PathBuf,
+    place: LimitsPlace,
     last_read: Content,
     /// The content that was last applied or rejected.
     handled: Content,
 }
 
 impl LimitsFile {
-    /// Returns `None` if no file is configured.
-    pub(super) fn load(config: &ServerConfig) -> Option<LimitsFile> {
-        let (path, data_dir) = (config.limits_file.clone()?, &config.dirs.data_dir);
-        let (content, saved_path) =
-            (limits_file::read(&path), data_dir.join(limits_file::SAVED_NAME));
-        let limits = Arc::new(ClientLimits::new(limits_file::saved_rules(data_dir)));
-        let file =
-            LimitsFile { limits, path, saved_path, last_read: content.clone(), handled: content };
-        if file.apply() {
+    pub(super) fn load(config: &ServerConfig) -> LimitsFile {
+        let place = LimitsPlace::new(config, platform::host::effective_uid());
+        let (content, limits) = (place.read(), Arc::new(ClientLimits::new(place.saved_rules())));
+        let file = LimitsFile { limits, place, last_read: content.clone(), handled: content };
+        if file.apply() && file.handled != Ok(None) {
             file.log_loaded();
         }
-        Some(file)
+        file
     }
 
     fn rule_count(&self) -> usize {
@@ -77,12 +71,13 @@ impl LimitsFile {
     }
 
     fn log_loaded(&self) {
-        tracing::info!(rules = self.rule_count(), path = %self.path.display(), "loaded client limits");
+        let path = self.place.path.display();
+        tracing::info!(rules = self.rule_count(), %path, "loaded client limits");
     }
 
     /// Reads the file. Returns true if new rules are in force.
     fn reload(&mut self) -> bool {
-        let before = std::mem::replace(&mut self.last_read, limits_file::read(&self.path));
+        let before = std::mem::replace(&mut self.last_read, self.place.read());
         if self.last_read != before || self.last_read == self.handled {
             return false;
         }
@@ -92,11 +87,14 @@ impl LimitsFile {
 
     /// Puts the handled content in force, and returns true, if it is valid.
     fn apply(&self) -> bool {
-        let path = self.path.display();
+        let path = self.place.path.display();
         let result = self.handled.clone().and_then(|bytes| {
-            self.limits.replace(limits_file::parse_replacement(&bytes, self.rule_count())?);
-            if let Err(error) = self.save(&bytes) {
-                tracing::warn!(path = %self.saved_path.display(), %error, "cannot save the client limits");
+            let rules =
+                bytes.as_ref().map(|it| limits_file::parse_replacement(it, self.rule_count()));
+            self.limits.replace(rules.transpose()?.unwrap_or_default());
+            if let Err(error) = self.save(bytes) {
+                let path = self.place.saved_path.display();
+                tracing::warn!(%path, %error, "cannot save the client limits");
             }
             Ok(())
         });
@@ -107,11 +105,12 @@ impl LimitsFile {
         result.is_ok()
     }
 
-    fn save(&self, bytes: &[u8]) -> io::Result<()> {
-        if limits_file::read(&self.saved_path).is_ok_and(|saved| saved == bytes) {
-            return Ok(());
+    fn save(&self, content: Option<Vec<u8>>) -> io::Result<()> {
+        match content {
+            _ if self.place.saved() == content => Ok(()),
+            Some(bytes) => platform::file::replace(&self.place.saved_path, 0o644, &bytes),
+            None => std::fs::remove_file(&self.place.saved_path),
         }
-        platform::file::replace(&self.saved_path, 0o644, bytes)
     }
 }
 
@@ -128,7 +127,7 @@ mod tests {
         let mut config = ServerConfig::with_defaults(None, 0, folder.path().into());
         config.limits_file = Some(path.clone());
         fs::write(&path, "a watches=5").unwrap();
-        let mut file = LimitsFile::load(&config).unwrap();
+        let mut file = LimitsFile::load(&config);
         for (text, reads, watches, is_valid) in [
             (Some("a watches=1"), 1, Some(5), true),
             (Some("a watches=100"), 2, Some(100), true),
@@ -142,7 +141,7 @@ mod tests {
             for _ in 0..reads {
                 file.reload();
             }
-            let restarted = (reads == 2).then(|| LimitsFile::load(&config).unwrap());
+            let restarted = (reads == 2).then(|| LimitsFile::load(&config));
             for LimitsFile { limits, .. } in restarted.iter().chain([&file]) {
                 let in_force = limits.table.lock().rules().first().and_then(|it| it.rule.watches);
                 assert_eq!(

@@ -156,6 +156,16 @@ impl ExitReason {
     }
 }
 
+fn record_retention(ServerConfig { dirs, history, .. }: &ServerConfig) {
+    if let Err(error) = tools::retention_file::write(
+        &dirs.data_dir,
+        history.retention_ms,
+        history.retention_bytes_max,
+    ) {
+        tracing::warn!(%error, "cannot record the history retention; a manual purge may ignore it");
+    }
+}
+
 impl Server {
     /// Binds the ports, recovers the data directory, and starts serving.
     ///
@@ -214,12 +224,11 @@ impl Server {
         })?;
         let (stages, stage) = watch::channel(Stage::Serving);
         spawn_purge(config, &directory, stage.clone(), is_lost)?;
+        record_retention(config);
         spawn_space_monitor(&directory)?;
         let limits_file = LimitsFile::load(config);
-        let limits = limits_file.as_ref().map(|file| file.limits.clone());
-        if let Some(file) = limits_file {
-            file.spawn_reloader(&driver, stage.clone())?;
-        }
+        let limits = limits_file.limits.clone();
+        limits_file.spawn_reloader(&driver, stage.clone())?;
         let connection_context =
             Arc::new(connection_context(config, &driver, tls, limits, settings.core, address));
         let listeners = Listeners { runtime, ports: client_ports, members: tasks };

@@ -148,7 +148,7 @@ pub(super) fn connection_context(
     config: &ServerConfig,
     driver: &Arc<Driver>,
     tls: ServerTls,
-    limits: Option<Arc<ClientLimits>>,
+    limits: Arc<ClientLimits>,
     settings: Settings,
     address: SocketAddr,
 ) -> ConnectionContext {

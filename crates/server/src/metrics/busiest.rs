@@ -76,16 +76,15 @@ impl<K: Clone + Hash + Ord> Table<K> {
         Table(Default::default())
     }
 
-    fn add<Q>(&mut self, key: &Q, request: &SampledRequest<'_>)
+    fn add<Q>(&mut self, key: &Q, (is_write, weight): (bool, u64))
     where
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
         K: Borrow<Q>,
     {
         let current = &mut self.0[1];
         let add = |counts: &mut Counts| {
-            *if request.op.is_write() { &mut counts.writes } else { &mut counts.reads } +=
-                request.weight;
-            counts.rank += request.weight;
+            *if is_write { &mut counts.writes } else { &mut counts.reads } += weight;
+            counts.rank += weight;
         };
         if let Some(counts) = current.get_mut(key) {
             return add(counts);
@@ -137,8 +136,9 @@ pub(crate) struct Busiest {
     clients: Table<IpAddr>,
     sessions: Table<(SessionId, IpAddr)>,
     recent_period: i64,
-    /// The paths of the last 2 to 4 seconds.
+    /// The paths and the addresses of the last 2 to 4 seconds.
     recent_paths: Table<String>,
+    recent_clients: Table<IpAddr>,
 }
 
 impl Busiest {
@@ -150,6 +150,7 @@ impl Busiest {
             sessions: Table::new(),
             recent_period: 0,
             recent_paths: Table::new(),
+            recent_clients: Table::new(),
         }
     }
 
@@ -159,12 +160,20 @@ impl Busiest {
             return;
         }
         self.advance(now_ms);
+        let count = (request.op.is_write(), request.weight);
         if let Some(path) = request.path() {
-            self.paths.add(path, request);
-            self.recent_paths.add(path, request);
+            self.paths.add(path, count);
+            self.recent_paths.add(path, count);
         }
-        self.clients.add(&request.client, request);
-        self.sessions.add(&(request.session, request.client), request);
+        self.recent_clients.add(&request.client, count);
+        self.clients.add(&request.client, count);
+        self.sessions.add(&(request.session, request.client), count);
+    }
+
+    /// Counts a connect request as a write of its address, for a live view.
+    pub(crate) fn record_handshake(&mut self, client: IpAddr, now_ms: i64) {
+        self.advance(now_ms);
+        self.recent_clients.add(&client, (true, 1));
     }
 
     /// Returns the `limit` busiest keys of each kind.
@@ -182,20 +191,36 @@ impl Busiest {
     /// Returns the `limit` busiest paths of the last seconds.
     pub(crate) fn recent_paths(&mut self, limit: usize, now_ms: i64) -> Vec<PathRate<'static>> {
         self.advance(now_ms);
+        self.recent_rates(&self.recent_paths, limit, now_ms)
+    }
+
+    /// Returns the `limit` busiest addresses of the last seconds, in the place of paths.
+    pub(crate) fn recent_clients(&mut self, limit: usize, now_ms: i64) -> Vec<PathRate<'static>> {
+        self.advance(now_ms);
+        self.recent_rates(&self.recent_clients, limit, now_ms)
+    }
+
+    fn recent_rates<K: Clone + Hash + Ord + ToString>(
+        &self,
+        table: &Table<K>,
+        limit: usize,
+        now_ms: i64,
+    ) -> Vec<PathRate<'static>> {
         let window_ms = (now_ms - (self.recent_period - 1).max(0) * RECENT_PERIOD_MS).max(1);
-        let rate = |(path, (reads, writes)): (&String, (u64, u64))| PathRate {
-            path: path.clone().into(),
+        let rate = |(key, (reads, writes)): (&K, (u64, u64))| PathRate {
+            path: key.to_string().into(),
             reads: reads.cast_signed(),
             writes: writes.cast_signed(),
             window_ms,
         };
-        self.recent_paths.sums().into_iter().take(limit).map(rate).collect()
+        table.sums().into_iter().take(limit).map(rate).collect()
     }
 
     fn advance(&mut self, now_ms: i64) {
         let recent_period = self.recent_period.max(now_ms / RECENT_PERIOD_MS);
         for _ in 0..(recent_period - self.recent_period).min(2) {
             self.recent_paths.begin_period();
+            self.recent_clients.begin_period();
         }
         self.recent_period = recent_period;
         let period = self.period.max(now_ms / PERIOD_MS);

@@ -52,7 +52,7 @@ metrics! {
         /// 1 for each client address that has exceeded a rule in the last minute; at most 10 for a
         /// rule, and 100 in all.
         LimitedClient = "rookeeper_limited_client",
-        /// With a limits file: 0 while it has an error and the previous rules are in force, or else 1.
+        /// 0 while the limits file has an error and the previous rules are in force, or else 1.
         LimitsFileValid = "rookeeper_limits_file_valid",
     }
 }

@@ -40,21 +40,26 @@ fn mode(rule: &LimitRule) -> &'static str {
 impl ClientLimits {
     pub(crate) fn new(rules: Vec<LimitRule>) -> ClientLimits {
         let mut table = LimitTable::new(MemoryBudget::DELAYED_REQUESTS.bytes());
+        let version = u32::from(!rules.is_empty()).into();
         table.replace(rules);
         ClientLimits {
             table: table.into(),
-            version: 0.into(),
+            version,
             file_error: Mutex::default(),
             listed: Mutex::default(),
         }
     }
 
+    /// It stays 0 until there is a first rule.
     pub(crate) fn version(&self) -> u32 {
         self.version.load(Ordering::Acquire)
     }
 
     /// Puts new rules in force. Each connection applies them when it is next polled.
     pub(crate) fn replace(&self, rules: Vec<LimitRule>) {
+        if rules.is_empty() && self.version() == 0 {
+            return;
+        }
         self.table.lock().replace(rules);
         self.version.fetch_add(1, Ordering::Release);
     }

@@ -46,10 +46,9 @@ impl Identities {
 fn public_name<'i>(schemes: &Authenticator, id: &'i Id<'_>) -> &'i str {
     let user = id.name().split(':').next().unwrap_or_default();
     match (id.scheme(), &schemes.digest) {
-        ("sasl" | "x509", _) => id.name(),
-        // Credentials without a colon become the user name, which is then the whole secret.
-        ("digest", Some(digest)) if digest.identity(user) != id.name() => user,
+        ("sasl" | "x509" | node::LOCAL_SCHEME, _) => id.name(),
+        ("digest", Some(_)) if !tree::is_bare_secret(id.name()) => user,
         // A Java learner can have a provider whose ids are secrets.
-        _ => "(hidden)",
+        _ => tools::secrets::HIDDEN,
     }
 }

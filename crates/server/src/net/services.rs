@@ -12,8 +12,7 @@ use crate::metrics::Busiest;
 
 pub(crate) struct Services {
     pub(crate) tls: ServerTls,
-    /// `None` without `rookeeper.limitsFile`.
-    pub(crate) limits: Option<Arc<ClientLimits>>,
+    pub(crate) limits: Arc<ClientLimits>,
     pub(crate) throttle: Mutex<ConnectionThrottle>,
     /// Locked only for sampled requests. No other lock is taken while it is held.
     pub(crate) busiest: Arc<Mutex<Busiest>>,

@@ -119,6 +119,11 @@ pub(super) fn is_held(dir: &Path) -> bool {
     is_in_lock_table(&path) || File::open(&path).is_ok_and(is_locked)
 }
 
+/// The process id that the server which holds the lock on `dir` has recorded.
+pub(super) fn holder(dir: &Path) -> Option<u32> {
+    is_held(dir).then(|| fs::read_to_string(dir.join(LOCK_FILE)))?.ok()?.trim().parse().ok()
+}
+
 /// Returns the file, and whether this call created it.
 fn open(path: &Path) -> io::Result<(File, bool)> {
     let mut options = OpenOptions::new();

@@ -123,6 +123,12 @@ impl DataDirectory {
             || DataDirectory::is_used_by_java(options)
     }
 
+    /// The process id of the Rookeeper server that has locked this `dataDir`, as it sees itself.
+    #[must_use]
+    pub fn lock_holder(data_dir: &Path) -> Option<u32> {
+        lock::holder(&Layout::new(data_dir, data_dir).snap_dir)
+    }
+
     /// Opens the directories on the caller's private disk, without locking.
     ///
     /// # Errors

@@ -127,8 +127,8 @@ pub fn parse_zxid(text: &str) -> Result<Zxid> {
 /// # Errors
 /// Returns an error if the text is no such time.
 pub fn parse_time(text: &str) -> Result<i64> {
-    let time = text.parse().map(Timestamp::as_millisecond);
-    time.map_err(|_| "expected a time with an offset, such as 2026-03-01T14:30:00Z".to_owned())
+    let time = crate::history::parse_fixed_time(text);
+    time.ok_or_else(|| "expected a time with an offset, such as 2026-03-01T14:30:00Z".to_owned())
 }
 
 pub(super) fn show_time(ms: i64) -> String {

@@ -121,6 +121,9 @@ pub struct Change {
     pub cause: Cause,
     /// The znode.
     pub path: String,
+    /// True if the znode is ephemeral.
+    #[serde(default, rename = "ephemeral", skip_serializing_if = "std::ops::Not::not")]
+    pub is_ephemeral: bool,
     /// For a create, the parent's sequence counter after it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parent_counter: Option<i32>,
@@ -130,4 +133,7 @@ pub struct Change {
     /// The new value, if values were requested. A delete has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<Value>,
+    /// The znode's ACL before and after the change, as far as a local scan with values knows them.
+    #[serde(skip)]
+    pub acls: [Option<Arc<[Acl<'static>]>>; 2],
 }

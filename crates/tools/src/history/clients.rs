@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base::SessionId;
 use serde::Serialize;
-use storage::{DataDirectory, RealDisk, Writers};
+use storage::{RealDisk, Writers};
 
 use super::change::{Cause, Change};
 use super::source::Source;
@@ -39,12 +39,7 @@ impl Clients {
     /// Reads the record of each source that has one. Also returns why a record could not be read.
     #[must_use]
     pub fn read(sources: &[Source]) -> (Clients, Vec<String>) {
-        let is_running = |source: &Source| match source {
-            Source::Directory(it) => DataDirectory::is_in_use(&it.dirs),
-            Source::Archive(_) => false,
-            Source::Server(_) => true,
-        };
-        if sources.iter().any(is_running) {
+        if sources.iter().any(Source::is_running) {
             std::thread::sleep(RECORD_DELAY);
         }
         let (mut writers, mut errors) = (Writers::default(), Vec::new());
@@ -70,12 +65,12 @@ impl Clients {
         Some(Client { address: *address, identities, member: *member, exact: found.is_exact })
     }
 
-    /// The client, or else the member to ask. The text is not escaped.
+    /// The client, or else where its session began; it may have moved. The text is not escaped.
     #[must_use]
     pub fn describe(&self, change: &Change) -> String {
         match (self.find(change), change.session_member()) {
             (Some(client), _) => client.to_string(),
-            (None, Some(member)) => format!("unknown; ask member {member}"),
+            (None, Some(member)) => format!("unknown; session opened on member {member}"),
             (None, None) if change.cause == Cause::Cleanup => "the server".to_owned(),
             (None, None) => "unknown".to_owned(),
         }

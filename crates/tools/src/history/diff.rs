@@ -49,7 +49,8 @@ impl Change {
     }
 }
 
-fn write_hunks(old: &[u8], new: &[u8], text: &mut String) {
+/// Appends the difference between two values, in the form of [`Change::diff`].
+pub fn write_hunks(old: &[u8], new: &[u8], text: &mut String) {
     // Most values have no final newline, so it is mentioned only if it changes.
     let has_other_end =
         !old.is_empty() && !new.is_empty() && old.ends_with(b"\n") != new.ends_with(b"\n");

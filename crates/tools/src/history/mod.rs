@@ -25,9 +25,11 @@ mod subtree;
 
 pub use change::{Cause, Change, Data, Operation, Value, Znode};
 pub use clients::{Client, Clients};
+pub use diff::write_hunks;
 pub use directory::{Directory, ScanOptions, SyncServer, scan_directory};
 pub use event::{Event, Summary};
 pub use fuzz::fuzz;
+pub(crate) use moment::parse_fixed_time;
 pub use moment::{Moment, Point, show_time, zone_name};
 pub use query::{Depth, Listing, Query, Selection};
 pub use server::{Secure, Server};

@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 
 use base::Zxid;
 use jiff::civil::{Date, DateTime, Time};
+use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Span, Timestamp, Zoned};
 use serde::{Deserialize, Serialize};
@@ -41,7 +42,8 @@ impl Moment {
     fn parse(text: &str, now: &Zoned) -> Result<Moment> {
         let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
         let lower = text.to_ascii_lowercase();
-        if let Ok(zxid) = parse_zxid(&lower) {
+        // A `Point` prints its time after its zxid.
+        if let Ok(zxid) = parse_zxid(lower.split(" (").next().unwrap_or_default()) {
             return Ok(Moment::Zxid(zxid));
         }
         let time = parse_absolute(&text).or_else(|| parse_age(&lower, now));
@@ -55,13 +57,18 @@ fn parse_absolute(text: &str) -> Option<Timestamp> {
             .checked_add(format!("PT{seconds}S").parse::<SignedDuration>().ok()?)
             .ok();
     }
-    let zoned = text.parse::<Zoned>().or_else(|_| jiff::fmt::rfc2822::parse(text));
+    // RFC 2822 reads CST as a zone of the United States, and any name that it lacks as UTC.
+    let has_offset = text.split(" (").next()?.rsplit(' ').next()?.starts_with(['+', '-']);
+    let zoned = text
+        .parse::<Zoned>()
+        .ok()
+        .or_else(|| jiff::fmt::rfc2822::parse(text).ok().filter(|_| has_offset));
     // Go prints the zone's name after the offset.
     let named = text
         .rsplit_once(' ')
         .filter(|(_, name)| name.len() > 2 && name.bytes().all(|it| it.is_ascii_uppercase()));
     let attached = named.map_or(text, |(time, _)| time).replace(" +", "+").replace(" -", "-");
-    zoned.map(|it| it.timestamp()).or_else(|_| attached.parse()).ok()
+    zoned.map(|it| it.timestamp()).or_else(|| attached.parse().ok())
 }
 
 fn parse_age(text: &str, now: &Zoned) -> Option<Timestamp> {
@@ -78,13 +85,18 @@ fn parse_age(text: &str, now: &Zoned) -> Option<Timestamp> {
 fn parse_civil(text: &str, now: &Zoned) -> Result<Timestamp> {
     let mut words: Vec<&str> = text.split(' ').collect();
     let is_half_day = |word: &str| ["am", "pm"].iter().any(|it| word.eq_ignore_ascii_case(it));
-    let clock = words.iter().rposition(|word| word.contains(':') || is_half_day(word));
-    let is_name =
-        |index: &usize| words.get(*index).is_some_and(|it| it.starts_with(char::is_alphabetic));
+    let clock = words.iter().rposition(|word| {
+        word.contains(':') && word.starts_with(|it: char| it.is_ascii_digit()) || is_half_day(word)
+    });
+    let is_name = |index: &usize| {
+        words.get(*index).is_some_and(|it| it.starts_with(|it: char| !it.is_ascii_digit()))
+    };
     let name = clock.map(|index| index + 1).filter(is_name).map(|index| words.remove(index));
     // Abbreviations such as CST are ambiguous, so only those of the local zone count.
     let named = name.and_then(|name| match name.to_ascii_uppercase().as_str() {
-        "UTC" | "GMT" | "Z" => Some(TimeZone::UTC),
+        "UTC" | "UT" | "GMT" | "Z" => Some(TimeZone::UTC),
+        // Many zones have an offset such as +03 as their abbreviation.
+        _ if name.starts_with(['+', '-']) => DateTimeParser::new().parse_time_zone(name).ok(),
         _ => TimeZone::get(name).ok().filter(|_| name.contains('/')),
     });
     let abbreviation = name.filter(|_| named.is_none());
@@ -109,8 +121,19 @@ fn parse_civil(text: &str, now: &Zoned) -> Result<Timestamp> {
 }
 
 fn parse_date_time(text: &str, today: Date) -> Option<DateTime> {
-    // The forms of Java's `Date`, which `stat` prints, and of date(1). Syslog's has no year.
-    let forms = ["%a %b %d %H:%M:%S %Y", "%a %b %d %I:%M:%S %p %Y", "%a %d %b %Y %I:%M:%S %p"];
+    // The forms of Java's `Date`, which `stat` prints, of date(1), of `txnlog` and `purge`, and of
+    // RFC 2822. Syslog's has no year.
+    let forms = [
+        "%a %b %d %H:%M:%S %Y",
+        "%a %b %d %I:%M:%S %p %Y",
+        "%a %d %b %Y %I:%M:%S %p",
+        "%m/%d/%y, %I:%M:%S %p",
+        "%b %d, %Y, %I:%M:%S %p",
+        "%a, %d %b %Y %H:%M:%S",
+        "%a, %d %b %Y %H:%M",
+        "%d %b %Y %H:%M:%S",
+        "%d %b %Y %H:%M",
+    ];
     let syslog =
         || DateTime::strptime("%Y %b %d %H:%M:%S", format!("{} {text}", today.year())).ok();
     if let Some(civil) =
@@ -139,6 +162,17 @@ fn parse_date_time(text: &str, today: Date) -> Option<DateTime> {
     };
     let forms = ["%H:%M:%S%.f", "%H:%M", "%I:%M:%S%p", "%I:%M%p"];
     Some(date.to_datetime(forms.iter().find_map(|it| Time::strptime(it, clock).ok())?))
+}
+
+/// Parses a time that means the same on every machine and at every call, to milliseconds.
+pub(crate) fn parse_fixed_time(text: &str) -> Option<i64> {
+    let elsewhere = Timestamp::UNIX_EPOCH.to_zoned(TimeZone::fixed(jiff::tz::Offset::MIN));
+    match (text.parse(), Moment::parse(text, &elsewhere)) {
+        (Ok(Moment::Time(ms)), Ok(Moment::Time(other))) => (ms == other).then_some(ms),
+        // The abbreviation of the local zone, which another zone refuses.
+        (Ok(Moment::Time(ms)), Err(_)) => Some(ms),
+        _ => None,
+    }
 }
 
 impl FromStr for Moment {
@@ -216,6 +250,14 @@ mod tests {
             "2026-12-26 14:00 CET",
             "Sat Dec 26 14:00:00 CET 2026",
             "Sat, 26 Dec 2026 13:00:00 GMT",
+            "26 Dec 2026 14:00 CET",
+            "Sat, 26 Dec 2026 21:00:00 +0800",
+            "Sat Dec 26 16:00:00 +03 2026",
+            "12/26/26, 2:00:00\u{202f}PM CET",
+            "12/26/26, 6:45:00 PM +0545",
+            "Dec 26, 2026, 2:00:00 PM",
+            "20261226T130000Z",
+            "15:00 +02:00",
             "14:00",
             "14:00:00",
             "today 14:00",
@@ -254,6 +296,10 @@ mod tests {
             "2026-12-26 14:00 CST",
             "2026-12-26 14:00 PM",
             "2026-12-26T14:00[No/Zone]",
+            "26 Dec 2026 14:00 CST",
+            "26 Dec 2026 14:00 JST",
+            "26 Dec 2026 14:00 A",
+            "2026-12-26 14:00 UTC+8",
             "99999y",
         ] {
             assert!(parse(text).is_err(), "{text}");

@@ -160,25 +160,37 @@ impl<'q> Scan<'q> {
         let (selection, has_values) = (self.query.selection(), self.query.needs_values());
         let (is_listed, is_fuzzy) = (self.from.is_some(), point.zxid <= self.start.exact_from);
         self.subtree.for_each_edit(entry, &mut |subtree, edit| {
-            if is_listed && selection.contains(edit.path) {
-                emit(Event::Change(Change {
-                    zxid: header.zxid,
-                    time_ms: header.time_ms,
-                    session: header.session,
-                    cxid: header.cxid,
-                    operation: edit.operation,
-                    cause: edit.cause,
-                    path: edit.path.to_owned(),
-                    parent_counter: (edit.operation == Operation::Create && edit.version != -1)
-                        .then_some(edit.version),
-                    before: has_values
-                        .then(|| subtree.old_value(edit, header.zxid, is_fuzzy))
-                        .flatten(),
-                    after: has_values.then(|| edit.new_value()).flatten(),
-                }))?;
+            if !is_listed || !selection.contains(edit.path) {
+                subtree.apply(header, edit);
+                return Ok(());
             }
+            let acl = |subtree: &Subtree<'_>| Some(subtree.znodes.get(edit.path)?.acl.clone());
+            let before =
+                has_values.then(|| subtree.old_value(edit, header.zxid, is_fuzzy)).flatten();
+            let is_ephemeral = |subtree: &Subtree<'_>| {
+                subtree
+                    .znodes
+                    .get(edit.path)
+                    .is_some_and(|it| matches!(it.owner(), tree::Owner::Session(_)))
+            };
+            let was_ephemeral = is_ephemeral(subtree);
+            let old_acl = before.as_ref().and_then(|_| acl(subtree));
             subtree.apply(header, edit);
-            Ok(())
+            emit(Event::Change(Change {
+                zxid: header.zxid,
+                time_ms: header.time_ms,
+                session: header.session,
+                cxid: header.cxid,
+                operation: edit.operation,
+                cause: edit.cause,
+                path: edit.path.to_owned(),
+                is_ephemeral: was_ephemeral || is_ephemeral(subtree),
+                parent_counter: (edit.operation == Operation::Create && edit.version != -1)
+                    .then_some(edit.version),
+                before,
+                after: has_values.then(|| edit.new_value()).flatten(),
+                acls: [old_acl, acl(subtree)],
+            }))
         })?;
         (self.at, self.digest) = (point, entry.digest.map(|it| it.tree_digest.cast_unsigned()));
         self.check_memory()

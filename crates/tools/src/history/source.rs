@@ -41,6 +41,16 @@ pub struct State {
 }
 
 impl Source {
+    /// True if a server runs on the source's files.
+    #[must_use]
+    pub fn is_running(&self) -> bool {
+        match self {
+            Source::Directory(it) => storage::DataDirectory::is_in_use(&it.dirs),
+            Source::Archive(_) => false,
+            Source::Server(_) => true,
+        }
+    }
+
     /// Returns the znodes at a moment. `progress` receives the bytes read and their total.
     ///
     /// # Errors
@@ -92,7 +102,21 @@ impl Source {
         progress: &mut dyn FnMut(u64, u64),
         each: &mut dyn FnMut(Change) -> Result<()>,
     ) -> Result<Summary> {
-        self.scan(&Query::Changes(listing.clone()), usize::MAX, &mut |event| {
+        self.changes_within(listing, usize::MAX, progress, each)
+    }
+
+    /// Like [`changes`](Self::changes), with a limit on the memory of the selected znodes.
+    ///
+    /// # Errors
+    /// Also returns an error if they need more than `bytes_max`.
+    pub fn changes_within(
+        &self,
+        listing: &Listing,
+        bytes_max: usize,
+        progress: &mut dyn FnMut(u64, u64),
+        each: &mut dyn FnMut(Change) -> Result<()>,
+    ) -> Result<Summary> {
+        self.scan(&Query::Changes(listing.clone()), bytes_max, &mut |event| {
             match event {
                 Event::Progress(done, total) => progress(done, total),
                 Event::Change(change) => each(change)?,

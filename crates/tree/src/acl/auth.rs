@@ -82,6 +82,22 @@ impl DigestScheme {
     }
 }
 
+/// True if a digest id comes from credentials without a colon. Its user name is then the secret.
+#[must_use]
+pub fn is_bare_secret(id: &str) -> bool {
+    use DigestAlgorithm::*;
+    let Some((user, hash)) = id.split_once(':') else { return false };
+    let algorithms: &[_] = match hash.len() {
+        28 => &[Sha1],
+        40 => &[Sha224, Sha3_224],
+        44 => &[Sha256, Sha3_256],
+        64 => &[Sha384, Sha3_384],
+        88 => &[Sha512, Sha3_512],
+        _ => &[],
+    };
+    algorithms.iter().any(|it| it.base64(user.as_bytes()) == hash)
+}
+
 /// The `sasl` scheme: the name that a SASL exchange has authenticated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SaslScheme {

@@ -169,8 +169,7 @@ fn a_workload_moves_exactly_the_metrics_that_are_not_listed_as_zero() -> Result<
     ensure_dashboard_10465_is_served(&leader)?;
     let names: BTreeSet<_> = samples(&leader)?.into_keys().collect();
     let is_absent = |it: &&OwnMetric| !names.iter().any(|name| name.starts_with(it.name()));
-    let of_limits_file =
-        [OwnMetric::LimitExceeded, OwnMetric::LimitedClient, OwnMetric::LimitsFileValid];
+    let of_limits_file = [OwnMetric::LimitExceeded, OwnMetric::LimitedClient];
     ensure!(OwnMetric::ALL.iter().filter(is_absent).eq(&of_limits_file));
     snapshot_and_restore(&leader, &follower)?;
 

@@ -16,14 +16,15 @@ use self::selection::Selection;
 pub(super) use self::top::Top;
 use super::Options;
 use crate::connection::ConnectionOptions;
+use crate::local::MemberOption;
 use crate::output::CommandOutput;
 
 /// How long one server may take for one request, unless `--timeout` is given.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const TIMEOUT_HELP: &str = "Seconds to wait for each server [default: 5]";
 
-const SUPERUSER_ADVICE: &str = "authenticate with --auth digest:USER:PASSWORD, SASL or --key-store, or set \
-     rookeeper.loopbackSessionAccess on the servers";
+const SUPERUSER_ADVICE: &str = "run this command on that server with --config zoo.cfg, or \
+     authenticate with --auth digest:USER:PASSWORD, SASL or --key-store";
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -35,6 +36,8 @@ pub struct Sessions {
     selection: Selection,
     #[command(flatten)]
     options: Options,
+    #[command(flatten)]
+    local: MemberOption,
 }
 
 #[derive(clap::Subcommand)]
@@ -58,14 +61,17 @@ struct Close {
     id: SessionId,
     #[command(flatten)]
     options: Options,
+    #[command(flatten)]
+    local: MemberOption,
 }
 
 impl Sessions {
     pub(super) async fn run(self) -> CommandResult<u8> {
-        let Sessions { action, selection, options } = self;
+        let Sessions { action, selection, mut options, local } = self;
         if let Some(Action::Close(close)) = action {
             return close.run().await;
         }
+        local.apply(&mut options.connection).await?;
         let only = selection.find_session(&options.connection).await?;
         let surveyor = new_surveyor(&options.connection)?;
         selection.check_member(&*surveyor.members().await)?;
@@ -88,7 +94,8 @@ impl Sessions {
 }
 
 impl Close {
-    async fn run(self) -> CommandResult<u8> {
+    async fn run(mut self) -> CommandResult<u8> {
+        self.local.apply(&mut self.options.connection).await?;
         let surveyor = new_surveyor(&self.options.connection)?;
         let result = surveyor.close(self.id).await;
         surveyor.finish().await;

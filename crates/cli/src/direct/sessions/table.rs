@@ -2,7 +2,7 @@
 
 use std::iter;
 
-use ops::sessions::{PathRow, SessionRow};
+use ops::sessions::{HostRow, PathRow, SessionRow};
 use tools::escape_field;
 
 use crate::output::align_columns;
@@ -26,6 +26,14 @@ pub(super) fn sessions(rows: &[SessionRow]) -> Vec<String> {
     align_columns(&Vec::from_iter(
         iter::once(HEADER.map(String::from)).chain(rows.iter().map(cells)),
     ))
+}
+
+pub(super) fn hosts(rows: &[HostRow]) -> Vec<String> {
+    let header = ["HOST", "REQ/S", "SESSIONS"].map(String::from);
+    let cells = |row: &HostRow| {
+        [row.ip.to_string(), rate(row.requests_per_second), row.sessions.to_string()]
+    };
+    align_columns(&Vec::from_iter(iter::once(header).chain(rows.iter().map(cells))))
 }
 
 pub(super) fn paths(rows: &[PathRow]) -> Vec<String> {

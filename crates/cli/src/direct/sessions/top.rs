@@ -1,4 +1,4 @@
-//! `rookeeper top`: the busiest sessions and paths, again and again.
+//! `rookeeper top`: the busiest hosts, sessions and paths, again and again.
 
 use std::cell::Cell;
 use std::num::{NonZeroU64, NonZeroUsize};
@@ -15,11 +15,13 @@ use super::{
     TIMEOUT_HELP, exit_code, new_surveyor, problem_lines, report_problems, table, to_json,
 };
 use crate::direct::Options;
+use crate::local::MemberOption;
 use crate::output::CommandOutput;
 
 /// The sessions in one view without a terminal, unless `--limit` is given.
 const SESSIONS: usize = 20;
 const PATHS: usize = 10;
+const HOSTS: usize = 5;
 
 #[derive(clap::Args)]
 #[command(mut_arg("timeout", |arg| arg.help(TIMEOUT_HELP)))]
@@ -33,6 +35,8 @@ pub struct Top {
     selection: Selection,
     #[command(flatten)]
     options: Options,
+    #[command(flatten)]
+    local: MemberOption,
 }
 
 /// What the views share with the keyboard.
@@ -47,6 +51,7 @@ struct Live {
 
 impl Top {
     pub(in crate::direct) async fn run(mut self) -> CommandResult<u8> {
+        self.local.apply(&mut self.options.connection).await?;
         let listen = |signal| Listener::new(signal).map_err(CommandError::unavailable);
         let (mut interrupt, mut terminate) =
             (listen(Signal::Interrupt)?, listen(Signal::Terminate)?);
@@ -111,7 +116,9 @@ fn draw(screen: &Screen, mut survey: Survey, live: &Live) {
     let mut lines = vec![summary(&survey, live) + " (s: sort, q: quit)"];
     lines.extend(problem_lines(&survey));
     // Each table has an empty line and a header.
-    let free = screen.rows().saturating_sub(lines.len() + 4);
+    let free = screen.rows().saturating_sub(lines.len() + 6);
+    survey.hosts.truncate(HOSTS.min(free / 4));
+    let free = free - survey.hosts.len();
     survey.paths.truncate(PATHS.min(free / 3));
     survey.sessions.truncate(live.limit.unwrap_or(free).min(free - survey.paths.len()));
     lines.extend(tables(&survey));
@@ -120,10 +127,12 @@ fn draw(screen: &Screen, mut survey: Survey, live: &Live) {
 
 fn print(mut survey: Survey, live: &Live, as_json: bool) {
     let (summary, total) = (summary(&survey, live), survey.sessions.len());
+    survey.hosts.truncate(HOSTS);
     survey.paths.truncate(PATHS);
     survey.sessions.truncate(live.limit.unwrap_or(SESSIONS));
     if as_json {
         let mut value = to_json(&survey, total);
+        value["hosts"] = json!(survey.hosts);
         value["paths"] = json!(survey.paths);
         CommandOutput::json_only(value).print(true);
     } else {
@@ -135,8 +144,8 @@ fn print(mut survey: Survey, live: &Live, as_json: bool) {
 fn tables(survey: &Survey) -> Vec<String> {
     let gap = || vec![String::new()];
     let own_paths = survey.sessions.iter().flat_map(table::paths_of).collect();
-    [gap(), table::sessions(&survey.sessions), gap(), table::paths(&survey.paths), own_paths]
-        .concat()
+    let (hosts, sessions) = (table::hosts(&survey.hosts), table::sessions(&survey.sessions));
+    [gap(), hosts, gap(), sessions, gap(), table::paths(&survey.paths), own_paths].concat()
 }
 
 fn summary(survey: &Survey, live: &Live) -> String {

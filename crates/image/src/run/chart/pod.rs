@@ -1,7 +1,7 @@
 //! A pod's variables, and its files outside the data volume. `/tmp` outlasts the container.
 
 use std::fs;
-use std::io::{self};
+use std::io;
 use std::path::Path;
 
 use crate::Result;

@@ -38,6 +38,17 @@ impl ClientConnection {
         Ok(())
     }
 
+    /// Makes the client a superuser, because the system has named it as this local operator
+    /// (C-226).
+    ///
+    /// # Panics
+    /// If the connect request has already been processed.
+    pub fn authenticate_operator(&mut self, user: alloc::string::String) {
+        assert!(self.is_awaiting_handshake(), "an operator is named after the connect request");
+        let added = [Id::new("super", ""), Id::new(crate::LOCAL_SCHEME, user)];
+        self.set_identities([&*self.identities, &added].concat());
+    }
+
     /// Handles an auth packet. The new identities apply to all later requests of the connection.
     pub(super) fn authenticate(
         &mut self,

@@ -16,18 +16,17 @@ pub(crate) fn explain_refusals(status: &StatusCollector, peer: IpAddr) -> String
     if status.driver.memory.is_short() {
         lines.push("Memory: it is low on memory; delete znodes, or give it more\n".into());
     }
-    if let Some(limits) = &status.services.limits {
-        let rules = limits.exceeded_by(peer, status.driver.clock.mono_ms()).join(", ");
-        if !rules.is_empty() {
-            lines.push(format!("Limit: {peer} has exceeded its client limits ({rules})\n"));
-        }
-        // The rest quotes the file, and anyone can send this word.
-        if let Some(place) = limits.file_error.lock().as_ref().and_then(|it| it.split(':').next()) {
-            lines.push(format!(
-                "Warning: its limits file is invalid ({place}), so it keeps the last valid rules; \
-                 run `rookeeper doctor zoo.cfg` there\n"
-            ));
-        }
+    let limits = &status.services.limits;
+    let rules = limits.exceeded_by(peer, status.driver.clock.mono_ms()).join(", ");
+    if !rules.is_empty() {
+        lines.push(format!("Limit: {peer} has exceeded its client limits ({rules})\n"));
+    }
+    // The rest quotes the file, and anyone can send this word.
+    if let Some(place) = limits.file_error.lock().as_ref().and_then(|it| it.split(':').next()) {
+        lines.push(format!(
+            "Warning: its limits file is invalid ({place}), so it keeps the last valid rules; \
+             run `rookeeper doctor zoo.cfg` there\n"
+        ));
     }
     lines.concat()
 }

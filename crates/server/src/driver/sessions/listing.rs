@@ -43,6 +43,10 @@ impl DriverShell<'_> {
                 let paths = self.driver.busiest.lock().recent_paths(PATHS_MAX, self.now.mono_ms);
                 paths.write(&mut out);
             }
+            AdminRequest::BusiestAddresses {} => {
+                let hosts = self.driver.busiest.lock().recent_clients(PATHS_MAX, self.now.mono_ms);
+                hosts.write(&mut out);
+            }
             AdminRequest::CloseSession { .. } => unreachable!("the core closes sessions"),
         }
         Ok(out)

@@ -1,0 +1,110 @@
+//! The `rookeeper undo` commands that follow a listing.
+
+use std::collections::HashMap;
+
+use base::{SessionId, Zxid};
+use tools::eprint_line;
+use tools::history::{Cause, Change, Depth, Operation, show_time};
+
+/// Deletes of one session belong together unless it pauses for this long.
+const PAUSE_MS: i64 = 10_000;
+
+/// The number of sessions that are followed at a time.
+const SESSIONS_MAX: usize = 10_000;
+
+/// Deletes of one client.
+#[derive(Clone)]
+struct Deletion {
+    /// The root of the smallest subtree that has them all.
+    root: String,
+    first: Zxid,
+    last_ms: i64,
+    count: u64,
+}
+
+#[derive(Default)]
+pub(super) struct UndoHints {
+    open: HashMap<SessionId, Deletion>,
+    largest: Option<Deletion>,
+    last: Option<Change>,
+}
+
+impl UndoHints {
+    pub(super) fn add(&mut self, change: Change) {
+        let Change { session, zxid, time_ms, ref path, .. } = change;
+        let is_by_client = matches!(change.cause, Cause::Request | Cause::Multi);
+        if !is_by_client
+            || change.is_ephemeral
+            || path.ends_with(ops::undo::INTERIM_CHILD)
+            || path.split('/').nth(1) == Some("zookeeper")
+        {
+            return;
+        }
+        if change.operation == Operation::Delete {
+            // A loop in a script has a session for each delete, with the same request number.
+            let in_loop = self
+                .last
+                .as_ref()
+                .filter(|it| (it.operation, it.cxid) == (change.operation, change.cxid));
+            let open = self.open.remove(&session).or_else(|| self.open.remove(&in_loop?.session));
+            let open = open.filter(|it| time_ms.saturating_sub(it.last_ms) < PAUSE_MS);
+            let mut deletion = open.unwrap_or_else(|| Deletion {
+                root: path.clone(),
+                first: zxid,
+                last_ms: 0,
+                count: 0,
+            });
+            let shared = deletion.root.split('/').zip(path.split('/')).take_while(|(a, b)| a == b);
+            deletion
+                .root
+                .truncate((shared.map(|(name, _)| name.len() + 1).sum::<usize>()).max(2) - 1);
+            (deletion.last_ms, deletion.count) = (time_ms, deletion.count + 1);
+            if self.largest.as_ref().is_none_or(|it| it.count <= deletion.count) {
+                self.largest = Some(deletion.clone());
+            }
+            if self.open.len() == SESSIONS_MAX {
+                self.open.clear();
+            }
+            self.open.insert(session, deletion);
+        }
+        self.last = Some(change);
+    }
+
+    pub(super) fn print(&self, depth: Depth, options: &[String]) {
+        let suggest = |purpose: &str, path: &str, zxid: Zxid, flag: Option<&str>| {
+            let zxid = zxid.to_string();
+            let words = [path, "--before", &zxid].into_iter().chain(flag);
+            if let Ok(words) = shlex::try_join(words.chain(options.iter().map(String::as_str))) {
+                eprint_line(&format!("to {purpose}:\n  rookeeper undo {words}"));
+            }
+        };
+        let Some(last) = &self.last else { return };
+        let latest = self.open.get(&last.session).filter(|_| last.operation == Operation::Delete);
+        let largest =
+            self.largest.as_ref().filter(|it| latest.is_none_or(|latest| latest.first != it.first));
+        for Deletion { root, first, last_ms, count } in largest.into_iter().chain(latest) {
+            let deletes =
+                if *count == 1 { "delete at".into() } else { format!("{count} deletes up to") };
+            suggest(
+                &format!("undo the {deletes} {}", show_time(*last_ms)),
+                root,
+                *first,
+                Some("--missing-only"),
+            );
+        }
+        if latest.is_none() {
+            let flag = (last.operation == Operation::Create).then_some("--prune");
+            suggest(
+                "undo the last change; the path and zxid of any row work too",
+                &last.path,
+                last.zxid,
+                flag,
+            );
+        }
+        if self.largest.is_some() && depth == Depth::Node {
+            eprint_line(
+                "note: children are deleted before their parent; --recursive includes them",
+            );
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Looks for evidence that the servers are not those whose history was read.
+//!
+//! Java and standalone servers have no ensemble id. But each znode has the zxid and the time of its
+//! creation and of its data, and the history of its own ensemble shows those transactions.
+
+use base::Zxid;
+use tools::CommandError;
+
+use super::Past;
+use super::present::Present;
+
+const OTHER_ENSEMBLE: &str = "the history belongs to another ensemble";
+
+/// The error for this evidence.
+#[must_use]
+pub fn other_ensemble(evidence: &str) -> CommandError {
+    CommandError::new(format!("{OTHER_ENSEMBLE}: {evidence}"))
+}
+
+/// True for an error of [`other_ensemble`].
+#[must_use]
+pub fn is_other_ensemble(error: &CommandError) -> bool {
+    error.text.starts_with(OTHER_ENSEMBLE)
+}
+
+impl Past {
+    /// Compares the end of a source that is up to date with a zxid which the servers had reached
+    /// before it was read.
+    #[must_use]
+    pub fn lacks(&self, reached: Zxid) -> Option<String> {
+        // The start of an epoch is no transaction.
+        let end = self.end.filter(|end| end.zxid < reached && reached.counter() != 0)?;
+        Some(format!("it ends at {end}, and the servers are at {reached}"))
+    }
+
+    /// Compares the history with the present, which the servers have at `zxid` or later. Before
+    /// znodes are pruned, one of them must also be known to the history.
+    pub(super) fn contradicts(
+        &self,
+        present: &Present,
+        zxid: Zxid,
+        prunes: bool,
+    ) -> Option<String> {
+        let end = self.end.unwrap_or(self.at);
+        if end.zxid > zxid && end.zxid.counter() != 0 {
+            return Some(format!("the servers are only at {zxid}, and have not reached {end}"));
+        }
+        let (mut has_match, mut doubt) = (false, None);
+        for (path, now) in present.znodes.iter().filter(|(_, it)| it.stat.czxid != Zxid::ZERO) {
+            let then = self
+                .znodes
+                .get(path)
+                .map(|it| [(it.stat.czxid, it.stat.ctime), (it.stat.mzxid, it.stat.mtime)]);
+            let stamps = [
+                ("creation", now.stat.czxid, now.stat.ctime),
+                ("data", now.stat.mzxid, now.stat.mtime),
+            ];
+            for (what, zxid, time_ms) in stamps {
+                let evidence = || format!("it does not show the {what} of {path} at {zxid}");
+                if then.iter().chain(self.later.get(path)).any(|it| it.contains(&(zxid, time_ms))) {
+                    has_match = true;
+                } else if zxid <= end.zxid {
+                    return Some(evidence());
+                } else if prunes || Some(time_ms) < end.time_ms {
+                    // An earlier time can also come from a leader whose clock is behind.
+                    doubt.get_or_insert_with(evidence);
+                }
+            }
+        }
+        doubt.filter(|_| !has_match)
+    }
+}

@@ -1,0 +1,121 @@
+//! The server's user and root as its operators (C-226), and the limits file in its default place.
+
+use anyhow::Result;
+use compat::ChildProcess;
+
+use crate::Workspace;
+use crate::sessions::owner;
+
+const SESSIONS: &str = "rookeeper sessions --interval 0.1 --config zoo.cfg";
+
+#[test]
+fn an_operator_passes_enforced_authentication_and_a_full_port_and_is_audited() -> Result<()> {
+    let lines = "enforce.auth.enabled=true\nenforce.auth.schemes=digest\nmaxClientCnxns=1\naudit.enable=true";
+    let here = Workspace::with(|it| it.line(lines));
+    let connect = || owner(here.address.parse()?, "ann", 30_000);
+    let _client = compat::retry("the port is free", std::time::Duration::from_secs(30), connect)?;
+    let list = here.json(&format!("ROOKEEPER_SERVER=$CLOSED {SESSIONS} --identity ann --json"), 0);
+    here.stdout(&format!(
+        "rookeeper sessions close {} --config zoo.cfg",
+        list["sessions"][0]["id"]
+    ));
+    here.expect(&format!("{SESSIONS} --server $CLOSED"), 2, "exclude each other");
+    assert_eq!(here.stdout("find data ! -type f ! -type d"), "");
+    here.server.as_ref().unwrap().wait_for_log("user=127.0.0.1,local:")
+}
+
+#[test]
+fn operators_can_be_turned_off() {
+    let here = Workspace::with(|it| it.line("rookeeper.localOperators=false"));
+    here.expect(SESSIONS, 125, "no server accepts local operators");
+}
+
+/// Python that runs `action` on the socket `s`, with the `name` of the server's socket.
+fn on_socket(action: &str) -> String {
+    format!(
+        "/usr/bin/python3 -uc \"import os, socket; d = os.stat('data'); \
+         name = f'\\0rookeeper-{{d.st_dev}}-{{d.st_ino}}'; s = socket.socket(socket.AF_UNIX); {action}\""
+    )
+}
+
+/// Only root can become another user. Anyone can test the refusal of another container's process.
+#[test]
+fn another_user_is_refused_at_both_ends() -> Result<()> {
+    let mut here = Workspace::new();
+    here.server = None;
+    let probe = on_socket("s.connect(name); s.settimeout(30); assert s.recv(1) == b''");
+    let start = |prefix: &str| {
+        let mut server = ChildProcess::start(
+            &mut here.command(&format!("exec {prefix} ./rookeeper server zoo.cfg 2>&1")),
+        )?;
+        server.wait_for_line("serves clients").map(|_| server)
+    };
+    let mut contained = start("unshare --map-root-user --pid --fork --kill-child")?;
+    here.stdout(&probe);
+    contained.wait_for_line("refused a local user")?;
+    drop(contained);
+    if platform::host::effective_uid() != 0 {
+        return Ok(());
+    }
+    here.stdout("flock data/version-2 rm -r data; mkdir -m 777 data; chmod 755 .; cp rookeeper copy; mv copy rookeeper");
+    let [own, other] =
+        [1001, 1002].map(|id| format!("setpriv --reuid {id} --regid {id} --clear-groups"));
+    let mut server = start(&own)?;
+    let limit = "rookeeper limits set a watches=5 --config zoo.cfg";
+    here.stdout(&format!(
+        "{SESSIONS}; {own} {SESSIONS}; (umask 077; {limit}); {own} {limit}; {other} {probe}"
+    ));
+    server.wait_for_line("refused a local user")?;
+    for command in [SESSIONS, limit] {
+        here.expect(&format!("{other} {command}"), 1, "use that user or root");
+    }
+    here.stdout(&format!(
+        "{other} sh -c 'rm -f data/limits.conf; echo all path=/ deny > data/limits.conf'"
+    ));
+    server.wait_for_line("users other than the server's and root can write it")?;
+    here.stdout("rookeeper ls /");
+    drop(server);
+
+    let squat = on_socket("s.bind(name); s.listen(); print('ready'); input()");
+    let mut squatter = ChildProcess::start(&mut here.command(&format!("exec {other} {squat}")))?;
+    squatter.wait_for_line("ready")?;
+    let _server = start(&own)?;
+    here.expect(SESSIONS, 1, "has the server's socket, but not its lock");
+    Ok(())
+}
+
+#[test]
+fn a_rule_is_checked_and_in_force_when_the_command_returns() {
+    let here = Workspace::new();
+    let limits = "rookeeper limits --config zoo.cfg";
+    here.expect(&format!("{limits} set all adress=127.0.0.1 deny"), 1, "nothing was changed");
+    here.write("data/limits.conf", "\u{feff}# mine\r\nall watches=9");
+    here.stdout(&format!("chmod 644 data/limits.conf; {limits} set all 'path=/a b' deny"));
+    here.expect("rookeeper create '/a b' ''", 1, "permission denied");
+    assert_eq!(here.stdout("cat data/limits.conf"), "# mine\nall 'path=/a b' deny\n");
+    here.expect(&format!("{limits} remove typo"), 1, "no rule is named");
+    assert_eq!(
+        here.stdout(&format!("{limits} remove all >&2; {limits}; rookeeper create '/a b' ''")),
+        "/a b\n"
+    );
+    here.stdout(&format!("seq 3 | xargs -P 3 -I N {limits} set rN watches=N"));
+    assert_eq!(here.stdout(limits).lines().count(), 3);
+    here.expect(&format!("chmod o+w data/limits.conf; {limits}"), 1, "chmod go-w");
+}
+
+#[test]
+fn a_manual_purge_keeps_the_retention_and_doctor_asks_for_one() -> Result<()> {
+    let mut here = Workspace::with(|it| it.line("rookeeper.historyRetention=1h"));
+    for round in 0..5 {
+        here.stdout(&format!("rookeeper create /{round} ''"));
+        let server = here.server.as_mut().unwrap();
+        server.terminate().and_then(|_| server.restart())?;
+    }
+    assert_eq!(here.stdout("rookeeper purge data -n 3"), "");
+    here.stdout("sed -i 's/.*historyRetention.*/autopurge.purgeInterval=1/' zoo.cfg");
+    assert!(here.stdout("rookeeper doctor zoo.cfg").contains("set rookeeper.historyRetention"));
+    assert!(
+        here.stdout("rm data/rookeeper.retention; rookeeper purge data -n 3").contains("Removing")
+    );
+    Ok(())
+}

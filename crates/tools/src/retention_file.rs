@@ -1,0 +1,47 @@
+//! `dataDir/rookeeper.retention`: the server's history retention, for a purge that has no
+//! `zoo.cfg`.
+//!
+//! It has the period in milliseconds and the size limit in bytes, with a space between them.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use storage::HistoryRetention;
+
+const NAME: &str = "rookeeper.retention";
+
+/// Records the retention, or removes the record if there is no period.
+///
+/// # Errors
+/// Returns an error if `data_dir` cannot be written.
+pub fn write(data_dir: &Path, period_ms: Option<i64>, bytes_max: u64) -> io::Result<()> {
+    let path = data_dir.join(NAME);
+    match period_ms {
+        Some(ms) => platform::file::replace(&path, 0o644, format!("{ms} {bytes_max}\n").as_bytes()),
+        None if path.exists() => fs::remove_file(path),
+        None => Ok(()),
+    }
+}
+
+/// What a purge must keep now.
+pub(crate) fn read(data_dir: &Path) -> Result<Option<HistoryRetention>, String> {
+    let path = data_dir.join(NAME);
+    let parse = |text: String| {
+        let (ms, bytes) = text.trim().split_once(' ')?;
+        let since_ms = jiff::Timestamp::now().as_millisecond().saturating_sub(ms.parse().ok()?);
+        Some(HistoryRetention { since_ms, bytes_max: bytes.parse().ok()? })
+    };
+    let advice = format!("remove {} to purge regardless", path.display());
+    match fs::read_to_string(&path).and_then(|it| parse(it).ok_or(ErrorKind::InvalidData.into())) {
+        Ok(retention) => {
+            // A cron job would mail this line.
+            crate::eprint_if_terminal(&format!(
+                "keeping what rookeeper.historyRetention needs; {advice}"
+            ));
+            Ok(Some(retention))
+        }
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(format!("cannot read the history retention: {error}; {advice}")),
+    }
+}

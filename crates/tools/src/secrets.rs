@@ -1,0 +1,33 @@
+//! Keeps the passwords that a user has typed out of all errors, whichever code repeats them.
+
+use std::sync::{Mutex, PoisonError};
+
+pub use formats::secrets::{HIDDEN, may_be_password, redact};
+use formats::secrets::{Secret, find};
+
+/// Beyond this, the oldest is forgotten. A script's errors are about its latest line.
+const KNOWN_MAX: usize = 1000;
+
+/// Each text to hide, and its replacement.
+static KNOWN: Mutex<Vec<(String, String)>> = Mutex::new(Vec::new());
+
+/// Records the secrets in an argument, a variable or a word of the shell.
+pub fn remember(word: &str) {
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    for Secret { name, value } in find(word) {
+        let quoted = format!("{value:?}");
+        // A parser may quote the word, or split it at a comma or a slash.
+        let start = value.split([',', '/']).next().filter(|it| !it.is_empty());
+        for form in start.into_iter().chain([value, &quoted[1..quoted.len() - 1]]) {
+            known.insert(0, (format!("{name}{form}"), format!("{name}{HIDDEN}")));
+        }
+        known.truncate(KNOWN_MAX);
+    }
+}
+
+/// Returns a message without the recorded secrets. All output on stderr passes through this.
+#[must_use]
+pub fn hide(message: &str) -> String {
+    let known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    known.iter().fold(message.to_owned(), |text, (secret, hidden)| text.replace(secret, hidden))
+}
