@@ -1,14 +1,14 @@
 //! Finds the server on this machine, and makes a command reach it as a local operator.
 
 use std::io::ErrorKind;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 
 use config::{CommandLine, ServerConfig, SystemEnv};
 use ops::LocalMember;
 use rookeeper_client::Server;
 use tools::backup::DirectoryOptions;
-use tools::{CommandError, CommandResult};
+use tools::{CommandError, CommandResult, eprint_line};
 
 use crate::connection::{ConnectionOptions, TIMEOUT, jvm_variable};
 
@@ -80,6 +80,34 @@ pub fn connect_to_member(
     own
 }
 
+/// Returns `member`, with the chroot of `named`, if it is an operator's connection and
+/// `ROOKEEPER_SERVER` lists that member. Otherwise returns `named`.
+#[must_use]
+pub fn prefer_member(
+    named: ConnectionOptions,
+    member: Option<ConnectionOptions>,
+) -> ConnectionOptions {
+    let member = member.filter(|_| !named.has_server_option());
+    let Some((local, member)) = member.and_then(|it| Some((it.settings.local.clone()?, it))) else {
+        return named;
+    };
+    let is_member = |it: &Server| {
+        // Only an address of this machine can be bound.
+        let is_here = || UdpSocket::bind((base::resolvable_host(&it.host), 0)).is_ok();
+        *it == local.address
+            || it.port == local.address.port && local.address.host == "127.0.0.1" && is_here()
+    };
+    if !named.servers().is_ok_and(|servers| servers.iter().any(is_member)) {
+        eprint_line("note: ROOKEEPER_SERVER names other servers; unset it to be a local operator");
+        return named;
+    }
+    ConnectionOptions { server: format!("{}{}", member.server, chroot(&named)), ..member }
+}
+
+fn chroot(connection: &ConnectionOptions) -> &str {
+    connection.server.find('/').map_or("", |at| &connection.server[at..])
+}
+
 /// The user of the process that has the local socket of `data_dir`, and the lock on its data.
 #[must_use]
 pub fn server_uid(data_dir: &Path) -> Option<u32> {
@@ -113,7 +141,7 @@ pub fn find_development_server(
             .ok()
             .filter(|it| it.2 == server.port)
     };
-    let chroot = connection.server.find('/').map_or("", |at| &connection.server[at..]);
+    let chroot = chroot(connection);
     crate::block_on(async {
         for server in connection.servers()?.into_iter().filter(is_local) {
             let Some((data_dir, ..)) = ask(connection, &server).await else { continue };

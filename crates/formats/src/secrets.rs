@@ -63,11 +63,14 @@ fn split_after(word: &str, at: usize) -> Secret<'_> {
 
 fn in_url(word: &str) -> Option<Secret<'_>> {
     let (before, _) = word.rsplit_once('@')?;
-    let user_info = before.rsplit_once("://").map_or(before, |it| it.1);
-    let secret = split_after(user_info, user_info.find(':')?);
+    if let Some((_, user_info)) = before.rsplit_once("://") {
+        // Without a colon, the user's name is a token.
+        let token = Secret { name: "://", value: user_info };
+        return Some(user_info.find(':').map_or(token, |at| split_after(user_info, at)));
+    }
     // The names of these schemes may have an `@`.
-    (!["sasl:", "x509:", "digest:", "auth:"].iter().any(|it| user_info.contains(it)))
-        .then_some(secret)
+    let is_id = ["sasl:", "x509:", "digest:", "auth:"].iter().any(|it| before.contains(it));
+    before.find(':').filter(|_| !is_id).map(|at| split_after(before, at))
 }
 
 fn in_credentials(word: &str) -> Vec<Secret<'_>> {
@@ -77,6 +80,8 @@ fn in_credentials(word: &str) -> Vec<Secret<'_>> {
     let lower = word.to_ascii_lowercase();
     let schemes =
         ["digest:", "digest ", "auth:"].into_iter().flat_map(|it| lower.match_indices(it));
+    let schemes = schemes.filter(|(at, _)| !word[..*at].ends_with(char::is_alphanumeric));
+    let schemes = schemes.filter(|(at, _)| !word[..*at].ends_with("://"));
     let secret = |(at, scheme): (usize, &str)| {
         let id = &word[at + scheme.len()..];
         let end = id.match_indices(':').map(|it| it.0).find(|at| is_permissions(&id[at + 1..]));
@@ -107,12 +112,19 @@ mod tests {
             "--acl=ip:::1:r,DIGEST:a:PW:cdrwa,auth:b:PW:r",
             "x=zk:2181 --admin-url http://a:PW@host:8080",
             "a:PW@host",
+            "http://oauth:PW@host:8080",
+            "http://digest:PW@host:8080",
             "-Dssl.keyStore.password=PW",
         ] {
             for password in ["hunter2", "密 码", "p@ss:1,2/\"3"] {
                 assert_eq!(redact(&form.replace("PW", password)), form.replace("PW", HIDDEN));
             }
         }
+    }
+
+    #[test]
+    fn a_token_in_a_url_is_hidden() {
+        assert_eq!(redact("http://hunter2@host"), "http://(hidden)@host");
     }
 
     #[test]

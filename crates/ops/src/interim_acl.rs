@@ -3,8 +3,10 @@
 //! No request sets data and an ACL together. So while a znode changes both, it has the [`common`]
 //! part of its two ACLs: neither value is ever open to a client that its own ACL refuses.
 
+use std::sync::Once;
+
 use rookeeper_client::{Acl, Client, ErrorCode, Id, Perms};
-use tools::CommandResult;
+use tools::{CommandError, CommandResult};
 
 use crate::PathContext;
 
@@ -31,15 +33,12 @@ pub(crate) fn common(old: &Entries, new: &Entries) -> Option<Vec<Acl<'static>>> 
     Some(entries)
 }
 
-/// What the server takes this client for.
-pub(crate) enum OwnIdentity {
-    Authenticated,
-    /// A local operator, who needs no entry.
-    Superuser,
-    /// Other clients may have the same address.
-    Address(Id<'static>),
-    /// Servers before 3.7 lack `whoAmI`.
-    Unknown,
+/// What the server takes a client for.
+pub(crate) struct OwnIdentity {
+    client: Client,
+    /// Empty before ZooKeeper 3.7, which lacks `whoAmI`.
+    ids: Vec<Id<'static>>,
+    random_login: Once,
 }
 
 impl OwnIdentity {
@@ -48,30 +47,39 @@ impl OwnIdentity {
             Err(error) if error.code() == Some(ErrorCode::Unimplemented) => Vec::new(),
             ids => ids.for_path("")?,
         };
-        Ok(if ids.iter().any(|id| id.scheme() == "local") {
-            OwnIdentity::Superuser
-        } else if ids.iter().any(|id| id.scheme() != "ip") {
-            OwnIdentity::Authenticated
-        } else {
-            ids.into_iter().next().map_or(OwnIdentity::Unknown, OwnIdentity::Address)
-        })
+        Ok(OwnIdentity { client: client.clone(), ids, random_login: Once::new() })
     }
 
-    /// The entries that let this client use `perms` and set the final ACL. `old` is the ACL that it
-    /// is about to replace with a [`common`] one, or else empty.
-    pub(crate) fn entries(&self, perms: i32, old: &Entries) -> Vec<Acl<'static>> {
-        let shared = |id: &Id<'static>| Acl { perms: perms | Perms::ADMIN, id: id.clone() };
-        match self {
-            OwnIdentity::Authenticated => vec![Acl { perms: Perms::ALL, id: Id::new("auth", "") }],
-            // An ACL must not be empty.
-            OwnIdentity::Superuser => Vec::from_iter((!old.is_empty()).then(|| Acl::world(0))),
-            OwnIdentity::Address(id) => vec![shared(id)],
-            OwnIdentity::Unknown => old
-                .iter()
-                .filter(|it| it.perms & Perms::ADMIN != 0)
-                .map(|it| shared(&it.id))
-                .collect(),
-        }
+    /// Returns `acl` with what lets this client use `perms` and set the final ACL.
+    ///
+    /// Other clients may have the same address, so that stands only for data that all can read,
+    /// where it lets a repetition finish. Otherwise an anonymous client gets a random password.
+    pub(crate) fn extend(&self, acl: &Entries, perms: i32) -> CommandResult<Vec<Acl<'static>>> {
+        let is_public = acl.iter().any(|it| *it == Acl::world(it.perms | Perms::READ));
+        let own = match &self.ids[..] {
+            // A local operator needs no entry, but an ACL must not be empty.
+            ids if ids.iter().any(|id| id.scheme() == "local") => {
+                acl.is_empty().then(|| Acl::world(0))
+            }
+            [address] if address.scheme() == "ip" && is_public => {
+                Some(Acl { perms: perms | Perms::ADMIN, id: address.clone() })
+            }
+            ids => {
+                if ids.iter().all(|id| id.scheme() == "ip") {
+                    self.log_in_randomly()?;
+                }
+                Some(Acl { perms: Perms::ALL, id: Id::new("auth", "") })
+            }
+        };
+        Ok(acl.iter().cloned().chain(own).collect())
+    }
+
+    fn log_in_randomly(&self) -> CommandResult {
+        let mut password = [0; 16];
+        getrandom::fill(&mut password).map_err(CommandError::new)?;
+        let credentials = format!("interim:{:032x}", u128::from_le_bytes(password));
+        self.random_login.call_once(|| self.client.authenticate("digest", credentials.as_bytes()));
+        Ok(())
     }
 }
 

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 
 use clap::error::{ContextKind, ContextValue};
+use formats::secrets::is_secret_key;
 use tools::secrets;
 
 /// Records the secrets that the user has passed to this process.
@@ -29,16 +30,18 @@ pub(crate) fn exit(error: clap::Error, line: &[OsString]) -> ! {
 }
 
 /// Hides a rejected value of `--auth`, which has no form by which to find its password. It also
-/// hides a rejected word that is the rest of such a value, as in `--auth digest user:password`.
+/// hides a rejected word that is the rest of such a value, as in `--auth digest user:password`, or
+/// follows a secret's key.
 fn hide_credentials(mut error: clap::Error, line: &[OsString]) -> clap::Error {
     let option = error.get(ContextKind::InvalidArg).map(ToString::to_string).unwrap_or_default();
     let is_secret = option.starts_with("--auth ");
     let words: Vec<_> = line.iter().map(|word| word.to_string_lossy()).collect();
     let follows_auth = |text: &str| {
         !text.starts_with('-')
-            && words
-                .windows(3)
-                .any(|it| it[2] == text && (it[0] == "--auth" || it[1].starts_with("--auth=")))
+            && words.windows(3).any(|it| {
+                it[2] == text
+                    && (it[0] == "--auth" || it[1].starts_with("--auth=") || is_secret_key(&it[1]))
+            })
     };
     for kind in [ContextKind::InvalidValue, ContextKind::InvalidArg, ContextKind::InvalidSubcommand]
     {

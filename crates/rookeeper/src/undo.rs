@@ -2,7 +2,6 @@
 
 use cli::ConnectionOptions;
 use cli::direct::Undo;
-use tools::history::Source;
 use tools::{CommandError, CommandResult};
 
 use crate::history_source::SourceOptions;
@@ -29,15 +28,14 @@ pub(crate) fn run(arguments: Arguments) -> CommandResult<u8> {
     let (source, own) = options.open(&connection)?;
     // The default, localhost:2181, may belong to another ensemble than the source.
     let connection = match own {
-        _ if connection.is_server_named && !options.words().is_empty() => connection,
+        _ if connection.is_server_named && !options.words().is_empty() => {
+            cli::local::prefer_member(connection, own)
+        }
         Some(own) => own,
         None => {
             return Err(CommandError::usage("without --config, name the servers with --server"));
         }
     };
-    let ensemble_id = match &source {
-        Source::Directory(it) => server::read_ensemble_id(&it.dirs).map(|id| id.to_string()),
-        Source::Archive(_) | Source::Server(_) => None,
-    };
+    let ensemble_id = server::read_ensemble_id(&source).map(|id| id.to_string());
     Ok(undo.run(source, ensemble_id, &connection))
 }

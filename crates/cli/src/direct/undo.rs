@@ -112,9 +112,10 @@ impl Undo {
     ) -> CommandResult<Plan> {
         // A local operator has reached the server that holds the source's files.
         let allows_other_ensemble = self.other_ensemble || connection.settings.local.is_some();
-        if let Some(id) = ensemble_id.filter(|_| !allows_other_ensemble) {
-            check_ensemble_id(&id, connection).await?;
-        }
+        let has_same_id = match ensemble_id.filter(|_| !allows_other_ensemble) {
+            Some(id) => check_ensemble_id(&id, connection).await?,
+            None => false,
+        };
         client.sync(&self.path).await.for_path(&self.path)?;
         let reached =
             (!allows_other_ensemble && is_up_to_date(&source)).then(|| client.last_zxid());
@@ -131,6 +132,7 @@ impl Undo {
             only_creates: self.missing_only,
             excluded: self.exclude.clone(),
             allows_other_ensemble,
+            has_same_id,
             keeps_values: false,
             prunes: self.prune,
             raises_counters: !self.no_counters,
@@ -180,6 +182,8 @@ impl Undo {
         }
         match (plan.requests(), self.yes) {
             (0, _) => {}
+            // That command would also roll back what this undo has left alone.
+            (_, true) if self.missing_only || !self.exclude.is_empty() => {}
             (_, true) => outln!("To revert this undo, use --to {} --prune.", plan.before),
             (_, false) if self.before.is_some() => {
                 outln!("Nothing was changed. To apply it, add --yes.")
@@ -202,18 +206,19 @@ fn is_up_to_date(source: &Source) -> bool {
     }
 }
 
-async fn check_ensemble_id(id: &str, connection: &ConnectionOptions) -> CommandResult {
+/// Returns false if no server names its ensemble.
+async fn check_ensemble_id(id: &str, connection: &ConnectionOptions) -> CommandResult<bool> {
     let (inspector, servers) = (connection.inspector(ID_TIMEOUT), connection.servers()?);
     let replies = join_all(servers.iter().map(|it| inspector.send(it, b"srvrdigest"))).await;
-    let mut ids = replies
+    let ids = replies
         .iter()
         .flatten()
         .flat_map(|it| it.lines())
         .filter_map(|it| it.strip_prefix("Ensemble id: "));
-    match ids.find(|other| *other != id) {
+    match ids.clone().find(|other| *other != id) {
         Some(other) => {
             Err(other_ensemble(&format!("its id is {id}, and that of the servers is {other}")))
         }
-        None => Ok(()),
+        None => Ok(ids.count() > 0),
     }
 }

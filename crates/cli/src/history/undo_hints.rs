@@ -12,6 +12,9 @@ const PAUSE_MS: i64 = 10_000;
 /// The number of sessions that are followed at a time.
 const SESSIONS_MAX: usize = 10_000;
 
+/// The number of large deletions that get a command. A queue's consumer can outdo an accident.
+const LARGEST_MAX: usize = 3;
+
 /// Deletes of one client.
 #[derive(Clone)]
 struct Deletion {
@@ -25,8 +28,12 @@ struct Deletion {
 #[derive(Default)]
 pub(super) struct UndoHints {
     open: HashMap<SessionId, Deletion>,
-    largest: Option<Deletion>,
+    /// The largest first, each with another root.
+    largest: Vec<Deletion>,
     last: Option<Change>,
+    /// The root of the smallest subtree that has all changes of the last transaction.
+    last_root: String,
+    last_has_create: bool,
 }
 
 impl UndoHints {
@@ -54,20 +61,32 @@ impl UndoHints {
                 last_ms: 0,
                 count: 0,
             });
-            let shared = deletion.root.split('/').zip(path.split('/')).take_while(|(a, b)| a == b);
-            deletion
-                .root
-                .truncate((shared.map(|(name, _)| name.len() + 1).sum::<usize>()).max(2) - 1);
+            widen(&mut deletion.root, path);
             (deletion.last_ms, deletion.count) = (time_ms, deletion.count + 1);
-            if self.largest.as_ref().is_none_or(|it| it.count <= deletion.count) {
-                self.largest = Some(deletion.clone());
-            }
+            self.rank(&deletion);
             if self.open.len() == SESSIONS_MAX {
                 self.open.clear();
             }
             self.open.insert(session, deletion);
         }
+        if self.last.as_ref().is_none_or(|it| it.zxid != zxid) {
+            (self.last_root, self.last_has_create) = (path.clone(), false);
+        }
+        widen(&mut self.last_root, path);
+        self.last_has_create |= change.operation == Operation::Create;
         self.last = Some(change);
+    }
+
+    fn rank(&mut self, deletion: &Deletion) {
+        let is_rival = |it: &Deletion| it.root == deletion.root;
+        self.largest.retain(|it| {
+            it.first != deletion.first && !(is_rival(it) && it.count <= deletion.count)
+        });
+        if !self.largest.iter().any(is_rival) {
+            let place = self.largest.partition_point(|it| it.count > deletion.count);
+            self.largest.insert(place, deletion.clone());
+            self.largest.truncate(LARGEST_MAX);
+        }
     }
 
     pub(super) fn print(&self, depth: Depth, options: &[String]) {
@@ -80,9 +99,8 @@ impl UndoHints {
         };
         let Some(last) = &self.last else { return };
         let latest = self.open.get(&last.session).filter(|_| last.operation == Operation::Delete);
-        let largest =
-            self.largest.as_ref().filter(|it| latest.is_none_or(|latest| latest.first != it.first));
-        for Deletion { root, first, last_ms, count } in largest.into_iter().chain(latest) {
+        let unranked = latest.filter(|it| self.largest.iter().all(|other| other.first != it.first));
+        for Deletion { root, first, last_ms, count } in self.largest.iter().chain(unranked) {
             let deletes =
                 if *count == 1 { "delete at".into() } else { format!("{count} deletes up to") };
             suggest(
@@ -93,18 +111,20 @@ impl UndoHints {
             );
         }
         if latest.is_none() {
-            let flag = (last.operation == Operation::Create).then_some("--prune");
-            suggest(
-                "undo the last change; the path and zxid of any row work too",
-                &last.path,
-                last.zxid,
-                flag,
-            );
+            let purpose = "return this whole subtree to before the last change; the path and zxid \
+                           of any row work too";
+            suggest(purpose, &self.last_root, last.zxid, self.last_has_create.then_some("--prune"));
         }
-        if self.largest.is_some() && depth == Depth::Node {
+        if !self.largest.is_empty() && depth == Depth::Node {
             eprint_line(
                 "note: children are deleted before their parent; --recursive includes them",
             );
         }
     }
+}
+
+/// Makes `root` the root of the smallest subtree that also has `path`.
+fn widen(root: &mut String, path: &str) {
+    let shared = root.split('/').zip(path.split('/')).take_while(|(a, b)| a == b);
+    root.truncate(shared.map(|(name, _)| name.len() + 1).sum::<usize>().max(2) - 1);
 }

@@ -67,8 +67,6 @@ fn shell_syntax(entry: &Entry) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use crate::{ServerConfig, Severity, fixtures};
 
     /// Returns the configuration and its warnings.
@@ -91,7 +89,7 @@ mod tests {
             ("~/data", "/srv/~/data", "are not expanded"),
         ] {
             let (config, warnings) = read(&format!("dataDir={written}"));
-            assert_eq!(config.dirs.data_dir, Path::new(directory));
+            assert_eq!(config.dirs.data_dir, std::path::Path::new(directory));
             assert!(warnings.contains("line 2") && warnings.contains(warning), "{warnings}");
         }
     }

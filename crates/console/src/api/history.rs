@@ -83,6 +83,7 @@ impl Api {
             keeps_values: true,
             excluded: Vec::new(),
             allows_other_ensemble: false,
+            has_same_id: false,
             raises_counters: true,
             request_bytes_max: self.ensemble.settings.reply_bytes_max,
         };

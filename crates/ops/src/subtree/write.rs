@@ -96,15 +96,14 @@ impl Writer<'_> {
                 continue;
             }
             let own = self.own.get_or_try_init(|| OwnIdentity::ask(self.client)).await?;
-            let own = own
-                .entries(needed_perms(step), old.filter(|_| common.is_some()).unwrap_or_default());
-            let Some(acl) = step.node.acl.as_mut().filter(|_| common.is_some() || !own.is_empty())
-            else {
+            let perms = needed_perms(step);
+            let Some(acl) = &mut step.node.acl else { continue };
+            let interim = own.extend(common.as_deref().unwrap_or(acl), perms)?;
+            if interim == *acl {
                 continue;
-            };
+            }
             (self.trace)(&interim_acl::notice(&step.path));
-            self.interim.insert(step.path.clone(), acl.clone());
-            *acl = [common.as_deref().unwrap_or(acl), &own].concat();
+            self.interim.insert(step.path.clone(), std::mem::replace(acl, interim));
             if let Some(existing) = &mut step.existing {
                 existing.acl_differs = true;
             }

@@ -58,16 +58,14 @@ impl Plan {
             if common.is_none() && verdicts[&key] {
                 continue;
             }
-            let old = replaced.filter(|_| common.is_some()).map_or(&[][..], |it| &it.acl);
-            // A repetition must read what this client can read now.
-            let perms = if now.znodes.contains_key(path) { perms | Perms::READ } else { perms };
-            let own = own.get_or_try_init(|| OwnIdentity::ask(client)).await?.entries(perms, old);
-            if common.is_none() && own.is_empty() {
+            let own = own.get_or_try_init(|| OwnIdentity::ask(client)).await?;
+            let interim = own.extend(common.as_deref().unwrap_or(acl), perms)?;
+            if interim[..] == acl[..] {
                 continue;
             }
             self.notes.push(interim_acl::notice(path));
             self.final_acls.push(AclWrite { path: path.clone(), acl: acl.clone(), version });
-            *acl = [common.as_deref().unwrap_or(acl), &own].concat().into();
+            *acl = interim.into();
         }
         Ok(())
     }

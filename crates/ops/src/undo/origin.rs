@@ -6,8 +6,8 @@
 use base::Zxid;
 use tools::CommandError;
 
-use super::Past;
 use super::present::Present;
+use super::{Past, UndoOptions};
 
 const OTHER_ENSEMBLE: &str = "the history belongs to another ensemble";
 
@@ -34,18 +34,19 @@ impl Past {
     }
 
     /// Compares the history with the present, which the servers have at `zxid` or later. Before
-    /// znodes are pruned, one of them must also be known to the history.
+    /// znodes are pruned, the ensemble id or one of them must also be known to the history.
     pub(super) fn contradicts(
         &self,
         present: &Present,
         zxid: Zxid,
-        prunes: bool,
+        options: &UndoOptions,
     ) -> Option<String> {
         let end = self.end.unwrap_or(self.at);
         if end.zxid > zxid && end.zxid.counter() != 0 {
             return Some(format!("the servers are only at {zxid}, and have not reached {end}"));
         }
-        let (mut has_match, mut doubt) = (false, None);
+        let complete_to = if self.gaps.is_empty() { end } else { self.at };
+        let (mut has_match, mut doubt) = (options.has_same_id, None);
         for (path, now) in present.znodes.iter().filter(|(_, it)| it.stat.czxid != Zxid::ZERO) {
             let then = self
                 .znodes
@@ -59,9 +60,9 @@ impl Past {
                 let evidence = || format!("it does not show the {what} of {path} at {zxid}");
                 if then.iter().chain(self.later.get(path)).any(|it| it.contains(&(zxid, time_ms))) {
                     has_match = true;
-                } else if zxid <= end.zxid {
+                } else if zxid <= complete_to.zxid {
                     return Some(evidence());
-                } else if prunes || Some(time_ms) < end.time_ms {
+                } else if options.prunes || Some(time_ms) < complete_to.time_ms {
                     // An earlier time can also come from a leader whose clock is behind.
                     doubt.get_or_insert_with(evidence);
                 }

@@ -47,7 +47,7 @@ pub struct Past {
     /// By the client's path. Each has the highest counter that its path has had since.
     pub(super) znodes: BTreeMap<String, Znode>,
     pub(super) notes: Vec<String>,
-    /// The end of the source, if all changes up to it were read.
+    /// The end of the source, if it could be read that far. There may be gaps before it.
     pub(super) end: Option<Point>,
     /// The zxid and time of the first and the last later write of each znode that exists at the end.
     pub(super) later: BTreeMap<String, [(Zxid, i64); 2]>,
@@ -101,7 +101,7 @@ impl Past {
             }
             _ => source.changes(&listing, progress, &mut follow),
         };
-        let end = later.as_ref().ok().filter(|it| it.missing.is_empty()).map(|it| it.to);
+        let end = later.as_ref().ok().map(|it| it.to);
         // Damage after the moment must not prevent the undo.
         let gaps = later.map_or_else(|error| vec![error], |summary| summary.missing);
         let znodes = znodes.into_iter().map(|(path, it)| (chroot.to_client(&path).to_owned(), it));

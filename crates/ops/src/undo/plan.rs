@@ -29,6 +29,8 @@ pub struct UndoOptions {
     pub excluded: Vec<String>,
     /// True if the history need not be that of these servers.
     pub allows_other_ensemble: bool,
+    /// True if the source and the servers are known to have the same ensemble id.
+    pub has_same_id: bool,
     /// True if the rows keep their [`values`](Row::values).
     pub keeps_values: bool,
     /// True if znodes that did not exist then are deleted.
@@ -115,7 +117,7 @@ impl Plan {
         client.sync(&past.root).await.for_path(&past.root)?;
         let before = client.last_zxid();
         let mut present = Present::read(client, &past).await?;
-        if let Some(evidence) = past.contradicts(&present, before, options.prunes)
+        if let Some(evidence) = past.contradicts(&present, before, &options)
             && !options.allows_other_ensemble
         {
             return Err(other_ensemble(&evidence));

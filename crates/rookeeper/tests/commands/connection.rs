@@ -82,6 +82,12 @@ fn a_rejected_option_does_not_repeat_a_password() {
     }
 }
 
+#[test]
+fn a_word_after_a_secret_key_is_not_repeated() {
+    let script = "rookeeper get /x -D zookeeper.ssl.keyStore.password hunter2";
+    Workspace::without_server().expect(script, 2, "'(hidden)'");
+}
+
 /// A unit test covers the values that clap rejects, for every option.
 #[test]
 fn a_later_error_repeats_no_password() {

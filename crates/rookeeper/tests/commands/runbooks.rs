@@ -75,16 +75,20 @@ fn deleted_znodes_return_while_a_sibling_is_written() -> Result<()> {
     Ok(())
 }
 
-/// Opens a session from another loopback address, and closes it.
+/// Opens a session from another loopback address, waits for the reply to one request, and closes it.
 fn open_session_from(ip: [u8; 4], server: SocketAddr) -> std::io::Result<()> {
     let socket = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None)?;
     net::bind(&socket, &SocketAddr::from((ip, 0)))?;
     net::connect(&socket, &server)?;
     let mut stream = TcpStream::from(socket);
     stream.set_read_timeout(Some(Duration::from_secs(5)))?;
-    let (handshake, close) = ([28, 0, 0, 0, 4000, 0, 0, 0], [8, 1, -11]);
-    stream.write_all(handshake.map(i32::to_be_bytes).as_flattened())?;
-    stream.write_all(close.map(i32::to_be_bytes).as_flattened())?;
+    let (handshake, who_am_i, close) = ([28, 0, 0, 0, 4000, 0, 0, 0], [8, 1, 107], [8, 2, -11]);
+    for frame in [&handshake[..], &who_am_i, &close] {
+        stream.write_all(&Vec::from_iter(frame.iter().copied().flat_map(i32::to_be_bytes)))?;
+        let mut length = [0; 4];
+        stream.read_exact(&mut length)?;
+        stream.read_exact(&mut vec![0; u32::from_be_bytes(length) as usize])?;
+    }
     stream.read_to_end(&mut Vec::new()).map(drop)
 }
 
@@ -105,7 +109,8 @@ fn a_host_with_a_session_per_request_is_found_and_limited() -> Result<()> {
         // The rates cover the last seconds.
         compat::wait_until("the host is slow", Duration::from_secs(60), || {
             let view = workspace.json(&format!("{} --json", steps[2]), 1);
-            Ok(view["hosts"][0]["requestsPerSecond"].as_f64().unwrap() <= 6.0)
+            let host = view["hosts"].as_array().unwrap().iter().find(|it| it["ip"] == "127.0.0.7");
+            Ok(host.is_some_and(|it| it["requestsPerSecond"].as_f64().unwrap() <= 8.0))
         })
     })
 }

@@ -2,10 +2,14 @@
 //! ZooKeeper.
 
 use compat::client::Session;
+use compat::ensemble::Ensemble;
 use wire::CreateMode;
 
 use crate::Workspace;
 use crate::interruptions::run_disturbed;
+
+/// With this line, ACLs apply to the undo.
+const NO_OPERATORS: &str = "rookeeper.localOperators=false";
 
 fn open(here: &Workspace) -> Session {
     Session::open(here.address.parse().unwrap(), 30_000).unwrap()
@@ -59,7 +63,7 @@ fn a_restored_queue_repeats_no_number() {
 
 #[test]
 fn ephemeral_and_unreadable_znodes_are_left_alone_and_reported() {
-    let here = Workspace::new();
+    let here = Workspace::with(|settings| settings.line(NO_OPERATORS));
     let undo = undo_after(&here, "for p in a/child b c; do rookeeper create -p /app/$p old; done");
     here.stdout(
         "rookeeper rm -r /app; rookeeper create -p /app/lock ''; rookeeper shell create -e /app/a new
@@ -114,7 +118,8 @@ fn a_large_undo_is_split_and_keeps_its_names_from_other_clients() {
 
 #[test]
 fn acls_and_lifetimes_return_below_a_chroot() {
-    let here = Workspace::with(|settings| settings.line("extendedTypesEnabled=true"));
+    let here =
+        Workspace::with(|settings| settings.line("extendedTypesEnabled=true").line(NO_OPERATORS));
     let login = "export ROOKEEPER_AUTH=digest:u:p";
     let create = "rookeeper create -p --acl auth::cdrwa /app/own ''; rookeeper shell create -c /app/own/c
                   rookeeper shell create -t 600000 /app/own/t; rookeeper shell setAcl /app auth::ra";
@@ -133,7 +138,7 @@ fn acls_and_lifetimes_return_below_a_chroot() {
 
 #[test]
 fn old_data_is_not_written_under_an_acl_that_may_be_another() {
-    let here = Workspace::new();
+    let here = Workspace::with(|settings| settings.line(NO_OPERATORS));
     let create = "rookeeper create --acl auth::rw /secret";
     let undo = undo_after(&here, &format!("{create} old --auth digest:u:first"));
     here.stdout(&format!("rookeeper rm /secret; {create} new --auth digest:u:second"));
@@ -253,4 +258,82 @@ fn the_printed_command_covers_a_loop_of_deletes_and_no_lock() {
          $(rookeeper history /app -r --config zoo.cfg 2>&1 | grep 'rookeeper undo') --yes",
     );
     assert_eq!(here.stdout("rookeeper ls /app"), "1\n2\n3\n");
+}
+
+#[test]
+fn a_gap_in_the_history_does_not_hide_another_ensemble() {
+    let (production, mut test) = (Workspace::new(), Workspace::new());
+    let undo = undo_after(&test, "rookeeper create /app test");
+    for _ in 0..3 {
+        let server = test.server.as_mut().unwrap();
+        server.terminate().and_then(|_| server.restart()).unwrap();
+        test.stdout("rookeeper ls /");
+    }
+    test.stdout("rm $(ls -tr data/version-2/log.* | sed -n 2p)");
+    production.stdout("rookeeper ls /; rookeeper create /app real");
+    let undo = format!("ROOKEEPER_SERVER={} {undo} /app --yes", production.address);
+    test.expect(&undo, 1, "another ensemble");
+    assert_eq!(production.stdout("rookeeper get /app"), "real");
+}
+
+#[test]
+fn an_archive_fits_the_ensemble_with_its_id_and_no_other() -> anyhow::Result<()> {
+    let start = || Ensemble::of(&compat::ours(2)).start();
+    let (own, other, mut here) = (start()?, start()?, Workspace::without_server());
+    here.address = own.addr(1).to_string();
+    let config = own.folder(1).join("zoo.cfg");
+    let undo = undo_after(&here, "rookeeper create /app old");
+    here.stdout(&format!("rookeeper backup --config {} b.tar", config.display()));
+    let undo = undo.replace("--config zoo.cfg", "--archive b.tar") + " /app --yes";
+    let recreate = "for n in $(seq 9); do rookeeper ls /; done; rookeeper create -p /app/new ''";
+    here.stdout(&format!("rookeeper rm /app; {recreate}; {undo} --prune"));
+    here.address = other.addr(1).to_string();
+    here.expect(&format!("{recreate}; {undo}"), 1, "another ensemble: its id is");
+    Ok(())
+}
+
+#[test]
+fn an_interim_acl_gives_other_clients_of_the_address_no_way_to_a_secret() {
+    let here = Workspace::new();
+    let owner = "export ROOKEEPER_AUTH=digest:a:p";
+    let create = "rookeeper create --acl auth::cdrwa /s secret; rookeeper create /s/child ''";
+    let undo = undo_after(&here, &format!("{owner}; {create}; rookeeper export /s s.json"));
+    for command in [format!("{undo} /s --yes"), "rookeeper import s.json /s".into()] {
+        for write in 0.. {
+            here.stdout(&format!("{owner}; rookeeper rm -r /s"));
+            let mut seize = here.command("rookeeper shell -e setAcl /s world:anyone:r");
+            let seize = move |_| assert!(!seize.output().unwrap().status.success(), "{write}");
+            let (output, is_reached) = run_disturbed(&here, &command, write, seize);
+            assert!(output.status.success(), "{output:?}");
+            here.stdout(&format!("{owner}; rookeeper export /s | cmp - s.json"));
+            if !is_reached {
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn a_variable_that_lists_the_member_leaves_the_operator_its_rights() {
+    let here = Workspace::new();
+    let undo = undo_after(&here, "rookeeper create --acl ip:192.0.2.1:r /locked old");
+    here.stdout("rookeeper shell --config zoo.cfg set /locked new");
+    here.stdout(&format!("ROOKEEPER_SERVER=$CLOSED,$ROOKEEPER_SERVER {undo} /locked --yes"));
+    assert!(here.stdout("rookeeper shell --config zoo.cfg get /locked").contains("old"));
+}
+
+#[test]
+fn the_printed_commands_cover_an_accident_beside_a_consumer_and_a_whole_multi() {
+    let here = Workspace::new();
+    here.stdout(
+        "for n in 1 2 3 4; do rookeeper create -p /s/queue/$n ''; done
+         rookeeper create -p /s/cfg/a ''; rookeeper rm -r /s/cfg
+         seq -f 'delete /s/queue/%g' 4 | rookeeper shell",
+    );
+    let hints = "rookeeper history /s -r --config zoo.cfg 2>&1 | grep 'rookeeper undo'";
+    let applied = here.stdout(&format!("$({hints} | grep /s/cfg) --yes"));
+    assert!(!applied.contains("--prune"), "{applied}");
+    assert_eq!(here.stdout("rookeeper ls /s/cfg; rookeeper ls /s/queue"), "a\n");
+    // That undo was a multi.
+    assert_eq!(here.stdout(&format!("$({hints} | tail -1) --yes >&2; rookeeper ls /s")), "queue\n");
 }

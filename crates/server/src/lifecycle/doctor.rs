@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use base::Zxid;
 use engine::{quarantine_notice, read_identity};
-use node::zab::EnsembleId;
+use node::zab::{EnsembleId, Identity};
 use platform::file;
 use storage::{DataDirectory, Epochs, Error, Origin, OverlayDisk, Progress};
+use tools::history::Source;
 
 use crate::config::ServerConfig;
 use crate::disk::space::low_space_note;
@@ -115,11 +116,18 @@ impl DoctorReport {
     }
 }
 
-/// The committed id of the ensemble to which these directories belong, if it can be read.
+/// The committed id of the ensemble to which a directory or an archive belongs, if it can be read.
 #[must_use]
-pub fn read_ensemble_id(dirs: &storage::DirectoryOptions) -> Option<EnsembleId> {
-    let directory = DataDirectory::open_on(Arc::new(OverlayDisk::default()), dirs).ok()?;
-    Some(read_identity(&directory).ok()??.identity).filter(|it| it.is_committed).map(|it| it.id)
+pub fn read_ensemble_id(source: &Source) -> Option<EnsembleId> {
+    let identity: Identity = match source {
+        Source::Directory(it) => {
+            let directory = DataDirectory::open_on(Arc::new(OverlayDisk::default()), &it.dirs);
+            read_identity(&directory.ok()?).ok()??.identity
+        }
+        Source::Archive(path) => tools::backup::read_ensemble_file(path)?.parse().ok()?,
+        Source::Server(_) => return None,
+    };
+    identity.is_committed.then_some(identity.id)
 }
 
 fn short_history(config: &ServerConfig) -> Option<String> {

@@ -23,7 +23,7 @@ pub use create::{Backup, Output, backup};
 pub use download::{AdminUrl, Download};
 pub use installation::Members;
 pub use manifest::{parse_time, parse_zxid};
-pub use restore::{Restore, fuzz, restore};
+pub use restore::{Restore, fuzz, read_ensemble_file, restore};
 pub use source::{Directory, Source, Synced};
 pub use storage::{BackupStart, DirectoryOptions, RestorePoint, SnapshotOptions};
 pub use transport::Stream;

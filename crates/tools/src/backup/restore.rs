@@ -143,6 +143,13 @@ fn report_source(restore: &Restore, manifest: &Manifest, tree: &Tree) {
     }
 }
 
+/// The source's `rookeeper.ensemble` in an archive, if it has one. A pipe is not read.
+#[must_use]
+pub fn read_ensemble_file(archive: &Path) -> Option<String> {
+    let (input, _) = archive.is_file().then(|| open(Some(archive)))?.ok()?;
+    ArchiveReader::open(input, Progress::hidden()).ok()?.1.ensemble
+}
+
 /// Opens the archive, and decompresses it if it starts as gzip does.
 pub(crate) fn open(archive: Option<&Path>) -> Result<(Box<dyn Read + Send>, Progress)> {
     let (mut input, bytes): (Box<dyn Read + Send>, _) = match archive {

@@ -115,7 +115,8 @@ fn parse_civil(text: &str, now: &Zoned) -> Result<Timestamp> {
     };
     let mut times = [candidates.earlier(), candidates.later()].into_iter().flatten();
     let found = times.find(|it| {
-        zone.to_datetime(*it) == civil && zone.to_offset_info(*it).abbreviation() == name
+        zone.to_datetime(*it) == civil
+            && zone.to_offset_info(*it).abbreviation().eq_ignore_ascii_case(name)
     });
     found.ok_or_else(|| format!("{name} is not the local time zone; use an offset, such as +01:00"))
 }
@@ -248,6 +249,7 @@ mod tests {
             "2026-12-26 13:00 UTC",
             "2026-12-26 08:00:00 -0500",
             "2026-12-26 14:00 CET",
+            "2026-12-26 14:00 cet",
             "Sat Dec 26 14:00:00 CET 2026",
             "Sat, 26 Dec 2026 13:00:00 GMT",
             "26 Dec 2026 14:00 CET",
