@@ -270,7 +270,7 @@ fn a_gap_in_the_history_does_not_hide_another_ensemble() {
         test.stdout("rookeeper ls /");
     }
     test.stdout("rm $(ls -tr data/version-2/log.* | sed -n 2p)");
-    production.stdout("rookeeper ls /; rookeeper create /app real");
+    production.stdout("rookeeper ls /; rookeeper ls /; rookeeper create /app real");
     let undo = format!("ROOKEEPER_SERVER={} {undo} /app --yes", production.address);
     test.expect(&undo, 1, "another ensemble");
     assert_eq!(production.stdout("rookeeper get /app"), "real");
