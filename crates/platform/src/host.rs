@@ -54,7 +54,7 @@ pub fn decode_text(bytes: &[u8]) -> Option<String> {
 pub fn user_id() -> String {
     cfg_select! {
         unix => rustix::process::getuid().as_raw().to_string(),
-        _ => user_name().unwrap_or_default(),
+        _ => env::var("USERNAME").unwrap_or_default(),
     }
 }
 
@@ -100,6 +100,11 @@ fn account_field<'u>(users: &'u str, id: &str, field: usize) -> Option<&'u str> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_user_has_an_id_and_a_home() {
+        assert!(!user_id().is_empty() && user_home().is_some());
+    }
 
     #[test]
     fn accounts_are_found_by_id() {
