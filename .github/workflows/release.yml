@@ -170,7 +170,8 @@ jobs:
 
   deploy:
     needs: dist
-    runs-on: ubuntu-24.04
+    # Ubuntu 24.04 restricts unprivileged user namespaces, which the Kubernetes node needs.
+    runs-on: ubuntu-22.04
     timeout-minutes: 180
     container:
       image: node:20-bookworm

@@ -20,6 +20,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 
 pub use self::conda::{conda_environment, is_on_path, program};
+pub use self::debian::containerd;
 pub use self::nextest::nextest;
 pub use self::python::python_with;
 use crate::process::run_quiet;
@@ -70,6 +71,16 @@ pub fn install_nextest() -> Result<()> {
     fs::create_dir_all(cache())?;
     let _lock = lock()?;
     ensure_fetched(&nextest::item())
+}
+
+/// Fetches an item that [`run`] leaves out, unless it is up to date. Returns its folder.
+fn fetch_on_demand(item: Item) -> Result<PathBuf> {
+    if !is_fetched(&item) {
+        fs::create_dir_all(cache())?;
+        let _lock = lock()?;
+        ensure_fetched(&item)?;
+    }
+    Ok(item.folder)
 }
 
 /// Waits for the fetch lock of this checkout. Dropping the file releases the lock.

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 
 use super::pins::Program;
-use super::{DEADLINE, Item, client, ensure_fetched, is_fetched, lock, text};
+use super::{DEADLINE, Item, client, fetch_on_demand, is_fetched, text};
 use crate::process::run_quiet;
 use crate::workspace::{cache, root};
 
@@ -38,13 +38,7 @@ pub fn program(pin: &Program) -> Result<Command> {
 /// # Errors
 /// Returns an error if micromamba is missing or the download fails.
 pub fn conda_environment(name: &str, packages: &[&str]) -> Result<PathBuf> {
-    let item = item(name, packages);
-    if !is_fetched(&item) {
-        fs::create_dir_all(cache())?;
-        let _lock = lock()?;
-        ensure_fetched(&item)?;
-    }
-    Ok(item.folder)
+    fetch_on_demand(item(name, packages))
 }
 
 fn item(name: &str, packages: &[&str]) -> Item {

@@ -1,16 +1,16 @@
 //! Fetches Debian packages with apt. They are unpacked into a folder, not installed, so the
 //! download needs no root.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
 use super::pins::{
-    DEBIAN, DEBIAN_CHROMIUM, DEBIAN_KERBEROS, DEBIAN_NGINX, DEBIAN_PKI, DEBIAN_PROMETHEUS,
-    DEBIAN_PYTHON_KERBEROS,
+    DEBIAN, DEBIAN_CHROMIUM, DEBIAN_CONTAINERD, DEBIAN_KERBEROS, DEBIAN_NGINX, DEBIAN_PKI,
+    DEBIAN_PROMETHEUS, DEBIAN_PYTHON_KERBEROS,
 };
-use super::{DEADLINE, Item, client, text};
+use super::{DEADLINE, Item, client, fetch_on_demand, text};
 use crate::process::run_lines;
 use crate::workspace::cache;
 
@@ -32,6 +32,19 @@ pub(super) fn items() -> Vec<Item> {
         items.push(item("Chromium (Debian)", "chromium", DEBIAN_CHROMIUM, download_with_missing));
     }
     items
+}
+
+/// Unpacks the container runtime of the Kubernetes node unless it is there, and returns its folder.
+///
+/// # Errors
+/// Returns an error if the download fails.
+pub fn containerd() -> Result<PathBuf> {
+    fetch_on_demand(item(
+        "containerd (Debian)",
+        "containerd",
+        DEBIAN_CONTAINERD,
+        download_with_missing,
+    ))
 }
 
 fn item(name: &str, folder: &str, packages: &'static [&str], download: Download) -> Item {

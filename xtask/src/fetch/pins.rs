@@ -180,6 +180,21 @@ pub const DEBIAN_NGINX: &[&str] = &["nginx"];
 /// the machine lacks them.
 pub const DEBIAN_CHROMIUM: &[&str] = &["chromium", "chromium-common"];
 
+/// Debian packages: the container runtime and the network of the Kubernetes node. The libraries that
+/// they need are added if the machine lacks them.
+pub const DEBIAN_CONTAINERD: &[&str] =
+    &["containerd", "containernetworking-plugins", "crun", "iptables"];
+
+/// conda-forge packages: the Kubernetes node on which the chart is tested, and its clients.
+pub const KUBERNETES: &[&str] = &[
+    "coredns=1.8.4",
+    "etcd=3.4.16",
+    "kubernetes-client=1.34.3",
+    "kubernetes-node=1.34.3",
+    "kubernetes-server=1.34.3",
+    HELM.package,
+];
+
 /// npm packages.
 pub const NODE: &[&str] = &["node-zookeeper-client@1.1.3"];
 

@@ -1,69 +1,73 @@
-//! The backup job, and a restore from its archives.
+//! The backup job, and restores from its archives and from Apache ZooKeeper's files.
 
-use std::fs;
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use compat::container::node;
+use compat::{JAVA, Server, Settings};
 
 use crate::Scenario;
-use crate::cluster::{Cluster, DEADLINE, finish};
+use crate::claims::data_claim;
+use crate::namespace::{Namespace, eventually, output};
+use crate::writer::Writer;
 
 pub(crate) const SCENARIOS: &[Scenario] =
-    scenarios![the_newest_archives_are_kept_and_restore, a_job_waits_until_it_reaches_a_member];
+    scenarios![the_newest_archives_are_kept_and_restore, the_volume_of_bitnamis_chart_restores];
 
-const VALUES: [&str; 4] =
-    ["backup.enabled=true", "backup.claimName=archives", "backup.keep=2", "backup.retrySeconds=1"];
+pub(crate) const CLAIM: &str = "archives";
 
-fn the_newest_archives_are_kept_and_restore(cluster: &mut Cluster<'_>) -> Result<()> {
-    let claim = cluster.storage.writable("claim", "archives")?;
-    let list = || -> Result<Vec<String>> {
-        let names = fs::read_dir(&claim)?.map(|it| Ok(it?.file_name().display().to_string()));
-        let mut names = names.collect::<Result<Vec<_>>>()?;
-        names.sort();
-        Ok(names)
-    };
-    let old = ["other-20200101", "zk-rookeeper-20200101", "zk-rookeeper-20200102"]
-        .map(|name| format!("{name}T000000Z.tar"));
-    old.iter().try_for_each(|name| fs::write(claim.join(name), ""))?;
-    let unfinished = claim.join(".zk-rookeeper-unfinished");
-    fs::rename(cluster.storage.writable("killed", "job")?, &unfinished)?;
-    fs::write(unfinished.join("download"), "")?;
-    cluster.install(&VALUES)?;
-    cluster.admin(&["create", "/app", "before"])?;
-    cluster.delete(0)?;
-    cluster.run_backup()?;
-    let kept = list()?;
-    ensure!(kept.len() == 3 && kept[..2] == [&*old[0], &*old[2]], "{kept:?}");
-    cluster.admin(&["set", "/app", "after"])?;
+pub(crate) const VALUES: &str = "backup.enabled=true,backup.claimName=archives,backup.keep=2";
 
-    (1..3).try_for_each(|ordinal| cluster.destroy(ordinal))?;
-    ensure!(cluster.run_backup().is_err() && list()? == kept);
-
-    let path = format!("restore.path={}", kept.last().context("no archive")?);
-    let restore = ["replicaCount=1", "restore.claimName=archives", &path];
-    let refusal = cluster.install(&restore).err();
-    ensure!(refusal.is_some() && cluster.logs(0)?.contains("the volume has data"));
-    fs::remove_dir_all(cluster.volume(0))?;
-    cluster.crash(0)?;
-    cluster.roll_out()?;
-    ensure!(cluster.admin(&["get", "/app"])? == "before");
-
-    cluster.admin(&["set", "/app", "restored once"])?;
-    cluster.crash(0)?;
-    cluster.roll_out()?;
-    cluster.upgrade(&VALUES)?;
-    cluster.check_voters(3)?;
-    ensure!(cluster.admin(&["get", "/app"])? == "restored once");
-    Ok(())
+/// Runs the backup job once, and returns the sorted names of the claim's files.
+pub(crate) fn run_backup(namespace: &Namespace) -> Result<Vec<String>> {
+    namespace.kubectl(&["create", "job", "--from=cronjob/zk-rookeeper-backup", "backup-now"])?;
+    eventually("the backup is complete", || {
+        let succeeded = namespace.get("job/backup-now", "{.status.succeeded}")?;
+        ensure!(succeeded == "1", "the job has not succeeded");
+        Ok(())
+    })?;
+    Ok(namespace.on_volume(CLAIM, "LC_ALL=C ls -A")?.lines().map(String::from).collect())
 }
 
-fn a_job_waits_until_it_reaches_a_member(cluster: &mut Cluster<'_>) -> Result<()> {
-    let claim = cluster.storage.writable("claim", "archives")?;
-    cluster.install(&["replicaCount=1", VALUES[0], VALUES[1]])?;
-    cluster.unpublish()?;
-    let job = cluster.start_backup()?;
-    compat::wait_until("the job retries", DEADLINE, || Ok(job.logs()?.contains("; retrying")))?;
-    cluster.publish()?;
-    finish(job)?;
-    ensure!(fs::read_dir(claim)?.count() == 1);
-    Ok(())
+/// Restores into one pod, and scales to three, as the manual describes.
+pub(crate) fn restore(namespace: &Namespace, claim: &str, path: &str) -> Result<()> {
+    namespace
+        .install(&[&format!("replicaCount=1,restore.claimName={claim},restore.path={path}")])?;
+    namespace.upgrade(&[])?;
+    namespace.check_voters(3).map(drop)
+}
+
+fn the_newest_archives_are_kept_and_restore(namespace: &Namespace) -> Result<()> {
+    let old = ["other-20200101", "zk-rookeeper-20200101", "zk-rookeeper-20200102"]
+        .map(|name| format!("{name}T000000Z.tar"));
+    namespace.create_claim(CLAIM)?;
+    namespace
+        .on_volume(CLAIM, &format!("touch {}; mkdir .zk-rookeeper-unfinished", old.join(" ")))?;
+    namespace.install(&[VALUES])?;
+    let mut writer = Writer::start(&namespace.service())?;
+    namespace.break_pod(0)?;
+    writer.stop()?;
+    let kept = run_backup(namespace)?;
+    ensure!(kept.len() == 3 && kept[..2] == [&*old[0], &*old[2]], "{kept:?}");
+
+    namespace.uninstall()?;
+    (0..3).try_for_each(|ordinal| namespace.delete_claim(&data_claim(ordinal)))?;
+    restore(namespace, CLAIM, kept.last().context("no archive")?)?;
+    writer.check_pods(namespace)
+}
+
+/// Bitnami's chart keeps Apache ZooKeeper's `dataDir` in `data`, as uid 1001.
+fn the_volume_of_bitnamis_chart_restores(namespace: &Namespace) -> Result<()> {
+    let (claim, folder) = ("data-zookeeper-0", tempfile::tempdir()?);
+    let mut java = Server::start(JAVA, &Settings::new(folder.path()))?;
+    let mut writer = Writer::start_with(&java.addr().to_string(), 9, &[])?;
+    writer.stop()?;
+    java.terminate()?;
+    let copy = node::state().join("opt/java-data");
+    output(Command::new("cp").args(["-r", "--no-preserve=mode"]).arg(java.data_dir()).arg(copy))?;
+    namespace.create_claim(claim)?;
+    namespace.on_volume(claim, "cp -r /opt/java-data data; chown -R 1001:1001 .")?;
+
+    restore(namespace, claim, "data")?;
+    (0..3).try_for_each(|it| writer.check_server(&format!("{}:2181", namespace.address(it)?)))
 }

@@ -1,102 +1,112 @@
 //! Changes of `replicaCount`.
 
+use std::thread;
+use std::time::Duration;
+
 use anyhow::{Result, ensure};
+use compat::ChildProcess;
+use compat::container::Image;
+use rustix::process::Signal;
+use serde_json::json;
 
 use crate::Scenario;
-use crate::cluster::{Cluster, DEADLINE};
+use crate::claims::data_claim;
+use crate::namespace::{Namespace, eventually, expect_failure, expect_text};
+use crate::pods::pod;
+use crate::release::WAIT;
 use crate::writer::Writer;
-use compat::container::chart::Manifest;
 
 pub(crate) const SCENARIOS: &[Scenario] = scenarios![
-    scaling_loses_no_write_and_restarts_no_pod,
-    a_removed_pod_that_restarts_stays_removed,
-    scaling_down_is_refused_if_it_would_lose_the_quorum,
-    an_installation_on_old_volumes_gets_its_own_voters,
-    a_scale_down_without_hooks_can_be_taken_back,
+    helm_scales_without_a_lost_write_or_a_restart,
+    rendered_manifests_grow_and_shrink,
+    a_canceled_upgrade_still_adds_the_voters,
 ];
 
-fn scaling_loses_no_write_and_restarts_no_pod(cluster: &mut Cluster<'_>) -> Result<()> {
-    cluster.install(&[])?;
-    let writer = Writer::start(&cluster.endpoints);
-    for (count, pods_created) in [(5, 5), (3, 5), (1, 5), (5, 9), (3, 9)] {
-        cluster.upgrade(&[&format!("replicaCount={count}")])?;
-        cluster.check_voters(count)?;
-        writer.check()?;
-        ensure!(cluster.pods_created == pods_created);
-        // The next step down has to remove the leader.
-        cluster.admin(&["cluster", "transfer-leader", &count.to_string()])?;
+/// The time in which a pod that serves would have requested its vote.
+const VOTE_TIME: Duration = Duration::from_secs(20);
+
+fn helm_scales_without_a_lost_write_or_a_restart(namespace: &Namespace) -> Result<()> {
+    namespace.install(&[])?;
+    let mut writer = Writer::start(&namespace.service())?;
+    let first = namespace.container_id(0)?;
+    for count in [5, 1, 3] {
+        namespace.upgrade(&[&format!("replicaCount={count}")])?;
+        namespace.check_voters(count)?;
+        writer.check_writes(namespace)?;
+        // A step down has to remove the leader.
+        namespace.admin(&["cluster", "transfer-leader", &count.to_string()])?;
     }
-    ensure!(cluster.volume(1).join("stale").exists());
-    Ok(())
+    ensure!(namespace.container_id(0)? == first, "pod 0 restarted");
+    namespace.on_volume(&data_claim(1), "test -d stale")?;
+
+    namespace.break_pod(0)?;
+    let shrink = namespace.upgrade(&["replicaCount=1", "scaling.timeoutSeconds=5"]);
+    expect_failure(shrink, "the quorum would be lost")?;
+    ensure!(namespace.replicas()? == 3);
+
+    // The volumes outlive the release, and still list three voters.
+    namespace.uninstall()?;
+    namespace.install(&["replicaCount=2"])?;
+    namespace.check_voters(2)?;
+    writer.check_pods(namespace)
 }
 
-fn a_removed_pod_that_restarts_stays_removed(cluster: &mut Cluster<'_>) -> Result<()> {
-    cluster.install(&[])?;
-    let writer = Writer::start(&cluster.endpoints);
-    cluster.run_job(Manifest::render(&["replicaCount=1"])?.hook("pre-upgrade")?)?;
-    let version = cluster.check_voters(1)?;
-    cluster.crash(2)?;
-    cluster.roll_out()?;
-    ensure!(cluster.check_voters(1)? == version);
+fn rendered_manifests_grow_and_shrink(namespace: &Namespace) -> Result<()> {
+    let apply = |count: usize, option: &str| {
+        let count = format!("replicaCount={count}");
+        namespace.apply_template(&["auth.existingSecret=own", &count, option])
+    };
+    namespace.set_secret("own", &json!({"password": "secret"}))?;
+    apply(3, "--skip-tests")?;
+    namespace.wait_for_voters(3)?;
+    namespace.kubectl(&["wait", "--for=condition=Complete", "--timeout=5m", "jobs", "--all"])?;
+    let mut writer = Writer::start(&namespace.service())?;
+    // kubectl takes the hooks for ordinary Jobs, and applies the rest.
+    expect_failure(apply(5, "--skip-tests"), "field is immutable")?;
+    namespace.wait_for_voters(5)?;
+    writer.check_sessions(namespace)?;
 
-    // Without server 1, the removed servers must not form a quorum.
-    (0..3).try_for_each(|ordinal| cluster.delete(ordinal))?;
-    (1..3).try_for_each(|ordinal| cluster.create(ordinal))?;
-    cluster.publish()?;
-    for ordinal in 1..3 {
-        compat::wait_until("a removed server looks for a leader", DEADLINE, || {
-            Ok(cluster.logs(ordinal)?.contains("data loaded"))
+    namespace.exec(0, &["/chart/scale.sh", "before", "3", "240"])?;
+    let version = namespace.check_voters(3)?;
+    namespace.restart_container(3)?;
+    namespace.delete_pods(&[4])?;
+    for ordinal in [3, 4] {
+        let local = ["rookeeper", "4lw", "--server=127.0.0.1:2181", "srvr"];
+        eventually("a removed pod serves", || {
+            expect_text(&namespace.exec(ordinal, &local)?, "Mode")
         })?;
     }
-    let read = cluster.exec(1, &["/chart/admin.sh", "shell", "get", "/"])?;
-    ensure!(read.code != 0 && read.stderr.contains("ConnectionLoss"), "{read:?}");
+    thread::sleep(VOTE_TIME);
+    ensure!(namespace.check_voters(3)? == version, "a removed pod changed the members");
+    apply(3, "--no-hooks")?;
+    // Until they are gone, these pods may still have the old `replicaCount`.
+    namespace.kubectl(&["wait", "--for=delete", "--timeout=5m", &pod(3), &pod(4)])?;
+    ensure!(namespace.check_voters(3)? == version, "a removed pod asked during the shrink");
+    writer.check_writes(namespace)?;
 
-    // The upgrade was interrupted after its first hook, and is now taken back.
-    cluster.upgrade(&[])?;
-    cluster.check_voters(3)?;
-    writer.check()
+    // Without the step before it, a shrink costs the quorum.
+    apply(1, "--no-hooks")?;
+    namespace.wait_for_log(0, "set replicaCount back to 3")?;
+    apply(3, "--no-hooks")?;
+    namespace.wait_for_voters(3)?;
+    writer.check_writes(namespace)
 }
 
-fn scaling_down_is_refused_if_it_would_lose_the_quorum(cluster: &mut Cluster<'_>) -> Result<()> {
-    cluster.install(&[])?;
-    let version = cluster.check_voters(3)?;
-    cluster.delete(0)?;
-    let refusal = cluster.upgrade(&["replicaCount=1", "scaling.timeoutSeconds=1"]).err();
-    ensure!(format!("{refusal:?}").contains("the quorum would be lost"), "{refusal:?}");
-    cluster.roll_out()?;
-    ensure!(cluster.check_voters(3)? == version);
+fn a_canceled_upgrade_still_adds_the_voters(namespace: &Namespace) -> Result<()> {
+    namespace.install(&["replicaCount=1"])?;
+    let mut writer = Writer::start(&namespace.service())?;
+    let mut upgrade = namespace.helm("upgrade", Image::Current, &["replicaCount=3", WAIT]);
+    let helm = ChildProcess::start(&mut upgrade)?;
+    namespace.kubectl(&["wait", "--for=create", "--timeout=5m", &pod(2)])?;
+    helm.signal(Signal::INT)?;
+    let (status, output) = helm.finish()?;
+    ensure!(!status.success(), "the upgrade was not canceled: {output}");
+    namespace.wait_for_voters(3)?;
+    ensure!(namespace.kubectl(&["get", "jobs", "--output=name"])?.is_empty(), "a hook ran");
+    namespace.admin(&["status"])?;
 
-    // A member that is down can be removed, and returns with files that still list it.
-    cluster.delete(2)?;
-    cluster.upgrade(&["replicaCount=1"])?;
-    cluster.check_voters(1)?;
-    cluster.upgrade(&[])?;
-    cluster.check_voters(3).map(drop)
-}
-
-fn a_scale_down_without_hooks_can_be_taken_back(cluster: &mut Cluster<'_>) -> Result<()> {
-    cluster.install(&[])?;
-    let writer = Writer::start(&cluster.endpoints);
-    writer.check()?;
-    cluster.apply(Manifest::render(&["replicaCount=1"])?)?;
-    (1..3).try_for_each(|ordinal| cluster.delete(ordinal))?;
-    compat::wait_until("the quorum is lost", DEADLINE, || {
-        Ok(!cluster.passes(0, "readinessProbe")?)
-    })?;
-    cluster.upgrade(&[])?;
-    cluster.upgrade(&["replicaCount=1"])?;
-    cluster.check_voters(1)?;
-    writer.check()
-}
-
-fn an_installation_on_old_volumes_gets_its_own_voters(cluster: &mut Cluster<'_>) -> Result<()> {
-    cluster.install(&["replicaCount=1"])?;
-    cluster.admin(&["create", "/kept", "value"])?;
-    for count in [5, 3] {
-        cluster.uninstall()?;
-        cluster.install(&[&format!("replicaCount={count}")])?;
-        cluster.check_voters(count)?;
-        ensure!(cluster.admin(&["get", "/kept"])? == "value");
-    }
-    Ok(())
+    eventually("the budget allows an eviction", || namespace.evict(0))?;
+    expect_failure(namespace.evict(1), "disruption budget")?;
+    namespace.wait_for_voters(3)?;
+    writer.check_sessions(namespace)
 }

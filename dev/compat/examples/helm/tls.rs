@@ -1,85 +1,105 @@
-//! TLS from secrets in cert-manager's layout.
+//! TLS from Secrets in cert-manager's layout.
 
 use std::fs;
 use std::net::TcpStream;
+use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
-use compat::{process, wait_until, workspace};
+use anyhow::{Result, ensure};
+use serde_json::json;
+use tempfile::TempDir;
 
 use crate::Scenario;
-use crate::cluster::{Cluster, DEADLINE, host_name};
+use crate::backup::{self, run_backup};
+use crate::namespace::{DEADLINE, Namespace, eventually, expect_text, output};
 use crate::writer::Writer;
 
 pub(crate) const SCENARIOS: &[Scenario] = scenarios![
-    an_ensemble_without_plaintext_scales_and_renews,
-    tls_is_turned_on_in_a_running_ensemble,
+    rolling_restarts_turn_tls_on_and_keep_the_sessions,
+    an_ensemble_without_plaintext_grows_and_renews,
 ];
 
-const SECRETS: [&str; 2] = ["tls.client.secretName=client", "tls.quorum.secretName=quorum"];
-const BACKUP: [&str; 2] = ["backup.enabled=true", "backup.claimName=archives"];
+const SECRETS: &str = "tls.client.secretName=client,tls.quorum.secretName=quorum";
 
-/// Creates or renews a secret. Each has a CA of its own, and a wildcard for the members' names.
-fn issue(cluster: &Cluster<'_>, secret: &str) -> Result<()> {
-    let dir = cluster.storage.path("issuer", secret);
-    let names = format!("zk-rookeeper,{}", host_name(0).replace("zk-rookeeper-0", "*"));
-    let mut certs = Command::new(workspace::binary());
-    process::run_quiet(certs.args(["certs", "--member", &names, "--dir"]).arg(&dir), DEADLINE)?;
-    let file = dir.join("member-zk-rookeeper.pem");
-    let pem = fs::read_to_string(&file)?;
-    fs::remove_file(file)?;
-    let (key, chain) = pem.split_at(pem.find("-----BEGIN CERTIFICATE").context("no chain")?);
-    let ca = fs::read(dir.join("ca.pem"))?;
-    let files = [("tls.key", key.into()), ("tls.crt", chain.into()), ("ca.crt", ca)];
-    cluster.storage.project("secret", secret, &files)
+/// Creates the CA `$0` unless it exists, and a certificate for the name `$1`, as in the manual.
+const ISSUE: &str = r#"
+    new() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 "$@"; }
+    test -e "$0.ca" || new -subj "/CN=$0" -keyout "$0.ca.key" -out "$0.ca"
+    new -CA "$0.ca" -CAkey "$0.ca.key" -subj /CN=zk-rookeeper -keyout "$0.key" -out "$0.crt" \
+        -addext basicConstraints=CA:FALSE -addext extendedKeyUsage=serverAuth,clientAuth \
+        -addext "subjectAltName=DNS:$1"
+    cat "$0.key" "$0.crt" > "$0.pem"
+"#;
+
+/// Creates or renews a Secret, and returns its certificate.
+fn issue(namespace: &Namespace, folder: &Path, secret: &str) -> Result<String> {
+    let wildcard = format!("*.{}", namespace.domain());
+    output(Command::new("bash").args(["-ec", ISSUE, secret, &wildcard]).current_dir(folder))?;
+    let read = |end: &str| fs::read_to_string(folder.join(secret).with_extension(end));
+    let files = json!({"tls.key": read("key")?, "tls.crt": read("crt")?, "ca.crt": read("ca")?});
+    namespace.set_secret(secret, &files)?;
+    Ok(read("crt")?)
 }
 
-fn prepare(cluster: &Cluster<'_>) -> Result<()> {
-    cluster.storage.writable("claim", "archives")?;
-    issue(cluster, "client")?;
-    issue(cluster, "quorum")
+fn issue_both(namespace: &Namespace) -> Result<TempDir> {
+    let folder = tempfile::tempdir()?;
+    issue(namespace, folder.path(), "client")?;
+    issue(namespace, folder.path(), "quorum")?;
+    Ok(folder)
 }
 
-/// True if a port of pod 0 shows the current certificate of `secret`.
-fn shows_certificate(cluster: &Cluster<'_>, port: u16, secret: &str) -> Result<bool> {
-    let script = format!(
-        "openssl s_client -connect 127.0.0.1:{port} -cert /tmp/{secret}.pem </dev/null \
-         | openssl x509 | cmp - <(openssl x509 -in /tls/{secret}/tls.crt)"
-    );
-    Ok(cluster.exec(0, &["bash", "-c", &script])?.code == 0)
-}
-
-fn an_ensemble_without_plaintext_scales_and_renews(cluster: &mut Cluster<'_>) -> Result<()> {
-    prepare(cluster)?;
-    let values = [SECRETS, BACKUP].concat();
-    cluster.install(&values)?;
-    cluster.check_voters(3)?;
-    ensure!(cluster.endpoints.get().iter().all(|it| TcpStream::connect(it).is_err()));
-    cluster.run_backup()?;
-
-    for (secret, port) in [("client", 2281), ("quorum", 3888)] {
-        ensure!(shows_certificate(cluster, port, secret)?);
-        issue(cluster, secret)?;
-        wait_until("it is renewed", DEADLINE, || shows_certificate(cluster, port, secret))?;
-    }
-    for count in [5, 3] {
-        cluster.upgrade(&[&values[..], &[&format!("replicaCount={count}")]].concat())?;
-        cluster.check_voters(count)?;
+fn check_no_warning(namespace: &Namespace) -> Result<()> {
+    for ordinal in 0..3 {
+        let logs = namespace.logs(ordinal)?;
+        ensure!(!logs.contains("names another host"), "{logs}");
     }
     Ok(())
 }
 
-fn tls_is_turned_on_in_a_running_ensemble(cluster: &mut Cluster<'_>) -> Result<()> {
-    prepare(cluster)?;
-    cluster.install(&[])?;
-    let writer = Writer::start(&cluster.endpoints);
-    let both = "tls.client.allowPlaintext=true";
-    cluster.upgrade(&[SECRETS[0], both, BACKUP[0], BACKUP[1]])?;
-    cluster.run_backup()?;
+fn rolling_restarts_turn_tls_on_and_keep_the_sessions(namespace: &Namespace) -> Result<()> {
+    issue_both(namespace)?;
+    namespace.install(&[])?;
+    let mut writer = Writer::start(&namespace.pod_names(2181))?;
     for mode in ["accept", "prefer", "require"] {
-        cluster.upgrade(&[SECRETS[0], SECRETS[1], both, &format!("tls.quorum.mode={mode}")])?;
-        writer.check()?;
+        let mode = format!("tls.quorum.mode={mode}");
+        namespace.upgrade(&[SECRETS, "tls.client.allowPlaintext=true", &mode])?;
+        namespace.check_voters(3)?;
+        writer.check_sessions(namespace)?;
+        check_no_warning(namespace)?;
     }
-    cluster.upgrade(&SECRETS)?;
-    cluster.check_voters(3).map(drop)
+    Ok(())
+}
+
+fn an_ensemble_without_plaintext_grows_and_renews(namespace: &Namespace) -> Result<()> {
+    let folder = issue_both(namespace)?;
+    namespace.create_claim(backup::CLAIM)?;
+    namespace.install(&[SECRETS, backup::VALUES, "replicaCount=1"])?;
+    let options = [
+        "client.secure=true".into(),
+        "clientCnxnSocket=org.apache.zookeeper.ClientCnxnSocketNetty".into(),
+        format!("ssl.keyStore.location={}/client.pem", folder.path().display()),
+        format!("ssl.trustStore.location={}/client.ca", folder.path().display()),
+        "ssl.trustStore.type=PEM".into(),
+        // The writer checks each pod by its address. The chart's commands verify the names.
+        "ssl.hostnameVerification=false".into(),
+    ];
+    let options = options.map(|option: String| format!("-Dzookeeper.{option}"));
+    let mut writer =
+        Writer::start_with(&namespace.service().replace(":2181", ":2281"), 3, &options)?;
+    namespace.upgrade(&[SECRETS, backup::VALUES])?;
+    namespace.check_voters(3)?;
+    let plaintext = format!("{}:2181", namespace.address(0)?).parse()?;
+    ensure!(TcpStream::connect_timeout(&plaintext, DEADLINE).is_err(), "port 2181 is open");
+    ensure!(run_backup(namespace)?.len() == 1);
+    check_no_warning(namespace)?;
+
+    for (secret, port) in [("client", 2281), ("quorum", 3888)] {
+        let renewed = issue(namespace, folder.path(), secret)?;
+        let show =
+            format!("openssl s_client -connect 127.0.0.1:{port} -cert /tmp/{secret}.pem | cat");
+        eventually("the certificate is renewed", || {
+            expect_text(&namespace.exec(0, &["bash", "-c", &show])?, &renewed)
+        })?;
+    }
+    writer.check_sessions(namespace)
 }

@@ -1,56 +1,67 @@
-//! The chart and the image of 0.1.0 beside the current ones.
+//! Upgrades that restart the pods, and the charts and images of earlier releases.
 
 use anyhow::{Result, ensure};
-use compat::container::chart::Manifest;
-use compat::container::released_files;
+use compat::container::Image;
 
 use crate::Scenario;
-use crate::cluster::Cluster;
+use crate::backup::{self, run_backup};
+use crate::namespace::{Namespace, expect_failure, output};
+use crate::release::WAIT;
 use crate::writer::Writer;
 
 pub(crate) const SCENARIOS: &[Scenario] = scenarios![
-    an_upgrade_and_a_rollback_lose_no_write,
-    old_and_new_pods_found_one_ensemble,
-    the_old_image_scales_and_backs_up
+    the_previous_chart_is_upgraded_and_rolled_back,
+    a_degraded_ensemble_is_upgraded_only_on_request,
+    the_oldest_image_scales_and_backs_up,
 ];
 
-fn an_upgrade_and_a_rollback_lose_no_write(cluster: &mut Cluster<'_>) -> Result<()> {
-    cluster.deploy(Manifest::render_from(&released_files(), &[])?, "post-install")?;
-    let writer = Writer::start(&cluster.endpoints);
-    writer.check()?;
-    // An old container that restarts during the upgrade gets the new scripts.
-    cluster.apply(Manifest::render(&[])?)?;
-    cluster.crash(0)?;
-    cluster.wait_until_ready(0)?;
-    cluster.upgrade(&[])?;
-    writer.check()?;
-    // The old chart runs the new image too.
-    cluster
-        .deploy(Manifest::render_from(&released_files(), &["image.tag=new"])?, "post-rollback")?;
-    cluster.check_voters(3)?;
-    writer.check()
+fn the_previous_chart_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
+    output(&mut namespace.helm("install", Image::Previous, &[WAIT]))?;
+    let version = namespace.check_voters(3)?;
+    let mut writer = Writer::start(&namespace.service())?;
+    let old = namespace.container_id(0)?;
+    namespace.upgrade(&[])?;
+    ensure!(namespace.container_id(0)? != old, "pod 0 was not replaced");
+    writer.check_sessions(namespace)?;
+    output(&mut namespace.command("helm", &["rollback", "zk", WAIT, "--timeout=10m"]))?;
+    ensure!(namespace.check_voters(3)? == version, "the members changed");
+    writer.check_sessions(namespace)
 }
 
-fn old_and_new_pods_found_one_ensemble(cluster: &mut Cluster<'_>) -> Result<()> {
-    // Two servers have no quorum unless both found.
-    for (ordinal, tag) in ["image.tag=0.1.0", "image.tag=new"].into_iter().enumerate() {
-        cluster.apply(Manifest::render(&["replicaCount=2", tag])?)?;
-        cluster.create(ordinal)?;
-    }
-    cluster.publish()?;
-    (0..2).try_for_each(|ordinal| cluster.wait_until_ready(ordinal))?;
-    cluster.check_voters(2).map(drop)
+fn a_degraded_ensemble_is_upgraded_only_on_request(namespace: &Namespace) -> Result<()> {
+    let change = "config.maxClientCnxns=77,config.4lw\\.commands\\.whitelist=srvr\\,mntr\\,conf";
+    namespace.install(&[])?;
+    let mut writer = Writer::start(&namespace.service())?;
+    namespace.break_pod(0)?;
+    let healthy =
+        || [1, 2].map(|it| namespace.container_id(it)).into_iter().collect::<Result<String>>();
+    let before = healthy()?;
+    expect_failure(namespace.upgrade_without_waiting(&[change]), "allowDegradedUpgrade=true")?;
+    namespace.upgrade_without_waiting(&["clientLimits=# This restarts no pod."])?;
+    ensure!(healthy()? == before, "a healthy pod restarted");
+
+    namespace.upgrade(&[change, "allowDegradedUpgrade=true"])?;
+    namespace.wait_for_voters(3)?;
+    ensure!(namespace.admin(&["4lw", "conf"])?.matches("maxClientCnxns=77").count() == 3);
+    writer.check_writes(namespace)?;
+
+    // Without a quorum no pod is ready, and the budget must not block a drain.
+    [1, 2].into_iter().try_for_each(|ordinal| namespace.break_pod(ordinal))?;
+    namespace.wait_for_readiness(0, false)?;
+    namespace.evict(0)
 }
 
-fn the_old_image_scales_and_backs_up(cluster: &mut Cluster<'_>) -> Result<()> {
-    let claim = cluster.storage.writable("claim", "archives")?;
-    let values = "image.tag=0.1.0,backup.enabled=true,backup.claimName=archives";
-    cluster.install(&[values, "replicaCount=1"])?;
+fn the_oldest_image_scales_and_backs_up(namespace: &Namespace) -> Result<()> {
+    let image = format!("image.tag={}", Image::Released.tag());
+    namespace.create_claim(backup::CLAIM)?;
+    namespace.install(&[&image, backup::VALUES, "replicaCount=1"])?;
+    let mut writer = Writer::start(&namespace.service())?;
     for count in [3, 1] {
-        cluster.upgrade(&[values, &format!("replicaCount={count}")])?;
-        cluster.check_voters(count)?;
+        namespace.upgrade(&[&image, backup::VALUES, &format!("replicaCount={count}")])?;
+        namespace.check_voters(count)?;
+        writer.check_writes(namespace)?;
     }
-    cluster.run_backup()?;
-    ensure!(claim.read_dir()?.count() == 1);
-    Ok(())
+    ensure!(run_backup(namespace)?.len() == 1);
+    namespace.upgrade(&["replicaCount=1"])?;
+    writer.check_writes(namespace)
 }

@@ -1,160 +1,127 @@
-//! Volumes of another ensemble, cloned volumes and full ones.
-
-use std::process::Command;
+//! Lost volumes, those of another ensemble, cloned volumes and full ones.
 
 use anyhow::{Result, ensure};
-use compat::container::Exit;
-use compat::container::chart::Manifest;
-use compat::wait_until;
+use compat::container::{Image, node};
 
 use crate::Scenario;
-use crate::cluster::{Cluster, DEADLINE};
+use crate::backup::restore;
+use crate::claims::data_claim;
+use crate::namespace::{Namespace, eventually, expect_failure, expect_text, output};
+use crate::writer::Writer;
 
 pub(crate) const SCENARIOS: &[Scenario] = scenarios![
+    pods_that_lost_their_volumes_found_no_second_ensemble,
     two_ensembles_never_share_the_service,
-    old_volumes_without_an_id_stay_out,
-    two_running_ensembles_without_ids_leave_the_service,
     a_clone_becomes_an_ensemble_of_its_own,
     a_pod_purges_its_full_volume,
 ];
 
-const OLD_IMAGE: &str = "image.tag=0.1.0";
+/// Lets a hook that cannot succeed fail soon.
+const SHORT_HOOKS: &str = "scaling.timeoutSeconds=20";
 
-/// Runs a script outside the containers, with the directory of a pod's claim as `$0`.
-fn on_volume(cluster: &Cluster<'_>, ordinal: usize, script: &str) -> Result<String> {
-    let exit = Exit::of(Command::new("bash").args(["-ec", script]).arg(cluster.volume(ordinal)))?;
-    ensure!(exit.code == 0, "{script}: {exit:?}");
-    Ok(exit.stdout)
+fn checksums(namespace: &Namespace) -> Result<Vec<String>> {
+    let script = "find . -type f -exec cksum {} + | sort";
+    (1..3).map(|ordinal| namespace.on_volume(&data_claim(ordinal), script)).collect()
 }
 
-fn checksums(cluster: &Cluster<'_>) -> Result<Vec<String>> {
-    (1..3)
-        .map(|it| on_volume(cluster, it, r#"find "$0" -type f -exec cksum {} + | sort"#))
-        .collect()
-}
-
-/// Checks that these pods log the problem and are not ready, and that the hook fails with it.
-fn expect_problem(
-    cluster: &mut Cluster<'_>,
-    pods: &[usize],
-    values: &[&str],
-    text: &str,
-) -> Result<()> {
-    for &pod in pods {
-        wait_until(text, DEADLINE, || Ok(cluster.logs(pod)?.contains(text)))?;
-        ensure!(cluster.passes(pod, "livenessProbe")? && !cluster.passes(pod, "readinessProbe")?);
+/// Checks that these pods log a problem and are not ready.
+fn expect_problem(namespace: &Namespace, ordinals: &[usize], text: &str) -> Result<()> {
+    for &ordinal in ordinals {
+        namespace.wait_for_log(ordinal, text)?;
+        namespace.wait_for_readiness(ordinal, false)?;
     }
-    let manifest = Manifest::render(&[values, &["scaling.timeoutSeconds=1"]].concat())?;
-    let failure = cluster.run_job(manifest.hook("post-upgrade")?).err();
-    ensure!(format!("{failure:?}").contains(text), "{failure:?}");
     Ok(())
 }
 
-fn two_ensembles_never_share_the_service(cluster: &mut Cluster<'_>) -> Result<()> {
+fn pods_that_lost_their_volumes_found_no_second_ensemble(namespace: &Namespace) -> Result<()> {
+    namespace.install(&[])?;
+    // Pod 2 misses the writes, so with an empty pod 0 it would be a quorum that lacks them.
+    namespace.break_pod(2)?;
+    let mut writer = Writer::start(&namespace.service())?;
+    writer.stop()?;
+    namespace.break_pod(1)?;
+    namespace.replace_volume(0)?;
+    namespace.delete_pods(&[2])?;
+    namespace.wait_for_log(2, "data loaded")?;
+    expect_problem(namespace, &[0], "founding no ensemble")?;
+    ensure!(!namespace.logs(0)?.contains("data loaded") && !namespace.is_ready(2)?);
+    namespace.delete_pods(&[1])?;
+    namespace.wait_for_voters(3)?;
+    writer.check_pods(namespace)?;
+
+    // After the loss of a majority, the way out is a restore from the remaining volume.
+    namespace.uninstall()?;
+    (0..2).try_for_each(|ordinal| namespace.delete_claim(&data_claim(ordinal)))?;
+    output(&mut namespace.helm("install", Image::Current, &["--no-hooks"]))?;
+    namespace.wait_for_log(2, "data loaded")?;
+    expect_problem(namespace, &[0, 1], "founding no ensemble")?;
+    namespace.uninstall()?;
+    restore(namespace, &data_claim(2), "member")?;
+    writer.check_pods(namespace)
+}
+
+fn two_ensembles_never_share_the_service(namespace: &Namespace) -> Result<()> {
     let remedy = "delete the claims of the ensemble that you give up";
-    cluster.install(&[])?;
-    cluster.admin(&["create", "/first", "value"])?;
-    cluster.destroy(0)?;
-    cluster.uninstall()?;
-    cluster.install(&["replicaCount=1"])?;
-    cluster.admin(&["create", "/second", "value"])?;
-    let before = checksums(cluster)?;
-    cluster.apply(Manifest::render(&[])?)?;
-    (1..3).try_for_each(|ordinal| cluster.create(ordinal))?;
-    cluster.publish()?;
-    expect_problem(cluster, &[1, 2], &[], remedy)?;
-    ensure!(cluster.passes(0, "readinessProbe")? && cluster.admin(&["get", "/second"])? == "value");
-    ensure!(checksums(cluster)? == before);
+    namespace.install(&[])?;
+    let mut first = Writer::start(&namespace.service())?;
+    first.stop()?;
+    namespace.uninstall()?;
+    namespace.delete_claim(&data_claim(0))?;
+    namespace.install(&["replicaCount=1"])?;
+    namespace.admin(&["create", "/second", "value"])?;
+    let before = checksums(namespace)?;
+    ensure!(namespace.upgrade_without_waiting(&[SHORT_HOOKS]).is_err(), "the upgrade succeeded");
+    expect_problem(namespace, &[1, 2], remedy)?;
+    expect_text(&namespace.exec(0, &["rookeeper", "get", "/second"])?, "value")?;
+    ensure!(checksums(namespace)? == before, "the other ensemble's files changed");
 
-    // Pods that start before their names resolve notice it later.
-    cluster.uninstall()?;
-    for ordinal in 0..3 {
-        cluster.create(ordinal)?;
-        wait_until("it starts", DEADLINE, || Ok(cluster.logs(ordinal)?.contains("data loaded")))?;
-    }
-    cluster.publish()?;
-    expect_problem(cluster, &[0, 1, 2], &[], remedy)?;
-
-    cluster.destroy(0)?;
-    cluster.uninstall()?;
-    cluster.upgrade(&[])?;
-    ensure!(cluster.admin(&["get", "/first"])? == "value");
-    cluster.check_voters(3).map(drop)
+    namespace.uninstall()?;
+    namespace.delete_claim(&data_claim(0))?;
+    namespace.install(&[])?;
+    namespace.wait_for_voters(3)?;
+    first.check_pods(namespace)
 }
 
-/// With the image of 0.1.0, replaces the first volume of a running release with that of another
-/// ensemble. Then upgrades the image, and scales to three.
-fn split_and_upgrade(cluster: &mut Cluster<'_>) -> Result<Vec<String>> {
-    cluster.destroy(0)?;
-    cluster.uninstall()?;
-    cluster.install(&[OLD_IMAGE, "replicaCount=1"])?;
-    cluster.upgrade(&["replicaCount=1"])?;
-    let before = checksums(cluster)?;
-    cluster.apply(Manifest::render(&[])?)?;
-    (1..3).try_for_each(|ordinal| cluster.create(ordinal))?;
-    cluster.publish()?;
-    Ok(before)
+fn a_clone_becomes_an_ensemble_of_its_own(original: &Namespace) -> Result<()> {
+    original.install(&[])?;
+    original.admin(&["create", "/where", "original"])?;
+    let mut writer = Writer::start(&original.service())?;
+    Namespace::run(&format!("{}-clone", original.name), |clone| {
+        for claim in (0..3).map(data_claim) {
+            clone.create_claim(&claim)?;
+            clone.on_volume(&claim, &format!("cp -a {}/. .", original.volume(&claim)?))?;
+        }
+        let (before, remedy) = (checksums(clone)?, "upgrade with adoptClonedVolumes=true");
+        output(&mut clone.helm("install", Image::Current, &["--no-hooks"]))?;
+        expect_problem(clone, &[0, 1, 2], remedy)?;
+        expect_failure(clone.upgrade_without_waiting(&[SHORT_HOOKS]), remedy)?;
+        ensure!(checksums(clone)? == before, "the copies changed");
+
+        clone.upgrade(&["adoptClonedVolumes=true"])?;
+        clone.wait_for_voters(3)?;
+        expect_text(&clone.admin(&["get", "/where"])?, "original")?;
+        clone.admin(&["set", "/where", "clone"]).map(drop)
+    })?;
+    writer.check_sessions(original)?;
+    expect_text(&original.admin(&["get", "/where"])?, "original")
 }
 
-fn old_volumes_without_an_id_stay_out(cluster: &mut Cluster<'_>) -> Result<()> {
-    cluster.install(&[OLD_IMAGE])?;
-    let before = split_and_upgrade(cluster)?;
-    expect_problem(cluster, &[1, 2], &[], "belongs to another ensemble than")?;
-    ensure!(cluster.passes(0, "readinessProbe")? && checksums(cluster)? == before);
-    Ok(())
-}
-
-/// The configurations have different versions, so the volumes alone prove nothing.
-fn two_running_ensembles_without_ids_leave_the_service(cluster: &mut Cluster<'_>) -> Result<()> {
-    cluster.install(&[OLD_IMAGE, "replicaCount=1"])?;
-    cluster.upgrade(&[OLD_IMAGE])?;
-    split_and_upgrade(cluster)?;
-    expect_problem(cluster, &[1, 2], &[], "belongs to another ensemble than")
-}
-
-fn a_clone_becomes_an_ensemble_of_its_own(cluster: &mut Cluster<'_>) -> Result<()> {
-    let staging = "--namespace=staging";
-    cluster.install(&[])?;
-    ensure!(cluster.exec(0, &["rookeeper", "create", "/where", "production"])?.code == 0);
-    let _production = cluster.clone_to_staging()?;
-    let before = checksums(cluster)?;
-    cluster.apply(Manifest::render(&[staging])?)?;
-    (0..3).try_for_each(|ordinal| cluster.create(ordinal))?;
-    cluster.publish()?;
-    expect_problem(cluster, &[0, 1, 2], &[staging], "upgrade with adoptClonedVolumes=true")?;
-    ensure!(checksums(cluster)? == before);
-
-    cluster.upgrade(&[staging, "adoptClonedVolumes=true"])?;
-    cluster.check_voters(3)?;
-    ensure!(cluster.pods_created == 6 && cluster.admin(&["get", "/where"])? == "production");
-    cluster.admin(&["set", "/where", "staging"])?;
-    for pod in cluster.others.values() {
-        let read = "rookeeper shell sync / >&2; rookeeper get /where";
-        ensure!(pod.container.exec(&["sh", "-c", read])?.stdout == "production");
-        // A member logs the address of a second server with a member's id.
-        let logs = pod.container.logs()?;
-        ensure!(!(4..7).any(|host| logs.contains(&format!("10.0.{host}."))), "{logs}");
-    }
-    Ok(())
-}
-
-fn a_pod_purges_its_full_volume(cluster: &mut Cluster<'_>) -> Result<()> {
-    on_volume(cluster, 0, r#"mkdir "$0"; mount -t tmpfs -o size=16m tmpfs "$0""#)?;
-    let values = "replicaCount=1,config.snapCount=4,config.preAllocSize=64";
-    cluster.install(&[values])?;
-    cluster.admin(&["create", "/kept"])?;
-    // Only the second start has to write its configuration.
-    for tick in ["config.tickTime=2000", "config.tickTime=1000"] {
-        wait_until("there are snapshots to purge", DEADLINE, || {
-            cluster.admin(&["set", "/kept", tick])?;
-            Ok(on_volume(cluster, 0, r#"ls "$0"/member/*"#)?.matches("snapshot.").count() > 8)
-        })?;
-        cluster.delete(0)?;
-        on_volume(cluster, 0, r#"! cat /dev/zero >> "$0/filler""#)?;
-        cluster.upgrade(&[values, tick])?;
-        ensure!(cluster.admin(&["get", "/kept"])? == tick);
-        on_volume(cluster, 0, r#"rm "$0/filler""#)?;
-    }
-    ensure!(cluster.logs(0)?.contains("the volume is full"));
-    on_volume(cluster, 0, r#"umount --lazy "$0""#).map(drop)
+fn a_pod_purges_its_full_volume(namespace: &Namespace) -> Result<()> {
+    let (claim, values) =
+        (data_claim(0), "replicaCount=1,config.snapCount=4,config.preAllocSize=64");
+    namespace.create_claim(&claim)?;
+    node::run_script(&format!("mount -t tmpfs -o size=32m tmpfs {}", namespace.volume(&claim)?))?;
+    namespace.install(&[values])?;
+    let mut writer = Writer::start(&namespace.service())?;
+    eventually("there are snapshots to purge", || {
+        ensure!(namespace.on_volume(&claim, "ls member/*")?.matches("snapshot.").count() > 8);
+        Ok(())
+    })?;
+    writer.stop()?;
+    namespace.uninstall()?;
+    namespace.on_volume(&claim, "! cat /dev/zero > filler")?;
+    // With another value, the pod has to write its configuration.
+    namespace.install(&[values, "config.tickTime=1000"])?;
+    expect_text(&namespace.logs(0)?, "the volume is full")?;
+    writer.check_pods(namespace)
 }

@@ -15,8 +15,8 @@ const ARCHIVE: &str = "ROOKEEPER_ARCHIVE";
 /// The variable that `engine.sh` sets.
 const IN_ENGINE: &str = "ROOKEEPER_IN_ENGINE";
 
-/// The commit of the first release with an image and a chart.
-const RELEASE: &str = "3c3acd05";
+/// The images of earlier releases, with their commits.
+const RELEASES: [(Image, &str); 2] = [(Image::Released, "3c3acd05"), (Image::Previous, "b3b9f331")];
 
 const DEADLINE: Duration = Duration::from_secs(300);
 
@@ -28,6 +28,8 @@ pub enum Image {
     /// The Dockerfile and the scripts of 0.1.0. It has that release's binary once
     /// `cargo xtask release-check upgrade` has built it, and until then the one under test.
     Released,
+    /// The Dockerfile and the scripts of 0.1.1. Its binary is chosen as for [`Image::Released`].
+    Previous,
 }
 
 impl Image {
@@ -37,18 +39,25 @@ impl Image {
         match self {
             Image::Current => "rookeeper:local",
             Image::Released => "rookeeper:released",
+            Image::Previous => "rookeeper:previous",
         }
+    }
+
+    /// Returns the tag.
+    #[must_use]
+    pub fn tag(self) -> &'static str {
+        self.name().trim_start_matches("rookeeper:")
+    }
+
+    /// Returns the build context, which has `deploy` as that version had it.
+    #[must_use]
+    pub fn context(self) -> PathBuf {
+        contexts().join(self.tag())
     }
 }
 
 fn contexts() -> PathBuf {
     workspace::target().join("podman/contexts")
-}
-
-/// Returns a folder with `deploy` as 0.1.0 had it.
-#[must_use]
-pub fn released_files() -> PathBuf {
-    contexts().join("released")
 }
 
 /// Builds the images, and runs this program again with the engine. Only that second run returns.
@@ -57,6 +66,14 @@ pub fn enter_engine() -> Result<()> {
     if env::var_os(IN_ENGINE).is_some() {
         return Ok(());
     }
+    let (mut engine, _lock) = prepare_engine()?;
+    engine.arg(env::current_exe()?).args(env::args_os().skip(1));
+    std::process::exit(engine.status()?.code().unwrap_or(1))
+}
+
+/// Lays out the contexts. Returns a command that builds the images and runs its further arguments,
+/// and the lock that keeps other runs from changing the contexts.
+pub(super) fn prepare_engine() -> Result<(Command, fs::File)> {
     ensure!(rustix::process::geteuid().is_root(), "the container tests need root");
     let state = workspace::target().join("podman");
     fs::create_dir_all(&state)?;
@@ -64,21 +81,16 @@ pub fn enter_engine() -> Result<()> {
     lock.lock()?;
     lay_out_contexts()?;
     let mut engine = Command::new(workspace::root().join("dev/compat/src/container/engine.sh"));
-    engine.args([state, contexts(), env::current_exe()?]).args(env::args_os().skip(1));
-    std::process::exit(engine.status()?.code().unwrap_or(1))
+    engine.args([state, contexts()]);
+    Ok((engine, lock))
 }
 
 fn lay_out_contexts() -> Result<()> {
-    let (local, released, root) = (contexts().join("local"), released_files(), workspace::root());
+    let (local, root) = (Image::Current.context(), workspace::root());
     if contexts().exists() {
         fs::remove_dir_all(contexts())?;
     }
     run_in(&local, r#"cp -r "$1"/{bin,conf,deploy} ."#, &root)?;
-    run_in(
-        &released,
-        &format!(r#"git -C "$1" archive {RELEASE} bin conf deploy | tar -x"#),
-        &root,
-    )?;
     match env::var_os(ARCHIVE) {
         Some(archive) => {
             let script = r#"cp "$1" target/dist/; tar -xf "$1" --strip-components=1 --wildcards '*/bin/rookeeper'"#;
@@ -86,12 +98,21 @@ fn lay_out_contexts() -> Result<()> {
         }
         None => pack(&local, &workspace::binary())?,
     }
-    let old = workspace::cache().join("releases").join(RELEASE).join("rookeeper");
-    if old.exists() {
-        return pack(&released, &old);
+    for (image, commit) in RELEASES {
+        let script = format!(r#"git -C "$1" archive {commit} bin conf deploy | tar -x"#);
+        run_in(&image.context(), &script, &root)?;
+        let mut binary = workspace::cache().join("releases").join(commit).join("rookeeper");
+        if !binary.exists() {
+            println!(
+                "{} is missing, so {} gets the binary under test",
+                binary.display(),
+                image.name()
+            );
+            binary = local.join("bin/rookeeper");
+        }
+        pack(&image.context(), &binary)?;
     }
-    println!("{} is missing, so the image of 0.1.0 gets the binary under test", old.display());
-    pack(&released, &local.join("bin/rookeeper"))
+    Ok(())
 }
 
 /// Adds an archive like that of `cargo xtask dist`. It is reproducible, so its layers are reused.

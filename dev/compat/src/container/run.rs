@@ -54,8 +54,6 @@ fn name_of(path: &Path) -> String {
 pub struct Spec {
     /// The uid and gid. The default is root, because the image names no user.
     pub user: Option<(u32, u32)>,
-    /// Supplementary groups.
-    pub groups: Vec<u32>,
     /// Variables in addition to the image's.
     pub env: Vec<(String, String)>,
     /// Replaces the image's entry point, and drops its command.
@@ -80,7 +78,6 @@ impl Default for Spec {
     fn default() -> Spec {
         Spec {
             user: None,
-            groups: Vec::new(),
             env: Vec::new(),
             entrypoint: None,
             command: None,
@@ -102,7 +99,6 @@ impl Spec {
             format!("--image-volume={}", if self.anonymous_volumes { "bind" } else { "ignore" }),
         ];
         options.extend(self.user.map(|(uid, gid)| format!("--user={uid}:{gid}")));
-        options.extend(self.groups.iter().map(|gid| format!("--group-add={gid}")));
         options.extend(self.env.iter().map(|(name, value)| format!("--env={name}={value}")));
         options.extend(self.mounts.iter().map(|mount| mount.0.clone()));
         options.extend(self.options.iter().map(|&option| option.into()));
@@ -160,9 +156,14 @@ pub struct Exit {
 impl Exit {
     /// Runs a command to its end.
     pub fn of(command: &mut Command) -> Result<Exit> {
+        Exit::within(command, DEADLINE)
+    }
+
+    /// Runs a command to its end, with a time limit of its own.
+    pub fn within(command: &mut Command, deadline: Duration) -> Result<Exit> {
         let (stdout, stderr) = (tempfile::NamedTempFile::new()?, tempfile::NamedTempFile::new()?);
         command.stdin(Stdio::null()).stdout(stdout.reopen()?).stderr(stderr.reopen()?);
-        let code = exit_code(process::run(command, DEADLINE)?);
+        let code = exit_code(process::run(command, deadline)?);
         Ok(Exit { code, stdout: fs::read_to_string(stdout)?, stderr: fs::read_to_string(stderr)? })
     }
 }
