@@ -45,6 +45,15 @@ groups:
           summary: "The leader of {{ $labels.job }} lacks {{ $value }} of its voters."
           description: "The ensemble tolerates fewer failures. `rookeeper status` names the member."
 
+      - alert: RookeeperFollowerWithoutVote
+        expr: synced_non_voting_followers{job=~"rookeeper.*"} > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} followers that are not members."
+          description: "They serve clients, but protect against no failure. `rookeeper status` names them; add or stop them."
+
       - alert: RookeeperFrequentElections
         expr: increase(election_time_count{job=~"rookeeper.*"}[15m]) > 4
         labels:

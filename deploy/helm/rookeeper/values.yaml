@@ -3,6 +3,9 @@
 # The number of voters. Change it with `helm upgrade`, never with `kubectl scale`.
 replicaCount: 3
 
+# Lets an upgrade restart the pods while one of them is down. That can cost the quorum.
+allowDegradedUpgrade: false
+
 image:
   repository: ghcr.io/rookeeper/rookeeper
   # The default is the chart's appVersion.
@@ -14,7 +17,8 @@ image:
 fullnameOverride: ""
 clusterDomain: cluster.local
 
-# How long the cluster's DNS may cache a pod's old address. A new pod is not ready before then.
+# How long the cluster's DNS may cache a pod's old address. A new pod is not ready before then,
+# unless every other voter has reached it.
 dnsCacheSeconds: 30
 
 # Keys of zoo.cfg. The chart refuses those that it sets itself.
@@ -52,6 +56,12 @@ persistence:
   size: 8Gi
   # The default is the cluster's default class.
   storageClass: ""
+  # A second volume for the transaction logs.
+  dataLog:
+    enabled: false
+    size: 8Gi
+    # The default is the class above.
+    storageClass: ""
 
 # The server refuses writes that grow the tree at 80% of the memory limit.
 resources:
@@ -70,6 +80,19 @@ antiAffinity: preferred
 nodeAffinity: {}
 topologySpreadConstraints: []
 podAnnotations: {}
+
+# Containers of the servers' pods. They can mount the volumes `data` and `datalog`, and extraVolumes.
+initContainers: []
+sidecars: []
+
+# Each probe also takes initialDelaySeconds.
+startupProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 60}
+livenessProbe: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+readinessProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 5}
+terminationGracePeriodSeconds: 30
+
+# Labels of all objects and pods, except the volume claims.
+commonLabels: {}
 
 podDisruptionBudget:
   enabled: true

@@ -6,7 +6,7 @@
 //!   answer may have the data. Any other empty server has no vote until it has the leader's snapshot.
 //! - No server starts beside a pod that is seen to serve another ensemble, or on files that name
 //!   the pods of another release.
-//! - A pod never changes the membership; only the chart's jobs do.
+//! - A start never changes the membership.
 
 mod membership;
 mod report;
@@ -31,6 +31,10 @@ pub(crate) struct Release {
 impl Release {
     pub(crate) fn host(&self, id: u8) -> String {
         format!("{}-{}.{}", self.name, id - 1, self.domain)
+    }
+
+    pub(crate) fn hosts(&self) -> Vec<String> {
+        (1..=self.count).map(|id| self.host(id)).collect()
     }
 
     /// The line has no client port, so that a change of the TLS settings needs no reconfiguration.

@@ -22,6 +22,10 @@ pub(crate) struct Report {
     pub is_leader: bool,
     /// True if its server is part of a quorum.
     pub is_serving: bool,
+    /// True while it may be adding its server to the voters.
+    pub is_asking: bool,
+    /// A hash of its pod template.
+    pub revision: Option<String>,
     /// Why the pod stays out of the Service.
     pub problem: Option<String>,
 }
@@ -36,6 +40,8 @@ impl Report {
             self.founders.map(|it| format!("dataDir={EMPTY_PREFIX}{host}/{it}/version-2\n")),
         );
         text.extend(self.membership.as_ref().map(|it| format!("members={it}\n")));
+        text.extend(self.is_asking.then_some("asking=true\n"));
+        text.extend(self.revision.as_ref().map(|it| format!("revision={it}\n")));
         text.extend(self.problem.as_ref().map(|it| format!("problem={it}\n")));
         text.extend(self.identity.as_ref().map(Identity::to_string));
         text
@@ -53,6 +59,8 @@ impl Report {
             membership: lines.get("members").and_then(Membership::parse),
             is_leader: lines.get("leader") == Some("true"),
             is_serving: lines.get("serving") == Some("true"),
+            is_asking: lines.get("asking") == Some("true"),
+            revision: lines.get("revision").map(String::from),
             problem: lines.get("problem").map(String::from),
         })
     }

@@ -41,6 +41,7 @@ fn reports_are_understood_by_both_releases() {
     );
     let (identity, problem) = (identity(7, "1,2"), Some("a=b; c".into()));
     let full = Report { identity, problem, is_serving: true, is_clone: true, ..report };
+    let full = Report { is_asking: true, revision: Some("a1".into()), ..full };
     assert_eq!(Report::parse(&full.render()), Some(full));
 }
 

@@ -3,3 +3,4 @@
 pub(crate) mod archives;
 pub(crate) mod readiness;
 pub(crate) mod scaling;
+pub(crate) mod votes;

@@ -3,8 +3,19 @@
 //! A rolling restart stops the next member once this one is ready, and the others must then find
 //! this one by its name. So a new address counts only once DNS has shown it, and the caches that
 //! other pods use have expired. After that, the probe does not depend on DNS.
+//!
+//! The wait ends early once every other voter has reached the pod by its name. When all pods were
+//! replaced, it would otherwise keep the clients out while their sessions expire.
 
 use std::net::IpAddr;
+
+use crate::founding::server_ids;
+
+/// True if the pod of each other server in `lines` has reached that of server `id`.
+pub(crate) fn is_reached_by_all(id: u8, lines: &str, has_reached: impl Fn(u8) -> bool) -> bool {
+    let is_done = |other| u8::try_from(other).is_ok_and(|other| other == id || has_reached(other));
+    !lines.is_empty() && server_ids(lines).into_iter().all(is_done)
+}
 
 /// Returns the seconds for which a cache may still have an older address, once that is known.
 /// `look_up` returns lines that begin with the addresses in DNS.
@@ -26,6 +37,14 @@ pub(crate) fn find_delay(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_all_other_voters_together_end_the_wait() {
+        let lines = "server.1=a\nserver.2=b\nserver.3=c\n";
+        assert!(is_reached_by_all(2, lines, |id| id != 2));
+        assert!(!is_reached_by_all(2, lines, |id| id != 3));
+        assert!(!is_reached_by_all(2, "", |_| true));
+    }
 
     #[test]
     fn the_delay_begins_once_dns_shows_an_address_of_the_pod() {

@@ -1,7 +1,7 @@
 //! Makes servers 1 to `count` the voters. `rookeeper cluster` refuses a change that would lose the
 //! quorum, and each step can be repeated.
 
-use crate::founding::{lists, server_ids};
+use crate::founding::{Release, Report, lists, server_ids};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Phase {
@@ -17,9 +17,32 @@ pub(crate) enum Change {
     Add(u8),
 }
 
-/// False if the job need not ask the ensemble. An upgrade that repairs one must not need a quorum.
-pub(crate) fn has_work(phase: Phase, installed: u8, count: u8) -> bool {
-    phase == Phase::After || count < installed
+/// What the pods' reports say about an upgrade.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Rollout {
+    /// All pods serve, or the upgrade restarts none that does.
+    Safe,
+    /// No pod is known to serve, so there may be nothing to lose.
+    Unknown,
+    /// It restarts a pod that serves, while this server's does not.
+    Lacks(u8),
+}
+
+/// Judges an upgrade to the pod template with the hash `revision`. Kubernetes does not wait for a
+/// pod that is down before it restarts the others.
+pub(crate) fn judge_rollout(pods: &Release, revision: &str, reports: &[Report]) -> Rollout {
+    let serving = Vec::from_iter(pods.identify(reports).filter(|(_, it)| it.is_serving));
+    let restarts = serving.iter().any(|(_, it)| it.revision.as_deref() != Some(revision));
+    match (1..=pods.count).find(|id| serving.iter().all(|(other, _)| other != id)) {
+        _ if serving.is_empty() => Rollout::Unknown,
+        Some(id) if restarts => Rollout::Lacks(id),
+        _ => Rollout::Safe,
+    }
+}
+
+/// True if the server lines have more than servers 1 to `count`.
+pub(crate) fn has_surplus(count: u8, lines: &str) -> bool {
+    server_ids(lines).last().is_some_and(|id| *id > u64::from(count))
 }
 
 /// Tries the changes that the server lines lack, and returns true if there was none. `apply`
@@ -49,9 +72,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_scale_down_needs_a_quorum_before_an_upgrade() {
-        assert_eq!([1, 3, 5].map(|count| has_work(Before, 3, count)), [true, false, false]);
-        assert!(has_work(After, 3, 3));
+    fn no_serving_pod_is_restarted_while_another_is_down() {
+        let pods =
+            Release { name: "zk".into(), domain: "svc".into(), count: 3, adopts_clones: false };
+        // Each letter is the revision of a pod that serves.
+        for (revisions, expected) in [
+            ("ooo", Rollout::Safe),
+            ("-oo", Rollout::Lacks(1)),
+            ("on-", Rollout::Lacks(3)),
+            ("nn-", Rollout::Safe),
+            ("---", Rollout::Unknown),
+        ] {
+            let report = |(id, revision): (u8, char)| Report {
+                host: pods.host(id),
+                is_serving: revision != '-',
+                revision: Some(revision.into()),
+                ..Report::default()
+            };
+            let reports = Vec::from_iter((1..).zip(revisions.chars()).map(report));
+            assert_eq!(judge_rollout(&pods, "n", &reports), expected, "{revisions}");
+        }
     }
 
     #[test]

@@ -54,6 +54,11 @@
   {{- /* Helm prints a large number with an exponent, and JSON does not. */}}
   {{- $_ := set $config $key (ternary $value (toJson $value) (kindIs "string" $value)) }}
 {{- end }}
+{{- /* No certificate has a new pod's address, and its PTR name is late. A user's choice stays. */}}
+{{- $choices := list (keys $config) .Values.extraEnv | toJson }}
+{{- if and $tls.quorum.secretName (not (regexMatch "quorum\\.(clientH|h)ostnameVerification|fips-mode" $choices)) }}
+  {{- $_ := set $config "ssl.quorum.clientHostnameVerification" "false" }}
+{{- end }}
 {{- /* The liveness probe needs ruok. */}}
 {{- $words := get $config "4lw.commands.whitelist" }}
 {{- $_ := set $config "4lw.commands.whitelist" (list "ruok" $words | compact | join ",") }}

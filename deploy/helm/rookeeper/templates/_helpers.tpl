@@ -44,6 +44,26 @@ app.kubernetes.io/component: server
 app.kubernetes.io/version: {{ .Chart.AppVersion | replace "+" "_" | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- range $key, $value := .Values.commonLabels }}
+{{- if regexMatch `^(app\.kubernetes\.io/(name|instance|component|version|managed-by)|helm\.sh/chart|rookeeper/ensemble)$` $key }}
+{{- fail (printf "commonLabels cannot set %s, because the chart sets it" $key) }}
+{{- end }}
+{{ quote $key }}: {{ quote $value }}
+{{- end }}
+{{- end }}
+
+{{/* The user's labels of every pod. */}}
+{{- define "rookeeper.podLabels" -}}
+{{- with mergeOverwrite (dict) (.Values.commonLabels | default dict) (.Values.podLabels | default dict) }}
+{{- toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* The address of each pod, with this port. */}}
+{{- define "rookeeper.connectString" -}}
+{{- range $ordinal := until (int .root.Values.replicaCount) -}}
+{{ if $ordinal }},{{ end }}{{ include "rookeeper.name" $.root }}-{{ $ordinal }}.{{ include "rookeeper.domain" $.root }}:{{ $.port }}
+{{- end -}}
 {{- end }}
 
 {{- define "rookeeper.clientPorts" -}}

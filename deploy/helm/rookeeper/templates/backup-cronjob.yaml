@@ -22,9 +22,7 @@ spec:
           labels:
             {{- include "rookeeper.ensembleLabels" . | nindent 12 }}
             app.kubernetes.io/component: backup
-            {{- with .Values.podLabels }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+            {{- include "rookeeper.podLabels" . | nindent 12 }}
           {{- with .Values.jobPodAnnotations }}
           annotations: {{- toYaml . | nindent 12 }}
           {{- end }}

@@ -22,6 +22,8 @@ fn invalid_values_are_refused() -> Result<()> {
         ("metrics.dashboard.enabled=true", "needs metrics.enabled"),
         ("scaling.before.emptyVolumes={a}", "not in extraVolumes"),
         ("global.imagePullSecrets=a", "imagePullSecrets"),
+        ("commonLabels.rookeeper/ensemble=a", "commonLabels cannot set"),
+        ("readinessProbe.period=1", "period"),
     ] {
         let error = Manifest::render(&[value]).err().map(|it| it.to_string()).unwrap_or_default();
         ensure!(error.contains(cause), "{value}: {error}");
@@ -165,6 +167,61 @@ fn values_for_openshift_and_meshes_reach_every_pod() -> Result<()> {
     for context in pods.iter().map(|pod| &pod["spec"]["securityContext"]) {
         ensure!(["runAsUser", "runAsGroup", "fsGroup"].iter().all(|it| context[*it].is_badvalue()));
         ensure!(context["runAsNonRoot"].as_bool() == Some(true));
+    }
+    Ok(())
+}
+
+/// The value of a variable in the first container of a pod's `spec`.
+fn variable<'a>(pod: &'a Yaml, name: &str) -> &'a str {
+    let found = items(&pod["containers"][0]["env"]).iter().find(|it| text(&it["name"]) == name);
+    found.map_or("", |it| text(&it["value"]))
+}
+
+#[test]
+fn the_revision_changes_exactly_with_the_pod_template() -> Result<()> {
+    let base = Manifest::render(&[])?;
+    let old = &base.servers()?["template"];
+    for (value, restarts) in [
+        ("replicaCount=5", false),
+        ("clientLimits=a deny", false),
+        ("image.tag=other", true),
+        ("terminationGracePeriodSeconds=0", true),
+    ] {
+        let manifest = Manifest::render(&[value])?;
+        let new = &manifest.servers()?["template"];
+        let announced = variable(manifest.hook("pre-upgrade")?, "CHART_NEW_REVISION");
+        ensure!(announced == variable(&new["spec"], "CHART_REVISION"), "{value}");
+        ensure!((announced != variable(&old["spec"], "CHART_REVISION")) == restarts, "{value}");
+        ensure!((new != old) == restarts, "{value}");
+    }
+    Ok(())
+}
+
+#[test]
+fn common_labels_reach_every_object_and_pod_but_no_claim() -> Result<()> {
+    let manifest =
+        Manifest::render(&["commonLabels.team=a,backup.enabled=true,backup.claimName=b"])?;
+    let has_label = |object: &Yaml| text(&object["metadata"]["labels"]["team"]) == "a";
+    for kind in ["StatefulSet", "Job", "Pod", "CronJob", "Service", "ConfigMap", "Secret"] {
+        ensure!(manifest.first(kind).is_ok() && manifest.all(kind).all(has_label), "{kind}");
+    }
+    ensure!(has_label(&manifest.servers()?["template"]));
+    ensure!(has_label(&manifest.first("Job")?["spec"]["template"]));
+    // Kubernetes refuses a change of these.
+    ensure!(!has_label(&manifest.servers()?["volumeClaimTemplates"][0]));
+    Ok(())
+}
+
+#[test]
+fn a_name_check_that_the_user_has_chosen_stays() -> Result<()> {
+    for (value, is_relaxed) in [
+        ("replicaCount=3", true),
+        ("config.ssl\\.quorum\\.hostnameVerification=true", false),
+        ("extraEnv[0].name=JVMFLAGS,extraEnv[0].value=-Dzookeeper.fips-mode=false", false),
+    ] {
+        let manifest = Manifest::render(&["tls.quorum.secretName=quorum", value])?;
+        let config = variable(&manifest.servers()?["template"]["spec"], "CHART_CONFIG");
+        ensure!(config.contains("clientHostnameVerification=false") == is_relaxed, "{value}");
     }
     Ok(())
 }

@@ -13,7 +13,7 @@ const TLS_PORT: &str = "2281";
 
 /// Returns `rookeeper`, set up to connect to any pod of the release.
 pub(super) fn command(system: &System<'_>, release: &Release) -> Result<Command> {
-    command_on(system, (1..=release.count).map(|id| release.host(id)))
+    command_on(system, release.hosts())
 }
 
 pub(super) fn command_on(
@@ -35,8 +35,19 @@ pub(super) fn command_on(
 
 /// Reads the committed configuration after a sync. Fails without a quorum.
 pub(super) fn read_members(system: &System<'_>, release: &Release) -> Result<Members> {
+    read_members_from(system, release, &release.hosts())
+}
+
+pub(super) fn read_members_from(
+    system: &System<'_>,
+    release: &Release,
+    hosts: &[String],
+) -> Result<Members> {
     let ask = |arguments: [&str; 2], input| {
-        at("cannot read the members", capture(command(system, release)?.args(arguments), input))
+        at(
+            "cannot read the members",
+            capture(command_on(system, hosts.to_vec())?.args(arguments), input),
+        )
     };
     // Unlike the shell, `stat` fails at once if no server accepts it.
     ask(["stat", "/zookeeper/config"], "")?;
@@ -51,7 +62,7 @@ pub(super) fn read_members(system: &System<'_>, release: &Release) -> Result<Mem
     }
 }
 
-fn capture(command: &mut Command, input: &str) -> io::Result<String> {
+pub(super) fn capture(command: &mut Command, input: &str) -> io::Result<String> {
     let (reader, mut writer) = io::pipe()?;
     writer.write_all(input.as_bytes())?;
     drop(writer);

@@ -1,17 +1,18 @@
-//! The port on which a pod reports its state, and the process that runs beside the server.
+//! The port on which a pod reports its state, and learns which other pods reach it.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::process::ExitCode;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
-use std::{iter, thread};
+use std::{fs, iter, thread};
 
-use super::{pod, volume};
+use sha2::{Digest, Sha256};
+
+use super::{pod, volume, votes};
 use crate::Result;
-use crate::founding::{Release, Report, find_conflict};
+use crate::founding::{Release, Report};
 use crate::run::health::request;
-use crate::run::log;
+use crate::run::variable;
 
 const PORT: u16 = 2182;
 
@@ -20,29 +21,60 @@ const ROUND_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time for a request to arrive, and for the local server's reply.
 const LOCAL_TIMEOUT: Duration = Duration::from_secs(1);
 const BACKOFF: Duration = Duration::from_millis(100);
-const WATCH_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Returns the reports that arrive in time.
-pub(super) fn ask_all(release: &Release) -> Vec<Report> {
+/// Returns the reports that arrive in time. A pod names its server as `from`.
+pub(super) fn ask_all(release: &Release, from: Option<u8>) -> Vec<Report> {
     let (sender, replies) = mpsc::sync_channel(release.count.into());
     for (id, sender) in (1..=release.count).zip(iter::repeat(sender)) {
         let address = format!("{}:{PORT}", release.host(id));
+        let host = fingerprint(&release.host(id));
+        let word = from.map_or("conf".into(), |from| format!("conf {from} {host}"));
         // A lookup cannot be canceled, so its thread ends with the resolver's own timeout.
-        thread::spawn(move || sender.send(request("conf", &address, ROUND_TIMEOUT)));
+        thread::spawn(move || sender.send(request(&word, &address, ROUND_TIMEOUT)));
     }
     let deadline = Instant::now() + ROUND_TIMEOUT;
     let next = || replies.recv_timeout(deadline.saturating_duration_since(Instant::now())).ok();
     iter::from_fn(next).filter_map(|reply| Report::parse(&reply?)).collect()
 }
 
-fn own_report(has_server: bool) -> Result<Report> {
+/// Stands for a host name, since older pods read only 64 bytes of a request.
+fn fingerprint(host: &str) -> String {
+    Sha256::digest(host).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// A file that is written whenever that server's pod reaches this pod's present address.
+fn reached_path(from: u8) -> String {
+    format!("/tmp/reached-{}-by-{from}", variable("POD_IPS").unwrap_or_default())
+}
+
+/// How long ago the pod of this server last reached this pod by its name.
+pub(super) fn last_reached_by(from: u8) -> Option<Duration> {
+    let time = fs::metadata(reached_path(from)).and_then(|it| it.modified()).ok()?;
+    Some(time.elapsed().unwrap_or_default())
+}
+
+/// An outdated DNS record can bring a request that is meant for another pod.
+fn record_sender(request: &[u8], own_host: &str) -> Option<()> {
+    let (from, to) = str::from_utf8(request).ok()?.strip_prefix("conf ")?.split_once(' ')?;
+    let from = from.parse().ok().filter(|_| to == fingerprint(own_host))?;
+    fs::write(reached_path(from), "\n").ok()
+}
+
+pub(super) fn own_report(has_server: bool) -> Result<Report> {
     let status = has_server.then(|| request("srvr", "127.0.0.1:2181", LOCAL_TIMEOUT)).flatten();
     let is_leader = status.as_ref().is_some_and(|it| it.contains("\nMode: leader"));
     let is_serving =
         status.is_some_and(|it| it.contains("\nMode: ") && !it.contains("Mode: read-only"));
     // The volume is read last, so that it has the identity of the ensemble that is served.
     let report = volume::read()?.report(&pod::release()?, pod::server_id()?, has_server);
-    Ok(Report { is_serving, is_leader, problem: pod::read(pod::PROBLEM).ok(), ..report })
+    Ok(Report {
+        is_serving,
+        is_leader,
+        is_asking: votes::is_asking(),
+        revision: variable("CHART_REVISION"),
+        problem: pod::read(pod::PROBLEM).ok(),
+        ..report
+    })
 }
 
 /// Answers on a thread, until this process ends or executes the server.
@@ -67,23 +99,9 @@ pub(super) fn serve(has_server: bool) {
 fn answer(mut stream: TcpStream, has_server: bool) -> Option<()> {
     stream.set_read_timeout(Some(LOCAL_TIMEOUT)).ok()?;
     stream.set_write_timeout(Some(LOCAL_TIMEOUT)).ok()?;
-    stream.read(&mut [0; 64]).ok().filter(|count| *count > 0)?;
-    stream.write_all(own_report(has_server).ok()?.render().as_bytes()).ok()
-}
-
-/// Renews the key stores, and takes the pod out of the Service while another one serves a different
-/// ensemble. Pods that start together may not have seen each other.
-pub(super) fn watch() -> Result<ExitCode> {
-    serve(true);
-    let compare = || {
-        let (release, id, own) = (pod::release()?, pod::server_id()?, own_report(true)?);
-        let reports = if own.is_serving { ask_all(&release) } else { Vec::new() };
-        pod::set_problem(find_conflict(&release, id, &own, &reports).as_deref())
-    };
-    loop {
-        thread::sleep(WATCH_INTERVAL);
-        for error in [pod::write_key_stores(), compare()].into_iter().filter_map(Result::err) {
-            log(&format!("warning: {error}"));
-        }
-    }
+    let mut request = [0; 64];
+    let count = stream.read(&mut request).ok().filter(|count| *count > 0)?;
+    let report = own_report(has_server).ok()?;
+    record_sender(&request[..count], &report.host);
+    stream.write_all(report.render().as_bytes()).ok()
 }

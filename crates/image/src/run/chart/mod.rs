@@ -8,6 +8,8 @@ mod probes;
 mod scale;
 mod start;
 mod volume;
+mod votes;
+mod watch;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -34,8 +36,9 @@ fn dispatch(system: &System<'_>, words: &[OsString]) -> Result<ExitCode> {
     let text = lossy(words);
     let (name, arguments) = text.split_first().ok_or(USAGE)?;
     match (name.as_str(), arguments) {
-        ("start", restore_options) => start::run(system, restore_options),
-        ("watch", []) => beacon::watch(),
+        // An image that cannot keep its logs on a second volume refuses the second name.
+        ("start" | "start-with-log-volume", restore_options) => start::run(system, restore_options),
+        ("watch", []) => watch::run(system),
         // The scale job of earlier charts calls this.
         ("check", []) => scale::check_pods().map(|()| ExitCode::SUCCESS),
         ("live", []) => Ok(probes::live(system)),

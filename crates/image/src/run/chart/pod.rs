@@ -14,6 +14,12 @@ pub(super) const PROBLEM: &str = "/tmp/problem";
 /// While this file exists, the liveness probe passes without a server.
 pub(super) const PREPARING: &str = "/tmp/preparing";
 
+/// The value `clientLimits`, which is read-only.
+pub(super) const CHART_LIMITS: &str = "/chart/limits.conf";
+
+/// The server's copy of it, which `rookeeper limits` can change.
+pub(super) const LIMITS: &str = "/tmp/limits.conf";
+
 pub(super) fn require(name: &str) -> Result<String> {
     variable(name).ok_or_else(|| format!("{name} is not set"))
 }
@@ -78,4 +84,17 @@ pub(super) fn write_key_stores() -> Result {
         }
     }
     Ok(())
+}
+
+/// Replaces the server's limits with the chart's, if those have changed since the last call.
+pub(super) fn copy_limits() -> Result {
+    const COPIED: &str = "/tmp/limits.copied";
+    // Older charts have no limits.
+    let Some(text) = super::volume::read_optional(CHART_LIMITS)? else { return Ok(()) };
+    if read(COPIED).is_ok_and(|copied| copied == text) {
+        return Ok(());
+    }
+    let write =
+        |path: &str| at(path, platform::file::replace(path.as_ref(), 0o644, text.as_bytes()));
+    write(LIMITS).and_then(|()| write(COPIED))
 }

@@ -6,12 +6,13 @@ use std::process::{Command, ExitCode};
 use jiff::Timestamp;
 
 use super::pod::{self, at};
+use super::{beacon, volume};
 use crate::Result;
 use crate::host::Host;
 use crate::run::exec;
 use crate::run::health::output_of;
 use crate::run::system::System;
-use crate::tasks::readiness::find_delay;
+use crate::tasks::readiness::{find_delay, is_reached_by_all};
 
 /// Passes without a quorum, and while the pod waits for others: a restart helps in neither case.
 pub(super) fn live(system: &System<'_>) -> ExitCode {
@@ -33,11 +34,18 @@ pub(super) fn ready(system: &System<'_>, cache_seconds: u32) -> Result<ExitCode>
 fn find_dns_expiry_us(now_us: i64, cache_seconds: u32) -> Result<i64> {
     let addresses = pod::require("POD_IPS")?;
     let path = format!("/tmp/dns-expiry-{addresses}");
-    if let Some(stored) = pod::read(&path).ok().and_then(|it| it.trim().parse().ok()) {
+    let (id, stored) = (pod::server_id()?, pod::read(&path).ok());
+    let stored = stored.and_then(|it| it.trim().parse::<i64>().ok());
+    let has_reached = |other| beacon::last_reached_by(other).is_some();
+    if stored.is_none_or(|it| now_us < it)
+        && is_reached_by_all(id, &volume::read()?.lines, has_reached)
+    {
+        return at(&path, fs::write(&path, "0\n")).map(|()| 0);
+    } else if let Some(stored) = stored {
         return Ok(stored);
     }
     let release = pod::release()?;
-    let host = release.host(pod::server_id()?);
+    let host = release.host(id);
     // The final dot bypasses the line that the kubelet writes to /etc/hosts.
     let words = ["3", "getent", "ahosts", &format!("{host}.")];
     let look_up = || output_of(Command::new("timeout").args(words));

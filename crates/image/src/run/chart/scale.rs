@@ -3,28 +3,53 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use super::{admin, beacon, pod};
+use super::{admin, beacon, pod, volume, votes};
 use crate::Result;
 use crate::founding::{Release, find_conflict};
 use crate::run::system::System;
-use crate::run::{log, log_failure, poll};
-use crate::tasks::scaling::{Change, Phase, has_work, reconcile};
+use crate::run::{log, log_failure, poll, variable};
+use crate::tasks::scaling::{Change, Phase, Rollout, has_surplus, judge_rollout, reconcile};
 
 const BACKOFF: Duration = Duration::from_secs(1);
 
+/// The time for the pods to answer. A network policy can take a while to admit a new pod.
+const ROLLOUT_CHECK_SECONDS: u32 = 15;
+
+/// The value `clientLimits` that is being installed.
+const NEW_LIMITS: &str = "/release/limits.conf";
+
 pub(super) fn run(system: &System<'_>, phase: Phase, count: u8, seconds: u32) -> Result<ExitCode> {
     // Before an upgrade, this still has the old count.
-    let installed = pod::release()?;
+    let installed = pod::release()?.count;
     if count == 0 {
         return Err("an ensemble needs at least one member".into());
-    } else if !has_work(phase, installed.count, count) {
-        log("no member has to leave");
-        return Ok(ExitCode::SUCCESS);
+    } else if let Some(text) = volume::read_optional(NEW_LIMITS)? {
+        config::limits_file::parse(text.as_bytes()).map_err(|it| format!("clientLimits: {it}"))?;
     }
-    let pods = Release { count: installed.count.max(count), ..installed };
+    if let Some(revision) = variable("CHART_NEW_REVISION") {
+        check_rollout(&Release { count: installed.min(count), ..pod::release()? }, &revision)?;
+    }
+    let pods = Release { count: installed.max(count), ..pod::release()? };
+    let record_shrink = |target| votes::update_shrinks(system, &pods.hosts(), target, |_| true);
+    if phase == Phase::Before && count >= installed {
+        // An upgrade that repairs an ensemble must not need a quorum. In a server's pod, the
+        // installed count can be outdated, so the members are read if there is one.
+        let is_up = beacon::ask_all(&pods, None).iter().any(|it| it.is_serving);
+        let members = is_up.then(|| log_failure(admin::read_members(system, &pods))).flatten();
+        if members.as_ref().is_none_or(|it| !has_surplus(count, &it.lines)) {
+            members.and_then(|_| log_failure(record_shrink(None)));
+            log("no member has to leave");
+            return Ok(ExitCode::SUCCESS);
+        }
+    }
+    let shrink = (phase == Phase::Before || count < installed).then_some(count);
     let attempt = || {
         if phase == Phase::After {
             check_pods()?;
+        }
+        record_shrink(shrink)?;
+        if shrink.is_some() && beacon::ask_all(&pods, None).iter().any(|it| it.is_asking) {
+            return Err("a pod is asking for its vote; waiting".into());
         }
         let lines = admin::read_members(system, &pods)?.lines;
         Ok(reconcile(phase, count, &lines, |it| log_failure(apply(system, &pods, it)).is_some()))
@@ -36,7 +61,27 @@ pub(super) fn run(system: &System<'_>, phase: Phase, count: u8, seconds: u32) ->
     Ok(ExitCode::SUCCESS)
 }
 
-fn apply(system: &System<'_>, pods: &Release, change: Change) -> Result {
+fn check_rollout(pods: &Release, revision: &str) -> Result {
+    let mut rollout = Rollout::Unknown;
+    poll(ROLLOUT_CHECK_SECONDS, BACKOFF, || {
+        rollout = judge_rollout(pods, revision, &beacon::ask_all(pods, None));
+        rollout == Rollout::Safe
+    });
+    match rollout {
+        Rollout::Safe => {}
+        Rollout::Unknown => log("no pod reports that it serves; the upgrade goes on"),
+        Rollout::Lacks(id) => {
+            return Err(format!(
+                "{} does not serve, so restarting the other pods could cost the quorum; bring it \
+                 back first, or upgrade with allowDegradedUpgrade=true",
+                pods.host(id)
+            ));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn apply(system: &System<'_>, pods: &Release, change: Change) -> Result {
     let (verb, operand) = match change {
         Change::Remove(id) => ("remove", id.to_string()),
         Change::Add(id) => ("add", pods.line(id)),
@@ -48,7 +93,7 @@ fn apply(system: &System<'_>, pods: &Release, change: Change) -> Result {
 /// Fails if a pod reports a problem, or two pods serve different ensembles.
 pub(super) fn check_pods() -> Result {
     let release = pod::release()?;
-    let reports = beacon::ask_all(&release);
+    let reports = beacon::ask_all(&release, None);
     let problem = release.identify(&reports).find_map(|(id, it)| {
         let conflict = || find_conflict(&release, id, it, &reports);
         it.problem.clone().or_else(|| conflict().filter(|_| it.is_serving))

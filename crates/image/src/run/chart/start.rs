@@ -39,13 +39,16 @@ pub(super) fn run(system: &System<'_>, restore_options: &[String]) -> Result<Exi
         }
     };
     let digest = DigestScheme::default().identity(&pod::super_user()?);
-    let config = format!(
-        "{}\ndataDir={MEMBER}\nDigestAuthenticationProvider.superDigest={digest}\n{membership}",
-        pod::require("CHART_CONFIG")?
+    let mut config = pod::require("CHART_CONFIG")?.replace(pod::CHART_LIMITS, pod::LIMITS);
+    config.extend(volume::log_dir().map(|dir| format!("\ndataLogDir={dir}")));
+    config += &format!(
+        "\ndataDir={MEMBER}\nDigestAuthenticationProvider.superDigest={digest}\n{membership}"
     );
+    volume::set_old_logs_aside()?;
     write_or_purge(system, &format!("{MEMBER}/myid"), &format!("{id}\n"))?;
     write_or_purge(system, CONFIG, &config)?;
     pod::write_key_stores()?;
+    pod::copy_limits()?;
     at("chart.sh", system.program("chart.sh").arg("watch").spawn())?;
     at(PREPARING, fs::remove_file(PREPARING))?;
     Ok(exec(system.program("rookeeper").args(["server", CONFIG])))
@@ -57,7 +60,7 @@ fn select_membership(system: &System<'_>, id: u8) -> Result<Option<String>> {
     let read_members = || log_failure(admin::read_members(system, &release));
     let decision = match pod::read(STOPPED) {
         Ok(reason) => Decision::Hold(reason),
-        Err(_) => decide(&release, id, &volume, &beacon::ask_all(&release), read_members),
+        Err(_) => decide(&release, id, &volume, &beacon::ask_all(&release, None), read_members),
     };
     pod::set_problem(match &decision {
         Decision::Hold(reason) | Decision::Stop(reason) => Some(reason),
@@ -136,7 +139,8 @@ fn write_or_purge(system: &System<'_>, path: &str, text: &str) -> Result {
     }
     log("the volume is full; purging old snapshots and logs");
     let count = number("autopurge.snapRetainCount").max(3).to_string();
-    succeed(system.program("rookeeper").args(["purge", MEMBER, "-n", &count]))?;
+    let logs = volume::log_dir().unwrap_or_else(|| MEMBER.into());
+    succeed(system.program("rookeeper").args(["purge", &logs, MEMBER, "-n", &count]))?;
     at(path, volume::write(path, text))
 }
 
@@ -164,6 +168,9 @@ fn restore_to_new(system: &System<'_>, source: &str, options: &[String]) -> Resu
     if Path::new(source).is_dir() {
         let mut backup = system.program("rookeeper");
         backup.args(["backup", "--full-speed", "--data-dir", source, "-"]).stdout(Stdio::piped());
+        if let Some(logs) = volume::log_dir().filter(|_| source == MEMBER) {
+            backup.args(["--data-log-dir", &logs]);
+        }
         let mut backup = at(source, backup.spawn())?;
         succeed(restore.arg("-").stdin(backup.stdout.take().ok_or("the backup has no output")?))?;
         drop(restore);

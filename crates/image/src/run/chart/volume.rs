@@ -9,6 +9,7 @@ use storage::{Layout, RealDisk};
 
 use super::pod::{self, at};
 use crate::founding::{Source, Volume};
+use crate::run::variable;
 use crate::zoo_cfg::ZooCfg;
 use crate::{Result, parent};
 
@@ -80,6 +81,23 @@ pub(super) fn remove_dir(dir: &str) -> Result {
 pub(super) fn set_aside() -> Result {
     remove_dir(STALE)?;
     at(MEMBER, rename(MEMBER, STALE))
+}
+
+/// The `dataLogDir`, if the logs have a volume of their own.
+pub(super) fn log_dir() -> Option<String> {
+    variable("CHART_LOG_DIR")
+}
+
+/// Moves logs away that belong to an earlier data directory. No server has run on one that has no
+/// `zoo.cfg` yet.
+pub(super) fn set_old_logs_aside() -> Result {
+    let Some(dir) = log_dir() else { return Ok(()) };
+    if read_optional(CONFIG)?.is_some() || if_exists(&dir, fs::metadata(&dir))?.is_none() {
+        return Ok(());
+    }
+    let stale = format!("{}/stale", parent(&dir));
+    remove_dir(&stale)?;
+    at(&dir, rename(&dir, &stale))
 }
 
 /// Makes [`NEW`] the data directory of a founder.

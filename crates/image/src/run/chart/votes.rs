@@ -1,0 +1,97 @@
+//! A pod's request for its vote, and the znode that keeps it from asking during a shrink.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use std::{fs, thread};
+
+use super::admin::{self, capture, command_on};
+use super::pod::{self, at};
+use super::{beacon, scale};
+use crate::Result;
+use crate::founding::{Release, lists};
+use crate::run::log;
+use crate::run::system::System;
+use crate::tasks::scaling::Change;
+use crate::tasks::votes::{SHRINK_PREFIX, find_exclusion, parse_shrinks};
+
+/// Exists once this pod has been a member, or has seen that a shrink excludes it. The znode of that
+/// shrink can go before this pod has the new `replicaCount`.
+const HAS_FINISHED: &str = "/tmp/vote-settled";
+
+const BACKOFF: Duration = Duration::from_secs(2);
+
+/// Set before the pod looks for a shrink. A shrink that begins later waits until it is cleared.
+static IS_ASKING: AtomicBool = AtomicBool::new(false);
+
+pub(super) fn is_asking() -> bool {
+    IS_ASKING.load(Ordering::SeqCst)
+}
+
+fn read_shrinks(system: &System<'_>, hosts: &[String]) -> Result<BTreeSet<u8>> {
+    let children = capture(command_on(system, hosts.to_vec())?.args(["ls", "/zookeeper"]), "");
+    Ok(parse_shrinks(&at("cannot list /zookeeper", children)?))
+}
+
+/// Records the target of a shrink that `begins`, and removes the others that are over.
+pub(super) fn update_shrinks(
+    system: &System<'_>,
+    hosts: &[String],
+    begins: Option<u8>,
+    is_over: impl Fn(u8) -> bool,
+) -> Result {
+    let known = read_shrinks(system, hosts)?;
+    let created = begins.filter(|it| !known.contains(it)).map(|it| ("create", it));
+    let ended = known.iter().copied().filter(|it| Some(*it) != begins && is_over(*it));
+    for (verb, target) in created.into_iter().chain(ended.map(|it| ("delete", it))) {
+        let path = format!("/zookeeper/{SHRINK_PREFIX}{target}");
+        at(&path, capture(command_on(system, hosts.to_vec())?.args([verb, &path]), ""))?;
+    }
+    Ok(())
+}
+
+/// Whenever the server serves, asks for its vote until it has one, and ends the shrinks that a new
+/// `replicaCount` has completed. Runs until the container ends.
+pub(super) fn run(system: &System<'_>, id: u8) {
+    let (mut handled_count, mut logged) = (None, None);
+    let mut step = || {
+        let (release, is_new) = (pod::release()?, !Path::new(HAS_FINISHED).exists());
+        if !is_new && handled_count == Some(release.count) || !beacon::own_report(true)?.is_serving
+        {
+            return Ok(());
+        }
+        if is_new {
+            IS_ASKING.store(true, Ordering::SeqCst);
+            let asked = ask(system, &release, id);
+            IS_ASKING.store(false, Ordering::SeqCst);
+            asked?;
+        }
+        update_shrinks(system, &[release.host(id)], None, |target| release.count <= target)?;
+        handled_count = Some(release.count);
+        Result::Ok(())
+    };
+    loop {
+        let problem = step().err();
+        if let Some(text) = problem.as_ref().filter(|_| problem != logged) {
+            log(&format!("warning: {text}"));
+        }
+        logged = problem;
+        thread::sleep(BACKOFF);
+    }
+}
+
+fn ask(system: &System<'_>, release: &Release, id: u8) -> Result {
+    // This server has applied all committed changes after the sync that reading the members sends.
+    let own = [release.host(id)];
+    let finish = || at(HAS_FINISHED, fs::write(HAS_FINISHED, ""));
+    if lists(&admin::read_members_from(system, release, &own)?.lines, id) {
+        return finish();
+    } else if let Some(reason) = find_exclusion(id, release.count, &read_shrinks(system, &own)?) {
+        return finish().and(Err(reason));
+    } else if id > release.count {
+        return Err(format!("server {id} has no vote, because replicaCount is {}", release.count));
+    }
+    log(&format!("server {id} has caught up; asking for its vote"));
+    scale::apply(system, release, Change::Add(id)).and_then(|()| finish())
+}
