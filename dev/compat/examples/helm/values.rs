@@ -64,9 +64,10 @@ fn incident_commands_work_with_sidecars_and_a_log_volume(namespace: &Namespace) 
     namespace.delete_pods(&[2])?;
     namespace.wait_for_voters(3)?;
     writer.check_writes(namespace)?;
-    SESSION_COMMANDS
-        .iter()
-        .try_for_each(|line| expect_text(&run_with_config(namespace, line)?, WRITER_ADDRESS))
+    // A local operator covers one member, and is told which others are missing.
+    SESSION_COMMANDS.iter().try_for_each(|line| {
+        expect_failure(run_with_config(namespace, line), "its clients are missing")
+    })
 }
 
 fn check_incident_commands(namespace: &Namespace) -> Result<()> {

@@ -1,6 +1,5 @@
 //! Renders the chart.
 
-use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
@@ -14,19 +13,13 @@ pub struct Manifest(Vec<Yaml>);
 impl Manifest {
     /// Each of `values` is an argument of `--set`, or an option.
     pub fn render(values: &[&str]) -> Result<Manifest> {
-        Manifest::render_from(&workspace::root(), values)
-    }
-
-    /// Renders the chart of the checkout at `root`.
-    pub fn render_from(root: &Path, values: &[&str]) -> Result<Manifest> {
+        let root = workspace::root();
         // `cargo xtask fetch` installs Helm, unless micromamba is missing.
         let fetched = workspace::cache().join("conda/helm/bin/helm");
         let mut helm = Command::new(if fetched.exists() { fetched } else { "helm".into() });
-        helm.current_dir(root);
+        helm.current_dir(&root);
         helm.args(["template", "zk", "--namespace=prod"]);
         helm.arg(root.join("deploy/helm/rookeeper"));
-        // The suite's names have no cache, unless a test says so.
-        helm.arg("--set=dnsCacheSeconds=0");
         helm.args(values.iter().map(|value| match value.starts_with("--") {
             true => value.to_string(),
             false => format!("--set={value}"),
@@ -51,11 +44,6 @@ impl Manifest {
         Ok(&self.first("StatefulSet")?["spec"])
     }
 
-    /// The number of pods of the stateful set.
-    pub fn replicas(&self) -> Result<usize> {
-        Ok(self.servers()?["replicas"].as_i64().context("no replicas")?.try_into()?)
-    }
-
     /// The pod `spec` of the job that Helm runs at `event`.
     pub fn hook(&self, event: &str) -> Result<&Yaml> {
         let runs = |job: &&Yaml| {
@@ -73,12 +61,6 @@ pub fn text(value: &Yaml) -> &str {
 /// The items of a list, or none if it is absent.
 pub fn items(value: &Yaml) -> &[Yaml] {
     value.as_vec().map_or(&[], Vec::as_slice)
-}
-
-/// A list of strings. As in Kubernetes, a number is an error.
-pub fn strings(value: &Yaml) -> Result<Vec<String>> {
-    let string = |item: &Yaml| item.as_str().map(String::from).context("not a string");
-    items(value).iter().map(string).collect()
 }
 
 /// The entries of a map of strings.

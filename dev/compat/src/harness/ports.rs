@@ -88,6 +88,12 @@ pub fn listens(pid: u32, port: u16) -> bool {
     targets.any(|target| matches!(target, FDTarget::Socket(inode) if inodes.contains(&inode)))
 }
 
+/// True for a Windows program under Wine, whose sockets belong to Wine's server process.
+pub fn is_under_wine(pid: u32) -> bool {
+    let words = Process::new(pid.cast_signed()).and_then(|process| process.cmdline());
+    words.is_ok_and(|words| words.first().is_some_and(|program| program.ends_with(".exe")))
+}
+
 /// Returns the TCP ports on which process `pid` itself listens, in ascending order.
 pub fn of_process(pid: u32) -> Vec<u16> {
     let ports: BTreeSet<u16> = listeners(pid).map(|socket| socket.port).collect();

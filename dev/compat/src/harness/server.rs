@@ -420,7 +420,7 @@ impl Server {
             if answer.is_ok_and(|answer| Status(answer).mode().is_some()) {
                 let answered = Instant::now();
                 // Finding the port's owner takes many milliseconds, so the time is taken first.
-                if ports::listens(self.pid(), self.port) {
+                if ports::listens(self.pid(), self.port) || ports::is_under_wine(self.pid()) {
                     return Ok(answered);
                 }
             }
