@@ -41,6 +41,13 @@
 //! # TLS and SASL
 //! The cargo features `tls` and `sasl` add the types `Tls` and `Sasl`, and the methods of
 //! [`ClientBuilder`] that take them. [`Security`] reads both from the Java client's properties.
+//! `tls` needs a C compiler. Stores are read again for each connection.
+//!
+//! The client never falls back to plaintext or to no identity. After a failed TLS handshake it
+//! tries the other servers, and while the KDC does not answer it keeps trying. If a server refuses
+//! the SASL credentials, the session ends in [`State::AuthFailed`]. A refusal by the KDC fails only
+//! a new client, because the keytab of one with a session may be renewed.
+//! [`Client::last_connect_error`] has the reason in each case.
 //!
 //! # Runtime
 //! The client runs on Tokio by default. Implement [`Runtime`] to supply your own connections,
