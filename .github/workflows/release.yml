@@ -266,4 +266,4 @@ jobs:
         if: env.PUBLISH == 'true'
         run: >-
           gh release create "v$VERSION" --draft --verify-tag --title "Rookeeper $VERSION"
-          --notes "See CHANGELOG.md for the changes and the upgrade notes." target/dist/*
+          --notes "See CHANGELOG.md for the changes, and docs/reference/upgrade-notes.md before you upgrade." target/dist/*

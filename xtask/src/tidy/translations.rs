@@ -8,8 +8,16 @@ use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 
 use super::text;
 
-const TRANSLATED: &[&str] =
-    &["docs/getting-started", "docs/concepts", "docs/migration", "docs/java"];
+const TRANSLATED: &[&str] = &[
+    "docs/getting-started",
+    "docs/concepts",
+    "docs/java",
+    "docs/migration",
+    "docs/operations/install",
+    "docs/operations/deployment",
+    "docs/operations/monitoring",
+    "docs/operations/backup",
+];
 
 pub(super) fn check() -> Result<Vec<String>> {
     let mut problems = Vec::new();
