@@ -71,6 +71,17 @@ mod tests {
     }
 
     #[test]
+    fn no_help_shows_the_value_of_a_variable() {
+        let mut commands = vec![crate::Arguments::command()];
+        while let Some(command) = commands.pop() {
+            for argument in command.get_arguments().filter(|it| it.get_env().is_some()) {
+                assert!(argument.is_hide_env_values_set(), "{command}: {}", argument.get_id());
+            }
+            commands.extend(command.get_subcommands().cloned());
+        }
+    }
+
+    #[test]
     fn no_option_repeats_a_password() {
         let (mut binary, mut hidden) = (crate::Arguments::command(), 0);
         for value in ["digest:a:hunter2:cdrwa", "http://a:hunter2@host", "x.password=hunter2"] {

@@ -44,7 +44,7 @@ pub(crate) struct Arguments {
     log_console: bool,
 
     /// Create this file once the data is loaded and all ports are open. It lists their addresses.
-    #[arg(long, env = "ROOKEEPER_READY_FILE", value_name = "FILE")]
+    #[arg(long, env = "ROOKEEPER_READY_FILE", hide_env_values = true, value_name = "FILE")]
     ready_file: Option<PathBuf>,
 
     /// A configuration file, or a port and a data directory, and any properties.

@@ -75,8 +75,8 @@ impl ConnectionOptions {
 impl<const HAS_AUTH_AND_TIMEOUT: bool> Args for ConnectionOptions<HAS_AUTH_AND_TIMEOUT> {
     fn augment_args(command: Command) -> Command {
         let server = arg!(--server <SERVERS> "Servers, and an optional chroot: a:2181,b:2181/app");
-        let mut command =
-            command.arg(server.env("ROOKEEPER_SERVER").default_value("localhost:2181"));
+        let server = server.env("ROOKEEPER_SERVER").hide_env_values(true);
+        let mut command = command.arg(server.default_value("localhost:2181"));
         if HAS_AUTH_AND_TIMEOUT {
             let auth = arg!(--auth <"SCHEME:ID"> "Credentials, such as digest:user:password")
                 .env("ROOKEEPER_AUTH")

@@ -12,7 +12,7 @@ pub(super) struct SecurityOptions {
     pub tls: bool,
 
     /// The CAs to trust, as PEM, JKS or PKCS12 [default: the system's].
-    #[arg(long, env = "ROOKEEPER_TRUST_STORE", value_name = "FILE", help_heading = HEADING)]
+    #[arg(long, env = "ROOKEEPER_TRUST_STORE", hide_env_values = true, value_name = "FILE", help_heading = HEADING)]
     pub trust_store: Option<PathBuf>,
 
     /// A file with the trust store's password, in place of ROOKEEPER_TRUST_STORE_PASSWORD.
@@ -20,7 +20,7 @@ pub(super) struct SecurityOptions {
     pub trust_store_password_file: Option<PathBuf>,
 
     /// The client's key and certificate, as PEM, JKS or PKCS12.
-    #[arg(long, env = "ROOKEEPER_KEY_STORE", value_name = "FILE", help_heading = HEADING)]
+    #[arg(long, env = "ROOKEEPER_KEY_STORE", hide_env_values = true, value_name = "FILE", help_heading = HEADING)]
     pub key_store: Option<PathBuf>,
 
     /// A file with the key store's password, in place of ROOKEEPER_KEY_STORE_PASSWORD.
@@ -52,7 +52,7 @@ pub(super) struct SecurityOptions {
     pub jaas: Option<PathBuf>,
 
     /// A properties file of ZooKeeper's Java client, for TLS, SASL and jute.maxbuffer.
-    #[arg(long, env = "ROOKEEPER_CLIENT_CONFIGURATION", value_name = "FILE", help_heading = HEADING)]
+    #[arg(long, env = "ROOKEEPER_CLIENT_CONFIGURATION", hide_env_values = true, value_name = "FILE", help_heading = HEADING)]
     pub client_configuration: Option<PathBuf>,
 
     /// A property of ZooKeeper's Java client. Can be repeated.
