@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use base::Zxid;
 use jiff::civil::{Date, DateTime, Time};
-use jiff::fmt::temporal::DateTimeParser;
+use jiff::fmt::temporal::{DateTimeParser, Pieces, PiecesOffset};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Span, Timestamp, Zoned};
 use serde::{Deserialize, Serialize};
@@ -46,12 +46,12 @@ impl Moment {
         if let Ok(zxid) = parse_zxid(lower.split(" (").next().unwrap_or_default()) {
             return Ok(Moment::Zxid(zxid));
         }
-        let time = parse_absolute(&text).or_else(|| parse_age(&lower, now));
+        let time = parse_absolute(&text, now.time_zone()).or_else(|| parse_age(&lower, now));
         Ok(Moment::Time(time.map_or_else(|| parse_civil(&text, now), Ok)?.as_millisecond()))
     }
 }
 
-fn parse_absolute(text: &str) -> Option<Timestamp> {
+fn parse_absolute(text: &str, local: &TimeZone) -> Option<Timestamp> {
     if let Some(seconds) = text.strip_prefix('@') {
         return Timestamp::UNIX_EPOCH
             .checked_add(format!("PT{seconds}S").parse::<SignedDuration>().ok()?)
@@ -68,7 +68,23 @@ fn parse_absolute(text: &str) -> Option<Timestamp> {
         .rsplit_once(' ')
         .filter(|(_, name)| name.len() > 2 && name.bytes().all(|it| it.is_ascii_uppercase()));
     let attached = named.map_or(text, |(time, _)| time).replace(" +", "+").replace(" -", "-");
-    zoned.map(|it| it.timestamp()).or_else(|| attached.parse().ok())
+    let name = named.map(|(_, name)| name);
+    zoned.map(|it| it.timestamp()).or_else(|| parse_with_offset(&attached, name, local))
+}
+
+/// Parses a time with an offset, unless a zone in brackets or the zone's `name` contradicts the
+/// offset. A name whose offset is not known here is ignored.
+fn parse_with_offset(text: &str, name: Option<&str>, local: &TimeZone) -> Option<Timestamp> {
+    let (time, pieces) = (text.parse().ok()?, Pieces::parse(text).ok()?);
+    let zone = match name {
+        None => pieces.to_time_zone().ok().flatten(),
+        Some("UTC" | "GMT") => Some(TimeZone::UTC),
+        Some(_) if matches!(pieces.offset(), Some(PiecesOffset::Zulu)) => return None,
+        // Zones with different offsets share these.
+        Some("CST" | "CDT" | "IST" | "PST") => None,
+        Some(name) => (local.to_offset_info(time).abbreviation() == name).then(|| local.clone()),
+    };
+    zone.is_none_or(|it| pieces.to_numeric_offset() == Some(it.to_offset(time))).then_some(time)
 }
 
 fn parse_age(text: &str, now: &Zoned) -> Option<Timestamp> {
@@ -282,6 +298,18 @@ mod tests {
         assert_eq!(parse("yesterday 15:30").unwrap(), parse("1d").unwrap());
         assert_eq!(parse("2026-12-26").unwrap(), parse("0:00").unwrap());
         assert_eq!([parse("0X1F"), parse("31")].map(Result::unwrap), [Moment::Zxid(Zxid(31)); 2]);
+    }
+
+    #[test]
+    fn an_offset_and_a_zone_must_agree() {
+        for zones in ["Z CET", "Z EST", " +0000 CET", " +0100 UTC", "+01:00 GMT", "+01:00[UTC]"] {
+            assert!(parse(&format!("2026-12-26 14:00{zones}")).is_err(), "{zones}");
+        }
+        for zones in ["Z UTC", " +0100 CET", " -0500 EST", "Z[+01:00]", "+01:00[No/Zone]"] {
+            assert!(parse(&format!("2026-12-26 14:00{zones}")).is_ok(), "{zones}");
+        }
+        let chicago = Timestamp::UNIX_EPOCH.to_zoned(TimeZone::posix("CST6").unwrap());
+        assert!(Moment::parse("2026-12-26 14:00 +0800 CST", &chicago).is_ok());
     }
 
     #[test]
