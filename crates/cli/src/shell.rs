@@ -125,7 +125,11 @@ impl Shell {
         } else {
             shell.execute(&command);
             // As in Apache's shell, the session is not closed, so its ephemeral znodes remain until
-            // it expires.
+            // it expires. No script for that shell has `--config`.
+            if shell.invocation.connection.settings.local.is_some() {
+                shell.event_printer.hide_close();
+                shell.close();
+            }
         }
         shell.exit_code
     }

@@ -25,6 +25,15 @@ fn an_operator_passes_enforced_authentication_and_a_full_port_and_is_audited() -
 }
 
 #[test]
+fn a_single_shell_command_closes_only_an_operators_session() {
+    let here = Workspace::new();
+    let output = here.stdout("rookeeper shell --config zoo.cfg create -e /operator");
+    assert!(!output.contains("Closed"), "{output}");
+    here.stdout("rookeeper shell create -e /client");
+    assert_eq!(here.stdout("rookeeper ls /"), "client\nzookeeper\n");
+}
+
+#[test]
 fn operators_can_be_turned_off() {
     let here = Workspace::with(|it| it.line("rookeeper.localOperators=false"));
     here.expect(SESSIONS, 125, "no server accepts local operators");
