@@ -308,6 +308,40 @@ fn pem_files_may_be_joined_without_a_newline() {
     }
 }
 
+/// Checks a client that names its CRL as `prefix`, a directory and `name`. The file is `a b.crl`.
+fn admit_with_crl(prefix: &str, name: &str, mark: &str) -> Result<Option<String>, String> {
+    let (dir, root) = (TempDir::new().unwrap(), Party::new("root", None, as_ca));
+    let crl = rcgen::CertificateRevocationListParams {
+        this_update: date_time_ymd(2001, 1, 1),
+        next_update: date_time_ymd(4001, 1, 1),
+        crl_number: 1.into(),
+        issuing_distribution_point: None,
+        revoked_certs: Vec::new(),
+        key_identifier_method: rcgen::KeyIdMethod::Sha256,
+    };
+    let pem = crl.signed_by(&root.issuer).unwrap().pem().unwrap();
+    fs::write(dir.path().join("a b.crl"), format!("{mark}{pem}")).unwrap();
+    let uris = vec![format!("{prefix}{}/{name}", dir.path().display())];
+    let client = Party::new("app", Some(&root), |params| {
+        params.crl_distribution_points = vec![rcgen::CrlDistributionPoint { uris }];
+    });
+    admit(Some(&client), &root.chain, "ssl.crl=true")
+}
+
+#[test]
+fn a_crl_is_found_at_each_form_of_a_file_url() {
+    for prefix in ["file:", "file://", "file://localhost"] {
+        for name in ["a b.crl", "a%20b.crl"] {
+            assert_eq!(admit_with_crl(prefix, name, "").err(), None, "{prefix} {name}");
+        }
+    }
+}
+
+#[test]
+fn a_crl_may_have_a_byte_order_mark() {
+    admit_with_crl("file:", "a b.crl", "\u{feff}").unwrap();
+}
+
 /// A JKS file with one trusted certificate.
 fn jks_trust_store(der: &[u8], password: &str) -> Vec<u8> {
     let length = u32::try_from(der.len()).unwrap().to_be_bytes();

@@ -79,6 +79,7 @@ impl<'a> UnverifiedCrl<'a> {
 impl Crl {
     /// Reads a CRL in DER or PEM, and checks that `issuer` signed it.
     pub(crate) fn parse(bytes: &[u8], issuer: &X509Certificate<'_>) -> Result<Self, &'static str> {
+        let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
         let der = match bytes.first() {
             Some(&SEQUENCE) => bytes.into(),
             _ => CertificateRevocationListDer::from_pem_slice(bytes).map_err(|_| MALFORMED)?,

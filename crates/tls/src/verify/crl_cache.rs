@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
+use percent_encoding::percent_decode_str;
 use x509_parser::prelude::X509Certificate;
 
 use super::crl::Crl;
@@ -44,12 +45,12 @@ impl CrlCache {
         issuer: &X509Certificate<'_>,
         deadline: Instant,
     ) -> Result<Arc<Crl>, String> {
-        let path = url.strip_prefix("file:").map(|path| path.strip_prefix("//").unwrap_or(path));
-        let version = path.map(|path| read_version(path.into(), deadline)).transpose();
+        let path = file_path(url);
+        let version = path.clone().map(|path| read_version(path, deadline)).transpose();
         let entry = self.find_or_add(url, issuer.as_raw(), version.map_err(|it| it.to_string())?);
         let crl = entry.crl.get_or_init(|| {
             let download = match path {
-                Some(path) => read_file(path.into(), deadline),
+                Some(path) => read_file(path, deadline),
                 None => fetch::http(url, None, deadline),
             };
             let download = download.map_err(|error| error.to_string())?;
@@ -87,6 +88,13 @@ impl CrlCache {
             }
         });
     }
+}
+
+/// The path that a `file:` URL names.
+fn file_path(url: &str) -> Option<PathBuf> {
+    let mut prefixes = ["file://localhost", "file://", "file:"].into_iter();
+    let path = prefixes.find_map(|prefix| url.strip_prefix(prefix))?;
+    Some(percent_decode_str(path).decode_utf8_lossy().into_owned().into())
 }
 
 fn read_version(path: PathBuf, deadline: Instant) -> io::Result<FileVersion> {
