@@ -7,7 +7,7 @@ use x509_parser::asn1_rs::{Any, Class, Tag};
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate, X509Name};
 
 use crate::der::{Element, oid_text};
-use crate::verify::names;
+use crate::verify::{names, revocation};
 
 /// The attribute types that `X500Principal.getName()` writes as keywords.
 const KEYWORDS: [(&str, &str); 9] = [
@@ -48,6 +48,10 @@ pub struct CertificateInfo {
     pub allows_client: bool,
     /// Whether it limits the names that it may certify.
     pub has_name_constraints: bool,
+    /// Whether it names a CRL that covers all reasons.
+    pub has_crl_url: bool,
+    /// Whether it names an OCSP responder.
+    pub has_ocsp_url: bool,
 }
 
 impl CertificateInfo {
@@ -61,6 +65,8 @@ impl CertificateInfo {
             not_after: certificate.validity().not_after.timestamp(),
             common_name: common_name(&certificate),
             has_name_constraints: !matches!(certificate.name_constraints(), Ok(None)),
+            has_crl_url: !revocation::crl_urls(&certificate).is_empty(),
+            has_ocsp_url: !revocation::responder_urls(&certificate).is_empty(),
             dns_names: Vec::new(),
             addresses: Vec::new(),
             allows_server: allows(&certificate, Side::Server),

@@ -1,4 +1,4 @@
-//! Predicts which peers the TLS name checks and protocol versions keep out.
+//! Predicts which peers the TLS name checks, revocation checks and protocol versions keep out.
 //!
 //! Other members are assumed to have this member's settings.
 
@@ -47,6 +47,19 @@ pub(super) fn predict(context: &Context, hosts: &[&str]) -> Vec<Finding> {
             "the name constraints of {} also apply to the common name of a peer without DNS names",
             ca.subject
         ));
+    }
+    // The certificate in the trust store, which ends a path, is not checked for revocation.
+    let below_trusted = chains.iter().flat_map(|chain| {
+        chain.iter().take_while(|it| !trusted.contains(it) && it.subject != it.issuer)
+    });
+    for certificate in below_trusted.filter(|_| settings.crl || settings.ocsp) {
+        if !(certificate.has_crl_url || settings.ocsp && certificate.has_ocsp_url) {
+            let source = if settings.ocsp { "CRL or OCSP responder" } else { "CRL" };
+            warnings.push(format!(
+                "{} names no {source}; the revocation check refuses a peer with such a certificate",
+                certificate.subject
+            ));
+        }
     }
     findings.extend(warnings.into_iter().map(|text| (false, text)));
     findings

@@ -95,6 +95,8 @@ fn doctor_predicts_the_name_checks_of_members() {
     for (name, line, exit_code, message) in [
         ("127.0.0.1", "hostnameVerification=true", 0, "days left\n\n"),
         ("127.0.0.1", "enabledProtocols=TLSv1.3", 0, "TLS 1.2 is off"),
+        ("127.0.0.1", "crl=true", 0, "CN=127.0.0.1 names no CRL;"),
+        ("127.0.0.1", "ocsp=true", 0, "CN=127.0.0.1 names no CRL or OCSP responder;"),
         ("zk9", "hostnameVerification=true", 1, "error: connections to this member are refused"),
         ("zk9", "hostnameVerification=false", 0, "days left\n\n"),
         ("zk9", "clientHostnameVerification=true", 0, "from this member may be refused"),

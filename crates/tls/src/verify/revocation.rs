@@ -97,7 +97,7 @@ pub(super) fn point_urls<'a>(point: Option<&DistributionPointName<'a>>) -> Vec<&
     }
 }
 
-fn responder_urls<'a>(certificate: &X509Certificate<'a>) -> Vec<&'a str> {
+pub(crate) fn responder_urls<'a>(certificate: &X509Certificate<'a>) -> Vec<&'a str> {
     let mut urls = Vec::new();
     for extension in certificate.extensions() {
         if let ParsedExtension::AuthorityInfoAccess(access) = extension.parsed_extension() {
@@ -109,7 +109,7 @@ fn responder_urls<'a>(certificate: &X509Certificate<'a>) -> Vec<&'a str> {
 }
 
 /// The distribution points that cover all reasons.
-fn crl_urls<'a>(certificate: &X509Certificate<'a>) -> Vec<&'a str> {
+pub(crate) fn crl_urls<'a>(certificate: &X509Certificate<'a>) -> Vec<&'a str> {
     let mut urls = Vec::new();
     for extension in certificate.extensions() {
         if let ParsedExtension::CRLDistributionPoints(points) = extension.parsed_extension() {
