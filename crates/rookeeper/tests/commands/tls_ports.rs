@@ -100,3 +100,28 @@ fn a_unified_port_without_a_quorum_is_not_taken_for_a_tls_port() {
     let mut client = start(&format!("exec rookeeper ls --server 127.0.0.1:{port}"));
     client.wait_for_line("may have no quorum").unwrap();
 }
+
+#[test]
+fn a_member_without_a_quorum_exports_the_expiry_of_its_certificates() {
+    let workspace = Workspace::without_server();
+    let [port, metrics, a, b, c, d] = [(); 6].map(|()| ports::free(1));
+    let config = format!(
+        "dataDir=.\ninitLimit=5\nsyncLimit=2\nadmin.enableServer=false\nclient.portUnification=true\n\
+         server.1=127.0.0.1:{a}:{b};127.0.0.1:{port}\nserver.2=127.0.0.1:{c}:{d}\nsslQuorum=true\n\
+         ssl.quorum.keyStore.location=certs/member-127.0.0.1.pem\n\
+         ssl.quorum.trustStore.location=certs/ca.pem\n\
+         metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider\n\
+         metricsProvider.httpHost=127.0.0.1\nmetricsProvider.httpPort={metrics}\n"
+    );
+    workspace.write("zoo.cfg", config + &create_stores(&workspace));
+    workspace.write("myid", "1");
+    let mut command = workspace.command("exec rookeeper server zoo.cfg");
+    let mut server = ChildProcess::start(&mut command).unwrap();
+    server.wait_for_line("is server 1").unwrap();
+    let scrape = format!(
+        "exec 3<>/dev/tcp/127.0.0.1/{metrics}; printf 'GET /metrics HTTP/1.0\\r\\n\\r\\n' >&3
+         grep -c '^rookeeper_.*_cert_expiry_seconds [1-9]' <&3"
+    );
+    let has_both = || Ok(workspace.command(&scrape).output()?.stdout == b"2\n");
+    wait_until("both gauges are exported", Duration::from_secs(30), has_both).unwrap();
+}

@@ -44,6 +44,9 @@ impl Exporter {
         {
             families.extend(snapshot.gauge_families(&status.gauges()));
             families.extend((mode == Mode::Follower).then(|| gauge("synced_observers", 0.0)));
+        } else if let Some(status) = self.status.get() {
+            // An expired certificate can be the reason why the member does not serve.
+            families.extend(status.certificate_gauges().expiry_families());
         }
         if self.exports_process {
             families.extend(process_families(self.started_ms));

@@ -257,11 +257,20 @@ impl StatusCollector {
                 non_mtls_local_count: tls.plain_local.load(Ordering::Relaxed),
                 non_mtls_remote_count: tls.plain_remote.load(Ordering::Relaxed),
             },
-            quorum_cert_expiry_seconds: tls.peers.endpoint.as_ref().map(|it| it.expiry_seconds()),
-            client_port_cert_expiry_seconds: tls.client.as_ref().map(|it| it.expiry_seconds()),
             files,
             quotas,
             quorum: quorum_gauges(driver, &state, driver.clock.mono_ms()),
+            ..self.certificate_gauges()
+        }
+    }
+
+    /// Only the gauges of the certificates, which also exist while the server does not serve.
+    pub(super) fn certificate_gauges(&self) -> GaugeValues {
+        let tls = &self.services.tls;
+        GaugeValues {
+            quorum_cert_expiry_seconds: tls.peers.endpoint.as_ref().map(|it| it.expiry_seconds()),
+            client_port_cert_expiry_seconds: tls.client.as_ref().map(|it| it.expiry_seconds()),
+            ..GaugeValues::default()
         }
     }
 

@@ -66,6 +66,13 @@ impl Snapshot {
     }
 }
 
+impl GaugeValues {
+    /// Returns the families of the certificates that are in use.
+    pub(crate) fn expiry_families(&self) -> Vec<Family> {
+        self.expiry_entries().map(|it| gauge(&it.key, it.value.to_f64())).collect()
+    }
+}
+
 /// A gauge that [`GAUGES`] describes.
 #[must_use]
 pub fn gauge(name: &str, value: f64) -> Family {

@@ -239,13 +239,16 @@ impl GaugeValues {
         let named = named.into_iter().map(|(name, value)| Entry::new(name, value));
         let quorum = self.quorum.iter().flat_map(QuorumGauges::entries);
         let quotas = self.quotas.iter().flat_map(NamespaceQuota::entries);
+        named.chain(quorum).chain(quotas).chain(self.expiry_entries()).collect()
+    }
+
+    /// Returns the entries of the certificates that are in use.
+    pub(super) fn expiry_entries(&self) -> impl Iterator<Item = Entry> {
         let expiries = [
             ("rookeeper_client_port_cert_expiry_seconds", self.client_port_cert_expiry_seconds),
             ("rookeeper_quorum_cert_expiry_seconds", self.quorum_cert_expiry_seconds),
         ];
-        let expiries =
-            expiries.into_iter().filter_map(|(name, left)| Some(Entry::new(name, left?)));
-        named.chain(quorum).chain(quotas).chain(expiries).collect()
+        expiries.into_iter().filter_map(|(name, left)| Some(Entry::new(name, left?)))
     }
 }
 
