@@ -98,7 +98,11 @@ impl Tickets {
         let kdc = self.kdc();
         let tgt = self.tgt(&kdc)?;
         let principal = self.server_principal(server, &tgt.client)?;
-        let ticket = kdc.service_ticket(&tgt, &principal).map_err(|error| {
+        let ticket = kdc.service_ticket(&tgt, &principal).or_else(|error| {
+            let retry = || self.retry_with_cache(&kdc, &tgt, &principal);
+            (!error.is_transient()).then(retry).flatten().ok_or(error)
+        });
+        let ticket = ticket.map_err(|error| {
             // The KDC may no longer accept the ticket-granting ticket, and a keytab gets a new one.
             if !error.is_transient() && self.keytab.is_some() {
                 *lock(&self.tgt) = None;
@@ -111,6 +115,20 @@ impl Tickets {
         let stored = ServiceTicket { credential, is_refused: false, has_new_refusal: false };
         services.insert(server.into(), stored);
         Ok(ticket)
+    }
+
+    /// Requests a ticket with the cache's ticket-granting ticket, if `kinit` has replaced the one
+    /// that the KDC refused. The new one is kept only if the KDC accepts it.
+    fn retry_with_cache(
+        &self,
+        kdc: &Kdc<'_>,
+        refused: &Credential,
+        server: &Principal,
+    ) -> Option<Credential> {
+        let cached = self.read_cache().ok().filter(|it| it.key.bytes() != refused.key.bytes())?;
+        let ticket = kdc.service_ticket(&cached, server).ok()?;
+        *lock(&self.tgt) = Some(cached);
+        Some(ticket)
     }
 
     /// Returns a valid ticket-granting ticket. Blocks if it needs the KDC.

@@ -131,6 +131,18 @@ fn a_cached_ticket_is_renewed_beyond_its_lifetime() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn kinit_replaces_a_cached_ticket_that_the_kdc_refuses() -> Result<()> {
+    let kdc = Kdc::start()?;
+    let server = server(&kdc, SERVICE, &kdc.add_principal(SERVICE)?)?;
+    let keytab = kdc.add_principal("bob")?;
+    let login = client(&kdc, &Section::ticket_cache(Some(&kdc.kinit("bob", &keytab, &[])?)))?;
+    kdc.admin(&["cpw", "-randkey", &format!("krbtgt/{REALM}")])?;
+    ensure!(login.renew(Some(SERVICE)).is_err(), "the KDC accepts the old ticket");
+    kdc.kinit("bob", &keytab, &[])?;
+    authenticate(&login, &server, SERVICE).map(drop)
+}
+
 /// An account of Active Directory has one key for all its service names.
 #[test]
 fn a_ticket_for_another_name_needs_the_same_key() -> Result<()> {
