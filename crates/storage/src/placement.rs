@@ -3,6 +3,9 @@
 //! The next start reads whatever is at the configured paths. A write anywhere else must not be
 //! acknowledged, and a directory that has taken the place of the server's must not be changed.
 //! A directory that the server creates again is *vacant* until a snapshot is installed in it.
+//!
+//! The check asks only for inode numbers, because reading a file's times makes Linux write its
+//! inode at the next fdatasync.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};

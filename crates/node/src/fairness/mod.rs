@@ -1,4 +1,4 @@
-//! Shares a server among its connections by cost (`docs/internals/fairness.md`).
+//! Shares a server among its connections by cost (`docs/internals/requests.md`).
 
 pub(crate) mod cost;
 mod deferred;

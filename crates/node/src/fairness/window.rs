@@ -4,6 +4,9 @@
 //! As in delay-based congestion control, the window is what completes in two unloaded round trips
 //! and [`QUEUE_MS`]. It grows on slow disks and long links, where more must be in flight for the
 //! same throughput, and it does not grow with a queue.
+//!
+//! All reads that wait for one commit are answered together, under the write lock. So bulk reads
+//! also start at a limited rate, however large the window is.
 
 /// The queuing delay that the window aims at.
 const QUEUE_MS: u64 = 5;

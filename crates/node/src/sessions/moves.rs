@@ -4,6 +4,10 @@
 //! A fence rules that out. It is complete when that member has released the session, or when the
 //! transaction that records the move is committed (C-129).
 //!
+//! A released session needs no fence. The move of one that was not claimed in this epoch is logged,
+//! but not awaited: a member closes its connections if it misses an established epoch, or loses a
+//! leader that has yet to accept its claims.
+//!
 //! # Invariant
 //! A move completes only after all fences of its session, those of earlier moves too.
 

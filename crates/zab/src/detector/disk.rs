@@ -5,6 +5,9 @@
 //!
 //! For example, the process is paused for five seconds during an fsync. That adds 200 ms to the
 //! wait, and a stall takes 500 ms.
+//!
+//! An idle disk shows no stall, and an election waits for epoch files. So before its first
+//! pre-vote, a voter *probes* its disk: it saves `acceptedEpoch` again, unchanged.
 
 /// The number of samples within the threshold, while the disk has work.
 const SAMPLES: i64 = 5;

@@ -1,5 +1,5 @@
 //! The failure detector of fast failover. It notices a silent leader by frequent heartbeats,
-//! instead of after `syncLimit`. `docs/internals/failure-detection.md` has a section for each part.
+//! instead of after `syncLimit`. `docs/internals/failover.md` has an overview.
 //!
 //! # Invariant
 //! Each part receives observations and returns verdicts. It has no access to the epochs, the

@@ -42,6 +42,7 @@ impl Leader {
             ZxidCounterOverflows,
             let last = if last.counter() < txns_max { last } else { self.epoch.next().start_zxid() }
         );
+        // With fast failover, a hand-over keeps the clients connected (C-227).
         if last.counter() >= txns_max {
             let cause = ElectionCause::SteppedDown(StepDownReason::ZxidRollover);
             self.hand_over_to_best(cause, ctx);

@@ -147,6 +147,7 @@ fn all_connections_survive_the_removal_of_the_leader() -> Result<()> {
     check_connections_survive(&all, 1, remove)
 }
 
+/// Java disconnects every client when an epoch runs out of zxids (C-227).
 #[test]
 fn all_connections_survive_zxid_rollovers() -> Result<()> {
     // Each member must join each epoch, so an epoch lasts much longer than an election.

@@ -1,4 +1,4 @@
-//! Golden tests of several servers. `golden` describes the files, and docs/internals/simulator.md
+//! Golden tests of several servers. `golden` describes the files, and `dev/sim/README.md`
 //! their commands. Requests and replies are written as in the scripts of `node`.
 #![allow(clippy::unwrap_used, reason = "tests")]
 

@@ -4,6 +4,10 @@
 //! tree or from the log on disk. The first is a snapshot or a DIFF. Each further one has what was
 //! committed during the one before, so they shrink as long as the link outruns the writes.
 //!
+//! A former leader can get a DIFF across the end of its epoch only if its successor has seen that
+//! epoch end since it started. Logs do not record how older epochs ended, and Java's learners leave
+//! gaps there.
+//!
 //! # Invariants
 //! - Transactions are queued for a learner only from its last transfer on.
 //! - A further transfer has only committed transactions.
