@@ -1,7 +1,7 @@
 //! When a pod asks for its own vote, and what it says about voters that have no pod.
 //!
 //! A shrink removes servers before `replicaCount` changes, and their pods must not ask again. So it
-//! first records its target in a znode, which stays until the new count has reached the pods.
+//! first records its target in a znode, which stays until those pods are gone.
 
 use std::collections::BTreeSet;
 

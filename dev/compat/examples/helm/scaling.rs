@@ -20,6 +20,7 @@ pub(crate) const SCENARIOS: &[Scenario] = scenarios![
     helm_scales_without_a_lost_write_or_a_restart,
     rendered_manifests_grow_and_shrink,
     a_canceled_upgrade_still_adds_the_voters,
+    a_refused_or_late_removal_keeps_no_later_pod_from_its_vote,
 ];
 
 /// The time in which a pod that serves would have requested its vote.
@@ -51,12 +52,13 @@ fn helm_scales_without_a_lost_write_or_a_restart(namespace: &Namespace) -> Resul
     writer.check_pods(namespace)
 }
 
-fn rendered_manifests_grow_and_shrink(namespace: &Namespace) -> Result<()> {
-    let apply = |count: usize, option: &str| {
-        let count = format!("replicaCount={count}");
-        namespace.apply_template(&["auth.existingSecret=own", &count, option])
-    };
+fn apply_count(namespace: &Namespace, count: usize, option: &str) -> Result<()> {
     namespace.set_secret("own", &json!({"password": "secret"}))?;
+    namespace.apply_template(&["auth.existingSecret=own", &format!("replicaCount={count}"), option])
+}
+
+fn rendered_manifests_grow_and_shrink(namespace: &Namespace) -> Result<()> {
+    let apply = |count, option| apply_count(namespace, count, option);
     apply(3, "--skip-tests")?;
     namespace.wait_for_voters(3)?;
     namespace.kubectl(&["wait", "--for=condition=Complete", "--timeout=5m", "jobs", "--all"])?;
@@ -90,6 +92,28 @@ fn rendered_manifests_grow_and_shrink(namespace: &Namespace) -> Result<()> {
     apply(3, "--no-hooks")?;
     namespace.wait_for_voters(3)?;
     writer.check_writes(namespace)
+}
+
+fn a_refused_or_late_removal_keeps_no_later_pod_from_its_vote(namespace: &Namespace) -> Result<()> {
+    let apply = |count| apply_count(namespace, count, "--no-hooks");
+    apply(3)?;
+    namespace.wait_for_voters(3)?;
+    namespace.break_pod(0)?;
+    let shrink = namespace.exec(1, &["/chart/scale.sh", "before", "1", "5"]);
+    expect_failure(shrink, "the quorum would be lost")?;
+    namespace.delete_pods(&[0])?;
+    apply(4)?;
+    namespace.wait_for_voters(4)?;
+
+    // The server is removed after its pod, as the log advises.
+    apply(3)?;
+    for ordinal in 0..3 {
+        namespace.wait_for_log(ordinal, "no pod; run `/chart/scale.sh before 3 240`")?;
+    }
+    namespace.exec(0, &["/chart/scale.sh", "before", "3", "240"])?;
+    namespace.check_voters(3)?;
+    apply(4)?;
+    namespace.wait_for_voters(4).map(drop)
 }
 
 fn a_canceled_upgrade_still_adds_the_voters(namespace: &Namespace) -> Result<()> {

@@ -21,6 +21,8 @@ const ROUND_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time for a request to arrive, and for the local server's reply.
 const LOCAL_TIMEOUT: Duration = Duration::from_secs(1);
 const BACKOFF: Duration = Duration::from_millis(100);
+/// A pod that has not reached this one for so long counts as deleted.
+const SILENCE_MAX: Duration = Duration::from_secs(15);
 
 /// Returns the reports that arrive in time. A pod names its server as `from`.
 pub(super) fn ask_all(release: &Release, from: Option<u8>) -> Vec<Report> {
@@ -51,6 +53,16 @@ fn reached_path(from: u8) -> String {
 pub(super) fn last_reached_by(from: u8) -> Option<Duration> {
     let time = fs::metadata(reached_path(from)).and_then(|it| it.modified()).ok()?;
     Some(time.elapsed().unwrap_or_default())
+}
+
+/// True if the pod of this server has reached this pod lately.
+pub(super) fn is_heard(from: u8) -> bool {
+    last_reached_by(from).is_some_and(|it| it < SILENCE_MAX)
+}
+
+/// Returns `replicaCount`, or the id of a higher server whose pod runs: the file can be outdated.
+pub(super) fn count_pods(release: &Release) -> u8 {
+    (release.count..=u8::MAX).rfind(|id| is_heard(*id)).unwrap_or(release.count)
 }
 
 /// An outdated DNS record can bring a request that is meant for another pod.

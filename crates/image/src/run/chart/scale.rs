@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{admin, beacon, pod, volume, votes};
 use crate::Result;
-use crate::founding::{Release, find_conflict};
+use crate::founding::{Release, find_conflict, lists};
 use crate::run::system::System;
 use crate::run::{log, log_failure, poll, variable};
 use crate::tasks::scaling::{Change, Phase, Rollout, has_surplus, judge_rollout, reconcile};
@@ -20,7 +20,7 @@ const NEW_LIMITS: &str = "/release/limits.conf";
 
 pub(super) fn run(system: &System<'_>, phase: Phase, count: u8, seconds: u32) -> Result<ExitCode> {
     // Before an upgrade, this still has the old count.
-    let installed = pod::release()?.count;
+    let installed = beacon::count_pods(&pod::release()?);
     if count == 0 {
         return Err("an ensemble needs at least one member".into());
     } else if let Some(text) = volume::read_optional(NEW_LIMITS)? {
@@ -32,8 +32,8 @@ pub(super) fn run(system: &System<'_>, phase: Phase, count: u8, seconds: u32) ->
     let pods = Release { count: installed.max(count), ..pod::release()? };
     let record_shrink = |target| votes::update_shrinks(system, &pods.hosts(), target, |_| true);
     if phase == Phase::Before && count >= installed {
-        // An upgrade that repairs an ensemble must not need a quorum. In a server's pod, the
-        // installed count can be outdated, so the members are read if there is one.
+        // An upgrade that repairs an ensemble must not need a quorum. If there is one, the members
+        // are read, because some may have no pod.
         let is_up = beacon::ask_all(&pods, None).iter().any(|it| it.is_serving);
         let members = is_up.then(|| log_failure(admin::read_members(system, &pods))).flatten();
         if members.as_ref().is_none_or(|it| !has_surplus(count, &it.lines)) {
@@ -42,7 +42,7 @@ pub(super) fn run(system: &System<'_>, phase: Phase, count: u8, seconds: u32) ->
             return Ok(ExitCode::SUCCESS);
         }
     }
-    let shrink = (phase == Phase::Before || count < installed).then_some(count);
+    let shrink = (count < installed).then_some(count);
     let attempt = || {
         if phase == Phase::After {
             check_pods()?;
@@ -55,6 +55,11 @@ pub(super) fn run(system: &System<'_>, phase: Phase, count: u8, seconds: u32) ->
         Ok(reconcile(phase, count, &lines, |it| log_failure(apply(system, &pods, it)).is_some()))
     };
     if !poll(seconds, BACKOFF, || log_failure(attempt()) == Some(true)) {
+        // A shrink that has removed no server must not keep later pods from their votes.
+        let is_whole = |lines: &str| (1..=installed).all(|id| lists(lines, id));
+        if admin::read_members(system, &pods).is_ok_and(|it| is_whole(&it.lines)) {
+            log_failure(record_shrink(None));
+        }
         return Err(format!("the members are not servers 1 to {count} after {seconds} s"));
     }
     log(&format!("the members are servers 1 to {count}"));

@@ -51,14 +51,14 @@ pub(super) fn update_shrinks(
     Ok(())
 }
 
-/// Whenever the server serves, asks for its vote until it has one, and ends the shrinks that a new
-/// `replicaCount` has completed. Runs until the container ends.
+/// Whenever the server serves, asks for its vote until it has one, and ends the shrinks whose
+/// pods are gone. Runs until the container ends.
 pub(super) fn run(system: &System<'_>, id: u8) {
     let (mut handled_count, mut logged) = (None, None);
     let mut step = || {
         let (release, is_new) = (pod::release()?, !Path::new(HAS_FINISHED).exists());
-        if !is_new && handled_count == Some(release.count) || !beacon::own_report(true)?.is_serving
-        {
+        let count = beacon::count_pods(&release);
+        if !is_new && handled_count == Some(count) || !beacon::own_report(true)?.is_serving {
             return Ok(());
         }
         if is_new {
@@ -67,8 +67,8 @@ pub(super) fn run(system: &System<'_>, id: u8) {
             IS_ASKING.store(false, Ordering::SeqCst);
             asked?;
         }
-        update_shrinks(system, &[release.host(id)], None, |target| release.count <= target)?;
-        handled_count = Some(release.count);
+        update_shrinks(system, &[release.host(id)], None, |target| count <= target)?;
+        handled_count = Some(count);
         Result::Ok(())
     };
     loop {

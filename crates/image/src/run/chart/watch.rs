@@ -14,8 +14,6 @@ use crate::tasks::votes::describe_orphans;
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The interval while a pod is missing. Its readiness waits for this one to reach it.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
-/// A pod that has not reached this one for so long, and does not answer, counts as deleted.
-const SILENCE_MAX: Duration = Duration::from_secs(15);
 
 pub(super) fn run(system: &System<'_>) -> Result<ExitCode> {
     let (id, mut orphans) = (pod::server_id()?, None);
@@ -46,8 +44,7 @@ fn compare(id: u8, logged_orphans: &mut Option<String>) -> Result<bool> {
 
     let answering = Vec::from_iter(pods.identify(&reports).map(|(id, _)| id));
     let orphans = describe_orphans(release.count, &lines, |other| {
-        answering.contains(&other)
-            || beacon::last_reached_by(other).is_some_and(|it| it < SILENCE_MAX)
+        answering.contains(&other) || beacon::is_heard(other)
     });
     if let Some(text) = orphans.as_ref().filter(|_| orphans != *logged_orphans) {
         log(&format!("warning: {text}"));
