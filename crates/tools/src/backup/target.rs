@@ -24,12 +24,11 @@ fn list(dir: &Path) -> Result<Vec<PathBuf>> {
     }
 }
 
-/// True for what a newly provisioned server has beside its data.
-fn is_provisioned(path: &Path) -> bool {
+/// True for a log, a snapshot or a data directory. Outside `version-2`, one of these shows that the
+/// operator has named the wrong level of an installation.
+fn is_data(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    ["myid", "lost+found", "initialize", "zookeeper_server.pid"].contains(&&*name)
-        || name.trim_end_matches('~').ends_with(".cfg")
-        || name.contains(".cfg.")
+    FileName::parse(&name).is_some() || path.join("version-2").exists()
 }
 
 /// True for the files in `version-2` that say nothing about the data.
@@ -49,8 +48,8 @@ fn is_restored(path: &Path) -> bool {
     }
 }
 
-/// Fails if a directory has data or unknown files, and names the first. Returns true if an earlier
-/// restore is unfinished.
+/// Fails if a directory has data, or `version-2` has unknown files, and names the first. Returns
+/// true if an earlier restore is unfinished.
 fn check_empty(dirs: &DirectoryOptions) -> Result<bool> {
     let layout = Layout::new(&dirs.data_dir, &dirs.data_log_dir);
     let marker = layout.snap_dir.join(RESTORING_FILE);
@@ -61,7 +60,7 @@ fn check_empty(dirs: &DirectoryOptions) -> Result<bool> {
         let is_leftover = |it: &Path| is_unfinished && *dir == layout.snap_dir && is_restored(it);
         let is_allowed = |it: &PathBuf| match own.contains(&dir) {
             true => is_side_file(it) || *it == marker || is_leftover(it),
-            false => is_provisioned(it) || leads_to_own(it),
+            false => !is_data(it) || leads_to_own(it),
         };
         if let Some(found) = list(dir)?.into_iter().filter(|path| !is_allowed(path)).min() {
             return Err(format!(

@@ -282,13 +282,19 @@ fn every_damaged_byte_and_truncation_is_refused() {
 }
 
 #[test]
-fn only_a_provisioned_directory_counts_as_empty() {
+fn only_a_directory_without_data_counts_as_empty() {
     let fixture = Fixture::new();
     fixture.back_up(BackupStart::Newest).unwrap();
-    for (name, file, is_empty) in
-        [("a", "myid", true), ("b", "x", false), ("c", "version-2/x", false)]
-    {
-        fs::create_dir_all(fixture.path(name).join("version-2")).unwrap();
+    for (name, file, is_empty) in [
+        ("a", "myid", true),
+        ("b", "rookeeper.retention", true),
+        ("c", "limits.conf", true),
+        ("d", "version-2.old/log.1", true),
+        ("e", "version-2/x", false),
+        ("f", "snapshot.1", false),
+        ("g", "data/version-2/log.1", false),
+    ] {
+        fs::create_dir_all(fixture.path(name).join(file).parent().unwrap()).unwrap();
         fs::write(fixture.path(name).join(file), "1").unwrap();
         assert_eq!(fixture.restore(name, RestorePoint::End, None).is_ok(), is_empty, "{file}");
         assert_eq!(fixture.path(name).join("version-2/currentEpoch").exists(), is_empty);
