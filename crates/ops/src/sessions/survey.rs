@@ -224,6 +224,9 @@ impl Surveyor {
             }
         }
         let mut problem = Problem::new(member, &error);
+        if error == LinkError::Denied && self.inspector.settings.local.is_some() {
+            problem.error = "without the superuser's password, run this on that member too".into();
+        }
         problem.error += "; ";
         problem.error += &self.read_cons(member, only, findings).await;
         let survey = &mut findings.borrow_mut().survey;

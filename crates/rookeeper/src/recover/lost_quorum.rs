@@ -49,6 +49,7 @@ pub(super) fn run(
     outln!(
         "\nThe new ensemble has the id {id}. Start this member first. Then start the replacements, \
          without data:\nonly as many as a quorum needs, and the rest once it serves.\n\
+         With db.autocreate=false, those first ones need an empty file `initialize` in dataDir.\n\
          Keep the old members off: a majority of them would serve the old data as a second ensemble."
     );
     Ok(())

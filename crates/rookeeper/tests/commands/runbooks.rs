@@ -104,7 +104,8 @@ fn a_host_with_a_session_per_request_is_found_and_limited() -> Result<()> {
     beside(flood, || {
         let top = workspace.run(&steps[0], 1);
         assert!(top.stdout.lines().nth(3).unwrap().starts_with("127.0.0.7 "), "{}", top.stdout);
-        assert_eq!(top.stderr.matches("its clients are missing").count(), 2, "{}", top.stderr);
+        let advice = "run this on that member too; its clients are missing";
+        assert_eq!(top.stderr.matches(advice).count(), 2, "{}", top.stderr);
         workspace.expect(&steps[1], 0, "repeat this on servers");
         // The rates cover the last seconds.
         compat::wait_until("the host is slow", Duration::from_secs(60), || {
@@ -156,14 +157,16 @@ fn the_last_member_founds_an_ensemble_that_keeps_the_old_ones_out() -> Result<()
         assert!(plan.contains(part), "{plan}");
     }
     assert_eq!(workspace.stdout(&list), before);
-    assert!(workspace.stdout(&format!("{apply}; {apply}")).contains("Keep the old members off"));
+    let advice = workspace.stdout(&format!("{apply}; {apply}"));
+    assert!(advice.contains("Keep the old members off") && advice.contains("`initialize`"));
 
     // The old member 2 returns with newer data, before the replacement of member 3 starts.
     fs::remove_dir_all(ensemble[3].files())?;
+    fs::write(ensemble[3].files().with_file_name("initialize"), "")?;
     ensemble.respawn(&[1, 2])?;
     ensemble[1].wait_for_log("another ensemble")?;
     ensemble.kill(&[2])?;
-    ensemble.respawn(&[3])?;
+    ensemble[3].respawn_with(|it| it.line("db.autocreate=false"))?;
     ensemble.wait_for_write(3)?;
     ensemble.respawn(&[2])?;
     ensemble[2].wait_for_log("belongs to another ensemble, so it stays out")?;
