@@ -1,4 +1,5 @@
-//! Checks that each relative link in a Markdown file names an existing file and heading.
+//! Checks that each relative link in a Markdown file names an existing file and heading, and that
+//! the pages exist which other files name.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,7 +18,22 @@ pub(super) fn check() -> Result<Vec<String>> {
             problems.push(format!("{} links to {link}, which does not exist", page.display()));
         }
     }
+    for file in files(&["bin", "conf", "crates", "deploy", ":!*.md", ":!*/fixtures/*"])? {
+        let bytes = fs::read(root().join(&file))?;
+        for page in named_pages(&String::from_utf8_lossy(&bytes)) {
+            if !exists(&root().join("README.md"), page) {
+                problems.push(format!("{} names {page}, which does not exist", file.display()));
+            }
+        }
+    }
     Ok(problems)
+}
+
+/// The paths of manual pages in a text, from `docs/` on.
+fn named_pages(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"/.-#".contains(c));
+    let paths = words.filter_map(|word| word.find("docs/").map(|start| &word[start..]));
+    paths.map(|path| path.trim_end_matches('.')).filter(|path| path.contains(".md"))
 }
 
 fn broken_links(page: &Path) -> Result<Vec<String>> {
@@ -66,6 +82,12 @@ fn anchors(markdown: &str) -> BTreeSet<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn pages_are_found_in_comments_and_messages() {
+        let text = "See docs/a.md. `/usr/share/docs/b/c-d.md#e`, not docs/{name}.md or docs/";
+        assert_eq!(named_pages(text).collect::<Vec<_>>(), ["docs/a.md", "docs/b/c-d.md#e"]);
+    }
 
     #[test]
     fn missing_files_and_headings_are_found() {

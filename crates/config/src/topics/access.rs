@@ -29,8 +29,9 @@ topic! { "Authentication";
     ENFORCE: Strict = property("enforce.auth.enabled").strict();
     /// Schemes for `enforce.auth.enabled`, separated by commas. Each needs a provider.
     ENFORCED_SCHEMES: Raw = property("enforce.auth.schemes").raw("list", "none");
-    /// What clients on a loopback address may do with [all sessions](../operations/sessions.md).
-    /// The superuser may always list and close them.
+    /// What clients on a loopback address may do with [all
+    /// sessions](../operations/client-limits.md#sessions). The superuser may always list and close
+    /// them.
     LOOPBACK_ACCESS: Raw = property("rookeeper.loopbackSessionAccess")
         .raw("none, list, close", "`none`; without a file `close`, or `list` with a superuser");
     /// The server's own user and root are [superusers on this

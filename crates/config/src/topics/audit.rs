@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use super::prelude::*;
 
 topic! { "Audit log";
-    /// Log each write of this server's clients in the [audit log](../operations/audit.md).
+    /// Log each write of this server's clients in the [audit
+    /// log](../operations/security.md#audit-log).
     ENABLE: Strict = property("audit.enable").strict()
         .new_effect("each write of a client adds a line to the log").when(|it| it.audit.is_some());
     /// With the audit log enabled, any class but Java's own logger stops the start.

@@ -26,14 +26,14 @@ topic! { "Election and replication";
     /// Attempts to bind those ports, one per second, while the host's name or address is
     /// unavailable; 0 is unlimited.
     BIND_RETRY: Number = property("electionPortBindRetry").number("attempts", 3).members();
-    /// Port on which followers [serve observers](../operations/observer-masters.md), and to which
-    /// observers connect.
+    /// Port on which followers [serve observers](../operations/topologies.md#observer-masters), and
+    /// to which observers connect.
     OBSERVER_MASTER_PORT: Int = file("observerMasterPort").int("port", "none").members()
         .new_effect("followers listen on this port, and observers connect to them instead of the \
             leader")
         .when(|it| it.ensemble.as_ref().is_some_and(|it| it.observer_master_port.is_some()));
-    /// File that authorizes one of two voters to [continue alone](../operations/oracle.md) while it
-    /// starts with `1`.
+    /// File that authorizes one of two voters to [continue
+    /// alone](../operations/topologies.md#two-voters-with-an-oracle) while it starts with `1`.
     ORACLE_PATH: Raw = file("oraclePath").raw("file", "none").members()
         .new_effect("this file can let one of two voters commit alone");
     /// Accept clients while this server leads.

@@ -7,13 +7,13 @@ use super::limits::parse_size;
 use super::prelude::*;
 
 topic! { "History";
-    /// How far back autopurge [keeps snapshots and logs](../operations/history-retention.md), such
+    /// How far back autopurge [keeps snapshots and logs](../operations/history.md#retention), such
     /// as `36h` or `7d`; 0 keeps only those of `autopurge.snapRetainCount`.
     RETENTION: Text = property("rookeeper.historyRetention").text("duration", "0");
     /// Total size of the files that only `rookeeper.historyRetention` keeps.
     RETENTION_SIZE: Text = property("rookeeper.historyRetentionSize")
         .text("bytes, or k, m, g", "10g");
-    /// [Record](../operations/history-retention.md#the-record-of-writers) the address and the
+    /// [Record](../operations/history.md#the-record-of-writers) the address and the
     /// identities of each connection that writes.
     RECORD_WRITERS: Flag = property("rookeeper.recordWriters").flag(true);
 }

@@ -32,7 +32,7 @@ topic! { "Ensemble membership";
     RECONFIG: Flag = file("reconfigEnabled").flag(false)
         .new_effect("members can be changed while serving, and the server rewrites zoo.cfg")
         .when(|it| it.ensemble.is_some() && it.features.reconfig);
-    /// Allow [several addresses](../operations/deployment.md#several-addresses-per-member) in a
+    /// Allow [several addresses](../operations/topologies.md#several-addresses-per-member) in a
     /// `server.N` line.
     MULTI_ADDRESS: Flag = define("zookeeper.multiAddress.enabled").flag(false).members()
         .changed(describe_multi_address);

@@ -13,7 +13,8 @@ topic! { "Request throttling";
     LATENCY_CHECK: Flag = property("request_stale_latency_check").flag(false);
     /// Fail a request with THROTTLEDOP if it has waited longer than this; 0 disables the check.
     WAIT_TIME: Number = property("throttled_op_wait_time").number("ms", 0);
-    /// [Log a request](../operations/sessions.md#slow-requests) that takes this long; 0 logs none.
+    /// [Log a request](../operations/troubleshooting.md#slow-requests) that takes this long; 0 logs
+    /// none.
     SLOW_REQUEST: Number = property("rookeeper.slowRequestMs").number("ms", 250);
 }
 
