@@ -40,7 +40,9 @@ fn a_degraded_ensemble_is_upgraded_only_on_request(namespace: &Namespace) -> Res
     namespace.upgrade_without_waiting(&["clientLimits=# This restarts no pod."])?;
     ensure!(healthy()? == before, "a healthy pod restarted");
 
-    namespace.upgrade(&[change, "allowDegradedUpgrade=true"])?;
+    // Helm 4 ends a `--wait` with an error whenever it sees the broken pod in a crash loop.
+    namespace.upgrade_without_waiting(&[change, "allowDegradedUpgrade=true"])?;
+    namespace.kubectl(&["rollout", "status", "statefulset", "--timeout=10m"])?;
     namespace.wait_for_voters(3)?;
     ensure!(namespace.admin(&["4lw", "conf"])?.matches("maxClientCnxns=77").count() == 3);
     writer.check_writes(namespace)?;
