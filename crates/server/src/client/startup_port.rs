@@ -1,10 +1,11 @@
 //! Serves the client port during startup, while the server waits for its name to resolve or loads
 //! its data.
 //!
-//! `ruok` waits, as on Java, because rolling restarts take `imok` as the end of the start.
-//! `ruoklive` is answered, so that a liveness probe passes (C-045). A member answers other words
-//! with "not serving" and closes session connections at once, because its clients have other
-//! servers to try. A standalone server keeps all other connections waiting until it serves.
+//! `ruok` waits until the data is loaded, as on Java, because rolling restarts take `imok` as the
+//! end of the start. `ruoklive` is answered, so that a liveness probe passes (C-045). A member
+//! answers other words with "not serving" and closes session connections at once, because its
+//! clients have other servers to try. A standalone server keeps all other connections waiting until
+//! it serves.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -36,6 +37,7 @@ pub(crate) type Waiting = (TcpStream, SocketAddr);
 pub(crate) struct StartupPort {
     pub(crate) whitelist: Whitelist,
     pub(crate) is_member: bool,
+    pub(crate) is_loaded: bool,
 }
 
 impl StartupPort {
@@ -82,7 +84,9 @@ impl StartupPort {
             },
         };
         let answer = match word {
-            Some(Word::Ruok) if !is_liveness_probe(&socket).await => return Some((socket, peer)),
+            Some(Word::Ruok) if !self.is_loaded && !is_liveness_probe(&socket).await => {
+                return Some((socket, peer));
+            }
             Some(Word::Ruok) if self.whitelist.allows(Word::Ruok) => four_letter::IMOK.to_owned(),
             _ if !self.is_member => return Some((socket, peer)),
             Some(word) if !self.whitelist.allows(word) => word.not_in_whitelist(),

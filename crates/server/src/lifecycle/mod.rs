@@ -34,7 +34,7 @@ use self::http_thread::HttpThread;
 use self::io_threads::{Listeners, io_threads};
 use self::limits_file::LimitsFile;
 use self::liveness::LivenessProbe;
-use self::ports::{bind_client_ports_during, bind_peer_ports};
+use self::ports::bind_ports_during;
 use self::recovery::recover;
 use self::settings::{connection_context, engine_settings};
 use self::signals::Signals;
@@ -51,7 +51,7 @@ use crate::disk::writers::WritersThread;
 use crate::driver::Driver;
 use crate::metrics::Metrics;
 use crate::net::tls::ServerTls;
-use crate::quorum::{Ports, QuorumTasks, announce_loading};
+use crate::quorum::{QuorumTasks, announce_loading};
 use crate::runtime::{Stage, random_seed, single_threaded};
 
 /// How long shutdown waits for the inbox to drain while clients keep sending.
@@ -195,8 +195,8 @@ impl Server {
         let settings = engine_settings(config);
         let systemd = ServiceManager::from_env().map(Arc::new);
         let loading = load(config, &tls, &settings, &metrics, systemd.clone());
-        let loading = bind_client_ports_during(config, &tls, loading);
-        let ((directory, recovered, ports), client_ports) = runtime.block_on(loading)?;
+        let loading = bind_ports_during(config, &tls, loading);
+        let ((directory, recovered), client_ports, ports) = runtime.block_on(loading)?;
         remove_spool(directory.layout());
         let no_port = || std::io::Error::other("no client port is configured");
         let address = client_ports.first().ok_or_else(no_port)?.listener.local_addr()?;
@@ -340,16 +340,14 @@ impl Server {
     }
 }
 
-/// Waits until a member's ports can be bound, recovers the data, and binds them.
+/// Locks the data directory and recovers the data. A member meanwhile tells the others to wait.
 async fn load(
     config: &ServerConfig,
     tls: &ServerTls,
     settings: &EngineSettings,
     metrics: &Metrics,
     systemd: Option<Arc<ServiceManager>>,
-) -> Result<(Arc<DataDirectory>, Recovered, Option<Ports>), ServerError> {
-    // Elections would wait for a port that is open and silent during recovery.
-    drop(bind_peer_ports(config).await?);
+) -> Result<(Arc<DataDirectory>, Recovered), ServerError> {
     let (owned, settings, metrics) = (config.clone(), settings.clone(), metrics.clone());
     let recovering = tokio::task::spawn_blocking(move || {
         let directory = Arc::new(DataDirectory::open(&owned.dirs.options())?);
@@ -361,11 +359,10 @@ async fn load(
         let recovered = recover(&owned, &settings, &directory, &metrics, systemd.as_deref());
         recovered.map(|recovered| (directory, recovered))
     });
-    let (directory, recovered) = tokio::select! {
-        recovered = recovering => recovered.map_err(std::io::Error::from)??,
+    tokio::select! {
+        recovered = recovering => recovered.map_err(std::io::Error::from)?,
         never = announce_loading(config.ensemble.as_ref(), &tls.peers) => match never {},
-    };
-    Ok((directory, recovered, bind_peer_ports(config).await?))
+    }
 }
 
 /// Closes all client connections once their buffered output is sent.

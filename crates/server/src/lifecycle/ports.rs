@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use crate::client::acceptor::ClientPort;
 use crate::client::secure::{SecurePort, waiting_max};
-use crate::client::startup_port::StartupPort;
+use crate::client::startup_port::{StartupPort, Waiting};
 use crate::config::{SecureAddress, ServerConfig};
 use crate::lifecycle::ServerError;
 use crate::net::listener::{bind_to, listen_everywhere};
@@ -23,23 +23,26 @@ use crate::runtime::single_threaded;
 /// which costs each of them a second or more (C-009).
 pub(super) const CLIENT_BACKLOG: u32 = 4096;
 
-/// Binds the client ports, and answers probes on the plain one until `load` completes. The plain
-/// port is first in the result.
-pub(super) async fn bind_client_ports_during<T>(
+/// Binds all ports, and answers probes on the plain client port until `load` has completed and the
+/// member's ports are bound. The plain port is the first of the client ports.
+pub(super) async fn bind_ports_during<T>(
     config: &ServerConfig,
     tls: &ServerTls,
     load: impl Future<Output = Result<T, ServerError>>,
-) -> Result<(T, Vec<ClientPort>), ServerError> {
+) -> Result<(T, Vec<ClientPort>, Option<Ports>), ServerError> {
     let is_member = config.ensemble.is_some();
     let plain = bind_plain_port(config)?;
     // A member's secure port stays closed while it loads, because its clients have other servers.
     let secure = bind_secure_port(config)?.filter(|_| !is_member);
-    let startup = StartupPort { whitelist: config.whitelist, is_member };
-    let (loaded, waiting) = match &plain {
-        Some(listener) => startup.serve_during(listener, load).await,
-        None => (load.await, Vec::new()),
+    let mut waiting = Vec::new();
+    let startup = StartupPort { whitelist: config.whitelist, is_member, is_loaded: false };
+    let load = async {
+        check_peer_ports(config).await?;
+        load.await
     };
-    let loaded = loaded?;
+    let loaded = serve_during(startup, plain.as_ref(), &mut waiting, load).await?;
+    let (startup, bind) = (StartupPort { is_loaded: true, ..startup }, bind_peer_ports(config));
+    let peer_ports = serve_during(startup, plain.as_ref(), &mut waiting, bind).await?;
     let secure = if is_member { bind_secure_port(config)? } else { secure };
     let handshakes_max = config.tls.client.as_ref().map_or(0, |it| it.handshakes_max);
     let handshakes = Arc::new(Semaphore::new(handshakes_max as usize));
@@ -58,7 +61,20 @@ pub(super) async fn bind_client_ports_during<T>(
         waiting: Vec::new(),
         secure: Some(secure),
     });
-    Ok((loaded, plain.into_iter().chain(secure).collect()))
+    Ok((loaded, plain.into_iter().chain(secure).collect(), peer_ports))
+}
+
+/// Runs one step of the start, and adds the connections that were kept meanwhile to `waiting`.
+async fn serve_during<T>(
+    startup: StartupPort,
+    listener: Option<&TcpListener>,
+    waiting: &mut Vec<Waiting>,
+    step: impl Future<Output = T>,
+) -> T {
+    let Some(listener) = listener else { return step.await };
+    let (result, kept) = startup.serve_during(listener, step).await;
+    waiting.extend(kept);
+    result
 }
 
 fn bind_plain_port(config: &ServerConfig) -> Result<Option<TcpListener>, ServerError> {
@@ -108,9 +124,24 @@ fn bind_client_port(
 /// Backoff between attempts to bind a member's ports.
 const RETRY: Duration = Duration::from_secs(1);
 
+/// Reports a wrong address before any data file is touched. The ports are released again, because
+/// elections would wait for a port that is open and silent during recovery.
+///
+/// A member that retries without a limit loads first: its name may resolve only once it answers
+/// `ruok`.
+async fn check_peer_ports(config: &ServerConfig) -> Result<(), ServerError> {
+    if config.ensemble.as_ref().is_none_or(|ensemble| ensemble.bind_attempts > 0) {
+        return bind_peer_ports(config).await.map(drop);
+    }
+    match try_bind_peer_ports(config).await {
+        Err(ServerError::Listen { source, .. }) if source.kind() != ErrorKind::AddrInUse => Ok(()),
+        bound => bound.map(drop),
+    }
+}
+
 /// Binds the election and quorum ports, with retries: in a container, this server's name may
 /// resolve only once the other members have started.
-pub(crate) async fn bind_peer_ports(config: &ServerConfig) -> Result<Option<Ports>, ServerError> {
+async fn bind_peer_ports(config: &ServerConfig) -> Result<Option<Ports>, ServerError> {
     let attempts = config.ensemble.as_ref().map_or(1, |ensemble| ensemble.bind_attempts);
     let mut attempt = 1;
     loop {

@@ -78,6 +78,16 @@ fn plain_ruok_is_answered_only_once_the_data_is_loaded() {
     assert!(server.log().contains("data loaded"));
 }
 
+/// An orchestrator may publish a container's name only once this check has passed.
+#[test]
+fn plain_ruok_does_not_wait_for_the_members_own_address() {
+    let folder = folder();
+    let server = Server::spawn(Kind::under_test(), &waiting_member(&folder)).unwrap();
+    assert_soon("the member retries", || server.log().contains("cannot bind quorum"));
+    assert_eq!(server.four_letter("ruok").unwrap(), "imok");
+    assert!(server.log().contains("data loaded"));
+}
+
 #[test]
 fn sigquit_logs_the_status() {
     let folder = folder();
