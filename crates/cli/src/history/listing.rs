@@ -20,6 +20,8 @@ use super::warn;
 const BUFFER_BYTES: usize = 64 << 10;
 /// The least widths of the columns before the client. Later rows are unknown when one is printed.
 const WIDTHS: [usize; 5] = [29, 12, 20, 24, 17];
+/// The column that the first row can widen, because a zxid grows with the epoch.
+const ZXID_COLUMN: usize = 1;
 const HEADER: [&str; 6] = ["TIME", "ZXID", "OPERATION", "PATH", "SESSION", "CLIENT"];
 
 pub(super) fn print(
@@ -39,6 +41,7 @@ pub(super) fn print(
         bar: Progress::bytes("scanning", 0),
         buffer: String::new(),
         time: (0, show_time(0)),
+        widths: WIDTHS,
         count: 0,
         lacks_member: false,
     });
@@ -86,6 +89,7 @@ struct Printer {
     buffer: String,
     /// The last time that was formatted. A busy server has many changes in a millisecond.
     time: (i64, String),
+    widths: [usize; 5],
     count: u64,
     /// True if another member may know a client.
     lacks_member: bool,
@@ -113,8 +117,10 @@ impl Printer {
     }
 
     fn add_text(&mut self, change: &Change) {
+        let (zxid, session) = (change.zxid.to_string(), change.session.to_string());
         if self.count == 0 {
-            write_row(HEADER, &mut self.buffer);
+            self.widths[ZXID_COLUMN] = zxid.len().max(WIDTHS[ZXID_COLUMN]);
+            write_row(HEADER, self.widths, &mut self.buffer);
         }
         let cause = match change.cause {
             Cause::Request => "",
@@ -124,9 +130,9 @@ impl Printer {
         };
         let (operation, client) =
             ([change.operation.name(), cause].concat(), self.clients.describe(change));
-        let (zxid, session) = (change.zxid.to_string(), change.session.to_string());
         let (path, client) = (escape_field(&change.path), escape_field(&client));
-        write_row([&self.time.1, &zxid, &operation, &path, &session, &client], &mut self.buffer);
+        let cells: [&str; 6] = [&self.time.1, &zxid, &operation, &path, &session, &client];
+        write_row(cells, self.widths, &mut self.buffer);
         if !self.has_diffs {
             return;
         }
@@ -157,9 +163,9 @@ impl Printer {
     }
 }
 
-fn write_row([cells @ .., last]: [&str; 6], out: &mut String) {
+fn write_row([cells @ .., last]: [&str; 6], widths: [usize; 5], out: &mut String) {
     const SPACES: &str = "                                ";
-    for (cell, width) in cells.into_iter().zip(WIDTHS) {
+    for (cell, width) in cells.into_iter().zip(widths) {
         out.extend([cell, &SPACES[..2 + width.saturating_sub(cell.chars().count())]]);
     }
     out.extend([last, "\n"]);

@@ -2,7 +2,7 @@
 
 use compat::client::Session;
 use compat::ensemble::Ensemble;
-use compat::{ours, ports};
+use compat::{fixtures, ours, ports};
 use serde_json::{Value, json};
 use tools::history::{Event, Query, ScanOptions, scan_directory};
 use wire::{CreateMode, DeleteRequest, WriteRequest};
@@ -126,6 +126,19 @@ fn missing_and_damaged_files_are_errors_and_later_history_stays_readable() {
     workspace.expect(&history("--at now"), 0, "if it is a copy");
     workspace.expect(&format!("TZ=Europe/Berln {}", history("--at 0:00")), 2, "no known time zone");
     workspace.expect("rookeeper history /a --data-dir data/version-2", 1, "contains version-2");
+}
+
+#[test]
+fn columns_stay_aligned_in_a_late_epoch() {
+    let (workspace, zxid) = (Workspace::without_server(), 0x1234_0000_0001);
+    workspace.stdout("mkdir -p data/version-2");
+    let snapshot = fixtures::Snapshot::fresh().encode();
+    workspace.write(&format!("data/version-2/snapshot.{:x}", zxid - 1), snapshot);
+    let log = fixtures::log(&[fixtures::create(zxid, "/a")]);
+    workspace.write(&format!("data/version-2/log.{zxid:x}"), log);
+    let table = workspace.stdout("rookeeper history /a --data-dir data");
+    let (header, row) = table.split_once('\n').unwrap();
+    assert_eq!(header.find("OPERATION").unwrap(), row.find("create").unwrap(), "{table}");
 }
 
 #[test]
