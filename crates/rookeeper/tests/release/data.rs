@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::{Change, Ensemble, Id};
-use compat::release::{self, Expected, FOLDER, ROOTS, SESSION_TIMEOUT_MS, tree};
+use compat::release::{self, Expected, FOLDER, ROOTS, Records, SESSION_TIMEOUT_MS, tree};
 use compat::{Kind, Server, wait_until, workspace};
 use rookeeper_client::SessionId;
 use wire::{CreateMode, ErrorCode};
@@ -26,6 +26,20 @@ fixture_tests! {
     standalone_killed member_killed separate_log_dir
 }
 
+fixture_tests! {
+    commit_b3b9f331 = "b3b9f331", "data", check_directory:
+    standalone_killed member_killed separate_log_dir member_with_history
+}
+
+#[test]
+fn ensemble_id_history_and_writers_stay_readable() -> Result<()> {
+    let fixture = fixtures("b3b9f331").join("data/member_with_history");
+    let folder = tempfile::tempdir()?;
+    let server = release::open(&Kind::rookeeper(), &fixture, folder.path())?;
+    assert_eq!(Records::collect(&workspace::binary(), &server)?, Records::read(&fixture)?);
+    Ok(())
+}
+
 #[test]
 fn exports_import() -> Result<()> {
     RELEASES.into_iter().try_for_each(|it| check_export(it).context(it))
@@ -33,12 +47,12 @@ fn exports_import() -> Result<()> {
 
 #[test]
 fn backup_archives_restore() -> Result<()> {
-    check_backup("3c3acd05")
+    RELEASES[1..].iter().try_for_each(|it| check_backup(it).context(*it))
 }
 
 #[test]
 fn dynamic_configurations_stay_active() -> Result<()> {
-    check_dynamic("3c3acd05")
+    RELEASES[1..].iter().try_for_each(|it| check_dynamic(it).context(*it))
 }
 
 fn check_directory(release: &str, name: &str) -> Result<()> {

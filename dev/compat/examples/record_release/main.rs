@@ -5,6 +5,7 @@
 mod backup;
 mod content;
 mod dynamic;
+mod records;
 mod staged;
 
 use std::fs;
@@ -61,6 +62,7 @@ fn main() -> Result<()> {
     recorder.standalone("standalone_killed", Shutdown::Killed, None)?;
     recorder.standalone("separate_log_dir", Shutdown::Killed, Some("dataLogDir=txnlog"))?;
     recorder.member("member_killed", Shutdown::Killed)?;
+    records::record(&recorder)?;
     if all {
         recorder.standalone("standalone_stopped", Shutdown::Stopped, None)?;
         for method in ["gz", "snappy"] {

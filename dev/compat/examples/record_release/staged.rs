@@ -59,7 +59,7 @@ pub fn record(recorder: &Recorder) -> Result<()> {
 }
 
 /// Moves the other two members to a new epoch, far ahead. Returns their leader's address.
-fn advance(ensemble: &mut Ensemble) -> Result<SocketAddr> {
+pub fn advance(ensemble: &mut Ensemble) -> Result<SocketAddr> {
     ensemble.respawn(&[2, 3])?;
     ensemble.wait_until_serving(&[2, 3])?;
     let leader = ensemble.addr(ensemble.leader()?);

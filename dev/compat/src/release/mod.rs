@@ -1,5 +1,6 @@
 //! Data directories written by a release, shared by their recorder and the tests that open them.
 
+mod records;
 pub mod tree;
 
 use std::fs;
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::ensemble::Ensemble;
 use crate::harness::client::Session;
 use crate::{Kind, Server, Settings, ports};
+pub use records::Records;
 use tree::Tree;
 
 /// Credentials of the superuser, who can read every znode of a fixture.

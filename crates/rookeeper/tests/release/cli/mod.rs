@@ -32,6 +32,11 @@ fixture_tests! {
     backup cluster direct flags http image security
 }
 
+fixture_tests! {
+    commit_b3b9f331 = "b3b9f331", "cli", check_group:
+    clients flags history http image recover
+}
+
 /// Distances from a client port to the quorum and election ports of `rookeeper ensemble`.
 const PEER_PORT_OFFSETS: [u16; 2] = [707, 1707];
 
