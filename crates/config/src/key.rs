@@ -22,6 +22,8 @@ pub struct Key {
     pub(crate) default_text: &'static str,
     pub(crate) default_value: &'static dyn Display,
     pub(crate) upgrade: Option<Upgrade>,
+    /// The last release without the change of `upgrade`.
+    pub(crate) changed_after: Release,
 }
 
 /// Where a key can be set.
@@ -72,18 +74,47 @@ pub(crate) enum Upgrade {
     Changed(DescribeChange),
 }
 
+/// A release that has a section in the upgrade notes.
+#[derive(Clone, Copy)]
+pub(crate) enum Release {
+    Early0_1_0,
+    V0_1_0,
+    V0_1_1,
+}
+
+impl Release {
+    /// Names this release and those before it.
+    pub(crate) fn describe(self) -> &'static str {
+        match self {
+            Self::Early0_1_0 => "early 0.1.0",
+            Self::V0_1_0 => "0.1.0",
+            Self::V0_1_1 => "0.1.1 or earlier",
+        }
+    }
+}
+
 /// Returns the note for a setting, if the change affects it.
 pub(crate) type DescribeChange = fn(&Setting, &ServerConfig) -> Option<String>;
 
 /// The note for a key that was ignored.
 pub(crate) fn takes_effect(effect: &str) -> String {
-    format!("now takes effect: {effect}; earlier releases ignored it")
+    format!("now takes effect: {effect}")
 }
 
 impl Key {
     pub(crate) const fn new(name: &'static str, scope: Scope, support: Support) -> Key {
         let (unit, meaning, default_text) = ("", "", "`{}`");
-        Key { name, scope, support, unit, meaning, default_text, default_value: &"", upgrade: None }
+        Key {
+            name,
+            scope,
+            support,
+            unit,
+            meaning,
+            default_text,
+            default_value: &"",
+            upgrade: None,
+            changed_after: Release::Early0_1_0,
+        }
     }
 
     /// The default. A test checks that a value in backticks is equivalent to omitting the key.

@@ -5,7 +5,7 @@
 
 use formats::number::{is_boolean, is_true};
 
-use crate::key::{DescribeChange, Key, Kind, Scope, Support, Upgrade};
+use crate::key::{DescribeChange, Key, Kind, Release, Scope, Support, Upgrade};
 use crate::settings::{Setting, Settings};
 use crate::{ConfigError, ServerConfig};
 
@@ -175,6 +175,11 @@ impl<T, D: Copy> Typed<T, D> {
     /// Adds an upgrade note whose text depends on the setting.
     pub const fn changed(self, describe: DescribeChange) -> Self {
         Self { key: Key { upgrade: Some(Upgrade::Changed(describe)), ..self.key }, ..self }
+    }
+
+    /// Names the last release that an upgrade note concerns, if that is later than early 0.1.0.
+    pub const fn after(self, changed_after: Release) -> Self {
+        Self { key: Key { changed_after, ..self.key }, ..self }
     }
 }
 

@@ -1,17 +1,21 @@
 //! Keys whose effect has changed since early 0.1.0. `doctor` lists those in use.
 
-use crate::key::{Key, Scope, Support, Upgrade, takes_effect};
+use crate::key::{Key, Release, Scope, Support, Upgrade, takes_effect};
 use crate::settings::{Setting, Settings};
 use crate::{Origin, ServerConfig, table, topics::admin};
+
+/// The text of a change, and the last release without it.
+type Change = (String, Release);
 
 /// Returns one line for each such key that is set.
 pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> {
     let properties = settings.properties().iter().filter_map(|(name, setting)| {
         let (setting, key) = (setting.clone(), table::find_property(name));
         let change = if is_new_source(&setting.origin) && key.is_some() {
-            "is now read from here; earlier releases ignored it".to_owned()
+            ("is now read from here".to_owned(), Release::V0_1_0)
         } else if name.starts_with(admin::PREFIX) && config.http.admin.is_some() {
-            takes_effect("the admin server opens an HTTP port, unless admin.enableServer=false")
+            let effect = "the admin server opens an HTTP port, unless admin.enableServer=false";
+            (takes_effect(effect), Release::Early0_1_0)
         } else {
             describe_change(key?, &setting, config)?
         };
@@ -21,11 +25,13 @@ pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> 
         let setting = settings.in_file(key.name).filter(|_| matches!(key.scope, Scope::File(_)))?;
         Some((describe_change(key, &setting, config)?, setting))
     });
-    let notes = properties.chain(in_file);
-    notes.map(|(change, Setting { origin, key, .. })| format!("{origin}: {key} {change}")).collect()
+    let note = |((change, release), Setting { origin, key, .. }): (Change, Setting)| {
+        format!("{origin}: {key} {change} (if you upgrade from {})", release.describe())
+    };
+    properties.chain(in_file).map(note).collect()
 }
 
-/// True for the files and variables with JVM options that earlier releases did not read.
+/// True for the files and variables with JVM options that 0.1.0 did not read.
 fn is_new_source(origin: &Origin) -> bool {
     matches!(
         origin,
@@ -34,11 +40,13 @@ fn is_new_source(origin: &Origin) -> bool {
     )
 }
 
-fn describe_change(key: &Key, setting: &Setting, config: &ServerConfig) -> Option<String> {
-    match key.upgrade.filter(|_| key.support != Support::Ensemble || config.ensemble.is_some())? {
+fn describe_change(key: &Key, setting: &Setting, config: &ServerConfig) -> Option<Change> {
+    let is_used = key.support != Support::Ensemble || config.ensemble.is_some();
+    let text = match key.upgrade.filter(|_| is_used)? {
         Upgrade::NewEffect(effect, applies) => applies(config).then(|| takes_effect(effect)),
         Upgrade::Changed(describe) => describe(setting, config),
-    }
+    };
+    Some((text?, key.changed_after))
 }
 
 #[cfg(test)]
@@ -82,6 +90,19 @@ mod tests {
                 notes.len() == 1 && notes[0].contains(&format!("line 10: {key} ")),
                 "{notes:?}"
             );
+        }
+    }
+
+    #[test]
+    fn a_note_names_the_releases_that_it_concerns() {
+        for (line, releases) in [
+            ("oraclePath=/oracle", "early 0.1.0"),
+            ("admin.serverPort=9090", "early 0.1.0"),
+            ("txnLogSizeLimitInKb=1024", "0.1.0"),
+            ("multiRead.maxOps=5", "0.1.1 or earlier"),
+        ] {
+            let notes = read_member(1, line).upgrade_notes;
+            assert!(notes[0].ends_with(&format!("upgrade from {releases})")), "{notes:?}");
         }
     }
 

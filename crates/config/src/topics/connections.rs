@@ -28,7 +28,7 @@ topic! { "Client connections";
     /// Enabled [four-letter words](four-letter-words.md), separated by commas; `*` enables all.
     /// `srvr` is always enabled.
     WHITELIST: Raw = property("4lw.commands.whitelist").raw("list", "`srvr`")
-        .changed(describe_ruok);
+        .changed(describe_ruok).after(Release::V0_1_1);
 }
 
 fn describe_ruok(_: &Setting, config: &ServerConfig) -> Option<String> {

@@ -15,7 +15,7 @@ topic! { "Memory and request limits";
         .new_effect("the server keeps within this much memory");
     /// A file of [client limits](../operations/client-limits.md), which is reloaded when it changes.
     LIMITS_FILE: Raw = property("rookeeper.limitsFile").raw("path", "limits.conf in dataDir")
-        .new_effect("clients are limited by the rules in this file")
+        .new_effect("clients are limited by the rules in this file").after(Release::V0_1_0)
         .when(|it| it.limits_file.is_some());
     /// Largest request that the server accepts. Use the same value on all servers.
     MAX_BUFFER: Number = define("jute.maxbuffer").number("bytes", 1_048_575);
@@ -34,11 +34,11 @@ topic! { "Memory and request limits";
     LARGE_MAX_BYTES: Number = property("largeRequestMaxBytes").number("bytes", 100 << 20);
     /// Operations in one `multiRead`; more get `BadArguments`. 0 or less disables the check.
     MULTI_READ_OPS: Limit = property("multiRead.maxOps").limit("operations", 0)
-        .new_effect("a multiRead with more operations is refused");
+        .new_effect("a multiRead with more operations is refused").after(Release::V0_1_1);
     /// Data and names in the reply to a `multiRead`; more get `BadArguments`. 0 or less leaves
     /// the [fixed limit](limits.md).
     MULTI_READ_BYTES: LongLimit = property("multiRead.maxResponseBytes").long_limit("bytes", 0)
-        .new_effect("a multiRead with a larger reply is refused");
+        .new_effect("a multiRead with a larger reply is refused").after(Release::V0_1_1);
 }
 
 /// Caps on connections, frames and requests in flight.

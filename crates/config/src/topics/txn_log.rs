@@ -16,7 +16,7 @@ topic! { "Transaction log";
     /// Start a new log file above this size, once a snapshot allows it (C-130); 0 or less is
     /// unlimited.
     SIZE_LIMIT: LongLimit = property("txnLogSizeLimitInKb").long_limit("KiB", -1)
-        .changed(describe_size_limit);
+        .changed(describe_size_limit).after(Release::V0_1_0);
 }
 
 /// The transaction log.
