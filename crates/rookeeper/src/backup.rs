@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use cli::ConnectionOptions;
-use cli::local::client_address;
+use cli::local::{client_address, connect_to_member};
 use server::config::ServerConfig;
 use tls::rustls::StreamOwned;
 use tools::backup::{
@@ -111,13 +111,16 @@ pub(crate) fn run(arguments: &Arguments) -> Result<()> {
         members: config.as_ref().map(members),
         start: if arguments.history { BackupStart::Oldest } else { BackupStart::Newest },
     });
-    let server = match &config {
+    let options = match &config {
         _ if arguments.no_sync => None,
-        _ if connection.is_server_named => Some(connection.server.clone()),
-        Some(config) if config.ensemble.is_some() => running(client_address(config, connection)),
+        _ if connection.is_server_named => Some(connection.clone()),
+        Some(config) if config.ensemble.is_some() => {
+            is_listening(client_address(config, connection))
+                .then(|| connect_to_member(config, connection))
+        }
         _ => None,
     };
-    let Some(server) = server else {
+    let Some(options) = options else {
         if arguments.url.is_some() && !arguments.no_sync {
             tools::eprint_line(
                 "note: without --server, a lagging member's snapshot lacks recent writes",
@@ -125,8 +128,6 @@ pub(crate) fn run(arguments: &Arguments) -> Result<()> {
         }
         return write(arguments, admin.as_ref(), directory, began, None);
     };
-    let mut options = connection.clone();
-    options.server = server;
     cli::direct::while_synced(&options, |synced| {
         write(arguments, admin.as_ref(), directory, began, Some(synced))
     })
@@ -153,12 +154,10 @@ fn write(
     tools::backup::backup(&Backup { source, output, began, synced, is_paced, version })
 }
 
-/// The address, or `None` if its server refuses connections and so is stopped.
-pub(crate) fn running(address: SocketAddr) -> Option<String> {
-    match TcpStream::connect_timeout(&address, PROBE_TIMEOUT) {
-        Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => None,
-        _ => Some(address.to_string()),
-    }
+/// False if the server refuses connections, and so is stopped.
+pub(crate) fn is_listening(address: SocketAddr) -> bool {
+    !TcpStream::connect_timeout(&address, PROBE_TIMEOUT)
+        .is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
 }
 
 /// An admin port, with the credentials and the TLS settings of `connection`.

@@ -9,7 +9,7 @@ use tools::backup::AdminUrl;
 use tools::history::{Directory, Server, Source, SyncServer};
 use tools::{CommandError, CommandResult};
 
-use crate::backup::{Location, admin_port, running};
+use crate::backup::{Location, admin_port, is_listening};
 
 // A doc comment would replace the help of the subcommand.
 #[derive(clap::Args)]
@@ -93,8 +93,7 @@ impl SourceOptions {
 /// Prefers the directory's own member, which cannot belong to another installation.
 pub(crate) fn sync_server(own: Option<ConnectionOptions>, named: ConnectionOptions) -> SyncServer {
     Arc::new(move |is_running| {
-        let own =
-            own.as_ref().filter(|it| it.server.parse().ok().is_none_or(|it| running(it).is_some()));
+        let own = own.as_ref().filter(|it| it.server.parse().ok().is_none_or(is_listening));
         let named = (is_running && named.is_server_named).then_some(&named);
         let Some(options) = own.or(named) else { return Ok(None) };
         let advice = "to read whatever this member has logged, pass --no-sync";

@@ -9,6 +9,20 @@ use crate::sessions::owner;
 const SESSIONS: &str = "rookeeper sessions --interval 0.1 --config zoo.cfg";
 
 #[test]
+fn an_operator_backs_up_a_member_without_credentials() {
+    let here = Workspace::with(|settings| {
+        settings.write_myid(1).unwrap();
+        let settings = settings.line("enforce.auth.enabled=true\nenforce.auth.schemes=digest");
+        compat::release::single_member(settings)
+    });
+    here.stdout(
+        "rookeeper create /a --auth digest:ann:p; unset ROOKEEPER_SERVER
+                 rookeeper backup --config zoo.cfg b.tar",
+    );
+    assert!(here.stdout("rookeeper history /a --archive b.tar").contains("create"));
+}
+
+#[test]
 fn an_operator_passes_enforced_authentication_and_a_full_port_and_is_audited() -> Result<()> {
     let lines = "enforce.auth.enabled=true\nenforce.auth.schemes=digest\nmaxClientCnxns=1\naudit.enable=true";
     let here = Workspace::with(|it| it.line(lines));
