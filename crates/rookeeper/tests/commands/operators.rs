@@ -1,10 +1,11 @@
 //! The server's user and root as its operators (C-226), and the limits file in its default place.
 
 use anyhow::Result;
-use compat::ChildProcess;
+use compat::{ChildProcess, Kind, Server, Settings};
 
 use crate::Workspace;
 use crate::sessions::owner;
+use crate::tls_ports::create_stores;
 
 const SESSIONS: &str = "rookeeper sessions --interval 0.1 --config zoo.cfg";
 
@@ -20,6 +21,17 @@ fn an_operator_backs_up_a_member_without_credentials() {
                  rookeeper backup --config zoo.cfg b.tar",
     );
     assert!(here.stdout("rookeeper history /a --archive b.tar").contains("create"));
+}
+
+#[test]
+fn an_operator_does_not_count_as_a_plaintext_client() -> Result<()> {
+    let here = Workspace::without_server();
+    let settings = Settings::new(here.folder.path()).line("client.portUnification=true");
+    let server = Server::start(Kind::rookeeper(), &settings.line(create_stores(&here)))?;
+    let before = server.metric("zk_non_mtls_local_conn_count")?;
+    here.stdout(SESSIONS);
+    assert_eq!(server.metric("zk_non_mtls_local_conn_count")?, before + 1, "only `mntr` counts");
+    Ok(())
 }
 
 #[test]

@@ -220,10 +220,9 @@ pub(crate) async fn serve_clients(
     let (services, metrics) = (context.services.clone(), context.driver.metrics.clone());
     let start = Rc::new(move |transport, peer, permit, operator| {
         let conn = ConnId(ids.0.fetch_add(1, Ordering::Relaxed));
-        if let Some(mut connection) = init_connection(&context, conn, transport, peer, &buffers) {
-            if let Some(user) = operator {
-                connection.protocol.authenticate_operator(user);
-            }
+        if let Some(connection) =
+            init_connection(&context, conn, transport, peer, operator, &buffers)
+        {
             tokio::task::spawn_local(serve(
                 Box::new(connection),
                 worker.clone(),
@@ -269,10 +268,11 @@ fn init_connection(
     conn: ConnId,
     transport: Transport,
     peer: SocketAddr,
+    operator: Option<String>,
     buffers: &BufferPool,
 ) -> Option<Connection> {
     let (transport, driver, tls) = (Arc::new(transport), &context.driver, &context.services.tls);
-    if tls.client.is_some() && transport.tls().is_none() {
+    if tls.client.is_some() && transport.tls().is_none() && operator.is_none() {
         let is_local = peer.ip().is_loopback();
         let count = if is_local { &tls.plain_local } else { &tls.plain_remote };
         count.fetch_add(1, Ordering::Relaxed);
@@ -294,6 +294,9 @@ fn init_connection(
     };
     let client = ConnectionHandle::new(state, peer, outbox, driver.clock);
     let mut connection = Connection::new(context.clone(), Arc::new(client), transport);
+    if let Some(user) = operator {
+        connection.protocol.authenticate_operator(user);
+    }
     if let Some(subject) = subject
         && let Err(error) = connection.protocol.authenticate_certificate(&subject)
     {
