@@ -10,7 +10,7 @@ use compat::ensemble::{Ensemble, Id};
 use compat::{Kind, Release, Server, Settings, ours, retry, workspace};
 use rustix::process::Signal;
 
-use crate::restores::{copy_data, create, rookeeper};
+use crate::restores::{copy_data, create, create_logged, rookeeper};
 use crate::{TIMEOUT, names};
 
 /// Makes epoch 2 happen twice: member 3 has `/only-at-3` from the first time, and the others have
@@ -25,6 +25,7 @@ fn fork(writes: [usize; 2]) -> Result<Ensemble> {
         (1..=2).try_for_each(|member| ensemble.wait_for_write(member))?;
         (3..=last).try_for_each(|id| ensemble[id].restart())?;
         create(ensemble, 1, path)?;
+        ensemble[last].wait_for_txn(path)?;
         (0..=writes).try_for_each(|_| ensemble.wait_for_write(last))?;
         ensemble.kill_all()
     };
@@ -141,7 +142,7 @@ fn a_running_member_whose_commits_are_lost_resyncs() -> Result<()> {
     (1..=3).try_for_each(|member| ensemble.wait_for_write(member))?;
     let backup = |server: &Server| server.settings().folder.join("backup");
     ensemble.servers.values().take(2).try_for_each(|it| copy_data(&it.files(), &backup(it)))?;
-    create(&mut ensemble, 3, "/only-at-3")?;
+    create_logged(&mut ensemble, 3, "/only-at-3")?;
     ensemble[3].signal(Signal::STOP)?;
     ensemble.kill(&[1, 2])?;
     for server in ensemble.servers.values_mut().take(2) {

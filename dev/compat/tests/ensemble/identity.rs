@@ -10,7 +10,7 @@ use compat::strace::traced;
 use compat::{Kind, Server, Settings, load, ours, ports, wait_until};
 use wire::CreateMode;
 
-use crate::restores::{copy_data, create, rookeeper};
+use crate::restores::{copy_data, create, create_logged, rookeeper};
 use crate::{TIMEOUT, names};
 
 const STAYS_OUT: &str = "this server's data belongs to another ensemble, so it stays out";
@@ -46,7 +46,7 @@ fn elections(server: &Server) -> usize {
 /// Member 1 loses its disk and runs as an ensemble of one, which it returns. That has more epochs
 /// and writes than the stopped members 2 and 3.
 fn found_again(ensemble: &mut Ensemble) -> Result<Server> {
-    create(ensemble, 3, "/old")?;
+    create_logged(ensemble, 3, "/old")?;
     ensemble.read(2)?;
     ensemble.servers.values().try_for_each(|server| committed_id(server).map(drop))?;
     ensemble.kill_all()?;
@@ -116,8 +116,7 @@ fn a_member_that_was_founded_again_overwrites_no_volume_without_an_id() -> Resul
 #[test]
 fn empty_members_wait_for_one_that_is_loading() -> Result<()> {
     let mut ensemble = Ensemble::of(&ours(3)).start()?;
-    create(&mut ensemble, 2, "/old")?;
-    ensemble[2].wait_for_txn("/old")?;
+    create_logged(&mut ensemble, 2, "/old")?;
     ensemble.kill_all()?;
     let delay = ["-qq", "-o/dev/null", "--trace=flock", "--inject=flock:delay_exit=6000000:when=1"];
     ensemble[2].respawn_with(|settings| traced(settings, &delay))?;
@@ -134,7 +133,7 @@ fn empty_members_wait_for_one_that_is_loading() -> Result<()> {
 #[test]
 fn a_wiped_quorum_leaves_the_remaining_member_its_data() -> Result<()> {
     let mut ensemble = Ensemble::of(&ours(3)).start()?;
-    create(&mut ensemble, 3, "/old")?;
+    create_logged(&mut ensemble, 3, "/old")?;
     ensemble.kill_all()?;
     for server in ensemble.servers.values_mut().take(2) {
         fs::remove_dir_all(server.files())?;
@@ -157,7 +156,7 @@ fn a_wiped_quorum_leaves_the_remaining_member_its_data() -> Result<()> {
 fn a_volume_without_an_id_that_is_mounted_late_stays_out() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = Ensemble::of(&ours(3)).folder(&folder).start()?;
-    create(&mut ensemble, 3, "/old")?;
+    create_logged(&mut ensemble, 3, "/old")?;
     committed_id(&ensemble[3])?;
     ensemble.kill_all()?;
     let (volume, mounted) = (folder.path().join("volume"), ensemble[3].files());

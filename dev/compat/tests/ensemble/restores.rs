@@ -23,6 +23,12 @@ pub fn create(ensemble: &mut Ensemble, member: Id, path: &str) -> Result<()> {
     session.close()
 }
 
+/// Also waits until the member has logged the znode. The other members can commit it without that.
+pub fn create_logged(ensemble: &mut Ensemble, member: Id, path: &str) -> Result<()> {
+    create(ensemble, member, path)?;
+    ensemble[member].wait_for_txn(path)
+}
+
 pub fn copy_data(from: &Path, to: &Path) -> Result<()> {
     if to.exists() {
         fs::remove_dir_all(to)?;
@@ -39,14 +45,14 @@ pub fn rookeeper(arguments: &[&str], server: &Server) -> Result<Output> {
 /// Member 3 has seen three more epochs than the data that members 1 and 2 get back.
 fn diverge() -> Result<Ensemble> {
     let mut ensemble = Ensemble::of(&ours(3)).start()?;
-    create(&mut ensemble, 1, "/first")?;
+    create_logged(&mut ensemble, 1, "/first")?;
     ensemble.read(2)?;
     ensemble.kill_all()?;
     let backup = |server: &Server| server.settings().folder.join("backup");
     ensemble.servers.values().take(2).try_for_each(|it| copy_data(&it.files(), &backup(it)))?;
     for round in 0..3 {
         ensemble.respawn_all()?;
-        create(&mut ensemble, 3, &format!("/later-{round}"))?;
+        create_logged(&mut ensemble, 3, &format!("/later-{round}"))?;
         ensemble.kill_all()?;
     }
     for server in ensemble.servers.values_mut().take(2) {

@@ -75,6 +75,7 @@ fn java_follows_and_replays_a_counter_that_was_raised_in_one_step() -> Result<()
     run(&ensemble[follower], &format!("import {file} /a\nmv /a /q"))?;
     ensemble.assert_same_tree(&members)?;
     ensure!(ensemble.metric(follower, "zk_digest_mismatches_count")? == 0, "{}", ensemble.logs());
+    ensemble[leader].wait_for_txn("/q/n-0299999999")?;
     ensemble.kill_all()?;
 
     // Java compares its digest with that of each transaction that it replays.
