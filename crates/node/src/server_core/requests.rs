@@ -117,10 +117,12 @@ impl ServerCore {
 
     fn handle_request(&mut self, cx: &mut Context<'_>, request: ClientRequest, decision: Decision) {
         let (conn, meta, op) = (request.conn, request.meta, request.meta.op);
-        let Some(session) = self.connections.get(conn).map(|it| it.session) else { return };
+        let Some(connection) = self.connections.get(conn) else { return };
+        let session = connection.session;
         // A closing session's requests are dropped, and its gate stays closed. No later request is
-        // answered before the connection closes.
-        let is_accepted = self.sessions.is_alive(session);
+        // answered before the connection closes. A new leader has loaded its sessions from the
+        // tree, so only the queue tells of a closeSession that is still held.
+        let is_accepted = self.sessions.is_alive(session) && !connection.requests.closes_session();
         mutant!(ClosingSessionCreates, let is_accepted = self.sessions.get(session).is_some());
         if !is_accepted {
             return;
