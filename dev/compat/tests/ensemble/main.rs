@@ -75,10 +75,18 @@ fn kills(usually: usize) -> Result<usize> {
 }
 
 /// One member is an Apache server, which follows, leads and is killed like the others.
+///
+/// It takes no snapshots under load, because 3.9.6 can lose a znode when it replays its log over a
+/// fuzzy one: if the log deletes the parent and creates it again, a child that the snapshot already
+/// has counts as existing, and is not added to the new parent.
 #[test]
 fn mixed_ensemble_keeps_acknowledged_writes_through_kills() -> Result<()> {
     let kinds = [Kind::rookeeper(), Kind::Java(Release::V3_9), Kind::rookeeper()];
-    check_kills(Ensemble::of(&kinds).start()?, &kinds, kills(KILLS_BESIDE_JAVA)?)
+    let builder = Ensemble::of(&kinds).customize(|id, settings| match id {
+        2 => settings.property("zookeeper.snapCount=1000000000"),
+        _ => settings,
+    });
+    check_kills(builder.start()?, &kinds, kills(KILLS_BESIDE_JAVA)?)
 }
 
 /// Runs `kills` rounds of kills under load. Each round kills either a minority, with or without the
