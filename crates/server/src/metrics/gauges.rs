@@ -46,8 +46,8 @@ pub const GAUGES: &[(&str, &str)] = &[
     ("min_proposal_size", "Leader only: size of the smallest proposal; -1 before the first."),
     ("max_proposal_size", "Leader only: size of the largest proposal; -1 before the first."),
     ("outstanding_tls_handshake", "TLS handshakes with clients in progress."),
-    ("non_mtls_local_conn_count", "Plaintext connections so far from this machine; zero unless a client port has TLS."),
-    ("non_mtls_remote_conn_count", "Plaintext connections so far from other machines; zero unless a client port has TLS."),
+    ("non_mtls_local_conn_count", "Plaintext connections so far from a loopback address; zero unless a client port has TLS."),
+    ("non_mtls_remote_conn_count", "Plaintext connections so far from other addresses; zero unless a client port has TLS."),
     ("rookeeper_client_port_cert_expiry_seconds", "With TLS for clients: seconds until this server's certificate or one in its chain expires."),
     ("rookeeper_quorum_cert_expiry_seconds", "With TLS between servers: seconds until this member's certificate or one in its chain expires."),
 ];
@@ -165,9 +165,9 @@ pub struct ConnectionGauges {
     pub outstanding_tls_handshake: u64,
     /// Failed authentications; `srst` does not reset them.
     pub auth_failed_count: u64,
-    /// Plaintext connections so far from other machines.
+    /// Plaintext connections so far from other addresses.
     pub non_mtls_remote_count: u64,
-    /// Plaintext connections so far from this machine.
+    /// Plaintext connections so far from a loopback address.
     pub non_mtls_local_count: u64,
 }
 
