@@ -66,7 +66,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let json = arguments.log_json || !switch.is_empty();
     let mut signals = Signals::install().map_err(start_error);
     // The configuration chooses the log's format, so it is read first.
-    let read = |signals: &mut Signals| signals.during_start(move || configure(&words));
+    let read = |signals: &mut Signals| signals.during_start(move |_| configure(&words));
     let config = match signals.as_mut().map(read) {
         Ok(Ok(Err(end))) => return exit_code(Ok(end)),
         Ok(Ok(Ok(config))) => config,
@@ -151,7 +151,8 @@ fn serve(
     config: ServerConfig,
     ready_file: Option<&Path>,
 ) -> CommandResult<ExitReason> {
-    match signals.during_start(move || start(&config)).map_err(start_error)? {
+    let started = signals.during_start(move |defer_signals| start(&config, defer_signals));
+    match started.map_err(start_error)? {
         Ok(started) => {
             let (server, addresses) = started?;
             if let Some(path) = ready_file
@@ -169,7 +170,7 @@ fn serve(
 }
 
 /// Returns the server, and the text of its ready file.
-fn start(config: &ServerConfig) -> CommandResult<(Server, String)> {
+fn start(config: &ServerConfig, before_serving: &dyn Fn()) -> CommandResult<(Server, String)> {
     for notice in &config.notices {
         match notice.severity {
             Severity::Note => tracing::info!("{}", notice.text),
@@ -177,7 +178,7 @@ fn start(config: &ServerConfig) -> CommandResult<(Server, String)> {
         }
     }
     server::set_memory_purge(purge);
-    let server = Server::start(config).map_err(start_error)?;
+    let server = Server::start(config, before_serving).map_err(start_error)?;
     let (version, address) = (server::version::full_version(), server.address());
     let data_dir = config.dirs.data_dir.display();
     match &config.ensemble {

@@ -55,7 +55,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let ip = Some(Ipv4Addr::LOCALHOST.into());
         let config = ServerConfig::with_defaults(ip, 0, folder.path().to_owned());
-        let (server, runtime) = (Server::start(&config).unwrap(), single_threaded().unwrap());
+        let (server, runtime) =
+            (Server::start(&config, &|| ()).unwrap(), single_threaded().unwrap());
         {
             let mut probing = pin!(server.probe.run());
             let mut completes_within = |ms| {

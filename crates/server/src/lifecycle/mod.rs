@@ -167,24 +167,29 @@ fn record_retention(ServerConfig { dirs, history, .. }: &ServerConfig) {
 }
 
 impl Server {
-    /// Binds the ports, recovers the data directory, and starts serving.
+    /// Binds the ports, recovers the data directory, and starts serving. Calls `before_serving`
+    /// before any client or member is answered; from then on the server is owed a clean stop.
     ///
     /// # Errors
     /// Returns a [`ServerError`] if any step fails. Files that recovery does not understand are
     /// left unchanged.
-    pub fn start(config: &ServerConfig) -> Result<Server, ServerError> {
+    pub fn start(config: &ServerConfig, before_serving: &dyn Fn()) -> Result<Server, ServerError> {
         if let Some(limit_bytes) = config.memory_limit_bytes {
             crate::memory::configure(limit_bytes);
         }
         let audit = audit::start_audit(config)?;
-        let started = Server::start_parts(config, audit.as_ref());
+        let started = Server::start_parts(config, audit.as_ref(), before_serving);
         if let Some(audit) = &audit {
             audit.record_start(started.is_ok());
         }
         started.map(|server| Server { audit, ..server })
     }
 
-    fn start_parts(config: &ServerConfig, audit: Option<&AuditLog>) -> Result<Server, ServerError> {
+    fn start_parts(
+        config: &ServerConfig,
+        audit: Option<&AuditLog>,
+        before_serving: &dyn Fn(),
+    ) -> Result<Server, ServerError> {
         let clock = Clock::start();
         let metrics = Metrics::new();
         let tls = ServerTls::load(&config.tls)?;
@@ -232,6 +237,7 @@ impl Server {
         let connection_context =
             Arc::new(connection_context(config, &driver, tls, limits, settings.core, address));
         let listeners = Listeners { runtime, ports: client_ports, members: tasks };
+        before_serving();
         let (threads, probe) = io_threads(config, &connection_context, listeners, &stage)?;
         status.get_or_init(|| connection_context.status.clone());
         Ok(Server {
@@ -388,7 +394,7 @@ mod tests {
     fn a_full_job_queue_ends_the_view_on_another_thread() {
         let (folder, ip) = (tempfile::tempdir().unwrap(), Some([127, 0, 0, 1].into()));
         let config = ServerConfig::with_defaults(ip, 0, folder.path().into());
-        let server = Server::start(&config).unwrap();
+        let server = Server::start(&config, &|| ()).unwrap();
         let shared = server.driver.shared.clone();
         server.stop();
         let (queue, jobs) = JobQueue::new(shared.clone());

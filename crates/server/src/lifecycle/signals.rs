@@ -4,6 +4,8 @@
 //! configuration is read, and startup runs on another thread.
 
 use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use platform::signal::{Listener, Signal};
@@ -24,6 +26,8 @@ pub struct Signals {
     interrupt: Listener,
     hang_up: Listener,
     quit: Listener,
+    /// A signal that came late in the start, and ends the next wait.
+    deferred: Option<ExitReason>,
 }
 
 impl Signals {
@@ -40,25 +44,36 @@ impl Signals {
         // Like a JVM, this handles SIGQUIT even in a background job, where the shell ignores it.
         let quit = Listener::new(Signal::Quit)?;
         drop(context);
-        Ok(Signals { runtime, terminate, interrupt, hang_up, quit })
+        Ok(Signals { runtime, terminate, interrupt, hang_up, quit, deferred: None })
     }
 
     /// Runs `start` on another thread. If a signal ends the server first, the thread is abandoned
     /// and the caller must exit. That is safe, because startup tolerates a crash at any point.
     ///
+    /// Once `start` has called its argument, a signal is kept for [`crate::Server::serve`] instead.
+    ///
     /// # Errors
     /// Returns an error if the thread cannot be spawned or panics.
     pub fn during_start<T: Send + 'static>(
         &mut self,
-        start: impl FnOnce() -> T + Send + 'static,
+        start: impl FnOnce(&dyn Fn()) -> T + Send + 'static,
     ) -> io::Result<Result<T, ExitReason>> {
-        let (done, result) = oneshot::channel();
+        let (done, mut result) = oneshot::channel();
+        let is_deferring = Arc::new(AtomicBool::new(false));
+        let flag = is_deferring.clone();
+        let defer_signals = move || flag.store(true, Ordering::SeqCst);
         let thread = thread::Builder::new().name("start".into()).stack_size(STACK_BYTES);
-        thread.spawn(move || drop(done.send(start())))?;
-        match self.wait_for(result, || tracing::info!(mode = "starting", "status")) {
-            Ok(result) => result.map(Ok).map_err(|_| io::Error::other("the start thread panicked")),
-            Err(end) => Ok(Err(end)),
-        }
+        thread.spawn(move || drop(done.send(start(&defer_signals))))?;
+        let log_status = || tracing::info!(mode = "starting", "status");
+        let started = match self.wait_for(&mut result, log_status) {
+            Ok(started) => started,
+            Err(end) if is_deferring.load(Ordering::SeqCst) => {
+                self.deferred = Some(end);
+                result.blocking_recv()
+            }
+            Err(end) => return Ok(Err(end)),
+        };
+        started.map(Ok).map_err(|_| io::Error::other("the start thread panicked"))
     }
 
     /// Waits for `event`, or for a signal that ends the server. SIGQUIT calls `log_status`.
@@ -67,7 +82,10 @@ impl Signals {
         event: impl Future<Output = T>,
         mut log_status: impl FnMut(),
     ) -> Result<T, ExitReason> {
-        let Signals { runtime, terminate, interrupt, hang_up, quit } = self;
+        let Signals { runtime, terminate, interrupt, hang_up, quit, deferred } = self;
+        if let Some(end) = deferred.take() {
+            return Err(end);
+        }
         runtime.block_on(async {
             let mut event = std::pin::pin!(event);
             loop {

@@ -33,7 +33,7 @@ impl TestServer {
         config.whitelist = Whitelist::parse(Some("*"), false);
         config.txn_log.pre_alloc_kb = 64;
         change(&mut config);
-        let server = Server::start(&config).unwrap();
+        let server = Server::start(&config, &|| ()).unwrap();
         TestServer { address: server.address(), server: Some(server), _data: data }
     }
 

@@ -2,7 +2,7 @@
 
 use compat::client::{Session, create_body};
 use compat::slow_disk::with_fsync_delay;
-use compat::{Kind, Server, Settings};
+use compat::{Kind, Server, Settings, strace};
 use rustix::process::Signal;
 use wire::{CreateMode, OpCode};
 
@@ -92,6 +92,17 @@ fn an_idle_server_ends_at_once_and_leaves_the_directory_free() {
     assert_eq!(server.terminate().unwrap().code(), Some(143));
     let second = start(&settings(&folder));
     assert_eq!(second.four_letter("ruok").unwrap(), "imok");
+}
+
+/// The start logs some lines after the port has begun to answer. A slow log prolongs that time.
+#[test]
+fn a_server_that_has_answered_stops_cleanly() {
+    let folder = folder();
+    let log = format!("--trace-path={}", folder.path().join("server.log").display());
+    let slow_log = ["-qq", "-o/dev/null", &log, "--inject=write:delay_exit=300000"];
+    let mut server = start(&strace::traced(settings(&folder), &slow_log));
+    assert_eq!(server.terminate().unwrap().code(), Some(143));
+    assert!(server.log().contains("shutting down"), "{}", server.log());
 }
 
 #[test]
