@@ -31,12 +31,23 @@ fixture_tests! {
     standalone_killed member_killed separate_log_dir member_with_history
 }
 
+fixture_tests! {
+    commit_a1484c5b = "a1484c5b", "data", check_directory:
+    standalone_stopped standalone_killed member_stopped member_killed member_with_history
+    snapshot_gz snapshot_snappy separate_log_dir
+    staged_uncommitted staged_committed staged_log_installed staged_epoch_pending
+    staged_keeping_old_files
+}
+
 #[test]
 fn ensemble_id_history_and_writers_stay_readable() -> Result<()> {
-    let fixture = fixtures("b3b9f331").join("data/member_with_history");
-    let folder = tempfile::tempdir()?;
-    let server = release::open(&Kind::rookeeper(), &fixture, folder.path())?;
-    assert_eq!(Records::collect(&workspace::binary(), &server)?, Records::read(&fixture)?);
+    for commit in &RELEASES[2..] {
+        let fixture = fixtures(commit).join("data/member_with_history");
+        let folder = tempfile::tempdir()?;
+        let server = release::open(&Kind::rookeeper(), &fixture, folder.path())?;
+        let found = Records::collect(&workspace::binary(), &server)?;
+        assert_eq!(found, Records::read(&fixture)?, "{commit}");
+    }
     Ok(())
 }
 

@@ -37,6 +37,11 @@ fixture_tests! {
     clients flags history http image recover
 }
 
+fixture_tests! {
+    commit_a1484c5b = "a1484c5b", "cli", check_group:
+    log operators undo
+}
+
 /// Distances from a client port to the quorum and election ports of `rookeeper ensemble`.
 const PEER_PORT_OFFSETS: [u16; 2] = [707, 1707];
 
