@@ -10,7 +10,7 @@ use crate::cargo;
 use crate::process::run;
 use crate::workspace::{root, target};
 
-/// The whole benchmark takes about three hours.
+/// The whole benchmark takes several hours.
 const DEADLINE: Duration = Duration::from_secs(12 * 3600);
 
 /// Runs the benchmark with these arguments.
