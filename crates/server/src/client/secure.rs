@@ -99,6 +99,7 @@ impl SecurePort {
         };
         let stream = result.inspect_err(failed).ok()?;
         services.tls.failures.record_success(peer.ip());
+        stream.end_records_with_frames();
         Some(Transport::Tls(stream))
     }
 }

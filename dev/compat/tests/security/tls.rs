@@ -1,7 +1,7 @@
 //! TLS on the client ports.
 
 use std::fs;
-use std::io::{Read, Write};
+use std::io::{BufRead, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
 use std::time::Duration;
@@ -125,6 +125,46 @@ fn tls_a_repeated_failure_is_logged_again_only_after_a_change_or_a_success() -> 
     wait_for_log(&server, "sent no certificate")?;
     ensure!(wait_for_log(&server, "TLS handshake failed")? == 3, "{}", server.log());
     ensure!(server.metric("zk_unsuccessful_handshake")? == 6);
+    Ok(())
+}
+
+/// kazoo and the C client read one frame each time their socket is readable.
+#[test]
+fn tls_a_record_never_holds_parts_of_two_frames() -> Result<()> {
+    const ROUNDS: usize = 100;
+    let pki = Pki::new()?;
+    let (_server, address) = pki.serve("")?;
+    let mut stream = open_session(&pki.client("server")?, address)?;
+
+    // Each round yields three replies and an event. The sizes lie around those of one and two
+    // records, and all requests are sent at once, so that the server has many frames to send.
+    let mut requests = Vec::new();
+    let mut add = |op: OpCode, body: Vec<u8>| -> Result<()> {
+        requests.extend(u32::try_from(body.len() + 8)?.to_be_bytes());
+        requests.extend([1_i32.to_be_bytes(), op.code().to_be_bytes()].concat());
+        requests.extend(body);
+        Ok(())
+    };
+    for round in 0..ROUNDS {
+        let path = format!("/{round}");
+        let value = vec![7; [0, 16_250, 32_630][round % 3] + round];
+        add(OpCode::Exists, watch_body(&path, true))?;
+        add(OpCode::Create, create_body(&path, Some(&value), CreateMode::Persistent))?;
+        add(OpCode::GetData, watch_body(&path, false))?;
+    }
+    stream.write_all(&requests)?;
+
+    // rustls returns the plaintext of one record at a time.
+    for number in 0..4 * ROUNDS {
+        let head = stream.fill_buf()?.first_chunk().context("a record splits a frame's length")?;
+        let mut bytes_left = 4 + u32::from_be_bytes(*head) as usize;
+        while bytes_left > 0 {
+            let len = stream.fill_buf()?.len();
+            ensure!((1..=bytes_left).contains(&len), "a record runs past frame {number}");
+            stream.consume(len);
+            bytes_left -= len;
+        }
+    }
     Ok(())
 }
 

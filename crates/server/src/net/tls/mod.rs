@@ -7,6 +7,7 @@
 
 mod name_warnings;
 pub(crate) mod peers;
+mod records;
 pub(crate) mod stream;
 
 use std::io::{self, ErrorKind};

@@ -12,8 +12,15 @@ use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tls::rustls::Connection;
 use tokio::net::TcpStream;
 
-/// The most plaintext that is encrypted ahead of the socket.
+use super::records::FrameCursor;
+
+/// No further plaintext is encrypted ahead of the socket once there is this much, and no larger
+/// piece at once.
 const WRITE_BYTES_MAX: usize = 32 << 10;
+
+/// The most frames that are encrypted ahead of the socket. rustls passes this many records to one
+/// system call, and never shrinks its queue of them.
+const WRITE_FRAMES_MAX: usize = 64;
 
 /// The size of rustls's read buffer when it holds no large record, and of the smallest socket read.
 const READ_BYTES_MIN: usize = 4 << 10;
@@ -71,12 +78,20 @@ struct Session {
     has_ended: bool,
     /// The length of the plaintext that is encrypted, but not yet reported as written.
     encrypted_bytes: usize,
+    /// Set if each record must end with its frame.
+    frames: Option<FrameCursor>,
 }
 
 impl TlsStream {
     /// Takes over a finished handshake, with any data that arrived together with its end.
     pub(super) fn new(socket: TcpStream, connection: Connection) -> io::Result<TlsStream> {
         Ok(TlsStream { socket, session: Mutex::new(Session::new(connection)?) })
+    }
+
+    /// Keeps each frame of the client protocol out of the records of other frames. Call this before
+    /// the first write.
+    pub(crate) fn end_records_with_frames(&self) {
+        self.session.lock().frames = Some(FrameCursor::default());
     }
 
     /// The subject of the peer's certificate, if it sent one.
@@ -135,8 +150,7 @@ impl TlsStream {
         }
         let mut session = self.session.lock();
         if session.encrypted_bytes == 0 {
-            let chunk = &bytes[..bytes.len().min(WRITE_BYTES_MAX)];
-            session.encrypted_bytes = session.connection.writer().write(chunk)?;
+            session.encrypted_bytes = session.encrypt(bytes)?;
         }
         assert!(session.encrypted_bytes <= bytes.len(), "a blocked write was not repeated");
         match write_records(&mut session.connection, &self.socket)? {
@@ -157,12 +171,37 @@ impl TlsStream {
 }
 
 impl Session {
-    fn new(connection: Connection) -> io::Result<Session> {
-        let mut session =
-            Session { connection, received: BytesMut::new(), has_ended: false, encrypted_bytes: 0 };
+    fn new(mut connection: Connection) -> io::Result<Session> {
+        // `encrypt` bounds the output itself. At its own limit, rustls would cut a piece short.
+        connection.set_buffer_limit(None);
+        let mut session = Session {
+            connection,
+            received: BytesMut::new(),
+            has_ended: false,
+            encrypted_bytes: 0,
+            frames: None,
+        };
         session.take_plaintext()?;
         session.shrink_read_buffer();
         Ok(session)
+    }
+
+    /// Encrypts a start of `bytes`, and returns its length. Each piece gets records of its own.
+    fn encrypt(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let mut len = 0;
+        for _ in 0..WRITE_FRAMES_MAX {
+            if len == bytes.len() || len >= WRITE_BYTES_MAX {
+                break;
+            }
+            let rest = &bytes[len..];
+            let piece = match &mut self.frames {
+                Some(frames) => frames.take(rest, WRITE_BYTES_MAX),
+                None => &rest[..rest.len().min(WRITE_BYTES_MAX)],
+            };
+            self.connection.writer().write_all(piece)?;
+            len += piece.len();
+        }
+        Ok(len)
     }
 
     /// Reads through the buffer `ciphertext` until there is plaintext or the stream has ended.
