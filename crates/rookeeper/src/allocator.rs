@@ -52,11 +52,13 @@ mod jemalloc {
 
     /// jemalloc reads its default options from this symbol; `_RJEM_MALLOC_CONF` overrides them.
     /// They are set in the source so that they apply however the binary is built or installed.
+    /// Without `thp:never`, a kernel whose huge pages are `always` on uses them unasked.
     #[allow(unsafe_code, reason = "jemalloc finds its options by symbol name")]
     // SAFETY: jemalloc declares this symbol as a weak `const char *`, to be defined by the program.
     // The pointer refers to a static, zero-terminated string.
     #[unsafe(export_name = "_rjem_malloc_conf")]
-    static OPTIONS: &c_char = unsafe { &*c"narenas:1,tcache_gc_incr_bytes:1048576".as_ptr() };
+    static OPTIONS: &c_char =
+        unsafe { &*c"narenas:1,tcache_gc_incr_bytes:1048576,thp:never".as_ptr() };
 
     /// Runs a control without arguments. Arena 4096 stands for all arenas (`MALLCTL_ARENAS_ALL`).
     #[allow(unsafe_code, reason = "no library has a safe wrapper")]

@@ -8,6 +8,7 @@ use compat::bad_clients::raise_file_limit;
 use compat::client::{Session, create_body, encoded, watch_body};
 use compat::ensemble::Ensemble;
 use compat::{Server, Settings, assert_soon, ours};
+use procfs::process::{Process, VmFlags};
 use rustix::process::Signal;
 use tempfile::TempDir;
 use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, SetDataRequest, WriteRequest};
@@ -215,4 +216,23 @@ fn a_long_user_name_does_not_multiply_in_the_audit_log() {
     session.write(&WriteRequest::Multi(vec![WriteRequest::SetData(set); 200])).unwrap();
     assert_soon("all lines are written", || path.metadata().unwrap().len() > 200 * 360_000);
     server.check_peak(48).unwrap();
+}
+
+/// Debian and RHEL give huge pages to every mapping that does not opt out, which nearly triples an
+/// idle server's memory.
+#[test]
+fn the_heap_opts_out_of_huge_pages() {
+    let modes = std::fs::read_to_string("/sys/kernel/mm/transparent_hugepage/enabled");
+    let has_huge_pages = modes.is_ok_and(|modes| !modes.contains("[never]"));
+    let folder = folder();
+    let server = start(&settings(&folder));
+    let mut session = Session::open(server.addr(), 30_000).unwrap();
+    for number in 0..40 {
+        session.create(&format!("/{number}"), &vec![1; 1_000_000], CreateMode::Persistent).unwrap();
+    }
+
+    let maps = Process::new(server.pid().cast_signed()).unwrap().smaps().unwrap();
+    let eligible = maps.iter().filter(|map| !map.extension.vm_flags.contains(VmFlags::NH));
+    let bytes: u64 = eligible.filter_map(|map| map.extension.map.get("Anonymous")).sum();
+    assert!(bytes < 20_000_000 || !has_huge_pages, "{bytes} bytes may be put on huge pages");
 }
