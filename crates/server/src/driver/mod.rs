@@ -5,9 +5,10 @@
 //!
 //! # Invariants
 //! - A thread that releases the lock checks the inbox again, or wakes a thread that does, so no
-//!   message is stranded.
+//!   message is stranded (`combining.rs`).
 //! - Client outboxes and links are flushed after the lock is released.
 
+mod combining;
 pub(crate) mod compactor;
 mod eviction;
 mod flush_queue;
@@ -35,6 +36,7 @@ use node::{Input, LogPosition, PeerInput, PeerMessage, ServerMode};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot, watch};
 
+use self::combining::Combiner;
 use self::flush_queue::FlushQueue;
 use self::links::PeerLinks;
 use self::log_queue::LogQueue;
@@ -107,9 +109,7 @@ impl Deref for StateGuard<'_> {
 impl Drop for StateGuard<'_> {
     fn drop(&mut self) {
         self.state = None;
-        if !self.driver.inbox.is_empty() {
-            self.driver.drive();
-        }
+        self.driver.drive_after_reading();
     }
 }
 
@@ -238,11 +238,7 @@ impl Driver {
             let load = self.shared.backpressure.load();
             load.requests < DISK_THREAD_REPLY_LIMIT && load.bytes < DISK_THREAD_BYTES_LIMIT
         };
-        self.drive_while(|| self.log.is_empty() && are_few());
-        // A thread that holds the lock checks the inbox again after releasing it.
-        if !self.inbox.is_empty() && self.state.try_lock().is_some() {
-            self.work_ready.notify_one();
-        }
+        self.drive_or_hand_over(|| self.log.is_empty() && are_few());
         while self.log.is_empty() && self.flush_queue.flush_batch() {}
     }
 
@@ -282,33 +278,6 @@ impl Driver {
     /// Handles the queued messages, unless another thread holds the lock.
     pub(crate) fn drive(&self) {
         self.drive_while(|| true);
-    }
-
-    /// Runs turns until the inbox is empty, another thread holds the lock, or `has_time` returns
-    /// false. After [`DRIVE_TIME_MAX`] it leaves the rest to [`Driver::run`].
-    fn drive_while(&self, has_time: impl Fn() -> bool) {
-        let (mut dirty, mut first_turn) = (Vec::new(), None);
-        while has_time() {
-            {
-                let Some(mut state) = self.state.try_lock() else { return };
-                let _deferred = DeferEncryption::on_this_thread();
-                let started = Instant::now();
-                first_turn.get_or_insert(started);
-                self.run_turn(&mut state, started, &mut dirty);
-            }
-            if let Some(links) = &self.links {
-                links.flush();
-            }
-            self.flush_connections(&mut dirty);
-            // Messages submitted while this thread held the lock are its responsibility.
-            if self.inbox.is_empty() {
-                return;
-            }
-            if first_turn.is_some_and(|it| it.elapsed() >= DRIVE_TIME_MAX) {
-                self.is_out_of_time.store(true, Ordering::Relaxed);
-                return self.work_ready.notify_one();
-            }
-        }
     }
 
     fn run_turn(
@@ -351,5 +320,52 @@ impl Driver {
         if timeout_ms < self.next_timeout_ms.swap(timeout_ms, Ordering::Relaxed) {
             self.timer_changed.notify_one();
         }
+    }
+}
+
+/// What a thread keeps from one of its turns to the next.
+#[derive(Default)]
+pub(crate) struct Turns {
+    /// The connections that a turn has written to.
+    dirty: Vec<Arc<ConnectionHandle>>,
+    first_started: Option<Instant>,
+}
+
+impl Combiner for Driver {
+    type Turns = Turns;
+
+    fn has_messages(&self) -> bool {
+        !self.inbox.is_empty()
+    }
+
+    fn try_turn(&self, turns: &mut Turns) -> bool {
+        {
+            let Some(mut state) = self.state.try_lock() else { return false };
+            let _deferred = DeferEncryption::on_this_thread();
+            let started = Instant::now();
+            turns.first_started.get_or_insert(started);
+            self.run_turn(&mut state, started, &mut turns.dirty);
+        }
+
+        if let Some(links) = &self.links {
+            links.flush();
+        }
+        self.flush_connections(&mut turns.dirty);
+        true
+    }
+
+    fn probe_lock(&self) -> bool {
+        self.state.try_lock().is_some()
+    }
+
+    fn is_out_of_time(&self, turns: &Turns) -> bool {
+        turns.first_started.is_some_and(|started| started.elapsed() >= DRIVE_TIME_MAX)
+    }
+
+    fn wake_io_thread(&self, after_sockets: bool) {
+        if after_sockets {
+            self.is_out_of_time.store(true, Ordering::Relaxed);
+        }
+        self.work_ready.notify_one();
     }
 }
