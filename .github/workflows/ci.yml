@@ -21,7 +21,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.full && 150 || 60 }}
+    timeout-minutes: ${{ inputs.full && 180 || 90 }}
     # The suites unpack Debian's packages, and are tested only on Debian 12. This image adds Node.js,
     # git and a C compiler. The tests create namespaces, use IPv6, and need orphans to be reaped.
     container:

@@ -23,8 +23,7 @@ concurrency:
 
 jobs:
   chart:
-    # Ubuntu 24.04 restricts unprivileged user namespaces, which the Kubernetes node needs.
-    runs-on: ubuntu-22.04
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     # The node is made of Debian 12's packages, and needs namespaces and a control group.
     container:

@@ -54,9 +54,7 @@ jobs:
           cargo install --locked cargo-deb --version '~3.8'
       - run: cargo xtask dist --target x86_64,aarch64 --format archive,deb,rpm,chart
       - name: Check the memory of an idle server
-        run: |
-          sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-          xtask/idle-memory.sh target/x86_64-unknown-linux-gnu/release/rookeeper
+        run: xtask/idle-memory.sh target/x86_64-unknown-linux-gnu/release/rookeeper
       - name: Collect the files that SHA256SUMS lists
         working-directory: target/dist
         run: |
@@ -170,8 +168,7 @@ jobs:
 
   deploy:
     needs: dist
-    # Ubuntu 24.04 restricts unprivileged user namespaces, which the Kubernetes node needs.
-    runs-on: ubuntu-22.04
+    runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
       image: node:20-bookworm

@@ -1,7 +1,7 @@
 name: Set up
 description: >-
-  Installs the pinned Rust, and micromamba, with which `cargo xtask` fetches its tools. Restores the
-  compiled dependencies of the job's last run.
+  Installs the pinned Rust, and micromamba, with which `cargo xtask` fetches its tools. Allows user
+  namespaces, and restores the compiled dependencies of the job's last run.
 inputs:
   cache-key:
     description: Separates runs of one job that build different profiles.
@@ -9,6 +9,16 @@ inputs:
 runs:
   using: composite
   steps:
+    # Ubuntu restricts them, also in containers. A privileged container can lift that, and has no sudo.
+    - name: Allow unprivileged user namespaces
+      run: |
+        setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+        if [ -w "$setting" ]; then
+          echo 0 > "$setting"
+        elif [ -e "$setting" ]; then
+          echo 0 | sudo tee "$setting"
+        fi
+      shell: bash
     - run: rustup toolchain install
       shell: bash
     - uses: mamba-org/setup-micromamba@v2

@@ -113,7 +113,8 @@ fn a_windows_path_is_used_as_typed() -> Result<()> {
 fn an_ensemble_survives_each_member_and_ends_with_its_supervisor() -> Result<()> {
     let is_free = |port: u16| std::net::TcpListener::bind(("127.0.0.1", port)).is_ok();
     let fits = |first: &u16| [0, 707, 1707].iter().all(|it| (first + it..).take(3).all(is_free));
-    let port = (5000..8000).find(fits).context("no free ports")?;
+    // macOS has its AirPlay receiver on 5000 and 7000, and lets a probe bind them all the same.
+    let port = (20_000..23_000).find(fits).context("no free ports")?;
     let address = |id: u16| format!("127.0.0.1:{}", port + id - 1);
     let mut sandbox = Sandbox::new()?;
     let mut ensemble = sandbox.start(&format!("ensemble --port {port}"))?;
