@@ -13,7 +13,10 @@ const LINES: &str = include_str!("shell/lines.txt");
 
 /// Runs a server and returns the directory with its logs and snapshots.
 fn files(kind: &Kind, folder: &Path) -> Result<PathBuf> {
-    let settings = Settings::new(folder).line("extendedTypesEnabled=true").line("snapCount=20");
+    let settings = Settings::new(folder)
+        .line("extendedTypesEnabled=true")
+        .line("snapCount=20")
+        .line("preAllocSize=64");
     let mut server = Server::start(kind.clone(), &settings)?;
     let stdin_file = folder.join("typed");
     // Ensure that the final tree has content.
@@ -160,26 +163,61 @@ fn compare_txnlog(files: &Path) -> Result<()> {
     let path = damaged.display().to_string();
     let tool = |arguments: &[&str]| run_both("persistence.TxnLogToolkit", "txnlog", arguments);
     assert_same_output("damaged", &tool(&[&path])?)?;
-    // Both tools write the same output file.
-    let fixed = format!("{path}.fixed");
-    let mut repaired = Vec::new();
-    for number in 0..2 {
-        repaired.push(tool(&["-r", "-y", "-v", &path])?[number].clone());
-        fs::remove_file(&fixed)?;
-    }
-    ensure!(repaired[0].0.contains("CRC FIXED"), "{repaired:?}");
-    ensure!(
-        repaired[1].1.contains("already exists"),
-        "the second tool must find the first one's output: {repaired:?}"
-    );
+    compare_repair(&damaged, &logs[0])?;
     assert_same_output("no log", &tool(&["/etc/passwd"])?)?;
     assert_same_output("no file", &tool(&["/no/such/file"])?)?;
-    let chopped = run_both(
-        "persistence.TxnLogToolkit",
-        "txnlog",
-        &["-c", "-z", "0x5", &logs[0].display().to_string()],
-    )?;
-    assert_same_output("chopped", &chopped)
+
+    let whole = logs[0].display().to_string();
+    let chopped = PathBuf::from(format!("{whole}.chopped5"));
+    compare_new_file(&["-c", "-z", "0x5", &whole], "", &chopped).map(drop)
+}
+
+/// Repairs a log that differs from `whole` in one checksum, with each way to answer the question.
+fn compare_repair(damaged: &Path, whole: &Path) -> Result<()> {
+    let path = damaged.display().to_string();
+    let fixed = PathBuf::from(format!("{path}.fixed"));
+    for (arguments, answer, expected) in [
+        (&["-r", "-y", "-v", &path][..], "", whole),
+        (&["-r", &path], "y\n", whole),
+        (&["-r", &path], "n\n", damaged),
+    ] {
+        let written = compare_new_file(arguments, answer, &fixed)?;
+        let is_expected = written == without_padding(fs::read(expected)?);
+        ensure!(is_expected, "{arguments:?} with {answer:?} does not give {}", expected.display());
+    }
+
+    // Neither tool overwrites an earlier repair.
+    fs::write(&fixed, "earlier")?;
+    let refusals = run_both("persistence.TxnLogToolkit", "txnlog", &["-r", "-y", &path])?;
+    ensure!(refusals.iter().all(|it| it.1.contains("already exists")), "{refusals:?}");
+    ensure!(fs::read(&fixed)? == b"earlier", "the earlier repair was overwritten");
+    Ok(())
+}
+
+/// Runs both log tools on a job that writes `file`, compares their output and their files, and
+/// returns the content. Each tool starts without the other's file, which it would refuse to replace.
+fn compare_new_file(arguments: &[&str], input: &str, file: &Path) -> Result<Vec<u8>> {
+    let stdin_file = file.with_file_name("answers");
+    fs::write(&stdin_file, input)?;
+    let write = |command: Command| -> Result<(ToolOutput, Vec<u8>)> {
+        let printed = run(command, arguments, &stdin_file)?;
+        let written = fs::read(file).with_context(|| format!("{arguments:?}: {printed:?}"))?;
+        fs::remove_file(file)?;
+        Ok((printed, without_padding(written)))
+    };
+
+    let [theirs, ours] = commands("persistence.TxnLogToolkit", "txnlog");
+    let (their_output, their_file) = write(theirs)?;
+    let (our_output, our_file) = write(ours)?;
+    assert_same_output(&format!("{arguments:?}"), &[their_output, our_output])?;
+    ensure!(their_file == our_file, "{arguments:?}: the files differ");
+    Ok(our_file)
+}
+
+/// Removes the zeros with which a log is preallocated.
+fn without_padding(mut log: Vec<u8>) -> Vec<u8> {
+    log.truncate(log.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1));
+    log
 }
 
 /// Simulates a power failure during the last transaction: preallocated zeros follow its first part.
