@@ -64,10 +64,14 @@ pub fn test_program(name: &str) -> PathBuf {
     target().join("ci").join(name)
 }
 
-/// The packages of the workspace, as `cargo metadata` describes them.
-pub(crate) fn packages() -> Result<Vec<Value>> {
+/// The workspace, as `cargo metadata` describes it.
+pub(crate) fn metadata() -> Result<Value> {
     let output = command("metadata --no-deps --format-version 1 --offline").output()?;
     ensure!(output.status.success(), "cargo metadata: {}", String::from_utf8_lossy(&output.stderr));
-    let mut metadata: Value = serde_json::from_slice(&output.stdout)?;
-    Ok(serde_json::from_value(metadata["packages"].take())?)
+    Ok(serde_json::from_slice(&output.stdout)?)
+}
+
+/// The packages of the workspace.
+pub(crate) fn packages() -> Result<Vec<Value>> {
+    Ok(serde_json::from_value(metadata()?["packages"].take())?)
 }

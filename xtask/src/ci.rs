@@ -1,5 +1,6 @@
 //! `xtask ci`: selects the steps, checks their prerequisites, runs them and reports the result.
 
+pub mod bare;
 mod job;
 mod linters;
 mod nextest;
@@ -8,11 +9,13 @@ mod report;
 mod scenarios;
 mod scheduler;
 mod steps;
+mod suites;
 
 use anyhow::{Result, bail, ensure};
 
 use self::job::Job;
 use self::steps::{STEPS, Step};
+use crate::conditions::Conditions;
 use crate::{process, workspace};
 
 /// The steps of `--quick`.
@@ -33,8 +36,8 @@ pub struct Options {
     /// Run only what needs neither a release build nor Java: format, tidy, lints and unit.
     #[arg(long, conflicts_with = "only")]
     quick: bool,
-    /// Add more of the same: most seeds, the search for each mutant, and all versions of Apache
-    /// ZooKeeper. The suites run the fully optimized binary.
+    /// Add more of the same: most seeds, the search for each mutant, every pair of conditions, and
+    /// all versions of Apache ZooKeeper. The suites run the fully optimized binary.
     #[arg(long, conflicts_with = "quick")]
     full: bool,
     /// List the steps and suites.
@@ -60,7 +63,7 @@ struct Selection {
 
 /// Runs the selected steps.
 pub fn run(options: &Options) -> Result<()> {
-    let suites = steps::suites()?;
+    let suites = suites::names()?;
     if options.list {
         STEPS.iter().for_each(|step| println!("{:<15}{}", step.name, step.description));
         println!("\nsuites: {}", suites.join(", "));
@@ -69,9 +72,12 @@ pub fn run(options: &Options) -> Result<()> {
     let selection = select(options, &suites)?;
     prerequisites::check(selection.steps.iter().flat_map(|step| step.requires))?;
     let seed = workspace::seed()?;
-    println!("ci: seed {seed}; full logs are in {}", job::log_folder().display());
+    let conditions = Conditions::from_environment()?.unwrap_or_else(|| Conditions::from_seed(seed));
+    println!("ci: seed {seed}; conditions {conditions}");
+    println!("ci: full logs are in {}", job::log_folder().display());
+
     let run_step = |step: &'static Step| {
-        let job = Job::new(step, seed, options, &selection.suites);
+        let job = Job::new(step, seed, conditions, options, &selection.suites);
         job.run()
     };
     let on_failure = || {

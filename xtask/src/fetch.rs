@@ -3,6 +3,7 @@
 //! Each item is a folder under `.cache`. It is complete if its stamp file matches its recipe.
 //! Otherwise it is outdated or left from an interrupted run, and is fetched again.
 
+mod c_client;
 mod conda;
 mod debian;
 mod java;
@@ -54,7 +55,8 @@ pub fn run() -> Result<()> {
     }
     fs::create_dir_all(cache())?;
     let _lock = lock()?;
-    let families = [java::items()?, python::items(), debian::items(), node::items()];
+    let debian = debian::items().into_iter().chain([c_client::item()]).collect();
+    let families = [java::items()?, python::items(), debian, node::items()];
     let results = thread::scope(|scope| {
         let threads =
             families.map(|items| scope.spawn(move || items.iter().try_for_each(ensure_fetched)));

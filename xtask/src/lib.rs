@@ -12,4 +12,4 @@ pub mod platforms;
 pub mod release;
 pub mod tidy;
 
-pub use devtools::{process, workspace};
+pub use devtools::{conditions, process, workspace};

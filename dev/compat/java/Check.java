@@ -10,10 +10,14 @@ import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.Watcher.Event.EventType;
 import org.apache.zookeeper.Watcher.Event.KeeperState;
 import org.apache.zookeeper.ZooKeeper;
+import org.apache.zookeeper.data.ACL;
 
 /** What the programs share: a line for every behaviour that holds, an exception for the first that does not. */
 final class Check {
     private static final long DEADLINE_S = 30;
+
+    /** The id of the digest login "owner:secret". */
+    static final String OWNER = "owner:Vj++wdU3sMAbt+g9TyKj1BT+usI=";
 
     private Check() {}
 
@@ -59,6 +63,17 @@ final class Check {
         String[] array = names.toArray(new String[0]);
         Arrays.sort(array);
         return Arrays.asList(array);
+    }
+
+    /** The ids that TLS and SASL give each connection of this run, and these, as sorted "scheme:id". */
+    static List<String> identities(String... more) {
+        String all = System.getenv().getOrDefault("CLIENT_IDENTITIES", "") + " " + String.join(" ", more);
+        return all.isBlank() ? List.of() : sorted(Arrays.asList(all.trim().split(" ")));
+    }
+
+    /** The ids of an ACL, as sorted "scheme:id". */
+    static List<String> ids(List<ACL> acl) {
+        return acl.stream().map(it -> it.getId().getScheme() + ":" + it.getId().getId()).sorted().toList();
     }
 
     /** What listeners are told, in words, awaited one by one. */

@@ -134,16 +134,24 @@ public final class Classic {
     private static void acl(ZooKeeper zk, String servers) throws Exception {
         ZooKeeper owner = Check.connect(servers, 10000);
         owner.addAuthInfo("digest", Check.bytes("owner:secret"));
-        owner.create("/acl", Check.bytes("s"), Ids.CREATOR_ALL_ACL, CreateMode.PERSISTENT);
-        ACL granted = owner.getACL("/acl", new Stat()).get(0);
-        Check.equal("digest id", "digest owner:Vj++wdU3sMAbt+g9TyKj1BT+usI=",
-                granted.getId().getScheme() + " " + granted.getId().getId());
+        owner.create("/creator", NONE, Ids.CREATOR_ALL_ACL, CreateMode.PERSISTENT);
+        Check.equal("digest id", Check.identities("digest:" + Check.OWNER),
+                Check.ids(owner.getACL("/creator", new Stat())));
+        // Both clients have the ids of TLS and SASL, so only the digest id keeps one of them out.
+        ACL onlyOwner = new ACL(Perms.ALL, new Id("digest", Check.OWNER));
+        owner.create("/acl", Check.bytes("s"), Arrays.asList(onlyOwner), CreateMode.PERSISTENT);
         Check.fails("no read", Code.NOAUTH, () -> zk.getData("/acl", false, null));
         Check.fails("no write", Code.NOAUTH, () -> zk.setData("/acl", NONE, -1));
         Check.fails("no create", Code.NOAUTH,
                 () -> zk.create("/acl/c", NONE, Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT));
-        Check.fails("creator needs auth", Code.INVALIDACL,
-                () -> zk.create("/acl2", NONE, Ids.CREATOR_ALL_ACL, CreateMode.PERSISTENT));
+        if (Check.identities().isEmpty()) {
+            Check.fails("creator needs auth", Code.INVALIDACL,
+                    () -> zk.create("/acl2", NONE, Ids.CREATOR_ALL_ACL, CreateMode.PERSISTENT));
+        } else {
+            zk.create("/shared", NONE, Ids.CREATOR_ALL_ACL, CreateMode.PERSISTENT);
+            Check.equal("creator has the ids of TLS and SASL", Check.identities(),
+                    Check.ids(zk.getACL("/shared", new Stat())));
+        }
         Check.fails("empty acl", Code.INVALIDACL,
                 () -> zk.create("/acl2", NONE, Collections.<ACL>emptyList(), CreateMode.PERSISTENT));
         List<ACL> readable = Arrays.asList(new ACL(Perms.ALL, new Id("auth", "")),

@@ -96,9 +96,12 @@ public final class Modern {
         Check.equal("ephemerals under a prefix", 0, zk.getEphemerals("/new").size());
         Check.equal("all children", 2, zk.getAllChildrenNumber("/p"));
         zk.addAuthInfo("digest", Check.bytes("owner:secret"));
-        Check.equal("who am i", Arrays.asList("digest:owner", "ip:127.0.0.1"),
+        Check.equal("who am i", Check.identities("digest:owner", "ip:127.0.0.1"),
                 Check.sorted(zk.whoAmI().stream().map(i -> i.getAuthScheme() + ":" + i.getUser())
                         .collect(java.util.stream.Collectors.toList())));
-        Check.equal("config of a standalone server", "", new String(zk.getConfig(false, null)));
+        // A standalone server has an empty config, and an ensemble a line for each member and the version.
+        long servers = Long.parseLong(System.getenv("SERVER_COUNT"));
+        Check.equal("lines of the config", servers == 1 ? 0 : servers + 1,
+                new String(zk.getConfig(false, null)).lines().count());
     }
 }

@@ -111,7 +111,7 @@ public final class OnCurator {
         Check.that("protected sequential", path.matches("/_c_[0-9a-f-]{36}-task-0000000001"));
         client.create().compressed().withACL(Ids.CREATOR_ALL_ACL).forPath("/secret", Check.bytes("words"));
         Check.equal("compressed", "words", new String(client.getData().decompressed().forPath("/secret")));
-        Check.equal("owned", "digest", client.getACL().forPath("/secret").get(0).getId().getScheme());
+        Check.equal("owned", Check.identities("digest:" + Check.OWNER), Check.ids(client.getACL().forPath("/secret")));
     }
 
     private static void transactions(CuratorFramework client) throws Exception {

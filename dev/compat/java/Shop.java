@@ -34,6 +34,8 @@ public class Shop {
             System.out.println(line + " -> " + answer(context, line.split(" ")));
         }
         context.close();
+        // Spring leaves the client of its configuration open, and over TLS that has non-daemon threads.
+        System.exit(0);
     }
 
     private static Object answer(ConfigurableApplicationContext context, String[] words) {

@@ -6,11 +6,12 @@ import threading
 import time
 import traceback
 
+import conditions
 from kazoo.client import KazooClient
 from kazoo.recipe.cache import TreeCache
 from kazoo.retry import KazooRetry
 
-client = KazooClient(sys.argv[1], timeout=10, connection_retry=KazooRetry(max_tries=-1))
+client = KazooClient(sys.argv[1], timeout=10, connection_retry=KazooRetry(max_tries=-1), **conditions.client_options())
 kept = {}
 
 

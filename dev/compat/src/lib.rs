@@ -11,6 +11,8 @@ pub mod load;
 
 pub mod ensemble;
 
+pub mod test_bed;
+
 pub mod acknowledgement;
 pub mod configuration;
 pub mod container;
@@ -19,11 +21,14 @@ pub mod library;
 pub mod release;
 pub mod script;
 
+pub use devtools::conditions::{Conditions, Switch};
 pub use faults::{
     bad_clients, connection_cutter, fixtures, network, partitions, quorum_proxy, slow_disk,
     small_disk, strace,
 };
 pub use harness::child_process::{self, ChildProcess};
+pub use harness::command_line::Workspace;
+pub use harness::endpoint::Endpoint;
 pub use harness::failures::Failures;
 pub use harness::foreign_client::{self, ForeignClient};
 pub use harness::kdc::{self, Kdc};
@@ -34,3 +39,4 @@ pub use harness::wait::{assert_soon, retry, wait_for, wait_until};
 pub use harness::{
     availability_probe, client, curator_load, dir_checksum, http, javac, ports, process, workspace,
 };
+pub use test_bed::TestBed;

@@ -11,8 +11,8 @@ use std::time::Duration;
 use crate::harness::process::run_lines;
 use anyhow::{Context, Result, ensure};
 
-use crate::Server;
 use crate::ensemble::Ensemble;
+use crate::{Server, TestBed};
 
 /// Time limit for one program.
 const DEADLINE: Duration = Duration::from_secs(120);
@@ -54,6 +54,19 @@ impl Target for Ensemble {
 
     fn log_excerpt(&self) -> String {
         self.logs()
+    }
+}
+
+impl Target for TestBed {
+    fn restart(&mut self) -> Result<()> {
+        match self.client_members[..] {
+            [only] => self.ensemble[only].restart(),
+            _ => self.ensemble.restart(),
+        }
+    }
+
+    fn log_excerpt(&self) -> String {
+        self.ensemble.logs()
     }
 }
 

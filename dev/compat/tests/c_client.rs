@@ -2,10 +2,9 @@
 
 use std::process::Command;
 
-use anyhow::Result;
-use compat::ensemble::Ensemble;
+use anyhow::{Result, ensure};
 use compat::script::Target;
-use compat::{ChildProcess, Kind, Server, Settings, ours, workspace};
+use compat::{ChildProcess, Conditions, Kind, Settings, Switch, TestBed, load, workspace};
 
 /// Commands and the text that their output must contain, which is empty if the shell prints
 /// nothing. `ZNONODE` is -101, `ZNOCHILDRENFOREPHEMERALS` -108, `ZNODEEXISTS` -110, `ZNOTEMPTY`
@@ -41,76 +40,96 @@ const SESSION: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn c_shell_runs_commands() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = start(&folder);
-    let mut shell = connect(&server.addr().to_string(), &[]).unwrap();
-    for (line, answer) in SESSION {
-        shell.send_line(line).unwrap();
-        if !answer.is_empty() {
-            shell
-                .wait_for_line(answer)
-                .unwrap_or_else(|error| panic!("command `{line}`: {error:#}"));
+fn c_shell_runs_commands() -> Result<()> {
+    for conditions in supported_conditions() {
+        let bed = start(conditions)?;
+        let mut shell = connect(&bed, &[])?;
+        for (line, answer) in SESSION {
+            match answer.is_empty() {
+                true => shell.send_line(line)?,
+                false => drop(shell.request(line, answer)?),
+            }
         }
+
+        shell.send_line("quit")?;
+        let (status, output) = shell.finish()?;
+        ensure!(status.success(), "{status}: {output}");
+        ensure!(!output.contains("CONNECTING_STATE"), "the connection was lost:\n{output}");
     }
-    shell.send_line("quit").unwrap();
-    assert!(shell.finish().unwrap().0.success());
+    Ok(())
 }
 
 #[test]
-fn the_c_shell_runs_one_command() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = start(&folder);
-    let shell = connect(&server.addr().to_string(), &["-c", "ls /"]).unwrap();
-    let (_, output) = shell.finish().unwrap();
-    assert!(output.contains("/: rc = 0\n\tzookeeper\n"), "{output}");
+fn the_c_shell_runs_one_command() -> Result<()> {
+    for conditions in supported_conditions() {
+        let bed = start(conditions)?;
+        let (_, output) = connect(&bed, &["-c", "ls /"])?.finish()?;
+        ensure!(output.contains("/: rc = 0\n\tzookeeper\n"), "{output}");
+    }
+    Ok(())
 }
 
 #[test]
 fn c_client_reconnects_to_its_session() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut server = start(&folder);
-    check_session_survives(&server.addr().to_string(), |shell| {
-        server.kill9()?;
-        shell.wait_for_line("CONNECTING_STATE")?;
-        server.restart()
-    })
+    supported_conditions().into_iter().try_for_each(|it| check_session_survives(start(it)?))
 }
 
 /// The client fails over when its server is killed.
 #[test]
 fn the_c_client_moves_to_another_server() -> Result<()> {
-    let mut ensemble = Ensemble::of(&ours(3)).start()?;
-    check_session_survives(&ensemble.connect_string(), |_| ensemble.restart())
+    supported_conditions().into_iter().try_for_each(|conditions| {
+        check_session_survives(TestBed::for_failover(
+            &Kind::under_test(),
+            conditions,
+            load::settings,
+        )?)
+    })
 }
 
-/// Checks that the client still has its ephemeral and its watch after `restart`.
-fn check_session_survives(
-    servers: &str,
-    restart: impl FnOnce(&mut ChildProcess) -> Result<()>,
-) -> Result<()> {
-    let mut shell = connect(servers, &[])?;
+/// Checks that the client still has its ephemeral and its watch after its server is killed.
+fn check_session_survives(mut bed: TestBed) -> Result<()> {
+    let mut shell = connect(&bed, &[])?;
     shell.request("create +e /mine", "name = /mine")?;
     shell.request("wexists /later", "Error -101")?;
-    restart(&mut shell)?;
+
+    bed.restart()?;
     shell.wait_for_line("state = CONNECTED_STATE")?;
+
     shell.request("create /later", "CREATED_EVENT state = CONNECTED_STATE for path /later")?;
     let owner = shell.request("get /mine", "ephemeralOwner")?;
     assert!(!owner.ends_with("= 0"), "{owner}");
     Ok(())
 }
 
-fn start(folder: &tempfile::TempDir) -> Server {
-    let settings = Settings::new(folder.path()).line("extendedTypesEnabled=true");
-    Server::start(Kind::under_test(), &settings).expect("the server starts")
+/// The run's conditions. The shell refuses TLS together with SASL, so it then runs with each.
+fn supported_conditions() -> Vec<Conditions> {
+    let conditions = Conditions::current();
+    match conditions.has(Switch::Tls) && conditions.has(Switch::Sasl) {
+        true => vec![conditions.without(&[Switch::Sasl]), conditions.without(&[Switch::Tls])],
+        false => vec![conditions],
+    }
+}
+
+fn start(conditions: Conditions) -> Result<TestBed> {
+    TestBed::single(&Kind::under_test(), conditions, |folder| {
+        Settings::new(folder).line("extendedTypesEnabled=true")
+    })
 }
 
 /// Starts the shell and waits until it has a session.
-fn connect(servers: &str, args: &[&str]) -> Result<ChildProcess> {
-    let packages = workspace::cache().join("deb");
-    let mut command = Command::new(packages.join("usr/lib/zookeeper/bin/cli_mt"));
-    command.env("LD_LIBRARY_PATH", packages.join("usr/lib/x86_64-linux-gnu"));
-    let mut shell = ChildProcess::start(command.args(["-h", servers]).args(args))?;
+fn connect(bed: &TestBed, args: &[&str]) -> Result<ChildProcess> {
+    let credentials = bed.credentials.c_shell_arguments();
+    // Debian's binary has neither TLS nor SASL.
+    let (folder, program) = match credentials.is_empty() {
+        true => (workspace::cache().join("deb"), "usr/lib/zookeeper/bin/cli_mt"),
+        false => (workspace::cache().join("c-client"), "cli_mt"),
+    };
+    let libraries = folder.join("usr/lib/x86_64-linux-gnu");
+
+    let mut command = Command::new(folder.join(program));
+    command.env("SASL_PATH", libraries.join("sasl2")).env("LD_LIBRARY_PATH", libraries);
+    command.args(["-h", &bed.connect_string()]).args(credentials).args(args);
+    let mut shell = ChildProcess::start(&mut command)?;
     shell.wait_for_line("Got a new session id")?;
     Ok(shell)
 }

@@ -1,8 +1,7 @@
 //! Runs small programs on each supported release of the Java client, and on ZkClient and Curator.
 
 use anyhow::{Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::{Kind, Server, Settings, class_path, java, javac, ours, script};
+use compat::{Conditions, Kind, Settings, Switch, TestBed, class_path, java, javac, load, script};
 
 /// A program's name and the number of behaviors that it checks.
 type Program = (&'static str, usize);
@@ -81,21 +80,31 @@ fn programs_on_curator() -> Result<()> {
 #[test]
 fn a_program_moves_to_another_server() -> Result<()> {
     let classes = compile("3.9")?;
-    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    let mut bed = TestBed::for_failover(&Kind::under_test(), conditions("3.9"), load::settings)?;
     let mut java = java(&classes, "Reconnect");
-    let passed = script::run(java.arg(ensemble.connect_string()), &mut ensemble)?;
+    let passed = script::run(bed.endpoint().pass_to(&mut java), &mut bed)?;
     ensure!(passed.len() == 7, "{passed:#?}");
     Ok(())
 }
 
-/// Runs a program with the libraries of `client` against a new server.
+/// The run's conditions, as far as `client` supports them. Java has had TLS since 3.5.
+fn conditions(client: &str) -> Conditions {
+    match client {
+        "3.4" | "zkclient" => Conditions::current().without(&[Switch::Tls]),
+        _ => Conditions::current(),
+    }
+}
+
+/// Runs a program with the libraries of `client` against new servers.
 fn check(client: &str, (program, behaviors): Program) -> Result<()> {
-    let (classes, folder) = (compile(client)?, tempfile::tempdir()?);
-    let settings = Settings::new(folder.path())
-        .line("extendedTypesEnabled=true")
-        .property("znode.container.checkIntervalMs=200");
-    let mut server = Server::start(Kind::under_test(), &settings)?;
-    let passed = script::run(java(&classes, program).arg(server.addr().to_string()), &mut server)?;
+    let mut java = java(&compile(client)?, program);
+    let mut bed = TestBed::single(&Kind::under_test(), conditions(client), |folder| {
+        Settings::new(folder)
+            .line("extendedTypesEnabled=true")
+            .property("znode.container.checkIntervalMs=200")
+    })?;
+
+    let passed = script::run(bed.endpoint().pass_to(&mut java), &mut bed)?;
     ensure!(
         passed.len() == behaviors,
         "{program} passed an unexpected number of checks: {passed:#?}"

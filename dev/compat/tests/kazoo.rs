@@ -3,8 +3,12 @@
 //!
 //! `kazoo/expected.txt` lists the tests that must pass: all that pass on a standalone Apache
 //! ZooKeeper 3.9.6. `kazoo/ensemble.txt` lists those that must also pass with three servers.
+//!
+//! The suite starts its own servers and has its own SASL users, so it takes neither the role nor
+//! SASL from the run's conditions. The tests in `recipes/kazoo.rs` take all of them.
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,9 +18,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::harness::kdc::{self, Kdc};
+use compat::harness::server_conditions;
 use compat::process::{run_lines, run_quiet};
 use compat::workspace;
-use compat::{Kind, Release, ports};
+use compat::{Conditions, Kind, Release, Switch, ports};
 
 /// Number of concurrent pytest processes, each with its own server. The tests mostly wait.
 const WORKERS: usize = 4;
@@ -32,8 +37,8 @@ const SECOND_TRIES: usize = 10;
 const LONGEST: &[&str] =
     &["test_client.py", "test_eventlet_handler.py", "test_watchers.py", "test_partitioner.py"];
 
-/// The ports of one server in kazoo's harness: client, election, leader, admin, TLS.
-const PORTS: u16 = 5;
+/// The distance between the ports of two servers in kazoo's harness.
+const PORTS: u16 = 10;
 
 /// Number of servers per pytest process.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -150,6 +155,7 @@ fn pytest(folder: &Path, tests: &[String], servers: Servers) -> Result<Command> 
         // If this is set, kazoo's harness assumes its own project's CI environment.
         .env_remove("CI")
         .env("TMPDIR", folder)
+        .env("PYTHONPATH", python_path()?)
         .env("ZOOKEEPER_CLASSPATH", Release::V3_9.class_path())
         .env("ZOOKEEPER_VERSION", "3.9.6")
         .env("ZOOKEEPER_CLUSTER_SIZE", (servers as u16).to_string())
@@ -165,6 +171,14 @@ fn pytest(folder: &Path, tests: &[String], servers: Servers) -> Result<Command> 
         command.env("JAVA_TOOL_OPTIONS", "-Dzookeeper.fips-mode=false");
     }
     command.env("PATH", path);
+
+    let conditions = Conditions::current();
+    let properties = server_conditions::properties(conditions, folder)?;
+    let flags = Vec::from_iter(properties.iter().map(|property| format!("-D{property}")));
+    command.env("SERVER_JVMFLAGS", flags.join(" "));
+    if conditions.has(Switch::Tls) {
+        command.args(["-p", "over_tls"]);
+    }
     Ok(command)
 }
 
@@ -184,7 +198,6 @@ fn start_kdc(pytest: &mut Command) -> Result<Kdc> {
         ("KRB5_KDC_PROFILE", kdc_conf),
         ("KRB5_TEST_ENV", kdc.file("")),
         ("KRB5CCNAME", kdc.file("tickets")),
-        ("PYTHONPATH", workspace::cache().join("python-kerberos/usr/lib/python3/dist-packages")),
     ];
     let mut create = Command::new(workspace::cache().join("krb5/usr/sbin/kdb5_util"));
     run_quiet(create.args(["create", "-s", "-P", "master"]).envs(environment.clone()), DEADLINE)?;
@@ -193,6 +206,12 @@ fn start_kdc(pytest: &mut Command) -> Result<Kdc> {
     kdc.resume()?;
     pytest.envs(environment);
     Ok(kdc)
+}
+
+/// The folders of our pytest plugin and of Debian's Kerberos module.
+fn python_path() -> Result<OsString> {
+    let kerberos = workspace::cache().join("python-kerberos/usr/lib/python3/dist-packages");
+    Ok(std::env::join_paths([list(""), kerberos])?)
 }
 
 fn source() -> PathBuf {

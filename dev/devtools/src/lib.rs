@@ -1,4 +1,5 @@
-//! Child processes and repository paths, for `xtask` and `compat`.
+//! Child processes, repository paths and the conditions of a test run, for `xtask` and `compat`.
 
+pub mod conditions;
 pub mod process;
 pub mod workspace;

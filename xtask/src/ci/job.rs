@@ -12,6 +12,7 @@ use rustix::process::setpriority_process;
 use super::Options;
 use super::report::{Outcome, Status, TestResult};
 use super::steps::{Lane, Step};
+use crate::conditions::Conditions;
 use crate::process;
 use crate::workspace::{FULL, SEED, target};
 
@@ -25,6 +26,8 @@ const LOWEST_PRIORITY: i32 = 19;
 pub(super) struct Job<'a> {
     step: &'static Step,
     seed: u64,
+    /// What the suites run under.
+    pub(super) conditions: Conditions,
     log: Option<File>,
     pub(super) options: &'a Options,
     /// The suites that were asked for. Empty means all.
@@ -41,10 +44,11 @@ impl<'a> Job<'a> {
     pub(super) fn new(
         step: &'static Step,
         seed: u64,
+        conditions: Conditions,
         options: &'a Options,
         suites: &'a [String],
     ) -> Self {
-        Self { step, seed, log: None, options, suites, tests: Vec::new() }
+        Self { step, seed, conditions, log: None, options, suites, tests: Vec::new() }
     }
 
     /// Runs the step on the calling thread, which belongs to the step's lane.

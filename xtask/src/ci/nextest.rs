@@ -12,8 +12,10 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
+use super::bare;
 use super::job::Job;
 use super::report::TestResult;
+use crate::conditions::{CONDITIONS, Conditions};
 use crate::workspace::root;
 use crate::{cargo, fetch, process};
 
@@ -33,17 +35,30 @@ pub(super) struct Run {
     /// Selects the tests, in nextest's filterset language.
     pub(super) filter: String,
     pub(super) variables: Vec<(&'static str, OsString)>,
+    /// What the tests run under, if they start servers for real clients.
+    pub(super) conditions: Option<Conditions>,
+    /// True for the tests of `cargo test`, which run on the [bare machine](bare).
+    pub(super) is_bare: bool,
 }
 
 impl Run {
-    pub(super) fn command(&self) -> Command {
-        let mut nextest = Command::new(fetch::nextest());
+    /// A run on this machine, without further variables.
+    pub(super) fn new(profile: &'static str, filter: String) -> Run {
+        Run { profile, filter, variables: Vec::new(), conditions: None, is_bare: false }
+    }
+
+    pub(super) fn command(&self) -> Result<Command> {
+        let mut nextest = match self.is_bare {
+            true => bare::command(&fetch::nextest())?,
+            false => Command::new(fetch::nextest()),
+        };
         nextest.current_dir(root()).args(["nextest", "run", "--profile", self.profile]);
         nextest.arg("--binaries-metadata").arg(binaries_list());
         nextest.arg("--cargo-metadata").arg(packages_list());
         nextest.args(["--filterset", &self.filter, "--status-level=pass", "--no-tests=fail"]);
         nextest.envs(self.variables.iter().cloned());
-        nextest
+        nextest.envs(self.conditions.map(|conditions| (CONDITIONS, conditions.to_string())));
+        Ok(nextest)
     }
 }
 
@@ -83,7 +98,10 @@ fn write_output(command: &mut Command, path: PathBuf) -> Result<()> {
 pub(super) fn run(job: &mut Job, runs: &[Run]) -> Result<()> {
     let mut failure = None;
     for run in runs {
-        let mut command = run.command();
+        if let Some(conditions) = run.conditions {
+            job.print(&format!("under {conditions}"));
+        }
+        let mut command = run.command()?;
         command.arg(if job.options.keep_going { "--no-fail-fast" } else { "--fail-fast" });
         command.arg("--").args(&job.options.test);
         // A failure is listed twice: when it happens, and in the summary.
@@ -94,10 +112,14 @@ pub(super) fn run(job: &mut Job, runs: &[Run]) -> Result<()> {
             results.extend(result);
             !has_passed
         });
-        job.tests.extend(results);
+        let conditions = run.conditions.map(|it| it.to_string());
+        let results = results.into_iter();
+        job.tests.extend(results.map(|it| TestResult { conditions: conditions.clone(), ..it }));
+
         let status = status?;
-        // `--test` may match in only one of a step's runs.
-        let is_filtered_out = job.options.test.is_some() && status.code() == Some(NO_TESTS);
+        // `--test`, or the name of a suite, may match in only one of a step's runs.
+        let is_narrowed = job.options.test.is_some() || !job.suites.is_empty();
+        let is_filtered_out = is_narrowed && status.code() == Some(NO_TESTS);
         if !status.success() && !is_filtered_out {
             failure = Some(status);
             if !job.options.keep_going {
@@ -124,7 +146,7 @@ fn parse_status_line(line: &str) -> Option<TestResult> {
     let took = Duration::try_from_secs_f64(seconds.trim().parse().ok()?).ok();
     let mut words = rest.split_whitespace().rev();
     let (name, binary) = (words.next()?.to_owned(), words.next()?.to_owned());
-    Some(TestResult { binary, name, has_passed, took })
+    Some(TestResult { binary, name, has_passed, took, conditions: None })
 }
 
 #[cfg(test)]

@@ -52,6 +52,7 @@ macro_rules! conda_program {
 }
 
 pub(super) const ACTIONLINT: Prerequisite = conda_program!("actionlint");
+const BUBBLEWRAP: Prerequisite = conda_program!("bwrap");
 pub(super) const CARGO_DENY: Prerequisite = conda_program!("cargo-deny");
 pub(super) const HELM: Prerequisite = conda_program!("helm");
 pub(super) const RUFF: Prerequisite = conda_program!("ruff");
@@ -59,7 +60,16 @@ pub(super) const SHELLCHECK: Prerequisite = conda_program!("shellcheck");
 
 pub(super) const BUILD: &[Prerequisite] = &[CC, MAKE];
 
+const NAMESPACES: Prerequisite = needs(
+    "user, network and mount namespaces",
+    "unshare --net --mount --map-root-user true",
+    "allow unprivileged user namespaces, or run the container with more privileges",
+);
+
+pub(super) const BARE_MACHINE: &[Prerequisite] = &[BUBBLEWRAP, NAMESPACES];
+
 pub(super) const FETCH: &[Prerequisite] = &[
+    CC,
     needs(
         "a JDK, version 17 or newer",
         "javac --release 17 --version && java --version && command -v keytool",
@@ -91,11 +101,8 @@ pub(super) const SUITES: &[Prerequisite] = &[
         "command -v nsenter && command -v script && command -v setpriv",
         "apt-get install util-linux bsdutils",
     ),
-    needs(
-        "user, network and mount namespaces",
-        "unshare --net --mount --map-root-user true",
-        "allow unprivileged user namespaces, or run the container with more privileges",
-    ),
+    BUBBLEWRAP,
+    NAMESPACES,
     needs(
         "a limit of 11,000 open files",
         "ulimit -S -n 11000",

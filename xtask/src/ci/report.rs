@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 
 use super::steps::{SUITES, Step};
+use crate::conditions::CONDITIONS;
 use crate::workspace::SEED;
 
 /// A user's credentials, which must not reach a log.
@@ -47,6 +48,8 @@ pub(super) struct TestResult {
     pub(super) has_passed: bool,
     /// `None` unless nextest has timed it.
     pub(super) took: Option<Duration>,
+    /// The conditions of a suite's test, as text.
+    pub(super) conditions: Option<String>,
 }
 
 impl TestResult {
@@ -59,6 +62,7 @@ impl TestResult {
             name: name.into(),
             has_passed: result == "ok",
             took: None,
+            conditions: None,
         })
     }
 }
@@ -76,38 +80,39 @@ impl Outcome {
         Self { step, status: Status::Skipped, time: None, tests: Vec::new() }
     }
 
-    /// The arguments of `xtask ci` that repeat each failure of this step.
-    fn repeat_arguments(&self) -> Vec<String> {
+    /// The commands that repeat each failure of this step. `ci` is the command without a selection.
+    fn repeat_commands(&self, ci: &str) -> Vec<String> {
         let step = self.step;
+        let repeat = |test: &TestResult| {
+            let name = &test.name;
+            let Some(conditions) = &test.conditions else {
+                return format!("{ci} --only {} --test {name}", step.name);
+            };
+            let suite = test.binary.split_once("::").map_or(SUITES, |(_, suite)| suite);
+            format!("{CONDITIONS}={conditions} {ci} --only {suite} --test {name}")
+        };
+
         let failed = self.tests.iter().filter(|test| step.has_tests && !test.has_passed);
-        let arguments: BTreeSet<String> = failed
-            .map(|test| {
-                let suite = test.binary.split_once("::").filter(|_| step.name == SUITES);
-                let only = suite.map_or(step.name, |(_, suite)| suite);
-                format!("--only {only} --test {}", test.name)
-            })
-            .collect();
-        if arguments.is_empty() {
-            return vec![format!("--only {}", step.name)];
+        let commands: BTreeSet<String> = failed.map(repeat).collect();
+        if commands.is_empty() {
+            return vec![format!("{ci} --only {}", step.name)];
         }
-        arguments.into_iter().collect()
+        commands.into_iter().collect()
     }
 }
 
 /// Prints the report, and fails unless every step passed.
 pub(super) fn print(outcomes: &[Outcome], seed: u64, is_full: bool) -> Result<()> {
-    let tier = if is_full { "--full " } else { "" };
+    let tier = if is_full { " --full" } else { "" };
+    let ci = format!("{SEED}={seed} {}cargo xtask ci{tier}", assignments(std::env::vars_os()));
     print_slowest(outcomes);
     print_table(outcomes);
     let mut failures = 0;
     for outcome in outcomes {
         let Status::Failed(error) = &outcome.status else { continue };
         println!("\n{} failed: {error}\nTo repeat:", outcome.step.name);
-        for arguments in outcome.repeat_arguments() {
-            println!(
-                "  {SEED}={seed} {}cargo xtask ci {tier}{arguments}",
-                assignments(std::env::vars_os())
-            );
+        for command in outcome.repeat_commands(&ci) {
+            println!("  {command}");
             failures += 1;
         }
     }
@@ -125,7 +130,7 @@ fn assignments(variables: impl Iterator<Item = (OsString, OsString)>) -> String 
     let text =
         variables.filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
     let ours = text.filter(|(name, _)| {
-        name.starts_with("ROOKEEPER_") && ![SEED, AUTH].contains(&name.as_str())
+        name.starts_with("ROOKEEPER_") && ![SEED, CONDITIONS, AUTH].contains(&name.as_str())
     });
     ours.map(|(name, value)| format!("{name}='{}' ", value.replace('\'', r"'\''"))).collect()
 }
@@ -171,21 +176,28 @@ mod tests {
             name: name.into(),
             has_passed,
             took: None,
+            conditions: ["suites", "conditions"].contains(&step.name).then(|| "tls".into()),
         });
-        Outcome { tests: tests.collect(), ..Outcome::skipped(step) }.repeat_arguments()
+        Outcome { tests: tests.collect(), ..Outcome::skipped(step) }.repeat_commands("ci")
     }
 
     #[test]
     fn a_failure_is_repeated_as_narrowly_as_possible() {
         let tests = [("compat::shell", "a::b", false), ("compat::shell", "c", true)];
-        assert_eq!(repeat("suites", &tests), ["--only shell --test a::b"]);
-        assert_eq!(repeat("suites", &[("compat", "x", false)]), ["--only suites --test x"]);
+        for step in ["suites", "conditions"] {
+            let expected = "ROOKEEPER_CONDITIONS=tls ci --only shell --test a::b";
+            assert_eq!(repeat(step, &tests), [expected]);
+        }
+        assert_eq!(
+            repeat("suites", &[("compat", "x", false)]),
+            ["ROOKEEPER_CONDITIONS=tls ci --only suites --test x"]
+        );
         assert_eq!(
             repeat("unit", &[("rookeeper-node::core", "x", false)]),
-            ["--only unit --test x"]
+            ["ci --only unit --test x"]
         );
-        assert_eq!(repeat("docs", &[("doc", "x", false)]), ["--only docs"]);
-        assert_eq!(repeat("lints", &[]), ["--only lints"]);
+        assert_eq!(repeat("docs", &[("doc", "x", false)]), ["ci --only docs"]);
+        assert_eq!(repeat("lints", &[]), ["ci --only lints"]);
     }
 
     #[test]

@@ -83,6 +83,7 @@ pub(super) fn run(job: &mut Job) -> Result<()> {
             name: mutant.into(),
             has_passed,
             took: None,
+            conditions: None,
         });
     }
     ensure!(!job.tests.is_empty(), "no mutant matches");
@@ -102,9 +103,9 @@ fn fails_with_mutant(job: &mut Job, mutant: &str, location: Location, name: &str
         (BIN, cargo::test_program("rookeeper").into()),
         ("RUST_BACKTRACE", "0".into()),
     ];
-    let run = Run { profile: "default", filter: format!("{programs} & test({name})"), variables };
+    let run = Run { variables, ..Run::new("default", format!("{programs} & test({name})")) };
     let mut is_unknown = false;
-    let status = job.execute(&mut run.command(), |line| {
+    let status = job.execute(&mut run.command()?, |line| {
         is_unknown |= line.contains("ROOKEEPER_MUTANT");
         false
     })?;

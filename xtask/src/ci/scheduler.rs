@@ -81,7 +81,10 @@ mod tests {
         let count = || _ = failures.fetch_add(1, Ordering::Relaxed);
         let outcomes = run(&STEPS.iter().collect::<Vec<_>>(), run_step, count);
         let skipped = outcomes.iter().filter(|outcome| outcome.status == Status::Skipped);
-        assert_eq!(skipped.map(|it| it.step.name).collect::<Vec<_>>(), ["suites", "benchmark"]);
+        assert_eq!(
+            skipped.map(|it| it.step.name).collect::<Vec<_>>(),
+            ["suites", "conditions", "benchmark"]
+        );
         assert_eq!(failures.into_inner(), 1);
     }
 }

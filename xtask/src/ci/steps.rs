@@ -8,16 +8,18 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use super::job::Job;
+use super::nextest::{self, Run};
 use super::prerequisites::{self as tools, Prerequisite};
-use super::{linters, nextest, scenarios};
+use super::suites::{self, SUITE_TESTS};
+use super::{bare, linters, scenarios};
 use crate::workspace::{BIN, binary, cache, root, target};
 use crate::{cargo, fetch, package, platforms, tidy};
 
 /// The step that runs the suites.
 pub(super) const SUITES: &str = "suites";
 
-/// The tests that drive the binary, as a nextest filter.
-const SUITE_TESTS: &str = "package(=compat) | (package(=rookeeper) & kind(test))";
+/// The step that runs some of the suites again under other conditions.
+pub(super) const EVERY_PAIR: &str = "conditions";
 
 /// The tests that the step `simulator` runs, with more seeds than `cargo test`.
 const SIMULATOR_TESTS: &str = "(package(=rookeeper-sim) & kind(test)) | package(=rookeeper-fuzz)";
@@ -187,6 +189,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "unit",
         description: "unit, golden and property tests",
         lane: Lane::Tests,
+        requires: tools::BARE_MACHINE,
         run: unit,
         ..TESTS
     },
@@ -196,7 +199,16 @@ pub(super) const STEPS: &[Step] = &[
         lane: Lane::Tests,
         needs: &["fetch", "build-release", "build-tests"],
         requires: tools::SUITES,
-        run: run_suites,
+        run: suites::run,
+        ..TESTS
+    },
+    Step {
+        name: EVERY_PAIR,
+        description: "with --full, the suites of real clients under every pair of conditions",
+        lane: Lane::Tests,
+        needs: &["fetch", "build-release", "build-tests"],
+        requires: tools::SUITES,
+        run: suites::run_under_every_pair,
         ..TESTS
     },
     Step {
@@ -239,6 +251,7 @@ pub(super) const STEPS: &[Step] = &[
         name: "simulator",
         description: "simulator runs, searches for mutants, and the fuzz targets",
         lane: Lane::Background,
+        requires: tools::BARE_MACHINE,
         run: simulator,
         ..TESTS
     },
@@ -251,21 +264,6 @@ pub(super) const STEPS: &[Step] = &[
         ..CHECK
     },
 ];
-
-/// The names of the suites: the test targets of `compat` and of the root package.
-pub(super) fn suites() -> Result<Vec<String>> {
-    let mut names = Vec::new();
-    for folder in ["dev/compat/tests", "crates/rookeeper/tests"] {
-        for entry in fs::read_dir(root().join(folder))? {
-            let path = entry?.path();
-            if path.extension().is_some_and(|it| it == "rs") || path.join("main.rs").exists() {
-                names.extend(path.file_stem().map(|stem| stem.to_string_lossy().into_owned()));
-            }
-        }
-    }
-    names.sort();
-    Ok(names)
-}
 
 fn package(job: &mut Job) -> Result<()> {
     job.check(&mut package::command_without_build())?;
@@ -285,7 +283,7 @@ fn profile(job: &Job) -> &'static str {
     if job.options.full { "release" } else { "suites" }
 }
 
-fn binary_under_test(job: &Job) -> Result<PathBuf> {
+pub(super) fn binary_under_test(job: &Job) -> Result<PathBuf> {
     let built = || target().join(profile(job)).join("rookeeper");
     Ok(std::path::absolute(std::env::var_os(BIN).map_or_else(built, PathBuf::from))?)
 }
@@ -325,15 +323,11 @@ fn build_release(job: &mut Job) -> Result<()> {
 fn unit(job: &mut Job) -> Result<()> {
     // `build` runs here too: against the test build, it shows that it would notice mutants.
     let filter = format!("not ({SUITE_TESTS} | {SIMULATOR_TESTS}) | binary_id(=rookeeper::build)");
-    nextest::run(job, &[nextest::Run { profile: "default", filter, variables: Vec::new() }])
-}
+    let members = bare::default_members()?;
 
-fn run_suites(job: &mut Job) -> Result<()> {
-    let chosen: Vec<String> = job.suites.iter().map(|name| format!("binary(={name})")).collect();
-    let chosen = if chosen.is_empty() { "all()".into() } else { chosen.join(" | ") };
-    let filter = format!("({SUITE_TESTS}) & ({chosen})");
-    let variables = vec![(BIN, binary_under_test(job)?.into())];
-    nextest::run(job, &[nextest::Run { profile: "suites", filter, variables }])
+    let product = Run::new("default", format!("({filter}) & ({members})"));
+    let tools = Run::new("default", format!("({filter}) - ({members})"));
+    nextest::run(job, &[Run { is_bare: true, ..product }, tools])
 }
 
 fn benchmark(job: &mut Job) -> Result<()> {
@@ -361,10 +355,10 @@ fn other_platforms(job: &mut Job) -> Result<()> {
 }
 
 fn simulator(job: &mut Job) -> Result<()> {
-    let run = |filter: &str, variable, [usual, full]: [&str; 2]| nextest::Run {
-        profile: "simulator",
-        filter: filter.to_owned(),
+    let run = |filter: &str, variable, [usual, full]: [&str; 2]| Run {
         variables: vec![(variable, if job.options.full { full } else { usual }.into())],
+        is_bare: true,
+        ..Run::new("simulator", filter.to_owned())
     };
     let mut others = format!("({SIMULATOR_TESTS}) - binary(=programs) - package(=rookeeper-fuzz)");
     if !job.options.full && job.options.test.is_none() {
@@ -396,7 +390,7 @@ mod tests {
 
     #[test]
     fn suites_are_found_and_no_step_hides_one() {
-        let suites = suites().unwrap();
+        let suites = suites::names().unwrap();
         assert!(
             ["kazoo", "process", "release"].iter().all(|name| suites.contains(&(*name).into()))
         );

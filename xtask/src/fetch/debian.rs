@@ -56,6 +56,11 @@ fn item(name: &str, folder: &str, packages: &'static [&str], download: Download)
     }
 }
 
+/// Downloads packages and unpacks them in `folder`.
+pub(super) fn unpack(folder: &Path, packages: &[&str]) -> Result<()> {
+    make(folder, packages, download)
+}
+
 fn make(folder: &Path, packages: &[&str], download: Download) -> Result<()> {
     if download(folder, packages).is_err() {
         // The package lists may be missing or outdated.

@@ -140,6 +140,16 @@ pub const DEBIAN: &[&str] = &[
     "zookeeper-bin",
 ];
 
+/// Debian packages: the headers and libraries with which the C client is built for TLS and SASL.
+pub const DEBIAN_C_CLIENT_BUILD: &[&str] = &[
+    "libsasl2-2",
+    "libsasl2-dev",
+    "libsasl2-modules",
+    "libssl-dev",
+    "libssl3",
+    "libzookeeper-mt-dev",
+];
+
 /// Debian packages: MIT's KDC, `kadmin.local` and `kinit`, with the libraries that they need.
 /// The names are those of Debian 12.
 pub const DEBIAN_KERBEROS: &[&str] = &[
@@ -222,6 +232,9 @@ pub struct Program {
 
 /// The linter of the GitHub workflows.
 pub const ACTIONLINT: Program = Program { name: "actionlint", package: "actionlint=1.7.12" };
+
+/// The sandbox in which the gate runs the tests of `cargo test`.
+pub const BUBBLEWRAP: Program = Program { name: "bwrap", package: "bubblewrap=0.11.1" };
 
 /// The dependency audit.
 pub const CARGO_DENY: Program = Program { name: "cargo-deny", package: "cargo-deny=0.19.0" };

@@ -4,11 +4,12 @@
 use std::net::SocketAddr;
 
 use anyhow::Result;
-use compat::client::{Connection, NEW_SESSION, Session, create_body, encoded, reader, watch_body};
-use compat::differential::cross_open::cross_open;
-use compat::{JAVA, Server, Settings};
+use compat::client::{
+    Connection, NEW_SESSION, Session, create_body, encoded, multi_body, reader, watch_body,
+};
+use compat::{Server, Settings};
 use wire::keeper::{FEATURE_FLAGS, SubtreeRequest};
-use wire::{CreateMode, DeleteRequest, ErrorCode, MultiHeader, OpCode, Text};
+use wire::{CreateMode, ErrorCode, OpCode, Text};
 
 use crate::Workspace;
 
@@ -25,12 +26,6 @@ fn clickhouse(workspace: &Workspace) -> Result<Session> {
     let mut session = Session::open(server(workspace).addr(), 30_000)?;
     assert_eq!(session.get_data(FEATURE_FLAGS, false)?.0.unwrap(), [0xfe, 0x70]);
     Ok(session)
-}
-
-fn multi(op: OpCode, bodies: impl Iterator<Item = Vec<u8>>) -> Vec<u8> {
-    let header = encoded(&MultiHeader { op: op.code(), done: false, err: -1 });
-    let parts = bodies.map(|body| [&header[..], &body].concat());
-    parts.chain([encoded(&MultiHeader::END)]).collect::<Vec<_>>().concat()
 }
 
 fn subtree(path: &str) -> Vec<u8> {
@@ -81,14 +76,14 @@ fn only_the_multi_read_of_clickhouse_may_exceed_the_request_limit() -> Result<()
     let workspace = Workspace::with(enabled);
     let (mut session, path) = (clickhouse(&workspace)?, "/a-row-with-a-long-enough-key");
     session.create(path, b"row", CreateMode::Persistent)?;
-    let scan = multi(OpCode::GetData, (0..30_000).map(|_| watch_body(path, false)));
+    let scan = multi_body(OpCode::GetData, (0..30_000).map(|_| watch_body(path, false)));
     assert!(scan.len() > 1 << 20);
     assert_eq!(session.call(OpCode::MultiRead, &scan)?.into_body()?.len(), 30_000 * 84 + 9);
     session.set_data(path, &vec![0; 1_000_000])?;
     // This reply exceeds the limit of a slow client, and the next would take 2 GB.
-    let scan = multi(OpCode::GetData, (0..200).map(|_| watch_body(path, false)));
+    let scan = multi_body(OpCode::GetData, (0..200).map(|_| watch_body(path, false)));
     assert_eq!(session.call(OpCode::MultiRead, &scan)?.into_body()?.len(), 200 * 1_000_081 + 9);
-    let scan = multi(OpCode::GetData, (0..2000).map(|_| watch_body(path, true)));
+    let scan = multi_body(OpCode::GetData, (0..2000).map(|_| watch_body(path, true)));
     assert_eq!(
         session.call(OpCode::MultiRead, &scan)?.header.err,
         ErrorCode::MarshallingError.code()
@@ -117,7 +112,7 @@ fn scans_that_wait_for_a_write_are_answered_one_at_a_time() -> Result<()> {
     let workspace = Workspace::with(|it| enabled(it).line("rookeeper.memoryLimit=256m"));
     let mut session = clickhouse(&workspace)?;
     session.create("/a", &vec![0; 100_000], CreateMode::Persistent)?;
-    let scan = multi(OpCode::GetData, (0..200).map(|_| watch_body("/a", false)));
+    let scan = multi_body(OpCode::GetData, (0..200).map(|_| watch_body("/a", false)));
     let write = (OpCode::Create, create_body("/b", None, CreateMode::Persistent));
     for (xid, (op, body)) in
         (10i32..).zip([vec![write], vec![(OpCode::MultiRead, scan); 5]].concat())
@@ -138,7 +133,7 @@ fn scans_that_wait_for_a_write_are_answered_one_at_a_time() -> Result<()> {
 fn the_lowest_memory_limit_admits_a_scan_of_30_000_rows() -> Result<()> {
     let workspace = Workspace::with(|it| enabled(it).line("rookeeper.memoryLimit=32m"));
     let row = watch_body("/a-row-with-a-long-enough-key", false);
-    let scan = multi(OpCode::GetData, std::iter::repeat_n(row, 30_000));
+    let scan = multi_body(OpCode::GetData, std::iter::repeat_n(row, 30_000));
     let reply = clickhouse(&workspace)?.call(OpCode::MultiRead, &scan)?;
     assert_eq!(reply.into_body()?.len(), 30_000 * 9 + 9);
     Ok(())
@@ -170,7 +165,7 @@ fn the_audit_log_has_each_changed_znode() -> Result<()> {
     let workspace = Workspace::with(|it| enabled(it).line("audit.enable=true"));
     let mut session = clickhouse(&workspace)?;
     let creates = ["/a", "/a", "/a/b"].map(|path| create_body(path, None, CreateMode::Persistent));
-    session.call(OpCode::Multi, &multi(OpCode::CreateIfNotExists, creates.into_iter()))?;
+    session.call(OpCode::Multi, &multi_body(OpCode::CreateIfNotExists, creates.into_iter()))?;
     for path in ["/a", "/a", "/"] {
         session.call(OpCode::RemoveRecursive, &subtree(path))?;
     }
@@ -201,7 +196,10 @@ fn a_client_limit_covers_operations_that_start_above_its_path() -> Result<()> {
     session.create("/a", b"", CreateMode::Persistent)?;
     let list = |path| [watch_body(path, false), vec![0, 1, 1]].concat();
     let exists = |count, watch| {
-        multi(OpCode::Exists, (0..count).map(|it: u32| watch_body(&format!("/{it:01000}"), watch)))
+        multi_body(
+            OpCode::Exists,
+            (0..count).map(|it: u32| watch_body(&format!("/{it:01000}"), watch)),
+        )
     };
     for (op, body, expected) in [
         (OpCode::RemoveRecursive, subtree("/a"), Some(ErrorCode::NoAuth)),
@@ -236,26 +234,4 @@ fn a_stored_keeper_znode_turns_the_extensions_off() -> Result<()> {
     let refused = session.call(OpCode::ListRecursive, &subtree("/"))?;
     assert_eq!(refused.header.err, ErrorCode::Unimplemented.code());
     clickhouse(&workspace)?.close()
-}
-
-/// C-219
-#[test]
-fn clickhouse_trims_a_long_log_in_one_multi_that_java_can_read() -> Result<()> {
-    let mut workspace = Workspace::with(enabled);
-    let mut session = clickhouse(&workspace)?;
-    let paths = Vec::from_iter((0..40_000).map(|number| format!("/csn-{number:029}")));
-    for batch in paths.chunks(5000) {
-        let creates = batch.iter().map(|path| create_body(path, None, CreateMode::Persistent));
-        session.call(OpCode::Multi, &multi(OpCode::Create, creates))?;
-    }
-    let delete = |path: String| encoded(&DeleteRequest { path: path.into(), version: -1 });
-    let reply =
-        session.call(OpCode::Multi, &multi(OpCode::Delete, paths.into_iter().map(delete)))?;
-    assert_eq!(reader(&reply.into_body()?).read::<MultiHeader>()?.op, OpCode::Delete.code());
-    let large = create_body("/large", Some(&vec![0; 1 << 20]), CreateMode::Persistent);
-    session.call(OpCode::Multi, &multi(OpCode::Create, [large].into_iter()))?;
-    assert_eq!(session.children("/", false)?, ["zookeeper"]);
-    session.close()?;
-    assert_eq!(cross_open(workspace.server.as_mut().unwrap(), JAVA)?.mismatches, 0);
-    Ok(())
 }

@@ -1,35 +1,9 @@
-//! The limits of counters, quota znodes and `multiRead`.
+//! The limits of quota znodes and `multiRead`.
 
-use compat::ensemble::Ensemble;
 use compat::library::recipes::block_on;
-use compat::{JAVA, Kind};
 use rookeeper_client::{Client, ErrorCode};
 
 use crate::Workspace;
-
-/// C-223
-#[test]
-fn the_highest_counter_leaves_equal_trees_under_either_leader() {
-    let mut here = Workspace::without_server();
-    let mut ensemble = Ensemble::of(&[JAVA, Kind::rookeeper()]).start().unwrap();
-    here.address = ensemble.addr(2).to_string();
-    here.stdout("rookeeper create /q");
-    block_on(async {
-        let client = Client::connect(&here.address).await?;
-        client.create("/q/rookeeper-interim", b"counter=2147483647").acl(&[]).await?;
-        Ok(client.delete("/q/rookeeper-interim").await?)
-    })
-    .unwrap();
-    assert_eq!(here.stdout("rookeeper create -s /q/a-"), "/q/a-2147483647\n");
-    ensemble.assert_same_tree(&[1, 2]).unwrap();
-    let report = here.stdout(&format!("rookeeper doctor {}/zoo.cfg", ensemble.folder(2).display()));
-    assert!(report.contains("the sequence counter of /q is 2147483647"), "{report}");
-
-    ensemble[1].restart_as(Kind::rookeeper()).unwrap();
-    ensemble[2].restart_as(JAVA).unwrap();
-    assert_eq!(here.stdout("rookeeper create -s /q/b-"), "/q/b-2147483647\n");
-    ensemble.assert_same_tree(&[1, 2]).unwrap();
-}
 
 #[test]
 fn a_malformed_quota_is_refused() {

@@ -1,14 +1,14 @@
 //! Each case of the client library against one Rookeeper server.
 
 use anyhow::Result;
-use compat::Kind;
 use compat::library::client;
+use compat::{Conditions, Kind};
 
 macro_rules! define_tests {
     ($($root:literal => $module:ident::$name:ident,)*) => {$(
         #[test]
         fn $name() -> Result<()> {
-            let mut fixture = client::Fixture::start(&[Kind::under_test()])?;
+            let mut fixture = client::Fixture::single(&Kind::under_test(), Conditions::current())?;
             fixture.run($root, client::$module::$name)
         }
     )*};

@@ -12,8 +12,8 @@ use anyhow::{Context, Result, bail, ensure};
 use base::{SessionId, Zxid};
 use wire::{
     Acl, AuthPacket, ConnectRequest, ConnectResponse, CreateMode, CreateRequest, DeleteRequest,
-    ErrorCode, Frames, Limits, OpCode, PASSWORD_LEN, PathRequest, Perms, Reader, Record,
-    ReplyHeader, RequestHeader, SetDataRequest, Stat, Text, WatchRequest, WatcherEvent,
+    ErrorCode, Frames, Limits, MultiHeader, OpCode, PASSWORD_LEN, PathRequest, Perms, Reader,
+    Record, ReplyHeader, RequestHeader, SetDataRequest, Stat, Text, WatchRequest, WatcherEvent,
     WriteRequest, begin_frame, end_frame,
 };
 
@@ -546,4 +546,11 @@ pub fn watch_body(path: &str, watch: bool) -> Vec<u8> {
 /// Returns an error if the body is not a notification.
 pub fn event(frame: &Frame) -> Result<WatcherEvent<'_>> {
     Ok(reader(&frame.body).read()?)
+}
+
+/// The body of a multi whose parts all have the opcode `op`.
+pub fn multi_body(op: OpCode, bodies: impl Iterator<Item = Vec<u8>>) -> Vec<u8> {
+    let header = encoded(&MultiHeader { op: op.code(), done: false, err: -1 });
+    let parts = bodies.map(|body| [&header[..], &body].concat());
+    parts.chain([encoded(&MultiHeader::END)]).collect::<Vec<_>>().concat()
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::harness::workspace;
 use anyhow::{Context, Result};
 
-use crate::{ChildProcess, class_path, java, javac};
+use crate::{ChildProcess, Endpoint, class_path, java, javac};
 
 /// A child process that executes commands with another client library.
 pub struct ForeignClient {
@@ -19,7 +19,7 @@ impl ForeignClient {
     ///
     /// # Errors
     /// Returns an error if the program fails to compile or connect.
-    pub fn on_curator(servers: &str, folder: &Path) -> Result<ForeignClient> {
+    pub fn on_curator(servers: &Endpoint, folder: &Path) -> Result<ForeignClient> {
         ForeignClient::in_java("curator", "Recipes", servers, folder)
     }
 
@@ -27,7 +27,7 @@ impl ForeignClient {
     ///
     /// # Errors
     /// Returns an error if the program fails to compile or connect.
-    pub fn on_spring(servers: &str, folder: &Path) -> Result<ForeignClient> {
+    pub fn on_spring(servers: &Endpoint, folder: &Path) -> Result<ForeignClient> {
         ForeignClient::in_java("spring", "Shop", servers, folder)
     }
 
@@ -35,7 +35,7 @@ impl ForeignClient {
     ///
     /// # Errors
     /// Returns an error if the program fails to compile or connect.
-    pub fn on_dubbo(servers: &str, folder: &Path) -> Result<ForeignClient> {
+    pub fn on_dubbo(servers: &Endpoint, folder: &Path) -> Result<ForeignClient> {
         ForeignClient::in_java("dubbo", "Dubbo", servers, folder)
     }
 
@@ -43,7 +43,7 @@ impl ForeignClient {
     ///
     /// # Errors
     /// Returns an error if the program fails to start or connect.
-    pub fn on_kazoo(servers: &str) -> Result<ForeignClient> {
+    pub fn on_kazoo(servers: &Endpoint) -> Result<ForeignClient> {
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("kazoo/recipes.py");
         let mut python = Command::new(workspace::cache().join("venv/bin/python"));
         python.env("PYTHONPATH", workspace::cache().join("kazoo")).arg(source);
@@ -58,14 +58,22 @@ impl ForeignClient {
     pub fn on_clickhouse(servers: &str, folder: &Path, settings: &str) -> Result<ForeignClient> {
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/clickhouse.py");
         let mut python = Command::new(workspace::cache().join("chdb/bin/python"));
-        ForeignClient::start(python.arg(source).arg(folder).arg(settings), servers)
+        ForeignClient::start(
+            python.arg(source).arg(folder).arg(settings),
+            &Endpoint::plain(servers),
+        )
     }
 
     /// Starts a program of `dev/compat/java` in `folder`, with the class path named `jars`.
     ///
     /// # Errors
     /// Returns an error if the program fails to compile or connect.
-    pub fn in_java(jars: &str, class: &str, servers: &str, folder: &Path) -> Result<ForeignClient> {
+    pub fn in_java(
+        jars: &str,
+        class: &str,
+        servers: &Endpoint,
+        folder: &Path,
+    ) -> Result<ForeignClient> {
         let mut java = java(&javac::compile(&class_path(jars), &[class])?, class);
         java.current_dir(folder);
         ForeignClient::start(java.env("JAVA_TOOL_OPTIONS", "-Dzookeeper.log.level=WARN"), servers)
@@ -75,8 +83,8 @@ impl ForeignClient {
     ///
     /// # Errors
     /// Returns an error if the program fails to start or connect.
-    pub fn start(command: &mut Command, servers: &str) -> Result<ForeignClient> {
-        let mut child = ChildProcess::start(command.arg(servers))?;
+    pub fn start(command: &mut Command, servers: &Endpoint) -> Result<ForeignClient> {
+        let mut child = ChildProcess::start(servers.pass_to(command))?;
         child.wait_for_line("ready")?;
         Ok(ForeignClient { child, pending: Vec::new() })
     }

@@ -37,7 +37,7 @@ pub fn compile(class_path: &str, names: &[&str]) -> Result<String> {
         let staging = tempfile::tempdir_in(&cache)?;
         let output = staging.path().join("classes");
         let mut javac = Command::new("javac");
-        javac.args(["-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC"]);
+        javac.args(["-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-encoding", "UTF-8"]);
         if names.iter().all(|name| LINTED.contains(name)) {
             // The exceptions concern the libraries.
             javac.args(["-Xlint:all,-classfile,-path,-processing", "-Werror"]);

@@ -9,6 +9,10 @@ use crate::harness::{class_archive, workspace};
 /// Turns off a JVM's optimizing compiler, which does not pay off in a test.
 pub(crate) const SHORT_RUN: &str = "-XX:TieredStopAtLevel=1";
 
+/// The locale of every JVM. Without one, as in a container, JDK 17 takes ASCII as its charset, and
+/// prints and hashes `?` for each other character.
+pub(crate) const LOCALE: (&str, &str) = ("LC_ALL", "C.UTF-8");
+
 /// An Apache ZooKeeper release line, as downloaded by `xtask fetch`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Release {
@@ -60,6 +64,7 @@ pub fn class_path(name: &str) -> String {
 /// Returns a `java` command tuned for short programs: a small heap and fast startup.
 pub fn java(class_path: &str, class: &str) -> Command {
     let mut java = Command::new("java");
+    java.envs([LOCALE]);
     java.args(["-Xmx256m", "-XX:+UseSerialGC", SHORT_RUN]).args(class_archive::flags(class_path));
     java.args(["-cp", class_path, class]);
     java
@@ -108,6 +113,7 @@ impl Kind {
             }
             Self::Java(release) => {
                 command = Command::new("java");
+                command.envs([LOCALE]);
                 command.args(["-cp", &release.class_path()]).args(properties).args(jvm);
                 if jvm.iter().any(|flag| flag == SHORT_RUN) {
                     command.args(class_archive::flags(&release.class_path()));

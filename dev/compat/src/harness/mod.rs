@@ -12,6 +12,7 @@ pub mod kdc;
 pub mod kind;
 pub mod ports;
 pub mod server;
+pub mod server_conditions;
 pub mod status;
 pub mod usage;
 
@@ -23,6 +24,8 @@ pub mod http;
 // Clients in other processes.
 pub mod browser;
 pub mod child_process;
+pub mod command_line;
 pub mod curator_load;
+pub mod endpoint;
 pub mod foreign_client;
 pub mod javac;

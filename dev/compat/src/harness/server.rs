@@ -8,13 +8,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use devtools::conditions::Conditions;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use crate::harness::kind::{Kind, Release, SHORT_RUN, class_path};
-use crate::harness::ports;
 use crate::harness::status::{Status, WORD_DEADLINE, four_letter_word, send_word};
 use crate::harness::usage::Usage;
 use crate::harness::wait::{wait_for, wait_until};
+use crate::harness::{ports, server_conditions};
 
 /// Time limit for a server to start serving, including log replay.
 const START_DEADLINE: Duration = Duration::from_secs(60);
@@ -123,6 +124,24 @@ impl Settings {
     #[must_use]
     pub fn property(mut self, property: impl Into<String>) -> Self {
         self.properties.push(property.into());
+        self
+    }
+
+    /// Adds the conditions that a client does not see. A line for the same key overrides one.
+    ///
+    /// # Panics
+    /// Panics if the limits file cannot be written.
+    #[must_use]
+    pub fn under(mut self, conditions: Conditions) -> Self {
+        let properties = server_conditions::properties(conditions, &self.folder);
+        self.properties.extend(properties.expect("the limits file can be written"));
+        self
+    }
+
+    /// Sets the number of I/O threads that the run's conditions have, if any.
+    #[must_use]
+    pub fn with_varied_threads(mut self) -> Self {
+        self.properties.extend(server_conditions::threads_property(Conditions::current()));
         self
     }
 
@@ -398,6 +417,7 @@ impl Server {
         if let Some((wrapper, args)) = settings.wrapper.split_first() {
             let mut wrapped = std::process::Command::new(wrapper);
             wrapped.args(args).arg(command.get_program()).args(command.get_args());
+            wrapped.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
             command = wrapped;
         }
         command

@@ -1,22 +1,39 @@
 //! Helpers for the recipe tests.
 
 use std::future::Future;
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use rookeeper_client::Client;
 use rookeeper_recipes::Sessions;
 
-use crate::{Kind, Server, Settings};
+use crate::{Conditions, Kind, Server, Settings, TestBed};
 
-/// Starts a server with TTL nodes enabled and a fast container reaper.
-pub fn start() -> Result<(tempfile::TempDir, Server)> {
-    let folder = tempfile::tempdir()?;
-    let settings = Settings::new(folder.path())
+/// Settings with TTL nodes enabled and a fast container reaper.
+fn settings(folder: &Path) -> Settings {
+    Settings::new(folder)
         .line("tickTime=200")
         .line("maxSessionTimeout=60000")
         .line("extendedTypesEnabled=true")
         .line("4lw.commands.whitelist=*")
-        .property("znode.container.checkIntervalMs=500");
+        .property("znode.container.checkIntervalMs=500")
+}
+
+/// Starts servers under all of the run's conditions.
+pub fn test_bed() -> Result<TestBed> {
+    TestBed::single(&Kind::under_test(), Conditions::current(), settings)
+}
+
+/// Connects to the servers of [`test_bed`].
+pub async fn sessions_on(bed: &TestBed) -> Result<Sessions> {
+    Ok(Sessions::open(bed.client()).await?)
+}
+
+/// Starts a standalone server without TLS and SASL, for a test that counts its requests, kills it,
+/// or takes over a session. The run's other conditions apply.
+pub fn start() -> Result<(tempfile::TempDir, Server)> {
+    let folder = tempfile::tempdir()?;
+    let settings = settings(folder.path()).under(Conditions::current());
     let server = Server::start(Kind::under_test(), &settings)?;
     Ok((folder, server))
 }

@@ -25,11 +25,12 @@ use base::Zxid;
 pub use observed::{ObservedNode, ObservedTree};
 pub use worker::{DEPTH, Worker};
 
-/// Returns settings for this workload: no session expiry, no reaping, and frequent snapshots and
-/// log rolls.
+/// Returns settings for this workload: no session expiry, no reaping, frequent snapshots and log
+/// rolls, and the I/O threads of the run's conditions.
 #[must_use]
 pub fn settings(folder: &Path) -> Settings {
     Settings::new(folder)
+        .with_varied_threads()
         .line("maxSessionTimeout=600000")
         .property("zookeeper.snapCount=1500")
         .property("zookeeper.extendedTypesEnabled=true")

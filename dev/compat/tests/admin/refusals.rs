@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use compat::client::{Session, create_body};
 use compat::process::run_quiet;
-use compat::{ForeignClient, retry, wait_until, workspace};
+use compat::{Endpoint, ForeignClient, retry, wait_until, workspace};
 use wire::CreateMode::{Ephemeral, Persistent, PersistentSequential};
 use wire::ErrorCode::{self, ConnectionLoss, NoAuth, OperationTimeout};
 use wire::OpCode;
@@ -75,16 +75,17 @@ impl Library {
     fn start(self, server: &str, folder: &Path) -> Result<ForeignClient> {
         let (cache, sources) = (workspace::cache(), workspace::root().join("dev/compat"));
         let libraries = cache.join("deb/usr/lib/x86_64-linux-gnu");
+        let endpoint = &Endpoint::plain(server);
         let run = |program: &Path, source: Option<&str>| {
             let mut command = Command::new(program);
             command.env("PYTHONPATH", cache.join("kazoo")).env("LD_LIBRARY_PATH", &libraries);
             command.env("NODE_PATH", cache.join("node/node_modules"));
-            ForeignClient::start(command.args(source.map(|it| sources.join(it))), server)
+            ForeignClient::start(command.args(source.map(|it| sources.join(it))), endpoint)
         };
         match self {
-            Java(release) => ForeignClient::in_java(release, "Refused", server, folder),
-            Curator => ForeignClient::in_java("curator", "RefusedCurator", server, folder),
-            Hadoop => ForeignClient::in_java("hadoop", "RefusedHadoop", server, folder),
+            Java(release) => ForeignClient::in_java(release, "Refused", endpoint, folder),
+            Curator => ForeignClient::in_java("curator", "RefusedCurator", endpoint, folder),
+            Hadoop => ForeignClient::in_java("hadoop", "RefusedHadoop", endpoint, folder),
             ClickHouse => ForeignClient::on_clickhouse(server, folder, ""),
             Kazoo => run(&cache.join("venv/bin/python"), Some("kazoo/refused.py")),
             Node => run(Path::new("node"), Some("node/refused.js")),

@@ -8,7 +8,8 @@ mod examples;
 
 use anyhow::Result;
 use compat::library::client::{self, Case, Fixture, is_full_run};
-use compat::{Failures, Kind, Release, ours, workspace};
+use compat::test_bed::SECURITY;
+use compat::{Conditions, Failures, Kind, Release, workspace};
 
 macro_rules! define_table {
     ($($root:literal => $module:ident::$name:ident,)*) => {
@@ -21,8 +22,7 @@ macro_rules! define_table {
 compat::with_client_cases!(define_table);
 
 /// Runs cases against one ensemble, because Java servers are slow to start.
-fn run_cases(kinds: &[Kind], cases: &[(&str, &'static str, Case)]) -> Result<()> {
-    let mut fixture = Fixture::start(kinds)?;
+fn run_cases(mut fixture: Fixture, cases: &[(&str, &'static str, Case)]) -> Result<()> {
     let mut failures = Failures::default();
     for &(name, root, case) in cases {
         if failures.run(name, || fixture.run(root, case)).is_some() {
@@ -30,33 +30,49 @@ fn run_cases(kinds: &[Kind], cases: &[(&str, &'static str, Case)]) -> Result<()>
         }
         // Without servers, every remaining case would only wait for its timeout.
         let check = "ensemble is down; skipping the remaining cases";
-        if failures.run(check, || fixture.ensemble.wait_until_ready()).is_none() {
+        if failures.run(check, || fixture.bed.ensemble.wait_until_ready()).is_none() {
             break;
         }
     }
     failures.finish()
 }
 
+/// The examples take only a connect string.
+fn example_conditions() -> Conditions {
+    Conditions::current().without(SECURITY)
+}
+
 #[test]
 fn examples_run_on_one_server() -> Result<()> {
-    run_cases(&ours(1), examples::CASES)
+    run_cases(Fixture::single(&Kind::under_test(), example_conditions())?, examples::CASES)
 }
 
 #[test]
 fn client_cases_pass_on_ensembles_and_apache() -> Result<()> {
-    let kinds = [Kind::under_test(), Kind::Java(Release::V3_8), Kind::Java(Release::V3_9)];
-    let all: Vec<Vec<Kind>> = [1, 3]
-        .iter()
-        .flat_map(|count| kinds.iter().map(|kind| vec![kind.clone(); *count]))
-        .collect();
-    let (others, cases) = (&all[1..], [examples::CASES, CASES].concat());
+    let others = [
+        (Kind::Java(Release::V3_8), false),
+        (Kind::Java(Release::V3_9), false),
+        (Kind::under_test(), true),
+        (Kind::Java(Release::V3_8), true),
+        (Kind::Java(Release::V3_9), true),
+    ];
     let first = usize::try_from(workspace::seed()? % others.len() as u64)?;
+
     let mut failures = Failures::default();
     for number in 0..if is_full_run() { others.len() } else { 1 } {
-        let kinds = &others[(first + number) % others.len()];
-        let what = format!("{} x {}", kinds.len(), kinds[0]);
-        failures.run(&what, || run_cases(kinds, &cases));
-        println!("{what}: {} cases", cases.len());
+        let (kind, is_ensemble) = &others[(first + number) % others.len()];
+        let start = if *is_ensemble { Fixture::for_failover } else { Fixture::single };
+        let what = format!("{} x {kind}", if *is_ensemble { 3 } else { 1 });
+
+        // The conditions test our server, and would only slow Apache's down.
+        if *kind == Kind::under_test() {
+            failures.run(&what, || run_cases(start(kind, example_conditions())?, examples::CASES));
+            failures.run(&what, || run_cases(start(kind, Conditions::current())?, CASES));
+        } else {
+            let cases = [examples::CASES, CASES].concat();
+            failures.run(&what, || run_cases(start(kind, Conditions::PLAIN)?, &cases));
+        }
+        println!("{what}: {} cases", examples::CASES.len() + CASES.len());
     }
     failures.finish()
 }

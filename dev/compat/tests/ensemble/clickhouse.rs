@@ -5,12 +5,12 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use compat::differential::cross_open::cross_open;
 use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::{ForeignClient, JAVA, Kind, Server, Settings, ours, retry};
+use compat::{Conditions, ForeignClient, JAVA, Kind, Server, Settings, ours, retry};
 
 const TABLES: [&str; 3] = ["db.map", "db.plain", "db.keyed"];
 
 fn with_extensions(folder: &Path) -> Settings {
-    Settings::new(folder).line("rookeeper.keeperExtensions=true")
+    Settings::new(folder).under(Conditions::current()).line("rookeeper.keeperExtensions=true")
 }
 
 fn start_clickhouse(servers: &str, folder: &Path, settings: &str) -> Result<ForeignClient> {

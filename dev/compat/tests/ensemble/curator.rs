@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::curator_load::CuratorLoad;
 use compat::ensemble::Ensemble;
-use compat::{Kind, Server, Settings};
+use compat::{Conditions, Kind, Server, Settings};
 use rustix::process::Signal;
 use wire::CreateMode;
 
@@ -46,7 +46,8 @@ fn clients_at_the_followers_do_not_notice_a_paused_leader() -> Result<()> {
 /// outlasts the clients' read timeout.
 fn check_unnoticed(fault: fn(&mut Server) -> Result<()>) -> Result<()> {
     let kinds = vec![Kind::rookeeper(); 3];
-    let mut ensemble = Ensemble::of(&kinds).settings(|it| Settings::new(it)).start()?;
+    let settings = |folder: &_| Settings::new(folder).under(Conditions::current());
+    let mut ensemble = Ensemble::of(&kinds).settings(settings).start()?;
     let members = ensemble.leader_first()?;
     let load = CuratorLoad::start(&[ensemble.addr(members[1]), ensemble.addr(members[2])])?;
     ensure!(ensemble.leader()? == members[0], "the leader changed early\n{}", ensemble.logs());

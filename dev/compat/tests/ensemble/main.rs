@@ -12,6 +12,7 @@ mod failover;
 mod handshakes;
 mod heavy_clients;
 mod identity;
+mod keeper_multis;
 mod leases;
 mod logs;
 mod operators;

@@ -36,7 +36,8 @@ fn mixed(id: Id) -> Kind {
 
 fn run_round(kinds: Kinds, prng: &mut Prng) -> Result<()> {
     let customize = |_, settings: Settings| {
-        let settings = settings.property("zookeeper.extendedTypesEnabled=true");
+        let settings =
+            settings.with_varied_threads().property("zookeeper.extendedTypesEnabled=true");
         settings.line("snapCount=100000000").line("commitLogCount=100000000")
     };
     let mut ensemble = Ensemble::dynamic(&[kinds(1)]).customize(customize).start()?;

@@ -1,5 +1,6 @@
 //! Runs the first steps of a typical ZooKeeper guide, unchanged, on an unpacked release archive.
 
+mod bare_machine;
 mod chart_templates;
 mod image_variables;
 mod local_ensemble;

@@ -12,6 +12,7 @@ mod frames;
 mod growth;
 mod interruptions;
 mod memory;
+mod operators;
 mod ordering;
 mod sessions;
 mod shutdown;

@@ -12,13 +12,13 @@ use rookeeper_recipes::{
 };
 
 use crate::sharing::{check_mutual_exclusion, check_read_write_lock, check_two_leases, count};
-use crate::{block_on, eventually, expect, sessions, start, within};
+use crate::{block_on, eventually, expect, sessions_on, test_bed, within};
 
 /// Runs `test` on a new server, together with a Curator program.
 fn run(test: impl AsyncFnOnce(&Sessions, &mut ForeignClient) -> Result<()>) -> Result<()> {
-    let (folder, server) = start()?;
-    let mut java = ForeignClient::on_curator(&server.addr().to_string(), folder.path())?;
-    block_on(async { test(&sessions(&server).await?, &mut java).await })
+    let bed = test_bed()?;
+    let mut java = ForeignClient::on_curator(&bed.endpoint(), bed.credentials.folder())?;
+    block_on(async { test(&sessions_on(&bed).await?, &mut java).await })
 }
 
 #[test]

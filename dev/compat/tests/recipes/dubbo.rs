@@ -3,10 +3,10 @@
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::ensemble::{Ensemble, TIMEOUT};
+use compat::ensemble::TIMEOUT;
 use compat::harness::browser;
 use compat::network::Network;
-use compat::{ForeignClient, Settings, ours, ports, retry, script};
+use compat::{Conditions, ForeignClient, Kind, Settings, Switch, TestBed, ports, retry, script};
 
 /// Dubbo listens on all addresses, so the test has a network of its own.
 #[test]
@@ -14,8 +14,12 @@ fn discovery_survives_a_leader_kill() -> Result<()> {
     Network::run_isolated("dubbo::discovery_survives_a_leader_kill", 1, |_| {
         ensure!(Command::new("ip").args(["link", "set", "lo", "up"]).status()?.success());
         let folders = [tempfile::tempdir()?, tempfile::tempdir()?];
-        let mut ensemble = Ensemble::of(&ours(3)).settings(|it| Settings::new(it)).start()?;
-        let servers = ensemble.connect_string();
+        // The console in this test has no SASL login.
+        let conditions = Conditions::current().without(&[Switch::Sasl]);
+        let mut bed =
+            TestBed::for_failover(&Kind::under_test(), conditions, |it| Settings::new(it))?;
+        let servers = bed.endpoint();
+        let ensemble = &mut bed.ensemble;
         let mut provider = ForeignClient::on_dubbo(&servers, folders[0].path())?;
         let mut consumer = ForeignClient::on_dubbo(&servers, folders[1].path())?;
         let port = ports::free(7);
@@ -37,7 +41,7 @@ fn discovery_survives_a_leader_kill() -> Result<()> {
 
         let mut page = browser::command("recipes.js", folders[0].path())?;
         page.args([ensemble.addr(members[1]).to_string(), (port + 2).to_string()]);
-        let passed = script::run(&mut page, &mut ensemble)?;
+        let passed = script::run(&mut page, ensemble)?;
         ensure!(passed.len() == 3, "{passed:?}");
         Ok(())
     })

@@ -8,13 +8,13 @@ use rookeeper_recipes::{
 };
 
 use crate::sharing::{check_mutual_exclusion, check_read_write_lock, check_two_leases, count};
-use crate::{block_on, eventually, expect, sessions, start, within};
+use crate::{block_on, eventually, expect, sessions_on, test_bed, within};
 
 /// Runs `test` on a new server, together with a kazoo program.
 fn run(test: impl AsyncFnOnce(&Sessions, &mut ForeignClient) -> Result<()>) -> Result<()> {
-    let (_folder, server) = start()?;
-    let mut python = ForeignClient::on_kazoo(&server.addr().to_string())?;
-    block_on(async { test(&sessions(&server).await?, &mut python).await })
+    let bed = test_bed()?;
+    let mut python = ForeignClient::on_kazoo(&bed.endpoint())?;
+    block_on(async { test(&sessions_on(&bed).await?, &mut python).await })
 }
 
 #[test]

@@ -12,4 +12,6 @@ mod sharing;
 mod spring;
 mod usability;
 
-use compat::library::recipes::{block_on, eventually, expect, sessions, start, within};
+use compat::library::recipes::{
+    block_on, eventually, expect, sessions, sessions_on, start, test_bed, within,
+};

@@ -4,19 +4,19 @@ use anyhow::{Context, Result};
 use compat::ForeignClient;
 use rookeeper_recipes::{Configuration, OUT_OF_SERVICE, ServiceInstance, Services, Sessions, UP};
 
-use crate::{block_on, eventually, expect, sessions, start};
+use crate::{block_on, eventually, expect, sessions_on, test_bed};
 
 #[test]
 fn interoperates_with_a_spring_boot_application() -> Result<()> {
-    let (folder, server) = start()?;
+    let bed = test_bed()?;
     block_on(async {
-        let sessions = sessions(&server).await?;
+        let sessions = sessions_on(&bed).await?;
         let configuration = Configuration::new(&sessions, "shop", &["dev"]);
         configuration
             .publish("shop", &[("pool.size", Some("10")), ("title", Some("Shop"))])
             .await?;
         configuration.publish("shop,dev", &[("pool.size", Some("2"))]).await?;
-        let mut spring = ForeignClient::on_spring(&server.addr().to_string(), folder.path())?;
+        let mut spring = ForeignClient::on_spring(&bed.endpoint(), bed.credentials.folder())?;
         check_configuration(&configuration, &mut spring)
             .await
             .context("Spring reads our configuration")?;

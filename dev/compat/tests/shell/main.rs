@@ -1,7 +1,10 @@
 //! Shell tests: Apache's `ZooKeeperMain` and `rookeeper shell`, with single commands and whole
 //! sessions.
 
+mod charsets;
 mod copies;
+mod counters;
+mod old_servers;
 mod subtree;
 mod terminal;
 mod transcript;

@@ -176,7 +176,7 @@ impl<'a> Fixture<'a> {
 
     /// Starts the Curator client if the subject is Apache ZooKeeper.
     fn foreign_client(&self) -> Result<Option<ForeignClient>> {
-        let servers = self.address().to_string();
+        let servers = compat::Endpoint::plain(self.address().to_string());
         (self.subject == Subject::Java)
             .then(|| ForeignClient::on_curator(&servers, &self.folder))
             .transpose()

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::library::recipes::{block_on, eventually, expect, sessions, start, within};
+use compat::library::recipes::{block_on, eventually, expect, sessions_on, test_bed, within};
 use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, Perms};
 use rookeeper_recipes::{
     Cache, Change, Configuration, Counter, DoubleBarrier, Error, IdAllocator, InstanceChange,
@@ -15,9 +15,9 @@ use rookeeper_recipes::{
 
 /// Runs `test` with two independent sessions on a new server.
 fn run(test: impl AsyncFnOnce(&Sessions, &Sessions) -> Result<()>) -> Result<()> {
-    let (_folder, server) = start()?;
+    let bed = test_bed()?;
     block_on(async {
-        let (mine, other) = (sessions(&server).await?, sessions(&server).await?);
+        let (mine, other) = (sessions_on(&bed).await?, sessions_on(&bed).await?);
         within("the end of the test", test(&mine, &other)).await?
     })
 }
@@ -360,12 +360,12 @@ async fn cache(sessions: &Sessions) -> Result<()> {
 /// An oversized znode breaks the connection only once.
 #[test]
 fn a_cache_skips_oversized_znodes() -> Result<()> {
-    let (_folder, server) = start()?;
+    let bed = test_bed()?;
     block_on(async {
-        let other = sessions(&server).await?.client();
+        let other = sessions_on(&bed).await?.client();
         other.create("/app", b"").await?;
         other.create("/app/long", &vec![b'x'; 100_000]).await?;
-        let connect = Client::connect(&server.addr().to_string()).response_bytes_max(10_000);
+        let connect = bed.client().response_bytes_max(10_000);
         let sessions = Sessions::open(connect).await?;
         let cache = Cache::tree(&sessions, "/app");
         within("the cache to complete", cache.wait_until_complete()).await??;

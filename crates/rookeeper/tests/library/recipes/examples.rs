@@ -1,16 +1,16 @@
 //! Runs the recipes' examples unchanged.
 
 use anyhow::Result;
-use compat::library::recipes::{block_on, expect, sessions, start, within};
+use compat::library::recipes::{block_on, expect, sessions_on, test_bed, within};
 
 #[expect(dead_code, reason = "the example's main is not called")]
 #[path = "../../../../recipes/examples/recipes/main.rs"]
 mod recipes;
 
 fn run_example(name: &str) -> Result<()> {
-    let (_folder, server) = start()?;
+    let bed = test_bed()?;
     block_on(async {
-        let is_known = within(name, recipes::run(name, sessions(&server).await?)).await??;
+        let is_known = within(name, recipes::run(name, sessions_on(&bed).await?)).await??;
         expect(name, &is_known, &true)
     })
 }

@@ -10,8 +10,9 @@ use rustix::process::Signal;
 use super::{Fixture, block_on, expect, within};
 use crate::connection_cutter::{ConnectionCutter, Cut};
 
-/// Upper bound on the size of the requests and replies in these tests.
-const BYTES: usize = 160;
+/// Upper bound on the size of the requests and replies in these tests, with the 22 bytes that a
+/// TLS record adds.
+const BYTES: usize = 182;
 
 /// A kind of write whose effect the test can observe.
 #[derive(Clone, Copy, Debug)]
@@ -173,9 +174,9 @@ pub fn a_session_survives_a_restart(fixture: &mut Fixture) -> Result<()> {
         let session = client.status().session;
         anyhow::Ok((client, session))
     })?;
-    for id in fixture.ensemble.ids() {
-        fixture.ensemble[id].respawn()?;
-        fixture.ensemble.wait_until_ready()?;
+    for id in fixture.bed.ensemble.ids() {
+        fixture.bed.ensemble[id].respawn()?;
+        fixture.bed.ensemble.wait_until_ready()?;
         runtime.block_on(async {
             let retry = Retry::exponential().max_elapsed(Duration::from_secs(30));
             let mine = retry.run(&client, || client.exists("/mine")).await?;
@@ -195,7 +196,7 @@ pub fn session_loss_is_reported_in_time(fixture: &mut Fixture) -> Result<()> {
         tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let client = fixture.connect().session_timeout(TIMEOUT);
     let client = runtime.block_on(client.into_future())?;
-    for server in fixture.ensemble.servers.values_mut() {
+    for server in fixture.bed.ensemble.servers.values_mut() {
         server.signal(Signal::STOP)?;
     }
     let started = Instant::now();
@@ -204,20 +205,20 @@ pub fn session_loss_is_reported_in_time(fixture: &mut Fixture) -> Result<()> {
         client.status_watch().wait_for(|status| status.state == State::Lost),
     ));
     let took = started.elapsed();
-    for server in fixture.ensemble.servers.values_mut() {
+    for server in fixture.bed.ensemble.servers.values_mut() {
         server.signal(Signal::CONT)?;
     }
     lost?;
     // The client's timeout counts from the last request that a server can have received.
     ensure!(took < 2 * TIMEOUT, "took {took:?}");
     runtime.block_on(client.close());
-    fixture.ensemble.wait_until_ready()
+    fixture.bed.ensemble.wait_until_ready()
 }
 
 /// The create is sent, and then no server is left to report its outcome.
 pub fn a_protected_create_ends_without_servers(fixture: &mut Fixture) -> Result<()> {
-    let servers = &mut fixture.ensemble.servers;
-    let client = Client::connect(&servers[&1].addr().to_string());
+    let (_, client) = fixture.connect_to_one();
+    let servers = &mut fixture.bed.ensemble.servers;
     let created = block_on(async {
         let client =
             client.session_timeout(Duration::from_secs(2)).connect_timeout(Duration::from_secs(2));
@@ -232,7 +233,7 @@ pub fn a_protected_create_ends_without_servers(fixture: &mut Fixture) -> Result<
         server.signal(Signal::CONT)?;
     }
     expect(&created?.map(drop), &Err(RequestError::ConnectionLost.into()))?;
-    fixture.ensemble.wait_until_ready()
+    fixture.bed.ensemble.wait_until_ready()
 }
 
 /// An oversized reply or request fails as too long or with an unknown outcome, and is not retried

@@ -10,11 +10,11 @@ use std::future::Future;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use rookeeper_client::{Client, ClientBuilder};
+use rookeeper_client::ClientBuilder;
 
 use super::recipes::within;
-use crate::ensemble::Ensemble;
-use crate::{Kind, Settings};
+use crate::ensemble::Id;
+use crate::{Conditions, Kind, Settings, TestBed};
 
 /// Invokes the macro `$callback` with the chroot and the function of every case.
 #[macro_export]
@@ -45,14 +45,19 @@ pub type Case = fn(&mut Fixture) -> Result<()>;
 
 /// Running servers, and the chroot of the current case.
 pub struct Fixture {
-    pub ensemble: Ensemble,
+    pub bed: TestBed,
     root: &'static str,
 }
 
 impl Fixture {
-    /// Starts an ensemble with one server of each of `kinds`.
-    pub fn start(kinds: &[Kind]) -> Result<Fixture> {
-        Ok(Fixture { ensemble: Ensemble::of(kinds).settings(settings).start()?, root: "" })
+    /// Starts servers of which the clients use one.
+    pub fn single(kind: &Kind, conditions: Conditions) -> Result<Fixture> {
+        Ok(Fixture { bed: TestBed::single(kind, conditions, settings)?, root: "" })
+    }
+
+    /// Starts servers between which the clients can fail over.
+    pub fn for_failover(kind: &Kind, conditions: Conditions) -> Result<Fixture> {
+        Ok(Fixture { bed: TestBed::for_failover(kind, conditions, settings)?, root: "" })
     }
 
     /// Runs `case` with `root` as its chroot. An error includes the end of each server's log.
@@ -61,16 +66,22 @@ impl Fixture {
         let client = self.connect();
         block_on(async { Ok(client.await?.create(root, b"").await?) })?;
         self.root = root;
-        case(self).with_context(|| self.ensemble.logs())
+        case(self).with_context(|| self.bed.ensemble.logs())
     }
 
     /// Returns a client builder with the case's chroot.
     fn connect(&self) -> ClientBuilder {
-        Client::connect(&self.connect_string())
+        self.bed.client_for(&self.connect_string())
+    }
+
+    /// Returns one of the clients' servers, and a client builder for it alone, without a chroot.
+    fn connect_to_one(&self) -> (Id, ClientBuilder) {
+        let id = self.bed.client_members[0];
+        (id, self.bed.client_for(&self.bed.addr(id).to_string()))
     }
 
     pub fn connect_string(&self) -> String {
-        self.ensemble.connect_string() + self.root
+        self.bed.connect_string() + self.root
     }
 }
 

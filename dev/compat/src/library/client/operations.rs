@@ -143,8 +143,13 @@ pub fn multi_is_atomic(fixture: &mut Fixture) -> Result<()> {
 pub fn acls_require_credentials(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
         let owner = fixture.connect().credentials("digest", b"user:password").await?;
-        let mine = [Acl { perms: Perms::ALL, id: Id::new("auth", "") }];
+        let creator = [Acl { perms: Perms::ALL, id: Id::new("auth", "") }];
+        owner.create("/creator", b"").acl(&creator).await?;
+        // With TLS or SASL, the creator has further identities, which all clients share.
+        let (mut mine, _) = owner.acl("/creator").await?;
+        mine.retain(|acl| acl.id.scheme() == "digest");
         owner.create("/mine", b"secret").acl(&mine).await?;
+
         let other = fixture.connect().await?;
         other.sync("/").await?;
         expect(&other.get("/mine").await, &Err(ReadError::NoAuth))?;

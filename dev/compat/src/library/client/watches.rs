@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use rookeeper_client::{Client, Event, EventKind};
+use rookeeper_client::{Event, EventKind};
 
 use super::{Fixture, block_on, expect, is_full_run, within};
 use crate::connection_cutter::{ConnectionCutter, Cut};
@@ -86,7 +86,8 @@ pub fn persistent_watches_report_every_change(fixture: &mut Fixture) -> Result<(
 /// Uses `wchp` to check that the server no longer holds dropped watches.
 pub fn dropped_watches_are_removed(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
-        let client = Client::connect(&fixture.ensemble.addrs(&[1])).await?;
+        let (member, client) = fixture.connect_to_one();
+        let client = client.await?;
         let path = |name: &str| format!("{}{name}", fixture.root);
         client.create(&path("/a"), b"").await?;
         let (_, first) = client.get_and_watch(&path("/a")).await?;
@@ -95,7 +96,7 @@ pub fn dropped_watches_are_removed(fixture: &mut Fixture) -> Result<()> {
         let persistent = client.watch(&path("/a")).await?;
         let recursive = client.watch_subtree(&path("/a")).await?;
         let watched = || -> Result<bool> {
-            let paths = fixture.ensemble[1].four_letter("wchp")?;
+            let paths = fixture.bed.ensemble[member].four_letter("wchp")?;
             Ok(paths.contains(&path("/a")) || paths.contains(&path("/x")))
         };
         drop(first);
@@ -106,7 +107,7 @@ pub fn dropped_watches_are_removed(fixture: &mut Fixture) -> Result<()> {
         ensure!(
             !watched()?,
             "watches remain on the server: {}",
-            fixture.ensemble[1].four_letter("wchp")?
+            fixture.bed.ensemble[member].four_letter("wchp")?
         );
         Ok(())
     })

@@ -1,9 +1,7 @@
 //! Java servers whose default charset is not UTF-8 (C-222).
 
 use compat::ensemble::Ensemble;
-use compat::{JAVA, Kind, Server, Settings};
-
-use crate::Workspace;
+use compat::{JAVA, Kind, Server, Settings, Workspace};
 
 #[test]
 fn equal_trees_count_as_equal_in_either_role_and_after_a_restart() {

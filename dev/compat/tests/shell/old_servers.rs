@@ -1,9 +1,7 @@
 //! The commands and the server beside ZooKeeper 3.4 (C-221).
 
 use compat::ensemble::Ensemble;
-use compat::{Kind, Release, Server, Settings};
-
-use crate::Workspace;
+use compat::{Kind, Release, Server, Settings, Workspace};
 
 const OLD: Kind = Kind::Java(Release::V3_4);
 
