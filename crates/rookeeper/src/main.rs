@@ -264,6 +264,8 @@ fn parse_and_run() -> ExitCode {
 }
 
 fn run(command: Command) -> ExitCode {
+    allocator::settle_huge_pages(matches!(command, Command::Server(_)));
+
     match command {
         Command::Server(arguments) => serve::run(&arguments),
         Command::Ensemble(it) => report_failure("rookeeper ensemble: ", ensemble::run(&it)),

@@ -35,7 +35,7 @@ fn the_binary_contains_no_mutants() -> Result<()> {
 fn the_allocator_has_our_options() -> Result<()> {
     let output = version(&[("_RJEM_MALLOC_CONF", "confirm_conf:true")])?;
     let report = String::from_utf8(output.stderr)?;
-    for option in ["narenas:1", "tcache_gc_incr_bytes:1048576", "thp:never"] {
+    for option in ["narenas:1", "tcache_gc_incr_bytes:1048576"] {
         assert!(report.contains(&format!("Set conf value: {option}\n")), "{report}");
     }
     Ok(())

@@ -8,7 +8,6 @@ use compat::bad_clients::raise_file_limit;
 use compat::client::{Session, create_body, encoded, watch_body};
 use compat::ensemble::Ensemble;
 use compat::{Server, Settings, assert_soon, ours};
-use procfs::process::{Process, VmFlags};
 use rustix::process::Signal;
 use tempfile::TempDir;
 use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, SetDataRequest, WriteRequest};
@@ -218,21 +217,35 @@ fn a_long_user_name_does_not_multiply_in_the_audit_log() {
     server.check_peak(48).unwrap();
 }
 
-/// Debian and RHEL give huge pages to every mapping that does not opt out, which nearly triples an
-/// idle server's memory.
-#[test]
-fn the_heap_opts_out_of_huge_pages() {
-    let modes = std::fs::read_to_string("/sys/kernel/mm/transparent_hugepage/enabled");
-    let has_huge_pages = modes.is_ok_and(|modes| !modes.contains("[never]"));
-    let folder = folder();
-    let server = start(&settings(&folder));
-    let mut session = Session::open(server.addr(), 30_000).unwrap();
-    for number in 0..40 {
-        session.create(&format!("/{number}"), &vec![1; 1_000_000], CreateMode::Persistent).unwrap();
-    }
+/// The value of a line such as `THP_enabled: 1` in a file of `/proc`.
+fn proc_value(file: &str, key: &str) -> String {
+    let text = std::fs::read_to_string(format!("/proc/{file}")).unwrap();
+    let value = text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(':'));
+    value.unwrap_or_else(|| panic!("{file} has no {key}")).trim().to_owned()
+}
 
-    let maps = Process::new(server.pid().cast_signed()).unwrap().smaps().unwrap();
-    let eligible = maps.iter().filter(|map| !map.extension.vm_flags.contains(VmFlags::NH));
-    let bytes: u64 = eligible.filter_map(|map| map.extension.map.get("Anonymous")).sum();
-    assert!(bytes < 20_000_000 || !has_huge_pages, "{bytes} bytes may be put on huge pages");
+/// Debian and RHEL give huge pages to every process that does not opt out. Here jemalloc asks for
+/// them before `main`, which has the same effect on a machine that gives them only on request.
+#[test]
+fn a_server_uses_no_huge_pages_unless_its_options_name_them() {
+    let start_with = |options: &str| {
+        let folder = folder();
+        let mut settings = settings(&folder);
+        settings.env.push(("_RJEM_MALLOC_CONF".into(), options.into()));
+        (start(&settings), folder)
+    };
+
+    let (server, _folder) = start_with("metadata_thp:always");
+    assert_eq!(proc_value(&format!("{}/status", server.pid()), "THP_enabled"), "0");
+    assert_eq!(proc_value(&format!("{}/smaps_rollup", server.pid()), "AnonHugePages"), "0 kB");
+
+    let usual = proc_value("self/status", "THP_enabled");
+    let (server, _folder) = start_with("narenas:1,thp:default");
+    assert_eq!(proc_value(&format!("{}/status", server.pid()), "THP_enabled"), usual);
+}
+
+#[test]
+fn a_job_keeps_the_usual_huge_pages() {
+    let job = "rookeeper lock /a -- awk '/^THP_enabled/ { printf $2 }' /proc/self/status";
+    assert_eq!(compat::Workspace::new().stdout(job), proc_value("self/status", "THP_enabled"));
 }
