@@ -14,7 +14,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 
 use crate::fetch::{self, pins};
-use crate::workspace::cache;
+use crate::workspace::{BIN, cache};
 
 /// The C toolchain, and commands that even a minimal Debian has. Add no others.
 const PROGRAMS: &str = "as cc ld make \
@@ -56,6 +56,11 @@ pub fn command(program: &Path) -> Result<Command> {
             locate(program).with_context(|| format!("{} is missing", program.display()))?;
         let inside = Path::new(PROGRAM_FOLDER).join(source.file_name().unwrap_or_default());
         bwrap.arg("--ro-bind").arg(source).arg(inside);
+    }
+
+    // An installed binary under test lies in one of the hidden folders.
+    if let Some(binary) = env::var_os(BIN).map(std::path::absolute).transpose()? {
+        bwrap.arg("--ro-bind-try").args([&binary, &binary]);
     }
 
     let is_kept = |name: &OsStr| {
