@@ -13,6 +13,8 @@ const SESSION: &[(&str, &str)] = &[
     ("create /c", "name = /c"),
     ("set /c world", "version=1"),
     ("get /c", "world"),
+    // `get` has set a watch, so this reply arrives right behind an event.
+    ("set /c world", "version=2"),
     ("create /c", "[/c]: rc = -110"),
     ("create /gone/c", "[/gone/c]: rc = -101"),
     ("create +s /c/k-", "name = /c/k-0000000000"),
