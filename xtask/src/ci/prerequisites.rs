@@ -82,6 +82,11 @@ pub(super) const FETCH: &[Prerequisite] = &[
         "apt-get install python3-pip python3-venv",
     ),
     needs(
+        "Python's headers, for a dependency of kazoo's suite",
+        "test -f \"$(python3 -c 'import sysconfig; print(sysconfig.get_path(\"include\"))')/Python.h\"",
+        "apt-get install python3-dev",
+    ),
+    needs(
         "Node.js 20 or newer, and npm",
         "node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' && command -v npm",
         "apt-get install nodejs npm; Debian 12's is too old, see nodejs.org",
