@@ -3,7 +3,7 @@
 //! The README promises that they need only the build tools. A machine that runs the whole gate has
 //! far more, so a test could depend on that unnoticed. bubblewrap takes it away: the tests run as
 //! an ordinary user, without `.cache`, a locale, further namespaces, or any program but those in
-//! [`PROGRAMS`] and Rust's.
+//! `PROGRAMS` and Rust's.
 
 use std::collections::BTreeSet;
 use std::env;
