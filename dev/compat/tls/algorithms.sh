@@ -37,7 +37,8 @@ versions=TLSv1.3 key java pss RSA-PSS rsa_keygen_bits:2048
 versions=TLSv1.3 key java ed448 ED448
 openssl genpkey -quiet -genparam -algorithm DSA -pkeyopt pbits:1024 -pkeyopt qbits:160 -out dsa.params
 openssl genpkey -paramfile dsa.params -out dsa.key
-versions=TLSv1.2 key neither dsa
+# JDK 17.0.15 refuses this key, and 17.0.21 accepts it.
+versions=TLSv1.2 key not-rookeeper dsa
 
 pss=(-sigopt rsa_padding_mode:pss -sigopt)
 for hash in -sha1 -sha256 -sha384 -sha512; do

@@ -7,7 +7,8 @@ set -euo pipefail
 
 # expect VERDICT CAUSE [SETTING...]
 #
-# VERDICT says who accepts: both, neither, java or rookeeper. CAUSE is part of Rookeeper's refusal.
+# VERDICT says who accepts: both, neither, java or rookeeper. not-rookeeper leaves Java's verdict open,
+# where it depends on the JDK. CAUSE is part of Rookeeper's refusal.
 # A setting is one of Java's without `ssl.quorum.`, or:
 #   peer=FILE          the key store of the other side, which is always the JDK
 #   version=, suite=   what the other side offers

@@ -113,7 +113,8 @@ fn run_case(line: &str, pki: &Pki, jvm: &mut ChildProcess) -> Result<Vec<String>
             (false, true) => "rookeeper",
             (false, false) => "neither",
         };
-        if verdict != expected || ours.as_ref().is_err_and(|text| !text.contains(cause)) {
+        let is_expected = verdict == expected || (expected == "not-rookeeper" && ours.is_err());
+        if !is_expected || ours.as_ref().is_err_and(|text| !text.contains(cause)) {
             failures.push(format!("{line} ({role})\n  Java: {java:?}\n  ours: {ours:?}"));
         }
     }
