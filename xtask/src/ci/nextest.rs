@@ -25,6 +25,9 @@ pub(super) const TESTS_FAILED: i32 = 100;
 /// nextest's exit code when the filter matches no test.
 const NO_TESTS: i32 = 4;
 
+/// What nextest prints in that case.
+const NO_TESTS_LINES: [&str; 2] = ["error: no tests to run", "hint: use `--no-tests`"];
+
 /// Limit for writing one of the lists, once everything is built.
 const LIST_DEADLINE: Duration = Duration::from_secs(30 * 60);
 
@@ -96,6 +99,9 @@ fn write_output(command: &mut Command, path: PathBuf) -> Result<()> {
 
 /// Runs tests and adds their results to the job.
 pub(super) fn run(job: &mut Job, runs: &[Run]) -> Result<()> {
+    // `--test`, or the name of a suite, may match in only one of a step's runs.
+    let is_narrowed = job.options.test.is_some() || !job.suites.is_empty();
+
     let mut failure = None;
     for run in runs {
         if let Some(conditions) = run.conditions {
@@ -110,15 +116,15 @@ pub(super) fn run(job: &mut Job, runs: &[Run]) -> Result<()> {
             let result = parse_status_line(line);
             let has_passed = result.as_ref().is_some_and(|result| result.has_passed);
             results.extend(result);
-            !has_passed
+            let is_expected_error =
+                is_narrowed && NO_TESTS_LINES.iter().any(|it| line.contains(it));
+            !has_passed && !is_expected_error
         });
         let conditions = run.conditions.map(|it| it.to_string());
         let results = results.into_iter();
         job.tests.extend(results.map(|it| TestResult { conditions: conditions.clone(), ..it }));
 
         let status = status?;
-        // `--test`, or the name of a suite, may match in only one of a step's runs.
-        let is_narrowed = job.options.test.is_some() || !job.suites.is_empty();
         let is_filtered_out = is_narrowed && status.code() == Some(NO_TESTS);
         if !status.success() && !is_filtered_out {
             failure = Some(status);
