@@ -11,7 +11,7 @@ use wire::{OpCode, PathRequest, Record, path};
 
 use crate::connect::ClientBuilder;
 use crate::connect_failure::ConnectFailure;
-use crate::error::{Refusal, RequestError};
+use crate::error::{AccessError, Refusal, RequestError};
 use crate::runtime::Runtime;
 use crate::shared::{Response, Shared, unlock_and_wake};
 use crate::status::{State, Status, StatusWatch};
@@ -21,6 +21,7 @@ use crate::status::{State, Status, StatusWatch};
 /// Cloning is cheap, and clones share the session. The session is closed when the last clone and
 /// the last [`Watch`](crate::Watch) are dropped.
 #[derive(Clone)]
+#[must_use = "dropping the last handle closes the session"]
 pub struct Client(Arc<Handle>);
 
 struct Handle {
@@ -76,6 +77,47 @@ impl Client {
     #[must_use]
     pub fn status(&self) -> Status {
         *self.shared().status.borrow()
+    }
+
+    /// Returns the session timeout that the server granted, or the requested one until then.
+    #[must_use]
+    pub fn session_timeout(&self) -> Duration {
+        to_duration(self.shared().core().session.timeout_ms())
+    }
+
+    /// Returns how long the ensemble keeps the session at least, if it hears nothing more from this
+    /// client. Zero means that the session may have expired, or was never granted.
+    ///
+    /// The result comes from the clock, so it is right even after a pause of this process, when the
+    /// [status](Self::status) is still stale. It does not show that a session was closed.
+    #[must_use]
+    pub fn time_until_expiry(&self) -> Duration {
+        let deadline_ms = self.shared().core().session.deadline_ms();
+        to_duration(deadline_ms - self.shared().now_ms())
+    }
+
+    /// Returns the chroot of the connect string, or `/` if it has none.
+    #[must_use]
+    pub fn chroot(&self) -> String {
+        self.shared().chroot.to_server("/").into_owned()
+    }
+
+    /// Checks that the chroot exists. Without it, every path is absent and none can be created.
+    ///
+    /// # Errors
+    /// Returns [`RequestError::NoChroot`] if it does not exist, or the error of the lookup.
+    pub async fn check_chroot(&self) -> Result<(), RequestError> {
+        let chroot = self.chroot();
+        if chroot == "/" {
+            return Ok(());
+        }
+
+        match self.exists("/").await {
+            Ok(None) => Err(RequestError::NoChroot { chroot }),
+            // Only an existing znode has an ACL.
+            Ok(Some(_)) | Err(AccessError::NoAuth) => Ok(()),
+            Err(AccessError::Failed(failure)) => Err(failure),
+        }
     }
 
     /// Returns the server that failed last and the reason, or `None` while connected.
@@ -163,6 +205,18 @@ impl Client {
         self.status_watch().wait_for(|status| status.state.is_terminal()).await;
     }
 
+    /// Gives up a session in [`State::Lost`], which then ends as [`State::Expired`]. Returns
+    /// `false`, and does nothing, in any other state.
+    ///
+    /// A server that has lost its data refuses every client that has seen a newer zxid, and never
+    /// reports the session as expired. The `Sessions` of `rookeeper-recipes` detect that case.
+    pub fn abandon(&self) -> bool {
+        let mut core = self.shared().core();
+        let was_lost = core.session.abandon();
+        unlock_and_wake(core);
+        was_lost
+    }
+
     /// Adds credentials to the session, like `addAuthInfo` in the Java client.
     ///
     /// They apply to all later requests and are sent again after each reconnect. If the server
@@ -218,6 +272,11 @@ impl Client {
         let response = self.shared().request(request, None).await?;
         check_status(response)
     }
+}
+
+/// Converts milliseconds to a duration. A negative number becomes zero.
+fn to_duration(time_ms: i64) -> Duration {
+    Duration::from_millis(u64::try_from(time_ms).unwrap_or(0))
 }
 
 /// Turns a response with an error code into an error.

@@ -6,7 +6,7 @@
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::address::Server;
 use crate::connect_failure::{ConnectCause, ConnectFailure};
+use crate::final_close::FinalClose;
 use crate::probe;
 use crate::runtime::{BoxFuture, Transport};
 use crate::security::{Exchange, OpenError, Opened};
@@ -108,6 +109,7 @@ impl Driver {
 
     fn record_error(&self, cause: ConnectCause, reason: &str) {
         let Some(server) = &self.server else { return };
+        tracing::info!(%server, reason, "connection failed");
         self.shared.core().last_connect_failure =
             Some(ConnectFailure::new(cause, format!("{server}: {reason}")));
     }
@@ -245,8 +247,19 @@ impl Drop for Driver {
     /// otherwise wait forever.
     fn drop(&mut self) {
         self.shared.handle_input(Input::Closed);
+        self.shared.poll_session(Waker::noop(), &mut self.output, &mut self.commands);
+        let unsent = self.output.split_off(self.sent);
+
+        // The session has commands only if it has given up this connection.
+        if let Link::Open(transport) = std::mem::replace(&mut self.link, Link::None)
+            && self.commands.is_empty()
+        {
+            let final_close = self.shared.final_close.lock();
+            *final_close.unwrap_or_else(PoisonError::into_inner) =
+                Some(FinalClose { transport, unsent });
+        }
+
         self.shared.handle_input(Input::Disconnected);
-        self.output.clear();
         self.shared.poll_session(Waker::noop(), &mut self.output, &mut self.commands);
     }
 }

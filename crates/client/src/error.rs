@@ -55,6 +55,14 @@ pub enum RequestError {
     /// The reply could not be decoded. The request was applied.
     #[error("cannot decode the reply: {0}")]
     Unreadable(DecodeError),
+    /// The chroot of the connect string does not exist. Requests for a single znode report that as
+    /// `NoNode`; see [`Client::check_chroot`](crate::Client::check_chroot).
+    #[error("the chroot {chroot} does not exist; create it first")]
+    #[non_exhaustive]
+    NoChroot {
+        /// The path of the chroot.
+        chroot: String,
+    },
 }
 
 impl RequestError {
@@ -70,6 +78,7 @@ impl RequestError {
             RequestError::InvalidPath { .. } => ErrorCode::BadArguments,
             RequestError::Refused(code) => *code,
             RequestError::Unreadable(_) => ErrorCode::MarshallingError,
+            RequestError::NoChroot { .. } => ErrorCode::NoNode,
             RequestError::RefusedWith(_) => return None,
         })
     }
@@ -85,7 +94,8 @@ impl RequestError {
             | RequestError::SessionOver(_)
             | RequestError::InvalidPath { .. }
             | RequestError::RefusedWith(_)
-            | RequestError::Unreadable(_) => false,
+            | RequestError::Unreadable(_)
+            | RequestError::NoChroot { .. } => false,
         }
     }
 }

@@ -3,7 +3,7 @@
 //! A [`Client`] is a handle to one session. It picks a server, keeps the session alive, and fails
 //! over to another server when the connection is lost. Requests are pipelined and complete in the
 //! order in which they were sent. Clones share the session, which closes when the last one is
-//! dropped.
+//! dropped, even if the runtime is shutting down by then.
 //!
 //! # Examples
 //! ```no_run
@@ -15,7 +15,7 @@
 //! let (settings, mut changes) = client.get_and_watch("/settings").await?;
 //! println!("{:?} as of version {}", settings.data, settings.stat.version);
 //!
-//! client.create("/members/member-", b"10.0.0.7").ephemeral().sequential().await?;
+//! client.create("/members/member-", b"10.0.0.7").parents().ephemeral().sequential().await?;
 //! if let Some(event) = changes.next().await {
 //!     println!("{} has changed: {:?}", event.path, event.kind);
 //! }
@@ -49,6 +49,10 @@
 //! a new client, because the keytab of one with a session may be renewed.
 //! [`Client::last_connect_error`] has the reason in each case.
 //!
+//! # Logging
+//! Connection changes, failed attempts and retries are events of the `tracing` crate, with targets
+//! that begin with `rookeeper_client`.
+//!
 //! # Runtime
 //! The client runs on Tokio by default. Implement [`Runtime`] to supply your own connections,
 //! clock, tasks and randomness, for example for a proxy or simulation.
@@ -61,6 +65,7 @@ mod deprecated;
 mod driver;
 mod ensemble;
 mod error;
+mod final_close;
 mod operations;
 mod probe;
 mod retry;

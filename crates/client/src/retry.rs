@@ -21,7 +21,8 @@ impl Transient for RequestError {
 
 /// A policy for retrying after transient errors, such as a lost connection or a throttled request.
 ///
-/// The retried operation must be idempotent, because a failed attempt may have been applied.
+/// The retried operation must be idempotent, because a failed attempt may have been applied. It
+/// can also be a recipe of `rookeeper-recipes`, whose error type implements [`Transient`].
 ///
 /// # Examples
 /// ```no_run
@@ -111,6 +112,8 @@ impl Retry {
             if (runtime.now() - start).saturating_add(delay) > self.max_elapsed {
                 return Err(error);
             }
+
+            tracing::info!(failures = failed + 1, ?delay, "retrying after a transient error");
             runtime.sleep(delay).await;
             failed += 1;
         }

@@ -22,6 +22,7 @@ use wire::{AddWatchMode, AddWatchRequest, CheckWatchesRequest, ErrorCode, OpCode
 use crate::address::Server;
 use crate::connect_failure::ConnectFailure;
 use crate::error::{RequestError, SessionEnd};
+use crate::final_close::FinalClose;
 use crate::runtime::Runtime;
 use crate::security::Security;
 use crate::server_list::ServerList;
@@ -81,6 +82,8 @@ pub(crate) struct Shared {
     /// Limits the number of requests in flight.
     permits: Semaphore,
     core: Mutex<Core>,
+    /// Set if the runtime has shut down during a connection. It is sent with the last handle's drop.
+    pub(crate) final_close: Mutex<Option<FinalClose>>,
 }
 
 impl Shared {
@@ -106,6 +109,7 @@ impl Shared {
             status: watch::Sender::new(Status::NEW),
             permits: Semaphore::new(requests_max.min(Semaphore::MAX_PERMITS)),
             core: Mutex::new(core),
+            final_close: Mutex::default(),
         }
     }
 
@@ -195,6 +199,7 @@ impl Shared {
     ) -> Option<i64> {
         let now_ms = self.now_ms();
         let mut woken = Vec::new();
+        let mut changes = Vec::new();
         let mut core = self.core();
         if core.session.poll_timeout().is_some_and(|due_ms| due_ms <= now_ms) {
             core.session.handle(now_ms, Input::TimePassed);
@@ -221,6 +226,7 @@ impl Shared {
                         core.last_connect_failure = None;
                     }
                     self.status.send_modify(|status| status.change(state));
+                    changes.push((*self.status.borrow(), core.describe_connection()));
                 }
             }
         }
@@ -232,6 +238,11 @@ impl Shared {
         core.driver = Some(driver.clone());
         let due_ms = core.session.poll_timeout();
         drop(core);
+
+        // A subscriber may block or use the client, so it runs without the lock.
+        for (status, connection) in changes {
+            status.log(&connection);
+        }
         woken.into_iter().for_each(Waker::wake);
         due_ms
     }
@@ -279,6 +290,16 @@ impl Core {
             | session::State::ReadOnly(_)
             | session::State::Suspended
             | session::State::Lost => None,
+        }
+    }
+
+    /// Returns the connected server, or else the one that failed last with its reason.
+    fn describe_connection(&self) -> String {
+        let server = self.session.server().and_then(|number| self.servers.get(number));
+        match (server, &self.last_connect_failure) {
+            (Some(server), _) => server.to_string(),
+            (None, Some(failure)) => failure.to_string(),
+            (None, None) => "none".to_owned(),
         }
     }
 

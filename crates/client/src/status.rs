@@ -1,7 +1,15 @@
 //! Session states and subscriptions to them.
 
+use std::fmt;
+use std::pin::Pin;
+use std::sync::{Mutex, PoisonError};
+use std::task::{Context, Poll, ready};
+
 use base::SessionId;
+use futures_core::Stream;
 use tokio::sync::watch;
+
+use crate::runtime::BoxFuture;
 
 /// The state of a session, as seen by the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +28,7 @@ pub enum State {
     /// A whole session timeout has passed without contact. The ensemble may have expired the
     /// session and given its locks to others. A reconnect can still succeed.
     Lost,
-    /// The ensemble expired the session.
+    /// The ensemble expired the session, or the client [abandoned](crate::Client::abandon) it.
     Expired,
     /// The server rejected the credentials.
     AuthFailed,
@@ -75,19 +83,65 @@ impl Status {
         }
         self.state = state.into();
     }
+
+    /// Logs that the session has entered this status.
+    pub(crate) fn log(self, server: &str) {
+        let session = tracing::field::display(self.session.unwrap_or(SessionId::NONE));
+        match self.state {
+            State::Connecting => {}
+            State::Connected => tracing::info!(session, server, "connected"),
+            State::ReadOnly => tracing::warn!(session, server, "connected in read-only mode"),
+            State::Suspended => tracing::warn!(session, server, "disconnected; reconnecting"),
+            State::Lost => {
+                tracing::warn!(session, server, "no contact for a session timeout; reconnecting");
+            }
+            State::Expired => tracing::warn!(session, "session expired"),
+            State::AuthFailed => tracing::warn!(session, server, "credentials refused"),
+            State::Closed => tracing::info!(session, "session closed"),
+        }
+    }
 }
 
-/// A subscription to the status of a session.
-#[derive(Clone, Debug)]
+/// A subscription to the status of a session. As a [`Stream`], it yields the results of
+/// [`changed`](Self::changed).
 pub struct StatusWatch {
     receiver: watch::Receiver<Status>,
     last_seen: Status,
+    /// The wait of a pending `poll_next`. The mutex is never locked; it keeps the type `Sync`.
+    next_change: Mutex<Option<BoxFuture<'static, Option<Status>>>>,
+}
+
+impl Clone for StatusWatch {
+    fn clone(&self) -> StatusWatch {
+        StatusWatch { last_seen: self.last_seen, ..StatusWatch::new(self.receiver.clone()) }
+    }
+}
+
+impl fmt::Debug for StatusWatch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("StatusWatch").field("last_seen", &self.last_seen).finish_non_exhaustive()
+    }
+}
+
+impl Stream for StatusWatch {
+    type Item = Status;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Status>> {
+        let mut copy = self.clone();
+        let pending = self.next_change.get_mut().unwrap_or_else(PoisonError::into_inner);
+        let change = pending.get_or_insert_with(|| Box::pin(async move { copy.changed().await }));
+        let status = ready!(change.as_mut().poll(cx));
+
+        *pending = None;
+        self.last_seen = status.unwrap_or(self.last_seen);
+        Poll::Ready(status)
+    }
 }
 
 impl StatusWatch {
     pub(crate) fn new(receiver: watch::Receiver<Status>) -> StatusWatch {
         let last_seen = *receiver.borrow();
-        StatusWatch { receiver, last_seen }
+        StatusWatch { receiver, last_seen, next_change: Mutex::default() }
     }
 
     /// Returns the current status.
@@ -101,6 +155,9 @@ impl StatusWatch {
     /// Intermediate changes may be skipped. Returns `None` after the terminal status has been
     /// returned.
     pub async fn changed(&mut self) -> Option<Status> {
+        // A wait that the stream began would report the same change again.
+        self.next_change = Mutex::default();
+
         loop {
             let now = *self.receiver.borrow_and_update();
             if now != self.last_seen {

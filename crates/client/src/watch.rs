@@ -69,6 +69,7 @@ impl Event {
 
 /// A [`Stream`] of watch events. Dropping it removes the watch from the server.
 #[derive(Debug)]
+#[must_use = "dropping the watch removes it"]
 pub struct Watch {
     client: Client,
     key: usize,

@@ -22,7 +22,7 @@ pub enum State {
     /// Out of contact for a whole session timeout, so the session may have expired. The application
     /// must give up its locks, even though a reconnect can still succeed.
     Lost,
-    /// A server reported that the session expired.
+    /// A server reported that the session expired, or the application abandoned it.
     Expired,
     /// A server rejected the credentials.
     Refused,

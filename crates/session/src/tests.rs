@@ -137,6 +137,22 @@ fn requests_wait_for_the_session_and_are_answered_in_order() {
 }
 
 #[test]
+fn only_a_lost_session_can_be_abandoned() {
+    assert_eq!(Fixture::new(1).session.deadline_ms(), 0);
+
+    let mut fixture = Fixture::connected();
+    fixture.handle(Input::Disconnected);
+    assert!(!fixture.session.abandon());
+
+    while fixture.session.state() != State::Lost {
+        fixture.wait();
+    }
+    assert_eq!(fixture.session.deadline_ms(), fixture.now_ms);
+    assert!(fixture.session.abandon());
+    assert_eq!(fixture.session.state(), State::Expired);
+}
+
+#[test]
 fn connection_loss_fails_only_sent_requests() {
     let mut fixture = Fixture::connected();
     fixture.submit(1, OpCode::SetData, Watching::Unchanged).unwrap();

@@ -14,7 +14,8 @@ use crate::error::{AccessError, CreateError, ReadError, RequestError};
 use crate::retry::{Retry, Transient};
 use crate::runtime::BoxFuture;
 
-/// Maximum number of attempts of a protected create, including failed lookups.
+/// Maximum number of attempts of a protected create, including failed lookups, and at creating
+/// parents.
 const ATTEMPTS_MAX: u32 = 10;
 
 /// Amount by which the delay grows with each attempt.
@@ -51,6 +52,7 @@ pub struct Create<'a, C = ()> {
     is_sequential: bool,
     acl: Option<&'a [Acl<'a>]>,
     is_protected: bool,
+    creates_parents: bool,
 }
 
 impl<'a> Create<'a> {
@@ -71,6 +73,7 @@ impl<'a, C> Create<'a, C> {
             is_sequential: false,
             acl: None,
             is_protected: false,
+            creates_parents: false,
         }
     }
 
@@ -165,7 +168,64 @@ impl<'a> Create<'a, &'a Client> {
         self
     }
 
+    /// Also creates missing parents, as persistent znodes with empty data and this znode's ACL.
+    ///
+    /// The parents stay if the create fails. A missing chroot is not created, and causes
+    /// [`RequestError::NoChroot`].
+    pub fn parents(mut self) -> Self {
+        self.creates_parents = true;
+        self
+    }
+
     async fn create(self) -> Result<Created, CreateError> {
+        let mut created = self.create_in_parent().await;
+
+        // Another client, or the server's container cleanup, may delete a parent in between.
+        for _ in 0..ATTEMPTS_MAX {
+            if !self.creates_parents || created != Err(CreateError::NoNode) {
+                break;
+            }
+            created = async {
+                self.create_parents().await?;
+                self.create_in_parent().await
+            }
+            .await;
+        }
+        created
+    }
+
+    async fn create_parents(self) -> Result<(), CreateError> {
+        let ends = self.path.match_indices('/').skip(1);
+        let parents: Vec<&str> = ends.map(|(end, _)| &self.path[..end]).collect();
+
+        // Start at the deepest one: the client may lack the permission to create existing ones.
+        let mut existing = parents.len();
+        loop {
+            let Some(last) = parents[..existing].last() else {
+                self.client.check_chroot().await?;
+                break;
+            };
+            match self.create_parent(last).await {
+                Err(CreateError::NoNode) => existing -= 1,
+                created => break created?,
+            }
+        }
+
+        for parent in &parents[existing..] {
+            self.create_parent(parent).await?;
+        }
+        Ok(())
+    }
+
+    async fn create_parent(self, path: &'a str) -> Result<(), CreateError> {
+        let parent = Create { acl: self.acl, ..self.client.create(path, b"") };
+        match parent.create_in_parent().await {
+            Ok(_) | Err(CreateError::NodeExists) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn create_in_parent(self) -> Result<Created, CreateError> {
         let path = self.client.server_path_for_create(self.path, self.is_sequential)?;
         if self.is_protected {
             return self.create_protected(&path).await;

@@ -3,6 +3,7 @@
 mod admin;
 mod create;
 mod delete;
+mod delete_subtree;
 mod ensemble;
 mod multi;
 mod read;

@@ -114,7 +114,6 @@ impl Client {
     /// }
     /// # }
     /// ```
-    #[must_use]
     pub fn notifications(&self) -> Watch {
         Watch::for_all_events(self)
     }

@@ -134,7 +134,9 @@ impl Security {
         let peer = peer.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
         let (shared, host) = (context.clone(), host.to_owned());
         let connection = unblock(move || {
-            shared.reload();
+            for error in shared.reload().into_iter().filter_map(Result::err) {
+                tracing::warn!(%error, "cannot reload a TLS store; its old content stays in use");
+            }
             shared.connect(&host, peer)
         });
         let connection = connection.await?.map_err(|error| failure(&error.to_string()))?;

@@ -18,7 +18,9 @@ pub(super) struct KeepAlive {
 
 impl KeepAlive {
     pub(super) fn new(timeout_ms: i32) -> KeepAlive {
-        KeepAlive { timeout_ms: timeout_ms.into(), ..KeepAlive::default() }
+        // Until a server grants the session, its deadline lies in the past.
+        let timeout_ms = i64::from(timeout_ms);
+        KeepAlive { timeout_ms, confirmed_ms: -timeout_ms, ..KeepAlive::default() }
     }
 
     /// Records the first message of a connection. Earlier ones will get no reply.

@@ -153,6 +153,18 @@ impl Session {
         self.zxid
     }
 
+    /// Returns the negotiated session timeout, or the requested one before the first connection.
+    #[must_use]
+    pub fn timeout_ms(&self) -> i64 {
+        self.keep_alive.timeout_ms
+    }
+
+    /// Returns the earliest time at which the ensemble can expire the session for its silence.
+    #[must_use]
+    pub fn deadline_ms(&self) -> i64 {
+        self.keep_alive.session_deadline_ms()
+    }
+
     /// Returns the server that the session is connected to.
     #[must_use]
     pub fn server(&self) -> Option<usize> {
@@ -276,6 +288,15 @@ impl Session {
         if self.conn.link != Link::Finished {
             self.finish(State::Refused);
         }
+    }
+
+    /// Ends a [`State::Lost`] session as expired. Returns false, and does nothing, in another state.
+    pub fn abandon(&mut self) -> bool {
+        let is_lost = self.state == State::Lost;
+        if is_lost {
+            self.finish(State::Expired);
+        }
+        is_lost
     }
 
     /// Processes an input.

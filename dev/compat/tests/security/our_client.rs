@@ -289,7 +289,7 @@ fn check_kerberos(kind: Kind) -> Result<()> {
     check(folder.path(), &address, &script)?;
     let sasl = Sasl::keytab("app", &keytab).krb5_conf(kdc.krb5_conf()).load()?;
     let builder = Client::connect(&address).sasl(sasl);
-    tokio::runtime::Runtime::new()?.block_on(builder.clone().into_future())?;
+    drop(tokio::runtime::Runtime::new()?.block_on(builder.clone().into_future())?);
     kdc.stop();
     check_reconnect(&mut server, builder)
 }

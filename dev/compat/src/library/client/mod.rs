@@ -23,6 +23,7 @@ macro_rules! with_client_cases {
         $callback! {
             "/operations" => operations::basic_operations_work,
             "/errors" => operations::errors_have_distinct_variants,
+            "/subtrees" => operations::subtrees_are_created_and_deleted,
             "/multi" => operations::multi_is_atomic,
             "/identity" => operations::acls_require_credentials,
             "/once" => watches::one_shot_watches_fire_once,

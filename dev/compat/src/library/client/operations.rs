@@ -107,6 +107,38 @@ pub fn errors_have_distinct_variants(fixture: &mut Fixture) -> Result<()> {
     })
 }
 
+pub fn subtrees_are_created_and_deleted(fixture: &mut Fixture) -> Result<()> {
+    block_on(async {
+        let client = fixture.connect().await?;
+        let acl = [Acl::world(Perms::READ | Perms::CREATE | Perms::DELETE)];
+        client.create("/a/b/c/", b"1").parents().sequential().ephemeral().acl(&acl).await?;
+        let (parent_acl, parent) = client.acl("/a/b").await?;
+        expect(&(parent_acl, parent.ephemeral_owner, parent.data_length), &(acl.to_vec(), 0, 0))?;
+
+        // More children than are deleted at a time.
+        for number in 0..300 {
+            client.create(&format!("/a/wide/{number}/leaf"), b"").parents().await?;
+        }
+        client.create("/ab", b"").await?;
+        client.delete_subtree("/a").await?;
+        expect(&client.children("/").await?.names, &vec!["ab".to_owned()])?;
+        expect(&client.delete_subtree("/a").await, &Err(DeleteError::NoNode))?;
+
+        let unrooted = fixture.connect_to_one().1.await?;
+        for path in ["/", "/zookeeper"] {
+            let refusal = unrooted.delete_subtree(path).await.map_err(|error| error.code());
+            expect(&refusal, &Err(Some(ErrorCode::BadArguments)))?;
+        }
+        ensure!(client.exists("/ab").await?.is_some(), "a refused deletion removed a znode");
+
+        let astray =
+            fixture.bed.client_for(&format!("{}/absent", fixture.connect_string())).await?;
+        let refusal = astray.create("/a/b", b"").parents().await;
+        ensure!(matches!(refusal, Err(CreateError::Failed(RequestError::NoChroot { .. }))));
+        Ok(())
+    })
+}
+
 pub fn multi_is_atomic(fixture: &mut Fixture) -> Result<()> {
     block_on(async {
         let client = fixture.connect().await?;
