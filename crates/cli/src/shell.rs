@@ -8,7 +8,7 @@ use std::future::Future;
 use std::io::{self, IsTerminal, Read};
 use std::time::Duration;
 
-use rookeeper_client::{Client, ClientBuilder, State, Watch};
+use rookeeper_client::{Client, ClientBuilder, RequestError, State, Watch};
 use tokio::runtime::Runtime;
 use tools::{
     ClosedOutput, Color, CommandError, CommandResult, eprint_colored, eprint_line,
@@ -291,9 +291,10 @@ impl Shell {
         if client.status().state == State::AuthFailed {
             return Some("the server rejected the credentials".to_owned());
         }
-        let (_, root) = self.servers().split_once('/')?;
-        let lacks_root = matches!(self.wait(client.exists("/")), Ok(Ok(None)));
-        lacks_root.then(|| format!("the chroot /{root} does not exist; create it first"))
+        match self.wait(client.check_chroot()) {
+            Ok(Err(cause @ RequestError::NoChroot { .. })) => Some(cause.to_string()),
+            Ok(_) | Err(_) => None,
+        }
     }
 
     /// Returns the client of the current session.

@@ -26,8 +26,10 @@ const OUTSIDE_LINUX: &[&str] = &[
     "`rookeeper bench`, the image's programs and systemd need Linux",
 ];
 
-const ON_OTHER_UNIX: &[&str] =
-    &["at a terminal, a recipe command cannot stop a descendant whose parent has exited"];
+const ON_OTHER_UNIX: &[&str] = &[
+    "a recipe command cannot stop a descendant whose parent has exited, if it runs at a terminal \
+     or the descendant has its own process group",
+];
 
 const ON_WINDOWS: &[&str] = &[
     "keys, backups, exports and audit files get the permissions of their folder, and those of \

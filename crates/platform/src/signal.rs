@@ -25,17 +25,23 @@ impl Signal {
     pub fn exit_code(self) -> u8 {
         128 + self as u8
     }
+}
 
-    #[cfg(unix)]
-    #[allow(unsafe_code, reason = "no library reads an action without replacing it")]
-    fn is_ignored(self) -> bool {
-        // SAFETY: all zeros are a valid `sigaction`. Without a new action, the call only reads.
-        unsafe {
-            let mut action: libc::sigaction = std::mem::zeroed();
-            libc::sigaction(self as i32, std::ptr::null(), &raw mut action) == 0
-                && action.sa_sigaction == libc::SIG_IGN
-        }
+#[cfg(unix)]
+#[allow(unsafe_code, reason = "no library reads an action without replacing it")]
+pub(crate) fn is_ignored(number: i32) -> bool {
+    // SAFETY: all zeros are a valid `sigaction`. Without a new action, the call only reads.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        libc::sigaction(number, std::ptr::null(), &raw mut action) == 0
+            && action.sa_sigaction == libc::SIG_IGN
     }
+}
+
+macro_rules! listen {
+    ($stream:expr) => {
+        $stream.map(|mut stream| Listener(Box::new(move |cx| stream.poll_recv(cx))))
+    };
 }
 
 type PollFn = dyn FnMut(&mut Context<'_>) -> Poll<Option<()>> + Send;
@@ -49,13 +55,8 @@ impl Listener {
     /// # Errors
     /// Returns an error if the system refuses it.
     pub fn new(signal: Signal) -> io::Result<Listener> {
-        macro_rules! listen {
-            ($stream:expr) => {
-                $stream.map(|mut stream| Listener(Box::new(move |cx| stream.poll_recv(cx))))
-            };
-        }
         cfg_select! {
-            unix => listen!(tokio::signal::unix::signal((signal as i32).into())),
+            unix => Listener::by_number(signal as i32),
             _ => match signal {
                 Signal::HangUp => listen!(tokio::signal::windows::ctrl_close()),
                 Signal::Interrupt => listen!(tokio::signal::windows::ctrl_c()),
@@ -66,13 +67,18 @@ impl Listener {
         }
     }
 
+    #[cfg(unix)]
+    pub(crate) fn by_number(number: i32) -> io::Result<Listener> {
+        listen!(tokio::signal::unix::signal(number.into()))
+    }
+
     /// Like [`Listener::new`], but a signal that the process ignores, as under `nohup`, stays so.
     ///
     /// # Errors
     /// See [`Listener::new`].
     pub fn unless_ignored(signal: Signal) -> io::Result<Listener> {
         #[cfg(unix)]
-        if signal.is_ignored() {
+        if is_ignored(signal as i32) {
             return Ok(Listener(Box::new(|_| Poll::Pending)));
         }
         Listener::new(signal)
@@ -81,6 +87,10 @@ impl Listener {
     /// Waits for the signal. Cancel safe.
     pub async fn recv(&mut self) {
         poll_fn(&mut self.0).await;
+    }
+
+    pub(crate) fn poll_recv(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        self.0(cx).map(drop)
     }
 }
 

@@ -7,8 +7,8 @@ use rookeeper_client::Zxid;
 
 use crate::{
     BarrierGuard, Change, Configuration, Error, IdAllocator, Job, JobStatus, Jobs, LeaderSelector,
-    LockGuard, Member, Names, Queue, QueueItem, Role, Semaphore, Settings, Shard, Target,
-    WriteGuard,
+    LockGuard, Member, MultiLock, Mutex, Names, Queue, QueueItem, Role, Semaphore, Settings, Shard,
+    Target, WriteGuard,
 };
 
 // Re-exports, because a type alias cannot name the value of a unit struct.
@@ -38,6 +38,15 @@ pub type Taken = QueueItem;
 /// Deprecated name of [`WriteGuard`].
 #[deprecated(note = "renamed to `WriteGuard`")]
 pub type Writing = WriteGuard;
+
+/// Acquires all of the locks, or none, and returns their guards in path order.
+///
+/// # Errors
+/// See [`MultiLock::acquire`].
+#[deprecated(note = "use `MultiLock`, whose guard the compiler does not let you discard silently")]
+pub async fn acquire_all(locks: &[Mutex]) -> Result<Vec<LockGuard>, Error> {
+    Ok(MultiLock::new(locks).acquire().await?.to_vec())
+}
 
 impl Configuration {
     /// Deprecated name of [`cache_file`](Self::cache_file).
@@ -105,7 +114,6 @@ impl LockGuard {
 impl Member {
     /// Deprecated name of [`heartbeat`](Self::heartbeat).
     #[deprecated(note = "renamed to `heartbeat`")]
-    #[must_use]
     pub fn beating(self, interval: Duration) -> Member {
         self.heartbeat(interval)
     }

@@ -1,6 +1,6 @@
 //! The error type of all recipes.
 
-use rookeeper_client::{ErrorCode, RequestError, SessionEnd};
+use rookeeper_client::{ErrorCode, RequestError, SessionEnd, Transient};
 
 /// An error from a recipe.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -60,8 +60,13 @@ impl Error {
         }
     }
 
-    /// Returns true if a retry may succeed.
-    pub(crate) fn is_transient(&self) -> bool {
+    /// The error of a recipe whose background task has ended with its client.
+    pub(crate) fn closed(path: &str) -> Error {
+        Error::Failed { path: path.to_owned(), failure: SessionEnd::Closed.into() }
+    }
+
+    /// Returns true if a retry in the same session may succeed.
+    pub(crate) fn is_transient_in_session(&self) -> bool {
         matches!(self, Error::Failed { failure, .. } if failure.is_transient())
     }
 
@@ -73,6 +78,11 @@ impl Error {
         )
     }
 
+    /// Returns true if the application has closed the client.
+    pub(crate) fn is_closed(&self) -> bool {
+        matches!(self, Error::Failed { failure: RequestError::SessionOver(SessionEnd::Closed), .. })
+    }
+
     /// Returns true if no session can succeed: the client was closed, or authentication failed.
     pub(crate) fn is_final(&self) -> bool {
         matches!(
@@ -82,6 +92,29 @@ impl Error {
                 ..
             }
         )
+    }
+}
+
+/// Lets [`Retry`](rookeeper_client::Retry) run a recipe again after a lost connection, an expired
+/// session or a lost lock.
+///
+/// # Examples
+/// ```no_run
+/// use rookeeper_client::Retry;
+/// use rookeeper_recipes::{Error, Mutex, Sessions};
+///
+/// # async fn example(sessions: Sessions) -> Result<(), Error> {
+/// let lock = Mutex::new(&sessions, "/locks/report");
+/// let report = || async { lock.acquire().await?.run(async { println!("writing") }).await };
+/// Retry::exponential().max_retries(5).run(&sessions.client(), report).await?;
+/// # Ok(()) }
+/// ```
+impl Transient for Error {
+    fn is_transient(&self) -> bool {
+        self.is_transient_in_session()
+            || self.has_expired()
+            || self.code() == Some(ErrorCode::NotReadOnly)
+            || matches!(self, Error::Lost { .. })
     }
 }
 

@@ -25,6 +25,16 @@
 //! pass to others. [`LockGuard`] reports this in time. [`LockGuard::run`] stops the protected work
 //! automatically, and [`LockGuard::fencing_token`] lets external resources reject a stale holder.
 //!
+//! # Errors
+//! Recipes retry transient errors, and continue in a new session when theirs has ended. An error
+//! that retrying does not cure names its path. A recipe that works in the background returns it
+//! from its waits and from `failed`, or else logs it through `tracing` as a warning, and tries
+//! again. [`Retry`](rookeeper_client::Retry) can run any operation that returns an [`Error`].
+//!
+//! # Changes
+//! Every sequence of changes is a `Stream`, and also has a method `next` that needs no import. A
+//! canceled `next` loses nothing.
+//!
 //! # Cancellation
 //! Dropping a future removes it from the wait queue and releases anything that it had just
 //! acquired. You can use these futures in `select!` or with a timeout.
@@ -59,12 +69,15 @@ pub use discovery::{
     ServiceInstance, ServiceType, Services, Strategy, UP, UriSpec,
 };
 pub use error::Error;
-pub use groups::members::{Member, MemberChange, Monitor};
+pub use groups::members::Member;
+pub use groups::monitor::{MemberChange, Monitor};
 pub use groups::shards::{Shard, Shards};
 pub use layout::Layout;
 pub use locks::barrier::{Barrier, BarrierGuard, DoubleBarrier};
-pub use locks::election::{Candidate, LeaderLatch, LeaderSelector, Role};
-pub use locks::mutex::{LockGuard, Mutex, acquire_all};
+pub use locks::election::{Candidate, LeaderSelector};
+pub use locks::latch::{LeaderLatch, Role, Roles};
+pub use locks::multi::{MultiLock, MultiLockGuard};
+pub use locks::mutex::{LockGuard, Mutex};
 pub use locks::read_write::{ReadWriteLock, WriteGuard};
 pub use locks::semaphore::Semaphore;
 pub use naming::{Names, Target};
@@ -77,4 +90,4 @@ pub use values::counter::{Counter, IdAllocator};
 pub use values::shared::SharedValue;
 
 #[allow(deprecated, reason = "exports the old names")]
-pub use deprecated::{Arrival, ByDue, Held, Inside, Numbers, Report, Taken, Writing};
+pub use deprecated::{Arrival, ByDue, Held, Inside, Numbers, Report, Taken, Writing, acquire_all};

@@ -88,7 +88,6 @@ impl Names {
     }
 
     /// Binds `name` to `target` for as long as the returned value lives.
-    #[must_use]
     pub fn bind_while_alive(&self, name: &str, target: &Target) -> PersistentNode {
         PersistentNode::new(&self.sessions, &self.path(name), target.to_json().as_bytes())
     }
@@ -146,7 +145,6 @@ impl Names {
     }
 
     /// Returns a cache of all names. Each [`Change`] carries a target as JSON.
-    #[must_use]
     pub fn follow(&self) -> Cache {
         Cache::tree(&self.sessions, &self.root)
     }

@@ -136,6 +136,7 @@ COMMANDS = {
     "seen": seen,
     "put": put,
     "take": take,
+    "hold": lambda path: client.LockingQueue(path).get(timeout=30).decode(),
     "wait-on-barrier": lambda path: "free" if client.Barrier(path).wait(30) else "closed",
     "set-barrier": lambda path: client.Barrier(path).create() or "set",
     "remove-barrier": lambda path: client.Barrier(path).remove() and "removed",

@@ -13,7 +13,7 @@ mod undo;
 mod write;
 
 use ops::{close_session, is_connection_error};
-use rookeeper_client::{Client, State, validate_path};
+use rookeeper_client::{Client, ErrorCode, RequestError, State, validate_path};
 use tools::{
     ClosedOutput, Color, CommandError, CommandResult, eprint_colored, eprint_line, on_closed_output,
 };
@@ -188,7 +188,14 @@ async fn run_operation(command: WithOptions<impl Operation>) -> CommandResult<u8
     operation.prepare()?;
     let client = open_session(&options.connection).await?;
     let result = operation.run(&client, &options).await;
-    let result = result.map_err(|it| explain_session_error(&client, it));
+    let mut result = result.map_err(|it| explain_session_error(&client, it));
+    if let Err(error) = &mut result
+        && error.code == Some(ErrorCode::NoNode)
+        && let Err(cause @ RequestError::NoChroot { .. }) = client.check_chroot().await
+    {
+        error.text = cause.to_string();
+    }
+
     close_session(&client).await;
     options.connection.explain(result).await.map(|()| 0)
 }

@@ -1,11 +1,10 @@
 //! `rookeeper barrier`.
 
 use std::ffi::OsString;
-use std::future::pending;
 
 use rookeeper_recipes::{Barrier, DoubleBarrier};
 
-use super::child::{ChildCommand, ChildExit, ChildIo};
+use super::child::{ChildIo, run_unconditionally};
 use super::context::{CommandContext, RecipeCommand};
 use super::{Connection, Outcome, TIMED_OUT, default_id, to_message};
 
@@ -78,16 +77,12 @@ impl Enter {
         let barrier = DoubleBarrier::new(&context.sessions, &self.place.path, self.count);
         let id = self.id.clone().unwrap_or_else(default_id);
         let guard = barrier.enter(&id).await.map_err(to_message)?;
-        let end = match self.command.is_empty() {
-            true => ChildExit::Exited(0),
-            false => {
-                ChildCommand::unconditional(&self.command)
-                    .run(context, &[], ChildIo::default(), pending())
-                    .await?
-            }
+        let code = match self.command.is_empty() {
+            true => 0,
+            false => run_unconditionally(context, &self.command, ChildIo::default()).await?,
         };
         guard.leave().await.map_err(to_message)?;
-        Ok(end.code())
+        Ok(code)
     }
 }
 
@@ -100,7 +95,7 @@ impl RecipeCommand for Command {
         &place.connection
     }
 
-    fn connect_timeout_secs(&self) -> Option<u64> {
+    fn wait_secs(&self) -> Option<u64> {
         match self {
             Command::Wait(wait) => wait.wait,
             _ => None,

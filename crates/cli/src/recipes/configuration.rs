@@ -2,7 +2,6 @@
 
 use std::ffi::OsString;
 use std::fs;
-use std::future::pending;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -10,11 +9,11 @@ use rookeeper_client::Zxid;
 use rookeeper_recipes::{Configuration, Error, SettingChange, Settings};
 use tools::{eprint_if_terminal, escape_on_terminal, print_line};
 
-use super::child::{ChildCommand, ChildIo};
+use super::child::{ChildIo, run_unconditionally};
 use super::context::{CommandContext, RecipeCommand};
 use super::output::{report, row};
 use super::settings_file::{self, Format};
-use super::{ABSENT, Connection, FAILED, Outcome, input, message_with_size_hint, to_message};
+use super::{ABSENT, Connection, Outcome, input, message_with_size_hint, to_message};
 
 #[derive(clap::Subcommand)]
 pub enum Command {
@@ -225,15 +224,19 @@ impl Watch {
                 print_line("");
             } else {
                 let input = lines(&settings).join("\n") + "\n";
-                let work = ChildCommand::unconditional(&self.command);
                 let child_io = ChildIo::with_input(input.into_bytes());
-                let end = work.run(context, &[], child_io, pending()).await?;
+                let code = run_unconditionally(context, &self.command, child_io).await?;
                 if context.is_interrupted() {
-                    return Ok(end.code());
+                    return Ok(code);
+                }
+                if code != 0 {
+                    report(&format!(
+                        "the command exited with code {code}; it runs again after the next change"
+                    ));
                 }
             }
         }
-        Ok(FAILED)
+        Err("the session has ended".into())
     }
 }
 

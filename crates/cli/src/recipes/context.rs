@@ -1,33 +1,32 @@
 //! The common runtime of the recipe subcommands: session setup, signal handling and retries.
 
 use std::cell::{Cell, RefCell};
+use std::convert::Infallible;
 use std::future::{Future, pending};
-use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join;
 use ops::{CLOSE_TIMEOUT, is_connection_error};
-use platform::signal::{Listener, Signal};
+use platform::process::{JobSignal, JobSignals};
 use rookeeper_client::{Client, ErrorCode, RequestError, State};
 use rookeeper_recipes::{Error, Sessions};
 use tokio::sync::mpsc;
 use tools::CommandError;
 
 use super::child::{NOT_FOUND, NOT_STARTED};
-use super::output::report;
+use super::connect::connect;
+use super::output::{report, report_without_blocking};
 use super::{Connection, FAILED, Outcome, to_message};
-use crate::connection::{
-    ConnectProblem, ConnectionOptions, TIMEOUT, diagnose_connection, explain_oversized_reply,
-};
+use crate::connection::{ConnectionOptions, explain_oversized_reply};
 
 /// The initial and the maximum backoff after a failure.
 const BACKOFF_RANGE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(30)];
 
 /// How long the session may be disconnected before that is reported.
-const DISCONNECT_NOTICE_DELAY: Duration = Duration::from_secs(2);
+pub(super) const DISCONNECT_NOTICE_DELAY: Duration = Duration::from_secs(2);
 
-/// How long a command waits for its first connection, unless it has `--wait`.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+/// How many signals may wait to be forwarded. Later ones are dropped, as the system would merge them.
+const PENDING_SIGNALS_MAX: usize = 64;
 
 /// How long a command waits silently before it reports what it is waiting for.
 const NOTICE_DELAY: Duration = Duration::from_millis(500);
@@ -46,8 +45,8 @@ pub(super) trait RecipeCommand {
         false
     }
 
-    /// Seconds to wait for the first connection, if not the default.
-    fn connect_timeout_secs(&self) -> Option<u64> {
+    /// The value of `--wait`, which also limits the wait for the first connection.
+    fn wait_secs(&self) -> Option<u64> {
         None
     }
 
@@ -60,8 +59,9 @@ pub(super) struct CommandContext {
     /// The connect string, for messages.
     server: String,
     /// Forwards signals to the child command, while one runs.
-    child_signals: RefCell<Option<mpsc::UnboundedSender<Signal>>>,
+    child_signals: RefCell<Option<mpsc::Sender<JobSignal>>>,
     is_interrupted: Cell<bool>,
+    pub(super) has_warned_of_overlap: Cell<bool>,
 }
 
 /// Connects and runs a subcommand. Closes the session afterward, even after an error or a signal,
@@ -71,57 +71,29 @@ pub(super) async fn run_subcommand(subcommand: &impl RecipeCommand) -> Outcome {
         report(&error);
         return Ok(CommandError::USAGE);
     }
-    let mut signals = Signals::listen().map_err(to_message)?;
+    let mut signals = JobSignals::listen().map_err(to_message)?;
     let Connection { options: connection, acl } = subcommand.connection();
-    let timeout = subcommand
-        .connect_timeout_secs()
-        .map_or(CONNECT_TIMEOUT, |it| Duration::from_secs(it.max(1)));
-    let settings = connection.settings.clone();
-    let builder = settings
-        .connect_to(&connection.server)
-        .session_timeout(connection.timeout.unwrap_or(TIMEOUT))
-        .connect_timeout(timeout);
-    let invalid = |error| format!("{}: {error}", connection.server);
-    let servers = builder.servers().map_err(invalid)?;
-    let sessions = Sessions::start(builder).map_err(invalid)?;
-    let client = sessions.client();
-    let diagnosis = async move { diagnose_connection(&client, &servers, &settings).await };
-    if subcommand.can_start_offline() {
-        tokio::spawn(async {
-            if let Some(ConnectProblem::NeedsTls(reason)) = diagnosis.await {
-                report(&reason);
-            }
-        });
-    } else {
-        let client = sessions.client();
-        tokio::select! {
-            connected = wait_until_connected(&client, &connection.server, timeout) => connected?,
-            Some(ConnectProblem::NeedsTls(reason)) = diagnosis => return Err(reason),
-            signal = signals.next() => return Ok(signal.exit_code()),
-        }
-    }
-    let sessions = sessions.with_acl(&ops::acl::parse(acl, report));
-    let server = connection.server.clone();
+
+    let connecting = connect(connection, subcommand.wait_secs(), subcommand.can_start_offline());
+    let sessions = tokio::select! {
+        sessions = connecting => sessions?,
+        code = wait_for_fatal_signal(&mut signals, |_| false) => return Ok(code),
+    };
     let context = CommandContext {
-        sessions,
-        server,
+        sessions: sessions.with_acl(&ops::acl::parse(acl, report)),
+        server: connection.server.clone(),
         child_signals: RefCell::default(),
         is_interrupted: Cell::default(),
+        has_warned_of_overlap: Cell::default(),
     };
-    let outcome = {
-        let mut work = pin!(subcommand.execute(&context));
-        let mut reporter =
-            pin!(join(context.report_disconnects(), context.report_refusal(connection)));
-        loop {
-            tokio::select! {
-                biased;
-                outcome = &mut work => break outcome,
-                _ = &mut reporter => {}
-                signal = signals.next() => if !context.forward_signal(signal) {
-                    break Ok(signal.exit_code());
-                },
-            }
-        }
+
+    // Signals come first: a child's exit must not be seen before the signal that has caused it.
+    let reporter = join(context.report_disconnects(), context.report_refusal(connection));
+    let outcome = tokio::select! {
+        biased;
+        code = wait_for_fatal_signal(&mut signals, |it| context.forward_signal(it)) => Ok(code),
+        outcome = subcommand.execute(&context) => outcome,
+        (never, ()) = reporter => match never {},
     };
     let outcome = match outcome {
         Ok(code) => Ok(code),
@@ -132,6 +104,21 @@ pub(super) async fn run_subcommand(subcommand: &impl RecipeCommand) -> Outcome {
     outcome
 }
 
+/// Waits for a signal that `forward` does not take, and returns the exit code for it.
+async fn wait_for_fatal_signal(
+    signals: &mut JobSignals,
+    forward: impl Fn(JobSignal) -> bool,
+) -> u8 {
+    loop {
+        match signals.recv().await {
+            signal if forward(signal) => {}
+            JobSignal::Suspend => JobSignal::suspend(),
+            JobSignal::Terminating(signal) => return signal.exit_code(),
+            JobSignal::Other(number) => return 128 + number,
+        }
+    }
+}
+
 async fn explain_failure(error: String, client: &Client, connection: &ConnectionOptions) -> String {
     if let Some(explanation) = explain_oversized_reply(client) {
         return format!("{error}: {explanation}");
@@ -140,47 +127,6 @@ async fn explain_failure(error: String, client: &Client, connection: &Connection
     match connection.find_refusal(Some(ErrorCode::OperationTimeout)).await {
         Some(cause) => format!("{error}; {cause}"),
         None => error,
-    }
-}
-
-/// Waits for the first connection. A failed attempt is reported at once, with its cause.
-async fn wait_until_connected(
-    client: &Client,
-    server: &str,
-    timeout: Duration,
-) -> Result<(), String> {
-    let cause = || match client.last_connect_error() {
-        Some(last_error) => last_error.trim_start_matches(&format!("{server}: ")).to_owned(),
-        None => "no answer".to_owned(),
-    };
-    let seconds = timeout.as_secs();
-    let connected = async {
-        client.status_watch().wait_for(|it| it.state == State::Connected).await;
-        // The first reply shows whether the credentials were accepted.
-        client.sync("/").await
-    };
-    let notice = async {
-        // Without an error, the server may only be waiting for its disk.
-        if client.last_connect_error().is_none() {
-            tokio::time::sleep(DISCONNECT_NOTICE_DELAY).await;
-        }
-        if client.status().state != State::Connected {
-            report(&format!("cannot connect to {server}: {}; trying for {seconds} s", cause()));
-        }
-    };
-    match tokio::time::timeout(timeout, with_notice(connected, notice)).await {
-        Ok(_) if client.status().state == State::AuthFailed => {
-            Err(client.last_connect_error().unwrap_or_else(|| {
-                format!("{server} refused the credentials; check --auth or ROOKEEPER_AUTH")
-            }))
-        }
-        Ok(Err(error)) if client.status().state.is_terminal() => Err(format!("{server}: {error}")),
-        Ok(_) => Ok(()),
-        Err(_) => Err(format!(
-            "failed to connect to {server} within {seconds} s: {}; \
-             check --server or ROOKEEPER_SERVER",
-            cause()
-        )),
     }
 }
 
@@ -203,19 +149,24 @@ pub(super) async fn with_notice<T>(
 
 impl CommandContext {
     /// Routes signals to the returned receiver until the guard is dropped.
-    pub(super) fn forward_signals(
-        &self,
-    ) -> (mpsc::UnboundedReceiver<Signal>, SignalForwarding<'_>) {
-        let (sender, signals) = mpsc::unbounded_channel();
+    pub(super) fn forward_signals(&self) -> (mpsc::Receiver<JobSignal>, SignalForwarding<'_>) {
+        let (sender, signals) = mpsc::channel(PENDING_SIGNALS_MAX);
         self.child_signals.replace(Some(sender));
         (signals, SignalForwarding(self))
     }
 
     /// Forwards a signal to the child command. Returns false if none runs, so this process must
     /// exit.
-    fn forward_signal(&self, signal: Signal) -> bool {
-        self.is_interrupted.set(true);
-        self.child_signals.borrow().as_ref().is_some_and(|command| command.send(signal).is_ok())
+    fn forward_signal(&self, signal: JobSignal) -> bool {
+        if let JobSignal::Terminating(_) = signal {
+            self.is_interrupted.set(true);
+        }
+
+        let child = self.child_signals.borrow();
+        if let Some(child) = &*child {
+            let _ = child.try_send(signal);
+        }
+        child.is_some()
     }
 
     /// Waits for `awaited` for up to `seconds`, or without a limit if that is `None`. With 0, runs
@@ -248,12 +199,12 @@ impl CommandContext {
         if !has_child
             && let Some(cause) = connection.find_refusal(Some(ErrorCode::OperationTimeout)).await
         {
-            report(&cause);
+            report_without_blocking(&cause);
         }
     }
 
     /// Reports on stderr when the session is disconnected, and when it reconnects.
-    async fn report_disconnects(&self) {
+    async fn report_disconnects(&self) -> Infallible {
         let mut is_told = false;
         loop {
             let mut status = self.sessions.client().status_watch();
@@ -263,7 +214,7 @@ impl CommandContext {
                 State::Expired => tokio::task::yield_now().await,
                 state if state.is_terminal() => return pending().await,
                 State::Connected => {
-                    report(&format!("reconnected to {}", self.server));
+                    report_without_blocking(&format!("reconnected to {}", self.server));
                     is_told = false;
                 }
                 _ => {
@@ -271,7 +222,7 @@ impl CommandContext {
                     if tokio::time::timeout(DISCONNECT_NOTICE_DELAY, reconnected).await.is_err() {
                         let last_error = self.sessions.client().last_connect_error();
                         let last_error = last_error.unwrap_or_else(|| self.server.clone());
-                        report(&format!("no server is reachable; {last_error}"));
+                        report_without_blocking(&format!("no server is reachable; {last_error}"));
                         is_told = true;
                     }
                 }
@@ -279,13 +230,13 @@ impl CommandContext {
         }
     }
 
-    /// True once a signal has arrived. No new work starts after that.
+    /// True once a terminating signal has arrived. No new work starts after that.
     pub(super) fn is_interrupted(&self) -> bool {
         self.is_interrupted.get()
     }
 
     /// Runs `once`. If `is_forever`, repeats it until a signal arrives or it returns
-    /// `Iteration::Last`, with exponential backoff after failures.
+    /// `Iteration::Last`, with exponential backoff after a command has failed.
     pub(super) async fn repeat(
         &self,
         is_forever: bool,
@@ -298,6 +249,12 @@ impl CommandContext {
                 Iteration::Last(code) => return Ok(code),
                 Iteration::Done(code) if !is_forever || self.is_interrupted() => return Ok(code),
                 Iteration::Done(code) => code,
+                Iteration::Lost if !is_forever || self.is_interrupted() => return Ok(FAILED),
+                // This backoff does not grow, or work would resume late after a long outage.
+                Iteration::Lost => {
+                    tokio::time::sleep(BACKOFF_RANGE[0]).await;
+                    continue;
+                }
             };
             if code == 0 || started.elapsed() > backoff_max {
                 backoff = BACKOFF_RANGE[0];
@@ -316,6 +273,8 @@ pub(super) enum Iteration {
     Done(u8),
     /// Finished with this exit code. No iteration follows.
     Last(u8),
+    /// The connection, the session or the ownership was lost. Another iteration may follow.
+    Lost,
 }
 
 impl Iteration {
@@ -334,7 +293,7 @@ impl Iteration {
             return Err(to_message(error));
         }
         report(&error.to_string());
-        Ok(Iteration::Done(FAILED))
+        Ok(Iteration::Lost)
     }
 }
 
@@ -344,30 +303,5 @@ pub(super) struct SignalForwarding<'h>(&'h CommandContext);
 impl Drop for SignalForwarding<'_> {
     fn drop(&mut self) {
         self.0.child_signals.replace(None);
-    }
-}
-
-/// Listeners for the signals that terminate this process.
-struct Signals {
-    interrupt: Listener,
-    terminate: Listener,
-    hang_up: Listener,
-}
-
-impl Signals {
-    fn listen() -> std::io::Result<Signals> {
-        Ok(Signals {
-            interrupt: Listener::new(Signal::Interrupt)?,
-            terminate: Listener::new(Signal::Terminate)?,
-            hang_up: Listener::unless_ignored(Signal::HangUp)?,
-        })
-    }
-
-    async fn next(&mut self) -> Signal {
-        tokio::select! {
-            () = self.interrupt.recv() => Signal::Interrupt,
-            () = self.terminate.recv() => Signal::Terminate,
-            () = self.hang_up.recv() => Signal::HangUp,
-        }
     }
 }

@@ -151,7 +151,7 @@ impl Worker {
             ChildExit::Exited(code) => {
                 (job.fail(&format!("exited with code {code}: {result}")).await, code)
             }
-            ChildExit::Lost => (Ok(()), ChildExit::Lost.code()),
+            ChildExit::Lost => return Ok(Iteration::Lost),
         };
         end.map_or_else(Iteration::failed, |()| Ok(Iteration::from_exit_code(code)))
     }
@@ -192,7 +192,7 @@ impl RecipeCommand for Command {
         &self.place().connection
     }
 
-    fn connect_timeout_secs(&self) -> Option<u64> {
+    fn wait_secs(&self) -> Option<u64> {
         match self {
             Command::Work(work) => work.wait,
             _ => None,

@@ -6,8 +6,7 @@ use futures_util::FutureExt;
 use futures_util::future::{Either, pending, select, select_all};
 use rookeeper_client::{ReadError, Zxid};
 use rookeeper_recipes::{
-    Error, Layout, LeaderSelector, LockGuard, Mutex, ReadWriteLock, Semaphore, Sessions,
-    acquire_all,
+    Error, Layout, LeaderSelector, LockGuard, MultiLock, Mutex, ReadWriteLock, Semaphore, Sessions,
 };
 use tools::print_line;
 
@@ -90,7 +89,7 @@ impl RecipeCommand for Lock {
         &self.connection
     }
 
-    fn connect_timeout_secs(&self) -> Option<u64> {
+    fn wait_secs(&self) -> Option<u64> {
         self.wait
     }
 
@@ -217,7 +216,7 @@ impl Lock {
             Kind { read: true, .. } => self.shared(sessions).read().await,
             Kind { write: true, .. } => Ok(self.shared(sessions).write().await?.clone()),
             Kind { at_most: Some(count), .. } => self.semaphore(sessions, count).acquire().await,
-            _ => return acquire_all(&self.mutexes(sessions)).await,
+            _ => return Ok(MultiLock::new(&self.mutexes(sessions)).acquire().await?.to_vec()),
         };
         Ok(vec![held?])
     }
@@ -304,7 +303,7 @@ impl RecipeCommand for Elect {
             // After losing leadership, become a candidate again.
             Ok(match end {
                 ChildExit::Exited(code) => Iteration::Last(code),
-                ChildExit::Lost => Iteration::Done(end.code()),
+                ChildExit::Lost => Iteration::Lost,
             })
         };
         context.repeat(true, term).await

@@ -7,7 +7,7 @@ use rookeeper_client::ReadError;
 use rookeeper_recipes::{Member, MemberChange, Monitor};
 use tools::print_line;
 
-use super::child::ChildCommand;
+use super::child::run_or_wait;
 use super::context::{CommandContext, RecipeCommand};
 use super::output::row;
 use super::{Connection, Outcome, default_id, to_message};
@@ -66,8 +66,8 @@ impl Join {
     async fn run(&self, context: &CommandContext) -> Outcome {
         let id = self.id.clone().unwrap_or_else(default_id);
         let member = Member::create(&context.sessions, &self.group.path, &id, self.data.as_bytes());
-        let _member = member.await.map_err(to_message)?.heartbeat(Duration::from_secs(self.beat));
-        ChildCommand::unconditional(&self.command).run_or_wait(context).await
+        let member = member.await.map_err(to_message)?.heartbeat(Duration::from_secs(self.beat));
+        run_or_wait(context, &self.command, member.failed()).await
     }
 }
 
@@ -107,17 +107,20 @@ fn line(id: &str, data: &[u8]) -> String {
 impl Group {
     async fn list(&self, context: &CommandContext) -> Outcome {
         let client = context.sessions.client();
+        let at_group = |error| format!("{}: {error}", self.path);
         let children = match client.children(&self.path).await {
             Err(ReadError::NoNode) => return Ok(0),
-            children => children.map_err(to_message)?,
+            children => children.map_err(at_group)?,
         };
         let mut names = children.names;
         names.sort();
         for id in names {
-            match client.get(&format!("{}/{id}", self.path.trim_end_matches('/'))).await {
+            let path = format!("{}/{id}", self.path.trim_end_matches('/'));
+            match client.get(&path).await {
                 // The member left after the listing.
                 Err(ReadError::NoNode) => {}
-                node => print_line(&line(&id, &node.map_err(to_message)?.data)),
+                Err(error) => return Err(format!("{path}: {error}")),
+                Ok(node) => print_line(&line(&id, &node.data)),
             }
         }
         Ok(0)

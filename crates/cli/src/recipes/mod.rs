@@ -4,11 +4,13 @@
 mod barriers;
 mod child;
 mod configuration;
+mod connect;
 mod context;
 mod holders;
 mod input;
 mod jobs;
 mod locks;
+mod log;
 mod members;
 mod naming;
 mod output;
@@ -153,6 +155,8 @@ struct Connection {
 /// Runs a subcommand and returns its exit code.
 #[must_use]
 pub fn run(command: &Command) -> u8 {
+    log::start();
+
     let work = async {
         match command {
             Command::Lock(lock) => run_subcommand(lock).await,

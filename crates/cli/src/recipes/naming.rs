@@ -1,6 +1,6 @@
 //! `rookeeper name` and `rookeeper count`.
 
-use rookeeper_recipes::{Counter, Names, Target};
+use rookeeper_recipes::{Counter, Error, Names, Target};
 use tools::print_line;
 
 use super::context::{CommandContext, RecipeCommand};
@@ -175,6 +175,10 @@ pub struct Count {
     /// The amount to add; may be negative.
     #[arg(default_value_t = 0, allow_negative_numbers = true)]
     difference: i64,
+
+    /// Store the counter as decimal text, to share it with kazoo's `Counter`.
+    #[arg(long)]
+    kazoo: bool,
 }
 
 impl RecipeCommand for Count {
@@ -183,11 +187,24 @@ impl RecipeCommand for Count {
     }
 
     async fn execute(&self, context: &CommandContext) -> Outcome {
-        let counter = Counter::long(&context.sessions, &self.path);
+        let counter = match self.kazoo {
+            true => Counter::text(&context.sessions, &self.path),
+            false => Counter::long(&context.sessions, &self.path),
+        };
         let number = match self.difference {
             0 => counter.get().await,
             difference => counter.add(difference).await,
         };
+
+        if matches!(number, Err(Error::Foreign { .. }))
+            && !self.kazoo
+            && Counter::text(&context.sessions, &self.path).get().await.is_ok()
+        {
+            return Err(format!(
+                "{} holds decimal text, as kazoo writes it; pass --kazoo",
+                self.path
+            ));
+        }
         print_line(&number.map_err(to_message)?.to_string());
         Ok(0)
     }

@@ -1,8 +1,18 @@
 //! Output of stored text, which must neither control a terminal nor forge a row.
 
 use std::borrow::Cow;
+use std::sync::LazyLock;
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::thread;
+use std::time::Duration;
 
 use tools::{eprint_line, escape_field};
+
+/// How long [`report_without_blocking`] waits for its line to be written.
+const REPORT_TIMEOUT: Duration = Duration::from_millis(50);
+
+/// How many lines may wait for a stalled reader of stderr. Later ones are dropped.
+const PENDING_REPORTS_MAX: usize = 64;
 
 /// Joins the fields with tabs, and escapes control characters in them.
 pub(super) fn row(fields: &[&str]) -> String {
@@ -30,6 +40,25 @@ pub(super) fn unicode_escaped(text: &str) -> String {
 /// Prints one line to stderr.
 pub(super) fn report(text: &str) {
     eprint_line(&format!("rookeeper: {}", escape_field(text)));
+}
+
+/// Like [`report`], for use while a command may run. A full pipe must not keep this process from
+/// pinging, or from stopping the command.
+pub(super) fn report_without_blocking(text: &str) {
+    /// A line, and a sender that is dropped once it is written.
+    type Line = (String, SyncSender<()>);
+    static LINES: LazyLock<SyncSender<Line>> = LazyLock::new(|| {
+        let (sender, lines) = sync_channel::<Line>(PENDING_REPORTS_MAX);
+        let write_all = move || lines.iter().for_each(|(text, _written)| report(&text));
+        // Without the thread, the lines are dropped.
+        let _ = thread::Builder::new().name("stderr".into()).spawn(write_all);
+        sender
+    });
+
+    let (written, wait) = sync_channel(0);
+    if LINES.try_send((text.to_owned(), written)).is_ok() {
+        let _ = wait.recv_timeout(REPORT_TIMEOUT);
+    }
 }
 
 #[cfg(test)]

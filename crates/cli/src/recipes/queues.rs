@@ -13,7 +13,7 @@ use rookeeper_recipes::{
 };
 use tools::escape_lines;
 
-use super::child::{ChildCommand, ChildIo, LOST};
+use super::child::{ChildCommand, ChildExit, ChildIo, LOST};
 use super::context::{CommandContext, Iteration, RecipeCommand, with_notice};
 use super::output::report;
 use super::{
@@ -52,7 +52,7 @@ enum Kind {
     Id,
     /// First in, first out, raw bytes (Curator's `SimpleDistributedQueue`).
     Plain,
-    /// Lowest priority number first, raw bytes (kazoo's `Queue`).
+    /// Lowest priority number first, raw bytes (kazoo's `Queue`, or PATH/entries of a `LockingQueue`).
     Kazoo,
 }
 
@@ -273,6 +273,13 @@ impl Take {
             return;
         }
         let Ok(children) = client.children(&self.path).await else { return };
+        if ["entries", "taken"].iter().all(|part| children.names.iter().any(|name| name == part)) {
+            let path = self.path.trim_end_matches('/');
+            report(&format!(
+                "{path} is a LockingQueue of kazoo; use {path}/entries and --kind kazoo"
+            ));
+        }
+
         let mut kinds = children.names.iter().filter_map(|name| Kind::of_item(name));
         let other = kinds.find(|kind| *kind != self.kind).and_then(|it| it.to_possible_value());
         if let Some(kind) = other {
@@ -299,14 +306,10 @@ impl Take {
             }
             let (child_io, fence) =
                 (ChildIo::with_input(item.clone()), fence_variable(taken.fencing_token()));
-            match self
-                .work
-                .run(context, &[fence], child_io, taken.lost().map(|()| LOST))
-                .await?
-                .code()
-            {
-                0 => {}
-                code => return Ok(Iteration::from_exit_code(code)),
+            match self.work.run(context, &[fence], child_io, taken.lost().map(|()| LOST)).await? {
+                ChildExit::Exited(0) => {}
+                ChildExit::Exited(code) => return Ok(Iteration::from_exit_code(code)),
+                ChildExit::Lost => return Ok(Iteration::Lost),
             }
         }
         taken.done().await.map_or_else(Iteration::failed, |()| Ok(Iteration::from_exit_code(0)))
@@ -326,7 +329,7 @@ impl RecipeCommand for Command {
         }
     }
 
-    fn connect_timeout_secs(&self) -> Option<u64> {
+    fn wait_secs(&self) -> Option<u64> {
         match self {
             Command::Put(_) => None,
             Command::Take(take) => take.wait,

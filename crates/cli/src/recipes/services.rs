@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use rookeeper_recipes::{InstanceChange, ServiceInstance, ServiceType, Services, Strategy};
 use tools::{ClosedOutput, on_closed_output, print_line};
 
-use super::child::ChildCommand;
+use super::child::run_or_wait;
 use super::context::{CommandContext, RecipeCommand};
 use super::output::{json_line, report, row};
 use super::{ABSENT, Connection, Outcome, to_message};
@@ -78,7 +78,7 @@ impl Register {
     async fn run(&self, context: &CommandContext, services: &Services) -> Outcome {
         super::report_repeated_keys(&self.metadata);
         let registration = services.register(self.instance()?).await.map_err(to_message)?;
-        let code = ChildCommand::unconditional(&self.command).run_or_wait(context).await?;
+        let code = run_or_wait(context, &self.command, registration.failed()).await?;
         // Unregister before this process exits.
         registration.unregister().await.map_err(to_message)?;
         Ok(code)

@@ -6,13 +6,18 @@ mod other;
 mod paths;
 
 use std::fs;
+use std::io;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
 #[cfg(unix)]
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-pub use self::child::{Guard, ProcessTree, detach, exit_code, run_guarded, unread_output_bytes};
+pub use self::child::{
+    Guard, JobSignal, JobSignals, ProcessTree, detach, exit_code, run_guarded, unread_output_bytes,
+    was_killed,
+};
 pub use self::other::Process;
 
 /// Runs a program's `main` with as many open files as the system allows, as the JVM does.
@@ -35,6 +40,15 @@ pub fn run_main(main: fn() -> ExitCode) -> ExitCode {
         Ok(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
         Err(_) => main(),
     }
+}
+
+/// A path that runs this program. On Linux, it works even after the file is replaced or removed, as
+/// by a package upgrade, but only for this process and its direct children.
+///
+/// # Errors
+/// Returns an error if the system does not know the program's path.
+pub fn own_program() -> io::Result<PathBuf> {
+    if cfg!(linux) { Ok("/proc/self/exe".into()) } else { std::env::current_exe() }
 }
 
 /// The limit on open files, if there is one.

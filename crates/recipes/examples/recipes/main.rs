@@ -24,7 +24,7 @@ macro_rules! examples {
 }
 
 examples! {
-    acquire_all barrier cache configuration counter double_barrier jobs leader_latch leader_selector member monitor
+    barrier cache configuration counter double_barrier jobs leader_latch leader_selector member monitor multi_lock
     mutex names numbers persistent_node queue read_write_lock semaphore services shared_value shards ttl_node
 }
 

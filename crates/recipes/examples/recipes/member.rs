@@ -6,7 +6,7 @@ use rookeeper_recipes::{Error, Member, Sessions};
 pub async fn run(sessions: Sessions) -> Result<(), Error> {
     let me = Member::join(&sessions, "/cluster", "machine-7", b"10.0.0.7");
     let me = me.heartbeat(Duration::from_secs(5));
-    me.wait_until_joined().await;
+    me.joined().await?;
     println!("{} members", me.members().len());
     Ok(())
 }

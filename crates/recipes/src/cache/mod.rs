@@ -13,10 +13,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::StreamExt;
 use futures_util::stream;
-use rookeeper_client::{BoxFuture, RequestError, SessionEnd, Stat};
+use rookeeper_client::{BoxFuture, Stat, Zxid};
 use tokio::sync::{broadcast, watch};
 
-use crate::error::{At, Error};
+use crate::error::Error;
+use crate::internal::failures::Failures;
+use crate::internal::sequence::{Sequence, Source, impl_stream};
 use crate::internal::task::Task;
 use crate::sessions::{SessionHandle, Sessions};
 use backlog::{Backlog, Stale};
@@ -98,10 +100,12 @@ impl Depth {
 /// ZooKeeper 3.6 to 3.8 keeps one kind of watch per session and path (ZOOKEEPER-4466). With those
 /// servers, two caches of different depth at the same path need separate [`Sessions`].
 #[derive(Debug)]
+#[must_use = "dropping the cache stops its updates and ends its listeners"]
 pub struct Cache {
     sessions: Sessions,
     shared: Arc<Shared>,
     progress: watch::Receiver<Progress>,
+    pub(crate) failures: Failures,
     _task: Task,
 }
 
@@ -119,6 +123,8 @@ struct Shared {
 struct Entries {
     by_path: BTreeMap<String, Arc<Entry>>,
     are_complete: bool,
+    /// Grows with each change.
+    revision: u64,
 }
 
 /// The loading state of a cache.
@@ -128,8 +134,6 @@ struct Progress {
     is_complete: bool,
     /// True while the background task tracks changes, even if it is disconnected.
     is_watching: bool,
-    /// The last non-transient read error. The task keeps retrying.
-    error: Option<Error>,
 }
 
 /// The background task that keeps a cache current.
@@ -142,19 +146,16 @@ struct CacheTask {
 
 impl Cache {
     /// Caches one znode, which need not exist.
-    #[must_use]
     pub fn node(sessions: &Sessions, path: &str) -> Cache {
         Cache::new(sessions, path, Depth::Node)
     }
 
     /// Caches a znode and its direct children.
-    #[must_use]
     pub fn children(sessions: &Sessions, path: &str) -> Cache {
         Cache::new(sessions, path, Depth::Children)
     }
 
     /// Caches a znode and all its descendants.
-    #[must_use]
     pub fn tree(sessions: &Sessions, path: &str) -> Cache {
         Cache::new(sessions, path, Depth::Tree)
     }
@@ -170,9 +171,11 @@ impl Cache {
         let updater =
             CacheTask { shared: shared.clone(), depth, changes, progress: progress_sender };
         let updater = Arc::new(updater);
-        let task =
-            Task::with_each_session(sessions, move |session| updater.clone().follow(session));
-        Cache { sessions: sessions.clone(), shared, progress, _task: task }
+
+        let failures = Failures::default();
+        let work = move |session| updater.clone().track_changes(session);
+        let task = Task::with_each_session(sessions, &failures, work);
+        Cache { sessions: sessions.clone(), shared, progress, failures, _task: task }
     }
 
     pub(crate) fn root(&self) -> &str {
@@ -186,16 +189,14 @@ impl Cache {
     /// closed.
     pub async fn wait_until_complete(&self) -> Result<(), Error> {
         let mut progress = self.progress.clone();
-        let is_known = |progress: &Progress| progress.is_complete || progress.error.is_some();
-        let known = progress.wait_for(is_known).await;
-        let refusal = known.map(|progress| match progress.is_complete {
-            true => None,
-            false => progress.error.clone(),
-        });
-        match refusal {
-            Ok(refusal) => refusal.map_or(Ok(()), Err),
-            Err(_) => Err(RequestError::SessionOver(SessionEnd::Closed)).at(self.root()),
-        }
+        let completion = async { progress.wait_for(|it| it.is_complete).await.ok().map(drop) };
+        self.failures.wait_unless(self.root(), completion).await
+    }
+
+    /// Waits for an error that retrying alone does not cure, such as a missing permission. The
+    /// cache keeps its contents, and keeps trying unless the client is closed.
+    pub async fn failed(&self) -> Error {
+        self.failures.wait().await
     }
 
     /// Returns the cached entry at `path`, if any.
@@ -210,16 +211,20 @@ impl Cache {
         self.shared.entries().by_path.values().cloned().collect()
     }
 
+    /// Returns a number that changes whenever the entries do.
+    pub(crate) fn revision(&self) -> u64 {
+        self.shared.entries().revision
+    }
+
     /// Returns a listener that reports the current contents and then every change.
-    #[must_use]
     pub fn changes(&self) -> Changes {
-        Changes::new(self.shared.clone())
+        Changes { items: Sequence::new(Listener::new(self.shared.clone())) }
     }
 
     /// Returns a listener that reports only future changes.
     pub(crate) fn later_changes(&self) -> Changes {
         let (shared, later) = (self.shared.clone(), self.shared.subscribe());
-        Changes { shared, first: VecDeque::new(), later }
+        Changes { items: Sequence::new(Listener { shared, first: VecDeque::new(), later }) }
     }
 
     /// Returns `true` if the cache is connected and receiving updates.
@@ -249,17 +254,6 @@ impl CacheTask {
     }
 
     /// Keeps the cache current for the duration of one session.
-    async fn follow(self: Arc<CacheTask>, session: SessionHandle) -> Result<(), Error> {
-        let followed = self.clone().track_changes(session).await;
-        if let Err(error) = &followed
-            && !error.is_transient()
-            && !error.has_expired()
-        {
-            self.progress.send_modify(|progress| progress.error = Some(error.clone()));
-        }
-        followed
-    }
-
     async fn track_changes(self: Arc<CacheTask>, session: SessionHandle) -> Result<(), Error> {
         let (client, updater) = (session.client.clone(), self.clone());
         let (reader, events) = Reader::begin(session, &self.shared.root, self.depth).await?;
@@ -283,7 +277,7 @@ impl CacheTask {
             // Sending fails only if there are no listeners.
             let _ = self.changes.send(Change::Complete);
         }
-        self.progress.send_replace(Progress { is_complete: true, is_watching: true, error: None });
+        self.progress.send_replace(Progress { is_complete: true, is_watching: true });
     }
 
     /// Reads the whole subtree level by level, and removes entries that no longer exist.
@@ -340,10 +334,11 @@ impl CacheTask {
             None => entries.by_path.remove(path),
         };
         let changes = match (old, new) {
-            (Some(old), Some(new)) if old.stat.czxid != new.stat.czxid => {
+            // Zxids repeat after the servers have lost their data, so the times count too.
+            (Some(old), Some(new)) if creation(&old.stat) != creation(&new.stat) => {
                 vec![Change::Removed(old), Change::Added(new)]
             }
-            (Some(old), Some(new)) if old.stat.mzxid < new.stat.mzxid => {
+            (Some(old), Some(new)) if last_write(&old.stat) != last_write(&new.stat) => {
                 vec![Change::Updated { old, new }]
             }
             (None, Some(new)) => vec![Change::Added(new)],
@@ -351,10 +346,19 @@ impl CacheTask {
             (None, None) | (Some(_), Some(_)) => vec![],
         };
         for change in changes {
+            entries.revision += 1;
             // Sending fails only if there are no listeners.
             let _ = self.changes.send(change);
         }
     }
+}
+
+fn creation(stat: &Stat) -> (Zxid, i64) {
+    (stat.czxid, stat.ctime)
+}
+
+fn last_write(stat: &Stat) -> (Zxid, i64) {
+    (stat.mzxid, stat.mtime)
 }
 
 /// Clears `is_watching` when dropped.
@@ -366,34 +370,51 @@ impl Drop for StaleOnDrop<'_> {
     }
 }
 
-/// An ordered listener for a cache: first its contents, then its changes.
+/// A stream of a cache's contents, and then of its changes, in order.
 #[derive(Debug)]
+#[must_use = "streams do nothing unless polled"]
 pub struct Changes {
+    items: Sequence<Change>,
+}
+
+impl Changes {
+    /// Waits for the next change. Returns `None` once the cache is dropped or the client is closed.
+    pub async fn next(&mut self) -> Option<Change> {
+        self.items.next().await
+    }
+}
+
+impl_stream!(Changes, Change);
+
+struct Listener {
     shared: Arc<Shared>,
     /// The contents at the time of subscription.
     first: VecDeque<Change>,
     later: broadcast::Receiver<Change>,
 }
 
-impl Changes {
-    fn new(shared: Arc<Shared>) -> Changes {
+impl Listener {
+    fn new(shared: Arc<Shared>) -> Listener {
         let entries = shared.entries();
         let existing = entries.by_path.values().cloned().map(Change::Added);
         let first = existing.chain(entries.are_complete.then_some(Change::Complete)).collect();
         let later = shared.subscribe();
         drop(entries);
-        Changes { shared, first, later }
+        Listener { shared, first, later }
     }
+}
 
-    /// Waits for the next change. Returns `None` once the client is closed.
-    pub async fn next(&mut self) -> Option<Change> {
+impl Source for Listener {
+    type Item = Change;
+
+    async fn next_item(&mut self) -> Option<Change> {
         if let Some(change) = self.first.pop_front() {
             return Some(change);
         }
         match self.later.recv().await {
             Ok(change) => Some(change),
             Err(broadcast::error::RecvError::Lagged(_)) => {
-                *self = Changes::new(self.shared.clone());
+                *self = Listener::new(self.shared.clone());
                 Some(Change::Restarted)
             }
             Err(broadcast::error::RecvError::Closed) => None,

@@ -83,9 +83,11 @@ impl Reader {
             Err(Error::Failed { failure: RequestError::Refused(ErrorCode::NoAuth), .. })
                 if path != self.root =>
             {
+                tracing::info!(path, "znode is not readable; the cache omits it");
                 Ok((None, Vec::new()))
             }
             Err(Error::Failed { failure: RequestError::TooLong, .. }) if path != self.root => {
+                tracing::warn!(path, "znode exceeds the reply limit; the cache omits it");
                 self.too_long().entry(path.to_owned()).or_default();
                 if self.armed.is_some() {
                     self.stat(path).await?;
@@ -153,6 +155,7 @@ impl Reader {
                     let (stat, watch) = lookup.at(path)?;
                     // Otherwise the znode was just created, so read it again.
                     if stat.is_none() {
+                        self.session.confirm_absence(path).await?;
                         self.arm(path, (Some(watch), None));
                         return Ok((None, Vec::new()));
                     }

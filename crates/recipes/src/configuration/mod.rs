@@ -4,6 +4,7 @@
 //! always sets the context's own znode too, so concurrent writers conflict.
 
 mod subtree;
+mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -11,20 +12,15 @@ use std::str::FromStr;
 use std::time::Duration;
 use std::{fs, io};
 
-use futures_util::future::select_all;
-use rookeeper_client::{
-    BoxFuture, Create, Delete, ErrorCode, MultiError, Node, RequestError, Set, Zxid,
-};
+use rookeeper_client::{Create, Delete, ErrorCode, MultiError, Node, Set, Zxid};
 
-use crate::cache::{Cache, Change, Changes};
 use crate::error::{At, Error};
 use crate::sessions::{SessionHandle, Sessions, join, parent_of};
 
+pub use watch::SettingsWatch;
+
 /// Spring Cloud's name for the context that applies to all applications.
 const DEFAULT_CONTEXT: &str = "application";
-
-/// Delay between checks for a server while settings come from the cache file.
-const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// How long to wait for a server before falling back to the cache file.
 const CACHE_FALLBACK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -144,7 +140,7 @@ impl Configuration {
                     self.write_cache(&settings).err().map(|error| error.to_string());
                 Ok(settings)
             }
-            Err(error) if error.is_transient() => self.read_cache().ok_or(error),
+            Err(error) if error.is_transient_in_session() => self.read_cache().ok_or(error),
             Err(error) => Err(error),
         }
     }
@@ -159,19 +155,9 @@ impl Configuration {
         Some(Settings { values, is_stale: true, ..Settings::default() })
     }
 
-    /// Returns a watcher that yields the current settings and then each change.
-    #[must_use]
+    /// Returns a stream of the current settings and then of each change.
     pub fn follow(&self) -> SettingsWatch {
-        let contexts = self.contexts();
-        let caches = contexts.iter().map(|path| Cache::tree(&self.sessions, path)).collect();
-        let changes = Vec::new();
-        SettingsWatch {
-            configuration: self.clone(),
-            caches,
-            changes,
-            needs_reload: true,
-            last: None,
-        }
+        SettingsWatch::new(self.clone())
     }
 
     /// Atomically changes several settings of one context. A value of `None` deletes the key.
@@ -179,8 +165,7 @@ impl Configuration {
     /// `part` names the context, such as `orders`, `orders,production` or `application`.
     ///
     /// # Errors
-    /// Returns an error if the update fails. After [`RequestError::ConnectionLost`], it may have
-    /// been applied.
+    /// Returns an error if the update fails. After a lost connection, it may have been applied.
     pub async fn publish(&self, part: &str, changes: &[(&str, Option<&str>)]) -> Result<(), Error> {
         self.change(part, changes, true).await.map(drop)
     }
@@ -392,7 +377,8 @@ impl Settings {
 
     /// Returns the zxid of the last change to any of the settings.
     ///
-    /// Later snapshots have greater versions. Settings from the cache file have version zero.
+    /// Later snapshots have greater versions, unless the servers have lost their data. Settings
+    /// from the cache file have version zero.
     #[must_use]
     pub fn version(&self) -> Zxid {
         self.version
@@ -429,63 +415,6 @@ impl Settings {
     #[must_use]
     pub fn is_stale(&self) -> bool {
         self.is_stale
-    }
-}
-
-/// A watcher that yields the settings whenever they change.
-#[derive(Debug)]
-pub struct SettingsWatch {
-    configuration: Configuration,
-    caches: Vec<Cache>,
-    /// Empty until the first call of `next`.
-    changes: Vec<Changes>,
-    /// True if there may be a change that has not been reported.
-    needs_reload: bool,
-    last: Option<Settings>,
-}
-
-impl SettingsWatch {
-    /// Returns the current settings on the first call, and waits for a change on later calls.
-    /// Returns `None` once the client is closed.
-    ///
-    /// # Errors
-    /// Returns an error if the settings cannot be read.
-    pub async fn next(&mut self) -> Result<Option<Settings>, Error> {
-        loop {
-            if self.changes.is_empty() {
-                self.changes = self.caches.iter().map(Cache::later_changes).collect();
-            }
-            if !self.needs_reload && !self.wait().await {
-                return Ok(None);
-            }
-            self.needs_reload = true;
-            let now = match self.configuration.load().await {
-                Err(Error::Failed { failure: RequestError::SessionOver(_), .. }) => {
-                    return Ok(None);
-                }
-                now => now?,
-            };
-            // Settings from the cache file must be reloaded once a server is reachable.
-            self.needs_reload = now.is_stale;
-            // A new version may have the same values.
-            let is_unchanged =
-                |last: &Settings| (&last.values, last.is_stale) == (&now.values, now.is_stale);
-            if !self.last.as_ref().is_some_and(is_unchanged) {
-                self.last = Some(now.clone());
-                return Ok(Some(now));
-            }
-            if self.needs_reload {
-                self.configuration.sessions.current().sleep(RETRY_DELAY).await;
-            }
-        }
-    }
-
-    /// Waits for a change. Returns false if the caches have stopped.
-    async fn wait(&mut self) -> bool {
-        let changes = self.changes.iter_mut();
-        let next = changes.map(|changes| Box::pin(changes.next()) as BoxFuture<'_, Option<Change>>);
-        let (change, _, _) = select_all(next).await;
-        change.is_some()
     }
 }
 

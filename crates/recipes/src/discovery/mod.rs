@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use crate::cache::{Cache, Change, Changes, Entry};
 use crate::error::Error;
+use crate::internal::sequence::{Sequence, Source, impl_stream};
 use crate::sessions::{SessionHandle, Sessions, join, to_node_name};
 
 pub use instance::{OUT_OF_SERVICE, ServiceInstance, ServiceType, UP};
@@ -147,7 +148,6 @@ impl Services {
     }
 
     /// Returns a self-updating view of a service's instances.
-    #[must_use]
     pub fn follow(&self, service: &str) -> Instances {
         Instances { cache: Cache::children(&self.sessions, &self.path(service)) }
     }
@@ -165,6 +165,7 @@ impl Services {
 
 /// A self-updating view of a service's instances. It keeps its contents while disconnected.
 #[derive(Debug)]
+#[must_use = "dropping the view stops its updates and ends its listeners"]
 pub struct Instances {
     cache: Cache,
 }
@@ -191,9 +192,8 @@ impl Instances {
     }
 
     /// Returns a listener that reports the current instances and then every change.
-    #[must_use]
     pub fn changes(&self) -> InstanceChanges {
-        InstanceChanges { changes: self.cache.changes() }
+        InstanceChanges { items: Sequence::new(Decoder { changes: self.cache.changes() }) }
     }
 }
 
@@ -216,15 +216,30 @@ pub enum InstanceChange {
     Restarted,
 }
 
-/// A listener for changes to a service's instances.
+/// A stream of the changes to a service's instances.
 #[derive(Debug)]
+#[must_use = "streams do nothing unless polled"]
 pub struct InstanceChanges {
-    changes: Changes,
+    items: Sequence<InstanceChange>,
 }
 
 impl InstanceChanges {
-    /// Waits for the next change. Returns `None` once the client is closed.
+    /// Waits for the next change. Returns `None` once the view is dropped or the client is closed.
     pub async fn next(&mut self) -> Option<InstanceChange> {
+        self.items.next().await
+    }
+}
+
+impl_stream!(InstanceChanges, InstanceChange);
+
+struct Decoder {
+    changes: Changes,
+}
+
+impl Source for Decoder {
+    type Item = InstanceChange;
+
+    async fn next_item(&mut self) -> Option<InstanceChange> {
         loop {
             let change = match self.changes.next().await? {
                 Change::Added(entry) => instance(&entry).map(InstanceChange::Registered),

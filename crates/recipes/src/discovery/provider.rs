@@ -31,6 +31,7 @@ pub enum Strategy {
 }
 
 /// A load balancer that picks among the instances that are up and have not failed recently.
+#[must_use = "dropping the provider stops its updates"]
 pub struct Provider {
     instances: Instances,
     strategy: Strategy,
@@ -40,11 +41,21 @@ pub struct Provider {
 
 #[derive(Debug, Default)]
 struct SelectionState {
+    /// The instances that are up, as of this revision of the cache.
+    choices: Vec<Choice>,
+    revision: u64,
     turn: usize,
     /// The id of the sticky instance.
     chosen: Option<String>,
     /// The time of the first error and the error count, by instance id.
     errors: HashMap<String, (Duration, u32)>,
+}
+
+/// An instance that is up, with everything parsed that a pick needs.
+#[derive(Debug)]
+struct Choice {
+    instance: ServiceInstance,
+    weight: usize,
 }
 
 impl fmt::Debug for Provider {
@@ -63,7 +74,6 @@ impl Provider {
     }
 
     /// Returns the underlying view of all instances.
-    #[must_use]
     pub fn instances(&self) -> &Instances {
         &self.instances
     }
@@ -74,16 +84,9 @@ impl Provider {
         let now = self.runtime.now();
         let mut state = self.state();
         state.errors.retain(|_, (first, _)| now < *first + ERROR_WINDOW);
-        let mut instances = self.instances.now();
-        instances.retain(|instance| {
-            let errors = state.errors.get(&instance.id).map_or(0, |(_, count)| *count);
-            instance.is_up() && errors < ERRORS_MAX
-        });
-        if instances.is_empty() {
-            return None;
-        }
-        let index = state.choose(self.strategy, &instances, self.runtime.random());
-        Some(instances.swap_remove(index))
+
+        state.refresh(self.instances.cache.revision(), || self.instances.now());
+        state.pick(self.strategy, self.runtime.random()).cloned()
     }
 
     /// Records a failed request to `instance`. After two failures within 30 seconds, it is skipped
@@ -99,34 +102,51 @@ impl Provider {
 }
 
 impl SelectionState {
-    /// Returns the index of the chosen instance. `seed` is a random number.
-    fn choose(&mut self, strategy: Strategy, instances: &[ServiceInstance], seed: u64) -> usize {
-        let count = instances.len();
+    /// Replaces the choices with the result of `load`, unless they are of this revision.
+    fn refresh(&mut self, revision: u64, load: impl FnOnce() -> Vec<ServiceInstance>) {
+        if std::mem::replace(&mut self.revision, revision) == revision {
+            return;
+        }
+
+        let up = load().into_iter().filter(ServiceInstance::is_up);
+        self.choices = up.map(|instance| Choice { weight: weight(&instance), instance }).collect();
+    }
+
+    /// Picks among the instances that have not failed recently. `seed` is a random number.
+    fn pick(&mut self, strategy: Strategy, seed: u64) -> Option<&ServiceInstance> {
+        let is_healthy = |choice: &&Choice| {
+            self.errors.get(&choice.instance.id).is_none_or(|(_, count)| *count < ERRORS_MAX)
+        };
+        let healthy: Vec<&Choice> = self.choices.iter().filter(is_healthy).collect();
+        let count = healthy.len();
         let random = usize::try_from(seed >> 32).unwrap_or(0);
-        match strategy {
+        let random_index = random.checked_rem(count)?;
+
+        let index = match strategy {
             Strategy::RoundRobin => {
                 self.turn = self.turn.wrapping_add(1);
                 self.turn % count
             }
-            Strategy::Random => random % count,
+            Strategy::Random => random_index,
             Strategy::Sticky => {
                 let is_chosen =
-                    |instance: &ServiceInstance| Some(&instance.id) == self.chosen.as_ref();
-                let index = instances.iter().position(is_chosen).unwrap_or(random % count);
-                self.chosen = Some(instances[index].id.clone());
+                    |choice: &&Choice| Some(&choice.instance.id) == self.chosen.as_ref();
+                let index = healthy.iter().position(is_chosen).unwrap_or(random_index);
+                self.chosen = Some(healthy[index].instance.id.clone());
                 index
             }
             Strategy::Weighted => {
-                let weights = instances.iter().map(weight);
+                let weights = healthy.iter().map(|choice| choice.weight);
                 let mut rest = random % weights.clone().sum::<usize>().max(1);
-                let index = weights.take_while(|weight| {
+                let passed = weights.take_while(|weight| {
                     let is_behind = rest >= *weight;
                     rest = rest.saturating_sub(*weight);
                     is_behind
                 });
-                index.count().min(count - 1)
+                passed.count().min(count - 1)
             }
-        }
+        };
+        Some(&healthy[index].instance)
     }
 }
 
@@ -145,7 +165,21 @@ mod tests {
         };
         let instances: Vec<ServiceInstance> = weights.iter().enumerate().map(instance).collect();
         let mut state = SelectionState::default();
-        (0..12).map(|seed: u64| state.choose(strategy, &instances, seed << 32)).collect()
+        state.refresh(1, || instances);
+        (0..12)
+            .map(|seed: u64| state.pick(strategy, seed << 32).unwrap().id.parse().unwrap())
+            .collect()
+    }
+
+    #[test]
+    fn instances_are_parsed_once_per_revision() {
+        let mut state = SelectionState::default();
+        state.refresh(1, || vec![ServiceInstance::new("a", "1", "h", 1)]);
+        state.refresh(1, || panic!("the instances were parsed again"));
+        assert!(state.pick(Strategy::Random, 0).is_some());
+
+        state.refresh(2, Vec::new);
+        assert_eq!(state.pick(Strategy::Random, 0), None);
     }
 
     #[test]

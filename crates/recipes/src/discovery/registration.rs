@@ -12,6 +12,7 @@ use crate::sessions::Sessions;
 /// Dropping it unregisters a dynamic instance. A `STATIC` or `PERMANENT` instance stays until it is
 /// [unregistered](Registration::unregister).
 #[derive(Debug)]
+#[must_use = "dropping the registration unregisters a dynamic instance"]
 pub struct Registration {
     sessions: Sessions,
     path: String,
@@ -72,6 +73,15 @@ impl Registration {
             None => self.sessions.current().write(&self.path, json.as_bytes()).await?,
         }
         Ok(())
+    }
+
+    /// Waits for an error that keeps a dynamic instance from being registered again, and that
+    /// retrying alone does not cure. The registration keeps trying unless the client is closed.
+    pub async fn failed(&self) -> Error {
+        match &self.node {
+            Some(node) => node.failed().await,
+            None => std::future::pending().await,
+        }
     }
 
     /// Unregisters the instance and waits for the deletion.

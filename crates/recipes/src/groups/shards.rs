@@ -5,12 +5,17 @@
 
 use std::collections::BTreeSet;
 use std::future::Future;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use futures_util::future::select_all;
+use futures_util::{Stream, StreamExt};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::cache::Cache;
 use crate::error::Error;
+use crate::internal::failures::Failures;
 use crate::internal::task::Task;
 use crate::locks::mutex::{LockGuard, Mutex};
 use crate::nodes::persistent::PersistentNode;
@@ -37,42 +42,69 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// [`Shard::run`] stops the work and returns [`Error::Lost`]. If the shard is still assigned to
 /// this worker, it is delivered again.
 #[derive(Debug)]
+#[must_use = "dropping the value leaves the workers"]
 pub struct Shards {
     receiver: mpsc::Receiver<Shard>,
-    _node: PersistentNode,
+    node: PersistentNode,
+    worker_failures: Failures,
+    lock_failures: Failures,
     _tasks: Vec<Task>,
 }
 
 impl Shards {
     /// Joins the workers at `path`. `worker` must be unique, and all workers must pass the same
     /// `shards`.
-    #[must_use]
     pub fn join(sessions: &Sessions, path: &str, worker: &str, shards: &[&str]) -> Shards {
         let workers = join(path, "workers");
         let node = PersistentNode::new(sessions, &join(&workers, worker), b"");
         let (share, assigned) = watch::channel(BTreeSet::new());
         let (sender, receiver) = mpsc::channel(shards.len().max(1));
         let names: BTreeSet<String> = shards.iter().map(|name| (*name).to_owned()).collect();
-        let follow =
-            follow(Cache::children(sessions, &workers), worker.to_owned(), names.clone(), share);
+
+        let workers = Cache::children(sessions, &workers);
+        let worker_failures = workers.failures.clone();
+        let follow = follow(workers, worker.to_owned(), names.clone(), share);
         let mut tasks = vec![Task::spawn(sessions, follow)];
+
+        let lock_failures = Failures::default();
         for name in names {
             let lock = Mutex::new(sessions, &join(&join(path, "locks"), &name));
-            let shard_task =
-                ShardTask { name, lock, assigned: assigned.clone(), sender: sender.clone() };
+            let shard_task = ShardTask {
+                name,
+                lock,
+                assigned: assigned.clone(),
+                sender: sender.clone(),
+                failures: lock_failures.clone(),
+            };
             tasks.push(Task::spawn(sessions, shard_task.run()));
         }
-        Shards { receiver, _node: node, _tasks: tasks }
+        Shards { receiver, node, worker_failures, lock_failures, _tasks: tasks }
     }
 
     /// Waits for the next shard that this worker acquires. Returns `None` once the client is
     /// closed.
     pub async fn next(&mut self) -> Option<Shard> {
+        StreamExt::next(self).await
+    }
+
+    /// Waits for an error that retrying alone does not cure, such as a missing permission. The
+    /// worker keeps trying unless the client is closed.
+    pub fn failed(&self) -> impl Future<Output = Error> + Send + use<> {
+        let all = [&self.node.failures, &self.worker_failures, &self.lock_failures];
+        let waits = all.map(Failures::clone).map(|it| Box::pin(async move { it.wait().await }));
+        async { select_all(waits).await.0 }
+    }
+}
+
+impl Stream for Shards {
+    type Item = Shard;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Shard>> {
         loop {
             // The session may have been lost while the shard waited in the channel.
-            let shard = self.receiver.recv().await?;
-            if shard.held.node().owned.check_session().is_ok() {
-                return Some(shard);
+            match ready!(self.receiver.poll_recv(cx)) {
+                Some(shard) if shard.held.node().owned.check_session().is_err() => {}
+                shard => return Poll::Ready(shard),
             }
         }
     }
@@ -111,6 +143,7 @@ struct ShardTask {
     lock: Mutex,
     assigned: watch::Receiver<BTreeSet<String>>,
     sender: mpsc::Sender<Shard>,
+    failures: Failures,
 }
 
 impl ShardTask {
@@ -128,9 +161,13 @@ impl ShardTask {
             };
             let held = match held {
                 Ok(held) => held,
-                Err(error) if error.is_final() => return,
-                Err(_) => {
+                Err(error) => {
+                    self.failures.report(&error);
+                    if error.is_final() {
+                        return;
+                    }
                     self.lock.sleep(RETRY_DELAY).await;
+                    self.failures.clear();
                     continue;
                 }
             };
@@ -192,7 +229,7 @@ impl Shard {
             () = self.release_requested() => None,
             done = self.held.run(work) => Some(done?),
         };
-        self.held.release().await?;
+        self.held.give_up().await?;
         Ok(done)
     }
 }

@@ -2,5 +2,7 @@
 
 pub(crate) mod owned_node;
 
+pub(crate) mod failures;
 pub(crate) mod named_ephemeral;
+pub(crate) mod sequence;
 pub(crate) mod task;

@@ -1,5 +1,7 @@
 //! Loss detection for the ephemeral znodes that represent locks, memberships and claims.
 
+use std::future::poll_fn;
+use std::task::Poll;
 use std::time::Duration;
 
 use rookeeper_client::{Event, EventKind, ReadError, RequestError, State};
@@ -20,10 +22,17 @@ pub(crate) struct OwnedNode {
 impl OwnedNode {
     /// Waits until the session is lost or ended, or the znode is deleted. A read-only connection
     /// counts as lost, because the quorum may expire the session without that server knowing.
+    ///
+    /// Each poll checks the clock, because after a pause this task may run before the client's.
     pub(crate) async fn lost(&self) {
         let mut status = self.session.client.status_watch();
+        let has_lapsed = poll_fn(|_| match self.check_session() {
+            Ok(()) => Poll::Pending,
+            Err(_) => Poll::Ready(()),
+        });
         tokio::select! {
             biased;
+            () = has_lapsed => {}
             _ = status.wait_for(|now| matches!(now.state, State::Lost | State::ReadOnly)) => {}
             () = self.watch_data(|_| false) => {}
         }
@@ -32,10 +41,12 @@ impl OwnedNode {
     /// Checks that the session is not lost.
     ///
     /// # Errors
-    /// Returns [`Error::Lost`] if it is lost, ended or read-only.
+    /// Returns [`Error::Lost`] if it is lost, ended or read-only, or may have expired by the clock.
     pub(crate) fn check_session(&self) -> Result<(), Error> {
-        let state = self.session.client.status().state;
-        match matches!(state, State::Lost | State::ReadOnly) || state.is_terminal() {
+        let client = &self.session.client;
+        let state = client.status().state;
+        let is_over = matches!(state, State::Lost | State::ReadOnly) || state.is_terminal();
+        match is_over || client.time_until_expiry().is_zero() {
             true => Err(Error::Lost { path: self.path.clone() }),
             false => Ok(()),
         }

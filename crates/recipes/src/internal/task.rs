@@ -3,10 +3,11 @@
 use std::future::Future;
 use std::time::Duration;
 
-use rookeeper_client::Client;
+use rookeeper_client::{Client, Transient};
 use tokio::sync::oneshot;
 
 use crate::error::Error;
+use crate::internal::failures::Failures;
 use crate::sessions::{SessionHandle, Sessions};
 
 /// Backoff after the first failure, and after transient ones.
@@ -45,27 +46,32 @@ impl Task {
     }
 
     /// Spawns `work`, and restarts it in each new session and after each failure, until the client
-    /// is closed.
+    /// is closed. Errors go to `failures`.
     pub(crate) fn with_each_session<F: Future<Output = Result<(), Error>> + Send>(
         sessions: &Sessions,
+        failures: &Failures,
         mut work: impl FnMut(SessionHandle) -> F + Send + 'static,
     ) -> Task {
         let all = sessions.clone();
+        let failures = failures.clone();
         Task::spawn(sessions, async move {
             let mut backoff = BACKOFF_MIN;
             loop {
                 let session = all.current();
                 let start = session.client.runtime().now();
-                let error = match work(session.clone()).await {
-                    Err(error) if error.is_final() => return,
-                    Err(error) if !error.has_expired() => error,
-                    Ok(()) | Err(_) => continue,
-                };
+                failures.clear();
+                let Err(error) = work(session.clone()).await else { continue };
+
+                failures.report(&error);
+                if error.is_final() {
+                    return;
+                }
+
                 let has_lasted = session.client.runtime().now() - start > BACKOFF_MAX;
                 if has_lasted || error.is_transient() {
                     backoff = BACKOFF_MIN;
                 }
-                session.sleep(backoff).await;
+                session.sleep_in_session(backoff).await;
                 backoff = (backoff * 2).min(BACKOFF_MAX);
             }
         })

@@ -73,6 +73,9 @@ async fn wait_for(session: SessionHandle, path: String, should_exist: bool) -> R
     loop {
         let lookup = session.with_retry(|| session.client.exists_and_watch(&path)).await;
         let (stat, mut change) = lookup.at(&path)?;
+        if stat.is_none() {
+            session.confirm_absence(&path).await?;
+        }
         if stat.is_some() == should_exist {
             return Ok(());
         }
@@ -116,7 +119,11 @@ impl DoubleBarrier {
     /// # Errors
     /// Returns an error if the name is in use, or no server is reachable within the retry period.
     pub async fn enter(&self, name: &str) -> Result<BarrierGuard, Error> {
-        let (session, ready) = (self.sessions.current(), self.ready());
+        self.sessions.run_across_sessions(|session| Box::pin(self.enter_in(session, name))).await
+    }
+
+    async fn enter_in(&self, session: SessionHandle, name: &str) -> Result<BarrierGuard, Error> {
+        let ready = self.ready();
         let path = join(&self.dir, name);
         // The watch is set first, and its event is enough: kazoo deletes `ready` as soon as one
         // participant starts to leave.

@@ -5,11 +5,7 @@
 
 use std::future::Future;
 
-use rookeeper_client::{State, Zxid};
-use tokio::sync::watch;
-
 use crate::error::Error;
-use crate::internal::task::Task;
 use crate::layout::Layout;
 use crate::locks::mutex::LockGuard;
 use crate::locks::waiter::{WaiterNode, in_order};
@@ -17,13 +13,13 @@ use crate::sessions::{SessionHandle, Sessions, join};
 
 /// One candidate's view of an election.
 #[derive(Clone, Debug)]
-struct Election {
+pub(super) struct Election {
     sessions: Sessions,
-    dir: String,
+    pub(super) dir: String,
     /// The text before the sequence number in each candidate's znode name.
     marker: &'static str,
     id: String,
-    priority: u32,
+    pub(super) priority: u32,
 }
 
 /// A participant in an election.
@@ -38,13 +34,13 @@ pub struct Candidate {
 }
 
 impl Election {
-    fn new(sessions: &Sessions, path: &str, id: &str, marker: &'static str) -> Election {
+    pub(super) fn new(sessions: &Sessions, path: &str, id: &str, marker: &'static str) -> Election {
         let (sessions, dir, id) = (sessions.clone(), path.to_owned(), id.to_owned());
         Election { sessions, dir, marker, id, priority: 0 }
     }
 
     /// Waits for leadership.
-    async fn acquire(&self) -> Result<LockGuard, Error> {
+    pub(super) async fn acquire(&self) -> Result<LockGuard, Error> {
         // Curator sorts by the text after the last marker, so it ignores the priority prefix.
         let marker = match self.priority {
             0 => self.marker.to_owned(),
@@ -62,7 +58,7 @@ impl Election {
             let node = WaiterNode::create(&session, &self.dir, marker, id.as_bytes()).await?;
             match node.wait_until_first(&[self.marker]).await {
                 Err(Error::Lost { .. }) => {}
-                Ok(()) if self.is_outranked(&session).await? => node.delete().await?,
+                Ok(()) if self.is_outranked(&session).await? => drop(node.delete().await?),
                 waited => return waited.map(|()| LockGuard::new(node)),
             }
         }
@@ -74,7 +70,7 @@ impl Election {
         Ok(names.iter().any(|name| priority(name, self.marker) > self.priority))
     }
 
-    async fn candidates(&self) -> Result<Vec<Candidate>, Error> {
+    pub(super) async fn candidates(&self) -> Result<Vec<Candidate>, Error> {
         let session = self.sessions.current();
         let mut candidates = Vec::new();
         for waiter in in_order(&session.children(&self.dir).await?, &[self.marker]) {
@@ -153,7 +149,7 @@ impl LeaderSelector {
         let leadership = self.acquire().await?;
         let done = leadership.run(work(leadership.clone())).await?;
         // The work has succeeded, and leadership is released at the latest with the session.
-        let _ = leadership.release().await;
+        let _ = leadership.give_up().await;
         Ok(done)
     }
 
@@ -173,134 +169,6 @@ impl LeaderSelector {
     /// Returns an error if the candidates cannot be read.
     pub async fn candidates(&self) -> Result<Vec<Candidate>, Error> {
         self.0.candidates().await
-    }
-}
-
-/// A candidate's role in an election.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
-    /// This candidate is not the leader.
-    Following,
-    /// This candidate is the leader. The fencing token is greater than that of all earlier leaders.
-    Leading(Zxid),
-    /// This candidate was the leader, but is disconnected. Another may take over soon, so
-    /// leader-only work must pause.
-    Suspended(Zxid),
-}
-
-impl Role {
-    /// Returns `true` if this candidate is the leader and is connected.
-    #[must_use]
-    pub fn is_leader(self) -> bool {
-        matches!(self, Role::Leading(_))
-    }
-}
-
-/// A leader election that runs in the background and reports this candidate's role.
-///
-/// Compatible with Curator's `LeaderLatch`.
-///
-/// # Examples
-/// ```
-#[doc = include_str!("../../examples/recipes/leader_latch.rs")]
-/// ```
-///
-/// # Guarantees
-/// The guarantees are those of [`LeaderSelector`], except that the caller must stop its own work.
-///
-/// # Losing leadership
-/// Pause leader-only work on [`Role::Suspended`], and stop it on [`Role::Following`]. The latch
-/// rejoins the election automatically.
-#[derive(Debug)]
-pub struct LeaderLatch {
-    election: Election,
-    role: watch::Receiver<Role>,
-    _task: Task,
-}
-
-impl LeaderLatch {
-    /// Joins the election at `path` as `id`, until the latch is dropped.
-    #[must_use]
-    pub fn new(sessions: &Sessions, path: &str, id: &str) -> LeaderLatch {
-        LeaderLatch::with_priority(sessions, path, id, 0)
-    }
-
-    /// Joins the election at `path` as `id`, with a [priority](LeaderSelector::priority).
-    #[must_use]
-    pub fn with_priority(sessions: &Sessions, path: &str, id: &str, priority: u32) -> LeaderLatch {
-        let leadership = Election { priority, ..Election::new(sessions, path, id, "latch-") };
-        let (role, receiver) = watch::channel(Role::Following);
-        let candidate = leadership.clone();
-        let task =
-            Task::with_each_session(sessions, move |_| hold(candidate.clone(), role.clone()));
-        LeaderLatch { election: leadership, role: receiver, _task: task }
-    }
-
-    /// Returns the current role.
-    #[must_use]
-    pub fn role(&self) -> Role {
-        *self.role.borrow()
-    }
-
-    /// Waits for the role to change and returns it. Returns `None` once the client is closed.
-    pub async fn changed(&mut self) -> Option<Role> {
-        self.role.changed().await.ok()?;
-        Some(*self.role.borrow_and_update())
-    }
-
-    /// Waits until this candidate is the leader. Returns `false` if the client is closed first.
-    pub async fn wait_until_leading(&mut self) -> bool {
-        self.role.wait_for(|role| role.is_leader()).await.is_ok()
-    }
-
-    /// Returns all candidates, the leader first.
-    ///
-    /// # Errors
-    /// Returns an error if the candidates cannot be read.
-    pub async fn candidates(&self) -> Result<Vec<Candidate>, Error> {
-        self.election.candidates().await
-    }
-}
-
-/// Acquires leadership and publishes the role until leadership is lost.
-async fn hold(leadership: Election, role: watch::Sender<Role>) -> Result<(), Error> {
-    let held = leadership.acquire().await?;
-    let _resign = ResignOnDrop(&role);
-    let mut status = held.node().owned.session.client.status_watch();
-    let follow = async {
-        loop {
-            let is_connected = status.current().state == State::Connected;
-            let fence = held.fencing_token();
-            role.send_replace(if is_connected {
-                Role::Leading(fence)
-            } else {
-                Role::Suspended(fence)
-            });
-            let changed = status.wait_for(|now| (now.state == State::Connected) != is_connected);
-            // The status of an ended session never changes again.
-            if changed.await.state.is_terminal() {
-                return;
-            }
-        }
-    };
-    wait_until_lost(&held, follow).await;
-    Ok(())
-}
-
-async fn wait_until_lost(held: &LockGuard, follow: impl Future<Output = ()>) {
-    tokio::select! {
-        biased;
-        () = held.lost() => {}
-        () = follow => {}
-    }
-}
-
-/// Sets the role to `Following` when dropped.
-struct ResignOnDrop<'r>(&'r watch::Sender<Role>);
-
-impl Drop for ResignOnDrop<'_> {
-    fn drop(&mut self) {
-        self.0.send_replace(Role::Following);
     }
 }
 

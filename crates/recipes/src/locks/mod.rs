@@ -2,9 +2,11 @@
 
 mod waiter;
 
+pub(crate) mod multi;
 pub(crate) mod mutex;
 pub(crate) mod read_write;
 pub(crate) mod semaphore;
 
 pub(crate) mod barrier;
 pub(crate) mod election;
+pub(crate) mod latch;

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::select_all;
+use futures_util::FutureExt;
 use rookeeper_client::{State, Status, Zxid};
 
 use crate::error::{At, Error};
@@ -37,8 +37,8 @@ const REVOKE: &[u8] = b"__REVOKE__";
 #[derive(Clone, Debug)]
 pub struct Mutex {
     sessions: Sessions,
-    dir: String,
-    marker: &'static str,
+    pub(super) dir: String,
+    pub(super) marker: &'static str,
 }
 
 impl Mutex {
@@ -178,7 +178,8 @@ impl LockGuard {
     /// Returns a token that is greater than that of every earlier holder.
     ///
     /// A protected resource can remember the greatest token that it has seen and reject smaller
-    /// ones. A holder that has lost the lock without noticing then does no harm.
+    /// ones. A holder that has lost the lock without noticing then does no harm. Tokens restart if
+    /// the servers lose their data, and the resource must then forget its token.
     #[must_use]
     pub fn fencing_token(&self) -> Zxid {
         self.0.fencing_token
@@ -200,7 +201,8 @@ impl LockGuard {
     /// Runs `work` while the lock is held.
     ///
     /// `work` is not polled while the session is disconnected. It resumes after a reconnect, and is
-    /// dropped as soon as another client may hold the lock.
+    /// dropped as soon as another client may hold the lock. The clock decides that before each poll
+    /// and at the end, so blocking work and a paused process are noticed too.
     ///
     /// # Errors
     /// Returns [`Error::Lost`] if the lock was lost before `work` finished.
@@ -213,7 +215,10 @@ impl LockGuard {
                 biased;
                 () = &mut lost => break,
                 _ = status.wait_for(|status| !is_connected(status)) => {}
-                done = &mut work => return Ok(done),
+                done = &mut work => match lost.as_mut().now_or_never() {
+                    Some(()) => break,
+                    None => return Ok(done),
+                },
             }
             tokio::select! {
                 biased;
@@ -227,57 +232,27 @@ impl LockGuard {
     /// Releases the lock and waits for confirmation. If clones exist, they keep holding it.
     ///
     /// # Errors
-    /// Returns an error if the release cannot be confirmed. It is retried in the background, and
-    /// happens at the latest when the session ends.
+    /// Returns [`Error::Lost`] if another client may have held the lock already. Returns another
+    /// error if the release cannot be confirmed. It is retried in the background, and happens at
+    /// the latest when the session ends.
     pub async fn release(self) -> Result<(), Error> {
+        let owned = &self.0.owned;
+        let lost = Error::Lost { path: owned.path.clone() };
+
+        // Closing the session was a release too.
+        if owned.session.client.status().state == State::Closed {
+            return Ok(());
+        }
+        owned.check_session()?;
+
+        if self.give_up().await? { Ok(()) } else { Err(lost) }
+    }
+
+    /// Releases a lock whose loss no longer matters. Returns false if it was lost.
+    pub(crate) async fn give_up(self) -> Result<bool, Error> {
         match Arc::into_inner(self.0) {
             Some(node) => node.delete().await,
-            None => Ok(()),
+            None => Ok(true),
         }
     }
-}
-
-/// Acquires all of the locks, or none.
-///
-/// Locks are acquired, and guards returned, in path order, which prevents deadlock. Users of
-/// Curator's `InterProcessMultiLock` must list the locks in that order too.
-///
-/// # Examples
-/// ```
-#[doc = include_str!("../../examples/recipes/acquire_all.rs")]
-/// ```
-///
-/// # Errors
-/// Returns the error of the first lock that cannot be acquired, and releases the earlier ones.
-pub async fn acquire_all(locks: &[Mutex]) -> Result<Vec<LockGuard>, Error> {
-    let mut locks: Vec<&Mutex> = locks.iter().collect();
-    locks.sort_by(|one, other| one.dir.cmp(&other.dir));
-    loop {
-        if let Some(held) = acquire_in_order(&locks).await? {
-            return Ok(held);
-        }
-    }
-}
-
-/// Acquires the locks in order. Returns `None` if an acquired lock is lost meanwhile.
-async fn acquire_in_order(locks: &[&Mutex]) -> Result<Option<Vec<LockGuard>>, Error> {
-    let mut held: Vec<LockGuard> = Vec::new();
-    let mut last: Option<&Mutex> = None;
-    for lock in locks {
-        let is_same = last.is_some_and(|last| (&last.dir, last.marker) == (&lock.dir, lock.marker));
-        // A lock that is listed twice shares one guard.
-        let again = held.last().filter(|_| is_same).cloned();
-        let next = match again {
-            Some(again) => again,
-            None if held.is_empty() => lock.acquire().await?,
-            None => tokio::select! {
-                biased;
-                _ = select_all(held.iter().map(|held| Box::pin(held.lost()))) => return Ok(None),
-                next = lock.acquire() => next?,
-            },
-        };
-        held.push(next);
-        last = Some(lock);
-    }
-    Ok(Some(held))
 }

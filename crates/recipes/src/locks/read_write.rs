@@ -121,8 +121,7 @@ impl WriteGuard {
     /// Releases the lock and waits for confirmation.
     ///
     /// # Errors
-    /// Returns an error if the release cannot be confirmed. It is retried in the background, and
-    /// happens at the latest when the session ends.
+    /// See [`LockGuard::release`].
     pub async fn release(self) -> Result<(), Error> {
         self.held.release().await
     }

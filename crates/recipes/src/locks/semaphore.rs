@@ -73,7 +73,7 @@ impl Semaphore {
                 Err(Error::Lost { .. }) => {}
                 waited => {
                     waited?;
-                    turn.release().await?;
+                    turn.give_up().await?;
                     // If the mutex ended with the session, so did the lease.
                     if lease.owned.check_session().is_ok() {
                         return Ok(LockGuard::new(lease));
@@ -98,9 +98,9 @@ impl Semaphore {
         let is_free = session.children(&self.leases).await?.len() <= self.leases_max;
         if !is_free {
             lease.delete().await?;
-            return turn.release().await.map(|()| None);
+            return turn.give_up().await.map(|_| None);
         }
-        turn.release().await?;
+        turn.give_up().await?;
         Ok(lease.owned.check_session().is_ok().then(|| LockGuard::new(lease)))
     }
 

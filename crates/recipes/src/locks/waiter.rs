@@ -177,25 +177,28 @@ impl WaiterNode {
         Ok(())
     }
 
-    /// Deletes the znode and waits for the result.
+    /// Deletes the znode and waits for the result. Returns false if it was gone already.
     ///
     /// # Errors
     /// Returns an error if the deletion cannot be confirmed. It is then retried in the background.
-    pub(crate) async fn delete(mut self) -> Result<(), Error> {
-        let deleted = self
-            .owned
-            .session
-            .with_retry(|| self.owned.session.client.delete(&self.owned.path))
-            .await;
-        match deleted {
-            // An ephemeral znode ends with its session.
-            Ok(())
-            | Err(DeleteError::NoNode | DeleteError::Failed(RequestError::SessionOver(_))) => {
-                self.is_deleted = true;
-                Ok(())
+    pub(crate) async fn delete(mut self) -> Result<bool, Error> {
+        let OwnedNode { session, path } = &self.owned;
+        let mut attempts = 0;
+        let attempt = || {
+            attempts += 1;
+            session.client.delete(path)
+        };
+
+        let was_present = match session.with_retry(attempt).await {
+            Ok(()) => true,
+            // An ephemeral znode ends with its session. An unanswered attempt may have deleted it.
+            Err(DeleteError::NoNode | DeleteError::Failed(RequestError::SessionOver(_))) => {
+                attempts > 1
             }
-            Err(error) => Err(error).at(&self.owned.path),
-        }
+            Err(error) => return Err(error).at(path),
+        };
+        self.is_deleted = true;
+        Ok(was_present)
     }
 }
 

@@ -8,6 +8,7 @@ use rookeeper_client::{CreateError, Event, EventKind, ReadError, SetError};
 use tokio::sync::watch;
 
 use crate::error::{At, Error};
+use crate::internal::failures::Failures;
 use crate::internal::named_ephemeral::NamedEphemeral;
 use crate::internal::task::Task;
 use crate::sessions::{SessionHandle, Sessions};
@@ -34,16 +35,17 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The znode is absent until a new session is established. It is recreated with the latest known
 /// data, including changes by other clients.
 #[derive(Debug)]
+#[must_use = "dropping the value deletes the znode"]
 pub struct PersistentNode {
     path: String,
     data: Arc<watch::Sender<Vec<u8>>>,
     exists: watch::Receiver<bool>,
+    pub(crate) failures: Failures,
     _task: Task,
 }
 
 impl PersistentNode {
     /// Starts maintaining a znode at `path` in the background.
-    #[must_use]
     pub fn new(sessions: &Sessions, path: &str, data: &[u8]) -> PersistentNode {
         PersistentNode::spawn(sessions, path, data, None)
     }
@@ -75,7 +77,8 @@ impl PersistentNode {
         let (exists_tx, exists) = watch::channel(first.is_some());
         let (node_path, was_created) =
             (path.to_owned(), Arc::new(AtomicBool::new(first.is_some())));
-        let task = Task::with_each_session(sessions, move |session| {
+        let failures = Failures::default();
+        let task = Task::with_each_session(sessions, &failures, move |session| {
             let node = first.take().filter(|node| node.belongs_to(&session));
             let node = node.map(|node| (node, initial.clone()));
             let (path, exists_tx, was_created) =
@@ -84,7 +87,7 @@ impl PersistentNode {
                 NodeTask { session, path, exists_tx, was_created, current: current.clone() };
             node_task.run(node, desired.clone())
         });
-        PersistentNode { path: path.to_owned(), data, exists, _task: task }
+        PersistentNode { path: path.to_owned(), data, exists, failures, _task: task }
     }
 
     /// Returns the path of the znode.
@@ -111,8 +114,28 @@ impl PersistentNode {
 
     /// Waits until the znode exists, with its initial or later data. Returns `false` if the client
     /// is closed first.
+    #[deprecated(note = "waits forever without a permission; use `created`")]
     pub async fn wait_until_created(&self) -> bool {
-        self.exists.clone().wait_for(|exists| *exists).await.is_ok()
+        self.wait_for_znode().await.is_some()
+    }
+
+    /// Waits until the znode exists, with its initial or later data.
+    ///
+    /// # Errors
+    /// Returns the error of [`failed`](Self::failed) if that comes first.
+    pub async fn created(&self) -> Result<(), Error> {
+        self.failures.wait_unless(&self.path, self.wait_for_znode()).await
+    }
+
+    /// Returns `None` if the background task ends first.
+    pub(crate) async fn wait_for_znode(&self) -> Option<()> {
+        self.exists.clone().wait_for(|exists| *exists).await.ok().map(drop)
+    }
+
+    /// Waits for an error that retrying alone does not cure, such as a missing permission. The
+    /// background task keeps trying unless the client is closed.
+    pub async fn failed(&self) -> Error {
+        self.failures.wait().await
     }
 }
 
@@ -180,7 +203,7 @@ impl NodeTask {
                     Ok(exists) if exists => {}
                     Ok(_) => break,
                     // Keep the znode, or other clients would see it disappear and return.
-                    Err(error) if error.is_transient() => self.back_off(&own).await,
+                    Err(error) if error.is_transient_in_session() => self.back_off(&own).await,
                     Err(error) => return Err(error),
                 }
             }

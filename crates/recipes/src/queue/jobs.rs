@@ -145,7 +145,7 @@ impl Jobs {
     /// Marks a claimed job as running. Returns `None` if the item is malformed or was lost.
     async fn begin(&self, taken: QueueItem) -> Result<Option<Job>, Error> {
         let [id, work] = taken.items() else {
-            self.queue.dead_letter(taken).await?;
+            self.queue.dead_letter(taken, "it is not a job").await?;
             return Ok(None);
         };
         let (id, work) = (String::from_utf8_lossy(id).into_owned(), work.clone());
@@ -195,7 +195,6 @@ impl Jobs {
     }
 
     /// Returns a cache of all job statuses. Decode its changes with [`Jobs::decode_change`].
-    #[must_use]
     pub fn follow(&self) -> Cache {
         Cache::children(&self.sessions, &self.reports)
     }

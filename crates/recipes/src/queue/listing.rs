@@ -23,8 +23,9 @@ const GONE_MIN: usize = 8;
 pub(super) struct Listing {
     /// Rank and name of each item, in the order of taking.
     items: VecDeque<(i64, String)>,
-    /// The transaction that created the queue's znode.
-    czxid: Zxid,
+    /// The transaction that created the queue's znode, and its time. Zxids repeat after the servers
+    /// have lost their data.
+    creation: (Zxid, i64),
     /// The result of [`creation_counter`] at the time of listing.
     creations: i32,
     /// The number of children at that time, minus the items that were removed since.
@@ -38,7 +39,7 @@ impl Listing {
         }
         Listing {
             items: items.iter().map(|(rank, name)| (*rank, (*name).to_owned())).collect(),
-            czxid: dir.czxid,
+            creation: (dir.czxid, dir.ctime),
             creations: creation_counter(dir),
             children: dir.num_children,
         }
@@ -53,7 +54,7 @@ impl Listing {
         let created = i64::from(creation_counter(dir).wrapping_sub(self.creations) / 2);
         let gone = i64::from(self.children) + created - i64::from(dir.num_children);
         let gone_max = GONE_MIN + self.items.len() / NAMES_PER_READ;
-        dir.czxid == self.czxid
+        (dir.czxid, dir.ctime) == self.creation
             && (O::IS_FIFO || created == 0)
             && usize::try_from(gone).is_ok_and(|gone| gone <= gone_max)
     }

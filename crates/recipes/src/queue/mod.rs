@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use rookeeper_client::{
     Children, Create, CreateError, ErrorCode, MultiError, Node, OpResult, ReadError, RequestError,
-    Set,
+    Set, Zxid,
 };
 
 use crate::error::{At, Error};
@@ -32,6 +32,9 @@ use order::{in_order, unix_time_ms};
 
 /// A thousand years, used when a delay overflows the clock.
 const DELAY_MAX: Duration = Duration::from_secs(1000 * 365 * 24 * 60 * 60);
+
+/// How often a claim is sent before the consumer concludes that it causes the connection loss.
+const CLAIM_ATTEMPTS_MAX: u32 = 10;
 
 /// A distributed queue with many producers and consumers. Each item goes to one consumer at a time.
 ///
@@ -91,7 +94,7 @@ impl<O: Order> Queue<O> {
         Queue {
             sessions: sessions.clone(),
             dir: path.to_owned(),
-            claims: format!("{path}-claims"),
+            claims: O::claims_path(path),
             dead_letters: format!("{path}-aside"),
             items_max: i32::MAX,
             attempts_max: i32::MAX,
@@ -177,6 +180,9 @@ impl<O: Order> Queue<O> {
     pub async fn count(&self) -> Result<usize, Error> {
         let session = self.sessions.current();
         let stat = session.with_retry(|| session.client.exists(&self.dir)).await.at(&self.dir)?;
+        if stat.is_none() {
+            session.confirm_absence(&self.dir).await?;
+        }
         Ok(stat.map_or(0, |stat| usize::try_from(stat.num_children).unwrap_or(0)))
     }
 
@@ -313,42 +319,47 @@ impl<O: Order> Queue<O> {
             true => envelope::decode(&node.data),
             false => Some(vec![node.data.clone()]),
         };
-        let is_wanted = items.is_some() && version < self.attempts_max;
+        let defect = match &items {
+            None => Some("it is malformed"),
+            Some(_) if version >= self.attempts_max => Some("all its deliveries have failed"),
+            Some(_) => None,
+        };
+
         // Create the guard first, so that cancellation releases the claim.
         let owned = (claim.clone(), claim_id.clone());
         let items = items.unwrap_or_default();
         let mut taken = QueueItem::new(session, (path.clone(), version + 1), owned, items);
-        let create = Create::new(&claim, claim_id.as_bytes()).ephemeral().acl(&session.acl);
+
         let set = Set::new(&path, &node.data).version(version);
-        let fence = match session.client.multi().create(create).set(set).await {
-            Ok(done) => done.iter().find_map(|done| match done {
-                OpResult::Set(stat) => Some(stat.mzxid),
-                _ => None,
-            }),
-            Err(MultiError::Failed(RequestError::ConnectionLost)) => {
-                let node = session.sync_and_get(&claim).await?;
-                node.filter(|node| node.data == claim_id.as_bytes()).map(|node| node.stat.czxid)
-            }
-            Err(MultiError::Part { code, .. }) if is_conflict(code) => None,
-            Err(error) => return Err(error).at(&claim),
+        let Some(fence) = send_claim(session, &claim, &claim_id, set).await? else {
+            return Ok(None);
         };
-        let Some(fence) = fence else { return Ok(None) };
         taken.fencing_token = fence;
-        if !is_wanted {
-            self.dead_letter(taken).await?;
+
+        if let Some(defect) = defect {
+            self.dead_letter(taken, defect).await?;
             return Ok(None);
         }
         Ok(Some(taken))
     }
 
     /// Moves an item to the dead-letter queue.
-    pub(crate) async fn dead_letter(&self, taken: QueueItem) -> Result<(), Error> {
+    pub(crate) async fn dead_letter(&self, taken: QueueItem, reason: &str) -> Result<(), Error> {
+        let item = taken.path().to_owned();
         let session = taken.session();
         session.create_if_absent(&self.dead_letters, session.name.as_bytes()).await?;
         match move_to_tail(taken, &self.dead_letters, &[]).await {
             // Another consumer has the item now.
             Err(Error::Lost { .. }) => Ok(()),
-            put => put,
+            Err(error) => Err(error),
+            Ok(()) => {
+                tracing::warn!(
+                    item,
+                    to = self.dead_letters,
+                    "queue item set aside, because {reason}"
+                );
+                Ok(())
+            }
         }
     }
 
@@ -374,6 +385,41 @@ impl<O: Order> Queue<O> {
             }
         }
     }
+}
+
+/// Creates the znode `claim` and applies `set`. Returns the zxid, or `None` if the item is not to be
+/// had.
+async fn send_claim(
+    session: &SessionHandle,
+    claim: &str,
+    claim_id: &str,
+    set: Set<'_>,
+) -> Result<Option<Zxid>, Error> {
+    let create = Create::new(claim, claim_id.as_bytes()).ephemeral().acl(&session.acl);
+    for _ in 0..CLAIM_ATTEMPTS_MAX {
+        match session.client.multi().create(create).set(set).await {
+            Ok(results) => {
+                return Ok(results.iter().find_map(|result| match result {
+                    OpResult::Set(stat) => Some(stat.mzxid),
+                    _ => None,
+                }));
+            }
+            Err(MultiError::Failed(RequestError::ConnectionLost)) => {}
+            Err(MultiError::Part { code, .. }) if is_conflict(code) => return Ok(None),
+            Err(error) => return Err(error).at(claim),
+        }
+
+        // A claim that was not applied is sent again: no watch would fire for the ready item.
+        if let Some(node) = session.sync_and_get(claim).await? {
+            return Ok((node.data == claim_id.as_bytes()).then_some(node.stat.czxid));
+        }
+    }
+
+    tracing::warn!(
+        claim,
+        "each claim loses the connection; skipping the item, which may be too large"
+    );
+    Ok(None)
 }
 
 /// Moves an item to the back of the queue at `dir`.

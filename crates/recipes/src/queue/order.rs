@@ -21,6 +21,11 @@ pub(super) mod sealed {
         fn due_ms(_rank: i64) -> i64 {
             i64::MIN
         }
+
+        /// Returns the default parent of the claims of the queue at `dir`.
+        fn claims_path(dir: &str) -> String {
+            format!("{dir}-claims")
+        }
     }
 }
 
@@ -48,8 +53,8 @@ pub struct Delayed;
 #[derive(Clone, Copy, Debug)]
 pub struct Plain;
 
-/// Lowest priority value first, with raw item data. Compatible with kazoo's `Queue` and
-/// `LockingQueue`.
+/// Lowest priority value first, with raw item data. Compatible with kazoo's `Queue`, and at the
+/// path `PATH/entries` with its `LockingQueue` at `PATH`, whose claims it then shares.
 #[derive(Clone, Copy, Debug)]
 pub struct Kazoo;
 
@@ -132,6 +137,13 @@ impl Sealed for Kazoo {
     fn rank(name: &str) -> Option<(i64, i32)> {
         let (priority, number) = name.strip_prefix("entry-")?.split_once('-')?;
         Some((priority.parse().ok()?, number.parse().ok()?))
+    }
+
+    fn claims_path(dir: &str) -> String {
+        match dir.strip_suffix("/entries") {
+            Some(locking_queue) => format!("{locking_queue}/taken"),
+            None => Fifo::claims_path(dir),
+        }
     }
 }
 

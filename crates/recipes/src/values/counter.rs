@@ -29,6 +29,10 @@ impl Encoding {
                 let bytes = data.first_chunk().ok_or_else(corrupted)?;
                 Ok(i32::from_be_bytes(*bytes).into())
             }
+            // Any eight bytes are a number, but a real counter has hardly ever only digits.
+            Encoding::Long if Encoding::Text.read(path, data).is_ok() => {
+                Err(Error::foreign(path, "the value is decimal text, as kazoo's Counter writes it"))
+            }
             Encoding::Long => Ok(i64::from_be_bytes(*data.first_chunk().ok_or_else(corrupted)?)),
             Encoding::Text => {
                 str::from_utf8(data).ok().and_then(|text| text.parse().ok()).ok_or_else(corrupted)
@@ -237,6 +241,8 @@ mod tests {
             assert_eq!(encoding.read("/a", b""), Ok(0));
         }
         assert!(Encoding::Long.read("/a", &[1, 2]).is_err());
+        assert!(Encoding::Long.read("/a", b"12345678").is_err());
+        assert!(Encoding::Long.read("/a", b"-123456789").is_err());
         assert!(Encoding::Text.read("/a", b"x").is_err());
         assert!(Encoding::Int.write("/a", 1 << 40).is_err());
         // Like Java, ignore trailing bytes.

@@ -60,7 +60,6 @@ impl SharedValue {
     }
 
     /// Returns a cache that tracks the value.
-    #[must_use]
     pub fn follow(&self) -> Cache {
         Cache::node(&self.sessions, &self.path)
     }

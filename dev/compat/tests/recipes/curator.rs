@@ -7,8 +7,8 @@ use anyhow::Result;
 use compat::ForeignClient;
 use rookeeper_recipes::{
     Barrier, ById, ByPriority, Cache, Counter, Delayed, DoubleBarrier, IdAllocator, LeaderLatch,
-    LeaderSelector, Member, Mutex, PersistentNode, Plain, Queue, ReadWriteLock, Semaphore,
-    ServiceInstance, Services, Sessions, SharedValue, TtlNode, acquire_all,
+    LeaderSelector, Member, MultiLock, Mutex, PersistentNode, Plain, Queue, ReadWriteLock,
+    Semaphore, ServiceInstance, Services, Sessions, SharedValue, TtlNode,
 };
 
 use crate::sharing::{check_mutual_exclusion, check_read_write_lock, check_two_leases, count};
@@ -49,7 +49,7 @@ async fn multi_lock(sessions: &Sessions, java: &mut ForeignClient) -> Result<()>
     java.send(&format!("count-under multi {} /count-multi 20", paths.join("+")))?;
     let locks = paths.map(|path| Mutex::new(sessions, path));
     for _ in 0..20 {
-        let held = acquire_all(&locks).await?;
+        let held = MultiLock::new(&locks).acquire().await?;
         count(&client, "/count-multi").await?;
         drop(held);
     }
@@ -84,7 +84,7 @@ fn elections_are_shared() -> Result<()> {
         java.send("count-under latch /offices/latch /terms 10")?;
         for _ in 0..10 {
             let mut latch = LeaderLatch::new(sessions, "/offices/latch", "rust");
-            within("the latch", latch.wait_until_leading()).await?;
+            within("the latch", latch.leading()).await??;
             count(&client, "/terms").await?;
         }
         java.receive()?;

@@ -1,14 +1,15 @@
 //! Interoperability of the recipes with a program that uses kazoo 2.11.
 
-use anyhow::Result;
-use compat::ForeignClient;
+use anyhow::{Result, ensure};
+use compat::{Endpoint, ForeignClient};
 use rookeeper_recipes::{
     Barrier, Counter, DoubleBarrier, Kazoo, Layout, LeaderSelector, Member, Mutex, Queue,
     ReadWriteLock, Semaphore, Sessions,
 };
 
+use crate::commands::{self, expect_output};
 use crate::sharing::{check_mutual_exclusion, check_read_write_lock, check_two_leases, count};
-use crate::{block_on, eventually, expect, sessions_on, test_bed, within};
+use crate::{block_on, eventually, expect, sessions_on, start, test_bed, within};
 
 /// Runs `test` on a new server, together with a kazoo program.
 fn run(test: impl AsyncFnOnce(&Sessions, &mut ForeignClient) -> Result<()>) -> Result<()> {
@@ -62,7 +63,6 @@ fn queues_are_shared() -> Result<()> {
         expect("taken", &python.call("take queue /queues/plain 2")?, &"['c', 'b']")?;
         // kazoo's `LockingQueue` keeps items in `entries` and claims in `taken`.
         let queue: Queue<Kazoo> = Queue::ordered(sessions, "/queues/locking/entries");
-        let queue = queue.claims("/queues/locking/taken");
         python.call("put locking /queues/locking 100:b 5:a")?;
         let taken = within("an item", queue.take()).await??;
         expect("taken", &taken.items()[0], b"a")?;
@@ -109,6 +109,26 @@ fn counters_are_shared() -> Result<()> {
         }
         Ok(())
     })
+}
+
+#[test]
+fn the_commands_share_queues_and_counters() -> Result<()> {
+    let (_folder, server) = start()?;
+    let mut python = ForeignClient::on_kazoo(&Endpoint::plain(server.addr().to_string()))?;
+    let words = |line: &'static str| line.split(' ').collect::<Vec<_>>();
+
+    python.call("put locking /q 1:held 2:free")?;
+    expect("item", &python.call("hold /q")?, &"held")?;
+    expect_output(&server, &words("queue take /q/entries --kind kazoo"), "free")?;
+    let (output, _) = commands::run(&server, &words("queue take /q --kind kazoo --wait 0"))?;
+    ensure!(output.contains("use /q/entries"), "{output}");
+
+    expect_output(&server, &words("count /n --kazoo 12345677"), "12345677")?;
+    python.call("add text /n 1")?;
+    expect_output(&server, &words("count /n --kazoo"), "12345678")?;
+    let (output, code) = commands::run(&server, &words("count /n 1"))?;
+    ensure!(code == Some(125) && output.contains("pass --kazoo"), "{code:?}: {output}");
+    Ok(())
 }
 
 #[test]

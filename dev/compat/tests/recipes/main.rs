@@ -5,6 +5,7 @@
 mod commands;
 mod curator;
 mod dubbo;
+mod events;
 mod faults;
 mod kazoo;
 mod old_server;

@@ -185,3 +185,30 @@ fn a_slow_reader_gets_all_output_of_a_job() -> Result<()> {
     shell.args(["-c", script]).arg(workspace::binary()).arg(server.addr().to_string());
     expect("the last line", &String::from_utf8(shell.output()?.stdout)?.trim(), &"20000")
 }
+
+#[test]
+fn an_item_that_is_set_aside_is_reported() -> Result<()> {
+    let (_folder, server) = start()?;
+    expect_output(&server, &words("queue put /q x"), "")?;
+    run(&server, &words("queue take /q -- false"))?;
+    let (output, code) = run(&server, &words("queue take /q --attempts 1 --wait 0"))?;
+    ensure!(code == Some(124) && output.contains("to=/q-aside"), "{code:?}: {output}");
+    Ok(())
+}
+
+#[test]
+fn a_failed_reload_is_reported() -> Result<()> {
+    let (_folder, server) = start()?;
+    spawn(&server, &words("config watch app -- false"))?.wait_for_line("with code 1").map(drop)
+}
+
+#[test]
+fn a_direct_command_names_a_missing_chroot() -> Result<()> {
+    let (_folder, server) = start()?;
+    for line in ["get /a", "ls /", "create -p /a/b x"] {
+        let line = format!("{line} --server {}/absent", server.addr());
+        let (output, code) = run(&server, &words(&line))?;
+        ensure!(code == Some(1) && output.contains("chroot /absent"), "{line}: {code:?}: {output}");
+    }
+    Ok(())
+}

@@ -1,13 +1,11 @@
 //! Child processes on Unix.
 
-use std::fs::File;
 use std::io;
 use std::os::unix::process::{CommandExt, ExitStatusExt, parent_id};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
-use rustix::process::{self as system, Pid, WaitOptions};
+use rustix::process::{self as system, Pid};
 
-use crate::process::Process;
 use crate::signal::Signal;
 use crate::terminal::Stream;
 
@@ -22,6 +20,8 @@ pub fn run_guarded(parent: u32, command: &mut Command, warn: fn(io::Error)) -> i
     if let Err(error) = system::set_parent_process_death_signal(Some(system::Signal::KILL)) {
         warn(error.into());
     }
+    super::unix_signals::unblock();
+
     if parent_id() == parent { Err(command.exec()) } else { Ok(Signal::Kill.exit_code()) }
 }
 
@@ -37,24 +37,30 @@ pub fn exit_code(status: ExitStatus) -> u8 {
     code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX)
 }
 
+/// True if a signal has ended the process.
+#[must_use]
+pub fn was_killed(status: ExitStatus) -> bool {
+    status.signal().is_some()
+}
+
 /// How much is left to read from the pipe of a child that has exited. Its descendants may hold the
 /// pipe open.
 pub fn unread_output_bytes(pipe: &impl Stream) -> u64 {
     rustix::io::ioctl_fionread(pipe).unwrap_or(0)
 }
 
-fn to_pid(id: u32) -> Option<Pid> {
+pub(super) fn to_pid(id: u32) -> Option<Pid> {
     Pid::from_raw(id.try_into().ok()?)
 }
 
-fn to_raw(signal: Signal) -> system::Signal {
+pub(super) fn to_raw(signal: Signal) -> system::Signal {
     system::Signal::from_named_raw(signal as i32).expect("POSIX fixes these numbers")
 }
 
 /// The parent's hold on a guarded child. On Linux, the child dies with the thread that started it.
 pub struct Guard {
-    pid: Pid,
-    watcher: Option<Child>,
+    pub(super) pid: Pid,
+    pub(super) watcher: Option<Child>,
 }
 
 impl Guard {
@@ -88,97 +94,4 @@ impl Drop for Guard {
             let _ = watcher.kill().and_then(|()| watcher.wait());
         }
     }
-}
-
-/// The only guarded child of this process, with its descendants.
-pub struct ProcessTree {
-    guard: Guard,
-    /// True if the child has its own process group, through which all its descendants are signaled.
-    /// With a terminal, it stays in this process's group so that job control stops both. On Linux
-    /// this process is then a subreaper, so orphaned descendants can still be found.
-    has_own_group: bool,
-}
-
-impl ProcessTree {
-    /// Starts `command` through `spawn`, which returns the child and its id.
-    ///
-    /// # Errors
-    /// Returns an error if the child cannot be started or guarded.
-    pub fn start<C>(
-        mut command: Command,
-        spawn: impl FnOnce(Command) -> io::Result<(C, u32)>,
-    ) -> io::Result<(C, ProcessTree)> {
-        let has_own_group = File::open("/dev/tty").is_err();
-        if has_own_group {
-            detach(&mut command);
-        } else {
-            #[cfg(linux)]
-            system::set_child_subreaper(Some(system::getpid()))?;
-        }
-        let (child, id) = spawn(command)?;
-        Ok((child, ProcessTree { guard: Guard::new(id)?, has_own_group }))
-    }
-
-    /// True if the terminal sends its Ctrl-C to the child too.
-    #[must_use]
-    pub fn shares_terminal(&self) -> bool {
-        !self.has_own_group
-    }
-
-    /// Sends a signal to all processes.
-    pub fn send(&self, signal: Signal) {
-        // Errors are ignored, because the processes may have exited already.
-        if self.has_own_group {
-            let _ = system::kill_process_group(self.guard.pid, to_raw(signal));
-            return;
-        }
-        for pid in self.descendants() {
-            let _ = system::kill_process(pid, to_raw(signal));
-        }
-    }
-
-    /// Reaps orphaned descendants that have exited, so that they do not remain as zombies.
-    pub fn reap_orphans(&self) {
-        if cfg!(linux) {
-            for pid in self.descendants().into_iter().filter(|pid| *pid != self.guard.pid) {
-                let _ = system::waitpid(Some(pid), WaitOptions::NOHANG);
-            }
-        }
-    }
-
-    /// True if a descendant runs, after the child was waited for.
-    #[must_use]
-    pub fn has_survivors(&self) -> bool {
-        if self.has_own_group {
-            return system::test_kill_process_group(self.guard.pid).is_ok();
-        }
-        self.reap_orphans();
-        !self.descendants().is_empty()
-    }
-
-    fn descendants(&self) -> Vec<Pid> {
-        let Ok(mut all) = list_processes() else { return vec![self.guard.pid] };
-        all.retain(|(_, id)| Some(*id) != self.guard.watcher.as_ref().map(Child::id));
-        let (mut found, mut next) = (vec![std::process::id()], 0);
-        while let Some(parent) = found.get(next).copied() {
-            found.extend(all.iter().filter(|(of, _)| *of == parent).map(|(_, id)| *id));
-            next += 1;
-        }
-        found.into_iter().skip(1).filter_map(to_pid).collect()
-    }
-}
-
-/// The parent's id and the id of each process.
-fn list_processes() -> io::Result<Vec<(u32, u32)>> {
-    if cfg!(linux) {
-        return Ok(Process::ids().filter_map(|id| Some((Process(id).parent()?, id))).collect());
-    }
-    let options = ["-A", "-o", "ppid=", "-o", "pid="];
-    let ps = Command::new("/bin/ps").args(options).stdout(Stdio::piped()).spawn()?;
-    let (own_id, output) = (ps.id(), ps.wait_with_output()?);
-    let parse = |line: &str| {
-        let (parent, id) = line.trim().split_once(' ')?;
-        Some((parent.parse().ok()?, id.trim().parse().ok().filter(|id| *id != own_id)?))
-    };
-    Ok(String::from_utf8_lossy(&output.stdout).lines().filter_map(parse).collect())
 }

@@ -8,6 +8,7 @@ use std::process::{Command, ExitStatus};
 use windows_sys::Win32::Foundation::STATUS_CONTROL_C_EXIT;
 use windows_sys::Win32::System::Threading::CREATE_NEW_PROCESS_GROUP;
 
+use super::JobSignal;
 use crate::signal::Signal;
 use crate::terminal::Stream;
 use crate::windows::{ProcessHandle, ignore_console_events, kill_descendants_on_exit};
@@ -39,6 +40,12 @@ pub fn exit_code(status: ExitStatus) -> u8 {
         Some(STATUS_CONTROL_C_EXIT) => Signal::Interrupt.exit_code(),
         code => code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX),
     }
+}
+
+/// False: Windows does not tell, and the descendants end with the child anyway.
+#[must_use]
+pub fn was_killed(_status: ExitStatus) -> bool {
+    false
 }
 
 /// How much is left to read from the pipe of a child that has exited: all, since no descendant is
@@ -82,10 +89,14 @@ impl ProcessTree {
         Ok((child, ProcessTree(Guard::new(id)?)))
     }
 
-    /// True: the console sends its Ctrl-C to the child too.
-    #[must_use]
-    pub fn shares_terminal(&self) -> bool {
-        true
+    /// Passes on a signal that this process has received. The console has already sent its Ctrl-C
+    /// to the child.
+    pub fn forward(&self, signal: JobSignal) {
+        if let JobSignal::Terminating(signal) = signal
+            && signal != Signal::Interrupt
+        {
+            self.send(signal);
+        }
     }
 
     /// Ends all processes at once.

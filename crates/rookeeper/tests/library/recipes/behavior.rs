@@ -8,9 +8,9 @@ use compat::library::recipes::{block_on, eventually, expect, sessions_on, test_b
 use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, Perms};
 use rookeeper_recipes::{
     Cache, Change, Configuration, Counter, DoubleBarrier, Error, IdAllocator, InstanceChange,
-    JobState, Jobs, LeaderSelector, Member, MemberChange, Monitor, Mutex, Names, OUT_OF_SERVICE,
-    PersistentNode, Queue, ServiceInstance, Services, Sessions, Shards, Strategy, Target, TtlNode,
-    acquire_all,
+    JobState, Jobs, LeaderSelector, Member, MemberChange, Monitor, MultiLock, Mutex, Names,
+    OUT_OF_SERVICE, PersistentNode, Queue, ServiceInstance, Services, Sessions, Shards, Strategy,
+    Target, TtlNode,
 };
 
 /// Runs `test` with two independent sessions on a new server.
@@ -137,7 +137,7 @@ async fn locks(sessions: &Sessions, other: &Sessions) -> Result<()> {
     expect("work", &ended.err(), &Some(Error::Lost { path: held.path().to_owned() }))?;
 
     let both = ["/locks/b", "/locks/c"].map(|path| Mutex::new(sessions, path));
-    let all = acquire_all(&both).await?;
+    let all = MultiLock::new(&both).acquire().await?;
     ensure!(Mutex::new(other, "/locks/c").try_acquire().await?.is_none(), "the lock is not held");
     drop(all);
     within("the lock", Mutex::new(other, "/locks/c").acquire()).await??.release().await?;
@@ -204,7 +204,7 @@ async fn queues(sessions: &Sessions, other: &Sessions) -> Result<()> {
 async fn znodes(sessions: &Sessions) -> Result<()> {
     let client = sessions.client();
     let node = PersistentNode::new(sessions, "/kept/node", b"1");
-    within("the znode", node.wait_until_created()).await?;
+    within("the znode", node.created()).await??;
     let first = client.get("/kept/node").await?.stat.czxid;
     client.delete("/kept/node").await?;
     let again = async {
@@ -230,7 +230,7 @@ async fn znodes(sessions: &Sessions) -> Result<()> {
     let taken = tokio::time::timeout(Duration::from_secs(2), change.next()).await;
     ensure!(taken.is_err(), "the first owner took the path back early: {taken:?}");
     drop(second);
-    within("the name", first.wait_until_created()).await?;
+    within("the name", first.created()).await??;
     eventually("the first owner's data", async || {
         Ok(client.get("/kept/name").await.is_ok_and(|node| node.data == b"first again"))
     })

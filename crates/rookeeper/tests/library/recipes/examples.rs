@@ -32,7 +32,7 @@ macro_rules! define_tests {
 }
 
 define_tests! {
-    acquire_all barrier cache configuration counter double_barrier jobs leader_latch
-    leader_selector member monitor mutex names numbers persistent_node queue read_write_lock
-    semaphore services shared_value shards ttl_node
+    barrier cache configuration counter double_barrier jobs leader_latch
+    leader_selector member monitor multi_lock mutex names numbers persistent_node queue
+    read_write_lock semaphore services shared_value shards ttl_node
 }

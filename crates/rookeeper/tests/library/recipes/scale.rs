@@ -5,9 +5,10 @@ use std::ops::Range;
 use anyhow::{Result, ensure};
 use compat::library::recipes::{block_on, expect, sessions, start, within};
 use compat::{Server, Status};
+use futures_util::FutureExt;
 use futures_util::future::try_join_all;
 use rookeeper_client::Client;
-use rookeeper_recipes::{ByPriority, Cache, Queue, Sessions};
+use rookeeper_recipes::{ByPriority, Cache, Configuration, Queue, Sessions};
 
 fn metric(server: &Server, name: &str) -> Result<usize> {
     Status::mntr(server.addr())?.get(name)
@@ -57,6 +58,34 @@ fn a_cache_reads_about_once_per_change() -> Result<()> {
         expect("updated znodes", &updated, &CHANGES)?;
         let reads = metric(server, "zk_packets_received")? - before - CHANGES;
         ensure!(reads < ZNODES + 2 * CHANGES, "{reads} reads");
+        Ok(())
+    })
+}
+
+#[test]
+fn a_watched_configuration_is_not_read_again_for_each_key() -> Result<()> {
+    const KEYS: usize = 100;
+    run(async |server, mine| {
+        let configuration = Configuration::new(mine, "app", &[]);
+        let keys: Vec<String> = (0..KEYS).map(|number| format!("key{number}")).collect();
+        let all = |value| keys.iter().map(|key| (key.as_str(), Some(value))).collect::<Vec<_>>();
+        configuration.publish("app", &all("old")).await?;
+        let before = metric(server, "zk_packets_received")?;
+
+        let mut states = configuration.follow();
+        states.next().await?;
+        configuration.publish("app", &all("new")).await?;
+        // Each wait is canceled before any reply can arrive.
+        let state = loop {
+            match states.next().now_or_never() {
+                Some(state) => break state?,
+                None => tokio::task::yield_now().await,
+            }
+        };
+
+        expect("value", &state.as_ref().and_then(|state| state.get("key99")), &Some("new"))?;
+        let requests = metric(server, "zk_packets_received")? - before;
+        ensure!(requests < 6 * KEYS, "{requests} requests");
         Ok(())
     })
 }

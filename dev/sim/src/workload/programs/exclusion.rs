@@ -106,7 +106,7 @@ pub(super) async fn election(participant: Participant) {
     }
     while participant.has_time_left() {
         let mut latch = LeaderLatch::new(&participant.sessions, &format!("{path}/b"), &id);
-        if !latch.wait_until_leading().await {
+        if latch.leading().await.is_err() {
             return;
         }
         if let Role::Leading(fence) = latch.role() {

@@ -1,19 +1,18 @@
-//! Automatic session renewal, and the retrying znode operations that all recipes use.
+//! The retrying znode operations that all recipes use, within one session.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::future::IntoFuture;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use rookeeper_client::{
-    Acl, AddressError, BoxFuture, Client, ClientBuilder, ConnectError, Create, CreateError,
-    Created, DeleteError, ErrorCode, Node, Perms, ReadError, RequestError, Retry, SetError, State,
-    Transient,
+    Acl, BoxFuture, Client, Create, CreateError, Created, DeleteError, ErrorCode, Node, ReadError,
+    RequestError, Retry, SetError, Transient,
 };
-
 use tokio::sync::watch;
 
+use super::parent_of;
 use crate::error::{At, Error};
 
 /// How long a request is retried. Long enough to outlast a leader election.
@@ -25,135 +24,6 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 const RETRY: Retry =
     Retry::backoff(Duration::from_millis(20), Duration::from_secs(1)).max_elapsed(RETRY_TIMEOUT);
 
-/// A ZooKeeper session that is replaced automatically when it expires.
-///
-/// Every recipe takes one. Clones share the session.
-///
-/// # Examples
-/// ```no_run
-/// use rookeeper_client::Client;
-/// use rookeeper_recipes::Sessions;
-///
-/// # async fn example() -> Result<(), rookeeper_client::ConnectError> {
-/// let sessions = Sessions::open(Client::connect("a:2181,b:2181,c:2181/app")).await?;
-/// # Ok(()) }
-/// ```
-#[derive(Clone)]
-pub struct Sessions {
-    shared: Arc<Shared>,
-    name: Arc<str>,
-    acl: Arc<[Acl<'static>]>,
-    persistent_parents: bool,
-}
-
-struct Shared {
-    builder: ClientBuilder,
-    client: Mutex<Client>,
-    /// The number of pending background deletions, by path.
-    cleanups: Arc<watch::Sender<BTreeMap<String, usize>>>,
-}
-
-impl fmt::Debug for Sessions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Sessions").field("name", &self.name).finish_non_exhaustive()
-    }
-}
-
-impl Sessions {
-    /// Connects and establishes the first session.
-    ///
-    /// # Errors
-    /// Returns an error if the connect string is invalid, or no server grants a session in time.
-    pub async fn open(builder: ClientBuilder) -> Result<Sessions, ConnectError> {
-        let client = builder.clone().await?;
-        Ok(Sessions::from_client(builder, client))
-    }
-
-    /// Returns immediately and establishes the first session in the background.
-    ///
-    /// # Errors
-    /// Returns an error if the connect string is invalid.
-    pub fn start(builder: ClientBuilder) -> Result<Sessions, AddressError> {
-        let client = builder.clone().start()?;
-        Ok(Sessions::from_client(builder, client))
-    }
-
-    fn from_client(builder: ClientBuilder, client: Client) -> Sessions {
-        Sessions {
-            shared: Arc::new(Shared {
-                builder,
-                client: Mutex::new(client),
-                cleanups: Arc::default(),
-            }),
-            name: platform::host::name().into(),
-            acl: Arc::new([Acl::world(Perms::ALL)]),
-            persistent_parents: false,
-        }
-    }
-
-    /// Sets the name that recipes write to their znodes, for example to identify a lock's holder.
-    /// The default is the host name.
-    #[must_use]
-    pub fn named(mut self, name: &str) -> Sessions {
-        self.name = name.into();
-        self
-    }
-
-    /// Sets the access control list of the znodes that recipes create. The default grants all
-    /// permissions to everyone.
-    #[must_use]
-    pub fn with_acl(mut self, acl: &[Acl<'static>]) -> Sessions {
-        self.acl = acl.into();
-        self
-    }
-
-    /// Creates parents as persistent znodes instead of containers, which are deleted when empty.
-    pub(crate) fn with_persistent_parents(mut self) -> Sessions {
-        self.persistent_parents = true;
-        self
-    }
-
-    /// Returns the client of the current session, starting a new session if the last one expired.
-    #[must_use]
-    pub fn client(&self) -> Client {
-        let mut now = self.shared.client.lock().unwrap_or_else(PoisonError::into_inner);
-        if now.status().state == State::Expired
-            && let Ok(next) = self.shared.builder.clone().start()
-        {
-            *now = next;
-        }
-        now.clone()
-    }
-
-    /// Closes the session for good, which releases its locks and stops all recipes that use it.
-    pub async fn close(&self) {
-        self.client().close().await;
-    }
-
-    pub(crate) fn current(&self) -> SessionHandle {
-        SessionHandle {
-            client: self.client(),
-            acl: self.acl.clone(),
-            name: self.name.clone(),
-            persistent_parents: self.persistent_parents,
-            cleanups: self.shared.cleanups.clone(),
-        }
-    }
-
-    /// Runs `work`, and restarts it in a new session whenever the session expires.
-    pub(crate) async fn run_across_sessions<'a, T>(
-        &self,
-        work: impl Fn(SessionHandle) -> BoxFuture<'a, Result<T, Error>>,
-    ) -> Result<T, Error> {
-        loop {
-            match work(self.current()).await {
-                Err(error) if error.has_expired() => {}
-                outcome => return outcome,
-            }
-        }
-    }
-}
-
 /// One session, with the settings and helpers that recipes need.
 #[derive(Clone, Debug)]
 pub(crate) struct SessionHandle {
@@ -161,8 +31,9 @@ pub(crate) struct SessionHandle {
     pub(crate) acl: Arc<[Acl<'static>]>,
     /// The client's name, stored in znodes that have no other data.
     pub(crate) name: Arc<str>,
-    persistent_parents: bool,
-    cleanups: Arc<watch::Sender<BTreeMap<String, usize>>>,
+    pub(super) persistent_parents: bool,
+    pub(super) cleanups: Arc<watch::Sender<BTreeMap<String, usize>>>,
+    pub(super) chroot_seen_by: Arc<AtomicI64>,
 }
 
 impl SessionHandle {
@@ -188,6 +59,30 @@ impl SessionHandle {
         self.client.runtime().sleep(time).await;
     }
 
+    /// Sleeps, but not beyond the end of the session, since the next one has work to do at once.
+    pub(crate) async fn sleep_in_session(&self, time: Duration) {
+        let mut status = self.client.status_watch();
+        tokio::select! {
+            biased;
+            _ = status.wait_for(|status| status.state.is_terminal()) => {}
+            () = self.sleep(time) => {}
+        }
+    }
+
+    /// Checks that `path` is absent by itself, and not because the whole chroot is.
+    pub(crate) async fn confirm_absence(&self, path: &str) -> Result<(), Error> {
+        let id = self.session_id().unwrap_or(0);
+        if self.chroot_seen_by.load(Ordering::Relaxed) != id {
+            self.check_chroot(path).await?;
+            self.chroot_seen_by.store(id, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+
+    async fn check_chroot(&self, path: &str) -> Result<(), Error> {
+        self.with_retry(|| self.client.check_chroot()).await.at(path)
+    }
+
     pub(crate) fn create<'a>(&'a self, path: &'a str, data: &'a [u8]) -> Create<'a, &'a Client> {
         self.client.create(path, data).acl(&self.acl)
     }
@@ -195,7 +90,7 @@ impl SessionHandle {
     /// Reads a znode. Returns `None` if it does not exist.
     pub(crate) async fn get(&self, path: &str) -> Result<Option<Node>, Error> {
         match self.with_retry(|| self.client.get(path)).await {
-            Err(ReadError::NoNode) => Ok(None),
+            Err(ReadError::NoNode) => self.confirm_absence(path).await.map(|()| None),
             read => read.at(path).map(Some),
         }
     }
@@ -210,7 +105,7 @@ impl SessionHandle {
     /// Lists a znode's children. A missing znode has none.
     pub(crate) async fn children(&self, path: &str) -> Result<Vec<String>, Error> {
         match self.with_retry(|| self.client.children(path)).await {
-            Err(ReadError::NoNode) => Ok(Vec::new()),
+            Err(ReadError::NoNode) => self.confirm_absence(path).await.map(|()| Vec::new()),
             read => Ok(read.at(path)?.names),
         }
     }
@@ -218,7 +113,7 @@ impl SessionHandle {
     /// Deletes a znode if it exists.
     pub(crate) async fn remove(&self, path: &str) -> Result<(), Error> {
         match self.with_retry(|| self.client.delete(path)).await {
-            Err(DeleteError::NoNode) => Ok(()),
+            Err(DeleteError::NoNode) => self.confirm_absence(path).await,
             deleted => deleted.at(path),
         }
     }
@@ -240,7 +135,7 @@ impl SessionHandle {
                     lookup => lookup.map(drop),
                 };
                 // Stop on success or a permanent error.
-                if !deleted.is_err_and(|error| error.is_transient()) {
+                if !deleted.is_err_and(|error| error.is_transient_in_session()) {
                     return;
                 }
                 session.sleep(RETRY_DELAY).await;
@@ -259,10 +154,7 @@ impl SessionHandle {
         loop {
             match self.with_retry(|| self.create(path, data)).await {
                 Ok(_) | Err(CreateError::NodeExists) => return Ok(()),
-                // If the parent is the root, the chroot is missing and cannot be created.
-                Err(CreateError::NoNode) if parent_of(path) != "/" => {
-                    self.ensure(parent_of(path)).await?;
-                }
+                Err(CreateError::NoNode) => self.ensure(parent_of(path)).await?,
                 Err(error) => return Err(error).at(path),
             }
         }
@@ -281,6 +173,10 @@ impl SessionHandle {
     /// Creates `path` and its ancestors if they are missing. They are containers, unless persistent
     /// parents are requested or the server has no containers.
     pub(crate) async fn ensure(&self, path: &str) -> Result<(), Error> {
+        if path == "/" {
+            return self.check_chroot(path).await;
+        }
+
         // Check first: a client may be allowed to use the znode but not to create it.
         if self.with_retry(|| self.client.exists(path)).await.at(path)?.is_some() {
             return Ok(());
@@ -293,6 +189,7 @@ impl SessionHandle {
             match self.create_parent(levels[level]).await {
                 Ok(()) => level += 1,
                 Err(CreateError::NoNode) if level > 0 => level -= 1,
+                Err(CreateError::NoNode) => self.check_chroot(path).await?,
                 Err(error) => return Err(error).at(levels[level]),
             }
         }
@@ -300,9 +197,6 @@ impl SessionHandle {
     }
 
     async fn create_parent(&self, path: &str) -> Result<(), CreateError> {
-        if path == "/" {
-            return Ok(());
-        }
         let unknown = CreateError::from(RequestError::Refused(ErrorCode::Unimplemented));
         let mut made = Err(unknown.clone());
         if !self.persistent_parents {
@@ -326,9 +220,7 @@ impl SessionHandle {
         loop {
             match create.await {
                 // Loop, because the server may delete an empty container in between.
-                Err(CreateError::NoNode) if dir != "/" => {
-                    self.ensure(dir).await.map_err(Error::failure)?;
-                }
+                Err(CreateError::NoNode) => self.ensure(dir).await.map_err(Error::failure)?,
                 created => return created,
             }
         }
@@ -357,28 +249,5 @@ impl Drop for Cleanup {
                 more => drop(cleanups.insert(self.path.clone(), more - 1)),
             }
         });
-    }
-}
-
-/// Converts an id to a znode name by replacing slashes.
-pub(crate) fn to_node_name(id: &str) -> String {
-    id.replace('/', "_")
-}
-
-/// Returns the path of the child `name`.
-pub(crate) fn join(dir: &str, name: &str) -> String {
-    format!("{}/{name}", dir.trim_end_matches('/'))
-}
-
-/// Returns the last component of a path.
-pub(crate) fn name_of(path: &str) -> &str {
-    path.rsplit('/').next().unwrap_or_default()
-}
-
-/// Returns the parent's path. The root is its own parent.
-pub(crate) fn parent_of(path: &str) -> &str {
-    match path.rsplit_once('/') {
-        Some(("", _)) | None => "/",
-        Some((dir, _)) => dir,
     }
 }

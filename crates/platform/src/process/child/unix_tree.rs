@@ -1,0 +1,211 @@
+//! A job's processes on Unix.
+//!
+//! A descendant may have its own process group or session, as under `timeout` or `setsid`, so the
+//! job is found by its parent links. On Linux this process is a subreaper, which keeps the links of
+//! orphans. The daemons of earlier jobs are therefore its children too, and are told apart.
+
+use std::collections::{HashMap, HashSet};
+use std::io;
+use std::process::{Child, Command, Stdio};
+
+use rustix::io::Errno;
+use rustix::process::{self as system, Pid, WaitId, WaitIdOptions, WaitOptions};
+
+use super::system::{Guard, detach, to_pid, to_raw};
+use super::{JobSignal, unix_signals};
+use crate::process::Process;
+use crate::signal::Signal;
+
+/// Asks for a child that has exited, without waiting and without reaping it.
+const PEEK: WaitIdOptions =
+    WaitIdOptions::EXITED.union(WaitIdOptions::NOHANG).union(WaitIdOptions::NOWAIT);
+
+/// The only guarded child of this process, with its descendants.
+pub struct ProcessTree {
+    guard: Guard,
+    /// True if the child has its own process group. With a terminal, it stays in this process's
+    /// group so that job control stops both.
+    has_own_group: bool,
+    earlier: EarlierProcesses,
+}
+
+/// The descendants that this process had before the job.
+#[derive(Default)]
+struct EarlierProcesses {
+    ids: HashSet<Pid>,
+    /// Their process groups, by which their later orphans are recognized.
+    groups: HashSet<Pid>,
+}
+
+impl EarlierProcesses {
+    fn find() -> EarlierProcesses {
+        if peek_at_children().is_err_and(|error| error == Errno::CHILD) {
+            return EarlierProcesses::default();
+        }
+
+        let mut ids: HashSet<Pid> = list_descendants(|_| true).into_iter().collect();
+        ids.retain(|pid| !reap(*pid));
+        let groups = ids.iter().filter_map(|pid| system::getpgid(Some(*pid)).ok());
+        let groups = groups.filter(|group| *group != system::getpgrp()).collect();
+        EarlierProcesses { ids, groups }
+    }
+
+    fn contains(&self, pid: Pid) -> bool {
+        self.ids.contains(&pid)
+            || system::getpgid(Some(pid)).is_ok_and(|group| self.groups.contains(&group))
+    }
+}
+
+impl ProcessTree {
+    /// Starts `command` through `spawn`, which returns the child and its id.
+    ///
+    /// # Errors
+    /// Returns an error if the child cannot be started or guarded.
+    pub fn start<C>(
+        mut command: Command,
+        spawn: impl FnOnce(Command) -> io::Result<(C, u32)>,
+    ) -> io::Result<(C, ProcessTree)> {
+        let has_own_group = !unix_signals::has_terminal();
+        if has_own_group {
+            detach(&mut command);
+        }
+
+        // An emulator may refuse this. Orphans are then found only through the process group.
+        #[cfg(linux)]
+        let _ = system::set_child_subreaper(Some(system::getpid()));
+        let earlier = EarlierProcesses::find();
+
+        let (child, id) = spawn(command)?;
+        Ok((child, ProcessTree { guard: Guard::new(id)?, has_own_group, earlier }))
+    }
+
+    /// Sends a signal to all processes, once to each.
+    pub fn send(&self, signal: Signal) {
+        self.send_raw(to_raw(signal));
+    }
+
+    fn send_raw(&self, signal: system::Signal) {
+        // List first: without a subreaper, the signal would make orphans that cannot be found.
+        let group = self.has_own_group.then_some(self.guard.pid);
+        let others = self.descendants_outside(group);
+
+        // Errors are ignored, because the processes may have exited already.
+        if let Some(group) = group {
+            let _ = system::kill_process_group(group, signal);
+        }
+        for pid in others {
+            let _ = system::kill_process(pid, signal);
+        }
+    }
+
+    /// Passes on a signal that this process has received.
+    pub fn forward(&self, signal: JobSignal) {
+        match signal {
+            // The terminal has already sent it to its foreground process group.
+            JobSignal::Terminating(Signal::Interrupt) if !self.has_own_group => {
+                self.send_to_background(system::Signal::INT);
+            }
+            JobSignal::Suspend => {
+                self.send_raw(system::Signal::TSTP);
+                JobSignal::suspend();
+                self.send_raw(system::Signal::CONT);
+            }
+            JobSignal::Terminating(signal) => self.send(signal),
+            // The command may give it a meaning, while it would kill the command's helpers.
+            JobSignal::Other(number) if is_running(self.guard.pid) => {
+                unix_signals::send(self.guard.pid.as_raw_nonzero().get(), number);
+            }
+            JobSignal::Other(_) => {}
+        }
+    }
+
+    fn send_to_background(&self, signal: system::Signal) {
+        for pid in self.descendants_outside(Some(system::getpgrp())) {
+            let _ = system::kill_process(pid, signal);
+        }
+    }
+
+    /// Reaps orphaned descendants that have exited, so that they do not remain as zombies.
+    pub fn reap_orphans(&self) {
+        if cfg!(linux) && peek_at_children() == Ok(true) {
+            for pid in list_descendants(|_| true).into_iter().filter(|pid| *pid != self.guard.pid) {
+                reap(pid);
+            }
+        }
+    }
+
+    /// True if a descendant runs, after the child was waited for.
+    #[must_use]
+    pub fn has_survivors(&self) -> bool {
+        self.reap_orphans();
+
+        self.has_own_group && system::test_kill_process_group(self.guard.pid).is_ok()
+            || !self.descendants_outside(None).is_empty()
+    }
+
+    fn descendants_outside(&self, group: Option<Pid>) -> Vec<Pid> {
+        let watcher = self.guard.watcher.as_ref().map(Child::id).and_then(to_pid);
+        let is_job =
+            |pid| pid == self.guard.pid || Some(pid) != watcher && !self.earlier.contains(pid);
+
+        let mut found = list_descendants(is_job);
+        if found.is_empty() && is_running(self.guard.pid) {
+            // The listing has failed, as without `ps`.
+            found.push(self.guard.pid);
+        }
+        found.retain(|pid| group.is_none() || system::getpgid(Some(*pid)).ok() != group);
+        found
+    }
+}
+
+/// Returns whether a child has exited, or `ECHILD` if there is none. That is cheaper than a listing.
+fn peek_at_children() -> Result<bool, Errno> {
+    system::waitid(WaitId::All, PEEK).map(|status| status.is_some())
+}
+
+/// Returns true if `pid` is a child that has not exited.
+fn is_running(pid: Pid) -> bool {
+    matches!(system::waitid(WaitId::Pid(pid), PEEK), Ok(None))
+}
+
+/// Returns true if `pid` was a child that had exited.
+fn reap(pid: Pid) -> bool {
+    matches!(system::waitpid(Some(pid), WaitOptions::NOHANG), Ok(Some(_)))
+}
+
+/// Lists the children of this process that `is_wanted` accepts, with their descendants.
+fn list_descendants(is_wanted: impl Fn(Pid) -> bool) -> Vec<Pid> {
+    let mut children: HashMap<Pid, Vec<Pid>> = HashMap::new();
+    for (parent, id) in list_processes().unwrap_or_default() {
+        if let Some((parent, pid)) = to_pid(parent).zip(to_pid(id)) {
+            children.entry(parent).or_default().push(pid);
+        }
+    }
+
+    let mut found = children.remove(&system::getpid()).unwrap_or_default();
+    found.retain(|pid| is_wanted(*pid));
+    let mut next = 0;
+    while let Some(parent) = found.get(next) {
+        let below = children.remove(parent).unwrap_or_default();
+        found.extend(below);
+        next += 1;
+    }
+    found
+}
+
+/// The parent's id and the id of each process.
+fn list_processes() -> io::Result<Vec<(u32, u32)>> {
+    if cfg!(linux) {
+        return Ok(Process::ids().filter_map(|id| Some((Process(id).parent()?, id))).collect());
+    }
+
+    let options = ["-A", "-o", "ppid=", "-o", "pid="];
+    let ps = Command::new("/bin/ps").args(options).stdout(Stdio::piped()).spawn()?;
+    let own_id = ps.id();
+    let output = ps.wait_with_output()?;
+    let parse = |line: &str| {
+        let (parent, id) = line.trim().split_once(' ')?;
+        Some((parent.parse().ok()?, id.trim().parse().ok().filter(|id| *id != own_id)?))
+    };
+    Ok(String::from_utf8_lossy(&output.stdout).lines().filter_map(parse).collect())
+}
