@@ -1,5 +1,6 @@
 //! Builds a [`ServerConfig`] from files and arguments.
 
+use std::net::Ipv4Addr;
 use std::path::Path;
 
 use crate::address::listen;
@@ -14,6 +15,14 @@ use crate::{CommandLine, ConfigError, Dirs, Notice, Origin, ServerConfig};
 
 /// Purge interval for a server without any configuration. With a `zoo.cfg`, purging is opt-in.
 const DEFAULT_PURGE_INTERVAL_HOURS: u32 = 24;
+
+/// The defaults of a temporary server that differ from the usual ones.
+const TEMPORARY_PROPERTIES: [(&str, &str); 4] = [
+    ("zookeeper.admin.enableServer", "false"),
+    ("zookeeper.rookeeper.consolePort", "off"),
+    ("zookeeper.extendedTypesEnabled", "true"),
+    ("znode.container.checkIntervalMs", "1000"),
+];
 
 impl ServerConfig {
     /// Builds the configuration from the operands: a file, or
@@ -71,6 +80,31 @@ impl ServerConfig {
         let data_dir = env.working_dir().join(data_dir);
         let mut config = Self::standalone(&settings, None, USUAL_PORT, data_dir, None)?;
         config.purge.interval_hours = Some(DEFAULT_PURGE_INTERVAL_HOURS);
+        Ok(finish(config, settings, line))
+    }
+
+    /// Builds the configuration of a server for tests: a free port of the loopback address, no HTTP
+    /// ports, no limit per client, and TTL znodes that expire promptly. Properties override these.
+    ///
+    /// # Errors
+    /// Returns an error if a property is invalid, or if there are operands.
+    pub fn temporary(data_dir: &Path, line: &CommandLine) -> Result<Self, ConfigError> {
+        if let Some(operand) = line.operands.first() {
+            let text = format!("--temporary takes -D properties, but no file or port: {operand}");
+            return Err(ConfigError::Usage(text));
+        }
+
+        let mut properties = line.properties.clone();
+        for (name, value) in TEMPORARY_PROPERTIES {
+            if properties.get(name).is_none() {
+                properties.set(name, value, Origin::CommandLine);
+            }
+        }
+
+        let settings = Settings::without_file(properties);
+        let loopback = Some(Ipv4Addr::LOCALHOST.into());
+        let mut config = Self::standalone(&settings, loopback, 0, data_dir.to_owned(), None)?;
+        config.limits.max_client_cnxns = 0;
         Ok(finish(config, settings, line))
     }
 

@@ -24,6 +24,9 @@ use self::rate_limit::RateLimit;
 /// The target of the lines that report lost lines. They are never rate-limited.
 const OWN_TARGET: &str = module_path!();
 
+/// The web console uses the client library, whose lines would look like the server's own.
+const DEFAULT_FILTER: &str = "info,rookeeper_client=off";
+
 /// How long the process waits at its exit for queued lines to be written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -42,7 +45,7 @@ pub(crate) enum Format {
 /// Starts logging to the console, or to a file and optionally the console too. `RUST_LOG` selects
 /// the lines.
 pub(crate) fn start(format: Format, file: Option<&Path>, keeps_console: bool) -> io::Result<()> {
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info"));
+    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| DEFAULT_FILTER.into());
     let audit = format!("{}=info", server::AUDIT_TARGET).parse().map_err(io::Error::other)?;
     let filter = filter.add_directive(audit);
     let console = || match format {

@@ -29,6 +29,7 @@ const DISK_FAILED: u8 = 10;
 #[command(after_help = "Examples:
   rookeeper server
   rookeeper server conf/zoo.cfg
+  rookeeper server --temporary
   rookeeper server -Dzookeeper.4lw.commands.whitelist=ruok,mntr 2181 /var/lib/zookeeper")]
 pub(crate) struct Arguments {
     /// Write log lines as JSON objects.
@@ -47,6 +48,13 @@ pub(crate) struct Arguments {
     #[arg(long, env = "ROOKEEPER_READY_FILE", hide_env_values = true, value_name = "FILE")]
     ready_file: Option<PathBuf>,
 
+    /// Run a server for tests, on a free port of 127.0.0.1 and in a temporary folder.
+    ///
+    /// It prints its address on standard output once it serves. When its standard input closes, it
+    /// removes the folder and exits. TTL znodes are enabled.
+    #[arg(long)]
+    temporary: bool,
+
     /// A configuration file, or a port and a data directory, and any properties.
     #[arg(
         value_name = "ZOO.CFG | PORT DATADIR [TICKTIME] [MAXCNXNS]",
@@ -60,13 +68,27 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    // clap leaves options after the first operand in `words`, so extract `--log-json` here.
-    let (switch, words): (Vec<_>, Vec<_>) =
-        arguments.words.iter().cloned().partition(|word| word == "--log-json");
-    let json = arguments.log_json || !switch.is_empty();
+    // clap leaves options after the first operand in `words`, so extract the switches here.
+    let mut words = arguments.words.clone();
+    let mut take_switch = |name| words.extract_if(.., |word| word == name).count() > 0;
+    let json = take_switch("--log-json") || arguments.log_json;
+    let is_temporary = take_switch("--temporary") || arguments.temporary;
+
+    // The handlers come first, so that no signal leaves the folder behind.
     let mut signals = Signals::install().map_err(start_error);
+    let create_folder = || tempfile::Builder::new().prefix("rookeeper-").tempdir();
+    let folder = match is_temporary.then(create_folder).transpose() {
+        Ok(folder) => folder,
+        Err(error) => {
+            eprintln!("cannot create a temporary folder: {error}");
+            return ExitCode::FAILURE;
+        }
+    };
+
     // The configuration chooses the log's format, so it is read first.
-    let read = |signals: &mut Signals| signals.during_start(move |_| configure(&words));
+    let temporary_dir = folder.as_ref().map(|folder| folder.path().to_owned());
+    let configure = move || configure_in(&words, temporary_dir.as_deref());
+    let read = |signals: &mut Signals| signals.during_start(move |_| configure());
     let config = match signals.as_mut().map(read) {
         Ok(Ok(Err(end))) => return exit_code(Ok(end)),
         Ok(Ok(Ok(config))) => config,
@@ -88,8 +110,13 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     if json && like_java.is_some() {
         tracing::warn!("rookeeper.logFormat has no effect with --log-json");
     }
-    let serve = |signals| serve(signals, config?, arguments.ready_file.as_deref());
-    let code = exit_code(signals.and_then(serve));
+    let serve = |signals| serve(signals, config?, arguments.ready_file.as_deref(), is_temporary);
+    let mut code = exit_code(signals.and_then(serve));
+
+    if let Some(Err(error)) = folder.map(tempfile::TempDir::close) {
+        tracing::error!(%error, "cannot remove the temporary folder");
+        code = ExitCode::FAILURE;
+    }
     logging::finish();
     code
 }
@@ -101,6 +128,7 @@ fn start_error(error: impl Into<ServerError>) -> CommandError {
 
 fn exit_code(end: CommandResult<ExitReason>) -> ExitCode {
     match end {
+        Ok(ExitReason::InputClosed) => ExitCode::SUCCESS,
         Ok(ExitReason::Terminated) => ExitCode::from(EXIT_SIGTERM),
         Ok(ExitReason::HungUp) => ExitCode::from(EXIT_SIGHUP),
         Ok(ExitReason::Interrupted) => ExitCode::from(EXIT_SIGINT),
@@ -130,7 +158,15 @@ pub(crate) fn read_command_line(words: &[String]) -> Result<CommandLine, ConfigE
 }
 
 pub(crate) fn configure(words: &[String]) -> CommandResult<ServerConfig> {
-    read_config(words).map_err(|error| CommandError::new(&error).with_exit_code(error.exit_code()))
+    configure_in(words, None)
+}
+
+fn configure_in(words: &[String], temporary_dir: Option<&Path>) -> CommandResult<ServerConfig> {
+    let config = match temporary_dir {
+        Some(dir) => read_command_line(words).and_then(|line| ServerConfig::temporary(dir, &line)),
+        None => read_config(words),
+    };
+    config.map_err(|error| CommandError::new(&error).with_exit_code(error.exit_code()))
 }
 
 fn read_config(words: &[String]) -> Result<ServerConfig, ConfigError> {
@@ -150,6 +186,7 @@ fn serve(
     mut signals: Signals,
     config: ServerConfig,
     ready_file: Option<&Path>,
+    is_temporary: bool,
 ) -> CommandResult<ExitReason> {
     let started = signals.during_start(move |defer_signals| start(&config, defer_signals));
     match started.map_err(start_error)? {
@@ -159,6 +196,12 @@ fn serve(
                 && let Err(error) = save(path, 0o666, |mut it| it.write_all(addresses.as_bytes()))
             {
                 tracing::warn!(path = %path.display(), %error, "failed to create the ready file");
+            }
+
+            if is_temporary {
+                signals.end_with_input().map_err(start_error)?;
+                // A parent that does not read the address may use the ready file.
+                let _ = writeln!(std::io::stdout(), "{}", server.address());
             }
             Ok(with_decay_thread(logging::report_suppressed, || server.serve(&mut signals)))
         }

@@ -7,3 +7,4 @@
 
 mod client;
 mod recipes;
+mod temporary;

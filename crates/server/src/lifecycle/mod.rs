@@ -139,6 +139,8 @@ pub enum ExitReason {
     Interrupted,
     /// SIGHUP: the terminal was closed.
     HungUp,
+    /// The standard input of a temporary server was closed.
+    InputClosed,
     /// The log cannot be written. Nothing that was acknowledged is lost.
     DiskFailed(storage::Error),
     /// The ensemble has changed in a way that this server's files or configuration do not allow.
@@ -302,6 +304,7 @@ impl Server {
             let signal = match end {
                 ExitReason::Interrupted => "SIGINT",
                 ExitReason::HungUp => "SIGHUP",
+                ExitReason::InputClosed => "end of input",
                 _ => "SIGTERM",
             };
             let myid = self.driver.myid();

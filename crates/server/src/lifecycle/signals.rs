@@ -10,7 +10,7 @@ use std::thread;
 
 use platform::signal::{Listener, Signal};
 use tokio::runtime::Runtime;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 use crate::lifecycle::ExitReason;
 use crate::runtime::single_threaded;
@@ -28,6 +28,8 @@ pub struct Signals {
     quit: Listener,
     /// A signal that came late in the start, and ends the next wait.
     deferred: Option<ExitReason>,
+    /// Notified at the end of standard input, if that is to end the server.
+    input_end: Arc<Notify>,
 }
 
 impl Signals {
@@ -44,7 +46,29 @@ impl Signals {
         // Like a JVM, this handles SIGQUIT even in a background job, where the shell ignores it.
         let quit = Listener::new(Signal::Quit)?;
         drop(context);
-        Ok(Signals { runtime, terminate, interrupt, hang_up, quit, deferred: None })
+        Ok(Signals {
+            runtime,
+            terminate,
+            interrupt,
+            hang_up,
+            quit,
+            deferred: None,
+            input_end: Arc::default(),
+        })
+    }
+
+    /// Makes the end of standard input end the server too.
+    ///
+    /// # Errors
+    /// Returns an error if the thread that reads it cannot be spawned.
+    pub fn end_with_input(&self) -> io::Result<()> {
+        let input_end = self.input_end.clone();
+        let read_all = move || {
+            // Input that cannot be read will never be closed either.
+            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            input_end.notify_one();
+        };
+        thread::Builder::new().name("stdin".into()).spawn(read_all).map(drop)
     }
 
     /// Runs `start` on another thread. If a signal ends the server first, the thread is abandoned
@@ -82,7 +106,7 @@ impl Signals {
         event: impl Future<Output = T>,
         mut log_status: impl FnMut(),
     ) -> Result<T, ExitReason> {
-        let Signals { runtime, terminate, interrupt, hang_up, quit, deferred } = self;
+        let Signals { runtime, terminate, interrupt, hang_up, quit, deferred, input_end } = self;
         if let Some(end) = deferred.take() {
             return Err(end);
         }
@@ -93,6 +117,7 @@ impl Signals {
                     () = terminate.recv() => return Err(ExitReason::Terminated),
                     () = interrupt.recv() => return Err(ExitReason::Interrupted),
                     () = hang_up.recv() => return Err(ExitReason::HungUp),
+                    () = input_end.notified() => return Err(ExitReason::InputClosed),
                     () = quit.recv() => log_status(),
                     value = &mut event => return Ok(value),
                 }

@@ -1,18 +1,16 @@
 package tutorial;
 
-import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.SECONDS;
+import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static org.junit.jupiter.api.Assertions.fail;
+import static org.junit.jupiter.api.Timeout.ThreadMode.SEPARATE_THREAD;
 
-import java.io.StringReader;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.util.Properties;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.lang.ProcessBuilder.Redirect;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.io.TempDir;
 
 /** Gives each test of a subclass an empty server, whose address is in {@code servers}. */
 abstract class RookeeperFixture {
@@ -20,25 +18,20 @@ abstract class RookeeperFixture {
     protected String servers;
 
     @BeforeEach
-    @Timeout(30)
-    void startServer(@TempDir Path folder) throws Exception {
-        Path ready = folder.resolve("ready"), log = folder.resolve("log");
-        process = new ProcessBuilder(System.getenv().getOrDefault("ROOKEEPER_BIN", "rookeeper"),
-                "server", "--ready-file", ready.toString(), "-Dzookeeper.admin.enableServer=false",
-                "0", folder.resolve("data").toString())
-                .redirectErrorStream(true).redirectOutput(log.toFile()).start();
-        while (!Files.exists(ready)) {
-            if (process.waitFor(10, MILLISECONDS)) {
-                fail("the server exited:\n" + Files.readString(log));
-            }
-        }
-        var addresses = new Properties();
-        addresses.load(new StringReader(Files.readString(ready)));
-        servers = addresses.getProperty("client");
+    @Timeout(value = 30, threadMode = SEPARATE_THREAD)
+    void startServer() throws Exception {
+        String program = System.getenv().getOrDefault("ROOKEEPER_BIN", "rookeeper");
+        process = new ProcessBuilder(program, "server", "--temporary")
+                .redirectError(Redirect.INHERIT).start();
+        servers = new BufferedReader(new InputStreamReader(process.getInputStream())).readLine();
+        assertNotNull(servers, "the server exited");
     }
 
     @AfterEach
     void stopServer() throws Exception {
-        assertTrue(process == null || process.destroyForcibly().waitFor(30, SECONDS));
+        if (process != null) {
+            process.getOutputStream().close();
+            assertTrue(process.waitFor(30, SECONDS));
+        }
     }
 }
