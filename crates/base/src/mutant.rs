@@ -81,6 +81,11 @@ mutants! {
     GateCountsToSixteen "the read gate's counter wraps, and opens it at 16 requests in flight"
     ReconnectDoesNotWait "a session resumes while writes of its old connection are in flight"
 
+    // Requests that wait.
+    ReadPassesWaitingWrite "a read passes a write that waits for memory"
+    RefusalOvertakesReplies "a client limit's refusal is sent before the replies to earlier requests"
+    UnreadSessionAges "a session ages while the server does not read its client"
+
     // Sessions.
     LastActivityForgotten "activity on a connection is forgotten when the connection closes"
     WallClock "sessions expire by the wall clock (ZOOKEEPER-1366)"

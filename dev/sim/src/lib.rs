@@ -29,6 +29,7 @@ pub use plan::change::{Change, ReconfigTrigger};
 pub use plan::fault::{Action, Drill, Fault, TriggeredFault};
 pub use plan::gray::{GrayFault, Target};
 pub use plan::operations::ForeignVolume;
+pub use plan::waits::{Limit, Wait};
 pub use plan::{Failover, Feature, Plan, Recipe};
 pub use process::sasl::{SaslPolicy, sasl_response};
 pub use process::{MembershipMode, open_directory, volume};

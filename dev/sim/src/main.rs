@@ -67,6 +67,9 @@ struct Arguments {
     /// Restore backups into running servers
     #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
     online_restore: bool,
+    /// Make requests wait: for client limits, memory, turns, and clients that do not read
+    #[arg(long, group = "plan")]
+    waits: bool,
     /// Run each kind of plan in turn
     #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
     all: bool,
@@ -110,6 +113,7 @@ fn main() -> ExitCode {
         None if arguments.read_only => Plan::for_read_only_mode(seed),
         None if arguments.keeper => Plan::for_keeper(seed),
         None if arguments.online_restore => Plan::for_online_restore(seed),
+        None if arguments.waits => Plan::for_waits(seed),
         None if arguments.all => Plan::for_any_kind(seed),
         None => Plan::from_seed(seed),
         Some(None) => Plan::for_any_recipe(seed),

@@ -108,6 +108,7 @@ impl ConnectionState {
     /// Records whether the server's backpressure keeps the client from being read. Each change
     /// restarts the session timeout.
     pub fn set_backpressured(&self, is_backpressured: bool, now_ms: impl FnOnce() -> i64) {
+        mutant!(UnreadSessionAges, return);
         if self.is_backpressured.load(Ordering::Relaxed) != is_backpressured {
             self.touch(now_ms());
             self.is_backpressured.store(is_backpressured, Ordering::Release);

@@ -1,6 +1,7 @@
 //! Starts a light request at once, and bulk requests in fair order, while their window has room.
 //! While memory is low, inputs first pass its guard.
 
+use base::mutant;
 use tree::{ConnId, Tree};
 use wire::path;
 
@@ -19,7 +20,9 @@ impl ServerCore {
         decision: Decision,
         (cost, queued): (usize, usize),
     ) {
-        let Some(shortage) = &mut self.shortage else {
+        let shortage = self.shortage.as_mut();
+        mutant!(ReadPassesWaitingWrite, let shortage = shortage.filter(|_| !matches!(input, ClientInput::Requested { op, .. } if !op.is_write())));
+        let Some(shortage) = shortage else {
             return self.start_or_defer(cx, input, decision, (cost, queued));
         };
         let conn = input.conn();

@@ -11,7 +11,7 @@ use wire::{
 };
 
 use super::model::{Model, Node, WriteResult, parent};
-use super::sessions::is_refusal;
+use super::refusals::is_refusal;
 use super::{Violation, keeper};
 use crate::history::operation::Operation;
 use crate::history::{History, SessionEvent, SessionHistory};
@@ -25,7 +25,7 @@ struct Exchange<'h> {
 }
 
 /// The replies of a session, in the order received.
-fn seen(session_history: &SessionHistory) -> Vec<Exchange<'_>> {
+fn seen<'h>(history: &History, session_history: &'h SessionHistory) -> Vec<Exchange<'h>> {
     let mut pending: BTreeMap<RequestId, &Operation> = BTreeMap::new();
     let mut seen = Vec::new();
     for (_, event) in &session_history.events {
@@ -34,7 +34,8 @@ fn seen(session_history: &SessionHistory) -> Vec<Exchange<'_>> {
                 pending.insert(*request_id, operation);
             }
             SessionEvent::Completed(request_id, Outcome::Answered(reply)) => {
-                let operation = pending.remove(request_id).filter(|_| !is_refusal(reply));
+                let operation =
+                    pending.remove(request_id).filter(|it| !is_refusal(history, it, reply));
                 seen.extend(operation.map(|operation| Exchange {
                     session_history,
                     operation,
@@ -51,7 +52,8 @@ fn seen(session_history: &SessionHistory) -> Vec<Exchange<'_>> {
 
 /// Replays the log and checks all replies. Returns their number and the final model.
 pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(usize, Model), Violation> {
-    let mut replies: Vec<Exchange<'_>> = history.sessions.iter().flat_map(seen).collect();
+    let mut replies: Vec<Exchange<'_>> =
+        history.sessions.iter().flat_map(|it| seen(history, it)).collect();
     replies.sort_by_cached_key(|seen| (seen.reply.zxid, !seen.operation.is_write()));
     let count = replies.len();
     let mut replies = replies.into_iter().peekable();

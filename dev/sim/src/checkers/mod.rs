@@ -19,6 +19,7 @@ mod keeper;
 mod model;
 mod order;
 mod reconfigs;
+mod refusals;
 mod sessions;
 #[cfg(test)]
 mod tests;

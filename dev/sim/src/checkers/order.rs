@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashMap};
 use session::{Outcome, RequestId};
 use wire::{LogEntry, Txn};
 
-use super::Violation;
+use super::{Violation, refusals};
 use crate::history::operation::Operation;
 use crate::history::{History, SessionEvent};
 
@@ -29,7 +29,9 @@ pub(super) fn check(history: &History, log: &[LogEntry<'_>]) -> Result<(), Viola
         }
     }
     check_once(log)?;
-    check_fifo(history, &written(log))?;
+    let written = written(log);
+    check_fifo(history, &written)?;
+    refusals::check(history, &written)?;
     check_acknowledged(history)
 }
 
@@ -111,7 +113,7 @@ fn check_acknowledged(history: &History) -> Result<(), Violation> {
         .collect();
     facts.sort_by_key(|(at, ..)| *at);
     // For each request, the newest zxid that any client had seen when it was issued.
-    let mut floors: BTreeMap<(usize, RequestId), i64> = BTreeMap::new();
+    let mut floors: BTreeMap<(usize, RequestId), (&Operation, i64)> = BTreeMap::new();
     let (mut newest, mut newest_at) = (0, 0);
     let mut before = 0;
     for (at, session, event) in facts {
@@ -121,11 +123,13 @@ fn check_acknowledged(history: &History) -> Result<(), Violation> {
         match event {
             SessionEvent::Requested(request_id, operation) => {
                 if history.is_standalone || matches!(operation, Operation::Sync) {
-                    floors.insert((session, *request_id), before);
+                    floors.insert((session, *request_id), (operation, before));
                 }
             }
             SessionEvent::Completed(request_id, Outcome::Answered(reply)) => {
-                let floor = floors.remove(&(session, *request_id)).unwrap_or(0);
+                let floor = floors.remove(&(session, *request_id));
+                let floor = floor.filter(|it| !refusals::is_refusal(history, it.0, reply));
+                let floor = floor.map_or(0, |(_, floor)| floor);
                 if reply.zxid.0 < floor {
                     let what = format!(
                         "{request_id:?} shows {}, but a client saw {floor:#x} before it was sent",

@@ -13,8 +13,7 @@ use super::Violation;
 use crate::history::operation::Operation;
 use crate::history::{History, SessionEvent};
 
-/// True if the member itself has refused a write, so that it has no transaction.
-pub(super) fn is_refusal(reply: &Reply) -> bool {
+fn is_refusal(reply: &Reply) -> bool {
     reply.err == ErrorCode::EphemeralOnLocalSession.code()
 }
 

@@ -50,6 +50,8 @@ pub struct History {
     pub is_standalone: bool,
     /// True if all sessions are local, and cannot be upgraded.
     pub has_only_local_sessions: bool,
+    /// True if a client limit or low memory may have refused requests.
+    pub has_refusals: bool,
     /// The configuration with which each epoch began. Empty if reconfiguration is disabled.
     pub configs: BTreeMap<i64, MemberList>,
     /// The fewest voters that a reconfiguration may leave.

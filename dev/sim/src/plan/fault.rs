@@ -8,6 +8,7 @@ use storage::SilentFault;
 use super::change::{Change, ReconfigTrigger};
 use super::gray::{GrayFault, Target};
 use super::operations::ForeignVolume;
+use super::waits::Wait;
 use crate::model::partition::PartitionShape;
 use crate::model::sync_step::SyncStep;
 
@@ -94,6 +95,13 @@ pub enum Fault {
     CloseSession {
         /// The client's index.
         client: usize,
+    },
+    /// Requests wait for a while.
+    Wait {
+        /// The reason.
+        wait: Wait,
+        /// The duration, in microseconds.
+        for_us: u64,
     },
     /// The server's wall clock jumps.
     ClockJump {
@@ -352,6 +360,7 @@ impl fmt::Display for Fault {
             Fault::Gray { kind, target, for_us } => {
                 write!(f, "{kind:?} at {target:?} for {for_us} us")
             }
+            Fault::Wait { wait, for_us } => write!(f, "{wait:?} for {for_us} us"),
             Fault::Transfer => write!(f, "the server is asked to transfer its leadership"),
             Fault::Drill(drill) => write!(f, "the drill {drill:?} begins"),
             Fault::Abandon { client } => write!(f, "client {client} abandons its connection"),

@@ -18,6 +18,8 @@ pub enum Feature {
     ReadOnlyMode,
     /// `rookeeper.keeperExtensions`, and clients that use them.
     KeeperExtensions,
+    /// Client limits, low memory and other reasons for requests to wait.
+    Waits,
 }
 
 /// What a probe does on its server.
@@ -41,12 +43,14 @@ impl Plan {
                 &[ProbeRole::Writer, ProbeRole::Watcher, ProbeRole::Dying]
             }
             Some(Feature::ReadOnlyMode) => &[ProbeRole::ReadOnly],
-            Some(Feature::LocalSessions(_) | Feature::KeeperExtensions) | None => &[],
+            Some(Feature::LocalSessions(_) | Feature::KeeperExtensions | Feature::Waits) | None => {
+                &[]
+            }
         }
     }
 
     /// A time at which even the longest fault ends before the quiet period.
-    fn random_time_us(&self, prng: &mut Prng) -> u64 {
+    pub(super) fn random_time_us(&self, prng: &mut Prng) -> u64 {
         prng.below((self.seconds - QUIET_S) * 1_000_000 - Fault::DURATION_US_MAX)
     }
 

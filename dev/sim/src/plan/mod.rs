@@ -7,6 +7,7 @@ mod features;
 pub(crate) mod gray;
 pub(crate) mod membership;
 pub(crate) mod operations;
+pub(crate) mod waits;
 
 use std::mem::{Discriminant, discriminant};
 
@@ -206,6 +207,7 @@ impl Plan {
             forces_snapshots: self.forces_snapshots,
             sasl: self.sasl,
             has_keeper: self.has_keeper(),
+            has_waits: self.has_waits(),
             log_bytes_max: self.log_bytes_max,
             has_autopurge: self.has_autopurge,
             ticks: if self.has_gray_failures() { Ticks::USUAL } else { Ticks::SHORT },
@@ -216,9 +218,11 @@ impl Plan {
         self.feature == Some(Feature::GrayFailures)
     }
 
-    /// How much load the servers accept. One run in four has backpressure.
+    /// How much load the servers accept. One run in four has backpressure, and two in three of
+    /// those with other waits.
     fn capacity(&self) -> Capacity {
-        match Prng::new(self.seed ^ 0x6c6f_6164).below(8) {
+        let choices = if self.has_waits() { 3 } else { 8 };
+        match Prng::new(self.seed ^ 0x6c6f_6164).below(choices) {
             _ if self.has_gray_failures() => Capacity::Unlimited,
             0 => Capacity::Small,
             1 => Capacity::Throttled,
@@ -241,6 +245,7 @@ impl Plan {
             Plan::for_local_sessions,
             Plan::for_read_only_mode,
             Plan::for_sasl,
+            Plan::for_waits,
             Plan::for_any_recipe,
         ];
         let count = KINDS.len() as u64;

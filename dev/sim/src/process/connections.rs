@@ -1,17 +1,26 @@
 //! A client's socket on a simulated server.
 
 use std::mem;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use engine::{Inbox, Message, Shared};
 use node::{
     ClientConnection, ClientError, ClientInput, ConnectionHost, ConnectionState, DirectReads,
-    Input, SaslExchange, WideReplies,
+    Input, LimitEvent, LimitHost, LimitTable, Replica, SaslExchange, WideReplies,
 };
 use tree::ConnId;
+use wire::Id;
 
 use super::sasl::Exchange;
 use super::shell::LearnerConnected;
+use super::waits::Conditions;
+
+/// The address of every client.
+pub(super) const CLIENT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
+
+/// The unsent bytes that fill the outbox of a client whose socket takes no more.
+const OUTBOX_BYTES_MAX: usize = 256;
 
 /// The server's end of one client connection.
 pub(crate) struct Connection {
@@ -21,6 +30,8 @@ pub(crate) struct Connection {
     /// Bytes that have arrived, and that the server has not read yet.
     pub(super) unread: Vec<u8>,
     pub(crate) outbox: Outbox,
+    /// Since when the connection waits for a full turn.
+    pub(super) queued_since_ms: Option<i64>,
 }
 
 /// The output for one client.
@@ -29,10 +40,16 @@ pub(crate) struct Outbox {
     pub(crate) bytes: Vec<u8>,
     /// True if the connection closes once its output is sent.
     pub(crate) is_closing: bool,
+    /// True while the socket takes no output.
+    pub(crate) is_blocked: bool,
     wide_replies: Option<WideReplies>,
 }
 
 impl Outbox {
+    pub(crate) fn is_full(&self) -> bool {
+        self.is_blocked && self.bytes.len() > OUTBOX_BYTES_MAX
+    }
+
     pub(super) fn append(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
         let start = self.bytes.len();
         self.append_raw(write);
@@ -51,19 +68,54 @@ impl Outbox {
 
 impl Connection {
     /// Runs the connection's task until it has to wait.
-    pub(super) fn serve(&mut self, shared: &Shared, inbox: &Inbox<LearnerConnected>, now_ms: i64) {
+    pub(super) fn serve(
+        &mut self,
+        shared: &Shared,
+        inbox: &Inbox<LearnerConnected>,
+        conditions: &Conditions,
+        now_ms: i64,
+    ) {
         let sasl_conn = self.has_sasl.then_some(self.state.id);
-        let host = &mut Host { shared, inbox, outbox: &mut self.outbox, now_ms, sasl_conn };
-        while !host.outbox.is_closing && !self.protocol.check_paused(host) {
-            self.protocol.begin_turn();
-            if self.protocol.has_backlog() {
-                self.protocol.resume(host);
-            } else if self.unread.is_empty() {
-                return;
-            } else {
-                self.protocol.compact_input();
-                self.protocol.receive(&mem::take(&mut self.unread), host);
+        let outbox = &mut self.outbox;
+        let host =
+            &mut Host { shared, inbox, conditions, outbox, now_ms, sasl_conn, reply_bytes: 0 };
+
+        loop {
+            match (conditions.turn_queued_ms, self.queued_since_ms) {
+                (Some(_), None) => self.protocol.begin_short_turn(),
+                // The budget stays used up.
+                (Some(queued_ms), Some(since_ms)) if now_ms < since_ms + queued_ms => return,
+                _ => self.protocol.begin_turn(),
             }
+            self.queued_since_ms = None;
+
+            run_turn(&mut self.protocol, &mut self.unread, host);
+            if self.protocol.has_budget() || host.outbox.is_closing {
+                return;
+            }
+            self.queued_since_ms = Some(now_ms);
+            self.state.set_backpressured(!self.protocol.is_delayed(), || now_ms);
+        }
+    }
+}
+
+fn run_turn(protocol: &mut ClientConnection, unread: &mut Vec<u8>, host: &mut Host<'_>) {
+    while !host.outbox.is_closing && protocol.has_budget() {
+        let is_paused = match host.limits_version() {
+            0 => protocol.check_paused(host),
+            _ => protocol.apply_limits(host).is_paused,
+        };
+        if is_paused {
+            return;
+        }
+
+        if protocol.has_backlog() {
+            protocol.resume(host);
+        } else if unread.is_empty() {
+            return;
+        } else {
+            protocol.compact_input();
+            protocol.receive(&mem::take(unread), host);
         }
     }
 }
@@ -71,10 +123,13 @@ impl Connection {
 struct Host<'p> {
     shared: &'p Shared,
     inbox: &'p Inbox<LearnerConnected>,
+    conditions: &'p Conditions,
     outbox: &'p mut Outbox,
     now_ms: i64,
     /// The connection, if the server has a SASL login.
     sasl_conn: Option<ConnId>,
+    /// The size of the replies to the last direct reads.
+    reply_bytes: usize,
 }
 
 impl ConnectionHost for Host<'_> {
@@ -88,7 +143,9 @@ impl ConnectionHost for Host<'_> {
 
     fn serve_reads(&mut self, mut reads: DirectReads<'_, '_>) {
         let replica = self.shared.replica.read();
+        let before = self.outbox.bytes.len();
         self.outbox.append(|out| while reads.serve_next(&replica, out).is_some() {});
+        self.reply_bytes = self.outbox.bytes.len() - before;
     }
 
     fn expect_wide_xids(&mut self, xids: &[i64]) {
@@ -107,8 +164,32 @@ impl ConnectionHost for Host<'_> {
         Some(Box::new(Exchange::new(self.sasl_conn?)))
     }
 
-    /// The simulated network takes any amount at once.
     fn is_outbox_full(&self) -> bool {
-        false
+        self.outbox.is_full()
     }
+
+    fn delay_session_ms(&mut self, identities: &[Id<'static>]) -> Option<i64> {
+        let mut table = self.conditions.table.borrow_mut();
+        Some(table.schedule_session(CLIENT_ADDRESS, identities, self.now_ms)? - self.now_ms)
+    }
+}
+
+impl LimitHost for Host<'_> {
+    fn limits_version(&self) -> u32 {
+        self.conditions.limits_version
+    }
+
+    fn with_limits<R>(&self, work: impl FnOnce(&mut LimitTable) -> R) -> R {
+        work(&mut self.conditions.table.borrow_mut())
+    }
+
+    fn with_replica<R>(&self, work: impl FnOnce(&Replica) -> R) -> R {
+        work(&self.shared.replica.read())
+    }
+
+    fn take_reply_bytes(&mut self) -> usize {
+        mem::take(&mut self.reply_bytes)
+    }
+
+    fn on_limit_event(&mut self, _event: LimitEvent<'_>) {}
 }

@@ -9,9 +9,9 @@ mod settings;
 mod shell;
 mod topology;
 pub mod volume;
+mod waits;
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -29,12 +29,15 @@ use storage::{
 use tree::{ConnId, Tree};
 use wire::Stat;
 
-use connections::Connection;
+use connections::{CLIENT_ADDRESS, Connection, Outbox};
 pub(crate) use settings::{Capacity, Profile, REAP_INTERVAL_MS, Ticks};
 pub(crate) use shell::{HostEffect, PeerLink};
 use shell::{LearnerConnected, SimShell};
 pub use topology::MembershipMode;
 pub(crate) use topology::{FAILOVER_MS, Lists, Topology};
+use waits::Conditions;
+
+use crate::plan::waits::Wait;
 
 /// A running server.
 pub(crate) struct Process {
@@ -44,6 +47,7 @@ pub(crate) struct Process {
     /// The membership as the network knows it. `None` for a standalone server.
     pub(crate) membership: Option<Membership>,
     settings: Arc<Settings>,
+    conditions: Conditions,
     snapshots_received: u64,
     restores: u32,
     purge_retain: Option<usize>,
@@ -109,6 +113,7 @@ impl Process {
             shell,
             membership,
             settings,
+            conditions: Conditions::new(),
             snapshots_received: 0,
             restores: 0,
             purge_retain,
@@ -169,13 +174,15 @@ impl Process {
     pub(crate) fn open(&mut self, conn: ConnId, now: Now) {
         let backpressure = self.shell.shared.backpressure.clone();
         let state = Arc::new(ConnectionState::new(conn, backpressure, now.mono_ms));
-        let peer = Ipv4Addr::new(10, 0, 0, 1).into();
-        let protocol = ClientConnection::new(self.settings.clone(), state.clone(), peer);
-        let (unread, outbox) = Default::default();
-        let has_sasl = self.settings.rules.schemes.sasl.is_some();
-        self.shell
-            .connections
-            .insert(conn, Connection { protocol, state, has_sasl, unread, outbox });
+        let connection = Connection {
+            protocol: ClientConnection::new(self.settings.clone(), state.clone(), CLIENT_ADDRESS),
+            state,
+            has_sasl: self.settings.rules.schemes.sasl.is_some(),
+            unread: Vec::new(),
+            outbox: Outbox::default(),
+            queued_since_ms: None,
+        };
+        self.shell.connections.insert(conn, connection);
     }
 
     pub(crate) fn close(&mut self, conn: ConnId) {
@@ -197,7 +204,14 @@ impl Process {
     /// Runs the task of each client connection.
     pub(crate) fn serve_clients(&mut self, now: Now) {
         let SimShell { connections, shared, inbox, .. } = &mut self.shell;
-        connections.values_mut().for_each(|it| it.serve(shared, inbox, now.mono_ms));
+        connections
+            .values_mut()
+            .for_each(|it| it.serve(shared, inbox, &self.conditions, now.mono_ms));
+    }
+
+    /// Puts exactly these waits in force.
+    pub(crate) fn set_waits(&mut self, waits: impl Iterator<Item = Wait>) {
+        self.conditions.set(waits, &self.shell.shared.backpressure);
     }
 
     pub(crate) fn push_input(&mut self, input: PeerInput) {

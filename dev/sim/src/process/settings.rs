@@ -19,6 +19,9 @@ const SNAP_COUNT: u64 = 400;
 /// Log entries that a member retains in memory for learners. Low, so that SNAP syncs happen.
 const RETAINED_ENTRIES: usize = 100;
 
+/// So small that a session uses up its share with a few znodes.
+const RESERVE_BYTES: usize = 32 << 10;
+
 /// Defers pipelined requests at the simulator's low rates.
 const SMALL_WINDOW: WindowLimits = WindowLimits { light: 2, bulk_min: 2 };
 
@@ -63,6 +66,8 @@ pub(crate) struct Profile {
     pub(crate) ticks: Ticks,
     /// `rookeeper.keeperExtensions`.
     pub(crate) has_keeper: bool,
+    /// True if a limit or low memory may refuse requests.
+    pub(crate) has_waits: bool,
 }
 
 impl Profile {
@@ -75,6 +80,7 @@ impl Profile {
         has_autopurge: true,
         ticks: Ticks::SHORT,
         has_keeper: false,
+        has_waits: false,
     };
 }
 
@@ -125,7 +131,7 @@ pub(super) fn settings(
             never_used_ms: 0,
             list_bytes_max: 1 << 30,
             list_cache_bytes: 1 << 20,
-            reserve_bytes: 1 << 20,
+            reserve_bytes: RESERVE_BYTES,
             keeper_extensions: has_keeper,
             window: if capacity == Capacity::Small { SMALL_WINDOW } else { WindowLimits::DEFAULT },
             throttle: RequestThrottle { max_requests, ..RequestThrottle::default() },

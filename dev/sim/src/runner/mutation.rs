@@ -71,6 +71,9 @@ const LOCAL_SESSION_MUTANTS: &[Mutant] =
 const ONLINE_RESTORE_MUTANTS: &[Mutant] =
     &[Mutant::RestoreKeepsSessions, Mutant::InstalledRestoreDenied];
 
+const WAIT_MUTANTS: &[Mutant] =
+    &[Mutant::ReadPassesWaitingWrite, Mutant::RefusalOvertakesReplies, Mutant::UnreadSessionAges];
+
 const FOREIGN_MUTANTS: &[Mutant] = &[Mutant::ForeignIdAdmitted, Mutant::FounderOverwritesData];
 
 const DIVERGENCE_MUTANTS: &[Mutant] = &[Mutant::DivergedTreeKept, Mutant::DivergedFilesRemoved];
@@ -122,6 +125,7 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
         None if mutant == Mutant::AheadMemberDeposes => Plan::for_restore(seed),
         None if mutant == Mutant::ForeignListIgnored => Plan::for_growth(seed),
         None if RECONFIG_MUTANTS.contains(&mutant) => Plan::for_reconfig(seed),
+        None if WAIT_MUTANTS.contains(&mutant) => Plan::for_waits(seed),
         None if FILE_MUTANTS.contains(&mutant) => Plan::for_files(seed),
         None if FOREIGN_MUTANTS.contains(&mutant) => Plan::for_foreign_member(seed),
         None if DIVERGENCE_MUTANTS.contains(&mutant) => Plan::for_separate_restores(seed),

@@ -90,6 +90,7 @@ impl Simulation {
                 self.inject(server, Fault::ClientPause { client, for_us });
                 self.inject(server, Fault::Disconnect { client });
             }
+            Fault::Wait { wait, for_us } => self.begin_wait(server, wait, for_us),
             Fault::ClockJump { by_ms } => host.wall_offset_ms += by_ms,
             ensemble_fault => self.inject_ensemble_fault(server, ensemble_fault),
         }

@@ -8,6 +8,7 @@ use super::identity::Foreign;
 use super::{Event, Step};
 use crate::model::members::Ports;
 use crate::model::{WALL_START_MS, ms};
+use crate::plan::waits::Wait;
 use crate::process::{Lists, Process, Topology};
 
 /// A host, and the server process that runs on it.
@@ -48,6 +49,8 @@ pub(super) struct Host {
     pub(super) scheduled: [bool; Step::COUNT],
     /// The extra fsync latency and the time at which it ends, in microseconds.
     pub(super) slow_disk: (u64, u64),
+    /// The reasons for requests to wait, each with its end.
+    pub(super) waits: Vec<(Wait, u64)>,
     /// The end of the disk stall.
     pub(super) disk_stalled_until_us: u64,
     /// The last applied zxid at the previous check, if the server was leading.
@@ -88,6 +91,7 @@ impl Host {
             generation: 0,
             scheduled: [false; Step::COUNT],
             slow_disk: (0, 0),
+            waits: Vec::new(),
             disk_stalled_until_us: 0,
             last_committed: None,
             power_cut_before_fsync: false,

@@ -124,7 +124,9 @@ impl Simulation {
                     }
                     // Count the contact only if no partition can hide it from the leader.
                     let session = session.filter(|_| self.peers.is_fully_connected(self.now_us));
-                    if let Some(session) = session {
+                    // Nor does the server owe anything to a client that does not read.
+                    let is_reading = !self.clients[client].takes_no_output(self.now_us);
+                    if let Some(session) = session.filter(|_| is_reading) {
                         self.checker.on_contact(session, self.now_us);
                     }
                 }

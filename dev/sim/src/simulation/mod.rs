@@ -25,6 +25,7 @@ mod reconfig;
 mod scripted;
 mod servers;
 mod transfers;
+mod waits;
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -166,6 +167,10 @@ struct ClientSlot {
     /// The end of the client's pause, in microseconds. Events until then go to `deferred`.
     paused_until_us: u64,
     deferred: VecDeque<Event>,
+    /// The bytes that have arrived during the pause.
+    unread_bytes: usize,
+    /// Until then, the client reads nothing, although it runs.
+    deaf_until_us: u64,
 }
 
 struct Simulation {
@@ -226,7 +231,14 @@ pub(crate) fn history(plan: &Plan) -> History {
 
 impl ClientSlot {
     fn new(user: Box<dyn SimClient>) -> ClientSlot {
-        ClientSlot { user, next_timer_us: None, paused_until_us: 0, deferred: VecDeque::new() }
+        ClientSlot {
+            user,
+            next_timer_us: None,
+            paused_until_us: 0,
+            deferred: VecDeque::new(),
+            unread_bytes: 0,
+            deaf_until_us: 0,
+        }
     }
 }
 
@@ -368,6 +380,9 @@ impl Simulation {
     /// Executes an event, or defers it during a pause. Returns false at the end of the run.
     fn handle(&mut self, event: Event) -> bool {
         if let Some(client) = self.paused_client(&event) {
+            if let Event::Arrive { bytes, .. } = &event {
+                self.clients[client].unread_bytes += bytes.len();
+            }
             self.clients[client].deferred.push_back(event);
         } else if let Some(server) = self.paused_server(&event) {
             self.hosts[server].deferred.push(event);
@@ -492,6 +507,7 @@ impl Simulation {
         if self.clients[client].paused_until_us > self.now_us {
             return;
         }
+        self.clients[client].unread_bytes = 0;
         while let Some(event) = self.clients[client].deferred.pop_front() {
             self.dispatch(event);
         }
@@ -594,6 +610,7 @@ impl Simulation {
             tree,
             has_only_local_sessions,
             is_standalone: is_alone,
+            has_refusals: self.profile.has_waits,
             configs,
             voters_min,
         }

@@ -186,6 +186,7 @@ impl Simulation {
     /// its next steps.
     pub(super) fn flush_server(&mut self, server: usize) {
         self.run_effects(server);
+        self.update_waits(server);
         let now = self.now(server);
         let Some(process) = &mut self.hosts[server].process else { return };
         let mut sends = Vec::new();
@@ -194,7 +195,8 @@ impl Simulation {
         let has_fallen_back = process.serves_beyond_lease();
         for (conn, connection) in &mut process.shell.connections {
             let state = &connection.state;
-            if !connection.outbox.bytes.is_empty() && state.may_send(|| now.mono_ms) {
+            let has_output = !connection.outbox.bytes.is_empty() && !connection.outbox.is_blocked;
+            if has_output && state.may_send(|| now.mono_ms) {
                 // The output of a closing connection may stem from a fallback that has just ended.
                 let is_excused = (has_fallen_back || connection.outbox.is_closing)
                     && self.lag.excuses_fallback(self.now_us);

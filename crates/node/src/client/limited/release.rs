@@ -2,6 +2,7 @@
 
 use core::cell::LazyCell;
 
+use base::mutant;
 use wire::{ErrorCode, Limits, OpCode, Reader, ReplyHeader, RequestHeader, write_reply};
 
 use super::{LimitEvent, LimitHost, Limiter};
@@ -201,7 +202,10 @@ impl ClientConnection {
         code: ErrorCode,
         host: &mut impl LimitHost,
     ) -> Result<(), Blocked> {
-        self.wait_for_replies()?;
+        let waited = self.wait_for_replies();
+        mutant!(RefusalOvertakesReplies, let waited = Ok(()));
+        waited?;
+
         host.on_event(ConnectionEvent::PacketReceived);
         let results = refused_multi(head.op, head.body, self.settings.limits, code);
         let zxid = host.with_replica(|replica| replica.tree.last_zxid());

@@ -1,0 +1,139 @@
+//! The plan in which requests wait: for a client limit, for memory, for a turn, or for their own
+//! client to read.
+
+use std::num::NonZeroU64;
+
+use base::Prng;
+use node::{LimitRule, LimitScope};
+
+use super::fault::Fault;
+use super::{Feature, OVERLAP_US, Plan, QUIET_S};
+
+/// A reason for requests to wait. All but the last concern one server, and outlast its restarts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// A rule of the limits file is in force.
+    Limit(Limit),
+    /// Memory is low.
+    LowMemory,
+    /// The I/O thread is contended, so connections get short turns.
+    ShortTurns {
+        /// How long a connection waits for a full turn, in milliseconds.
+        queued_ms: i64,
+    },
+    /// A client keeps sending, and reads nothing from any server.
+    DeafClient {
+        /// The client's index.
+        client: usize,
+    },
+}
+
+/// A client limit that selects all clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Limit {
+    /// `requestsPerSecond`, for each session.
+    Requests(u64),
+    /// `bytesPerSecond`, for all sessions together.
+    Bytes(u64),
+    /// `sessions`.
+    Sessions(usize),
+    /// `watches`.
+    Watches(usize),
+    /// `ephemerals`.
+    Ephemerals(usize),
+    /// `deny`, for one subtree.
+    DenyPath,
+    /// `deny`, for all requests.
+    Deny,
+}
+
+impl Limit {
+    fn random(prng: &mut Prng) -> Limit {
+        match prng.below(9) {
+            0..3 => Limit::Requests(1 + prng.below(10)),
+            3 => Limit::Bytes(200 + prng.below(2000)),
+            4 => Limit::Sessions(1 + prng.pick(2)),
+            5 => Limit::Watches(prng.pick(4)),
+            6 => Limit::Ephemerals(prng.pick(2)),
+            7 => Limit::DenyPath,
+            _ => Limit::Deny,
+        }
+    }
+
+    pub(crate) fn rule(self) -> LimitRule {
+        let mut rule = LimitRule { name: format!("{self:?}"), ..LimitRule::default() };
+        match self {
+            Limit::Requests(rate) => {
+                rule.requests_per_second = NonZeroU64::new(rate);
+                rule.scope = LimitScope::Session;
+            }
+            Limit::Bytes(rate) => rule.bytes_per_second = NonZeroU64::new(rate),
+            Limit::Sessions(count) => rule.sessions = Some(count),
+            Limit::Watches(count) => rule.watches = Some(count),
+            Limit::Ephemerals(count) => rule.ephemerals = Some(count),
+            Limit::DenyPath => {
+                rule.denies = true;
+                rule.paths = vec!["/a".into()];
+            }
+            Limit::Deny => rule.denies = true,
+        }
+        rule
+    }
+}
+
+impl Wait {
+    fn random(prng: &mut Prng, client: usize) -> Wait {
+        match prng.below(8) {
+            0..3 => Wait::Limit(Limit::random(prng)),
+            3..5 => Wait::LowMemory,
+            5..7 => Wait::ShortTurns { queued_ms: [5, 500, 10_000][prng.pick(3)] },
+            _ => Wait::DeafClient { client },
+        }
+    }
+}
+
+impl Plan {
+    /// A run in which requests wait while leaders change and clients reconnect.
+    #[must_use]
+    pub fn for_waits(seed: u64) -> Plan {
+        let mut plan = Plan::from_seed(seed);
+        let mut prng = Prng::new(seed ^ 0x7761_6974);
+
+        for _ in 0..4 + prng.below(6) {
+            let at_us = plan.random_time_us(&mut prng);
+            let for_us = 500_000 + prng.below(Fault::DURATION_US_MAX - 500_000);
+            let client = prng.pick(plan.clients);
+
+            // Faults at the same time have the same target, so some waits meet on one server.
+            for _ in 0..1 + prng.below(2) {
+                let wait = Wait::random(&mut prng, client);
+                plan.faults.push((at_us, Fault::Wait { wait, for_us }));
+            }
+
+            let latest_us = (plan.seconds - QUIET_S) * 1_000_000 - OVERLAP_US;
+            let during_us = (at_us + prng.below(for_us)).min(latest_us);
+            plan.faults.push((during_us, plan.interruption(&mut prng, client)));
+        }
+
+        plan.faults.sort_by_key(|(at_us, _)| *at_us);
+        Plan { feature: Some(Feature::Waits), ..plan }
+    }
+
+    /// A fault that ends a connection, a session or an epoch, or that silences a client.
+    fn interruption(&self, prng: &mut Prng, client: usize) -> Fault {
+        let kinds = if self.servers() > 1 { 8 } else { 5 };
+        match prng.below(kinds) {
+            0 => Fault::Disconnect { client },
+            1 => Fault::Abandon { client },
+            2 => Fault::CloseSession { client },
+            3 | 4 => Fault::ClientPause { client, for_us: 3_000_000 + prng.below(7_000_000) },
+            5 => Fault::AtLeader(&Fault::Kill),
+            6 => Fault::AtLeader(&Fault::Reset),
+            _ => Fault::AtLeader(&Fault::Transfer),
+        }
+    }
+
+    pub(crate) fn has_waits(&self) -> bool {
+        self.feature == Some(Feature::Waits)
+    }
+}

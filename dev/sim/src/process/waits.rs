@@ -1,0 +1,52 @@
+//! The conditions under which a simulated server lets requests wait.
+
+use std::cell::RefCell;
+
+use node::{Backpressure, LimitTable};
+
+use crate::plan::waits::{Limit, Wait};
+
+/// The memory of the requests that client limits delay.
+const DELAYED_BYTES_MAX: usize = 1 << 20;
+
+pub(super) struct Conditions {
+    pub(super) table: RefCell<LimitTable>,
+    /// It stays 0 until there is a first rule, as in the server.
+    pub(super) limits_version: u32,
+    limits: Vec<Limit>,
+    /// While the I/O thread is contended, how long a connection waits for a full turn.
+    pub(super) turn_queued_ms: Option<i64>,
+}
+
+impl Conditions {
+    pub(super) fn new() -> Conditions {
+        Conditions {
+            table: RefCell::new(LimitTable::new(DELAYED_BYTES_MAX)),
+            limits_version: 0,
+            limits: Vec::new(),
+            turn_queued_ms: None,
+        }
+    }
+
+    /// Puts exactly these waits in force.
+    pub(super) fn set(&mut self, waits: impl Iterator<Item = Wait>, backpressure: &Backpressure) {
+        let mut limits = Vec::new();
+        let mut is_memory_short = false;
+        self.turn_queued_ms = None;
+        for wait in waits {
+            match wait {
+                Wait::Limit(limit) if !limits.contains(&limit) => limits.push(limit),
+                Wait::LowMemory => is_memory_short = true,
+                Wait::ShortTurns { queued_ms } => self.turn_queued_ms = Some(queued_ms),
+                Wait::Limit(_) | Wait::DeafClient { .. } => {}
+            }
+        }
+
+        backpressure.set_memory_short(is_memory_short);
+        if limits != self.limits {
+            self.table.get_mut().replace(limits.iter().map(|limit| limit.rule()).collect());
+            self.limits_version += 1;
+            self.limits = limits;
+        }
+    }
+}
