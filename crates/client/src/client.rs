@@ -90,6 +90,10 @@ impl Client {
     ///
     /// The result comes from the clock, so it is right even after a pause of this process, when the
     /// [status](Self::status) is still stale. It does not show that a session was closed.
+    ///
+    /// A member that is cut off from its leader answers pings and reads for some seconds more, and
+    /// the result is then too long. A [`sync`](Self::sync) every quarter of the timeout prevents
+    /// that for an otherwise idle client.
     #[must_use]
     pub fn time_until_expiry(&self) -> Duration {
         let deadline_ms = self.shared().core().session.deadline_ms();

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join;
 use ops::{CLOSE_TIMEOUT, is_connection_error};
-use platform::process::{JobSignal, JobSignals};
+use platform::process::{JobSignal, JobSignals, ProcessTree};
 use rookeeper_client::{Client, ErrorCode, RequestError, State};
 use rookeeper_recipes::{Error, Sessions};
 use tokio::sync::mpsc;
@@ -112,6 +112,7 @@ async fn wait_for_fatal_signal(
     loop {
         match signals.recv().await {
             signal if forward(signal) => {}
+            JobSignal::ChildExited => ProcessTree::reap_leftovers(),
             JobSignal::Suspend => JobSignal::suspend(),
             JobSignal::Terminating(signal) => return signal.exit_code(),
             JobSignal::Other(number) => return 128 + number,
@@ -163,7 +164,8 @@ impl CommandContext {
         }
 
         let child = self.child_signals.borrow();
-        if let Some(child) = &*child {
+        // A supervisor reaps by itself, and a flood of exits must not displace another signal.
+        if let Some(child) = child.as_ref().filter(|_| signal != JobSignal::ChildExited) {
             let _ = child.try_send(signal);
         }
         child.is_some()

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::future::Future;
 
-use rookeeper_client::{Client, Delete, MultiError, ReadError};
+use rookeeper_client::{Client, Delete, ErrorCode, MultiError, ReadError};
 use tokio::task::JoinSet;
 use tools::{CommandError, CommandResult};
 
@@ -206,7 +206,8 @@ impl Subtree {
 
 pub(super) async fn check_exists(client: &Client, root: &str) -> CommandResult {
     if client.exists(root).await.for_path(root)?.is_none() {
-        return Err(CommandError::new(format!("Node does not exist: {root}")));
+        let error = CommandError::new(format!("Node does not exist: {root}"));
+        return Err(CommandError { code: Some(ErrorCode::NoNode), ..error });
     }
     Ok(())
 }

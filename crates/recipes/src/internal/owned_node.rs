@@ -1,5 +1,6 @@
 //! Loss detection for the ephemeral znodes that represent locks, memberships and claims.
 
+use std::convert::Infallible;
 use std::future::poll_fn;
 use std::task::Poll;
 use std::time::Duration;
@@ -11,6 +12,9 @@ use crate::sessions::SessionHandle;
 
 /// Delay after a failed read.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// More than the three pings per session timeout, so that an idle client sends none of those.
+const SYNCS_PER_TIMEOUT: u32 = 4;
 
 /// An ephemeral znode that represents a queue position, membership or claim, which is lost with it.
 #[derive(Clone, Debug)]
@@ -35,6 +39,18 @@ impl OwnedNode {
             () = has_lapsed => {}
             _ = status.wait_for(|now| matches!(now.state, State::Lost | State::ReadOnly)) => {}
             () = self.watch_data(|_| false) => {}
+            never = self.sync_regularly() => match never {},
+        }
+    }
+
+    /// A member that is cut off from its leader still answers pings, which would move the session's
+    /// deadline although the leader hears nothing. It answers no `sync`, nor any request after one.
+    async fn sync_regularly(&self) -> Infallible {
+        let client = &self.session.client;
+        loop {
+            self.session.sleep(client.session_timeout() / SYNCS_PER_TIMEOUT).await;
+            // Only the time of the reply matters, and the client has recorded it.
+            let _ = client.sync("/").await;
         }
     }
 

@@ -20,6 +20,11 @@ enum Encoding {
     Text,
 }
 
+/// kazoo's counters can also be floats.
+fn is_decimal_text(data: &[u8]) -> bool {
+    str::from_utf8(data).is_ok_and(|text| text.parse::<f64>().is_ok())
+}
+
 impl Encoding {
     fn read(self, path: &str, data: &[u8]) -> Result<i64, Error> {
         let corrupted = || Error::foreign(path, format!("{data:02x?} is not a counter value"));
@@ -30,7 +35,7 @@ impl Encoding {
                 Ok(i32::from_be_bytes(*bytes).into())
             }
             // Any eight bytes are a number, but a real counter has hardly ever only digits.
-            Encoding::Long if Encoding::Text.read(path, data).is_ok() => {
+            Encoding::Long if is_decimal_text(data) => {
                 Err(Error::foreign(path, "the value is decimal text, as kazoo's Counter writes it"))
             }
             Encoding::Long => Ok(i64::from_be_bytes(*data.first_chunk().ok_or_else(corrupted)?)),
@@ -242,6 +247,7 @@ mod tests {
         }
         assert!(Encoding::Long.read("/a", &[1, 2]).is_err());
         assert!(Encoding::Long.read("/a", b"12345678").is_err());
+        assert!(Encoding::Long.read("/a", b"12345.75").is_err());
         assert!(Encoding::Long.read("/a", b"-123456789").is_err());
         assert!(Encoding::Text.read("/a", b"x").is_err());
         assert!(Encoding::Int.write("/a", 1 << 40).is_err());

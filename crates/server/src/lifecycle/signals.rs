@@ -7,6 +7,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
+use std::time::Duration;
 
 use platform::signal::{Listener, Signal};
 use tokio::runtime::Runtime;
@@ -14,6 +15,9 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::lifecycle::ExitReason;
 use crate::runtime::single_threaded;
+
+/// How often a non-blocking standard input is checked for its end.
+const INPUT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Stack size of the startup thread: the usual size for a main thread.
 const STACK_BYTES: usize = 8 << 20;
@@ -64,8 +68,13 @@ impl Signals {
     pub fn end_with_input(&self) -> io::Result<()> {
         let input_end = self.input_end.clone();
         let read_all = move || {
-            // Input that cannot be read will never be closed either.
-            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            // A parent may have made the pipe non-blocking. After any other error, the input will
+            // never be closed either.
+            while io::copy(&mut io::stdin(), &mut io::sink())
+                .is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
+            {
+                thread::sleep(INPUT_POLL_INTERVAL);
+            }
             input_end.notify_one();
         };
         thread::Builder::new().name("stdin".into()).spawn(read_all).map(drop)

@@ -12,8 +12,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
+use compat::ensemble::Ensemble;
 use compat::faults::port_forwarder::PortForwarder;
-use compat::{ChildProcess, Server, ports, wait_until, workspace};
+use compat::{ChildProcess, Server, Settings, ours, ports, wait_until, workspace};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
@@ -123,6 +124,10 @@ impl Row {
         self.holds.is_some()
     }
 
+    fn is_plain_lock(&self) -> bool {
+        self.line == LOCK.line
+    }
+
     fn has_wait_option(&self) -> bool {
         self.is_exclusive() && !self.line.starts_with("elect") || self.evidence == Evidence::Exit
     }
@@ -133,6 +138,8 @@ struct Trial {
     row: Row,
     folder: TempDir,
     server: Server,
+    /// The command that starts the binary, if any.
+    launcher: &'static [&'static str],
     binary: PathBuf,
     /// The connect string for the row's command.
     servers: String,
@@ -143,7 +150,7 @@ fn for_each_row(applies: fn(&Row) -> bool, event: fn(&mut Trial) -> Result<()>) 
         let (folder, server) = start()?;
         let binary = std::path::absolute(workspace::binary())?;
         let servers = server.addr().to_string();
-        event(&mut Trial { row, folder, server, binary, servers }).context(row.line)
+        event(&mut Trial { row, folder, server, launcher: &[], binary, servers }).context(row.line)
     };
 
     let failures: Vec<String> = thread::scope(|scope| {
@@ -160,7 +167,11 @@ impl Trial {
     /// Starts the row's command without a terminal, as cron and systemd do.
     fn spawn(&self, options: &str, script: &str) -> Result<ChildProcess> {
         let mut command = Command::new("setsid");
-        command.arg(&self.binary).args(self.row.line.split(' ')).args(options.split_whitespace());
+        command
+            .args(self.launcher)
+            .arg(&self.binary)
+            .args(self.row.line.split(' '))
+            .args(options.split_whitespace());
         if self.row.has_job() {
             command.args(["--", "sh", "-c", script]);
         }
@@ -225,7 +236,7 @@ impl Trial {
     /// `slack_secs` of its start.
     fn spawn_successor(&mut self, slack_secs: u32) -> Result<ChildProcess> {
         self.servers = self.server.addr().to_string();
-        self.spawn("", &format!("flock -w {slack_secs} busy echo next: alone || echo next: beside"))
+        self.spawn("", &successor_script(slack_secs))
     }
 
     /// Routes later commands through a port that works while the result lives.
@@ -239,6 +250,10 @@ impl Trial {
         ensure!(status.code() == Some(125) && output.contains(cause), "{status}: {output}");
         Ok(())
     }
+}
+
+fn successor_script(slack_secs: u32) -> String {
+    format!("flock -w {slack_secs} busy echo next: alone || echo next: beside")
 }
 
 fn expect_alone(mut successor: ChildProcess) -> Result<()> {
@@ -315,6 +330,117 @@ fn a_job_that_is_cut_off_is_dead_when_the_next_one_starts() -> Result<()> {
         holder.wait_for_line("about to expire")?;
         expect_alone(successor)
     })
+}
+
+/// The member answers pings for several seconds more, and must not delay the job's end by that.
+#[test]
+fn a_job_is_stopped_in_time_if_its_member_is_cut_off_from_the_leader() -> Result<()> {
+    for_each_row(Row::is_plain_lock, |trial| {
+        let ensemble = Ensemble::of(&ours(3)).settings(Settings::new).proxied().start()?;
+        let leader = ensemble.leader()?;
+        let member = ensemble.next(leader);
+
+        trial.servers = ensemble.addr(member).to_string();
+        let _holder = trial.spawn_working("--timeout 10", &script_with_program(""))?;
+        trial.servers = ensemble.addr(leader).to_string();
+        let successor = trial.spawn("", &successor_script(0))?;
+
+        let others = [leader, ensemble.previous(leader)];
+        let links = others.map(|other| [(member, other), (other, member)]).concat();
+        ensemble.proxy.as_ref().context("no proxy")?.hold(&links);
+        expect_alone(successor)
+    })
+}
+
+#[test]
+fn a_script_that_fails_at_a_signal_does_not_leave_its_program_behind() -> Result<()> {
+    for_each_row(Row::is_exclusive, |trial| {
+        let script = format!("trap 'exit 1' USR1; ({}) & wait", script_with_program("exit"));
+        let holder = trial.spawn_working("", &script)?;
+        let successor = trial.spawn_successor(0)?;
+        holder.signal(Signal::USR1)?;
+        expect_alone(successor)
+    })
+}
+
+#[test]
+fn a_job_has_its_exit_code_if_the_parent_ignores_sigchld() -> Result<()> {
+    for_each_row(Row::has_job, |trial| {
+        trial.launcher = &["env", "--ignore-signal=CHLD"];
+        let (status, output) = trial.spawn_working("", "echo started")?.finish()?;
+        expect(&output, &status.code(), &Some(0))
+    })
+}
+
+#[test]
+fn a_job_is_stopped_under_the_proc_of_another_namespace() -> Result<()> {
+    for_each_row(Row::is_plain_lock, |trial| {
+        trial.launcher = &["unshare", "--user", "--map-root-user", "--pid", "--fork"];
+        let script = "echo started; kill $PPID; exec sleep 200";
+        let (status, output) = trial.spawn_working("", script)?.finish()?;
+        expect(&output, &status.code(), &Some(143))
+    })
+}
+
+#[test]
+fn a_job_under_two_locks_gets_a_signal_once() -> Result<()> {
+    for_each_row(Row::is_plain_lock, |trial| {
+        // With the inner supervisor stopped, only the outer one could reach the job.
+        let job = "trap 'echo terminated' TERM; echo $PPID > pid; echo started; \
+            while [ ! -e done ]; do sleep 0.1; done; echo ended";
+        fs::write(trial.folder.path().join("job"), job)?;
+        let witness = "(trap 'touch done; exit' TERM; while :; do sleep 0.1; done) &";
+        let script = format!("{witness} {} lock /s -- sh job", trial.binary.display());
+        let mut holder = trial.spawn_working("", &script)?;
+        kill_process(read_pid(trial)?, Signal::STOP)?;
+
+        holder.signal(Signal::TERM)?;
+        holder.wait_for_line("ended")?;
+        kill_process(read_pid(trial)?, Signal::CONT)?;
+        let (_, output) = holder.finish()?;
+        ensure!(!output.contains("terminated"), "{output}");
+        Ok(())
+    })
+}
+
+#[test]
+fn ctrl_z_suspends_all_of_a_job_under_two_locks_until_fg() -> Result<()> {
+    for_each_row(Row::is_plain_lock, |trial| {
+        let folder = trial.folder.path();
+        let job = "setsid sh -c 'echo $$ > pid; echo started; exec sleep 200' & \
+            read line < fifo; kill $!";
+        fs::write(folder.join("job"), job)?;
+        let session = "mkfifo fifo; set -m; $BIN lock /r -- $BIN lock /s -- sh job; \
+            until grep -q stopped /proc/$(cat pid)/status; do sleep 0.1; done; \
+            (echo > fifo &); fg";
+        fs::write(folder.join("session"), session)?;
+
+        let mut command = Command::new("script");
+        command.args(["-qec", "bash session", "/dev/null"]).current_dir(folder);
+        command.env("BIN", &trial.binary).env("ROOKEEPER_SERVER", &trial.servers);
+        let mut terminal = ChildProcess::start(&mut command)?;
+        terminal.wait_for_line("started")?;
+        terminal.request("\x1a", "Stopped")?;
+        let (status, output) = terminal.finish()?;
+        expect(&output, &status.code(), &Some(0))
+    })
+}
+
+#[test]
+fn an_idle_worker_keeps_no_zombie() -> Result<()> {
+    for_each_row(
+        |row| row.line == "queue take /r",
+        |trial| {
+            let script = format!("{START_DAEMON}; echo started");
+            let _worker = trial.spawn_working("--forever", &script)?;
+            let mut session = trial.session()?;
+            wait_until("the job ends", DEADLINE, || Ok(session.children("/r", false)?.is_empty()))?;
+
+            let entry = format!("/proc/{}", read_pid(trial)?.as_raw_nonzero());
+            expect_daemon_and_end_it(trial)?;
+            wait_until("the daemon is reaped", DEADLINE, || Ok(!fs::exists(&entry)?))
+        },
+    )
 }
 
 #[test]

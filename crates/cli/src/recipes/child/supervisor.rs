@@ -64,8 +64,10 @@ pub(super) struct Supervisor<'c> {
     is_lost: bool,
     /// True once the job has got SIGTERM. Many programs take a second one as an order to abort.
     is_terminated: bool,
-    /// When the last terminating signal was forwarded.
-    signaled_at: Option<Instant>,
+    /// True once all processes have got a terminating signal.
+    has_terminating_signal: bool,
+    /// True once the command alone has got another signal.
+    has_other_signal: bool,
     /// When the grace period began.
     stopping_since: Option<Instant>,
     /// When SIGKILL was sent first.
@@ -81,7 +83,8 @@ impl<'c> Supervisor<'c> {
             policy,
             is_lost: false,
             is_terminated: false,
-            signaled_at: None,
+            has_terminating_signal: false,
+            has_other_signal: false,
             stopping_since: None,
             killed_at: None,
             has_reported_survivors: false,
@@ -127,6 +130,7 @@ impl<'c> Supervisor<'c> {
             }
         };
 
+        job.tree.reap_orphans();
         job.drain_output(signals.recv()).await?;
         Ok(if self.is_lost { ChildExit::Lost } else { ChildExit::Exited(exit_code(status)) })
     }
@@ -193,8 +197,9 @@ impl<'c> Supervisor<'c> {
     fn handle_signal(&mut self, tree: &ProcessTree, signal: JobSignal) {
         tree.forward(signal);
 
+        self.has_other_signal |= matches!(signal, JobSignal::Other(_));
         let JobSignal::Terminating(signal) = signal else { return };
-        self.signaled_at = Some(Instant::now());
+        self.has_terminating_signal = true;
         if signal == Signal::Terminate {
             self.is_terminated = true;
             if matches!(self.policy, StopPolicy::KillAfter(_)) {
@@ -208,12 +213,9 @@ impl<'c> Supervisor<'c> {
             return;
         }
 
-        // A command that has long survived SIGHUP or SIGINT took it as something else.
-        let is_signaled =
-            self.is_terminated || self.signaled_at.is_some_and(|at| at.elapsed() < GRACE);
-        if is_signaled {
+        if self.is_terminated || self.has_terminating_signal {
             self.begin_grace();
-        } else if was_killed(status) {
+        } else if was_killed(status) || self.has_other_signal && !status.success() {
             self.terminate(tree);
             self.begin_grace();
         }

@@ -15,6 +15,8 @@ pub enum JobSignal {
     Other(u8),
     /// SIGTSTP at a terminal. Answer it with [`JobSignal::suspend`].
     Suspend,
+    /// SIGCHLD.
+    ChildExited,
 }
 
 impl JobSignal {

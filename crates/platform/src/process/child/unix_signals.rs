@@ -57,6 +57,9 @@ pub(super) fn intercept_others() -> Vec<(JobSignal, Listener)> {
 
     // An ignored signal stays so for the job too. An emulator may reserve a signal for itself.
     signals.retain(|(_, number)| !is_ignored(*number));
+    // If this one stayed ignored, the system would discard the job's exit status.
+    signals.push((JobSignal::ChildExited, libc::SIGCHLD));
+
     let listen = |(signal, number)| Some((signal, Listener::by_number(number).ok()?));
     signals.into_iter().filter_map(listen).collect()
 }

@@ -3,10 +3,15 @@
 //! A descendant may have its own process group or session, as under `timeout` or `setsid`, so the
 //! job is found by its parent links. On Linux this process is a subreaper, which keeps the links of
 //! orphans. The daemons of earlier jobs are therefore its children too, and are told apart.
+//!
+//! A job may run this program again, as in `lock /a -- rookeeper lock /b -- job`. That process
+//! passes signals on by itself, so its descendants get only SIGKILL from here.
 
 use std::collections::{HashMap, HashSet};
 use std::io;
 use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use rustix::io::Errno;
 use rustix::process::{self as system, Pid, WaitId, WaitIdOptions, WaitOptions};
@@ -19,6 +24,18 @@ use crate::signal::Signal;
 /// Asks for a child that has exited, without waiting and without reaping it.
 const PEEK: WaitIdOptions =
     WaitIdOptions::EXITED.union(WaitIdOptions::NOHANG).union(WaitIdOptions::NOWAIT);
+
+/// How long a command may take to stop after Ctrl-Z, and how often that is checked.
+const SUSPEND_TIMEOUT: Duration = Duration::from_secs(1);
+const SUSPEND_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// How far below this process a listing goes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reach {
+    All,
+    /// Not below another process of this program.
+    UpToSupervisors,
+}
 
 /// The only guarded child of this process, with its descendants.
 pub struct ProcessTree {
@@ -43,7 +60,7 @@ impl EarlierProcesses {
             return EarlierProcesses::default();
         }
 
-        let mut ids: HashSet<Pid> = list_descendants(|_| true).into_iter().collect();
+        let mut ids: HashSet<Pid> = list_descendants(Reach::All, |_| true).into_iter().collect();
         ids.retain(|pid| !reap(*pid));
         let groups = ids.iter().filter_map(|pid| system::getpgid(Some(*pid)).ok());
         let groups = groups.filter(|group| *group != system::getpgrp()).collect();
@@ -87,7 +104,9 @@ impl ProcessTree {
     fn send_raw(&self, signal: system::Signal) {
         // List first: without a subreaper, the signal would make orphans that cannot be found.
         let group = self.has_own_group.then_some(self.guard.pid);
-        let others = self.descendants_outside(group);
+        let reach =
+            if signal == system::Signal::KILL { Reach::All } else { Reach::UpToSupervisors };
+        let others = self.descendants_outside(group, reach);
 
         // Errors are ignored, because the processes may have exited already.
         if let Some(group) = group {
@@ -105,22 +124,37 @@ impl ProcessTree {
             JobSignal::Terminating(Signal::Interrupt) if !self.has_own_group => {
                 self.send_to_background(system::Signal::INT);
             }
-            JobSignal::Suspend => {
-                self.send_raw(system::Signal::TSTP);
-                JobSignal::suspend();
-                self.send_raw(system::Signal::CONT);
-            }
+            JobSignal::Other(number)
+                if !self.has_own_group && i32::from(number) == libc::SIGQUIT => {}
+            JobSignal::Suspend => self.suspend(),
             JobSignal::Terminating(signal) => self.send(signal),
             // The command may give it a meaning, while it would kill the command's helpers.
             JobSignal::Other(number) if is_running(self.guard.pid) => {
                 unix_signals::send(self.guard.pid.as_raw_nonzero().get(), number);
             }
-            JobSignal::Other(_) => {}
+            JobSignal::Other(_) | JobSignal::ChildExited => {}
         }
     }
 
+    /// Stops the processes that the terminal has not reached, and then this one. A command that
+    /// keeps running keeps its supervisor, or the session would expire under it.
+    fn suspend(&self) {
+        // SIGTSTP does nothing to a process in a session of its own.
+        self.send_to_background(system::Signal::STOP);
+
+        let started = Instant::now();
+        while !is_stopped(self.guard.pid) && started.elapsed() < SUSPEND_TIMEOUT {
+            thread::sleep(SUSPEND_POLL_INTERVAL);
+        }
+        if is_stopped(self.guard.pid) {
+            JobSignal::suspend();
+        }
+
+        self.send_raw(system::Signal::CONT);
+    }
+
     fn send_to_background(&self, signal: system::Signal) {
-        for pid in self.descendants_outside(Some(system::getpgrp())) {
+        for pid in self.descendants_outside(Some(system::getpgrp()), Reach::UpToSupervisors) {
             let _ = system::kill_process(pid, signal);
         }
     }
@@ -128,10 +162,18 @@ impl ProcessTree {
     /// Reaps orphaned descendants that have exited, so that they do not remain as zombies.
     pub fn reap_orphans(&self) {
         if cfg!(linux) && peek_at_children() == Ok(true) {
-            for pid in list_descendants(|_| true).into_iter().filter(|pid| *pid != self.guard.pid) {
+            for pid in list_descendants(Reach::All, |_| true)
+                .into_iter()
+                .filter(|pid| *pid != self.guard.pid)
+            {
                 reap(pid);
             }
         }
+    }
+
+    /// Reaps what earlier jobs have left behind. Call it only while no job runs.
+    pub fn reap_leftovers() {
+        while cfg!(linux) && matches!(system::wait(WaitOptions::NOHANG), Ok(Some(_))) {}
     }
 
     /// True if a descendant runs, after the child was waited for.
@@ -140,15 +182,15 @@ impl ProcessTree {
         self.reap_orphans();
 
         self.has_own_group && system::test_kill_process_group(self.guard.pid).is_ok()
-            || !self.descendants_outside(None).is_empty()
+            || !self.descendants_outside(None, Reach::All).is_empty()
     }
 
-    fn descendants_outside(&self, group: Option<Pid>) -> Vec<Pid> {
+    fn descendants_outside(&self, group: Option<Pid>, reach: Reach) -> Vec<Pid> {
         let watcher = self.guard.watcher.as_ref().map(Child::id).and_then(to_pid);
         let is_job =
             |pid| pid == self.guard.pid || Some(pid) != watcher && !self.earlier.contains(pid);
 
-        let mut found = list_descendants(is_job);
+        let mut found = list_descendants(reach, is_job);
         if found.is_empty() && is_running(self.guard.pid) {
             // The listing has failed, as without `ps`.
             found.push(self.guard.pid);
@@ -168,13 +210,24 @@ fn is_running(pid: Pid) -> bool {
     matches!(system::waitid(WaitId::Pid(pid), PEEK), Ok(None))
 }
 
+fn is_stopped(pid: Pid) -> bool {
+    let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+    matches!(system::waitid(WaitId::Pid(pid), options), Ok(Some(_)))
+}
+
+/// True if Linux shows that `pid` runs this program, in any version.
+fn is_supervisor(pid: Pid) -> bool {
+    let name = Process(pid.as_raw_nonzero().get().unsigned_abs()).name();
+    !name.is_empty() && name == Process(std::process::id()).name()
+}
+
 /// Returns true if `pid` was a child that had exited.
 fn reap(pid: Pid) -> bool {
     matches!(system::waitpid(Some(pid), WaitOptions::NOHANG), Ok(Some(_)))
 }
 
 /// Lists the children of this process that `is_wanted` accepts, with their descendants.
-fn list_descendants(is_wanted: impl Fn(Pid) -> bool) -> Vec<Pid> {
+fn list_descendants(reach: Reach, is_wanted: impl Fn(Pid) -> bool) -> Vec<Pid> {
     let mut children: HashMap<Pid, Vec<Pid>> = HashMap::new();
     for (parent, id) in list_processes().unwrap_or_default() {
         if let Some((parent, pid)) = to_pid(parent).zip(to_pid(id)) {
@@ -186,8 +239,11 @@ fn list_descendants(is_wanted: impl Fn(Pid) -> bool) -> Vec<Pid> {
     found.retain(|pid| is_wanted(*pid));
     let mut next = 0;
     while let Some(parent) = found.get(next) {
-        let below = children.remove(parent).unwrap_or_default();
-        found.extend(below);
+        if let Some(below) = children.remove(parent)
+            && (reach == Reach::All || !is_supervisor(*parent))
+        {
+            found.extend(below);
+        }
         next += 1;
     }
     found
@@ -196,6 +252,10 @@ fn list_descendants(is_wanted: impl Fn(Pid) -> bool) -> Vec<Pid> {
 /// The parent's id and the id of each process.
 fn list_processes() -> io::Result<Vec<(u32, u32)>> {
     if cfg!(linux) {
+        // The ids in the `/proc` of another namespace would name unrelated processes here.
+        if fs::read_link("/proc/self")?.to_str() != Some(&std::process::id().to_string()) {
+            return Err(io::ErrorKind::NotFound.into());
+        }
         return Ok(Process::ids().filter_map(|id| Some((Process(id).parent()?, id))).collect());
     }
 

@@ -107,6 +107,9 @@ impl ProcessTree {
     /// Does nothing: Windows has no zombies.
     pub fn reap_orphans(&self) {}
 
+    /// Does nothing, for the same reason.
+    pub fn reap_leftovers() {}
+
     /// False: the descendants end with the child.
     #[must_use]
     pub fn has_survivors(&self) -> bool {

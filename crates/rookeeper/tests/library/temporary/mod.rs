@@ -2,7 +2,10 @@
 
 mod fixture;
 
-use std::process::Command;
+use std::io::{BufRead, BufReader};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -31,6 +34,24 @@ fn servers_are_separate_and_expire_ttl_znodes() -> Result<()> {
         client.create("/a", b"").ttl(Duration::from_millis(1)).await?;
         eventually("the expiry", async || Ok(client.exists("/a").await?.is_none())).await
     })
+}
+
+#[test]
+fn a_non_blocking_input_does_not_end_the_server() -> Result<()> {
+    let (input, open_end) = UnixStream::pair()?;
+    input.set_nonblocking(true)?;
+    let mut command = Command::new(workspace::binary());
+    command.args(["server", "--temporary"]).stdin(OwnedFd::from(input)).stdout(Stdio::piped());
+    let mut process = command.spawn()?;
+    let mut address = String::new();
+    BufReader::new(process.stdout.take().expect("it is piped")).read_line(&mut address)?;
+
+    block_on(async {
+        Client::connect(address.trim()).await?.create("/a", b"").await?;
+        Ok(())
+    })?;
+    drop(open_end);
+    expect("the exit code", &process.wait()?.code(), &Some(0))
 }
 
 #[test]
