@@ -25,6 +25,7 @@ const CRATE_FOLDERS: [&str; 2] = ["crates", "dev"];
 /// The crates whose folders must not import each other in a cycle.
 const ACYCLIC: &[&str] = &[
     "crates/bench",
+    "crates/node",
     "crates/recipes",
     "crates/server",
     "crates/tree",

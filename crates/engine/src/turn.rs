@@ -119,9 +119,9 @@ impl<E> Engine<E> {
             let mut replica = self.shared.replica.write();
             self.core.apply(&mut Context { replica: &mut replica, now, sink: shell });
             drop(replica);
-            if self.core.has_held() {
+            if self.core.has_waiting() {
                 let replica = self.shared.replica.read();
-                self.core.admit_held(&mut Context { replica: &replica, now, sink: shell });
+                self.core.start_waiting(&mut Context { replica: &replica, now, sink: shell });
             }
             flush(&mut self.core, now, shell);
         }
@@ -134,7 +134,7 @@ impl<E> Engine<E> {
         now: Now,
         shell: &mut impl Shell<Event = E>,
     ) {
-        self.shared.backpressure.set_deferred(self.core.deferred());
+        self.shared.backpressure.set_waiting(self.core.waiting());
         let load = self.core.load();
         let bytes = load.bytes.max(self.shared.disk_queue.lock().bytes());
         if !inbox.update_load(Load { bytes, ..load }) {

@@ -22,13 +22,13 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod fair_queue;
 mod replica;
 mod settings;
-mod shortage;
 
 mod client;
 mod failover;
-mod fairness;
+mod intake;
 mod limits;
 mod primary;
 mod replication;
@@ -36,13 +36,13 @@ mod server_core;
 mod sessions;
 
 pub use client::{
-    Backpressure, ClientConnection, ClientError, ClientInput, ClientWrite, Completion,
-    ConnectionEvent, ConnectionHost, ConnectionState, Decision, DirectReads, ForcedClose,
-    Handshake, KeeperOffer, LARGE_REQUEST_BYTES, LimitEvent, LimitHost, LimitStatus, Load,
-    LoadLimits, Monitor, ReadContext, ReadGate, RejectedReconfig, SaslExchange, SaslStep, Sink,
-    SlowRequest, WideReplies, WordMatch, WrongProtocol, read,
+    Admission, Backpressure, ClientConnection, ClientError, ClientInput, ClientWrite, Completion,
+    ConnectionEvent, ConnectionHost, ConnectionState, DirectReads, ForcedClose, Handshake,
+    KeeperOffer, LARGE_REQUEST_BYTES, LimitEvent, LimitHost, Load, LoadLimits, Monitor, Pause,
+    Polled, ReadContext, ReadGate, RejectedReconfig, SaslExchange, SaslStep, Sink, SlowRequest,
+    Step, WideReplies, WordMatch, WrongProtocol, read,
 };
-pub use fairness::{FairQueue, Ticket, WindowLimits};
+pub use fair_queue::{FairQueue, Ticket};
 pub use limits::{ActiveRule, LimitKind, LimitRule, LimitScope, LimitTable};
 pub use primary::AppendBatch;
 pub use replica::{Replica, SharedWatches, WatchLock};
@@ -53,6 +53,6 @@ pub use replication::{
 };
 pub use server_core::{Context, Input, ServerCore};
 pub use settings::{
-    AuthPolicy, LOCAL_SCHEME, RequestThrottle, SessionAccess, SessionLimits, Settings,
+    AuthPolicy, LOCAL_SCHEME, RequestThrottle, SessionAccess, SessionLimits, Settings, WindowLimits,
 };
 pub use zab::{self, LogPosition};

@@ -8,8 +8,6 @@ use base::Capabilities;
 use tree::Rules;
 use wire::{Id, Limits};
 
-use crate::fairness::WindowLimits;
-
 /// The configuration of a server core.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -159,6 +157,22 @@ impl Default for RequestThrottle {
             slow_request_ms: 250,
         }
     }
+}
+
+/// The costs that decide when a request waits for its share, in small writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WindowLimits {
+    /// A connection may have this much in flight without waiting. Further requests are bulk.
+    pub light: usize,
+    /// The smallest window for the bulk requests of all connections.
+    pub bulk_min: usize,
+}
+
+impl WindowLimits {
+    /// The server's limits.
+    pub const DEFAULT: WindowLimits = WindowLimits { light: 64, bulk_min: 512 };
+    /// Limits under which no request waits.
+    pub const UNLIMITED: WindowLimits = WindowLimits { light: usize::MAX, bulk_min: usize::MAX };
 }
 
 #[cfg(test)]

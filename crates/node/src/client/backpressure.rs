@@ -19,6 +19,14 @@ impl core::ops::Add for Load {
     }
 }
 
+impl core::ops::Sub for Load {
+    type Output = Load;
+
+    fn sub(self, other: Load) -> Load {
+        Load { requests: self.requests - other.requests, bytes: self.bytes - other.bytes }
+    }
+}
+
 /// The limits on requests in flight, over all connections.
 #[derive(Clone, Copy, Debug)]
 pub struct LoadLimits {
@@ -51,7 +59,7 @@ pub struct Backpressure {
     requests: AtomicUsize,
     bytes: AtomicUsize,
     large_bytes: AtomicUsize,
-    deferred: AtomicUsize,
+    waiting: AtomicUsize,
     is_memory_short: AtomicBool,
 }
 
@@ -59,13 +67,13 @@ impl Backpressure {
     /// Starts without load.
     #[must_use]
     pub fn new(limits: LoadLimits) -> Backpressure {
-        let [requests, bytes, large_bytes, deferred] = [0; 4].map(AtomicUsize::new);
+        let [requests, bytes, large_bytes, waiting] = [0; 4].map(AtomicUsize::new);
         Backpressure {
             limits,
             requests,
             bytes,
             large_bytes,
-            deferred,
+            waiting,
             is_memory_short: false.into(),
         }
     }
@@ -84,14 +92,14 @@ impl Backpressure {
         self.bytes.store(load.bytes, Ordering::SeqCst);
     }
 
-    /// Publishes the number of requests that wait for their share. Only their bytes are in the load.
-    pub fn set_deferred(&self, requests: usize) {
-        self.deferred.store(requests, Ordering::Relaxed);
+    /// Publishes the number of requests that wait in the core, and that the load leaves out.
+    pub fn set_waiting(&self, requests: usize) {
+        self.waiting.store(requests, Ordering::Relaxed);
     }
 
     /// The number of unanswered requests, for monitoring.
     pub fn outstanding(&self) -> usize {
-        self.load().requests + self.deferred.load(Ordering::Relaxed)
+        self.load().requests + self.waiting.load(Ordering::Relaxed)
     }
 
     /// True if no client may be read.

@@ -79,9 +79,8 @@ pub(super) enum SaslStage {
 
 /// The protocol state of one client connection.
 ///
-/// In each turn the shell calls [`begin_turn`](Self::begin_turn), and then, while the connection
-/// [has budget](Self::has_budget) and is not [paused](Self::check_paused), either
-/// [`resume`](Self::resume) if it [has a backlog](Self::has_backlog), or [`receive`](Self::receive).
+/// In each turn the shell calls [`begin_turn`](Self::begin_turn), and then does what
+/// [`poll_step`](Self::poll_step) says, until that is to wait.
 pub struct ClientConnection {
     pub(super) settings: Arc<Settings>,
     pub(super) state: Arc<ConnectionState>,
@@ -169,24 +168,13 @@ impl ClientConnection {
         self.budget > 0
     }
 
-    /// True if buffered input must be processed before more is received.
-    #[must_use]
-    pub fn has_backlog(&self) -> bool {
-        self.has_backlog
-    }
-
-    /// Returns true if no input may be processed now. The thread that lifts the pause wakes the
-    /// connection's task.
-    pub fn check_paused(&mut self, host: &impl ConnectionHost) -> bool {
+    /// Begins to serve requests, if the core has established the session.
+    pub(super) fn complete_handshake(&mut self, host: &impl ConnectionHost) {
         if self.stage == Stage::Connecting && self.state.is_established() {
-            (self.stage, self.has_backlog) = (Stage::Serving, true);
+            self.stage = Stage::Serving;
+            self.has_backlog = true;
             self.auth_deadline_ms = host.now_ms() + i64::from(self.state.timeout_ms());
         }
-        let is_paused = self.state.gate.pause_unless(|| self.can_read(host));
-        // With a full outbox the client causes the pause, so its session may expire.
-        let is_backpressured = is_paused && self.stage == Stage::Serving && !host.is_outbox_full();
-        self.state.set_backpressured(is_backpressured, || host.now_ms());
-        is_paused
     }
 
     /// Processes bytes from the client. Returns true if that has completed a buffered frame.
@@ -275,7 +263,7 @@ impl ClientConnection {
         let in_flight = self.state.gate.in_flight();
         in_flight == 0
             || in_flight < IN_FLIGHT_MAX
-                && !self.state.is_deferred()
+                && !self.state.is_awaiting_share()
                 && self.queued_reads < QUEUED_READS_MAX
                 && host.has_room_for_replies(self.queued_reads.into())
                 && !self.state.backpressure.is_over_soft_limit()

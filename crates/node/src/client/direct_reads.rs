@@ -7,9 +7,9 @@ use core::iter;
 use tree::Tree;
 use wire::{Frames, OpCode, Reader, RequestHeader, path};
 
+use super::cost::{of_read, of_request};
 use super::read::{ReadContext, is_read, read};
 use super::sink::Completion;
-use crate::fairness;
 use crate::replica::Replica;
 
 /// Maximum [`cost`] of the reads served per hold of the replica's read lock, which blocks writes.
@@ -81,8 +81,7 @@ impl<'c, 'b> DirectReads<'c, 'b> {
             if self.served == 0
                 && let Some(rewind) = &self.rewind
             {
-                self.cost_min =
-                    fairness::cost::of_read(&replica.tree, op, body).unwrap_or(usize::MAX);
+                self.cost_min = of_read(&replica.tree, op, body).unwrap_or(usize::MAX);
                 if self.cost_min > self.budget {
                     (*self.frames, *self.spent) = (rewind.clone(), self.budget);
                     return None;
@@ -100,7 +99,7 @@ impl<'c, 'b> DirectReads<'c, 'b> {
         let cost_min = if op == OpCode::GetEphemerals {
             READ_LOCK_COST_MAX
         } else if op.is_keeper() {
-            fairness::cost::of_request(&replica.tree, op, body)
+            of_request(&replica.tree, op, body)
         } else {
             self.cost_min
         };

@@ -7,14 +7,15 @@ mod state;
 
 mod auth;
 mod connection;
+mod cost;
 mod direct_reads;
 mod host;
 pub(crate) mod keeper;
 mod limited;
+mod pause;
 mod read;
 mod wrong_protocol;
 
-mod admission;
 mod queue;
 mod reply;
 mod sink;
@@ -24,8 +25,6 @@ mod table;
 // The gate names its atomics through this path, so that a model checker can replace them.
 use core::sync::atomic;
 
-pub use admission::Decision;
-pub(crate) use admission::{Admission, Candidate};
 pub use backpressure::{Backpressure, Load, LoadLimits};
 pub use connection::ClientConnection;
 pub use direct_reads::DirectReads;
@@ -34,12 +33,13 @@ pub use host::{
     ClientError, ClientInput, ConnectionEvent, ConnectionHost, SaslExchange, SaslStep, WordMatch,
 };
 pub use keeper::{KeeperOffer, WideReplies};
-pub use limited::{LimitEvent, LimitHost, LimitStatus};
+pub use limited::{LimitEvent, LimitHost};
+pub use pause::{Pause, Polled, Step};
 pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta};
 pub use read::{ReadContext, read};
 pub(crate) use reply::{error_of, refused_multi, write_outcome};
 pub use session::Handshake;
-pub use sink::{ClientWrite, Completion, ForcedClose, Monitor, RejectedReconfig, Sink};
+pub use sink::{Admission, ClientWrite, Completion, ForcedClose, Monitor, RejectedReconfig, Sink};
 pub(crate) use slow::first_path;
 pub use slow::{LARGE_REQUEST_BYTES, SlowRequest};
 pub use state::ConnectionState;

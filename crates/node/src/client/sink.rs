@@ -8,7 +8,6 @@ use tree::{Change, ConnId, Outcome, SessionTracker, Tree};
 use wire::admin::AdminRequest;
 use wire::{ErrorCode, EventType, Id, LogEntry, OpCode, ReconfigRequest, TxnHeader, WriteRequest};
 
-use super::admission::Decision;
 use super::keeper::KeeperOffer;
 use super::slow::SlowRequest;
 use crate::replica::Replica;
@@ -105,7 +104,7 @@ pub trait Monitor {
     fn on_all_closed(&mut self) {}
 
     /// Called with the fate of a request that has waited this long for the core.
-    fn on_admission(&mut self, _decision: Decision, _waited_ms: i64) {}
+    fn on_admission(&mut self, _admission: Admission, _waited_ms: i64) {}
 
     /// Called when this server expires a session, before it is closed.
     fn on_session_expired(&mut self, _session: SessionId, _timeout_ms: i32) {}
@@ -170,4 +169,21 @@ pub trait Monitor {
 
     /// Called when a write to this path is rejected by a hard quota.
     fn on_quota_exceeded(&mut self, _path: &str) {}
+}
+
+/// What has happened to a request on its way into the core.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Admission {
+    /// The request throttle lets it pass.
+    Admitted,
+    /// It passes, although its client may no longer be waiting.
+    AdmittedStale,
+    /// It waits for the request throttle until others complete.
+    Waiting,
+    /// It is dropped with its connection, so that later requests cannot run without it.
+    Dropped,
+    /// It has waited too long, and gets ZooKeeper's throttling error.
+    TooLate,
+    /// It has been admitted, and fails after all because memory is low.
+    LacksMemory,
 }

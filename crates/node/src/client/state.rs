@@ -34,7 +34,7 @@ pub struct ConnectionState {
     /// True while the server's backpressure keeps the client from being read.
     is_backpressured: AtomicBool,
     /// True while requests wait in the core for their share.
-    is_deferred: AtomicBool,
+    is_awaiting_share: AtomicBool,
     /// The requests that wait for a client limit.
     delayed_requests: AtomicUsize,
     is_closed: AtomicBool,
@@ -61,7 +61,7 @@ impl ConnectionState {
             timeout_ms: AtomicI32::new(0),
             last_seen_ms: AtomicI64::new(now_ms),
             is_backpressured: AtomicBool::new(false),
-            is_deferred: AtomicBool::new(false),
+            is_awaiting_share: AtomicBool::new(false),
             delayed_requests: AtomicUsize::new(0),
             is_closed: AtomicBool::new(false),
             lease_until_ms: AtomicI64::new(NO_LEASE),
@@ -107,7 +107,7 @@ impl ConnectionState {
 
     /// Records whether the server's backpressure keeps the client from being read. Each change
     /// restarts the session timeout.
-    pub fn set_backpressured(&self, is_backpressured: bool, now_ms: impl FnOnce() -> i64) {
+    pub(super) fn set_backpressured(&self, is_backpressured: bool, now_ms: impl FnOnce() -> i64) {
         mutant!(UnreadSessionAges, return);
         if self.is_backpressured.load(Ordering::Relaxed) != is_backpressured {
             self.touch(now_ms());
@@ -124,12 +124,12 @@ impl ConnectionState {
         self.delayed_requests.store(count, Ordering::Relaxed);
     }
 
-    pub(crate) fn is_deferred(&self) -> bool {
-        self.is_deferred.load(Ordering::SeqCst)
+    pub(crate) fn is_awaiting_share(&self) -> bool {
+        self.is_awaiting_share.load(Ordering::SeqCst)
     }
 
-    pub(crate) fn set_deferred(&self, is_deferred: bool) {
-        self.is_deferred.store(is_deferred, Ordering::SeqCst);
+    pub(crate) fn set_awaiting_share(&self, is_awaiting_share: bool) {
+        self.is_awaiting_share.store(is_awaiting_share, Ordering::SeqCst);
     }
 
     /// When the connection's lease ends, on the monotonic clock; `None` if its output needs none.

@@ -10,10 +10,10 @@ use tree::ConnId;
 use wire::{Id, ReplyHeader, SessionTouch, TxnHeader, write_reply};
 
 use super::backpressure::Load;
+use super::cost::OutputCost;
 use super::queue::{PendingRequest, RequestMeta, RequestQueue, Totals};
 use super::sink::{Completion, Sink};
 use super::state::ConnectionState;
-use crate::fairness::cost::OutputCost;
 
 /// How a connection relates to its member's lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -97,7 +97,7 @@ impl ServerCore {
         self.complete_syncs(&mut cx.shared());
         self.send_lease_replies(&mut cx.shared());
         self.maintain_lease(&mut cx.shared());
-        self.update_window(cx.now.mono_ms);
+        self.intake.update_window(&self.connections, cx.now.mono_ms);
     }
 
     /// Applies committed transactions. A local `sync` is answered before any transaction that was
@@ -148,9 +148,7 @@ impl ServerCore {
         let overlay = self.role.preparer_mut().map(|preparer| &mut preparer.overlay);
         let mut outcome = tree.apply_prepared(&header, &entry.txn, overlay, &mut |change| {
             sink.on_change(&change);
-            if let Some(shortage) = &mut self.shortage {
-                shortage.reserve.record(header.session, &change);
-            }
+            self.intake.record_change(header.session, &change);
             events += notifier.trigger_watches(watches, &change, zxid, acls, sink);
         });
         sink.on_applied(&header, &outcome);
@@ -177,7 +175,7 @@ impl ServerCore {
         }
         let (cx, waiter) = (&mut cx.shared(), self.connections.find_waiter(&header));
         if header.op == OpCode::CloseSession.code() {
-            self.shortage.iter_mut().for_each(|it| it.reserve.remove_session(header.session));
+            self.intake.remove_session(header.session);
             self.handle_session_closed(cx, header.session, waiter);
         }
         if let Some(conn) = waiter {

@@ -11,7 +11,6 @@
 //!   sessions.
 
 mod requests;
-mod scheduling;
 
 mod apply;
 mod handshake;
@@ -38,9 +37,9 @@ use base::{Now, ServerId, Zxid};
 use tree::Tree;
 use zab::LogPosition;
 
-use crate::client::{Admission, ClientInput, Connections, KeeperOffer, Sink};
+use crate::client::{ClientInput, Connections, KeeperOffer, Sink};
 use crate::failover::{Failover, LeaseTerms};
-use crate::fairness::{DeferredInputs, Window};
+use crate::intake::Intake;
 use crate::primary::Preparer;
 use crate::replica::Replica;
 use crate::replication::{
@@ -49,7 +48,6 @@ use crate::replication::{
 };
 use crate::sessions::Sessions;
 use crate::settings::Settings;
-use crate::shortage::Shortage;
 
 /// An input for the core.
 pub enum Input {
@@ -99,12 +97,7 @@ impl ApplyContext<'_, '_> {
 /// then proposes and polls again.
 pub struct ServerCore {
     settings: Settings,
-    admission: Admission,
-    shortage: Option<Box<Shortage>>,
-    window: Window,
-    deferred: DeferredInputs,
-    /// When deferred inputs were last considered, on the monotonic clock.
-    scheduled_at_ms: i64,
+    intake: Intake,
     connections: Connections,
     sessions: Sessions,
     role: Role,
@@ -156,11 +149,7 @@ impl ServerCore {
     ) -> ServerCore {
         let hash_seed = tree.options().hash_seed;
         ServerCore {
-            admission: Admission::new(settings.throttle),
-            shortage: None,
-            window: Window::new(settings.window),
-            deferred: DeferredInputs::new(settings.window.light),
-            scheduled_at_ms: now.mono_ms,
+            intake: Intake::new(&settings, now.mono_ms),
             connections: Connections::new(hash_seed),
             sessions: Sessions::new(&settings, hash_seed, now),
             role: Role::Looking { since_ms: now.mono_ms },
@@ -186,7 +175,7 @@ impl ServerCore {
             Input::Tick { is_expiry_suspended } => self.tick(cx, is_expiry_suspended),
         }
         self.maintain_lease(cx);
-        self.admit_held(cx);
+        self.start_waiting(cx);
     }
 
     /// Proposes the transactions prepared since the last call as one batch, and starts one ping
@@ -228,8 +217,7 @@ impl ServerCore {
             self.failover.poll_timeout(),
             self.sessions.poll_timeout(),
             self.is_reclaiming.then_some(0),
-            self.deferred_timeout(),
-            self.shortage.as_deref().and_then(Shortage::poll_timeout),
+            self.intake.poll_timeout(&self.connections),
         ];
         deadlines.into_iter().flatten().min()
     }

@@ -1,92 +1,66 @@
-//! Admits client requests, and starts them: as a transaction, a forwarded request or a queued read.
-
-use alloc::boxed::Box;
+//! Starts client requests: as a transaction, a forwarded request or a queued read.
 
 use base::mutant;
 use wire::{DecodeError, ErrorCode, OpCode, WriteRequest};
 
 use super::{Context, ServerCore};
 use crate::client::{
-    Candidate, ClientInput, ClientRequest, ClientWrite, Decision, KeptWrite, PendingRequest,
+    Admission, ClientInput, ClientRequest, ClientWrite, Connections, KeptWrite, PendingRequest,
     RequestMeta, refused_multi,
 };
+use crate::intake::{Ready, Refusal, Surroundings, is_read};
 use crate::primary::Caller;
-use crate::shortage::Shortage;
+
+fn surroundings<'a>(connections: &'a Connections, cx: &'a mut Context<'_>) -> Surroundings<'a> {
+    Surroundings { connections, tree: &cx.replica.tree, sink: cx.sink, now_ms: cx.now.mono_ms }
+}
 
 impl ServerCore {
     pub(super) fn handle_client_input(&mut self, cx: &mut Context<'_>, input: ClientInput) {
-        let held = if self.admission.has_held() { Some(input) } else { self.try_admit(cx, input) };
-        if let Some(input) = held {
-            if input.load().requests > 0 {
-                cx.sink.on_admission(Decision::Hold, 0);
-            }
-            self.admission.hold_last(input);
+        match self.intake.offer(input, &mut surroundings(&self.connections, cx)) {
+            Some(ready) => self.start(cx, ready),
+            None => self.start_ready(cx),
         }
     }
 
-    /// True if the request throttle holds inputs, or some wait for their share.
+    /// True if [`ServerCore::start_waiting`] may have work after a commit.
     #[must_use]
-    pub fn has_held(&self) -> bool {
-        self.admission.has_held() || !self.deferred.is_empty()
+    pub fn has_waiting(&self) -> bool {
+        self.intake.awaits_room()
     }
 
-    /// Handles the held inputs for which there is room by now. Call it after [`ServerCore::apply`].
-    pub fn admit_held(&mut self, cx: &mut Context<'_>) {
-        self.start_deferred(cx);
-        while let Some(input) = self.admission.take_held() {
-            if let Some(input) = self.try_admit(cx, input) {
-                return self.admission.hold_first(input);
-            }
+    /// Starts the waiting inputs for which there is room by now. Call it after
+    /// [`ServerCore::apply`].
+    pub fn start_waiting(&mut self, cx: &mut Context<'_>) {
+        self.intake.reconsider(cx.now.mono_ms);
+        self.start_ready(cx);
+    }
+
+    fn start_ready(&mut self, cx: &mut Context<'_>) {
+        while let Some(ready) = self.intake.take_ready(&mut surroundings(&self.connections, cx)) {
+            self.start(cx, ready);
         }
     }
 
-    /// Handles an input, or returns it if the request throttle holds it.
-    fn try_admit(&mut self, cx: &mut Context<'_>, input: ClientInput) -> Option<ClientInput> {
-        let tree = &cx.replica.tree;
-        let (conn, candidate, weight) = match &input {
-            ClientInput::Requested { conn, op, body, received_ms, .. } => {
-                // The core has closed the connection. Its gate stays closed, so that no later read
-                // overtakes the dropped request.
-                let connection = self.connections.get(*conn)?;
-                let backpressure = &connection.state.backpressure;
-                if backpressure.is_memory_short() && self.shortage.is_none() {
-                    self.shortage =
-                        Some(Box::new(Shortage::new(backpressure.clone(), &self.settings)));
-                }
-                let candidate = Candidate::new(&connection.state, *op);
-                let candidate = Candidate { waited_ms: cx.now.mono_ms - received_ms, ..candidate };
-                let cost = connection.output.estimate(tree, *op, body);
-                (*conn, candidate, (cost, connection.requests.len()))
-            }
-            ClientInput::Connected { state, .. } => {
-                (state.id, Candidate::new(state, OpCode::CreateSession), (0, 0))
-            }
-            ClientInput::Authenticated { .. } | ClientInput::Disconnected { .. } => {
-                self.schedule(cx, input, Decision::Admit, (0, 0));
-                return None;
-            }
-        };
-        let in_flight = self.connections.queued().requests + self.deferred.load().requests;
-        let candidate = Candidate { in_flight, ..candidate };
-        let decision = self.admission.decide(&candidate);
-        match decision {
-            Decision::Hold => return Some(input),
-            Decision::Drop => self.close_connection(cx, conn),
-            Decision::Admit | Decision::AdmitStale | Decision::Reject | Decision::LacksMemory => {
-                self.schedule(cx, input, decision, weight)
-            }
+    #[inline]
+    fn start(&mut self, cx: &mut Context<'_>, ready: Ready) {
+        let cost = ready.bulk_cost;
+        if cost == 0 {
+            return self.dispatch(cx, ready);
         }
-        cx.sink.on_admission(decision, candidate.waited_ms);
-        None
+
+        let is_read = is_read(&ready.input);
+        let before = self.connections.bulk_cost();
+        self.dispatch(cx, ready);
+        let in_flight = self.connections.bulk_cost().saturating_sub(before);
+        self.intake.record_bulk(cost, in_flight, is_read, cx.now.mono_ms);
     }
 
-    pub(super) fn start(
-        &mut self,
-        cx: &mut Context<'_>,
-        input: ClientInput,
-        decision: Decision,
-        bulk_cost: u16,
-    ) {
+    fn dispatch(&mut self, cx: &mut Context<'_>, Ready { input, refusal, bulk_cost }: Ready) {
+        if refusal == Some(Refusal::Stale) {
+            return self.close_connection(cx, input.conn());
+        }
+
         match input {
             ClientInput::Connected { state, identities, handshake } => {
                 let read_only = handshake.read_only.map(|_| self.role.is_read_only());
@@ -103,10 +77,11 @@ impl ServerCore {
             }
             ClientInput::Requested { conn, xid, op, body, received_ms } => {
                 let queued_ms = u32::try_from(cx.now.mono_ms - received_ms).unwrap_or(0);
+                let bulk_cost = bulk_cost.try_into().unwrap_or(u16::MAX);
                 let meta =
                     RequestMeta { xid, op, bytes: body.len(), bulk_cost, received_ms, queued_ms };
                 let request = ClientRequest { conn, meta, body };
-                self.handle_request(cx, request, decision);
+                self.handle_request(cx, request, refusal);
             }
             ClientInput::Disconnected { conn } => {
                 self.remove_connection(cx, conn);
@@ -115,7 +90,12 @@ impl ServerCore {
         }
     }
 
-    fn handle_request(&mut self, cx: &mut Context<'_>, request: ClientRequest, decision: Decision) {
+    fn handle_request(
+        &mut self,
+        cx: &mut Context<'_>,
+        request: ClientRequest,
+        refusal: Option<Refusal>,
+    ) {
         let (conn, meta, op) = (request.conn, request.meta, request.meta.op);
         let Some(connection) = self.connections.get(conn) else { return };
         let session = connection.session;
@@ -127,10 +107,10 @@ impl ServerCore {
         if !is_accepted {
             return;
         }
-        let pending = if decision == Decision::Reject {
+        let pending = if refusal == Some(Refusal::TooLate) {
             PendingRequest::Rejected(meta, ErrorCode::ThrottledOp)
-        } else if decision == Decision::LacksMemory {
-            cx.sink.on_admission(decision, 0);
+        } else if refusal == Some(Refusal::LacksMemory) {
+            cx.sink.on_admission(Admission::LacksMemory, 0);
             return self.refuse_write(cx, &request, ErrorCode::OperationTimeout);
         } else if let Some(pending) = self.handle_local_request(cx, session, &request) {
             pending

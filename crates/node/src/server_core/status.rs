@@ -29,15 +29,13 @@ impl ServerCore {
             Role::Leading(preparer, leader) => preparer.batch.bytes() + leader.proposed_bytes,
             Role::Looking { .. } | Role::ReadOnly | Role::Learning(_) => 0,
         };
-        // The number of deferred requests must not put other clients under backpressure.
-        let bytes = bytes + self.deferred.load().bytes;
-        self.connections.queued() + self.admission.held_load() + Load { requests: 0, bytes }
+        self.connections.queued() + self.intake.load() + Load { requests: 0, bytes }
     }
 
-    /// The number of requests that wait for their share.
+    /// The number of waiting requests that [`ServerCore::load`] leaves out.
     #[must_use]
-    pub fn deferred(&self) -> usize {
-        self.deferred.load().requests
+    pub fn waiting(&self) -> usize {
+        self.intake.count_beyond_load()
     }
 
     /// The number of transactions that wait for [`ServerCore::propose`].

@@ -51,7 +51,7 @@ fn a_light_write_waits_for_one_large_write() {
     let mut harness = with_connections(2);
     set(&mut harness, HEAVY, LARGE, 10);
     set(&mut harness, OTHER, 100, 16);
-    assert_eq!(harness.server_core.deferred(), 9);
+    assert_eq!(harness.server_core.waiting(), 9);
     assert_eq!(replies(&mut harness, 1), [1, 16]);
     assert_eq!(replies(&mut harness, 9), [9, 0]);
     assert_eq!(harness.server_core.load(), node::Load::default());

@@ -256,7 +256,7 @@ impl Harness {
     pub fn apply(&mut self) {
         let (replica, sink) = (&mut self.replica, &mut self.clients);
         self.server_core.apply(&mut Context { replica, now: self.now, sink });
-        self.server_core.admit_held(&mut Context { replica, now: self.now, sink });
+        self.server_core.start_waiting(&mut Context { replica, now: self.now, sink });
     }
 
     pub fn applied(&self) -> Zxid {

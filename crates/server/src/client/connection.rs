@@ -11,13 +11,13 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::{Duration, Instant};
 
-use node::{ClientConnection, ClientInput, Input, Ticket};
+use node::{ClientConnection, ClientInput, Input, Step, Ticket};
 use tokio::time::{Sleep, sleep};
 
 use crate::admin::status::StatusCollector;
 use crate::client::host::Host;
-use crate::client::limits::LimitTimer;
 use crate::client::scheduler::{Scheduler, Turn};
+use crate::client::timer::WakeTimer;
 use crate::driver::{Driver, Event, Message};
 use crate::memory::{InputPermit, MemoryBudget, UNCOUNTED_BYTES};
 use crate::metrics::{Counter, Recorder, Refusal, Sampler};
@@ -139,7 +139,7 @@ pub(crate) struct Connection {
     is_blocked: bool,
     /// Set once the connection is closing and its socket is full.
     linger: Option<Pin<Box<Sleep>>>,
-    limit_timer: LimitTimer,
+    timer: WakeTimer,
 }
 
 impl Connection {
@@ -160,7 +160,7 @@ impl Connection {
             ticket: None,
             is_blocked: false,
             linger: None,
-            limit_timer: LimitTimer::default(),
+            timer: WakeTimer::default(),
         }
     }
 
@@ -184,25 +184,13 @@ impl Connection {
 
     fn poll_turn(&mut self, cx: &mut Context<'_>, worker: &mut WorkerContext) -> Poll<()> {
         while ready!(self.poll_flush(cx)) != Flushed::Ended {
-            if !self.protocol.has_budget() {
-                // Pings stay unread until the next turn, unless a limit delays the connection.
-                let is_unread = !self.protocol.is_delayed();
-                self.client
-                    .state
-                    .set_backpressured(is_unread, || self.context.driver.clock.mono_ms());
-                return Poll::Pending;
-            }
-            let host = &mut Host { context: &self.context, client: &self.client, worker };
-            let is_paused = match self.context.services.limits.version() {
-                0 => self.protocol.check_paused(host),
-                _ => self.limit_timer.apply_limits(cx, &mut self.protocol, host, &self.transport),
-            };
-            if is_paused {
-                return Poll::Pending;
-            }
-            let has_progress = match self.protocol.has_backlog() {
-                true => self.protocol.resume(host),
-                false => match ready!(self.poll_read(cx, worker)) {
+            let has_progress = match self.poll_step(cx, worker) {
+                Step::Wait(_) => return Poll::Pending,
+                Step::Resume => {
+                    let host = &mut Host { context: &self.context, client: &self.client, worker };
+                    self.protocol.resume(host)
+                }
+                Step::Read => match ready!(self.poll_read(cx, worker)) {
                     Some(has_progress) => has_progress,
                     None => break,
                 },
@@ -213,6 +201,25 @@ impl Connection {
             }
         }
         Poll::Ready(())
+    }
+
+    /// Asks the protocol for its next step, and does what else it needs.
+    #[inline]
+    fn poll_step(&mut self, cx: &mut Context<'_>, worker: &mut WorkerContext) -> Step {
+        let host = &mut Host { context: &self.context, client: &self.client, worker };
+        let polled = self.protocol.poll_step(host);
+
+        if polled.has_probed {
+            // A client gives up a silent connection after the same time.
+            let timeout_ms = self.client.state.timeout_ms().unsigned_abs() / 3 * 2;
+            // Without this, the probes end when the outbox is full.
+            let _ = self.transport.set_user_timeout(timeout_ms);
+        }
+        if polled.has_output {
+            self.client.flush();
+        }
+        self.timer.set(cx, polled.wake_ms, self.context.driver.clock);
+        polled.step
     }
 
     /// Flushes the outbox. Pending while the socket is full and the connection can do nothing else.
@@ -242,8 +249,6 @@ impl Connection {
         }
         if outbox.is_open() {
             if outbox.is_full() {
-                // The client now causes the pause, so its session may expire.
-                self.client.state.set_backpressured(false, || clock.mono_ms());
                 drop(outbox);
                 return self.poll_stalled(cx).map(|()| Flushed::Ended);
             }

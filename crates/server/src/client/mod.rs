@@ -9,3 +9,4 @@ pub(crate) mod operators;
 mod scheduler;
 pub(crate) mod secure;
 pub(crate) mod startup_port;
+mod timer;

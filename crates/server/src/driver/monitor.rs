@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use base::{SessionId, Zxid};
 use node::{
-    ClientWrite, Completion, Decision, ForcedClose, KeeperOffer, Monitor, RejectedReconfig,
+    Admission, ClientWrite, Completion, ForcedClose, KeeperOffer, Monitor, RejectedReconfig,
     Replica, SlowRequest,
 };
 use tree::{Change, ConnId, Outcome, SessionTracker, Tree};
@@ -61,24 +61,24 @@ impl Monitor for DriverShell<'_> {
         self.audit(Tracker::abandon_all);
     }
 
-    fn on_admission(&mut self, decision: Decision, waited_ms: i64) {
+    fn on_admission(&mut self, admission: Admission, waited_ms: i64) {
         let (recorder, waited_ms) = (self.recorder, u64::try_from(waited_ms).unwrap_or(0));
-        match decision {
-            Decision::Hold => return recorder.add(Counter::RequestThrottleWaitCount, 1),
-            Decision::Drop => {
+        match admission {
+            Admission::Waiting => return recorder.add(Counter::RequestThrottleWaitCount, 1),
+            Admission::Dropped => {
                 recorder.refused(Refusal::StaleRequest);
                 return recorder.add(Counter::StaleRequestsDropped, 1);
             }
-            Decision::LacksMemory => {
+            Admission::LacksMemory => {
                 recorder.refused(Refusal::Memory);
                 return recorder.add(Counter::ThrottledOps, 1);
             }
-            Decision::Reject => {
+            Admission::TooLate => {
                 recorder.refused(Refusal::QueueTimeout);
                 recorder.add(Counter::ThrottledOps, 1);
             }
-            Decision::AdmitStale => recorder.add(Counter::StaleRequests, 1),
-            Decision::Admit => {}
+            Admission::AdmittedStale => recorder.add(Counter::StaleRequests, 1),
+            Admission::Admitted => {}
         }
         self.turn.record_admitted(waited_ms);
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use engine::{Inbox, Message, Shared};
 use node::{
     ClientConnection, ClientError, ClientInput, ConnectionHost, ConnectionState, DirectReads,
-    Input, LimitEvent, LimitHost, LimitTable, Replica, SaslExchange, WideReplies,
+    Input, LimitEvent, LimitHost, LimitTable, Replica, SaslExchange, Step, WideReplies,
 };
 use tree::ConnId;
 use wire::Id;
@@ -84,7 +84,9 @@ impl Connection {
             match (conditions.turn_queued_ms, self.queued_since_ms) {
                 (Some(_), None) => self.protocol.begin_short_turn(),
                 // The budget stays used up.
-                (Some(queued_ms), Some(since_ms)) if now_ms < since_ms + queued_ms => return,
+                (Some(queued_ms), Some(since_ms)) if now_ms < since_ms + queued_ms => {
+                    return run_turn(&mut self.protocol, &mut self.unread, host);
+                }
                 _ => self.protocol.begin_turn(),
             }
             self.queued_since_ms = None;
@@ -94,28 +96,20 @@ impl Connection {
                 return;
             }
             self.queued_since_ms = Some(now_ms);
-            self.state.set_backpressured(!self.protocol.is_delayed(), || now_ms);
+            self.protocol.poll_step(host);
         }
     }
 }
 
 fn run_turn(protocol: &mut ClientConnection, unread: &mut Vec<u8>, host: &mut Host<'_>) {
-    while !host.outbox.is_closing && protocol.has_budget() {
-        let is_paused = match host.limits_version() {
-            0 => protocol.check_paused(host),
-            _ => protocol.apply_limits(host).is_paused,
-        };
-        if is_paused {
-            return;
-        }
-
-        if protocol.has_backlog() {
-            protocol.resume(host);
-        } else if unread.is_empty() {
-            return;
-        } else {
-            protocol.compact_input();
-            protocol.receive(&mem::take(unread), host);
+    while !host.outbox.is_closing {
+        match protocol.poll_step(host).step {
+            Step::Resume => _ = protocol.resume(host),
+            Step::Read if !unread.is_empty() => {
+                protocol.compact_input();
+                protocol.receive(&mem::take(unread), host);
+            }
+            Step::Read | Step::Wait(_) => return,
         }
     }
 }

@@ -133,7 +133,7 @@ impl Client {
     /// Delivers the bytes at once, and then lets the core answer what is in flight.
     fn receive(&mut self, bytes: &[u8]) -> Vec<String> {
         self.0.begin_turn();
-        self.0.check_paused(&self.1);
+        self.0.complete_handshake(&self.1);
         self.0.receive(bytes, &mut self.1);
         (0..self.0.state.gate.in_flight()).for_each(|_| self.0.state.gate.leave());
         core::mem::take(&mut self.1.log)

@@ -23,6 +23,7 @@ use wire::{Frames, OpCode, Reader, ReplyHeader, RequestHeader, write_reply};
 use self::release::{Blocked, PAUSE_DIVISOR};
 use super::connection::{ClientConnection, Stage};
 use super::host::{ClientError, ConnectionEvent, ConnectionHost};
+use super::pause::{Pause, Polled};
 use super::state::ConnectionState;
 use crate::limits::{Binding, Client, HeldRequests, LimitKind, LimitRule, LimitTable};
 use crate::replica::Replica;
@@ -34,7 +35,7 @@ const PROBES_PER_TIMEOUT: i64 = 32;
 
 /// What client limits need from the shell.
 pub trait LimitHost: ConnectionHost {
-    /// A number that changes whenever the rules do.
+    /// A number that changes whenever the rules do. It is 0 until there is a first rule.
     fn limits_version(&self) -> u32;
 
     /// Runs `work` under the lock of the table.
@@ -59,20 +60,6 @@ pub enum LimitEvent<'a> {
     Overflowed,
     /// This rule has denied the client for one session timeout, and ends its session.
     SessionClosed(&'a LimitRule),
-}
-
-/// The result of [`ClientConnection::apply_limits`].
-#[derive(Clone, Copy, Debug, Default)]
-pub struct LimitStatus {
-    /// True if no input may be processed now.
-    pub is_paused: bool,
-    /// True if the outbox must be flushed.
-    pub has_output: bool,
-    /// True if the session has been renewed without input. The shell must then close the connection
-    /// if the client stops taking its output.
-    pub has_probed: bool,
-    /// When to call again at the latest, on the monotonic clock.
-    pub wake_ms: Option<i64>,
 }
 
 /// Whether the rules of a connection are up to date.
@@ -174,31 +161,31 @@ impl Limiter {
 }
 
 impl ClientConnection {
-    /// Starts the requests that the limits allow. A server with a limits file calls this in place
-    /// of [`check_paused`](Self::check_paused), and again after a call that spends the budget.
-    pub fn apply_limits(&mut self, host: &mut impl LimitHost) -> LimitStatus {
+    /// Starts the requests that the limits allow.
+    #[inline(never)]
+    pub(super) fn apply_limits(&mut self, host: &mut impl LimitHost) -> Polled {
         if self.stage != Stage::Serving {
             if let Some(due) = self.delayed_handshake.take_if(|it| it.0 <= host.now_ms()) {
                 self.submit_handshake(due.1, host);
             }
-            let is_paused = self.check_paused(host);
+            let pause = self.find_pause(host);
             if self.stage != Stage::Serving {
-                let wake_ms = self.delayed_handshake.as_ref().map(|it| it.0);
-                return LimitStatus {
-                    is_paused,
-                    wake_ms,
+                return Polled {
                     has_output: self.stage == Stage::Closing,
-                    has_probed: false,
+                    wake_ms: self.delayed_handshake.as_ref().map(|it| it.0),
+                    ..self.next_step(pause)
                 };
             }
         }
+
         let version = Selection::Version(host.limits_version());
         if self.selection != version {
             self.select_rules(host);
             self.selection = version;
         }
         let Some(mut limiter) = self.limiter.take() else {
-            return LimitStatus { is_paused: self.check_paused(host), ..LimitStatus::default() };
+            let pause = self.find_pause(host);
+            return self.next_step(pause);
         };
         let status = self.run_limiter(&mut limiter, host);
         self.state
@@ -210,8 +197,7 @@ impl ClientConnection {
 
     /// True while requests wait because of a limit. That they do says nothing about the client's
     /// being alive.
-    #[must_use]
-    pub fn is_delayed(&self) -> bool {
+    pub(super) fn is_delayed(&self) -> bool {
         self.limiter.as_ref().is_some_and(|limiter| limiter.is_delayed)
     }
 
@@ -276,7 +262,7 @@ impl ClientConnection {
         }
     }
 
-    fn run_limiter(&mut self, limiter: &mut Limiter, host: &mut impl LimitHost) -> LimitStatus {
+    fn run_limiter(&mut self, limiter: &mut Limiter, host: &mut impl LimitHost) -> Polled {
         let (now_ms, timeout_ms) = (host.now_ms(), self.state.timeout_ms().into());
         let excluded_until_ms = self.check_exclusion(limiter, now_ms, host);
         let blocked = self.release_requests(limiter, now_ms, host).err();
@@ -292,17 +278,20 @@ impl ClientConnection {
                 host.on_limit_event(LimitEvent::Exceeded(binding.rule(), kind));
             }
         }
-        let is_paused = if blocked.is_none() {
-            self.check_paused(host)
-        } else {
-            let is_paused = !limiter.is_delayed || limiter.held.is_full() || limiter.is_closing;
-            let is_backpressured = is_paused && retry_ms.is_none() && !host.is_outbox_full();
-            self.state.set_backpressured(is_backpressured, || now_ms);
-            is_paused
+
+        // A delayed connection is read on, as long as its queue has room.
+        let keeps_reading = limiter.is_delayed && !limiter.held.is_full() && !limiter.is_closing;
+        let pause = match blocked {
+            None => self.find_pause(host),
+            Some(_) if keeps_reading => None,
+            Some(Blocked::Until(_)) => Some(Pause::ClientLimit),
+            Some(Blocked::Busy) => Some(self.explain_pause(host)),
         };
+        let pause = pause.or((self.selection == Selection::Outdated).then_some(Pause::ClientLimit));
+
         let times = [retry_ms, probe_ms, keep_alive_ms, payment_ms, excluded_until_ms];
-        LimitStatus {
-            is_paused: is_paused || self.selection == Selection::Outdated,
+        Polled {
+            step: self.next_step(pause).step,
             has_output: core::mem::take(&mut limiter.has_output) || self.stage == Stage::Closing,
             has_probed: limiter.probed_ms == Some(now_ms),
             wake_ms: times.into_iter().flatten().min(),

@@ -12,7 +12,7 @@ use wire::{CheckVersionRequest, ErrorCode, Limits, Record, WriteRequest};
 
 use super::*;
 use crate::client::auth::tests::open_connection;
-use crate::{ClientInput, DirectReads, LimitScope, SharedWatches, WatchLock};
+use crate::{ClientInput, DirectReads, LimitScope, SharedWatches, Step, WatchLock};
 
 impl WatchLock for Mutex<Watches> {
     fn lock(&self, work: &mut dyn FnMut(&mut Watches)) {
@@ -69,7 +69,7 @@ impl ConnectionHost for Host {
 
 impl LimitHost for Host {
     fn limits_version(&self) -> u32 {
-        0
+        1
     }
 
     fn with_limits<R>(&self, work: impl FnOnce(&mut LimitTable) -> R) -> R {
@@ -91,7 +91,7 @@ impl LimitHost for Host {
 struct Peer {
     connection: ClientConnection,
     host: Host,
-    status: LimitStatus,
+    status: Polled,
 }
 
 impl Peer {
@@ -106,7 +106,8 @@ impl Peer {
             started: 0,
             replies: Vec::new(),
         };
-        let mut peer = Peer { connection: open_connection(), host, status: LimitStatus::default() };
+        let connection = open_connection();
+        let mut peer = Peer { status: connection.next_step(None), connection, host };
         peer.poll();
         peer
     }
@@ -114,8 +115,8 @@ impl Peer {
     fn poll(&mut self) {
         loop {
             self.connection.begin_turn();
-            self.status = self.connection.apply_limits(&mut self.host);
-            assert!(!self.connection.is_delayed() || !self.connection.has_backlog());
+            self.status = self.connection.poll_step(&mut self.host);
+            assert!(!self.connection.is_delayed() || !self.connection.has_backlog);
             let gate = &self.connection.state.gate;
             (0..gate.in_flight()).for_each(|_| gate.leave());
             if self.connection.has_budget() && !gate.take_paused() {
@@ -124,8 +125,12 @@ impl Peer {
         }
     }
 
+    fn is_paused(&self) -> bool {
+        matches!(self.status.step, Step::Wait(_))
+    }
+
     fn send(&mut self, op: OpCode, body: &[u8], count: usize) {
-        assert!(!self.status.is_paused);
+        assert!(!self.is_paused());
         self.connection.receive(&frame(op, body).repeat(count), &mut self.host);
         self.poll();
     }
@@ -247,7 +252,7 @@ fn a_full_queue_pauses_briefly_and_then_fails_its_oldest_requests() {
     let mut peer = Peer::connect(&table(requests(1)));
     for (round, expected) in [(1, 12), (2, 21)] {
         let mut sent = 0;
-        while !peer.status.is_paused {
+        while !peer.is_paused() {
             peer.send(OpCode::SetData, &vec![0; 100_000], 1);
             sent += 1;
         }
@@ -300,8 +305,8 @@ fn without_limits_a_short_turn_leaves_a_search_to_the_next_full_turn() {
     let ops = [OpCode::GetData, OpCode::GetChildren, OpCode::GetEphemerals, OpCode::GetData];
     connection.begin_short_turn();
     connection.receive(&ops.map(|op| frame(op, GET_ROOT)).concat(), &mut host);
-    assert_eq!((host.started, connection.has_budget(), connection.has_backlog()), (2, false, true));
-    while connection.has_backlog() {
+    assert_eq!((host.started, connection.has_budget(), connection.has_backlog), (2, false, true));
+    while connection.has_backlog {
         connection.begin_turn();
         connection.resume(&mut host);
     }

@@ -3,7 +3,7 @@
 use tree::{NodeRef, Tree};
 use wire::{OpCode, path};
 
-use crate::client::keeper;
+use super::keeper;
 
 // The amounts that cost one unit.
 const WRITTEN_BYTES: usize = 1 << 10;

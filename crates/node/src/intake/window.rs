@@ -8,6 +8,8 @@
 //! All reads that wait for one commit are answered together, under the write lock. So bulk reads
 //! also start at a limited rate, however large the window is.
 
+use crate::settings::WindowLimits;
+
 /// The queuing delay that the window aims at.
 const QUEUE_MS: u64 = 5;
 
@@ -20,24 +22,8 @@ const PROBE_INTERVAL_MS: (u64, u64) = (1000, 10_000);
 /// own processing out of the round trip.
 const COST_PER_MS: u64 = 100;
 
-/// The costs that decide when a request waits for its share, in small writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct WindowLimits {
-    /// A connection may have this much in flight without waiting. Further requests are bulk.
-    pub light: usize,
-    /// The smallest window for the bulk requests of all connections.
-    pub bulk_min: usize,
-}
-
-impl WindowLimits {
-    /// The server's limits.
-    pub const DEFAULT: WindowLimits = WindowLimits { light: 64, bulk_min: 512 };
-    /// Limits under which no request waits.
-    pub const UNLIMITED: WindowLimits = WindowLimits { light: usize::MAX, bulk_min: usize::MAX };
-}
-
 #[derive(Debug)]
-pub(crate) struct Window {
+pub(super) struct Window {
     min: u64,
     size: u64,
     /// The cost of all requests so far, and of those that have completed.
@@ -73,17 +59,16 @@ struct TimedRequest {
 }
 
 impl Window {
-    pub(crate) fn new(limits: WindowLimits) -> Window {
+    pub(super) fn new(limits: WindowLimits) -> Window {
         let min = limits.bulk_min as u64;
-        let (started, completed, answered, timed, round_trip_ms) = Default::default();
         Window {
             min,
             size: min,
-            started,
-            completed,
-            answered,
-            timed,
-            round_trip_ms,
+            started: 0,
+            completed: 0,
+            answered: (0, 0),
+            timed: None,
+            round_trip_ms: 0,
             probe: Probe::Waiting(0),
         }
     }
@@ -93,12 +78,12 @@ impl Window {
     }
 
     /// True if a request of any cost may start.
-    pub(crate) fn has_room(&self, now_ms: i64) -> bool {
+    pub(super) fn has_room(&self, now_ms: i64) -> bool {
         !self.is_full() && self.answered_at(now_ms) < self.min
     }
 
     /// True if only the completion of a request in flight can make room.
-    pub(crate) fn is_full(&self) -> bool {
+    pub(super) fn is_full(&self) -> bool {
         self.in_flight() >= if matches!(self.probe, Probe::Waiting(_)) { self.size } else { 1 }
     }
 
@@ -108,7 +93,7 @@ impl Window {
     }
 
     /// Records a request that is now in flight.
-    pub(crate) fn record_started(&mut self, cost: usize, now_ms: i64) {
+    pub(super) fn record_started(&mut self, cost: usize, now_ms: i64) {
         let (cost, started, completed) = (cost as u64, self.started, self.completed);
         self.probe = match self.probe {
             Probe::Waiting(due_ms) if due_ms <= now_ms && self.in_flight() + cost >= self.size => {
@@ -122,12 +107,12 @@ impl Window {
     }
 
     /// Records the cost of replies that the core writes, at once or after a commit.
-    pub(crate) fn record_answered(&mut self, cost: usize, now_ms: i64) {
+    pub(super) fn record_answered(&mut self, cost: usize, now_ms: i64) {
         self.answered = (now_ms.max(self.answered.0), self.answered_at(now_ms) + cost as u64);
     }
 
     /// Records the cost that is still in flight. Resizes the window once per round trip.
-    pub(crate) fn update(&mut self, in_flight: usize, now_ms: i64) {
+    pub(super) fn update(&mut self, in_flight: usize, now_ms: i64) {
         self.completed = self.started.saturating_sub(in_flight as u64).max(self.completed);
         let Some(timed) = self.timed.take_if(|it| it.started + it.cost <= self.completed) else {
             return;
