@@ -85,6 +85,7 @@ mutants! {
     ReadPassesWaitingWrite "a read passes a write that waits for memory"
     RefusalOvertakesReplies "a client limit's refusal is sent before the replies to earlier requests"
     UnreadSessionAges "a session ages while the server does not read its client"
+    IdleSessionIsRenewed "a session does not age while its connection is paused, whatever it has sent"
 
     // Sessions.
     LastActivityForgotten "activity on a connection is forgotten when the connection closes"

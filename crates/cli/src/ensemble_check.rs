@@ -19,7 +19,7 @@ const OLD_MEMBER: &str = "! while a member runs ZooKeeper 3.4, or you may go bac
 pub struct EnsembleCheck {
     /// The lines to print. They contain text from other servers.
     pub lines: Vec<String>,
-    /// True if trees differ, or if the member that asks runs and is kept out.
+    /// True if trees differ, a member is low on memory, or the one that asks runs and is kept out.
     pub has_errors: bool,
 }
 
@@ -52,6 +52,13 @@ impl EnsembleCheck {
         Ok(check)
     }
 
+    /// Asks a running standalone server, and returns its explanation if it is low on memory.
+    #[must_use]
+    pub fn find_low_memory(server: &Server) -> Option<String> {
+        let inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
+        crate::block_on(async { Ok(inspector.cause(server, &["Memory"]).await) }).ok()?
+    }
+
     fn add_member(&mut self, row: &Row, is_own: bool) {
         let (id, mode) = (row.id.unwrap_or_default(), &row.srvr.mode);
         let Some(address) = &row.address else {
@@ -67,7 +74,8 @@ impl EnsembleCheck {
         let version = row.srvr.version.as_ref().and_then(|it| it.split(',').next());
         let version = version.map(|it| format!(", version {it}")).unwrap_or_default();
         self.lines.push(format!("server {id} at {address}: {}{version}", mode.name()));
-        let is_error = row.divergence.is_some() || is_own && row.has_obstacle();
+        let is_error =
+            row.divergence.is_some() || row.is_low_on_memory || is_own && row.has_obstacle();
         let mark = if is_error { "error:" } else { "!" };
         self.lines.extend(row.problems().map(|problem| format!("  {mark} {problem}")));
         self.has_errors |= is_error;

@@ -88,13 +88,12 @@ impl<E> Inbox<E> {
         std::mem::take(&mut waiting.load)
     }
 
-    /// Sets the load to `elsewhere` plus the queued load. Returns true if the server was overloaded
-    /// before.
+    /// Sets the load to `elsewhere` plus the queued load. Returns true if that ends an overload.
     pub(crate) fn update_load(&self, elsewhere: Load) -> bool {
         let waiting = self.waiting.lock();
         let was_overloaded = self.backpressure.is_overloaded();
         self.backpressure.set_load(elsewhere + waiting.load);
-        was_overloaded
+        was_overloaded && !self.backpressure.is_overloaded()
     }
 }
 
@@ -113,6 +112,7 @@ mod tests {
             xid: 1,
             op,
             body,
+            offset: 0,
             received_ms: 0,
         }))
     }

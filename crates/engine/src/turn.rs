@@ -14,14 +14,6 @@ use wire::path;
 use crate::inbox::{Inbox, Message};
 use crate::shared::Shared;
 
-/// Backpressure on all clients that lasts this long means a disk stall, and suspends session
-/// expiry. Shorter episodes are normal under load and do not keep pings from being read.
-const OVERLOAD_MS: i64 = 500;
-
-/// How long session expiry stays suspended after such backpressure, so that queued pings are read
-/// first.
-const EXPIRY_GRACE_MS: i64 = 2000;
-
 /// Number of prepared transactions that are passed to an idle disk early, so that the disk works
 /// while the rest of the batch is prepared.
 const EARLY_APPEND_TXNS: usize = 64;
@@ -37,8 +29,8 @@ pub trait Shell: Sink {
     /// Executes an effect of the core.
     fn execute(&mut self, effect: Effect, core: &ServerCore);
 
-    /// Called when backpressure on all clients has ended. Their tasks must be woken.
-    fn resume_clients(&mut self);
+    /// Called when the bytes in flight have fallen to their hard limit.
+    fn on_overload_ended(&mut self) {}
 
     /// Called before the core handles an input, for metrics.
     fn on_input(&mut self, _input: &Input) {}
@@ -49,18 +41,13 @@ pub struct Engine<E> {
     /// The request processor.
     pub core: ServerCore,
     shared: Arc<Shared>,
-    /// When backpressure on all clients began, while it lasts.
-    overloaded_since_ms: Option<i64>,
-    /// Sessions do not expire before this time, because of recent backpressure.
-    expiry_suspended_until_ms: i64,
     /// The spare vector that is swapped with the inbox's for each batch.
     messages: Vec<Message<E>>,
 }
 
 impl<E> Engine<E> {
     pub(crate) fn new(core: ServerCore, shared: Arc<Shared>) -> Engine<E> {
-        let (overloaded_since_ms, messages) = (None, Vec::new());
-        Engine { core, shared, overloaded_since_ms, expiry_suspended_until_ms: i64::MIN, messages }
+        Engine { core, shared, messages: Vec::new() }
     }
 
     /// The state that this engine shares with the other steps of the server.
@@ -95,8 +82,7 @@ impl<E> Engine<E> {
                         let now = Now { mono_ms, ..now };
                         core.handle(&mut Context { replica: &replica, now, sink: shell }, full);
                     }
-                    let is_expiry_suspended = mono_ms < self.expiry_suspended_until_ms;
-                    (Input::Tick { is_expiry_suspended }, Now { mono_ms, ..now })
+                    (Input::Tick, Now { mono_ms, ..now })
                 }
                 Some(Message::Shell(event)) => {
                     flush(core, now, shell);
@@ -127,25 +113,14 @@ impl<E> Engine<E> {
         }
     }
 
-    /// Ends a turn: publishes the load, and suspends session expiry during a long overload.
-    pub fn update_backpressure(
-        &mut self,
-        inbox: &Inbox<E>,
-        now: Now,
-        shell: &mut impl Shell<Event = E>,
-    ) {
+    /// Ends a turn: publishes the load.
+    pub fn update_backpressure(&mut self, inbox: &Inbox<E>, shell: &mut impl Shell<Event = E>) {
         self.shared.backpressure.set_waiting(self.core.waiting());
+
         let load = self.core.load();
         let bytes = load.bytes.max(self.shared.disk_queue.lock().bytes());
-        if !inbox.update_load(Load { bytes, ..load }) {
-            return;
-        }
-        if now.mono_ms - *self.overloaded_since_ms.get_or_insert(now.mono_ms) >= OVERLOAD_MS {
-            self.expiry_suspended_until_ms = now.mono_ms + EXPIRY_GRACE_MS;
-        }
-        if !self.shared.backpressure.is_overloaded() {
-            self.overloaded_since_ms = None;
-            shell.resume_clients();
+        if inbox.update_load(Load { bytes, ..load }) {
+            shell.on_overload_ended();
         }
     }
 }

@@ -61,6 +61,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     match examined {
         Ok(mut report) => {
             java_server::check_charset(&arguments.words, java.charset, &mut report);
+            report.problems.extend(members::find_low_memory(&config, &report));
             print_data_report(&report);
             if let Some(loss) = &report.loss {
                 outln!("  error: {loss}");

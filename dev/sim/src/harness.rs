@@ -70,7 +70,7 @@ impl StandaloneHarness {
         let (now, process) = (self.now, &mut self.process);
         let (first, second) = bytes.split_at(self.prng.pick(bytes.len() + 1));
         for part in [first, second] {
-            process.receive(CONN, part);
+            process.receive(CONN, part, now);
             process.serve_clients(now);
             while process.is_busy() {
                 process.step_core(now);

@@ -65,6 +65,12 @@ fn writes_expiries_and_events_come_in_time_under_gray_failures() {
 }
 
 #[test]
+fn waiting_requests_pass_all_checks_under_faults() {
+    run_seeds(Plan::for_waits, " --waits", seeds((run_count(RUNS) / 5).max(8)));
+    assert_deterministic(Plan::for_waits, 1);
+}
+
+#[test]
 fn local_sessions_pass_all_checks_under_faults() {
     run_seeds(Plan::for_local_sessions, " --local-sessions", seeds((run_count(RUNS) / 20).max(4)));
 }

@@ -33,7 +33,8 @@ pub struct LoadLimits {
     /// Above this load, connections that have requests in flight are not read. The number is
     /// `globalOutstandingLimit`.
     pub soft: Load,
-    /// Above this many bytes, no connection is read.
+    /// Above this many bytes, the memory of the large requests that have been read is not given to
+    /// further ones.
     pub hard_bytes: usize,
     /// The size above which a request is large (`largeRequestThreshold`).
     pub large_threshold: Option<usize>,
@@ -60,6 +61,7 @@ pub struct Backpressure {
     bytes: AtomicUsize,
     large_bytes: AtomicUsize,
     waiting: AtomicUsize,
+    delayed: AtomicUsize,
     is_memory_short: AtomicBool,
 }
 
@@ -67,13 +69,13 @@ impl Backpressure {
     /// Starts without load.
     #[must_use]
     pub fn new(limits: LoadLimits) -> Backpressure {
-        let [requests, bytes, large_bytes, waiting] = [0; 4].map(AtomicUsize::new);
         Backpressure {
             limits,
-            requests,
-            bytes,
-            large_bytes,
-            waiting,
+            requests: 0.into(),
+            bytes: 0.into(),
+            large_bytes: 0.into(),
+            waiting: 0.into(),
+            delayed: 0.into(),
             is_memory_short: false.into(),
         }
     }
@@ -97,12 +99,19 @@ impl Backpressure {
         self.waiting.store(requests, Ordering::Relaxed);
     }
 
-    /// The number of unanswered requests, for monitoring.
-    pub fn outstanding(&self) -> usize {
-        self.load().requests + self.waiting.load(Ordering::Relaxed)
+    /// Replaces one connection's part of the requests that wait for a client limit.
+    pub(crate) fn change_delayed(&self, before: usize, after: usize) {
+        // The addition wraps, so it also subtracts.
+        self.delayed.fetch_add(after.wrapping_sub(before), Ordering::Relaxed);
     }
 
-    /// True if no client may be read.
+    /// The number of unanswered requests, for monitoring.
+    pub fn outstanding(&self) -> usize {
+        let waiting = self.waiting.load(Ordering::Relaxed);
+        self.load().requests + waiting + self.delayed.load(Ordering::Relaxed)
+    }
+
+    /// True if the bytes in flight exceed [`LoadLimits::hard_bytes`].
     pub fn is_overloaded(&self) -> bool {
         self.bytes.load(Ordering::SeqCst) > self.limits.hard_bytes
     }

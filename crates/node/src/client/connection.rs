@@ -33,6 +33,7 @@ use super::host::{
 };
 use super::keeper::WideRequests;
 use super::limited::{Limiter, Selection};
+use super::pause::Withheld;
 use super::read::{ReadContext, is_read};
 use super::session::Handshake;
 use super::state::ConnectionState;
@@ -97,6 +98,8 @@ pub struct ClientConnection {
     /// A handshake that a limit delays until this time.
     pub(super) delayed_handshake: Option<Box<(i64, Handshake)>>,
     pub(super) selection: Selection,
+    /// What was waiting when a long pause was last examined.
+    pub(super) withheld: Option<Box<Withheld>>,
     pub(super) stage: Stage,
     /// True until a new session's first request has shown whether the client is ClickHouse.
     pub(super) awaits_first_request: bool,
@@ -130,6 +133,7 @@ impl ClientConnection {
             limiter: None,
             delayed_handshake: None,
             selection: Selection::None,
+            withheld: None,
             settings,
             state,
             peer,
@@ -187,6 +191,7 @@ impl ClientConnection {
             return false;
         }
         self.state.touch(now_ms);
+        self.state.record_received(bytes.len());
         self.spend(cost(bytes.len()));
         if self.wide_requests.is_some() {
             self.buffer_wide_requests(bytes, host);
@@ -245,6 +250,11 @@ impl ClientConnection {
         self.input.len()
     }
 
+    /// The buffered input that has not been processed.
+    pub(super) fn unprocessed_bytes(&self) -> usize {
+        self.input.len() - self.consumed
+    }
+
     /// Frees the buffered input and accepts no more, because the shell closes the connection.
     pub fn discard_input(&mut self) {
         (self.stage, self.input, self.consumed) = (Stage::Closing, Vec::new(), 0);
@@ -256,7 +266,7 @@ impl ClientConnection {
             Stage::Serving => self.has_room(host),
             Stage::Connecting | Stage::Closing => false,
         };
-        is_ready && !self.state.backpressure.is_overloaded() && !host.is_outbox_full()
+        is_ready && !host.is_outbox_full()
     }
 
     fn has_room(&self, host: &impl ConnectionHost) -> bool {
@@ -291,7 +301,7 @@ impl ClientConnection {
         let result = match self.stage {
             Stage::AwaitingHandshake => self.process_first_frame(bytes, &mut frames, host),
             Stage::Serving if self.limiter.is_some() => self.hold_requests(bytes, &mut frames),
-            Stage::Serving => self.process_requests(bytes, &mut frames, host),
+            Stage::Serving => self.process_requests(bytes, 0, &mut frames, host),
             Stage::Connecting | Stage::Closing => Ok(()),
         };
         if let Err(error) = result {
@@ -371,14 +381,17 @@ impl ClientConnection {
         }
     }
 
-    /// Processes complete requests until backpressure or the budget stops it.
+    /// Processes complete requests until backpressure or the budget stops it. `later_bytes` have
+    /// been received after `bytes`.
     pub(super) fn process_requests(
         &mut self,
         bytes: &[u8],
+        later_bytes: usize,
         frames: &mut Frames<'_>,
         host: &mut impl ConnectionHost,
     ) -> Result<(), ClientError<'static>> {
-        let mut batch = Batch { bytes, end: 0, copy: None, received_ms: host.now_ms() };
+        let offset = self.state.received_bytes().saturating_sub((bytes.len() + later_bytes) as u64);
+        let mut batch = Batch { bytes, offset, end: 0, copy: None, received_ms: host.now_ms() };
         while self.stage == Stage::Serving {
             if self.budget == 0 || !self.can_read(host) {
                 self.has_backlog = true;
@@ -456,9 +469,15 @@ impl ClientConnection {
                     true => before + self.count_batched_reads(input.rest()),
                     false => before + u16::from(is_read(op)),
                 };
-                let (conn, body, received_ms) =
-                    (self.state.id, batch.last(bytes), batch.received_ms);
-                self.submit(ClientInput::Requested { conn, xid, op, body, received_ms }, host);
+                let request = ClientInput::Requested {
+                    conn: self.state.id,
+                    xid,
+                    op,
+                    body: batch.last(bytes),
+                    offset: batch.offset + (batch.end - payload.len()) as u64,
+                    received_ms: batch.received_ms,
+                };
+                self.submit(request, host);
                 Ok(())
             }
             None => {
@@ -475,6 +494,8 @@ impl ClientConnection {
 /// The input of one socket read. The requests in it that go to the core share one copy.
 struct Batch<'b> {
     bytes: &'b [u8],
+    /// The position of `bytes` in all that the client has sent.
+    offset: u64,
     /// End offset of the last frame taken.
     end: usize,
     /// A start offset, and a copy of all bytes from there on.

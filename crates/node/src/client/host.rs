@@ -42,6 +42,11 @@ pub trait ConnectionHost {
     /// True if the client must read its pending output before more of its requests are read.
     fn is_outbox_full(&self) -> bool;
 
+    /// How many bytes have arrived from the client, and have not been read.
+    fn unread_bytes(&self) -> usize {
+        0
+    }
+
     /// True if memory allows this many replies of unknown size at once.
     fn has_room_for_replies(&self, _replies: usize) -> bool {
         true
@@ -204,6 +209,8 @@ pub enum ClientInput {
         op: OpCode,
         /// The encoded request body.
         body: Bytes,
+        /// How many bytes the client has sent on the connection before this request.
+        offset: u64,
         /// Arrival time on the monotonic clock, in milliseconds.
         received_ms: i64,
     },

@@ -1,8 +1,19 @@
 //! Why a connection's socket is not read, and whether its session ages meanwhile.
+//!
+//! While the server does not read a client, it looks at that client's input at intervals. Input
+//! that it withholds renews the session, because it may contain pings. A frozen client cannot add
+//! to it, so input that stays the same does that for one session timeout only.
+
+use alloc::boxed::Box;
+
+use base::mutant;
 
 use super::connection::{ClientConnection, Stage};
 use super::host::ConnectionHost;
 use super::limited::LimitHost;
+
+/// How often the input of a paused connection is looked at, per session timeout.
+const LOOKS_PER_TIMEOUT: i64 = 8;
 
 /// Why the input of a connection is not processed now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,8 +26,8 @@ pub enum Pause {
     TooManyInFlight,
     /// Its requests wait in the core for their share.
     AwaitingShare,
-    /// Too many bytes are in flight on the server.
-    Overloaded,
+    /// A large request has begun, and waits for the memory to receive the rest.
+    InputMemory,
     /// The client does not read its output.
     OutboxFull,
     /// The requests that a client limit delays have filled their queue.
@@ -24,11 +35,13 @@ pub enum Pause {
 }
 
 impl Pause {
-    /// True if the server causes the pause. Pings may then be unread, so the session must not age.
+    /// True if the server causes the pause, so that the input that it withholds renews the session.
     fn stops_session_clock(self) -> bool {
         match self {
-            Pause::TurnEnded | Pause::TooManyInFlight | Pause::AwaitingShare => true,
-            Pause::Overloaded => true,
+            Pause::TurnEnded
+            | Pause::TooManyInFlight
+            | Pause::AwaitingShare
+            | Pause::InputMemory => true,
             Pause::NotServing | Pause::OutboxFull | Pause::ClientLimit => false,
         }
     }
@@ -59,17 +72,28 @@ pub struct Polled {
     pub wake_ms: Option<i64>,
 }
 
+/// What a paused connection had waiting at the last look.
+pub(super) struct Withheld {
+    progress: Progress,
+    /// Since when it has been unchanged.
+    since_ms: i64,
+}
+
+/// It changes whenever the client sends more, or the server gets on with what it has sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Progress {
+    arrived_bytes: u64,
+    unprocessed_bytes: usize,
+    unanswered_requests: usize,
+}
+
 impl ClientConnection {
     /// Starts the requests that client limits allow, and returns what to do next. The thread that
     /// ends a pause wakes the connection's task.
     #[inline]
     pub fn poll_step(&mut self, host: &mut impl LimitHost) -> Polled {
-        let polled = if !self.has_budget() {
-            self.next_step(Some(if self.is_delayed() {
-                Pause::ClientLimit
-            } else {
-                Pause::TurnEnded
-            }))
+        let mut polled = if !self.has_budget() {
+            self.next_step(Some(Pause::TurnEnded))
         } else if host.limits_version() == 0 {
             let pause = self.find_pause(host);
             self.next_step(pause)
@@ -77,9 +101,57 @@ impl ClientConnection {
             self.apply_limits(host)
         };
 
-        let is_stopped = matches!(polled.step, Step::Wait(pause) if pause.stops_session_clock());
-        self.state.set_backpressured(is_stopped, || host.now_ms());
+        if let Step::Wait(pause) = polled.step {
+            let look_ms = self.wait(pause, host);
+            polled.wake_ms = polled.wake_ms.into_iter().chain(look_ms).min();
+        }
         polled
+    }
+
+    /// Applies a pause to the session's clock, and returns when to poll again. The shell calls it
+    /// for [`Pause::InputMemory`], when it cannot follow [`Step::Read`].
+    pub fn wait(&mut self, pause: Pause, host: &impl ConnectionHost) -> Option<i64> {
+        mutant!(UnreadSessionAges, return None);
+        if self.stage != Stage::Serving || !pause.stops_session_clock() {
+            return None;
+        }
+
+        // Most pauses end long before the first look.
+        let now_ms = host.now_ms();
+        let interval_ms = i64::from(self.state.timeout_ms()) / LOOKS_PER_TIMEOUT + 1;
+        let due_ms = self.state.last_seen_ms() + interval_ms;
+        if now_ms < due_ms {
+            return Some(due_ms);
+        }
+
+        self.renew_if_withheld(now_ms, host);
+        Some(now_ms + interval_ms)
+    }
+
+    #[cold]
+    fn renew_if_withheld(&mut self, now_ms: i64, host: &impl ConnectionHost) {
+        let unread_bytes = host.unread_bytes();
+        let progress = Progress {
+            arrived_bytes: self.state.received_bytes() + unread_bytes as u64,
+            unprocessed_bytes: self.unprocessed_bytes(),
+            unanswered_requests: self.state.queued_requests(),
+        };
+
+        // The C client sends no ping while it awaits replies, so requests count until they start.
+        // Those that a limit delays do not: that wait is the client's own doing.
+        let has_unstarted = self.state.is_awaiting_share() || self.has_unstarted_requests();
+        let is_withholding = unread_bytes + progress.unprocessed_bytes > 0 || has_unstarted;
+        mutant!(IdleSessionIsRenewed, return self.state.touch(now_ms));
+        if !is_withholding {
+            return;
+        }
+
+        self.withheld.take_if(|last| last.progress != progress);
+        let withheld =
+            self.withheld.get_or_insert_with(|| Box::new(Withheld { progress, since_ms: now_ms }));
+        if now_ms - withheld.since_ms <= self.state.timeout_ms().into() {
+            self.state.touch(now_ms);
+        }
     }
 
     pub(super) fn next_step(&self, pause: Option<Pause>) -> Polled {
@@ -107,8 +179,6 @@ impl ClientConnection {
             Pause::OutboxFull
         } else if self.state.is_awaiting_share() {
             Pause::AwaitingShare
-        } else if self.state.backpressure.is_overloaded() {
-            Pause::Overloaded
         } else {
             Pause::TooManyInFlight
         }

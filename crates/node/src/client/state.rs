@@ -2,7 +2,7 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicUsize, Ordering};
+use core::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
 use base::{SessionId, mutant};
 use tree::ConnId;
@@ -31,8 +31,10 @@ pub struct ConnectionState {
     timeout_ms: AtomicI32,
     /// This is the only thing that a request updates for session expiry.
     last_seen_ms: AtomicI64,
-    /// True while the server's backpressure keeps the client from being read.
-    is_backpressured: AtomicBool,
+    /// The bytes that have been read from the client.
+    received_bytes: AtomicU64,
+    /// As many had been read when a write was last refused for memory.
+    refused_at_bytes: AtomicU64,
     /// True while requests wait in the core for their share.
     is_awaiting_share: AtomicBool,
     /// The requests that wait for a client limit.
@@ -60,7 +62,8 @@ impl ConnectionState {
             session: AtomicI64::new(SessionId::NONE.0),
             timeout_ms: AtomicI32::new(0),
             last_seen_ms: AtomicI64::new(now_ms),
-            is_backpressured: AtomicBool::new(false),
+            received_bytes: AtomicU64::new(0),
+            refused_at_bytes: AtomicU64::new(0),
             is_awaiting_share: AtomicBool::new(false),
             delayed_requests: AtomicUsize::new(0),
             is_closed: AtomicBool::new(false),
@@ -96,23 +99,29 @@ impl ConnectionState {
         self.last_seen_ms.store(now_ms, Ordering::Relaxed);
     }
 
-    /// When the client was last active. Under backpressure that is `now_ms`: pings may be unread,
-    /// so the session must not expire.
-    pub fn last_seen_ms(&self, now_ms: i64) -> i64 {
-        match self.is_backpressured.load(Ordering::Acquire) {
-            true => now_ms,
-            false => self.last_seen_ms.load(Ordering::Relaxed),
-        }
+    /// When the client was last active, on the monotonic clock.
+    pub fn last_seen_ms(&self) -> i64 {
+        self.last_seen_ms.load(Ordering::Relaxed)
     }
 
-    /// Records whether the server's backpressure keeps the client from being read. Each change
-    /// restarts the session timeout.
-    pub(super) fn set_backpressured(&self, is_backpressured: bool, now_ms: impl FnOnce() -> i64) {
-        mutant!(UnreadSessionAges, return);
-        if self.is_backpressured.load(Ordering::Relaxed) != is_backpressured {
-            self.touch(now_ms());
-            self.is_backpressured.store(is_backpressured, Ordering::Release);
-        }
+    /// The bytes that have been read from the client.
+    pub fn received_bytes(&self) -> u64 {
+        self.received_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Counts bytes that have been read. Only the connection's task may call it.
+    pub fn record_received(&self, bytes: usize) {
+        self.received_bytes.store(self.received_bytes() + bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Records that a write is refused for memory, before the client can learn of it.
+    pub(crate) fn record_refusal(&self) {
+        self.refused_at_bytes.store(self.received_bytes(), Ordering::Relaxed);
+    }
+
+    /// True if the request at this offset had arrived when an earlier one was refused for memory.
+    pub(crate) fn is_behind_refusal(&self, offset: u64) -> bool {
+        offset < self.refused_at_bytes.load(Ordering::Relaxed)
     }
 
     /// The requests that have been read and not answered, including those that a limit delays.
@@ -121,7 +130,11 @@ impl ConnectionState {
     }
 
     pub(crate) fn set_delayed_requests(&self, count: usize) {
-        self.delayed_requests.store(count, Ordering::Relaxed);
+        let before = self.delayed_requests.load(Ordering::Relaxed);
+        if count != before {
+            self.delayed_requests.store(count, Ordering::Relaxed);
+            self.backpressure.change_delayed(before, count);
+        }
     }
 
     pub(crate) fn is_awaiting_share(&self) -> bool {
@@ -161,6 +174,7 @@ impl ConnectionState {
     /// Records that the socket has closed. Requests that still wait for the core are stale.
     pub fn set_closed(&self) {
         self.is_closed.store(true, Ordering::Relaxed);
+        self.set_delayed_requests(0);
     }
 
     /// True once the socket has closed.

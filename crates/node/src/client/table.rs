@@ -108,8 +108,10 @@ impl Connection {
         zxid: Zxid,
         err: i32,
     ) {
-        let header = ReplyHeader { xid: meta.xid, zxid, err };
-        self.append_reply(sink, &mut |out| write_reply(out, header, |_| {}));
+        if !meta.is_unrequested() {
+            let header = ReplyHeader { xid: meta.xid, zxid, err };
+            self.append_reply(sink, &mut |out| write_reply(out, header, |_| {}));
+        }
         self.complete(sink, meta, zxid, err);
     }
 
@@ -205,8 +207,8 @@ impl Connections {
     }
 
     /// When the session's client was last active, if it is connected.
-    pub(crate) fn last_seen_ms(&self, session: SessionId, now_ms: i64) -> Option<i64> {
-        Some(self.get(self.serving(session)?)?.state.last_seen_ms(now_ms))
+    pub(crate) fn last_seen_ms(&self, session: SessionId) -> Option<i64> {
+        Some(self.get(self.serving(session)?)?.state.last_seen_ms())
     }
 
     /// Binds the connection to the session.

@@ -165,13 +165,15 @@ impl Intake {
         at: &mut Surroundings<'_>,
     ) -> Result<Option<Ready>, ClientInput> {
         let (mut candidate, cost, queued) = match &input {
-            ClientInput::Requested { conn, op, body, received_ms, .. } => {
+            ClientInput::Requested { conn, op, body, offset, received_ms, .. } => {
                 // The core has closed the connection. Its gate stays closed, so that no later read
                 // overtakes the dropped request.
                 let Some(connection) = at.connections.get(*conn) else { return Ok(None) };
 
                 let backpressure = &connection.state.backpressure;
-                if backpressure.is_memory_short() && self.shortage.is_none() {
+                let needs_check =
+                    backpressure.is_memory_short() || connection.state.is_behind_refusal(*offset);
+                if needs_check && self.shortage.is_none() {
                     let shortage =
                         Shortage::new(backpressure.clone(), self.limits, self.reserve_bytes);
                     self.shortage = Some(Box::new(shortage));
@@ -376,7 +378,7 @@ impl Intake {
 
     /// The number of waiting inputs that [`Intake::load`] leaves out.
     pub(crate) fn count_beyond_load(&self) -> usize {
-        self.lines.checked_load().requests
+        self.lines.checked_load().requests + self.lines.unchecked_load().requests
     }
 
     /// When the waiting inputs need a tick, because no commit may come to start them.

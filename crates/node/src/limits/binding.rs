@@ -222,9 +222,14 @@ impl Binding {
         charged.is_recounted = true;
     }
 
+    /// True if the charged request will be denied.
+    pub(crate) fn denies_request(&self) -> bool {
+        self.rule().denies && self.is_enforced() && self.covers_request()
+    }
+
     /// If the request must wait for a count or for its denial, returns when to check it again.
     pub(crate) fn check_wait(&mut self, now_ms: i64) -> Option<i64> {
-        if self.rule().denies && self.is_enforced() && self.covers_request() {
+        if self.denies_request() {
             return Some(self.first_denial_ms).filter(|at_ms| now_ms < *at_ms);
         }
         let is_exact = self.charged?.is_recounted;

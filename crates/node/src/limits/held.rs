@@ -52,6 +52,11 @@ impl HeldRequests {
         self.count
     }
 
+    /// The size of all frames.
+    pub(crate) fn frame_bytes(&self) -> usize {
+        self.bytes - self.start
+    }
+
     /// Appends `count` frames.
     pub(crate) fn push(&mut self, frames: &[u8], count: usize) {
         self.count += count;

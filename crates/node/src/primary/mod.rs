@@ -49,6 +49,8 @@ pub(crate) struct Preparer {
     pub(crate) batch: OpenBatch,
     closing: ClosingSessions,
     reaper: Reaper,
+    /// The zxid of the reaper's last deletion.
+    last_reaped: Zxid,
 }
 
 impl Preparer {
@@ -63,6 +65,7 @@ impl Preparer {
             batch: OpenBatch::default(),
             closing: ClosingSessions::resume(tree),
             reaper: Reaper::new(settings, now),
+            last_reaped: Zxid::ZERO,
         }
     }
 
@@ -142,12 +145,18 @@ impl Preparer {
 
     /// Deletes the expired containers and TTL nodes that are due, or only passes over them.
     pub(crate) fn reap(&mut self, tree: &Tree, now: Now, is_suspended: bool) {
+        // No backpressure applies to these deletions, so only one slice of them is in flight.
+        if tree.last_zxid() >= self.last_reaped {
+            self.reaper.scan_slice(tree, now);
+        }
+
         while let Some(path) = self.reaper.next(tree, &self.overlay, now) {
             if is_suspended {
                 continue;
             }
             let request = WriteRequest::DeleteContainer(PathRequest { path: path.into() });
             self.prepare(tree, now, Caller::server(SessionId::NONE), &request);
+            self.last_reaped = self.last_zxid;
         }
     }
 

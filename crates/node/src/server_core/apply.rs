@@ -208,6 +208,8 @@ impl ServerCore {
         connection.output.record_events(events);
         if meta.op.is_keeper() {
             connection.reply_as_keeper(cx.sink, meta, write, zxid, outcome);
+        } else if meta.is_unrequested() {
+            connection.complete(cx.sink, meta, zxid, err);
         } else if meta.op != OpCode::CreateSession {
             connection
                 .append_reply(cx.sink, &mut |out| write_outcome(out, meta.xid, zxid, outcome));

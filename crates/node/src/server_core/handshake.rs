@@ -231,7 +231,7 @@ impl ServerCore {
         }
         mutant!(LastActivityForgotten, return);
         if was_serving {
-            let last_seen_ms = connection.state.last_seen_ms(cx.now.mono_ms);
+            let last_seen_ms = connection.state.last_seen_ms();
             self.sessions.touch(session, last_seen_ms);
             let is_tracked = self.sessions.global().session(session).is_some();
             let is_leased = connection.state.lease_until_ms().is_some();

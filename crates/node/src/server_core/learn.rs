@@ -126,7 +126,7 @@ impl ServerCore {
         let since_ms = core::mem::replace(&mut learner.touched_ms, now.mono_ms);
         for connection in self.connections.iter() {
             let session = connection.session;
-            if connection.state.last_seen_ms(now.mono_ms) >= since_ms
+            if connection.state.last_seen_ms() >= since_ms
                 && let Some(tracked) = self.sessions.global().session(session)
             {
                 learner.touched.push(SessionTouch { session, timeout_ms: tracked.timeout_ms });

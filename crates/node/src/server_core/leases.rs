@@ -158,7 +158,7 @@ impl ServerCore {
             if accepted.binary_search(&session).is_ok() {
                 if self.sessions.is_alive(session) {
                     // A new leader has restarted the timeouts of its own clients too.
-                    self.sessions.track(session, timeout_ms, connection.state.last_seen_ms(now_ms));
+                    self.sessions.track(session, timeout_ms, connection.state.last_seen_ms());
                 }
                 self.resume_connection(cx, conn, LeaseState::Leased);
             } else if connection.is_held() || !connection.requests.closes_session() {
@@ -176,7 +176,7 @@ impl ServerCore {
         for connection in self.connections.iter() {
             mutant!(
                 IdleLeaseEnds,
-                if connection.state.last_seen_ms(cx.now.mono_ms) < cx.now.mono_ms - 999 {
+                if connection.state.last_seen_ms() < cx.now.mono_ms - 999 {
                     continue;
                 }
             );

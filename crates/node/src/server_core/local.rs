@@ -99,7 +99,7 @@ impl ServerCore {
     pub(super) fn expire_locals(&mut self, cx: &mut Context<'_>) {
         mutant!(LocalSessionsStay, return);
         let now_ms = cx.now.mono_ms;
-        let last_seen_ms = |session| self.connections.last_seen_ms(session, now_ms);
+        let last_seen_ms = |session| self.connections.last_seen_ms(session);
         for session in self.sessions.take_idle_local(now_ms, last_seen_ms) {
             let timeout_ms = self.sessions.timeout_ms(session);
             cx.sink.on_session_expired(session, timeout_ms);

@@ -168,7 +168,7 @@ impl ServerCore {
             let now_ms = cx.now.mono_ms;
             for leased in self.connections.iter().filter(|it| it.state.lease_until_ms().is_some()) {
                 // The next lease sends it.
-                releases.add(leased.session, leased.state.last_seen_ms(now_ms), now_ms);
+                releases.add(leased.session, leased.state.last_seen_ms(), now_ms);
             }
         }
         self.failover.abandon();

@@ -63,11 +63,7 @@ pub enum Input {
     /// [`ServerCore::restore_zxid`]. [`Effect::RestoreEnded`] follows.
     Restore(LogPosition, Box<Tree>),
     /// Time has passed. Runs the timers that are due.
-    Tick {
-        /// True during and shortly after backpressure. Pings may be unread, so sessions must not
-        /// expire.
-        is_expiry_suspended: bool,
-    },
+    Tick,
 }
 
 /// What the shell lends to the core for one call.
@@ -172,7 +168,7 @@ impl ServerCore {
             }
             Input::Disk(event) => self.replication.handle_disk_event(&mut self.role, cx.now, event),
             Input::Restore(staged, tree) => self.start_restore(cx.now, staged, tree),
-            Input::Tick { is_expiry_suspended } => self.tick(cx, is_expiry_suspended),
+            Input::Tick => self.tick(cx),
         }
         self.maintain_lease(cx);
         self.start_waiting(cx);

@@ -75,7 +75,7 @@ impl ServerCore {
                     connection.append_reply(cx.sink, &mut |_| {});
                 }
             }
-            ClientInput::Requested { conn, xid, op, body, received_ms } => {
+            ClientInput::Requested { conn, xid, op, body, received_ms, .. } => {
                 let queued_ms = u32::try_from(cx.now.mono_ms - received_ms).unwrap_or(0);
                 let bulk_cost = bulk_cost.try_into().unwrap_or(u16::MAX);
                 let meta =

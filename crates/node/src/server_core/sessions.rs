@@ -30,7 +30,7 @@ impl ServerCore {
 
     /// Runs the timers: drives ZAB's timeouts, expires sessions, and deletes expired containers and
     /// TTL nodes.
-    pub(super) fn tick(&mut self, cx: &mut Context<'_>, is_expiry_suspended: bool) {
+    pub(super) fn tick(&mut self, cx: &mut Context<'_>) {
         self.tick_member(cx);
         self.report_keeper_offer(cx);
         self.check_suspension(cx);
@@ -41,10 +41,8 @@ impl ServerCore {
         if let Some(preparer) = self.role.preparer_mut() {
             preparer.continue_closing(&cx.replica.tree, cx.now);
         }
-        if !is_expiry_suspended {
-            self.expire_locals(cx);
-            self.expire_sessions(cx);
-        }
+        self.expire_locals(cx);
+        self.expire_sessions(cx);
     }
 
     fn expire_sessions(&mut self, cx: &mut Context<'_>) {
@@ -55,7 +53,7 @@ impl ServerCore {
         {
             return;
         }
-        let last_seen_ms = |session| self.connections.last_seen_ms(session, now.mono_ms);
+        let last_seen_ms = |session| self.connections.last_seen_ms(session);
         for session in self.sessions.take_idle_global(now.mono_ms, last_seen_ms) {
             self.handle_idle_session(cx, session);
         }

@@ -88,7 +88,7 @@ impl ServerCore {
         }
         self.sessions.clear_global();
         for connection in self.connections.iter().filter(|it| it.state.lease_until_ms().is_some()) {
-            let last_seen_ms = connection.state.last_seen_ms(cx.now.mono_ms);
+            let last_seen_ms = connection.state.last_seen_ms();
             self.sessions.track(connection.session, connection.timeout_ms, last_seen_ms);
             if connection.requests.closes_session() {
                 self.sessions.set_closing(connection.session);

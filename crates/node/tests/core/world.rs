@@ -204,11 +204,20 @@ impl Harness {
         let received_ms = self.now.mono_ms;
         let client = self.clients.open(conn)?;
         client.state.touch(received_ms);
+        let offset = client.state.received_bytes();
+        client.state.record_received(1);
         let Request { xid, op, body } = request;
         if !direct {
             client.state.gate.enter();
             let body = Bytes::copy_from_slice(body);
-            return Some(ClientInput::Requested { conn, xid: *xid, op: *op, body, received_ms });
+            return Some(ClientInput::Requested {
+                conn,
+                xid: *xid,
+                op: *op,
+                body,
+                offset,
+                received_ms,
+            });
         }
         let context = ReadContext::new(
             &self.settings,
@@ -232,7 +241,7 @@ impl Harness {
 
     /// Runs the core's timers.
     pub fn tick(&mut self) {
-        self.handle_input(Input::Tick { is_expiry_suspended: false });
+        self.handle_input(Input::Tick);
     }
 
     /// Appends the prepared transactions to the log.

@@ -11,16 +11,15 @@
 //! | `NAME throttled OP …` | a request that the server rejects as throttled |
 //! | `persist [N]` | the oldest N batches of the log, or all, become durable |
 //! | `sleep MS`, `tick MS` | time passes; `tick` also runs the timers |
-//! | `overloaded MS` | a `tick` under backpressure |
 //! | `memory low`, `memory recovered` | the state of the memory changes |
-//! | `deadline`, `watches` | prints the next timer deadline; the number of watches |
+//! | `deadline`, `watches`, `waiting` | prints the next deadline; the number of watches, or of waiting requests |
 //! | `given COMMAND` | runs and persists the command without output |
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::net::IpAddr;
 
 use base::{SessionId, Zxid};
-use node::{AppendBatch, ClientInput, Handshake, Input, Settings};
+use node::{AppendBatch, ClientInput, Handshake, Settings};
 use rookeeper_scripts::command::{self, Words};
 use rookeeper_scripts::golden::Runner;
 use rookeeper_scripts::reply;
@@ -79,10 +78,9 @@ impl ScriptRunner {
                 self.harness().tick();
             }
             "memory" => _ = self.harness().backpressure.set_memory_short(args.has("low")),
-            "overloaded" => {
-                let harness = self.harness();
-                harness.sleep(args.at(0).parse().unwrap());
-                harness.handle_input(Input::Tick { is_expiry_suspended: true });
+            "waiting" => {
+                let count = self.harness().server_core.waiting();
+                self.output.push(format!("{count}"));
             }
             "deadline" => {
                 let deadline = self.harness().server_core.poll_timeout();
@@ -201,6 +199,7 @@ impl ScriptRunner {
             xid,
             op,
             body: Default::default(),
+            offset: u64::MAX,
             received_ms,
         });
     }

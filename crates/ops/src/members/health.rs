@@ -25,8 +25,11 @@ pub struct Row {
     pub error: Option<String>,
     /// How its tree is known to differ from the leader's.
     pub divergence: Option<String>,
-    /// Why it does not vote as the member lists say, or what is wrong with its limits file.
+    /// Why it does not vote as the member lists say, or why it may refuse clients.
     pub warning: Option<String>,
+    /// True if it refuses writes that add data.
+    #[serde(skip)]
+    pub is_low_on_memory: bool,
     /// The start of the member's history, if `srvrhistory` has reported one.
     pub history: Option<HistoryStart>,
     #[serde(skip)]
@@ -61,11 +64,26 @@ impl Inspector {
             Ok(srvr) => (srvr, None),
             Err((mode, error)) => (Srvr { mode, ..Srvr::default() }, Some(error)),
         };
-        let warning = match server.as_ref().filter(|_| srvr.is_rookeeper()) {
-            Some(server) => self.cause(server, &["Warning"]).await,
-            None => None,
+
+        let causes = match server.as_ref().filter(|_| srvr.is_rookeeper()) {
+            Some(server) => self.send(server, b"srvrcause").await.unwrap_or_default(),
+            None => String::new(),
         };
-        Row { id, address, server, srvr, error, warning, ..Row::default() }
+        let memory = field(&causes, "Memory");
+        let warnings: Vec<&str> = memory.into_iter().chain(field(&causes, "Warning")).collect();
+        let warning =
+            (!warnings.is_empty()).then(|| escape_field(&warnings.join("; ")).into_owned());
+
+        Row {
+            id,
+            address,
+            server,
+            srvr,
+            error,
+            warning,
+            is_low_on_memory: memory.is_some(),
+            ..Row::default()
+        }
     }
 
     /// The first of these lines that the server adds to `srvrcause`.

@@ -16,9 +16,7 @@ pub(super) fn print_members(config: &ServerConfig, data: &DoctorReport) -> bool 
         outln!("  ! not checked, for lack of a plaintext port; run `rookeeper status --tls`");
         return false;
     }
-    let ip = config.listen.ip.filter(|ip| !ip.is_unspecified());
-    let host = ip.unwrap_or(Ipv4Addr::LOCALHOST.into()).to_string();
-    let own = Server { host, port: config.listen.port };
+    let own = own_address(config);
     let list = ensemble.membership.committed.to_text();
     let digests = (config.features.digest, data.has_portable_digest);
     match EnsembleCheck::collect(&list, ensemble.my_id, &own, digests) {
@@ -31,4 +29,17 @@ pub(super) fn print_members(config: &ServerConfig, data: &DoctorReport) -> bool 
             true
         }
     }
+}
+
+/// Returns the problem of a standalone server that runs, and is low on memory.
+pub(super) fn find_low_memory(config: &ServerConfig, data: &DoctorReport) -> Option<String> {
+    let can_ask = data.is_running && config.ensemble.is_none() && config.listen.has_plain_port;
+    let cause = can_ask.then(|| EnsembleCheck::find_low_memory(&own_address(config)))??;
+    Some(format!("the server runs, and {cause}"))
+}
+
+fn own_address(config: &ServerConfig) -> Server {
+    let ip = config.listen.ip.filter(|ip| !ip.is_unspecified());
+    let host = ip.unwrap_or(Ipv4Addr::LOCALHOST.into()).to_string();
+    Server { host, port: config.listen.port }
 }

@@ -301,7 +301,7 @@ impl StatusCollector {
                 let conn = state.engine.core.connection_of(id);
                 let client = conn.and_then(|conn| state.clients.get(&conn));
                 let touched_due = client.map_or(tracked.deadline, |client| {
-                    let last_seen_ms = client.state.last_seen_ms(now.mono_ms);
+                    let last_seen_ms = client.state.last_seen_ms();
                     bucket(last_seen_ms + i64::from(tracked.timeout_ms), self.conf.tick_time_ms)
                 });
                 sets.entry(tracked.deadline.max(touched_due)).or_default().push(SessionEntry(id));
@@ -318,7 +318,7 @@ impl StatusCollector {
                 0 => self.idle_bucket_ms,
                 timeout_ms => timeout_ms.into(),
             };
-            let last_seen_ms = client.state.last_seen_ms(now.mono_ms);
+            let last_seen_ms = client.state.last_seen_ms();
             let due = bucket(last_seen_ms + idle_ms, self.idle_bucket_ms);
             let entry = ConnectionEntry { remote: client.peer, session: client.state.session() };
             sets.entry(due).or_default().push(entry);

@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::{Duration, Instant};
 
-use node::{ClientConnection, ClientInput, Input, Step, Ticket};
+use node::{ClientConnection, ClientInput, Input, Pause, Step, Ticket};
 use tokio::time::{Sleep, sleep};
 
 use crate::admin::status::StatusCollector;
@@ -195,9 +195,11 @@ impl Connection {
                     None => break,
                 },
             };
-            if has_progress && self.permit.take().is_some() {
+            if has_progress && let Some(permit) = self.permit.take() {
                 // Free the large buffer together with its permit.
                 self.protocol.compact_input();
+                let driver = &self.context.driver;
+                driver.memory.input.release(*permit, &driver.shared.backpressure);
             }
         }
         Poll::Ready(())
@@ -270,7 +272,12 @@ impl Connection {
         cx: &mut Context<'_>,
         worker: &mut WorkerContext,
     ) -> Poll<Option<bool>> {
-        let read_limit = ready!(self.poll_input_budget(cx));
+        let Poll::Ready(read_limit) = self.poll_input_budget(cx) else {
+            let host = &Host { context: &self.context, client: &self.client, worker };
+            let wake_ms = self.protocol.wait(Pause::InputMemory, host);
+            self.timer.set(cx, wake_ms, self.context.driver.clock);
+            return Poll::Pending;
+        };
         let Poll::Ready(polled) = self.transport.poll_read(cx, &mut worker.scratch[..read_limit])
         else {
             return self.poll_stalled(cx).map(|()| None);
@@ -299,18 +306,21 @@ impl Connection {
     /// Waits for a permit if the buffered input is the start of a large frame. Ready with the number
     /// of bytes that may be read.
     fn poll_input_budget(&mut self, cx: &mut Context<'_>) -> Poll<usize> {
-        let (partial, memory) = (self.protocol.compact_input(), &self.context.driver.memory);
+        let partial = self.protocol.compact_input();
+        let memory = &self.context.driver.memory;
+
+        // A request that fits one read would otherwise get past the permits, on every connection.
+        let is_overloaded = self.context.driver.shared.backpressure.is_overloaded();
         if partial.len() <= UNCOUNTED_BYTES {
-            return Poll::Ready(if memory.input.is_full() {
-                UNCOUNTED_BYTES
-            } else {
-                SCRATCH_BYTES
-            });
+            let is_scarce = is_overloaded || memory.input.is_full();
+            return Poll::Ready(if is_scarce { UNCOUNTED_BYTES } else { SCRATCH_BYTES });
         }
+
         let len = partial.first_chunk().map_or(0, |len| u32::from_be_bytes(*len));
         memory.output.record_length(len as usize);
         let missing = (size_of::<u32>() + len as usize).saturating_sub(partial.len());
         if self.permit.is_none()
+            && !is_overloaded
             && (1..=SCRATCH_BYTES).contains(&missing)
             && memory.input.is_full()
             && self.transport.bytes_available() >= missing as u64

@@ -177,6 +177,10 @@ impl ConnectionHost for Host<'_> {
         tracing::warn!(%peer, %session, %error, phrase, "closing the connection");
     }
 
+    fn unread_bytes(&self) -> usize {
+        self.client.outbox.lock().unread_input_bytes().try_into().unwrap_or(usize::MAX)
+    }
+
     fn is_outbox_full(&self) -> bool {
         self.client.outbox.lock().is_full()
     }

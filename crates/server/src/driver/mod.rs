@@ -315,7 +315,7 @@ impl Driver {
         let queued = prepared.max(left).saturating_sub(before);
         recorder.add(Counter::OutstandingChangesQueued, queued as u64);
         recorder.add(Counter::OutstandingChangesRemoved, prepared.saturating_sub(left) as u64);
-        engine.update_backpressure(&self.inbox, now, shell);
+        engine.update_backpressure(&self.inbox, shell);
         let timeout_ms = engine.core.poll_timeout().unwrap_or(i64::MAX);
         if timeout_ms < self.next_timeout_ms.swap(timeout_ms, Ordering::Relaxed) {
             self.timer_changed.notify_one();

@@ -98,15 +98,15 @@ impl Shell for DriverShell<'_> {
         }
     }
 
-    fn resume_clients(&mut self) {
-        self.clients.values().for_each(|client| client.waker.wake());
+    fn on_overload_ended(&mut self) {
+        self.driver.memory.input.release_kept();
     }
 
     fn on_input(&mut self, input: &Input) {
         self.turn.record_input(input);
         self.track_clients(input);
         if let Some(links) = &self.driver.links {
-            if matches!(input, Input::Tick { .. }) {
+            if matches!(input, Input::Tick) {
                 self.driver.ticked_at_ms.store(self.now.mono_ms, Ordering::Relaxed);
             }
             self.quorum_metrics.record_input(input, links.me, self.now, self.recorder);
@@ -154,7 +154,7 @@ impl Sink for DriverShell<'_> {
         if let Some(client) = self.clients.remove(&conn) {
             tracing::debug!(peer = %client.peer, "connection closed");
             self.writers.handle_disconnected(&client, self.sessions);
-            self.sessions.handle_disconnected(&client, self.now.mono_ms);
+            self.sessions.handle_disconnected(&client);
             self.recorder.add(Counter::StaleReplies, client.state.gate.in_flight() as u64);
         }
     }

@@ -45,7 +45,7 @@ async fn sleep_detecting_pause(mut wait: Duration, metrics: &Metrics) {
 
 /// Submits a tick when the core's timeout is due, and runs the periodic memory checks.
 pub(crate) async fn tick(driver: Arc<Driver>, mut stage: watch::Receiver<Stage>) {
-    let mut compactor = Compactor::new();
+    let mut compactor = Compactor::default();
     let mut namespaces_checked = Instant::now();
     loop {
         let due_ms = driver.next_timeout_ms() - driver.clock.mono_ms();

@@ -36,6 +36,8 @@ pub struct DoctorReport {
     pub has_digest_logins: bool,
     /// False if a path is not ASCII.
     pub has_portable_digest: bool,
+    /// True if a port of the configuration is in use, probably by this server.
+    pub is_running: bool,
     /// The epoch files.
     pub epochs: Epochs,
     /// The committed id of the member's ensemble, if it has one.
@@ -93,6 +95,7 @@ impl DoctorReport {
                 .chain(auth_gaps::find(config, tree))
                 .collect(),
             loss,
+            is_running: !ports_in_use.is_empty(),
             has_portable_digest: tree.has_portable_digest(),
             has_digest_logins: config.access.super_digest.is_some()
                 || tree.acl_schemes().contains("digest"),

@@ -15,7 +15,7 @@ impl MemoryBudget {
     /// Requests in flight. Beyond it, clients with requests in flight are not read, nor is the
     /// leader while this much waits for the disk.
     pub(crate) const IN_FLIGHT_SOFT: MemoryBudget = MemoryBudget(64, 64);
-    /// Requests in flight. Beyond it, no client is read.
+    /// Requests in flight. Beyond it, they also count as partial requests.
     pub(crate) const IN_FLIGHT_HARD: MemoryBudget = MemoryBudget(16, 256);
     /// Requests that wait for a client limit. Beyond half of it, the oldest ones can fail.
     pub(crate) const DELAYED_REQUESTS: MemoryBudget = MemoryBudget(16, 256);
@@ -62,7 +62,7 @@ impl MemoryBudget {
     pub(crate) const WAITING_HANDSHAKES: MemoryBudget = MemoryBudget(32, UNLIMITED);
     /// Client input between two memory checks, so that a flood is detected before the next tick.
     pub(crate) const CHECK_INTERVAL: MemoryBudget = MemoryBudget(512, UNLIMITED);
-    /// How much the tree must shrink before it is compacted again.
+    /// How much more memory must be in use beside the znodes before they are compacted again.
     pub(crate) const COMPACTION_GAIN: MemoryBudget = MemoryBudget(64, UNLIMITED);
     /// How much of the tree is copied under one hold of the lock.
     pub(crate) const COMPACTION_STEP: MemoryBudget = MemoryBudget(64, 4);

@@ -1,11 +1,16 @@
 //! Bounds the memory of partially received large requests. Otherwise 10,000 clients that each
 //! withhold a request's last byte would pin 10 GB.
+//!
+//! The same permits bound the large requests in flight: while those exceed their limit, a complete
+//! request's permit is not passed on. So large writers queue in order, and other clients are read.
 
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use node::Backpressure;
+use parking_lot::Mutex;
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, Sleep, sleep};
 
@@ -18,13 +23,15 @@ const MIN_PROGRESS: (usize, Duration) = (32 << 10, Duration::from_millis(400));
 pub(crate) struct InputBudget {
     free: Arc<Semaphore>,
     bytes_max: u32,
+    /// The permits of the requests that were completed during an overload.
+    kept: Mutex<Vec<OwnedSemaphorePermit>>,
 }
 
 /// A reservation for one whole request, so that a request that has started can always finish.
 pub(crate) enum InputPermit {
     Waiting(Pin<Box<dyn Future<Output = Result<OwnedSemaphorePermit, AcquireError>>>>),
     Granted {
-        _permit: Option<OwnedSemaphorePermit>,
+        permit: Option<OwnedSemaphorePermit>,
         /// The timer for the next progress check, and the bytes received at the last one.
         check_timer: Pin<Box<Sleep>>,
         last_bytes: usize,
@@ -34,7 +41,11 @@ pub(crate) enum InputPermit {
 impl InputBudget {
     pub(super) fn new(bytes_max: usize) -> InputBudget {
         let free = Arc::new(Semaphore::new(bytes_max));
-        InputBudget { free, bytes_max: u32::try_from(bytes_max).unwrap_or(u32::MAX) }
+        InputBudget {
+            free,
+            kept: Mutex::default(),
+            bytes_max: u32::try_from(bytes_max).unwrap_or(u32::MAX),
+        }
     }
 
     /// Queues a reservation for a frame of this length.
@@ -42,6 +53,22 @@ impl InputBudget {
         InputPermit::Waiting(Box::pin(
             self.free.clone().acquire_many_owned(bytes.min(self.bytes_max)),
         ))
+    }
+
+    /// Takes back the permit of a request that has been received whole.
+    pub(crate) fn release(&self, permit: InputPermit, backpressure: &Backpressure) {
+        // Checked under the lock, so that the end of the overload cannot miss this permit.
+        let mut kept = self.kept.lock();
+        if let InputPermit::Granted { permit, .. } = permit
+            && backpressure.is_overloaded()
+        {
+            kept.extend(permit);
+        }
+    }
+
+    /// Frees the permits that an overload has kept. Call it when that ends.
+    pub(crate) fn release_kept(&self) {
+        self.kept.lock().clear();
     }
 
     /// The bytes that are reserved.
@@ -61,9 +88,9 @@ impl InputPermit {
     pub(crate) fn poll_granted(&mut self, cx: &mut Context<'_>, bytes: usize) -> Poll<()> {
         if let InputPermit::Waiting(acquiring) = self {
             // The semaphore is never closed.
-            let _permit = ready!(acquiring.as_mut().poll(cx)).ok();
+            let permit = ready!(acquiring.as_mut().poll(cx)).ok();
             *self = InputPermit::Granted {
-                _permit,
+                permit,
                 check_timer: Box::pin(sleep(MIN_PROGRESS.1)),
                 last_bytes: bytes,
             };

@@ -35,8 +35,10 @@ pub(crate) const UNCOUNTED_BYTES: usize = 16 << 10;
 const HIGH_WATER_PERCENT: usize = 80;
 /// Above this percentage, a leader gives up lagging learners so that it is not killed itself.
 const CRITICAL_PERCENT: usize = 90;
-/// Memory stays short until usage falls to this percentage.
+/// Memory stays short until usage falls to this percentage, or a compaction has ended.
 const LOW_WATER_PERCENT: usize = 78;
+/// From this percentage on the tree is compacted, so that this comes before any refusal.
+const COMPACTION_PERCENT: usize = 75;
 
 /// The memory limit of this process. In a server, call it only after [`crate::Server::start`], which
 /// applies `rookeeper.memoryLimit`.
@@ -113,8 +115,26 @@ impl Memory {
             headroom::purge();
             used_bytes = self.used_bytes().unwrap_or(used_bytes);
         }
-        self.record_usage(lasting(used_bytes));
+        self.record_usage(lasting(used_bytes), self.percent_max());
         used_bytes > self.critical_bytes()
+    }
+
+    /// True if a server that has just started would refuse writes at this usage.
+    pub(crate) fn is_full_at(&self, used_bytes: usize) -> bool {
+        used_bytes > self.limit_bytes / 100 * HIGH_WATER_PERCENT
+    }
+
+    /// True if the tree is worth compacting at this usage.
+    pub(crate) fn is_nearly_full_at(&self, used_bytes: usize) -> bool {
+        used_bytes > self.limit_bytes / 100 * COMPACTION_PERCENT
+    }
+
+    /// Ends a shortage if a restart would. Call it when a compaction has freed what it could.
+    pub(crate) fn measure_compacted(&self) {
+        headroom::purge();
+        if let Some(used_bytes) = self.used_bytes().filter(|_| self.is_short()) {
+            self.record_usage(used_bytes, HIGH_WATER_PERCENT);
+        }
     }
 
     /// The usage above which the limit is almost reached.
@@ -122,10 +142,13 @@ impl Memory {
         self.limit_bytes / 100 * CRITICAL_PERCENT
     }
 
-    fn record_usage(&self, used_bytes: usize) {
+    fn percent_max(&self) -> usize {
+        if self.is_short() { LOW_WATER_PERCENT } else { HIGH_WATER_PERCENT }
+    }
+
+    fn record_usage(&self, used_bytes: usize, percent_max: usize) {
         let was_short = self.is_short();
-        let percent = if was_short { LOW_WATER_PERCENT } else { HIGH_WATER_PERCENT };
-        let is_short = used_bytes > self.limit_bytes / 100 * percent;
+        let is_short = used_bytes > self.limit_bytes / 100 * percent_max;
         if is_short == was_short || self.backpressure.set_memory_short(is_short) == is_short {
             return;
         }
@@ -149,7 +172,7 @@ mod tests {
         let memory =
             Memory::with_limit(100 * MIB, Arc::new(Backpressure::new(node::LoadLimits::UNLIMITED)));
         for (used, expect) in [(79, false), (81, true), (79, true), (77, false), (79, false)] {
-            memory.record_usage(used * MIB);
+            memory.record_usage(used * MIB, memory.percent_max());
             assert_eq!(memory.is_short(), expect, "{used}");
         }
     }

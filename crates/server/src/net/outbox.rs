@@ -69,6 +69,11 @@ impl Outbox {
     pub(crate) fn is_tls(&self) -> bool {
         self.socket.as_ref().is_some_and(|socket| socket.tls().is_some())
     }
+
+    /// The input that waits in the socket; 0 once that is closed.
+    pub(crate) fn unread_input_bytes(&self) -> u64 {
+        self.socket.as_ref().map_or(0, |socket| socket.unread_bytes())
+    }
 }
 
 impl<S: Socket> Outbox<S> {

@@ -112,6 +112,12 @@ impl Transport {
         }
     }
 
+    /// How much has arrived and has not been read. With TLS, a part of it is still encrypted.
+    pub(crate) fn unread_bytes(&self) -> u64 {
+        let decrypted = self.tls().map_or(0, |stream| stream.buffered_bytes());
+        platform::socket::bytes_available(self.socket()) + decrypted as u64
+    }
+
     /// Ready once a write may succeed. Only the task that polled last is woken.
     pub(crate) fn poll_write_ready(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.socket().poll_write_ready(cx)

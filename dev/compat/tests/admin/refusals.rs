@@ -190,9 +190,15 @@ fn end_refusals(limited: &Limited) -> Result<()> {
     limited.swap("# none")
 }
 
-fn fill_memory(operator: &mut Session) {
+pub fn fill_memory(operator: &mut Session) {
     let data = vec![7; 100_000];
     while operator.create("/filler/", &data, PersistentSequential).is_ok() {}
+
+    // These watches take memory too, so that no compaction gets the server back below its limit.
+    for number in 0..10 {
+        let path = format!("/{number}{}", "x".repeat(100_000));
+        assert!(matches!(operator.exists(&path, true), Ok(None)));
+    }
 }
 
 #[test]

@@ -336,7 +336,7 @@ fn a_job_that_is_cut_off_is_dead_when_the_next_one_starts() -> Result<()> {
 #[test]
 fn a_job_is_stopped_in_time_if_its_member_is_cut_off_from_the_leader() -> Result<()> {
     for_each_row(Row::is_plain_lock, |trial| {
-        let ensemble = Ensemble::of(&ours(3)).settings(Settings::new).proxied().start()?;
+        let ensemble = Ensemble::of(&ours(3)).settings(|it| Settings::new(it)).proxied().start()?;
         let leader = ensemble.leader()?;
         let member = ensemble.next(leader);
 

@@ -39,7 +39,7 @@ impl LeaseChecker {
         now_us: u64,
     ) -> Result<(), Violation> {
         let session = state.session();
-        let idle_us = mono_ms.abs_diff(state.last_seen_ms(mono_ms)) * 1000;
+        let idle_us = mono_ms.abs_diff(state.last_seen_ms()) * 1000;
         self.answers
             .entry(session)
             .or_default()

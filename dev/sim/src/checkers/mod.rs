@@ -1,9 +1,9 @@
 //! Checkers, one file per property.
 //!
-//! `online`, `protocol`, `delivery`, `leases`, `membership` and `progress` watch the servers during
-//! a run. The others check its history afterward, and are independent of the server's code. They
-//! use only what clients observed, the order of writes in the log, each epoch's first
-//! configuration, and the final tree.
+//! `online`, `protocol`, `delivery`, `leases`, `membership`, `progress` and `silence` watch the
+//! servers during a run. The others check its history afterward, and are independent of the
+//! server's code. They use only what clients observed, the order of writes in the log, each epoch's
+//! first configuration, and the final tree.
 
 mod delivery;
 pub(crate) mod ids;
@@ -12,6 +12,7 @@ pub(crate) mod membership;
 pub(crate) mod online;
 pub(crate) mod progress;
 pub(crate) mod protocol;
+pub(crate) mod silence;
 
 mod answers;
 mod events;

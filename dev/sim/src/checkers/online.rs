@@ -16,6 +16,7 @@ use crate::checkers::leases::LeaseChecker;
 use crate::checkers::membership::MembershipChecker;
 use crate::checkers::progress::ProgressChecker;
 use crate::checkers::protocol::ProtocolChecker;
+use crate::checkers::silence::SilenceChecker;
 use crate::model::members::MemberList;
 use crate::plan::{CLOCK_DRIFT_MAX, TIMEOUT_MS};
 use crate::process::{REAP_INTERVAL_MS, Ticks};
@@ -82,6 +83,8 @@ pub(crate) struct OnlineChecker {
     pub(crate) ids: IdChecker,
     /// Present in a run with gray failures.
     pub(crate) progress: Option<ProgressChecker>,
+    /// Present in a run with silent clients.
+    pub(crate) silence: Option<SilenceChecker>,
     /// Present if reconfiguration is enabled.
     pub(crate) membership: Option<MembershipChecker>,
     /// When each reconfig transaction was proposed.
@@ -105,6 +108,7 @@ impl OnlineChecker {
             leases: LeaseChecker::default(),
             ids: IdChecker::default(),
             progress: None,
+            silence: None,
             membership: None,
             reconfigs_proposed_us: BTreeMap::new(),
             violation: None,

@@ -20,6 +20,8 @@ pub enum Feature {
     KeeperExtensions,
     /// Client limits, low memory and other reasons for requests to wait.
     Waits,
+    /// Such waits, with a bound on the sessions of silent clients.
+    SilentClients,
 }
 
 /// What a probe does on its server.
@@ -43,9 +45,13 @@ impl Plan {
                 &[ProbeRole::Writer, ProbeRole::Watcher, ProbeRole::Dying]
             }
             Some(Feature::ReadOnlyMode) => &[ProbeRole::ReadOnly],
-            Some(Feature::LocalSessions(_) | Feature::KeeperExtensions | Feature::Waits) | None => {
-                &[]
-            }
+            Some(
+                Feature::LocalSessions(_)
+                | Feature::KeeperExtensions
+                | Feature::Waits
+                | Feature::SilentClients,
+            )
+            | None => &[],
         }
     }
 

@@ -352,7 +352,8 @@ impl Plan {
             use Action::{Restore, RestoreEach, StartClone};
             matches!(fault, Fault::Operator(Restore | RestoreEach | StartClone { .. }))
         };
-        self.has_gray_failures() || self.faults.iter().any(|(_, fault)| needs_it(*fault))
+        matches!(self.feature, Some(Feature::GrayFailures | Feature::SilentClients))
+            || self.faults.iter().any(|(_, fault)| needs_it(*fault))
     }
 
     /// The number of servers.

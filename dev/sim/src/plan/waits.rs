@@ -7,7 +7,11 @@ use base::Prng;
 use node::{LimitRule, LimitScope};
 
 use super::fault::Fault;
-use super::{Feature, OVERLAP_US, Plan, QUIET_S};
+use super::{Feature, OVERLAP_US, Plan, QUIET_S, TIMEOUT_MS};
+
+/// How long the session of a silent client may last, whatever its requests wait for. Withheld input
+/// earns one timeout, and reading it at last renews the session for another.
+pub(crate) const SILENCE_US_MAX: u64 = 4 * TIMEOUT_MS.unsigned_abs() as u64 * 1000;
 
 /// A reason for requests to wait. All but the last concern one server, and outlast its restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,6 +20,8 @@ pub enum Wait {
     Limit(Limit),
     /// Memory is low.
     LowMemory,
+    /// No memory is left for partial requests.
+    InputMemory,
     /// The I/O thread is contended, so connections get short turns.
     ShortTurns {
         /// How long a connection waits for a full turn, in milliseconds.
@@ -83,19 +89,24 @@ impl Limit {
 
 impl Wait {
     fn random(prng: &mut Prng, client: usize) -> Wait {
-        match prng.below(8) {
+        match prng.below(9) {
             0..3 => Wait::Limit(Limit::random(prng)),
             3..5 => Wait::LowMemory,
             5..7 => Wait::ShortTurns { queued_ms: [5, 500, 10_000][prng.pick(3)] },
+            7 => Wait::InputMemory,
             _ => Wait::DeafClient { client },
         }
     }
 }
 
 impl Plan {
-    /// A run in which requests wait while leaders change and clients reconnect.
+    /// A run in which requests wait while leaders change and clients reconnect. In one run of
+    /// five, clients freeze instead, and nothing else fails.
     #[must_use]
     pub fn for_waits(seed: u64) -> Plan {
+        if seed.is_multiple_of(5) {
+            return Plan::for_silent_clients(seed);
+        }
         let mut plan = Plan::from_seed(seed);
         let mut prng = Prng::new(seed ^ 0x7761_6974);
 
@@ -119,6 +130,38 @@ impl Plan {
         Plan { feature: Some(Feature::Waits), ..plan }
     }
 
+    /// A run in which clients freeze during waits that outlast the bound on their sessions.
+    pub(crate) fn for_silent_clients(seed: u64) -> Plan {
+        const LONG_US: u64 = SILENCE_US_MAX + 15_000_000;
+        let plan = Plan::from_seed(seed);
+        let mut prng = Prng::new(seed ^ 0x7369_6c65);
+        let mut faults = Vec::new();
+
+        for _ in 0..plan.servers() + 1 {
+            let client = prng.pick(plan.clients);
+            let wait = match Wait::random(&mut prng, client) {
+                // Each turn starts a request, which shows progress. So only one may be long.
+                Wait::ShortTurns { queued_ms: 10_000 } => Wait::ShortTurns { queued_ms: 100_000 },
+                Wait::ShortTurns { .. } => Wait::ShortTurns { queued_ms: 50 },
+                other => other,
+            };
+            faults.push((1_000_000 + prng.below(1_000_000), Fault::Wait { wait, for_us: LONG_US }));
+        }
+        for client in (0..plan.clients).step_by(2) {
+            let pause = Fault::ClientPause { client, for_us: LONG_US };
+            faults.push((2_000_000 + prng.below(5_000_000), pause));
+        }
+        if prng.one_in(2) {
+            // With small queues, the other clients then keep the server above its limits.
+            let slow = Fault::SlowDisk { by_us: 300_000 };
+            faults.extend((1..LONG_US / 1_000_000).map(|second| (second * 1_000_000, slow)));
+        }
+
+        faults.sort_by_key(|(at_us, _)| *at_us);
+        let seconds = LONG_US / 1_000_000 + 7 + QUIET_S;
+        Plan { feature: Some(Feature::SilentClients), faults, seconds, ..plan }
+    }
+
     /// A fault that ends a connection, a session or an epoch, or that silences a client.
     fn interruption(&self, prng: &mut Prng, client: usize) -> Fault {
         let kinds = if self.servers() > 1 { 8 } else { 5 };
@@ -133,7 +176,11 @@ impl Plan {
         }
     }
 
+    pub(crate) fn has_silent_clients(&self) -> bool {
+        self.feature == Some(Feature::SilentClients)
+    }
+
     pub(crate) fn has_waits(&self) -> bool {
-        self.feature == Some(Feature::Waits)
+        matches!(self.feature, Some(Feature::Waits | Feature::SilentClients))
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use engine::{Inbox, Message, Shared};
 use node::{
     ClientConnection, ClientError, ClientInput, ConnectionHost, ConnectionState, DirectReads,
-    Input, LimitEvent, LimitHost, LimitTable, Replica, SaslExchange, Step, WideReplies,
+    Input, LimitEvent, LimitHost, LimitTable, Pause, Replica, SaslExchange, Step, WideReplies,
 };
 use tree::ConnId;
 use wire::Id;
@@ -29,6 +29,8 @@ pub(crate) struct Connection {
     pub(super) has_sasl: bool,
     /// Bytes that have arrived, and that the server has not read yet.
     pub(super) unread: Vec<u8>,
+    /// When bytes last arrived, on the server's clock.
+    pub(crate) arrived_ms: i64,
     pub(crate) outbox: Outbox,
     /// Since when the connection waits for a full turn.
     pub(super) queued_since_ms: Option<i64>,
@@ -76,40 +78,54 @@ impl Connection {
         now_ms: i64,
     ) {
         let sasl_conn = self.has_sasl.then_some(self.state.id);
-        let outbox = &mut self.outbox;
-        let host =
-            &mut Host { shared, inbox, conditions, outbox, now_ms, sasl_conn, reply_bytes: 0 };
+        let host = &mut Host {
+            shared,
+            inbox,
+            conditions,
+            unread: &mut self.unread,
+            outbox: &mut self.outbox,
+            now_ms,
+            sasl_conn,
+            reply_bytes: 0,
+        };
 
         loop {
             match (conditions.turn_queued_ms, self.queued_since_ms) {
                 (Some(_), None) => self.protocol.begin_short_turn(),
                 // The budget stays used up.
                 (Some(queued_ms), Some(since_ms)) if now_ms < since_ms + queued_ms => {
-                    return run_turn(&mut self.protocol, &mut self.unread, host);
+                    return run_turn(&mut self.protocol, host);
                 }
                 _ => self.protocol.begin_turn(),
             }
             self.queued_since_ms = None;
 
-            run_turn(&mut self.protocol, &mut self.unread, host);
+            run_turn(&mut self.protocol, host);
             if self.protocol.has_budget() || host.outbox.is_closing {
                 return;
             }
             self.queued_since_ms = Some(now_ms);
-            self.protocol.poll_step(host);
         }
     }
 }
 
-fn run_turn(protocol: &mut ClientConnection, unread: &mut Vec<u8>, host: &mut Host<'_>) {
+fn run_turn(protocol: &mut ClientConnection, host: &mut Host<'_>) {
     while !host.outbox.is_closing {
         match protocol.poll_step(host).step {
+            Step::Wait(_) => return,
             Step::Resume => _ = protocol.resume(host),
-            Step::Read if !unread.is_empty() => {
-                protocol.compact_input();
-                protocol.receive(&mem::take(unread), host);
+            Step::Read => {
+                // The simulated requests are small, so each partial one stands for a large one.
+                let has_partial = !protocol.compact_input().is_empty();
+                if has_partial && host.conditions.lacks_input_memory {
+                    protocol.wait(Pause::InputMemory, host);
+                    return;
+                }
+                if host.unread.is_empty() {
+                    return;
+                }
+                protocol.receive(&mem::take(host.unread), host);
             }
-            Step::Read | Step::Wait(_) => return,
         }
     }
 }
@@ -118,6 +134,7 @@ struct Host<'p> {
     shared: &'p Shared,
     inbox: &'p Inbox<LearnerConnected>,
     conditions: &'p Conditions,
+    unread: &'p mut Vec<u8>,
     outbox: &'p mut Outbox,
     now_ms: i64,
     /// The connection, if the server has a SASL login.
@@ -160,6 +177,10 @@ impl ConnectionHost for Host<'_> {
 
     fn is_outbox_full(&self) -> bool {
         self.outbox.is_full()
+    }
+
+    fn unread_bytes(&self) -> usize {
+        self.unread.len()
     }
 
     fn delay_session_ms(&mut self, identities: &[Id<'static>]) -> Option<i64> {

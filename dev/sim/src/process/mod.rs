@@ -181,12 +181,17 @@ impl Process {
             unread: Vec::new(),
             outbox: Outbox::default(),
             queued_since_ms: None,
+            arrived_ms: now.mono_ms,
         };
         self.shell.connections.insert(conn, connection);
     }
 
     pub(crate) fn close(&mut self, conn: ConnId) {
         if let Some(connection) = self.shell.connections.remove(&conn) {
+            if !connection.unread.is_empty() {
+                // A real server finds the end of the stream only after this input.
+                connection.state.touch(connection.arrived_ms.max(connection.state.last_seen_ms()));
+            }
             connection.state.set_closed();
             self.shell
                 .inbox
@@ -195,8 +200,9 @@ impl Process {
     }
 
     /// Puts bytes into a client's socket, and returns the connection's session if it has one.
-    pub(crate) fn receive(&mut self, conn: ConnId, bytes: &[u8]) -> Option<SessionId> {
+    pub(crate) fn receive(&mut self, conn: ConnId, bytes: &[u8], now: Now) -> Option<SessionId> {
         let connection = self.shell.connections.get_mut(&conn)?;
+        connection.arrived_ms = now.mono_ms;
         connection.unread.extend_from_slice(bytes);
         Some(connection.state.session()).filter(|session| *session != SessionId::NONE)
     }
@@ -267,7 +273,7 @@ impl Process {
     /// Queues a tick, unless it would do nothing.
     pub(crate) fn tick(&mut self, now: Now) {
         let is_due = self.engine.core.poll_timeout().is_some_and(|due_ms| due_ms <= now.mono_ms);
-        if is_due || self.shell.shared.backpressure.is_overloaded() {
+        if is_due {
             self.shell.inbox.put_tick(now.mono_ms);
         }
     }
@@ -284,7 +290,7 @@ impl Process {
         let inbox = self.shell.inbox.clone();
         self.shell.now_ms = now.mono_ms;
         self.engine.handle_inbox(&inbox, now, &mut self.shell);
-        self.engine.update_backpressure(&inbox, now, &mut self.shell);
+        self.engine.update_backpressure(&inbox, &mut self.shell);
     }
 
     /// Runs the half of a turn that holds the replica's write lock.
@@ -292,7 +298,7 @@ impl Process {
         let seed = |process: &Process| process.replica().tree.options().hash_seed;
         let (seed_before, last, first) = (seed(self), self.last_zxid(), self.shell.applied.len());
         self.engine.apply(now, &mut self.shell);
-        self.engine.update_backpressure(&self.shell.inbox.clone(), now, &mut self.shell);
+        self.engine.update_backpressure(&self.shell.inbox.clone(), &mut self.shell);
         // The tree may have been replaced, which changes its hash seed.
         let last = (seed_before == seed(self)).then_some(last);
         if let Some((before, _)) = self.shell.applied.get_mut(first) {

@@ -161,8 +161,6 @@ impl Shell for SimShell {
             Effect::DropTree(_) => {}
         }
     }
-
-    fn resume_clients(&mut self) {}
 }
 
 impl Sink for SimShell {

@@ -16,6 +16,7 @@ pub(super) struct Conditions {
     limits: Vec<Limit>,
     /// While the I/O thread is contended, how long a connection waits for a full turn.
     pub(super) turn_queued_ms: Option<i64>,
+    pub(super) lacks_input_memory: bool,
 }
 
 impl Conditions {
@@ -25,6 +26,7 @@ impl Conditions {
             limits_version: 0,
             limits: Vec::new(),
             turn_queued_ms: None,
+            lacks_input_memory: false,
         }
     }
 
@@ -33,10 +35,12 @@ impl Conditions {
         let mut limits = Vec::new();
         let mut is_memory_short = false;
         self.turn_queued_ms = None;
+        self.lacks_input_memory = false;
         for wait in waits {
             match wait {
                 Wait::Limit(limit) if !limits.contains(&limit) => limits.push(limit),
                 Wait::LowMemory => is_memory_short = true,
+                Wait::InputMemory => self.lacks_input_memory = true,
                 Wait::ShortTurns { queued_ms } => self.turn_queued_ms = Some(queued_ms),
                 Wait::Limit(_) | Wait::DeafClient { .. } => {}
             }

@@ -126,6 +126,7 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
         None if mutant == Mutant::ForeignListIgnored => Plan::for_growth(seed),
         None if RECONFIG_MUTANTS.contains(&mutant) => Plan::for_reconfig(seed),
         None if WAIT_MUTANTS.contains(&mutant) => Plan::for_waits(seed),
+        None if mutant == Mutant::IdleSessionIsRenewed => Plan::for_silent_clients(seed),
         None if FILE_MUTANTS.contains(&mutant) => Plan::for_files(seed),
         None if FOREIGN_MUTANTS.contains(&mutant) => Plan::for_foreign_member(seed),
         None if DIVERGENCE_MUTANTS.contains(&mutant) => Plan::for_separate_restores(seed),

@@ -117,8 +117,9 @@ impl Simulation {
             }
             End::Client => {}
             End::Server => {
+                let now = self.now(server);
                 if let Some(process) = &mut self.hosts[server].process {
-                    let session = process.receive(ConnId(link.0), bytes);
+                    let session = process.receive(ConnId(link.0), bytes, now);
                     if let Some((progress, session)) = self.checker.progress.as_mut().zip(session) {
                         progress.on_contact(session, self.now_us);
                     }

@@ -36,6 +36,7 @@ use node::{LocalSessions, ServerMode};
 
 use crate::checkers::online::{LIVENESS_TIMEOUT_US, OnlineChecker};
 use crate::checkers::progress::ProgressChecker;
+use crate::checkers::silence::SilenceChecker;
 use crate::checkers::{self, Violation};
 use crate::history::reconfig::Reconfig;
 use crate::history::trace::Trace;
@@ -295,6 +296,7 @@ impl Simulation {
             }
         }
         checker.ticks = plan.profile().ticks;
+        checker.silence = plan.has_silent_clients().then(SilenceChecker::default);
         if plan.has_gray_failures() {
             queue.schedule(gray::PROGRESS_CHECK_US, Event::CheckProgress);
             checker.progress = Some(ProgressChecker::new(

@@ -164,6 +164,7 @@ impl Simulation {
             self.schedule_step(server, Step::Fsync, sync_us);
         }
         if step == Step::Tick {
+            self.check_silence(server);
             self.schedule_step(server, Step::Tick, 50_000);
         }
         if step == Step::SyncWatermark {

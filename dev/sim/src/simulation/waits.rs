@@ -9,6 +9,8 @@ const SOCKET_BYTES: usize = 128 << 10;
 
 impl Simulation {
     pub(super) fn begin_wait(&mut self, server: usize, wait: Wait, for_us: u64) {
+        self.profile.has_waits = true;
+
         let until_us = self.now_us + for_us;
         if let Wait::DeafClient { client } = wait {
             let slot = &mut self.clients[client];
@@ -41,6 +43,19 @@ impl Simulation {
             }
             outbox.is_blocked = is_blocked;
         }
+    }
+
+    pub(super) fn check_silence(&mut self, server: usize) {
+        let now_ms = self.now(server).mono_ms;
+        let Some(checker) = &mut self.checker.silence else { return };
+        let Some(process) = &self.hosts[server].process else { return };
+
+        for connection in process.shell.connections.values() {
+            let idle_us = now_ms.abs_diff(connection.arrived_ms) * 1000;
+            checker.on_activity(connection.state.session(), self.now_us.saturating_sub(idle_us));
+        }
+        let result = checker.check(&process.replica().tree, self.now_us);
+        self.checker.record_result(server, result);
     }
 }
 

@@ -45,6 +45,7 @@ struct State {
     sent_us: u64,
     heard_us: u64,
     last_xid: i32,
+    unanswered_pings: usize,
     /// The requests without a reply, oldest first.
     waiting: VecDeque<(i32, OpCode)>,
     actions: VecDeque<ClientAction>,
@@ -203,6 +204,10 @@ impl State {
             return Some(event);
         }
         let header: ReplyHeader = Reader::new(payload, Limits::default()).read().unwrap();
+        if header.xid == PING_XID && header != ReplyHeader::KEEP_ALIVE {
+            let pings = self.unanswered_pings.checked_sub(1);
+            self.unanswered_pings = pings.expect("a ping's reply has a ping");
+        }
         if [PING_XID, AUTH_XID].contains(&header.xid) {
             return (header.err != 0).then(|| reply::error(header.err).into());
         }
@@ -264,7 +269,10 @@ impl SimClient for ScriptClient {
                     state.disconnect();
                     state.output.push("gives up on its silent server".into());
                 }
-                Some((ping_us, _)) if ping_us <= now_us => state.send(PING_XID, OpCode::Ping, &[]),
+                Some((ping_us, _)) if ping_us <= now_us => {
+                    state.unanswered_pings += 1;
+                    state.send(PING_XID, OpCode::Ping, &[]);
+                }
                 _ => {}
             },
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rookeeper_scripts::command::Words;
 use rookeeper_scripts::golden::Runner;
-use sim::{Block, Fault, ScriptedCluster, volume};
+use sim::{Block, Fault, Limit, ScriptedCluster, Wait, volume};
 use storage::SilentFault;
 
 use crate::client::{ScriptClient, SessionNames};
@@ -211,6 +211,14 @@ fn fault(words: &[&str]) -> Fault {
         ["slowPeer", ms] => Fault::SlowPeer { by_us: 2 * us(ms) },
         ["bandwidth", bytes_per_s, ms] => {
             Fault::Bandwidth { bytes_per_s: bytes_per_s.parse().unwrap(), for_us: us(ms) }
+        }
+        ["deny", ms] => Fault::Wait { wait: Wait::Limit(Limit::Deny), for_us: us(ms) },
+        ["rate", per_second, ms] => {
+            let limit = Limit::Requests(per_second.parse().unwrap());
+            Fault::Wait { wait: Wait::Limit(limit), for_us: us(ms) }
+        }
+        ["shortTurns", ms] => {
+            Fault::Wait { wait: Wait::ShortTurns { queued_ms: i64::MAX / 2 }, for_us: us(ms) }
         }
         ["outage", ms] => Fault::Outage { for_us: us(ms) },
         ["busy", ms] => Fault::BusyCore { for_us: us(ms) },

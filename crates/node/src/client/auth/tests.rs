@@ -238,7 +238,7 @@ fn a_required_identity_is_due_within_the_session_timeout() {
         // Even a part of a packet would keep the session alive.
         client.1.now_ms = 2501;
         assert_eq!(client.receive(&[0]) == ["close"], is_closed, "{required:?}");
-        assert_eq!(client.0.state.last_seen_ms(0), if is_closed { 2500 } else { 2501 });
+        assert_eq!(client.0.state.last_seen_ms(), if is_closed { 2500 } else { 2501 });
     }
 }
 

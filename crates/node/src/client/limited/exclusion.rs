@@ -1,11 +1,12 @@
 //! Ends a connection or a session that a limit keeps from making any request.
 
 use bytes::Bytes;
-use wire::{OpCode, ReplyHeader};
+use wire::OpCode;
 
 use super::{LimitEvent, LimitHost, Limiter};
 use crate::client::connection::{ClientConnection, Stage};
 use crate::client::host::ClientInput;
+use crate::client::queue::RequestMeta;
 use crate::limits::LimitKind;
 
 /// The longest wait for a count, unless half of the session timeout is shorter.
@@ -38,10 +39,15 @@ impl ClientConnection {
         if is_denied {
             host.on_limit_event(LimitEvent::SessionClosed(binding.rule()));
             self.stage = Stage::Closing;
-            // Clients fail on a reply that they do not expect, unless it has the xid of a ping.
-            let (conn, xid, op) = (self.state.id, ReplyHeader::PING_XID, OpCode::CloseSession);
-            let (body, received_ms) = (Bytes::new(), now_ms);
-            self.submit(ClientInput::Requested { conn, xid, op, body, received_ms }, host);
+            let close = ClientInput::Requested {
+                conn: self.state.id,
+                xid: RequestMeta::UNREQUESTED_XID,
+                op: OpCode::CloseSession,
+                body: Bytes::new(),
+                offset: self.state.received_bytes(),
+                received_ms: now_ms,
+            };
+            self.submit(close, host);
         } else {
             self.close(None, host);
         }

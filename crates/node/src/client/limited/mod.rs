@@ -8,6 +8,7 @@
 //! - Requests are started or refused in order. Only replies to pings overtake them (C-199).
 //! - Starting a delayed request does not renew the session. Only arriving input does, or a probe.
 //! - A rate leaves a client without a packet for at most half of its session timeout.
+//! - A denied client gets no packet that it has not asked for.
 //! - Authentication is never refused, so the superuser can connect from anywhere.
 
 mod exclusion;
@@ -116,19 +117,25 @@ impl Limiter {
         (self.last_reply_ms, self.has_output) = (now_ms, true);
     }
 
-    /// Answers the pings of a delayed client. A client that keeps sending requests sends no pings,
-    /// so it gets a reply without one. Returns when the next of those is due.
-    fn keep_alive(&mut self, timeout_ms: i64, now_ms: i64, host: &mut impl LimitHost) -> i64 {
+    /// Answers the pings of a delayed client, ahead of its other requests.
+    fn answer_pings(&mut self, now_ms: i64, host: &mut impl LimitHost) {
         let pings = core::mem::take(&mut self.unanswered_pings);
+        let zxid = host.with_replica(|replica| replica.tree.last_zxid());
+        let header = ReplyHeader { zxid, ..ReplyHeader::KEEP_ALIVE };
+        host.append(|out| (0..pings).for_each(|_| write_reply(out, header, |_| {})));
+        (0..pings).for_each(|_| host.on_event(ConnectionEvent::PacketReceived));
+
+        self.answered_pings += pings;
+        self.record_reply(now_ms);
+    }
+
+    /// Keeps a delayed client connected. One that keeps sending requests sends no pings, so it gets
+    /// a reply without one. Returns when the next of those is due.
+    fn keep_alive(&mut self, timeout_ms: i64, now_ms: i64, host: &mut impl LimitHost) -> i64 {
         // A ping may be unread, and kazoo accepts no other reply in place of the one to its ping.
         let may_owe_reply = self.held.is_full() && now_ms >= self.next_keep_alive_ms;
-        if pings > 0 {
-            let zxid = host.with_replica(|replica| replica.tree.last_zxid());
-            let header = ReplyHeader { zxid, ..ReplyHeader::KEEP_ALIVE };
-            host.append(|out| (0..pings).for_each(|_| write_reply(out, header, |_| {})));
-            (0..pings).for_each(|_| host.on_event(ConnectionEvent::PacketReceived));
-            self.answered_pings += pings;
-            self.record_reply(now_ms);
+        if self.unanswered_pings > 0 {
+            self.answer_pings(now_ms, host);
         } else if may_owe_reply || now_ms > self.last_reply_ms + timeout_ms / 2 {
             self.next_keep_alive_ms = now_ms + timeout_ms / PAUSE_DIVISOR;
             host.append(|out| write_reply(out, ReplyHeader::KEEP_ALIVE, |_| {}));
@@ -141,7 +148,7 @@ impl Limiter {
     /// replies arrive. Only a full socket tells a frozen client from them, so it is sent ping
     /// replies in bulk. Returns when to call again.
     fn probe(&mut self, state: &ConnectionState, now_ms: i64, host: &mut impl LimitHost) -> i64 {
-        let (timeout_ms, seen_ms) = (i64::from(state.timeout_ms()), state.last_seen_ms(now_ms));
+        let (timeout_ms, seen_ms) = (i64::from(state.timeout_ms()), state.last_seen_ms());
         let interval_ms = timeout_ms / PROBES_PER_TIMEOUT + 1;
         let due_ms =
             seen_ms + if self.probed_ms == Some(seen_ms) { interval_ms } else { timeout_ms / 2 };
@@ -195,10 +202,9 @@ impl ClientConnection {
         status
     }
 
-    /// True while requests wait because of a limit. That they do says nothing about the client's
-    /// being alive.
-    pub(super) fn is_delayed(&self) -> bool {
-        self.limiter.as_ref().is_some_and(|limiter| limiter.is_delayed)
+    /// True if the queue has requests that wait for the server, and not for a limit.
+    pub(super) fn has_unstarted_requests(&self) -> bool {
+        self.limiter.as_ref().is_some_and(|it| !it.is_delayed && it.held.front().is_some())
     }
 
     /// Ends the turn, so that the next request meets the rules of the new identities.
@@ -241,7 +247,7 @@ impl ClientConnection {
             if selected.is_empty() && self.limiter.is_none() {
                 return false;
             }
-            let new = || Box::new(Limiter::new(table.new_queue(), self.state.last_seen_ms(now_ms)));
+            let new = || Box::new(Limiter::new(table.new_queue(), self.state.last_seen_ms()));
             let limiter = self.limiter.get_or_insert_with(new);
             // A reload counts the sessions that are being served, and ends none for their number.
             let is_admitted = has_locks || is_reload && limiter.excluded_since_ms.is_none();
@@ -268,9 +274,15 @@ impl ClientConnection {
         let blocked = self.release_requests(limiter, now_ms, host).err();
         let retry_ms = if let Some(Blocked::Until(at_ms)) = blocked { Some(at_ms) } else { None };
         limiter.is_delayed = retry_ms.is_some() || limiter.is_delayed && blocked.is_some();
-        let probe_ms = limiter.is_delayed.then(|| limiter.probe(&self.state, now_ms, host));
-        let keep_alive_ms =
-            limiter.is_delayed.then(|| limiter.keep_alive(timeout_ms, now_ms, host));
+
+        let is_denied = limiter.bindings.iter().any(Binding::denies_request);
+        let is_kept_alive = limiter.is_delayed && !is_denied;
+        let probe_ms = is_kept_alive.then(|| limiter.probe(&self.state, now_ms, host));
+        let keep_alive_ms = is_kept_alive.then(|| limiter.keep_alive(timeout_ms, now_ms, host));
+        if limiter.is_delayed && limiter.unanswered_pings > 0 {
+            limiter.answer_pings(now_ms, host);
+        }
+
         // A large reply is paid off even while no request waits for that.
         let payment_ms = limiter.bindings.iter_mut().filter_map(|it| it.pay(now_ms)).min();
         for binding in &mut limiter.bindings {
@@ -287,7 +299,7 @@ impl ClientConnection {
             Some(Blocked::Until(_)) => Some(Pause::ClientLimit),
             Some(Blocked::Busy) => Some(self.explain_pause(host)),
         };
-        let pause = pause.or((self.selection == Selection::Outdated).then_some(Pause::ClientLimit));
+        let pause = pause.or((self.selection == Selection::Outdated).then_some(Pause::TurnEnded));
 
         let times = [retry_ms, probe_ms, keep_alive_ms, payment_ms, excluded_until_ms];
         Polled {

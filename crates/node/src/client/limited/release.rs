@@ -90,7 +90,8 @@ impl ClientConnection {
                 self.spend(cost(frame.len()));
             }
             host.take_reply_bytes();
-            if is_refused || self.start_frame(frame, host) {
+            let later_bytes = limiter.held.frame_bytes() - frame.len() + self.unprocessed_bytes();
+            if is_refused || self.start_frame(frame, later_bytes, host) {
                 let reply_bytes = host.take_reply_bytes();
                 bindings.iter_mut().for_each(|it| it.finish(reply_bytes, now_ms));
                 limiter
@@ -105,10 +106,10 @@ impl ClientConnection {
     }
 
     /// Processes a frame as on any connection. Returns false if it must wait for another turn.
-    fn start_frame(&mut self, frame: &[u8], host: &mut impl LimitHost) -> bool {
+    fn start_frame(&mut self, frame: &[u8], later_bytes: usize, host: &mut impl LimitHost) -> bool {
         let mut frames = self.frames(frame);
         let had_backlog = self.has_backlog;
-        if let Err(error) = self.process_requests(frame, &mut frames, host) {
+        if let Err(error) = self.process_requests(frame, later_bytes, &mut frames, host) {
             self.close(Some(error), host);
         }
         // The frame is not in the input buffer, and a backlog would keep the socket from being read.

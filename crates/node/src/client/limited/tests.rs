@@ -116,7 +116,8 @@ impl Peer {
         loop {
             self.connection.begin_turn();
             self.status = self.connection.poll_step(&mut self.host);
-            assert!(!self.connection.is_delayed() || !self.connection.has_backlog);
+            let is_delayed = self.connection.limiter.as_ref().is_some_and(|it| it.is_delayed);
+            assert!(!is_delayed || !self.connection.has_backlog);
             let gate = &self.connection.state.gate;
             (0..gate.in_flight()).for_each(|_| gate.leave());
             if self.connection.has_budget() && !gate.take_paused() {
@@ -214,7 +215,7 @@ fn a_silent_client_is_probed_and_renewed_only_while_it_is_delayed() {
     let replies = peer.host.replies.iter().map(|(at, it)| (*at, *it == ReplyHeader::KEEP_ALIVE));
     assert_eq!(replies.take(3).collect::<Vec<_>>(), [(600, false), (1600, true), (1663, true)]);
     assert_eq!(peer.host.started, 1, "the ping is answered once");
-    assert_eq!(peer.connection.state.last_seen_ms(9000), 3994);
+    assert_eq!(peer.connection.state.last_seen_ms(), 3994);
 }
 
 #[test]
@@ -294,8 +295,19 @@ fn delayed_requests_count_as_queued() {
     peer.send(OpCode::GetData, GET_ROOT, 25);
     peer.advance(1);
     assert_eq!(peer.connection.state.queued_requests(), 15);
+    assert_eq!(peer.connection.state.backpressure.outstanding(), 15);
     peer.advance(2000);
     assert_eq!(peer.connection.state.queued_requests(), 0);
+    assert_eq!(peer.connection.state.backpressure.outstanding(), 0);
+}
+
+#[test]
+fn a_denied_client_gets_only_the_replies_that_it_has_asked_for() {
+    let table = table(LimitRule { denies: true, paths: vec!["/".into()], ..requests(1) });
+    let mut peer = Peer::connect(&table);
+    peer.send(OpCode::Multi, &multi(5), 1);
+    peer.advance(9000);
+    assert_eq!(peer.host.replies.iter().map(|it| it.1.xid).collect::<Vec<_>>(), [1]);
 }
 
 #[test]

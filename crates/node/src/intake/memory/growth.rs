@@ -57,6 +57,18 @@ pub(super) fn may_grow(tree: &Tree, write: &WriteRequest<'_>) -> bool {
     }
 }
 
+/// True if the write must not take effect without a refused one before it. The others are those
+/// that locks need.
+pub(super) fn may_rely_on_earlier(write: &WriteRequest<'_>) -> bool {
+    match write.as_create().and_then(|create| CreateMode::from_code(create.flags)) {
+        Some(mode) => !mode.is_ephemeral() && mode != CreateMode::Container,
+        None => matches!(
+            write,
+            WriteRequest::SetData(_) | WriteRequest::SetAcl(_) | WriteRequest::Multi(_)
+        ),
+    }
+}
+
 /// The eighths of the reserve that a write can fill. The less it looks like part of a lock or an
 /// election, the fewer they are.
 pub(super) fn claim(tree: &Tree, write: &WriteRequest<'_>, session: SessionId) -> usize {

@@ -2,6 +2,9 @@
 //!
 //! Locks and elections draw on a [`Reserve`]. Any other write that may grow the tree waits briefly,
 //! and then fails with an error that clients retry.
+//!
+//! Clients pipeline writes that rely on each other, as in `delete /ready`, `set /config`,
+//! `create /ready`. So the writes that had arrived behind a refused one fail with it.
 
 mod growth;
 mod reserve;
@@ -13,7 +16,7 @@ use base::SessionId;
 use tree::{ConnId, Tree};
 use wire::{Limits, WriteRequest};
 
-use self::growth::{claim, is_futile, may_grow};
+use self::growth::{claim, is_futile, may_grow, may_rely_on_earlier};
 use self::reserve::{REQUEST_BYTES_MAX, Reserve};
 use crate::client::{Backpressure, ClientInput, ConnectionState};
 
@@ -85,14 +88,26 @@ impl Shortage {
     }
 
     pub(super) fn judge(&mut self, front: &Front<'_>, tree: &Tree, now_ms: i64) -> Verdict {
-        let ClientInput::Requested { conn, op, body, received_ms, .. } = front.input else {
+        let ClientInput::Requested { conn, op, body, offset, received_ms, .. } = front.input else {
             return Verdict::Pass;
         };
-        if !op.is_write() || self.is_over() {
+        let is_short = !self.is_over();
+        let is_behind_refusal = front.state.is_behind_refusal(*offset);
+        if !op.is_write() || !is_short && !is_behind_refusal {
             return Verdict::Pass;
         }
         let Ok(write) = WriteRequest::decode(*op, body, self.limits) else { return Verdict::Pass };
-        if self.admit(&write, body.len(), front.state.session(), front.is_idle, tree) {
+
+        let session = front.state.session();
+        if is_behind_refusal && may_rely_on_earlier(&write) {
+            // Only a write that would fail by itself takes further ones along. Otherwise the
+            // refusals of a busy connection would never end.
+            if is_short && may_grow(tree, &write) && claim(tree, &write, session) == 0 {
+                self.record_refusal(front.state, now_ms);
+            }
+            return Verdict::Refuse;
+        }
+        if !is_short || self.admit(&write, body.len(), session, front.is_idle, tree) {
             return Verdict::Pass;
         }
 
@@ -104,8 +119,13 @@ impl Shortage {
             return Verdict::Wait;
         }
 
-        self.failed_at_ms.insert(*conn, now_ms);
+        self.record_refusal(front.state, now_ms);
         Verdict::Refuse
+    }
+
+    fn record_refusal(&mut self, state: &ConnectionState, now_ms: i64) {
+        self.failed_at_ms.insert(state.id, now_ms);
+        state.record_refusal();
     }
 
     /// Returns true if the write adds nothing to the tree, or has got its part of the reserve.

@@ -14,7 +14,7 @@ const COPY: &str = "stop all members and replace their version-2 with copies of 
 pub(crate) fn explain_refusals(status: &StatusCollector, peer: IpAddr) -> String {
     let mut lines = Vec::new();
     if status.driver.memory.is_short() {
-        lines.push("Memory: it is low on memory; delete znodes, or give it more\n".into());
+        lines.push("Memory: it is low on memory, and refuses writes that add data; delete znodes, or give it more\n".into());
     }
     let limits = &status.services.limits;
     let rules = limits.exceeded_by(peer, status.driver.clock.mono_ms()).join(", ");

@@ -57,7 +57,7 @@ pub(super) enum Entry {
 }
 
 impl Entry {
-    pub(super) fn last_seen(&self, now_ms: i64) -> LastSeen {
+    pub(super) fn last_seen(&self) -> LastSeen {
         match self {
             Entry::Absent(seen) => (**seen).clone(),
             Entry::Connected(client) => LastSeen {
@@ -65,7 +65,7 @@ impl Entry {
                 ip: Some(client.peer.ip()),
                 port: Some(client.peer.port()),
                 identities: client.identities.lock().clone(),
-                at_ms: client.state.last_seen_ms(now_ms),
+                at_ms: client.state.last_seen_ms(),
                 timeout_ms: client.state.timeout_ms(),
             },
         }
@@ -106,13 +106,13 @@ impl Directory {
         self.entries.insert(client.state.session(), Entry::Connected(client.clone()));
     }
 
-    pub(crate) fn handle_disconnected(&mut self, client: &ConnectionHandle, now_ms: i64) {
+    pub(crate) fn handle_disconnected(&mut self, client: &ConnectionHandle) {
         let session = client.state.session();
         let current = self.get(session).and_then(Entry::connection);
         if current.is_some_and(|it| it.state.id == client.state.id)
             && let Some(entry) = self.remove(session)
         {
-            self.remember(session, entry.last_seen(now_ms));
+            self.remember(session, entry.last_seen());
         }
     }
 
@@ -187,7 +187,7 @@ impl Directory {
     /// A client has connected to another member. It most likely has the same host and identities.
     fn record_move(&mut self, to: ServerId, touch: SessionTouch, at_ms: i64) {
         let SessionTouch { session, timeout_ms } = touch;
-        let known = self.get(session).map(|entry| entry.last_seen(at_ms)).unwrap_or_default();
+        let known = self.get(session).map(|entry| entry.last_seen()).unwrap_or_default();
         self.remember(
             session,
             LastSeen { member: Some(to), port: None, at_ms, timeout_ms, ..known },

@@ -84,8 +84,7 @@ impl Listing<'_> {
             || tree.sessions_from(Included(session)).next().filter(|(id, _)| *id == session);
         let (_, timeout_ms) = local.or_else(global)?;
         let entry = self.shell.sessions.get(session);
-        let (client, seen) =
-            (entry.and_then(Entry::connection), entry.map(|it| it.last_seen(now_ms)));
+        let (client, seen) = (entry.and_then(Entry::connection), entry.map(|it| it.last_seen()));
         let seen = seen.as_ref();
         let identities = seen.into_iter().flat_map(|seen| seen.identities.iter());
         Some(SessionInfo {

@@ -67,7 +67,7 @@ impl DriverShell<'_> {
     /// Logs a session that this server expires.
     pub(crate) fn log_expiry(&mut self, session: SessionId, timeout_ms: i32) {
         let now_ms = self.now.mono_ms;
-        let seen = self.sessions.remove(session).map(|entry| entry.last_seen(now_ms));
+        let seen = self.sessions.remove(session).map(|entry| entry.last_seen());
         let seen = seen.as_ref();
         tracing::info!(
             %session,
@@ -87,7 +87,7 @@ impl DriverShell<'_> {
     #[cold]
     fn log_session_end(&mut self, session: SessionId, cxid: i32) {
         let Some(entry) = self.sessions.remove(session) else { return };
-        let seen = entry.last_seen(self.now.mono_ms);
+        let seen = entry.last_seen();
         let (idle_ms, timeout_ms) = (self.now.mono_ms - seen.at_ms, i64::from(seen.timeout_ms));
         let event = match cxid {
             _ if seen.member.is_some() || idle_ms > timeout_ms + MOVED_AFTER_MS => return,
