@@ -158,7 +158,7 @@ impl Intake {
     }
 
     /// Returns the input as an error if the throttle has no room for it.
-    #[inline]
+    #[inline(always)]
     fn pass_throttle(
         &mut self,
         input: ClientInput,
@@ -206,7 +206,7 @@ impl Intake {
     }
 
     /// `queued` counts the connection's requests that have started and are unanswered.
-    #[inline]
+    #[inline(always)]
     fn pass_memory(
         &mut self,
         waiting: Waiting,
@@ -274,7 +274,7 @@ impl Intake {
     }
 
     /// Lets a light input start at once, and a bulk one if none waits and the window has room.
-    #[inline]
+    #[inline(always)]
     fn pass_window(
         &mut self,
         waiting: Waiting,

@@ -23,7 +23,7 @@ fn set_body(path: &str, bytes: usize) -> Vec<u8> {
 fn values_that_grow_leave_no_lasting_holes() -> Result<()> {
     let (_folder, server) = start(Kind::rookeeper(), "rookeeper.memoryLimit=128m forceSync=no")?;
     let mut session = Session::open(server.addr(), 40_000)?;
-    let paths: Vec<String> = (0..72_000).map(|number| format!("/{number}")).collect();
+    let paths: Vec<String> = (0..88_000).map(|number| format!("/{number}")).collect();
     let creates = paths.iter().map(|path| create_body(path, Some(&[7; 516]), Persistent));
     call_all(&mut session, OpCode::Create, creates)?;
 

@@ -412,7 +412,7 @@ fn ctrl_z_suspends_all_of_a_job_under_two_locks_until_fg() -> Result<()> {
         fs::write(folder.join("job"), job)?;
         let session = "mkfifo fifo; set -m; $BIN lock /r -- $BIN lock /s -- sh job; \
             until grep -q stopped /proc/$(cat pid)/status; do sleep 0.1; done; \
-            (echo > fifo &); fg";
+            echo suspended; (echo > fifo &); fg";
         fs::write(folder.join("session"), session)?;
 
         let mut command = Command::new("script");
@@ -420,7 +420,7 @@ fn ctrl_z_suspends_all_of_a_job_under_two_locks_until_fg() -> Result<()> {
         command.env("BIN", &trial.binary).env("ROOKEEPER_SERVER", &trial.servers);
         let mut terminal = ChildProcess::start(&mut command)?;
         terminal.wait_for_line("started")?;
-        terminal.request("\x1a", "Stopped")?;
+        terminal.request("\x1a", "suspended")?;
         let (status, output) = terminal.finish()?;
         expect(&output, &status.code(), &Some(0))
     })

@@ -224,6 +224,9 @@ impl OnlineChecker {
         if let Txn::CreateSession(timeout_ms) = txn {
             self.created.insert(header.session, (now_us, timeout_ms));
         }
+        if let Some(silence) = self.silence.as_mut().filter(|_| header.cxid > 0) {
+            silence.on_write(header.session, now_us);
+        }
         // An expiry has cxid 0, because clients number their requests from 1.
         if header.op != OpCode::CloseSession.code() || header.cxid != 0 {
             return;

@@ -296,7 +296,7 @@ impl Simulation {
             }
         }
         checker.ticks = plan.profile().ticks;
-        checker.silence = plan.has_silent_clients().then(SilenceChecker::default);
+        checker.silence = plan.has_silent_clients().then(|| SilenceChecker::new(plan));
         if plan.has_gray_failures() {
             queue.schedule(gray::PROGRESS_CHECK_US, Event::CheckProgress);
             checker.progress = Some(ProgressChecker::new(
