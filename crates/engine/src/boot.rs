@@ -1,5 +1,6 @@
 //! The start of a server: from its files to an [`Engine`] and a [`DiskWorker`].
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use base::{Epoch, Now, Prng, Zxid};
@@ -17,6 +18,9 @@ use crate::disk::{DiskSettings, DiskWorker, quarantine_notice, snapshot_before_s
 use crate::identity::{read_evidence, read_identity};
 use crate::shared::{Shared, WatchMutex};
 use crate::turn::Engine;
+
+/// The size of the buffers that the entries of a recovered history share.
+const PACK_BYTES: usize = 64 << 10;
 
 /// The configuration of a server, apart from its sockets and threads.
 #[derive(Clone, Debug)]
@@ -126,6 +130,26 @@ pub fn boot<E>(
     Ok((Engine::new(core, shared), worker))
 }
 
+/// Joins the entries of the history in shared buffers, as a running server has them. Each in the
+/// buffer that the replay has reused for it, they would take up to twice the memory.
+fn pack_entries(mut entries: VecDeque<(Zxid, Vec<u8>)>) -> Vec<(Zxid, Bytes)> {
+    let mut packed = Vec::with_capacity(entries.len());
+    while !entries.is_empty() {
+        let mut bytes = 0;
+        let fitting = entries.iter().take_while(|(_, entry)| {
+            bytes += entry.len();
+            bytes <= PACK_BYTES
+        });
+        let count = fitting.count().max(1);
+
+        let (zxids, payloads): (Vec<Zxid>, Vec<Vec<u8>>) = entries.drain(..count).unzip();
+        let mut buffer = Bytes::from(payloads.concat());
+        let slices = payloads.iter().map(|payload| buffer.split_to(payload.len()));
+        packed.extend(zxids.into_iter().zip(slices));
+    }
+    packed
+}
+
 fn durable_state(
     directory: &DataDirectory,
     options: &RecoveryOptions,
@@ -138,7 +162,7 @@ fn durable_state(
     }
     let retention = Retention { count: options.tail_entries_max, bytes: options.tail_bytes_max };
     let tail = std::mem::take(&mut recovered.log_tail);
-    let entries = tail.entries.into_iter().map(|(zxid, entry)| (zxid, Bytes::from(entry)));
+    let entries = pack_entries(tail.entries);
     let epochs = Epochs::from_files(recovered.epochs.accepted, recovered.epochs.current);
     let evidence = recovered.remains.map(|remains| read_evidence(directory, remains, epochs));
     Ok(DurableState {
@@ -155,4 +179,20 @@ fn durable_state(
             }
         },
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recovered_entries_keep_their_content_and_share_buffers() {
+        let lengths = [10, 20, 2 * PACK_BYTES, 30];
+        let entry = |(number, length): (u8, usize)| (Zxid(number.into()), vec![number; length]);
+        let entries: VecDeque<_> = (1..).zip(lengths).map(entry).collect();
+
+        let packed = pack_entries(entries.clone());
+        assert!(packed.iter().map(|(zxid, bytes)| (*zxid, bytes.to_vec())).eq(entries));
+        assert_eq!(packed[0].1.as_ptr_range().end, packed[1].1.as_ptr());
+    }
 }

@@ -117,8 +117,11 @@ impl<E> Engine<E> {
     pub fn update_backpressure(&mut self, inbox: &Inbox<E>, shell: &mut impl Shell<Event = E>) {
         self.shared.backpressure.set_waiting(self.core.waiting());
 
+        let unsynced_bytes = self.shared.disk_queue.lock().bytes();
+        self.core.set_log_behind(self.shared.backpressure.is_overloaded_by(unsynced_bytes));
+
         let load = self.core.load();
-        let bytes = load.bytes.max(self.shared.disk_queue.lock().bytes());
+        let bytes = load.bytes.max(unsynced_bytes);
         if inbox.update_load(Load { bytes, ..load }) {
             shell.on_overload_ended();
         }

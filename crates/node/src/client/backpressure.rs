@@ -113,7 +113,12 @@ impl Backpressure {
 
     /// True if the bytes in flight exceed [`LoadLimits::hard_bytes`].
     pub fn is_overloaded(&self) -> bool {
-        self.bytes.load(Ordering::SeqCst) > self.limits.hard_bytes
+        self.is_overloaded_by(self.bytes.load(Ordering::SeqCst))
+    }
+
+    /// True if this many pending bytes alone exceed that limit.
+    pub fn is_overloaded_by(&self, bytes: usize) -> bool {
+        bytes > self.limits.hard_bytes
     }
 
     /// True if this many pending bytes alone put clients under backpressure.

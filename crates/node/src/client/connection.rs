@@ -192,6 +192,7 @@ impl ClientConnection {
         }
         self.state.touch(now_ms);
         self.state.record_received(bytes.len());
+        self.state.begin_receiving();
         self.spend(cost(bytes.len()));
         if self.wide_requests.is_some() {
             self.buffer_wide_requests(bytes, host);
@@ -220,6 +221,13 @@ impl ClientConnection {
         if let Some((frames, xids)) = self.wide_requests.as_mut().map(|it| it.narrow(bytes)) {
             host.expect_wide_xids(&xids);
             self.input.extend_from_slice(&frames);
+        }
+    }
+
+    /// Records that the socket had nothing to read.
+    pub fn handle_empty_socket(&self) {
+        if self.unprocessed_bytes() == 0 {
+            self.state.set_drained();
         }
     }
 

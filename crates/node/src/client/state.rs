@@ -11,6 +11,9 @@ use super::backpressure::Backpressure;
 use super::gate::ReadGate;
 use super::keeper::KeeperState;
 
+/// The most that a socket buffers, with the defaults of Linux.
+const SOCKET_BYTES_MAX: u64 = 6 << 20;
+
 const NO_LEASE: i64 = i64::MAX;
 
 /// The state of a connection that its task and the core share, without a lock.
@@ -33,7 +36,9 @@ pub struct ConnectionState {
     last_seen_ms: AtomicI64,
     /// The bytes that have been read from the client.
     received_bytes: AtomicU64,
-    /// As many had been read when a write was last refused for memory.
+    /// True from a read of the socket until that is found empty, with no partial request.
+    is_receiving: AtomicBool,
+    /// As many bytes had arrived when a write was last refused for memory.
     refused_at_bytes: AtomicU64,
     /// True while requests wait in the core for their share.
     is_awaiting_share: AtomicBool,
@@ -63,6 +68,7 @@ impl ConnectionState {
             timeout_ms: AtomicI32::new(0),
             last_seen_ms: AtomicI64::new(now_ms),
             received_bytes: AtomicU64::new(0),
+            is_receiving: AtomicBool::new(false),
             refused_at_bytes: AtomicU64::new(0),
             is_awaiting_share: AtomicBool::new(false),
             delayed_requests: AtomicUsize::new(0),
@@ -116,7 +122,29 @@ impl ConnectionState {
 
     /// Records that a write is refused for memory, before the client can learn of it.
     pub(crate) fn record_refusal(&self) {
-        self.refused_at_bytes.store(self.received_bytes(), Ordering::Relaxed);
+        // The rest of a pipeline may be in the socket. The bound stands until that is empty. It is
+        // set before the flag is read, because the task does the reverse.
+        self.refused_at_bytes.store(self.received_bytes() + SOCKET_BYTES_MAX, Ordering::SeqCst);
+        if !self.is_receiving.load(Ordering::SeqCst) {
+            self.limit_refusal();
+        }
+    }
+
+    pub(super) fn begin_receiving(&self) {
+        self.is_receiving.store(true, Ordering::Relaxed);
+    }
+
+    /// Records that all that the client has sent so far has been read.
+    pub(super) fn set_drained(&self) {
+        self.is_receiving.store(false, Ordering::SeqCst);
+        self.limit_refusal();
+    }
+
+    fn limit_refusal(&self) {
+        let received_bytes = self.received_bytes();
+        if self.refused_at_bytes.load(Ordering::SeqCst) > received_bytes {
+            self.refused_at_bytes.fetch_min(received_bytes, Ordering::SeqCst);
+        }
     }
 
     /// True if the request at this offset had arrived when an earlier one was refused for memory.

@@ -73,6 +73,9 @@ pub(crate) struct Intake {
     /// When the window was last considered, on the monotonic clock.
     scheduled_at_ms: i64,
     sweep: Sweep,
+    /// True while too much waits for this server's own disk. The followers can commit without it,
+    /// so the window alone would not bound that.
+    pub(crate) is_log_behind: bool,
     light_cost: usize,
     limits: Limits,
     reserve_bytes: usize,
@@ -89,6 +92,7 @@ impl Intake {
             share: None,
             scheduled_at_ms: now_ms,
             sweep: Sweep::Done,
+            is_log_behind: false,
             light_cost: settings.window.light,
             limits: settings.limits,
             reserve_bytes: settings.reserve_bytes,
@@ -282,7 +286,9 @@ impl Intake {
         at: &Surroundings<'_>,
     ) -> Option<Ready> {
         let conn = waiting.input.conn();
-        if waiting.cost * (queued + 1) <= self.light_cost && !self.lines.awaits_share(conn) {
+        let awaits_log = self.is_log_behind && waiting.cost > 0 && !is_read(&waiting.input);
+        let is_light = waiting.cost * (queued + 1) <= self.light_cost && !awaits_log;
+        if is_light && !self.lines.awaits_share(conn) {
             return Some(Ready { input: waiting.input, refusal: waiting.refusal, bulk_cost: 0 });
         }
         if !self.lines.has_checked() && self.update_window(at.connections, at.now_ms) {
@@ -327,7 +333,7 @@ impl Intake {
     /// Returns true if a bulk request may start.
     pub(crate) fn update_window(&mut self, connections: &Connections, now_ms: i64) -> bool {
         self.window.update(connections.bulk_cost(), now_ms);
-        self.window.has_room(now_ms)
+        self.window.has_room(now_ms) && !self.is_log_behind
     }
 
     /// Records the start of a bulk request, of whose cost `in_flight` is still unanswered.

@@ -36,6 +36,11 @@ impl ServerCore {
         self.start_ready(cx);
     }
 
+    /// Sets whether so much waits for this server's disk that its clients' writes must not start.
+    pub fn set_log_behind(&mut self, is_behind: bool) {
+        self.intake.is_log_behind = is_behind;
+    }
+
     fn start_ready(&mut self, cx: &mut Context<'_>) {
         while let Some(ready) = self.intake.take_ready(&mut surroundings(&self.connections, cx)) {
             self.start(cx, ready);

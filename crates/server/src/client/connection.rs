@@ -280,6 +280,7 @@ impl Connection {
         };
         let Poll::Ready(polled) = self.transport.poll_read(cx, &mut worker.scratch[..read_limit])
         else {
+            self.protocol.handle_empty_socket();
             return self.poll_stalled(cx).map(|()| None);
         };
         let Ok(len @ 1..) = polled else {

@@ -83,6 +83,25 @@ fn ready_is_not_created_beside_a_refused_configuration() -> Result<()> {
     Ok(())
 }
 
+/// The first write is too large to wait, so it fails while the others are still being read.
+#[test]
+fn a_refusal_also_takes_the_writes_in_the_socket_along() -> Result<()> {
+    let limited = Limited::start("")?;
+    let mut operator = limited.open("super:secret", 30_000)?;
+    operator.create("/filler", b"", Persistent)?;
+    operator.create("/big", &vec![7; 100_000], Persistent)?;
+    fill_memory(&mut operator);
+
+    let requests = [
+        (OpCode::SetData, set_body("/filler", 900_000)),
+        (OpCode::SetData, set_body("/big", 100_000)),
+        (OpCode::Create, create_body("/ready", None, Persistent)),
+    ];
+    let codes = pipeline(&mut limited.open("app:a", 30_000)?, requests)?;
+    ensure!(codes == [REFUSED; 3], "{codes:?}");
+    Ok(())
+}
+
 fn run_doctor(server: &Server) -> Result<(Option<i32>, String)> {
     let config = server.settings().folder.join("zoo.cfg");
     let output = Command::new(workspace::binary()).arg("doctor").arg(config).output()?;

@@ -122,7 +122,7 @@ fn run_turn(protocol: &mut ClientConnection, host: &mut Host<'_>) {
                     return;
                 }
                 if host.unread.is_empty() {
-                    return;
+                    return protocol.handle_empty_socket();
                 }
                 protocol.receive(&mem::take(host.unread), host);
             }

@@ -129,6 +129,20 @@ impl Limiter {
         self.record_reply(now_ms);
     }
 
+    /// Answers the pings of a denied client out of order only before it would give up. Returns when
+    /// to call again.
+    fn answer_pings_late(
+        &mut self,
+        timeout_ms: i64,
+        now_ms: i64,
+        host: &mut impl LimitHost,
+    ) -> i64 {
+        if now_ms > self.last_reply_ms + timeout_ms / 2 {
+            self.answer_pings(now_ms, host);
+        }
+        self.last_reply_ms + timeout_ms / 2 + 1
+    }
+
     /// Keeps a delayed client connected. One that keeps sending requests sends no pings, so it gets
     /// a reply without one. Returns when the next of those is due.
     fn keep_alive(&mut self, timeout_ms: i64, now_ms: i64, host: &mut impl LimitHost) -> i64 {
@@ -279,9 +293,8 @@ impl ClientConnection {
         let is_kept_alive = limiter.is_delayed && !is_denied;
         let probe_ms = is_kept_alive.then(|| limiter.probe(&self.state, now_ms, host));
         let keep_alive_ms = is_kept_alive.then(|| limiter.keep_alive(timeout_ms, now_ms, host));
-        if limiter.is_delayed && limiter.unanswered_pings > 0 {
-            limiter.answer_pings(now_ms, host);
-        }
+        let has_late_pings = is_denied && limiter.is_delayed && limiter.unanswered_pings > 0;
+        let ping_ms = has_late_pings.then(|| limiter.answer_pings_late(timeout_ms, now_ms, host));
 
         // A large reply is paid off even while no request waits for that.
         let payment_ms = limiter.bindings.iter_mut().filter_map(|it| it.pay(now_ms)).min();
@@ -301,7 +314,7 @@ impl ClientConnection {
         };
         let pause = pause.or((self.selection == Selection::Outdated).then_some(Pause::TurnEnded));
 
-        let times = [retry_ms, probe_ms, keep_alive_ms, payment_ms, excluded_until_ms];
+        let times = [retry_ms, probe_ms, keep_alive_ms, ping_ms, payment_ms, excluded_until_ms];
         Polled {
             step: self.next_step(pause).step,
             has_output: core::mem::take(&mut limiter.has_output) || self.stage == Stage::Closing,

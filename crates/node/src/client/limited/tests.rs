@@ -302,6 +302,16 @@ fn delayed_requests_count_as_queued() {
 }
 
 #[test]
+fn a_ping_does_not_overtake_the_first_denial() {
+    let mut peer = Peer::connect(&table(LimitRule { denies: true, ..LimitRule::default() }));
+    peer.send(OpCode::GetData, GET_ROOT, 1);
+    peer.send(OpCode::Ping, &[], 1);
+    peer.advance(600);
+    assert_eq!(peer.host.replies.iter().map(|it| it.1.xid).collect::<Vec<_>>(), [1]);
+    assert_eq!(peer.host.started, 1, "the ping is answered in its turn");
+}
+
+#[test]
 fn a_denied_client_gets_only_the_replies_that_it_has_asked_for() {
     let table = table(LimitRule { denies: true, paths: vec!["/".into()], ..requests(1) });
     let mut peer = Peer::connect(&table);
