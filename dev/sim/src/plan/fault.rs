@@ -8,9 +8,9 @@ use storage::SilentFault;
 use super::change::{Change, ReconfigTrigger};
 use super::gray::{GrayFault, Target};
 use super::operations::ForeignVolume;
-use super::waits::Wait;
 use crate::model::partition::PartitionShape;
 use crate::model::sync_step::SyncStep;
+use crate::process::waits::Wait;
 
 /// An injected fault. Unless it names a client, it targets the server that the plan picks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

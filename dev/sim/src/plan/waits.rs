@@ -1,57 +1,15 @@
 //! The plan in which requests wait: for a client limit, for memory, for a turn, or for their own
 //! client to read.
 
-use std::num::NonZeroU64;
-
 use base::Prng;
-use node::{LimitRule, LimitScope};
 
 use super::fault::Fault;
 use super::{Feature, OVERLAP_US, Plan, QUIET_S, TIMEOUT_MS};
+use crate::process::waits::{Limit, Wait};
 
 /// How long the session of a silent client may last, whatever its requests wait for. Withheld input
 /// earns one timeout, and reading it at last renews the session for another.
 pub(crate) const SILENCE_US_MAX: u64 = 4 * TIMEOUT_MS.unsigned_abs() as u64 * 1000;
-
-/// A reason for requests to wait. All but the last concern one server, and outlast its restarts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wait {
-    /// A rule of the limits file is in force.
-    Limit(Limit),
-    /// Memory is low.
-    LowMemory,
-    /// No memory is left for partial requests.
-    InputMemory,
-    /// The I/O thread is contended, so connections get short turns.
-    ShortTurns {
-        /// How long a connection waits for a full turn, in milliseconds.
-        queued_ms: i64,
-    },
-    /// A client keeps sending, and reads nothing from any server.
-    DeafClient {
-        /// The client's index.
-        client: usize,
-    },
-}
-
-/// A client limit that selects all clients.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Limit {
-    /// `requestsPerSecond`, for each session.
-    Requests(u64),
-    /// `bytesPerSecond`, for all sessions together.
-    Bytes(u64),
-    /// `sessions`.
-    Sessions(usize),
-    /// `watches`.
-    Watches(usize),
-    /// `ephemerals`.
-    Ephemerals(usize),
-    /// `deny`, for one subtree.
-    DenyPath,
-    /// `deny`, for all requests.
-    Deny,
-}
 
 impl Limit {
     fn random(prng: &mut Prng) -> Limit {
@@ -64,26 +22,6 @@ impl Limit {
             7 => Limit::DenyPath,
             _ => Limit::Deny,
         }
-    }
-
-    pub(crate) fn rule(self) -> LimitRule {
-        let mut rule = LimitRule { name: format!("{self:?}"), ..LimitRule::default() };
-        match self {
-            Limit::Requests(rate) => {
-                rule.requests_per_second = NonZeroU64::new(rate);
-                rule.scope = LimitScope::Session;
-            }
-            Limit::Bytes(rate) => rule.bytes_per_second = NonZeroU64::new(rate),
-            Limit::Sessions(count) => rule.sessions = Some(count),
-            Limit::Watches(count) => rule.watches = Some(count),
-            Limit::Ephemerals(count) => rule.ephemerals = Some(count),
-            Limit::DenyPath => {
-                rule.denies = true;
-                rule.paths = vec!["/a".into()];
-            }
-            Limit::Deny => rule.denies = true,
-        }
-        rule
     }
 }
 

@@ -9,7 +9,7 @@ mod settings;
 mod shell;
 mod topology;
 pub mod volume;
-mod waits;
+pub(crate) mod waits;
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -35,9 +35,7 @@ pub(crate) use shell::{HostEffect, PeerLink};
 use shell::{LearnerConnected, SimShell};
 pub use topology::MembershipMode;
 pub(crate) use topology::{FAILOVER_MS, Lists, Topology};
-use waits::Conditions;
-
-use crate::plan::waits::Wait;
+use waits::{Conditions, Wait};
 
 /// A running server.
 pub(crate) struct Process {

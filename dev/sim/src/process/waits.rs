@@ -1,13 +1,74 @@
 //! The conditions under which a simulated server lets requests wait.
 
 use std::cell::RefCell;
+use std::num::NonZeroU64;
 
-use node::{Backpressure, LimitTable};
-
-use crate::plan::waits::{Limit, Wait};
+use node::{Backpressure, LimitRule, LimitScope, LimitTable};
 
 /// The memory of the requests that client limits delay.
 const DELAYED_BYTES_MAX: usize = 1 << 20;
+
+/// A reason for requests to wait. All but the last concern one server, and outlast its restarts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// A rule of the limits file is in force.
+    Limit(Limit),
+    /// Memory is low.
+    LowMemory,
+    /// No memory is left for partial requests.
+    InputMemory,
+    /// The I/O thread is contended, so connections get short turns.
+    ShortTurns {
+        /// How long a connection waits for a full turn, in milliseconds.
+        queued_ms: i64,
+    },
+    /// A client keeps sending, and reads nothing from any server.
+    DeafClient {
+        /// The client's index.
+        client: usize,
+    },
+}
+
+/// A client limit that selects all clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Limit {
+    /// `requestsPerSecond`, for each session.
+    Requests(u64),
+    /// `bytesPerSecond`, for all sessions together.
+    Bytes(u64),
+    /// `sessions`.
+    Sessions(usize),
+    /// `watches`.
+    Watches(usize),
+    /// `ephemerals`.
+    Ephemerals(usize),
+    /// `deny`, for one subtree.
+    DenyPath,
+    /// `deny`, for all requests.
+    Deny,
+}
+
+impl Limit {
+    fn rule(self) -> LimitRule {
+        let mut rule = LimitRule { name: format!("{self:?}"), ..LimitRule::default() };
+        match self {
+            Limit::Requests(rate) => {
+                rule.requests_per_second = NonZeroU64::new(rate);
+                rule.scope = LimitScope::Session;
+            }
+            Limit::Bytes(rate) => rule.bytes_per_second = NonZeroU64::new(rate),
+            Limit::Sessions(count) => rule.sessions = Some(count),
+            Limit::Watches(count) => rule.watches = Some(count),
+            Limit::Ephemerals(count) => rule.ephemerals = Some(count),
+            Limit::DenyPath => {
+                rule.denies = true;
+                rule.paths = vec!["/a".into()];
+            }
+            Limit::Deny => rule.denies = true,
+        }
+        rule
+    }
+}
 
 pub(super) struct Conditions {
     pub(super) table: RefCell<LimitTable>,

@@ -8,7 +8,7 @@ use super::identity::Foreign;
 use super::{Event, Step};
 use crate::model::members::Ports;
 use crate::model::{WALL_START_MS, ms};
-use crate::plan::waits::Wait;
+use crate::process::waits::Wait;
 use crate::process::{Lists, Process, Topology};
 
 /// A host, and the server process that runs on it.

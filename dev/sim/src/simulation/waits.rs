@@ -2,7 +2,7 @@
 
 use super::{ClientSlot, Simulation};
 use crate::model::network::LinkId;
-use crate::plan::waits::Wait;
+use crate::process::waits::Wait;
 
 /// What the kernel accepts for a client whose process is paused.
 const SOCKET_BYTES: usize = 128 << 10;
