@@ -147,19 +147,25 @@ fn stalled_disk_expires_no_session() {
             .queue(OpCode::Create, &create_body(&format!("/n{n}"), None, CreateMode::Persistent));
     }
     let ping = RequestHeader { xid: ReplyHeader::PING_XID, op: OpCode::Ping.code() };
-    // Longer than the session timeout, and shorter than the stall even on a slow machine.
-    let (begun, mut pings) = (Instant::now(), 0);
-    while begun.elapsed() < Duration::from_secs(5) {
+
+    // Only a client that keeps pinging is alive. The first reply ends the stall.
+    let begun = Instant::now();
+    let mut pings = 0;
+    session.connection.set_timeout(Duration::from_millis(100)).unwrap();
+    loop {
         pings += 1;
         session.connection.queue(ping, &[]);
         session.connection.flush().unwrap();
-        std::thread::sleep(Duration::from_millis(100));
+        if let Ok(frame) = session.connection.next_frame() {
+            assert!(frame.is_some(), "the session expired");
+            break;
+        }
+        assert!(begun.elapsed() < Duration::from_secs(60), "the stall does not end");
     }
-    // Nothing has become durable yet.
-    session.connection.set_timeout(Duration::from_millis(10)).unwrap();
-    assert!(session.connection.next_frame().is_err(), "the disk did not stall");
+    assert!(begun.elapsed() > Duration::from_secs(5), "the disk did not stall");
+
     session.connection.set_timeout(TIMEOUT).unwrap();
-    for _ in 0..requests + pings {
+    for _ in 1..requests + pings {
         assert!(session.connection.next_frame().unwrap().is_some(), "the session expired");
     }
     assert!(session.exists("/mine", false).unwrap().is_some(), "the session expired");
