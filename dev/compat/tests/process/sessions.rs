@@ -72,7 +72,7 @@ fn server_pause_expires_no_session() {
     assert_soon("the pause is logged", || server.log().contains("ms late"));
 }
 
-/// Backpressure suspends expiry. Once all replies are sent, the idle session must expire normally.
+/// Backpressure renews a session. Once all replies are sent, the idle session must expire normally.
 #[test]
 fn idle_session_expires_after_backpressure_ends() {
     let folder = folder();
