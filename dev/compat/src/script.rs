@@ -75,11 +75,23 @@ impl Target for TestBed {
 /// # Errors
 /// Returns an error if a check fails.
 pub fn run(command: &mut Command, server: &mut (impl Target + Send)) -> Result<Vec<String>> {
+    run_within(command, server, DEADLINE)
+}
+
+/// Like [`run`], with another time limit for the whole program.
+///
+/// # Errors
+/// Returns an error if a check fails.
+pub fn run_within(
+    command: &mut Command,
+    server: &mut (impl Target + Send),
+    deadline: Duration,
+) -> Result<Vec<String>> {
     let folder = tempfile::tempdir()?;
     let stderr = folder.path().join("stderr");
     let mut lines = Vec::new();
     let mut restarted = Ok(());
-    let status = run_lines(command.stderr(File::create(&stderr)?), DEADLINE, |line| {
+    let status = run_lines(command.stderr(File::create(&stderr)?), deadline, |line| {
         if line == "please kill and restart" {
             restarted = server.restart();
         }

@@ -1,10 +1,16 @@
 //! The web console in headless Chromium. The scenarios are in `dev/compat/console`.
 
+use std::time::Duration;
+
 use anyhow::{Result, bail, ensure};
 use compat::ensemble::Ensemble;
 use compat::harness::browser;
 use compat::script::{self, Target};
 use compat::{Kind, Release, Server, Settings};
+
+/// The time limit for all scenarios of a program. Each wait of a scenario has a deadline of its
+/// own, so this limit must not judge the speed of a browser on a busy machine.
+const DEADLINE: Duration = Duration::from_secs(480);
 
 #[test]
 fn console_works_with_three_members() -> Result<()> {
@@ -123,7 +129,7 @@ fn run(
 ) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut node = browser::command(program, folder.path())?;
-    let passed = script::run(node.args(arguments), target)?;
+    let passed = script::run_within(node.args(arguments), target, DEADLINE)?;
     ensure!(passed.len() == scenarios, "an unexpected number of scenarios passed: {passed:#?}");
     Ok(())
 }
