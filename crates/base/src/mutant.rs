@@ -177,7 +177,6 @@ mutants! {
 
     // The ensemble's identity, and trees that differ.
     ForeignIdAdmitted "a member with another ensemble's id follows the leader"
-    FounderOverwritesData "a newly founded ensemble admits a member that has data and no id"
     IdBindsEarly "an ensemble id that no quorum has stored keeps its server out"
     CloneReplacesMember "a second server with a member's id takes over that member's election connections"
     DivergedTreeKept "a learner whose tree differs from the leader's at the same zxid serves that tree"

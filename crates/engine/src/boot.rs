@@ -1,6 +1,6 @@
 //! The start of a server: from its files to an [`Engine`] and a [`DiskWorker`].
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use base::{Epoch, Now, Prng, Zxid};
@@ -14,8 +14,9 @@ use parking_lot::{Mutex, RwLock};
 use storage::{DataDirectory, Error, Origin, Progress, Recovered, RecoveryOptions};
 use tree::Watches;
 
-use crate::disk::{DiskSettings, DiskWorker, quarantine_notice, snapshot_before_start};
+use crate::disk::{DiskSettings, DiskWorker, FilesAtStart, snapshot_before_start};
 use crate::identity::{read_evidence, read_identity};
+use crate::remedy::quarantine_notice;
 use crate::shared::{Shared, WatchMutex};
 use crate::turn::Engine;
 
@@ -67,6 +68,16 @@ pub fn recover(
         }
         recovered => recovered?,
     };
+    if settings.quorum.is_some()
+        && recovered.origin != Origin::Unformatted
+        && let Some(since) = directory.find_unchanged_since(recovered.tree.last_zxid())
+        && directory.undo_standalone_writes(since)?
+    {
+        tracing::warn!(to = %since, "undid a standalone run that changed no znode; its sessions have ended");
+        // Memory must never hold two trees.
+        drop(recovered);
+        return recover(directory, settings, progress);
+    }
     recovered.warnings().for_each(|finding| tracing::warn!("{finding}"));
     match &recovered.purged {
         Ok(paths) => {
@@ -101,11 +112,16 @@ pub fn boot<E>(
     now: Now,
     seed: u64,
 ) -> Result<(Engine<E>, DiskWorker), Error> {
-    let has_standalone_writes = directory.has_standalone_writes()?;
+    let mut files = FilesAtStart {
+        origin: recovered.origin,
+        has_standalone_writes: directory.has_standalone_writes()?,
+        identity: None,
+    };
     let core = match settings.quorum.clone() {
         None => ServerCore::standalone(settings.core.clone(), &recovered.tree, now),
         Some(quorum) => {
             let state = durable_state(&directory, &settings.recovery, &mut recovered, seed)?;
+            files.identity = state.identity;
             ServerCore::member(settings.core.clone(), &mut recovered.tree, now, quorum, state)
         }
     };
@@ -121,11 +137,11 @@ pub fn boot<E>(
         backpressure: Arc::new(Backpressure::new(settings.load)),
         directory,
         staging: Mutex::default(),
+        kept_history: Mutex::default(),
         snapshot_options: settings.recovery.snapshot,
         tree_options: settings.recovery.tree,
     });
     let options = (settings.disk, settings.recovery);
-    let files = (recovered.origin, has_standalone_writes);
     let worker = DiskWorker::new(shared.clone(), options, files, since_snapshot, seed);
     Ok((Engine::new(core, shared), worker))
 }
@@ -162,7 +178,19 @@ fn durable_state(
     }
     let retention = Retention { count: options.tail_entries_max, bytes: options.tail_bytes_max };
     let tail = std::mem::take(&mut recovered.log_tail);
-    let entries = pack_entries(tail.entries);
+    let history = match recovered.origin {
+        Origin::Unformatted => History::lost(retention),
+        Origin::Snapshot(_) | Origin::FirstStart | Origin::LogOnly => {
+            let entries = pack_entries(tail.entries);
+            let mut history = History::recovered(tail.base, entries, Zxid::ZERO, retention);
+            let ends = directory.read_epoch_ends()?.into_iter().chain(tail.epoch_ends);
+            for end in BTreeSet::from_iter(ends).range(..tail.base) {
+                history.record_epoch_end(*end);
+            }
+            history
+        }
+    };
+
     let epochs = Epochs::from_files(recovered.epochs.accepted, recovered.epochs.current);
     let evidence = recovered.remains.map(|remains| read_evidence(directory, remains, epochs));
     Ok(DurableState {
@@ -172,12 +200,7 @@ fn durable_state(
         is_quarantined: quarantine.is_some(),
         identity: read_identity(directory)?,
         spare_id: EnsembleId(Prng::new(seed).bits()),
-        history: match recovered.origin {
-            Origin::Unformatted => History::lost(retention),
-            Origin::Snapshot(_) | Origin::FirstStart | Origin::LogOnly => {
-                History::recovered(tail.base, entries, Zxid::ZERO, retention)
-            }
-        },
+        history,
     })
 }
 

@@ -1,7 +1,7 @@
 //! Reads and changes the stored identity of a member's ensemble (C-150).
 
-use base::{Epoch, ServerId, Zxid};
-use node::zab::{EnsembleId, Epochs, Evidence, Identity, Roster, StoredIdentity};
+use base::{Epoch, Zxid};
+use node::zab::{EnsembleId, Epochs, Evidence, Identity, StoredIdentity};
 use storage::{DataDirectory, Error, Remains};
 
 /// The identity that the member's data has. A damaged file counts as none, because a member without
@@ -25,7 +25,7 @@ pub fn read_identity(directory: &DataDirectory) -> Result<Option<StoredIdentity>
 /// The evidence of a member whose files were refused. Its id counts even if all its data is gone.
 pub(crate) fn read_evidence(
     directory: &DataDirectory,
-    Remains { durable, live_copy_end }: Remains,
+    Remains { durable, live_copy_end, loadable }: Remains,
     epochs: Epochs,
 ) -> Result<Evidence, Error> {
     let identity = directory.read_ensemble_file()?.and_then(|text| text.parse::<Identity>().ok());
@@ -34,25 +34,21 @@ pub(crate) fn read_evidence(
         epoch: epochs.current.max(durable.epoch()),
         last: live_copy_end.unwrap_or(Zxid::NONE),
         durable,
+        remaining: loadable,
         is_intact: false,
     })
 }
 
-/// Makes the data of the stopped member `me` belong to the ensemble with this id.
+/// Makes the data of the stopped member belong to the ensemble with this id.
 ///
 /// # Errors
 /// Returns an error if the disk fails.
-pub fn set_ensemble_id(
-    directory: &DataDirectory,
-    me: ServerId,
-    id: EnsembleId,
-) -> Result<(), Error> {
+pub fn set_ensemble_id(directory: &DataDirectory, id: EnsembleId) -> Result<(), Error> {
     if read_identity(directory)?.is_some_and(|it| it.identity.id == id && it.identity.is_committed)
     {
         return Ok(());
     }
-    let roster = Roster::Only([me].into());
-    let identity = Identity { id, is_committed: true, roster, is_clone: true };
+    let identity = Identity { id, is_committed: true, is_clone: true };
     // The server records its real epoch when it next accepts one.
     let stored = StoredIdentity { identity, epoch: Epoch::MAX };
     directory.save_ensemble_file(Some(&stored.to_string()))

@@ -3,6 +3,7 @@
 use std::io::Read;
 use std::sync::Arc;
 
+use base::Zxid;
 use node::{Backpressure, LogPosition, Replica, WatchLock};
 use parking_lot::{Mutex, RwLock};
 use storage::{
@@ -25,8 +26,19 @@ pub struct Shared {
     pub directory: Arc<DataDirectory>,
     /// Received snapshots, for the disk worker to use or discard.
     pub staging: Mutex<StagingArea<LogPosition>>,
+    /// The history that the server has given up, for as long as its files exist.
+    pub kept_history: Mutex<Option<KeptHistory>>,
     pub(crate) snapshot_options: SnapshotOptions,
     pub(crate) tree_options: tree::Options,
+}
+
+/// The `replaced.*` files of a running server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeptHistory {
+    /// When the newest were set aside, in milliseconds since 1970, if that is known.
+    pub kept_ms: Option<i64>,
+    /// Set if this run has found that the leader lacks the writes after this zxid.
+    pub lost_after: Option<Zxid>,
 }
 
 impl Shared {

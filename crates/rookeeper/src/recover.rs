@@ -16,8 +16,8 @@ pub(crate) enum Command {
     /// Accept logs and snapshots that were restored from an older backup.
     ///
     /// A server refuses to start if transactions that were durable are missing (synced-lost). This
-    /// command gives those transactions up. In an ensemble, restore the same backup on every
-    /// member; to repair one member, use `resync`.
+    /// command gives those transactions up. In an ensemble, use it only if no member has
+    /// them; to repair one member of a serving ensemble, use `resync`.
     ///
     /// Example: rookeeper recover accept-restored conf/zoo.cfg
     AcceptRestored(Configuration),
@@ -119,7 +119,8 @@ fn accept_restored(config: &ServerConfig, directory: &DataDirectory) -> Outcome 
     if config.ensemble.as_ref().is_some_and(server::has_quorum_without_me) {
         outln!(
             "Warning: this member will vote with older data, which can lose acknowledged writes. \
-             Unless every member was restored, run `rookeeper recover resync` before you start it."
+             If `rookeeper status` shows a leader with the data that you want, run `rookeeper \
+             recover resync` before you start it."
         );
     }
     if let Some(reason) = directory.quarantine_reason()? {
@@ -151,8 +152,9 @@ fn keep_history(_: &ServerConfig, directory: &DataDirectory) -> Outcome {
 }
 
 fn new_id(name: &str, config: &ServerConfig, directory: &DataDirectory) -> Outcome {
-    let ensemble = config.ensemble.as_ref();
-    let ensemble = ensemble.ok_or("a standalone server has no ensemble id; nothing was changed")?;
+    if config.ensemble.is_none() {
+        return Err("a standalone server has no ensemble id; nothing was changed".into());
+    }
     if !directory.has_data_files()? {
         return Err(
             "this member has no data, and takes its leader's id; nothing was changed".into()
@@ -162,7 +164,7 @@ fn new_id(name: &str, config: &ServerConfig, directory: &DataDirectory) -> Outco
         let [a, b, c, d, e, f, g, h, ..] = <[u8; 32]>::from(Sha256::digest(name));
         EnsembleId(u64::from_be_bytes([a, b, c, d, e, f, g, h]))
     });
-    server::set_ensemble_id(directory, ensemble.me(), id)?;
+    server::set_ensemble_id(directory, id)?;
     outln!("The ensemble id is {id}. Run this with the same name on every member of the clone.");
     Ok(())
 }

@@ -81,6 +81,7 @@ impl Member {
             backoff_ms_max: 1000,
             election: ElectionTimeouts::default(),
             epoch_txns_max: u32::MAX,
+            in_flight_max: 1000,
         };
         // The history holds the last few transactions.
         let base = Zxid(last.0 - i64::from(last.counter().min(3)));

@@ -44,7 +44,7 @@ pub use backup::{
 };
 pub use directory::{
     DataDirectory, DirectoryOptions, ENSEMBLE_FILE, JavaProcess, LOCK_FILE, Layout,
-    QUARANTINE_FILE, RESTORING_FILE,
+    QUARANTINE_FILE, RESTORING_FILE, ReplacedFiles,
 };
 #[cfg(any(test, feature = "fakes"))]
 pub use disk::fake::{FakeDisk, Fault, SilentFault};
@@ -71,7 +71,7 @@ pub use snapshot::{
     load_snapshot, load_snapshot_within, receive_snapshot, send_snapshot, valid_snapshots,
     verify_snapshot_stream, write_snapshot,
 };
-pub use staging::{OldFiles, StagedSnapshot, StagingArea, has_unique_txns};
+pub use staging::{OldFiles, StagedSnapshot, StagingArea};
 pub use writers::{
     Attribution, WRITERS_BYTES_MAX, WRITERS_FILE, Writer, WriterEnd, Writers, WritersError,
     WritersFile, read_writers,

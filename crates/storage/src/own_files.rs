@@ -104,15 +104,22 @@ impl OwnFiles {
         }
     }
 
-    /// The files that recovery from this snapshot needs, and that are gone or replaced.
+    /// The files that recovery from this snapshot needs, and that are gone, emptied or replaced.
     pub(crate) fn missing(&self, snapshot: Zxid) -> Vec<FileName> {
         let Some(files) = &*self.files() else { return Vec::new() };
         let mut names = needed(files, snapshot);
         names.retain(|name| match self.identify(*name) {
-            Ok(found) => differ(found, files[name]),
+            Ok(found) => differ(found, files[name]) || self.is_emptied(*name),
             Err(error) => error.kind() == io::ErrorKind::NotFound,
         });
         names
+    }
+
+    /// True if a job has truncated the file to nothing. Later appends leave zeros in its place.
+    pub(crate) fn is_emptied(&self, name: FileName) -> bool {
+        let mut magic = [0; 4];
+        let file = self.disk.open(&self.path(name), Access::Read);
+        file.and_then(|file| file.read_at(&mut magic, 0)).is_ok() && magic == [0; 4]
     }
 
     /// The numbers of the server's own files and of other logs and snapshots, if they are known.

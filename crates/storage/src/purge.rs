@@ -5,14 +5,16 @@ use std::path::{Path, PathBuf};
 use crate::directory::Layout;
 use crate::disk::{Disk, WithHistory};
 use crate::error::Error;
-use crate::log::list_logs;
+use crate::log::{list_logs, parse_tail_name};
 use crate::retention::{HistoryRetention, count_logs_before, log_path};
 use crate::snapshot::{SnapshotFile, candidates, valid_snapshots, verify_snapshot};
-use crate::staging::remove_if_exists;
+use crate::staging::{names, remove_if_exists};
 
 /// Removes the files that are not needed to recover from any of the `retain` newest valid
-/// snapshots: older snapshots, and the logs before the one that covers the oldest retained
-/// snapshot. Returns the removed files, logs first. A snapshot counts as valid if it passes Java's
+/// snapshots: older snapshots and truncated tails, and the logs before the one that covers the oldest
+/// retained snapshot.
+///
+/// Returns the removed files, logs first. A snapshot counts as valid if it passes Java's
 /// quick check.
 ///
 /// `on_remove` is called for each file before it is removed.
@@ -98,6 +100,9 @@ fn purgeable(
     let logs = list_logs(disk, &layout.log_dir)?;
     let old_logs = &logs[..count_logs_before(&logs, oldest)];
     let mut purgeable: Vec<PathBuf> = old_logs.iter().map(|it| log_path(layout, *it)).collect();
+    let mut tails = names(disk, &layout.log_dir)?;
+    tails.retain(|name| parse_tail_name(name).is_some_and(|last| last < oldest));
+    purgeable.extend(tails.iter().map(|name| layout.log_dir.join(name)));
     let older = candidates(disk, &layout.snap_dir)?.into_iter().rev();
     purgeable.extend(
         older.filter(|candidate| candidate.file.zxid < oldest).map(|candidate| candidate.file.path),

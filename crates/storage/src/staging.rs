@@ -31,7 +31,7 @@ use crate::epochs::{EpochFile, write_atomically};
 use crate::error::Error;
 use crate::exclusive::Exclusive;
 use crate::file_name::{FileName, HISTORY_PREFIX};
-use crate::log::{NewestSnapshot, Watermark, assert_appendable, header};
+use crate::log::{NewestSnapshot, Watermark, assert_appendable, header_after};
 use crate::placement::Placement;
 use crate::snapshot::{
     SnapshotFile, SnapshotOptions, SnapshotSource, Unthrottled, write_snapshot_with_prefix,
@@ -70,14 +70,6 @@ pub enum OldFiles {
     Kept,
     /// They are kept as `history.*` until a purge. They must end before the snapshot.
     History,
-}
-
-/// True if a server whose last zxid is `own` may lose the only copy of a transaction by installing
-/// a snapshot at `received`: it is ahead of the snapshot, or its history comes from standalone mode
-/// (epoch 0).
-#[must_use]
-pub fn has_unique_txns(own: Zxid, received: Zxid) -> bool {
-    own > received || own.epoch().0 == 0 && own > Zxid::ZERO
 }
 
 impl OldFiles {
@@ -317,7 +309,7 @@ impl StagedLog {
             layout.log_dir.join(format!("{}{}", staged_prefix(number), FileName::Log(first)));
         let file = disk.create(&path).map_err(Error::io("create", &path))?;
         let mut log = StagedLog { first, file, path, position: 0 };
-        log.write(&header())?;
+        log.write(&header_after(Zxid::NONE))?;
         Ok(log)
     }
 

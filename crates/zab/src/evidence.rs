@@ -16,6 +16,9 @@ pub struct Evidence {
     pub last: Zxid,
     /// The last zxid that is known to have been in its log.
     pub durable: Zxid,
+    /// The end of the history that an operator can have it vote with, or [`Zxid::NONE`] if its files
+    /// cannot be loaded.
+    pub remaining: Zxid,
     /// False if the voter has no vote.
     pub is_intact: bool,
 }
@@ -59,6 +62,7 @@ mod tests {
             epoch: Epoch(epoch),
             last: Zxid(last),
             durable: Zxid(durable),
+            remaining: Zxid(last),
             is_intact: last == durable,
         }
     }

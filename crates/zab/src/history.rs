@@ -5,6 +5,9 @@ use alloc::collections::VecDeque;
 
 use base::{Epoch, Zxid, mutant};
 
+/// How many ends of epochs a history remembers. A learner from before them keeps a copy of its files.
+const EPOCH_ENDS_MAX: usize = 256;
+
 /// The tail of a server's log, with its durable, committed and applied positions.
 ///
 /// # Invariants
@@ -16,9 +19,8 @@ use base::{Epoch, Zxid, mutant};
 pub struct History<P> {
     /// The zxid before the first retained entry.
     base: Zxid,
-    /// The value of `base` at creation. Every later entry has passed through this history, so the
-    /// log on disk has no gap after it.
-    initial_base: Zxid,
+    /// The last transactions of the latest epochs before `base`, as far as they are known, in order.
+    epoch_ends: VecDeque<Zxid>,
     entries: VecDeque<(Zxid, P)>,
     committed: Zxid,
     /// The last zxid in the tree: the commit point, or after a restart the end of the log.
@@ -77,7 +79,7 @@ impl<P: Clone> History<P> {
         let last = kept.back().map_or(base, |(zxid, _)| *zxid);
         History {
             base,
-            initial_base: base,
+            epoch_ends: VecDeque::new(),
             entries: kept,
             committed,
             applied: last,
@@ -87,6 +89,14 @@ impl<P: Clone> History<P> {
             bytes: 0,
             sized_upto: base,
         }
+    }
+
+    /// Records the last transaction of an epoch that is no longer retained. Call this in order.
+    pub fn record_epoch_end(&mut self, end: Zxid) {
+        if self.epoch_ends.len() == EPOCH_ENDS_MAX {
+            self.epoch_ends.pop_front();
+        }
+        self.epoch_ends.push_back(end);
     }
 
     /// Creates the history of a server without a database. Such a server does not vote until a
@@ -119,7 +129,7 @@ impl<P: Clone> History<P> {
         assert!(generation > self.generation, "a snapshot reuses log generation {generation}");
         History {
             base: zxid,
-            initial_base: zxid,
+            epoch_ends: VecDeque::new(),
             entries: VecDeque::new(),
             // The snapshot may end with transactions that the leader has not committed yet.
             committed: self.committed.min(zxid),
@@ -225,7 +235,10 @@ impl<P: Clone> History<P> {
             && let Some((first, txn)) = self.entries.pop_front_if(|(first, _)| *first <= zxid)
         {
             self.bytes -= size(&txn);
-            self.base = first;
+            let previous = core::mem::replace(&mut self.base, first);
+            if previous.epoch() < first.epoch() {
+                self.record_epoch_end(previous);
+            }
         }
     }
 
@@ -323,13 +336,20 @@ impl<P: Clone> History<P> {
     /// True if the log on disk may serve a DIFF after `last`, which is older than the retained
     /// entries and so is committed if it is there.
     ///
-    /// A gap is detectable within an epoch but not at an epoch boundary, and Java learners leave
-    /// one there when they receive a snapshot. So only boundaries that this server has seen are
-    /// trusted. Epoch 0 is excluded, because its zxids come from standalone runs.
+    /// The caller must rule out a gap at the end of an epoch. Epoch 0 is excluded, because its zxids
+    /// come from standalone runs.
     #[must_use]
     pub fn may_have_logged(&self, last: Zxid) -> bool {
-        let hides_no_hole = last >= self.initial_base || last.epoch() == self.applied.epoch();
-        last < self.base && last.epoch() > Epoch::ZERO && hides_no_hole
+        last < self.base && last.epoch() > Epoch::ZERO
+    }
+
+    /// The highest zxid up to `last` that is known to be in this history, retained or not.
+    pub(crate) fn last_shared(&self, last: Zxid) -> Option<Zxid> {
+        let older = || {
+            let mut ends = self.epoch_ends.iter().copied().chain([self.base]);
+            ends.rfind(|end| end.epoch() <= last.epoch()).map(|end| end.min(last))
+        };
+        self.last_common(last).or_else(older)
     }
 
     /// The last zxid that this log shares with one that ends at `last`; `None` if that is before
@@ -388,15 +408,17 @@ mod tests {
     }
 
     #[test]
-    fn disk_log_is_trusted_only_across_observed_epoch_boundaries() {
+    fn the_ends_of_epochs_outlast_their_entries() {
         let at = |epoch: i64, counter: i64| Zxid(epoch << 32 | counter);
         let mut history =
             History::recovered(at(2, 5), [], Zxid::ZERO, Retention { count: 0, bytes: 0 });
-        assert!(history.may_have_logged(at(2, 1)) && !history.may_have_logged(at(1, 9)));
-        [at(2, 6), at(3, 1)].into_iter().for_each(|zxid| history.push(zxid, ()));
-        history.commit(at(3, 1));
-        history.compact(at(3, 1), |()| 1);
-        assert!(history.may_have_logged(at(2, 5)) && !history.may_have_logged(at(2, 4)));
+        [at(2, 6), at(4, 1), at(4, 2)].into_iter().for_each(|zxid| history.push(zxid, ()));
+        history.commit(at(4, 2));
+        history.compact(at(4, 2), |()| 1);
+
+        let shared = [at(1, 9), at(2, 3), at(2, 9), at(3, 1), at(4, 1)];
+        let expected = [None, Some(at(2, 3)), Some(at(2, 6)), Some(at(2, 6)), Some(at(4, 1))];
+        assert_eq!(shared.map(|last| history.last_shared(last)), expected);
     }
 
     #[test]

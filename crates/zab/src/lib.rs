@@ -20,7 +20,7 @@
 //! | `context` | what a role borrows |
 //! | `election`, `detector` | who should lead; when to give up on a leader |
 //! | `contract`, `packet` | inputs, effects, reasons and messages |
-//! | `epochs`, `history`, `config`, `identity` | the state that safety depends on |
+//! | `epochs`, `history`, `overlap`, `config`, `identity` | the state that safety depends on |
 #![no_std]
 #![deny(clippy::wildcard_enum_match_arm)]
 
@@ -40,6 +40,7 @@ mod history;
 mod identity;
 mod leader;
 mod learner;
+mod overlap;
 mod packet;
 mod peer;
 mod quorum;
@@ -59,11 +60,12 @@ pub use epochs::Epochs;
 pub use evidence::Evidence;
 pub use history::{History, LogPosition, Retention};
 pub use identity::{
-    EnsembleId, ForeignServer, Identity, IdentityError, IdentityReport, Roster, StoredIdentity,
+    EnsembleId, ForeignServer, Identity, IdentityError, IdentityReport, StoredIdentity,
 };
 pub use leader::{LearnerStatus, TransferError};
+pub use overlap::Overlap;
 pub use packet::{FailoverStatus, KEEPALIVE, LearnerInfo, Packet, PingSeq, TreeCheck, TreeDigest};
-pub use peer::{Obstacle, Peer};
+pub use peer::{Obstacle, Peer, Repair};
 pub use quorum::{Quorum, WeightedVoter};
 pub use timing::{ElectionTimeouts, Timing};
 pub use vote::{Notification, State, Vote};

@@ -36,8 +36,6 @@ pub enum TreeCheck {
     Differs,
     /// There is nothing to compare, and the tree may be a restored one. The learner gets a snapshot.
     Suspect,
-    /// The tree has nothing to lose, and the epoch is established. The learner gets a snapshot.
-    Blank,
 }
 
 /// What a learner tells a leader about itself.
@@ -53,7 +51,8 @@ pub struct LearnerInfo {
     pub supports_failover: bool,
     /// `None` if the learner knows no ensemble ids.
     pub identity: Option<Arc<IdentityReport>>,
-    /// Set by the learner's caller, until its tree has once been equal to a leader's.
+    /// Set by the learner's caller, until its tree has once been equal to a leader's, and for a
+    /// leader with another id.
     pub tree: Option<TreeDigest>,
     /// Set by the leader's caller: how that tree compares with the leader's history.
     pub check: TreeCheck,

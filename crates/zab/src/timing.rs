@@ -1,6 +1,6 @@
 //! The configured timeouts.
 
-/// The protocol's timeouts, in milliseconds, and the length of an epoch.
+/// The protocol's timeouts, in milliseconds, and its limits on transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Timing {
     /// The base time unit (`tickTime`).
@@ -19,6 +19,9 @@ pub struct Timing {
     /// The maximum number of transactions in an epoch, after which the leader steps down. The zxid
     /// counter has 32 bits.
     pub epoch_txns_max: u32,
+    /// The most transactions that count as a leader's proposals in flight, when a learner gives
+    /// them up (`globalOutstandingLimit`).
+    pub in_flight_max: u32,
 }
 
 /// The timeouts of an election, in milliseconds.

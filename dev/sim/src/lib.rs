@@ -28,7 +28,6 @@ pub use model::sync_step::SyncStep;
 pub use plan::change::{Change, ReconfigTrigger};
 pub use plan::fault::{Action, Drill, Fault, TriggeredFault};
 pub use plan::gray::{GrayFault, Target};
-pub use plan::operations::ForeignVolume;
 pub use plan::{Failover, Feature, Plan, Recipe};
 pub use process::sasl::{SaslPolicy, sasl_response};
 pub use process::waits::{Limit, Wait};

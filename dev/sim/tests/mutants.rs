@@ -99,7 +99,6 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::ReconfigIgnoresVersion, 1),
     (Mutant::ForeignListIgnored, 18),
     (Mutant::ForeignIdAdmitted, 4),
-    (Mutant::FounderOverwritesData, 1),
     (Mutant::IdBindsEarly, 1),
     (Mutant::CloneReplacesMember, 1),
     (Mutant::DivergedTreeKept, 3),

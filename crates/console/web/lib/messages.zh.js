@@ -99,25 +99,35 @@ export default {
   "the server runs, but is starting or has no quorum": "服务器正在启动，或集群未达到法定人数",
   "it is quarantined, with newer data than the leader": "已被隔离，其数据比 Leader 新",
   "its data belongs to another ensemble, or lacks the id": "其数据属于另一个集群，或缺少集群 ID",
-  "if the running members have the data that you want, stop it and run `rookeeper recover resync zoo.cfg`":
-    "如果运行中的成员持有所需的数据，请停止它并运行 `rookeeper recover resync zoo.cfg`",
-  "otherwise, {Remedy}": "否则，{Remedy}",
-  "if it stays out, {Remedy}": "若仍未加入，{Remedy}",
-  "if they stay down, {Remedy}": "若仍无法服务，{Remedy}",
-  "stop all members and replace their version-2 with copies of the right one":
-    "请停止所有成员，并用正确的 version-2 的副本替换各成员的 version-2",
+  "if server {id} has the data that you want, stop this member and run {command}":
+    "如果服务器 {id} 持有所需的数据，请停止该成员并运行 {command}",
+  "to keep this member's data, see {command}": "如需保留该成员的数据，请参阅 {command}",
+  "to keep this member's data, stop all members, move the version-2 of the others away, and give them copies of this one's":
+    "如需保留该成员的数据，请停止所有成员，移走其他成员的 version-2，并换成该成员的副本",
+  "it has no data, and db.autocreate=false gives it no vote": "没有数据，且 db.autocreate=false 使其没有投票权",
+  "start the other voters": "请启动其他投票成员",
+  "if the ensemble is new, create an empty file `initialize` in the dataDir of each member, and restart them":
+    "如果是新集群，请在每个成员的 dataDir 中创建空文件 `initialize`，然后重启",
+  "if they are lost, see {command} on server {id}": "如果它们已丢失，请在服务器 {id} 上参阅 {command}",
   "its files are incomplete, so it has no vote": "文件不完整，因此没有投票权",
-  "start all voters with this release": "请用当前版本启动所有投票成员",
   "start all voters": "请启动所有投票成员",
   "its files are incomplete, and no voter is known to have all that it had":
     "文件不完整，且无法确认有投票成员持有其全部数据",
   "put the files back": "请放回这些文件",
-  "or, to go on with the data of the other members, stop it and run {command}":
-    "如需改用其他成员的数据，请停止它并运行 {command}",
+  "or, to go on with what is left, stop all members with this cause, run {command} on each, and start server {id} first":
+    "如需使用剩余的数据，请停止所有报告此原因的成员，逐个运行 {command}，并最先启动服务器 {id}",
+  "or, to go on with the data of server {id}, stop this member and run {command}":
+    "如需改用服务器 {id} 的数据，请停止该成员并运行 {command}",
+  "or repair server {id} first, which has the most left": "或先修复剩余数据最多的服务器 {id}",
+  "or restore a backup, because no voter has znodes left": "或从备份恢复，因为所有投票成员都已没有 znode",
+  "to start empty instead, stop this member and run {command}": "如需从空数据启动，请停止该成员并运行 {command}",
+  "it has given up its transactions after zxid {zxid}, which the leader lacks":
+    "已放弃 zxid {zxid} 之后的事务，Leader 没有这些事务",
+  "it keeps them in version-2/replaced.*": "它们保存在 version-2/replaced.* 中",
+  "remove those files once you do not need them": "不再需要时请删除这些文件",
   "server {id} has lost files and has no vote; run {command} there":
     "服务器 {id} 丢失了文件，没有投票权；请在该成员上运行 {command}",
-  "server {id} has data with another ensemble id, or one of the two has none":
-    "服务器 {id} 的数据带有不同的集群 ID，或其中一方没有 ID",
+  "server {id} has the data of another ensemble": "服务器 {id} 持有另一个集群的数据",
   "it has no vote, because the leader does not list it": "Leader 的列表中没有它，因此没有投票权",
   "it observes, but the leader counts it as a voter": "它是 Observer，但 Leader 将其计为投票成员",
   "it lists other voters than the leader": "其投票成员列表与 Leader 的不同",
@@ -133,6 +143,7 @@ export default {
   "stop the member whose tree you do not want, run {command} there, and start it":
     "请停止数据有误的成员，在其上运行 {command}，然后启动它",
   "it is empty, and waits for the data of server {id}": "没有数据，正在等待服务器 {id} 的数据",
+  "it is empty, and waits until server {id} has loaded its data": "没有数据，正在等待服务器 {id} 加载完数据",
   "server {id} has other server.N lines": "服务器 {id} 的 server.N 配置不同",
   "start a quorum of both lists, or make them equal": "请让两份列表都达到法定人数，或将它们改为一致",
   "the connection was closed without a response": "连接已关闭，未收到响应",

@@ -1,15 +1,24 @@
-//! A running server has the whole tree, so it writes a snapshot if a job has deleted files that the
-//! next start needs (C-141).
+//! A running server has the whole tree, so it writes a snapshot if a job has deleted or emptied
+//! files that the next start needs (C-141). It also writes its ensemble's id again.
 
+use node::zab::StoredIdentity;
 use storage::{Error, FileCheck};
 
 use super::{DiskHost, DiskWorker};
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct FileRepair {
     check_at_ms: i64,
     /// The result of the last check, which is logged only once.
     last: Option<FileCheck>,
+    /// What the file with the ensemble's id holds.
+    pub(super) identity: Option<StoredIdentity>,
+}
+
+impl FileRepair {
+    pub(super) fn new(identity: Option<StoredIdentity>) -> FileRepair {
+        FileRepair { check_at_ms: 0, last: None, identity }
+    }
 }
 
 impl DiskWorker {
@@ -32,6 +41,9 @@ impl DiskWorker {
             return Ok(());
         }
         self.repair.check_at_ms = now_ms + i64::from(Self::FILE_CHECK_MS);
+        if self.shared.kept_history.lock().is_some() {
+            self.find_kept_history();
+        }
         self.repair_files(host)
     }
 
@@ -46,10 +58,21 @@ impl DiskWorker {
     }
 
     fn repair_files(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
+        for path in self.shared.directory.find_emptied_logs() {
+            tracing::warn!(path = %path.display(), "a log was emptied; removing it");
+            self.log.roll()?;
+            self.shared.directory.remove_emptied_log(&path)?;
+        }
+
         let check = self.shared.directory.check_files(self.durable);
         if self.repair.last.replace(check.clone()).as_ref() != Some(&check) {
             log_check(&check);
         }
+        // An operator who resets or restores the server removes the id on purpose.
+        if !matches!(check, FileCheck::Replaced(_)) {
+            self.repair_identity();
+        }
+
         let FileCheck::Missing(_) = check else { return Ok(()) };
         self.log.rewrite_if_removed()?;
         if self.may_snapshot() {
@@ -59,6 +82,23 @@ impl DiskWorker {
             }
         }
         Ok(())
+    }
+
+    /// The file is written once, so a job that deletes by age takes it first. A failure must not
+    /// stop a server that can join without the id, so the next check tries again.
+    fn repair_identity(&self) {
+        let directory = &self.shared.directory;
+        let Some(stored) = self.repair.identity.filter(|_| directory.has_lost_ensemble_file())
+        else {
+            return;
+        };
+        let path = directory.ensemble_path();
+        match directory.save_ensemble_file(Some(&stored.to_string())) {
+            Ok(()) => {
+                tracing::warn!(path = %path.display(), "the ensemble id was removed, and has been written again");
+            }
+            Err(error) => tracing::warn!(%error, "failed to write the removed ensemble id again"),
+        }
     }
 }
 

@@ -8,6 +8,7 @@
 //!   transactions. So no truncation removes a snapshot that this worker has started.
 
 mod file_repair;
+mod given_up;
 mod idle_detector;
 mod live_snapshot;
 mod ops;
@@ -16,19 +17,18 @@ mod start_snapshot;
 use std::sync::Arc;
 
 use base::{Epoch, Prng, Zxid, mutant};
-use node::zab::Membership;
+use node::zab::{Membership, Overlap, StoredIdentity};
 use node::{DiskEvent, DiskOp, LogPosition};
 use storage::{
-    Error, LogOptions, LogWriter, OldFiles, Origin, RecoveryOptions, SnapshotFile, SnapshotPolicy,
+    Error, LogOptions, LogWriter, Origin, RecoveryOptions, SnapshotFile, SnapshotPolicy,
     SnapshotSource, StagedSnapshot, frame_entry,
 };
 
 use self::file_repair::FileRepair;
 use self::idle_detector::IdleDetector;
 pub use self::live_snapshot::LiveSnapshot;
-pub use self::ops::quarantine_notice;
-use self::start_snapshot::StartSnapshot;
 pub(crate) use self::start_snapshot::snapshot_before_start;
+use self::start_snapshot::{StartSnapshot, start_target};
 use crate::disk_queue::{QueuedBatch, Work};
 use crate::shared::Shared;
 
@@ -85,6 +85,13 @@ pub struct Synced {
     pub bytes: usize,
 }
 
+/// What the start has found in the files, apart from the tree.
+pub(crate) struct FilesAtStart {
+    pub(crate) origin: Origin,
+    pub(crate) has_standalone_writes: bool,
+    pub(crate) identity: Option<StoredIdentity>,
+}
+
 /// The writer of a server's files. For each unit of work, the shell calls [`start`](Self::start),
 /// [`sync`](Self::sync) and, if that returns batches, [`finish`](Self::finish).
 pub struct DiskWorker {
@@ -101,8 +108,10 @@ pub struct DiskWorker {
     durable: Zxid,
     /// The staged snapshot in use, and the last transaction in it or in the log that follows it.
     staged: Option<(StagedSnapshot, Zxid)>,
-    /// What happens to the current files when a snapshot is installed.
-    old_files: OldFiles,
+    /// How much of the current files the staged snapshot's history has.
+    overlap: Overlap,
+    /// True while the current files are damaged, and wait for a leader's snapshot.
+    is_damaged: bool,
     /// True while the marker of a standalone run on a member's files exists.
     has_standalone_writes: bool,
     /// True if the tree matches the files and holds only committed transactions. A member's
@@ -121,7 +130,7 @@ impl DiskWorker {
     pub(crate) fn new(
         shared: Arc<Shared>,
         (settings, recovery): (DiskSettings, RecoveryOptions),
-        (origin, has_standalone_writes): (Origin, bool),
+        FilesAtStart { origin, has_standalone_writes, identity }: FilesAtStart,
         since_snapshot: (u64, u64),
         seed: u64,
     ) -> DiskWorker {
@@ -130,19 +139,15 @@ impl DiskWorker {
             log: shared.directory.log_writer(settings.log).with_last_zxid(durable),
             policy: SnapshotPolicy::new(settings.snap_count, settings.snap_bytes_max, &mut prng),
             recovery: RecoveryOptions { is_running: true, ..recovery },
-            // Damaged files are kept, even after a leader's snapshot has replaced them.
-            old_files: if origin == Origin::Unformatted {
-                OldFiles::Kept
-            } else {
-                OldFiles::Removed
-            },
+            overlap: Overlap::Contained,
+            is_damaged: origin == Origin::Unformatted,
             frames: Vec::new(),
             unsynced: None,
             staged: None,
             is_tree_committed: false,
             start_snapshot: StartSnapshot::default(),
             idle: None,
-            repair: FileRepair::default(),
+            repair: FileRepair::new(identity),
             shared,
             settings,
             prng,
@@ -152,10 +157,12 @@ impl DiskWorker {
         };
         worker.record_newest_snapshot();
         worker.shared.directory.adopt_files();
+        worker.find_kept_history();
         let is_committed = !recovery.is_member;
         mutant!(UncommittedSnapshotTaken, let is_committed = true);
         if is_committed {
-            worker.shared.disk_queue.lock().push_op(DiskOp::TreeCommitted(durable));
+            let target = start_target(&worker.shared.directory, &recovery, durable);
+            worker.shared.disk_queue.lock().push_op(DiskOp::TreeCommitted(target));
         }
         worker
     }
@@ -172,10 +179,10 @@ impl DiskWorker {
         self.unsynced.is_some()
     }
 
-    /// True until a leader's snapshot has replaced files that are damaged or must be kept.
+    /// True until a leader's snapshot has replaced files that are damaged.
     #[must_use]
     pub fn awaits_replacement(&self) -> bool {
-        self.old_files == OldFiles::Kept
+        self.is_damaged
     }
 
     /// Writes batches, or runs an operation to its end.
@@ -201,7 +208,7 @@ impl DiskWorker {
         payloads.for_each(|payload| frame_entry(payload, &mut self.frames));
         let (first, last) = (batches[0].append.entries[0].0, last_position(&batches).zxid);
         if !self.recovery.is_member && !self.has_standalone_writes && first.epoch() > Epoch::ZERO {
-            self.shared.directory.set_standalone_writes(true)?;
+            self.shared.directory.mark_standalone_writes(self.durable)?;
             self.has_standalone_writes = true;
         }
         match &mut self.staged {

@@ -3,9 +3,10 @@
 
 use base::{Epoch, Zxid};
 use node::{DiskEvent, DiskOp, LogPosition, Reload};
-use storage::{EpochFile, Error, OldFiles, RecoveryOptions, has_unique_txns};
+use storage::{EpochFile, Error, RecoveryOptions};
 
 use super::{DiskHost, DiskWorker};
+use crate::remedy::quarantine_notice;
 
 impl DiskWorker {
     pub(super) fn run_op(&mut self, op: DiskOp, host: &mut impl DiskHost) -> Result<(), Error> {
@@ -34,28 +35,19 @@ impl DiskWorker {
             }
             DiskOp::TreeCommitted(zxid) => {
                 if self.recovery.is_member && std::mem::take(&mut self.has_standalone_writes) {
-                    directory.set_standalone_writes(false)?;
+                    directory.forget_standalone_writes()?;
                 }
                 if self.staged.is_none() {
                     // Even a live copy is the ensemble's history from now on.
-                    self.old_files = OldFiles::Removed;
+                    self.is_damaged = false;
                 }
                 self.handle_tree_committed(zxid);
             }
-            DiskOp::UseStaged { snapshot, own, keeps_old_files } => {
+            DiskOp::UseStaged { snapshot, overlap } => {
                 let staged = self.shared.staging.lock().select(&snapshot)?;
                 self.staged =
                     Some((staged.expect("a snapshot is staged before use"), snapshot.zxid));
-                if keeps_old_files {
-                    self.old_files = OldFiles::Kept;
-                } else if has_unique_txns(own, snapshot.zxid)
-                    || self.recovery.is_member && self.has_standalone_writes
-                {
-                    tracing::warn!(
-                        "this server holds transactions up to {own}, which the ensemble lacks; its files are kept as `replaced.*`"
-                    );
-                    self.old_files = OldFiles::Kept;
-                }
+                self.overlap = overlap;
             }
             DiskOp::DiscardStaged(position) => self.shared.staging.lock().discard(&position)?,
             DiskOp::AbortStaged => {
@@ -65,6 +57,7 @@ impl DiskWorker {
             DiskOp::SaveIdentity(stored) => {
                 directory
                     .save_ensemble_file(stored.as_ref().map(ToString::to_string).as_deref())?;
+                self.repair.identity = stored;
                 host.report(DiskEvent::IdentitySaved(stored.map(|it| it.identity.id)));
             }
             DiskOp::Quarantine { own, leader } => {
@@ -98,17 +91,12 @@ impl DiskWorker {
         self.log.roll()?;
         let (staged, last) =
             self.staged.take().expect("a snapshot is staged before it is installed");
-        let keeps_history = self.recovery.purge_history.is_some()
-            && Zxid::ZERO < self.durable
-            && self.durable < staged.zxid();
-        if keeps_history && self.old_files == OldFiles::Removed {
-            self.old_files = OldFiles::History;
-        }
-        staged.install(epoch.into(), self.old_files)?;
+        self.replace_files(staged, epoch)?;
+
         (self.durable, self.since_snapshot) = (last, (0, 0));
         // A leader's snapshot may end with transactions that it has not committed yet. A standalone
         // server has not swapped its tree yet.
-        (self.is_tree_committed, self.old_files) = (false, OldFiles::Removed);
+        self.is_tree_committed = false;
         self.reopen_log(Zxid::ZERO);
         self.record_newest_snapshot();
         host.report(DiskEvent::CurrentEpochSaved(epoch));
@@ -130,12 +118,13 @@ impl DiskWorker {
             host.join_snapshot();
         }
         self.log.roll()?;
+        let saved = self.save_tail(to.zxid);
         let removed = self.shared.directory.truncate(to.zxid)?;
         self.reopen_log(to.zxid);
         self.durable = self.durable.min(to.zxid);
         host.report_persisted(to);
         let removed: Vec<_> = removed.iter().map(|path| path.display().to_string()).collect();
-        tracing::warn!(to = %to.zxid, removed = removed.join(", "), "truncated uncommitted transactions");
+        tracing::info!(to = %to.zxid, saved, removed = removed.join(", "), "truncated uncommitted transactions");
         if reload == Reload::Required { self.reload(host) } else { Ok(()) }
     }
 
@@ -169,14 +158,4 @@ impl DiskWorker {
         self.shared.directory.adopt_files();
         self.log = self.shared.directory.log_writer(self.settings.log).with_last_zxid(last);
     }
-}
-
-/// The message that explains a quarantine and its remedies.
-#[must_use]
-pub fn quarantine_notice(reason: &str) -> String {
-    format!(
-        "quarantined, so this server neither votes nor serves: {reason}; stop it and run \
-         `rookeeper recover resync zoo.cfg` to take the ensemble's data, or see \
-         `rookeeper recover keep-history --help` to keep this server's"
-    )
 }

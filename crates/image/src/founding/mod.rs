@@ -16,7 +16,6 @@ mod tests;
 use membership::Membership;
 pub(crate) use membership::server_ids;
 pub(crate) use report::Report;
-use report::are_foreign;
 use zab::Identity;
 
 /// The pods of a release. The one with ordinal N runs server N + 1.
@@ -88,7 +87,7 @@ impl Volume {
             host: release.host(id),
             founders: is_founder.then_some(release.count),
             is_clone: release.is_stranger_to(&self.lines),
-            identity: self.identity.clone(),
+            identity: self.identity,
             membership: match &self.source {
                 Source::Dynamic(path) if self.has_history => Membership::of_file(path, &self.lines),
                 _ => None,
@@ -185,7 +184,7 @@ pub(crate) fn find_conflict(
     reports: &[Report],
 ) -> Option<String> {
     let (_, other) = release.identify(reports).find(|&(other, it)| {
-        let is_foreign = are_foreign((id, own.identity.as_ref()), (other, it.identity.as_ref()));
+        let is_foreign = Identity::are_foreign(own.identity, it.identity);
         other != id
             && it.is_serving
             && (is_foreign || have_foreign_members(release, [own, it], reports))

@@ -1,7 +1,6 @@
 //! What a pod tells the other pods about itself.
 
-use base::ServerId;
-use zab::{Identity, Roster};
+use zab::Identity;
 
 use super::membership::Membership;
 use crate::zoo_cfg::ZooCfg;
@@ -63,18 +62,5 @@ impl Report {
             revision: lines.get("revision").map(String::from),
             problem: lines.get("problem").map(String::from),
         })
-    }
-}
-
-/// True if two servers with history certainly belong to different ensembles. History without an id
-/// is foreign to an ensemble that knows all who have joined it (C-150).
-pub(super) fn are_foreign(a: (u8, Option<&Identity>), b: (u8, Option<&Identity>)) -> bool {
-    match (a, b) {
-        ((_, Some(a)), (_, Some(b))) => a.is_committed && b.is_committed && a.id != b.id,
-        ((_, Some(known)), (other, None)) | ((other, None), (_, Some(known))) => {
-            let server = ServerId(other.into());
-            known.is_committed && matches!(&known.roster, Roster::Only(it) if !it.contains(&server))
-        }
-        _ => false,
     }
 }

@@ -50,8 +50,9 @@ fn a_member_stops_only_beside_a_pod_that_serves_another_ensemble() {
     let zk = release("zk", 3);
     for (own, name, identity, is_serving, stops) in [
         (identity(1, "any"), "zk", identity(2, "any"), true, true),
-        (None, "zk", identity(2, "1"), true, true),
-        (identity(1, "2,3"), "zk", None, true, true),
+        (None, "zk", identity(2, "\nclone=true"), true, true),
+        (identity(1, "\nclone=true"), "zk", None, true, true),
+        (None, "zk", identity(2, "1"), true, false),
         (identity(1, "any"), "zk", identity(1, "any"), true, false),
         (identity(1, "any"), "zk", identity(2, "any"), false, false),
         (identity(1, "any"), "other", identity(2, "any"), true, false),

@@ -33,7 +33,9 @@ pub(crate) fn may_be_restored(tree: &Tree) -> bool {
 pub(crate) fn is_blank(tree: &Tree) -> bool {
     let has_only = |path, names: &[&str]| {
         tree.node(path).is_none_or(|node| {
-            node.data().is_none_or(<[u8]>::is_empty)
+            // The count spares a large directory the listing.
+            usize::try_from(node.child_count()).is_ok_and(|count| count <= names.len())
+                && node.data().is_none_or(<[u8]>::is_empty)
                 && node.children().all(|it| names.contains(&it))
         })
     };

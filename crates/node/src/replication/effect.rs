@@ -7,8 +7,8 @@ use base::{Epoch, ServerId, Zxid};
 use tree::{Tree, View};
 use wire::ElectionNotification;
 use zab::{
-    ElectionCause, EnsembleId, ForeignServer, LogPosition, Membership, Notification, PeerFault,
-    QuorumConfig, StoredIdentity,
+    ElectionCause, EnsembleId, ForeignServer, LogPosition, Membership, Notification, Overlap,
+    PeerFault, QuorumConfig, StoredIdentity,
 };
 
 use super::message::{Entry, PeerMessage};
@@ -159,7 +159,7 @@ pub enum RestoreOutcome {
 /// A disk operation other than an append.
 #[derive(Clone, Debug)]
 pub enum DiskOp {
-    /// Removes the log entries after a position, and reports it like an append. If a reload is
+    /// Saves and removes the log entries after a position, and reports it like an append. If a reload is
     /// required, also rebuilds the tree from the remaining files and reports that.
     Truncate(LogPosition, Reload),
     /// Rebuilds the tree from disk, and reports it with [`DiskEvent::Reloaded`]. The tree was freed
@@ -181,11 +181,8 @@ pub enum DiskOp {
     UseStaged {
         /// The position of the staged snapshot.
         snapshot: LogPosition,
-        /// The last zxid of this server's previous tree.
-        own: Zxid,
-        /// Keeps the previous files as `replaced.*`. Set if the previous tree had the wrong digest,
-        /// or is replaced by a restore.
-        keeps_old_files: bool,
+        /// How much of the current files the snapshot's history has. That decides what is kept.
+        overlap: Overlap,
     },
     /// Deletes a staged snapshot that is no longer needed.
     DiscardStaged(LogPosition),

@@ -103,7 +103,7 @@ impl ServerCore {
     /// Ends the role, because an election starts.
     pub(super) fn start_looking(&mut self, cx: &mut Context<'_>, cause: Option<ElectionCause>) {
         let Some(member) = self.replication.member_mut() else { return };
-        member.handle_election(cause);
+        member.handle_election(&cx.replica.tree, cause);
         // An observer may have left a silent observer master.
         if cause == Some(ElectionCause::LeaderLost(LeaderLostReason::Silent))
             && !member.peer.is_observer()

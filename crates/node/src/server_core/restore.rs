@@ -59,10 +59,9 @@ impl ServerCore {
         else {
             panic!("a restore step runs without a staged snapshot");
         };
-        let own = cx.replica.tree.last_zxid();
         let epoch = snapshot.zxid.epoch();
         // The old files are kept, because nothing else has their content.
-        let use_staged = DiskOp::UseStaged { snapshot, own, keeps_old_files: true };
+        let use_staged = DiskOp::UseStaged { snapshot, overlap: zab::Overlap::Unknown };
         let is_too_late = self.role.preparer().is_some_and(|it| it.last_zxid() >= snapshot.zxid);
         match (step, &mut self.replication) {
             (RestoreStep::Cancel, _) => self.cancel_restore(snapshot, tree),

@@ -25,8 +25,11 @@ pub struct Row {
     pub error: Option<String>,
     /// How its tree is known to differ from the leader's.
     pub divergence: Option<String>,
-    /// Why it does not vote as the member lists say, or why it may refuse clients.
+    /// Why it does not vote as the member lists say, why it may refuse clients, or which writes it
+    /// has given up.
     pub warning: Option<String>,
+    /// What an operator should know, although the server is healthy.
+    pub note: Option<String>,
     /// True if it refuses writes that add data.
     #[serde(skip)]
     pub is_low_on_memory: bool,
@@ -37,9 +40,9 @@ pub struct Row {
 }
 
 impl Row {
-    /// What is wrong with the server, with the remedies.
+    /// What is wrong or notable about the server, with the remedies.
     pub fn problems(&self) -> impl Iterator<Item = &String> {
-        [&self.error, &self.divergence, &self.warning].into_iter().flatten()
+        [&self.error, &self.divergence, &self.warning, &self.note].into_iter().flatten()
     }
 
     /// True if the server runs, and has named what keeps it from serving.
@@ -70,7 +73,8 @@ impl Inspector {
             None => String::new(),
         };
         let memory = field(&causes, "Memory");
-        let warnings: Vec<&str> = memory.into_iter().chain(field(&causes, "Warning")).collect();
+        let warnings = [memory, field(&causes, "Warning"), field(&causes, "Lost")];
+        let warnings: Vec<&str> = warnings.into_iter().flatten().collect();
         let warning =
             (!warnings.is_empty()).then(|| escape_field(&warnings.join("; ")).into_owned());
 
@@ -81,6 +85,7 @@ impl Inspector {
             srvr,
             error,
             warning,
+            note: field(&causes, "Note").map(|note| escape_field(note).into_owned()),
             is_low_on_memory: memory.is_some(),
             ..Row::default()
         }

@@ -44,7 +44,7 @@ pub(super) fn run(
         outln!("\nNothing was changed. Run this again with --yes, on one member only.");
         return Ok(());
     }
-    let id = with_progress(|it| survivor.found_ensemble(config, ensemble, directory, it))
+    let id = with_progress(|it| survivor.found_ensemble(config, directory, it))
         .map_err(|error| format!("{error}; run this command again before you start the server"))?;
     outln!(
         "\nThe new ensemble has the id {id}. Start this member first. Then start the replacements, \

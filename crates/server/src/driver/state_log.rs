@@ -139,20 +139,26 @@ fn log_foreign_server(me: ServerId, conflict: &ForeignServer) {
     let describe = |id: Option<EnsembleId>| id.map_or_else(|| "none".into(), |id| id.to_string());
     let (myid, server) = (me.0, conflict.server.0);
     let (own_id, other_id) = (describe(conflict.ours), describe(conflict.theirs));
-    if conflict.is_excluded {
+    if conflict.is_excluded && conflict.is_blank {
         tracing::error!(
             myid, server, %own_id, %other_id,
             "this server's data belongs to another ensemble, so it stays out and keeps its files; \
-             to take the running ensemble's data, stop this server and run `rookeeper recover \
+             the running ensemble has no znodes; to serve this data, stop all members, move the \
+             version-2 of the others away, and give them copies of this one's"
+        );
+    } else if conflict.is_excluded {
+        tracing::error!(
+            myid, server, %own_id, %other_id,
+            "this server's data belongs to another ensemble, so it stays out and keeps its files; \
+             if that server has the data that you want, stop this one and run `rookeeper recover \
              resync zoo.cfg`; to keep this data instead, stop all members and give the others \
              copies of its version-2; if this server is a clone, correct its server.N lines"
         );
     } else {
         tracing::error!(
             myid, server, %own_id, %other_id,
-            "ignoring a server whose data belongs to another ensemble; stop the server whose data \
-             you do not want, and empty it or run `rookeeper recover resync zoo.cfg` there; if one \
-             is a clone, correct its server.N lines"
+            "ignoring a server whose data belongs to another ensemble; `rookeeper status` shows the \
+             remedy for the one that stays out; if one is a clone, correct its server.N lines"
         );
     }
 }

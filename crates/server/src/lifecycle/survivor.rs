@@ -14,7 +14,7 @@ use storage::{
 };
 use wire::{Limits, Reader, TxnHeader};
 
-use crate::config::{Ensemble, ServerConfig};
+use crate::config::ServerConfig;
 use crate::lifecycle::settings::engine_settings;
 use crate::runtime::random_seed;
 
@@ -89,7 +89,6 @@ impl Survivor {
     pub fn found_ensemble(
         &self,
         config: &ServerConfig,
-        ensemble: &Ensemble,
         directory: &DataDirectory,
         progress: &mut dyn FnMut(Progress),
     ) -> Result<EnsembleId, Error> {
@@ -103,7 +102,7 @@ impl Survivor {
             directory.stage_snapshot(1, &mut FrozenTree::new(&mut tree), options.snapshot)?;
         // The id comes first: with the old id and the new epoch, it would overwrite the old members.
         let (id, epoch) = (EnsembleId(random_seed()), self.new_epoch.into());
-        engine::set_ensemble_id(directory, ensemble.me(), id)?;
+        engine::set_ensemble_id(directory, id)?;
         directory.save_epoch(EpochFile::Accepted, epoch)?;
         staged.install(epoch, OldFiles::Kept)?;
         Ok(id)

@@ -1,4 +1,4 @@
-//! Tells the other members that this one is loading its data, so that empty ones found no ensemble
+//! Tells the other members that this one is loading its data, so that empty ones elect no leader
 //! without it. The notification is an abstention, for which no other election waits.
 
 use std::cell::RefCell;

@@ -87,6 +87,9 @@ pub fn has_quorum_without_me(ensemble: &Ensemble) -> bool {
     configs.all(|config| config.quorum.is_met(|server| server != ensemble.me()))
 }
 
+/// The default of `globalOutstandingLimit`.
+const IN_FLIGHT_MIN: u32 = 1000;
+
 /// Builds the core's quorum settings from the configuration.
 pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> QuorumSettings {
     let tick_ms = i64::from(config.sessions.tick_time_ms);
@@ -111,6 +114,8 @@ pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> Quo
             backoff_ms_max: BACKOFF_MS_MAX,
             election: ElectionTimeouts::default(),
             epoch_txns_max: ensemble.epoch_txns_max,
+            // Each connection may have a request in flight beyond a small limit.
+            in_flight_max: config.limits.global_outstanding_limit.max(IN_FLIGHT_MIN),
         },
         leader_serves: ensemble.leader_serves,
         local_sessions: ensemble.local_sessions,

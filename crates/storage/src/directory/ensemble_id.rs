@@ -77,6 +77,15 @@ impl DataDirectory {
         write_atomically(&*self.disk, &unfinished, &path, &with_checksum(text))
     }
 
+    /// True if the file with the ensemble's id is gone, and the data is still there.
+    #[must_use]
+    pub fn has_lost_ensemble_file(&self) -> bool {
+        let opened = self.disk.open(&self.ensemble_path(), Access::Read);
+        opened.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+            && self.placement.check().is_ok()
+            && matches!(self.has_data_files(), Ok(true))
+    }
+
     /// True if there is a snapshot or a log, intact or not.
     ///
     /// # Errors

@@ -1,10 +1,14 @@
 //! Checks that a running server still has the files that its next start needs (C-141).
 
+use std::path::{Path, PathBuf};
+
 use base::Zxid;
 
 use super::DataDirectory;
+use crate::error::Error;
 use crate::file_name::FileName;
 use crate::own_files::FileCheck;
+use crate::staging::remove_if_exists;
 
 impl DataDirectory {
     /// Takes the present logs and snapshots as the server's own, for [`Self::check_files`].
@@ -19,7 +23,7 @@ impl DataDirectory {
         let Some(path) = missing.last().map(|name| self.own_files.path(*name)) else {
             return FileCheck::Complete;
         };
-        if self.placement.check().is_err() || !matches!(self.own_files.count(), Some((1.., 0))) {
+        if self.may_be_replaced() {
             return FileCheck::Replaced(path);
         }
         if durable > snapshot || missing.iter().any(|it| matches!(it, FileName::Snapshot(..))) {
@@ -29,5 +33,32 @@ impl DataDirectory {
         missing.into_iter().for_each(|log| self.own_files.forget(log));
         self.layout.record_newest_log(&*self.disk);
         FileCheck::Complete
+    }
+
+    /// The needed logs that a job has emptied. A start would refuse them even beside a snapshot that
+    /// has everything, so the caller must close the log and [remove](Self::remove_emptied_log) them.
+    #[must_use]
+    pub fn find_emptied_logs(&self) -> Vec<PathBuf> {
+        let mut logs = self.snapshot_zxid().map_or(Vec::new(), |it| self.own_files.missing(it));
+        logs.retain(|name| matches!(name, FileName::Log(_)) && self.own_files.is_emptied(*name));
+        if logs.is_empty() || self.may_be_replaced() {
+            return Vec::new();
+        }
+        logs.into_iter().map(|name| self.own_files.path(name)).collect()
+    }
+
+    /// Removes one of [`Self::find_emptied_logs`], which is then missing like a deleted one.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails.
+    pub fn remove_emptied_log(&self, path: &Path) -> Result<(), Error> {
+        remove_if_exists(&*self.disk, path)?;
+        let dir = &self.layout.log_dir;
+        self.disk.sync_dir(dir).map_err(Error::io("sync", dir))
+    }
+
+    /// True if an operator may be resetting or restoring the server.
+    fn may_be_replaced(&self) -> bool {
+        self.placement.check().is_err() || !matches!(self.own_files.count(), Some((1.., 0)))
     }
 }

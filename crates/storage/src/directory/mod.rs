@@ -3,6 +3,7 @@
 
 mod ensemble_id;
 mod file_check;
+mod given_up;
 mod java_process;
 mod layout;
 mod lock;
@@ -17,6 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use base::{Zxid, mutant};
 
 pub use ensemble_id::ENSEMBLE_FILE;
+pub use given_up::ReplacedFiles;
 pub use java_process::JavaProcess;
 pub use layout::Layout;
 pub use lock::LOCK_FILE;
@@ -281,7 +283,7 @@ impl DataDirectory {
 
     /// Visits the entries from `cursor` up to `upto`, for a learner, and returns the cursor after
     /// them. Returns `None` if the log lacks any, or if `visit` returns false. Any thread may call
-    /// this. Entries that Java omitted at the end of an epoch are not detected.
+    /// this.
     ///
     /// # Errors
     /// Returns an error if the log cannot be read.

@@ -8,10 +8,12 @@ use std::path::PathBuf;
 
 use super::{DataDirectory, ENSEMBLE_FILE};
 use crate::disk::Access;
-use crate::epochs::write_atomically;
+use crate::epochs::{EpochFile, write_atomically};
 use crate::error::Error;
 use crate::file_name::FileName;
+use crate::log::{find_end, list_logs};
 use crate::recovery::INITIALIZE_MARKER;
+use crate::snapshot::valid_snapshots;
 use crate::staging::{OldFiles, STAGED_PREFIX, names, remove_if_exists};
 
 /// The file whose presence marks a member as quarantined.
@@ -75,7 +77,27 @@ impl DataDirectory {
             self.disk.create(&marker).map_err(Error::io("create", &marker))?;
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         }
+        self.lower_current_epoch()?;
         self.layout.remove_watermarks(&*self.disk)
+    }
+
+    /// Lowers `currentEpoch` to that of the last transaction in the files. Votes compare epochs
+    /// first, so older files with a later epoch would win against a member that has more.
+    fn lower_current_epoch(&self) -> Result<(), Error> {
+        let disk = &*self.disk;
+        let snapshot = valid_snapshots(disk, &self.layout.snap_dir, 1)?.first().map(|it| it.zxid);
+        let log_end = list_logs(disk, &self.layout.log_dir)?.last().map(|name| {
+            find_end(disk, &self.layout.log(*name)).ok().and_then(|end| end.last).unwrap_or(*name)
+        });
+        let Some(last) = snapshot.max(log_end) else { return Ok(()) };
+
+        // An unreadable file is left for the next recovery to report.
+        let epoch = i64::from(last.epoch().0);
+        let current = EpochFile::Current.read(disk, &self.layout).ok().flatten();
+        if current.is_some_and(|current| current > epoch) {
+            EpochFile::Current.write(disk, &self.layout, epoch)?;
+        }
+        Ok(())
     }
 
     /// Renames all snapshots and logs and the ensemble's id to `replaced.*`, and ends any
@@ -103,7 +125,7 @@ impl DataDirectory {
         self.layout.remove_watermarks(&*self.disk)?;
         let (dir, all) = (&self.layout.snap_dir, names(&*self.disk, &self.layout.snap_dir)?);
         OldFiles::Kept.dispose(&*self.disk, dir, ENSEMBLE_FILE, &all)?;
-        self.set_standalone_writes(false)?;
+        self.forget_standalone_writes()?;
         self.lift_quarantine()?;
         Ok(count)
     }

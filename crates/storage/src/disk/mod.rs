@@ -114,6 +114,11 @@ pub trait DiskFile: fmt::Debug + Send {
         self.length()
     }
 
+    /// When the file was last written or renamed, in milliseconds since 1970, if that is known.
+    fn changed_ms(&self) -> Option<i64> {
+        None
+    }
+
     /// Reads up to `into.len()` bytes at `offset`. Returns 0 only at the end of the file.
     ///
     /// # Errors

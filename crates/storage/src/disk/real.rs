@@ -91,6 +91,11 @@ impl DiskFile for RealFile {
         Ok(file::used_bytes(&self.0.metadata()?))
     }
 
+    fn changed_ms(&self) -> Option<i64> {
+        let (_, seconds, _) = file::change_stamp(&self.0.metadata().ok()?);
+        (seconds > 0).then(|| seconds.saturating_mul(1000))
+    }
+
     fn read_at(&self, into: &mut [u8], offset: u64) -> io::Result<usize> {
         file::read_at(&self.0, into, offset)
     }

@@ -4,9 +4,10 @@
 //! file   = "ZKLG", int 2, long prev_zxid | entry ... | zeros up to the preallocated size
 //! entry  = long Adler32 of payload, int length of payload, payload, 'B'
 //! ```
-//! `prev_zxid` is 0 unless the file starts a new epoch. It is then the last transaction before the
-//! file, because nothing else records where the previous epoch ended. Java uses the field for a
-//! database id that is always 0, and never reads it.
+//! If the file starts a new epoch, `prev_zxid` is the last transaction before it, because nothing
+//! else records where the previous epoch ended. Otherwise it is -1, or 0 in epoch 0. Java uses the
+//! field for a database id that is always 0, and never reads it. So any other value also shows that
+//! no snapshot has left a gap within the file, as it can in Java's.
 //!
 //! The payload is a header, a transaction and usually a digest ([`wire::LogEntry`]).
 
@@ -14,16 +15,18 @@ mod entries;
 mod needed;
 mod range;
 mod reader;
+mod tail;
 mod truncate;
 mod watermark;
 mod writer;
 
 pub(crate) use entries::EntryBatch;
 pub use needed::NEEDED_LOGS_MAX;
-pub(crate) use needed::{NewestSnapshot, needed_logs};
+pub(crate) use needed::{NewestSnapshot, find_end, needed_logs};
 pub use range::LogCursor;
 pub(crate) use range::read_range;
 pub use reader::{LogEnd, LogEntryBytes, LogReader, LogStep};
+pub(crate) use tail::{parse_tail_name, save_tail};
 pub(crate) use truncate::list_logs;
 pub use truncate::truncate_log;
 #[cfg(test)]
@@ -49,12 +52,13 @@ pub(crate) const END_OF_ENTRY: u8 = b'B';
 /// The maximum number of bytes written between two fsyncs.
 pub(crate) const UNSYNCED_BYTES_MAX: usize = 4 << 20;
 
-/// The header of a log file that records no previous zxid.
+/// The header of a log file as Java writes it.
+#[cfg(test)]
 pub(crate) fn header() -> [u8; 16] {
     header_after(Zxid::ZERO)
 }
 
-/// The header of a log file that starts a new epoch after the transaction `last` (C-041).
+/// The header of a log file with `last` as its `prev_zxid` (C-041).
 pub(crate) fn header_after(last: Zxid) -> [u8; 16] {
     let mut bytes = [0; 16];
     bytes[..4].copy_from_slice(&MAGIC);

@@ -49,14 +49,14 @@ impl NewestSnapshot {
 
 /// Where the entries of a log file end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct EntriesEnd {
+pub(crate) struct EntriesEnd {
     pub(super) offset: u64,
     /// The last transaction, or `None` if the file has no entry.
-    pub(super) last: Option<Zxid>,
+    pub(crate) last: Option<Zxid>,
 }
 
 /// Reads a log file up to its last intact entry.
-pub(super) fn find_end(disk: &dyn Disk, path: &Path) -> Result<EntriesEnd, Error> {
+pub(crate) fn find_end(disk: &dyn Disk, path: &Path) -> Result<EntriesEnd, Error> {
     let (mut reader, mut last) = (LogReader::open(disk, path)?, None);
     loop {
         match reader.step()? {

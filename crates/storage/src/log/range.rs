@@ -29,8 +29,8 @@ impl LogCursor {
 /// if the log does not reach back that far, has a gap, or if `visit` returns false. The writer may
 /// append concurrently.
 ///
-/// If an epoch ends within a file, the caller must know that its end is complete. If it ends with a
-/// file, the header of the next file must confirm that.
+/// The zxids show no gap at the end of an epoch, and a Java learner leaves one there when it gets a
+/// snapshot. So the file in which the next epoch begins must have a header of Rookeeper's.
 pub(crate) fn read_range(
     disk: &dyn Disk,
     dir: &Path,
@@ -45,6 +45,7 @@ pub(crate) fn read_range(
         if let Some((_, offset)) = cursor.found_at.filter(|(file, _)| *file == name) {
             reader.seek(offset);
         }
+        let is_own = reader.prev_zxid() != Zxid::ZERO;
         // True if the next entry of this file is known to follow the cursor.
         let mut is_linked = name == cursor.last.next()
             || cursor.last != Zxid::ZERO && reader.prev_zxid() == cursor.last;
@@ -54,7 +55,10 @@ pub(crate) fn read_range(
                 continue;
             }
             let is_next = match is_linked {
-                true => zxid.follows(cursor.last) && zxid <= upto && visit(zxid, entry.payload),
+                true => {
+                    let follows = zxid == cursor.last.next() || is_own && zxid.follows(cursor.last);
+                    follows && zxid <= upto && visit(zxid, entry.payload)
+                }
                 false => zxid == cursor.last,
             };
             if !is_next {

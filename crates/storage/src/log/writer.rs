@@ -8,7 +8,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use base::{Zxid, mutant};
+use base::{Epoch, Zxid, mutant};
 
 use super::needed::{EntriesEnd, NEEDED_LOGS_MAX, NewestSnapshot, find_end, needed_logs};
 use super::watermark::{
@@ -385,7 +385,11 @@ impl LogWriter {
         // Within an epoch, the file name implies the previous zxid. A zxid with counter 0 is not a
         // transaction.
         let is_implied = first == self.last.next() || self.last.counter() == 0;
-        let before = if is_implied { Zxid::ZERO } else { self.last };
+        let before = match is_implied {
+            true if first.epoch() == Epoch::ZERO => Zxid::ZERO,
+            true => Zxid::NONE,
+            false => self.last,
+        };
         let log =
             OpenLog::create(&*self.disk, path, claim, before, self.options.preallocate_bytes)?;
         let record_name_in = self.record_name_in.as_ref().filter(|_| !self.is_name_recorded);

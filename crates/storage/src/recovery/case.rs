@@ -137,7 +137,7 @@ cases! {
     SyncedLost "synced-lost" Refuse
         "durable transactions are missing";
         "restore the log, or the data from another server; if this server is standalone or \
-         every member was restored from the same older backup, give those transactions up with `rookeeper recover accept-restored zoo.cfg`"
+         no other member has them, give those transactions up with `rookeeper recover accept-restored zoo.cfg`"
 
     LiveCopy "live-copy" Warn
         "these files are a copy, and its log ends before the last transaction of the original";

@@ -17,6 +17,8 @@ pub struct Remains {
     pub durable: Zxid,
     /// The last transaction, if the files are a live copy and have no other fault.
     pub live_copy_end: Option<Zxid>,
+    /// How far the files go if they are accepted as they are; [`Zxid::NONE`] if they cannot be.
+    pub loadable: Zxid,
 }
 
 impl Remains {
@@ -26,11 +28,12 @@ impl Remains {
         survey: &DirectoryScan,
         refusal: &Finding,
     ) -> Result<Remains, Error> {
+        let loadable = find_loadable(survey, refusal);
         let synced = Watermark::read_with_origin(disk, &layout.log_dir)?;
         let has_files = !survey.logs.is_empty() || !survey.snapshots.is_empty();
         if has_files && synced.is_none_or(|it| Some(&it.0.log) < survey.logs.last()) {
             // The log disk may only be unmounted, or a damaged log may go on.
-            return Ok(Remains { durable: Zxid(i64::MAX), live_copy_end: None });
+            return Ok(Remains { durable: Zxid(i64::MAX), live_copy_end: None, loadable });
         }
         let is_copy = refusal.case == Case::SyncedLost && synced.is_some_and(|it| it.1);
         let zxids = [
@@ -41,6 +44,18 @@ impl Remains {
             refusal.zxid,
         ];
         let durable = zxids.into_iter().flatten().fold(Zxid::ZERO, Zxid::max);
-        Ok(Remains { durable, live_copy_end: refusal.zxid.filter(|_| is_copy) })
+        Ok(Remains { durable, live_copy_end: refusal.zxid.filter(|_| is_copy), loadable })
     }
+}
+
+/// Only a refusal that rests on the watermark or on the epochs ends when the files are accepted.
+fn find_loadable(survey: &DirectoryScan, refusal: &Finding) -> Zxid {
+    if !matches!(refusal.case, Case::SyncedLost | Case::LogAbsent | Case::OnlyEpochs) {
+        return Zxid::NONE;
+    }
+
+    // An absent log is found before anything is read, so only the names are known.
+    let snapshot = survey.snapshots.iter().find(|it| it.looks_valid).map(|it| it.file.zxid);
+    let named = snapshot.max(survey.logs.last().copied());
+    refusal.zxid.or(named).unwrap_or(Zxid::ZERO)
 }

@@ -24,6 +24,8 @@ pub struct LogTail {
     pub base: Zxid,
     /// The entries with their zxids, in order.
     pub entries: VecDeque<(Zxid, Vec<u8>)>,
+    /// The last zxid of each epoch whose end the replay has crossed.
+    pub epoch_ends: Vec<Zxid>,
     bytes: usize,
     entries_max: usize,
     bytes_max: usize,
@@ -382,6 +384,9 @@ impl Replay {
         }
         self.txns += 1;
         self.bytes += entry.payload.len() as u64;
+        if decoded.header.zxid.epoch() > self.last.epoch() {
+            self.log_tail.epoch_ends.push(self.last);
+        }
         self.last = decoded.header.zxid;
         self.last_checksum = entry.sum;
         self.log_tail.push(self.last, entry.payload);

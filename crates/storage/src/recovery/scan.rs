@@ -14,7 +14,7 @@ use crate::disk::{Disk, Entry};
 use crate::epochs::EpochFile;
 use crate::error::Error;
 use crate::file_name::{FileName, UNFINISHED_PREFIX};
-use crate::log::{LogReader, LogStep, WATERMARK_FILE, Watermark, needed_logs};
+use crate::log::{LogReader, LogStep, WATERMARK_FILE, Watermark, needed_logs, parse_tail_name};
 use crate::snapshot::{Candidate, candidates};
 use crate::staging::{REPLACED_PREFIX, STAGED_PREFIX};
 use crate::writers::WRITERS_FILE;
@@ -156,7 +156,8 @@ fn is_known(entry: &Entry) -> bool {
     // The epoch files are written through these temporary names, as in Java.
     let name = entry.name.strip_suffix(".tmp").unwrap_or(&entry.name);
     let data = FileName::parse(&entry.name).or(FileName::parse_history(&entry.name));
-    entry.is_file && (data.is_some() || ours.contains(&name))
+    let is_tail = parse_tail_name(&entry.name).is_some();
+    entry.is_file && (data.is_some() || is_tail || ours.contains(&name))
 }
 
 fn new_finding(case: Case, file: PathBuf) -> Finding {

@@ -199,7 +199,8 @@ fn log_range_is_returned_only_without_gaps() {
     let since = |since, upto| zxids_upto(&disk, &mut LogCursor::after(Zxid(since)), upto);
     assert_eq!(since(3, 7), Some(vec![4, 5, 6, 7]));
     assert_eq!(since(6, 8), Some(vec![7, 8]));
-    assert_eq!(since(7, next + 1), Some(vec![8, next + 1]));
+    // A file of epoch 0 has the same header as Java's.
+    assert_eq!(since(7, next + 1), None);
     // Before the start of the log, and then zxids that were never logged.
     for (last, upto) in [(1, 6), (9, 10), (6, 9), (9, next + 1)] {
         assert_eq!(since(last, upto), None, "{last} {upto}");
@@ -222,5 +223,25 @@ fn lost_end_of_an_epoch_is_a_gap() {
     disk.remove(&at("log.4")).unwrap();
     assert_eq!(found(), None);
     disk.remove(&at("log.3")).unwrap();
+    assert_eq!(found(), None);
+}
+
+/// A Java learner goes on in the same file after a snapshot, whatever it has missed.
+#[test]
+fn only_an_own_file_shows_that_an_epoch_ends_within_it() {
+    let disk = FakeDisk::new();
+    let mut log = writer(&disk, 65_536);
+    let first = 1 << 32 | 1;
+    let next = 2 << 32 | 1;
+    for zxid in [first, next] {
+        log.append(only(zxid), &create(zxid)).unwrap();
+    }
+    log.roll().unwrap();
+    let found = || zxids_upto(&disk, &mut LogCursor::after(Zxid(first)), next);
+    assert_eq!(found().map(|found| found.len()), Some(1));
+
+    let mut bytes = disk.content(&at("log.100000001")).unwrap();
+    bytes[..16].copy_from_slice(&crate::log::header());
+    disk.put(&at("log.100000001"), &bytes);
     assert_eq!(found(), None);
 }

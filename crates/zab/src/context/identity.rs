@@ -1,10 +1,10 @@
 //! What a role asks about another server's identity, and how it changes its own.
 
-use base::{ServerId, Zxid};
+use base::{Epoch, ServerId, Zxid};
 
 use super::Context;
 use crate::contract::Effect;
-use crate::identity::{ForeignServer, IdentityReport, IdentityState, Party, may_follow};
+use crate::identity::{EnsembleId, ForeignServer, IdentityReport, IdentityState, may_follow};
 
 impl<P> Context<'_, P> {
     /// Changes the identity, and requests that it be made durable.
@@ -18,54 +18,59 @@ impl<P> Context<'_, P> {
     /// Requests that the identity be made durable, if it or `acceptedEpoch` has changed.
     pub(crate) fn save_identity(&mut self) {
         let change = self.identity.as_mut().and_then(|it| it.take_change(self.epochs.accepted()));
-        self.effects.extend(change.cloned().map(Effect::SaveIdentity));
+        self.effects.extend(change.map(Effect::SaveIdentity));
+    }
+
+    /// This server's id, if it has one.
+    pub(crate) fn ensemble_id(&self) -> Option<EnsembleId> {
+        self.identity.as_ref()?.id()
     }
 
     /// This server's report to its learners. It does not matter whether a leader has data.
     pub(crate) fn leader_report(&self) -> IdentityReport {
-        let identity = self.identity.as_ref().and_then(IdentityState::own).cloned();
-        IdentityReport { identity, has_data: true, ..IdentityReport::default() }
+        let state = self.identity.as_ref();
+        IdentityReport {
+            identity: state.and_then(IdentityState::own),
+            has_data: true,
+            is_blank: state.is_some_and(|state| state.is_blank),
+            ..IdentityReport::default()
+        }
     }
 
     /// True if this server, whose log ends at `last`, may follow a leader with this report.
-    pub(crate) fn may_follow(
-        &self,
-        leader: ServerId,
-        report: Option<&IdentityReport>,
-        last: Zxid,
-    ) -> bool {
+    pub(crate) fn may_follow(&self, report: Option<&IdentityReport>, last: Zxid) -> bool {
         let Some(state) = self.identity.as_ref() else { return true };
-        let own = state.report(last);
-        let is_refused = own.is_unattributed()
-            && state.refused_by.is_some_and(|id| report.is_some_and(|it| it.id() == Some(id)));
-        !own.has_data
-            || !is_refused
-                && may_follow(Party::new(self.me, Some(&own)), Party::new(leader, report))
+        may_follow(&state.report(last), report.unwrap_or(&IdentityReport::default()))
     }
 
     /// True if a learner with this report may follow this server. Of one that knows no ids, only
     /// `last` shows whether it has data.
-    pub(crate) fn may_lead(
-        &self,
-        learner: ServerId,
-        report: Option<&IdentityReport>,
-        last: Zxid,
-    ) -> bool {
-        let (own, has_data) =
-            (self.leader_report(), report.map_or(last > Zxid::ZERO, |it| it.has_data));
-        self.identity.is_none()
-            || !has_data
-            || may_follow(Party::new(learner, report), Party::new(self.me, Some(&own)))
+    pub(crate) fn may_lead(&self, report: Option<&IdentityReport>, last: Zxid) -> bool {
+        // A Java member of an unused ensemble must not be kept out for znodes that it may not have.
+        let java = IdentityReport {
+            has_data: last > Zxid::ZERO,
+            is_blank: true,
+            ..IdentityReport::default()
+        };
+        self.identity.is_none() || may_follow(report.unwrap_or(&java), &self.leader_report())
     }
 
-    /// Like [`Context::may_lead`], and reports a learner that may not.
+    /// Like [`Context::may_lead`], and reports a learner that may not. `established` is the epoch
+    /// in which this server serves.
     pub(crate) fn admits(
         &mut self,
         learner: ServerId,
         report: Option<&IdentityReport>,
         last: Zxid,
+        established: Option<Epoch>,
     ) -> bool {
-        let is_admitted = self.may_lead(learner, report, last);
+        // A running clone can return to Java one member at a time. The members from before a lost
+        // quorum are many epochs behind, and stay out.
+        let is_recent =
+            |epoch: Epoch| epoch.0.saturating_sub(last.epoch().0) < Epoch::RESTORE_GAP / 2;
+        let is_swapped = report.is_none() && established.is_some_and(is_recent);
+
+        let is_admitted = is_swapped || self.may_lead(report, last);
         if !is_admitted {
             self.report_foreign(learner, report, false);
         }
@@ -83,8 +88,9 @@ impl<P> Context<'_, P> {
         let Some(state) = self.identity else { return };
         let is_own = |voter| voter != server && !state.conflicts.contains_key(&voter);
         let is_excluded = has_leader && !self.config.is_election_quorum(is_own);
-        let (theirs, ours) = (report.and_then(IdentityReport::id), state.own().map(|own| own.id));
-        let conflict = ForeignServer { server, theirs, ours, is_excluded };
+        let (theirs, ours) = (report.and_then(IdentityReport::id), state.id());
+        let is_blank = report.is_some_and(|it| it.is_blank) && !state.is_blank;
+        let conflict = ForeignServer { server, theirs, ours, is_blank, is_excluded };
         // The next notification may show that a leader without an id belongs.
         let is_due = !has_leader || theirs.is_some() || state.conflicts.contains_key(&server);
         if state.conflicts.insert(server, (conflict, is_due)) != Some((conflict, true)) && is_due {

@@ -4,7 +4,7 @@
 //! Each server votes for the best candidate that it knows, and notifies all voters when its vote
 //! changes. Once a quorum agrees, the server waits briefly for a better candidate and then decides.
 //! A server that starts later learns the leader from the others' replies.
-//! [`tally`] counts the votes, and [`reachability`] has the rules that Java lacks.
+//! [`tally`] counts the votes. [`reachability`] and [`hold`] have the rules that Java lacks.
 //!
 //! # Invariants
 //! - Within a round a server's vote only improves, and the round number never decreases while it is
@@ -12,6 +12,7 @@
 //! - A server is elected only if a quorum, itself included, voted for it in one round. With an
 //!   oracle, it may be that quorum alone.
 
+mod hold;
 mod reachability;
 mod tally;
 #[cfg(test)]
@@ -22,6 +23,7 @@ use core::cmp::Ordering;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
+pub(crate) use self::hold::Hold;
 use self::reachability::Reachability;
 use self::tally::{Ballot, Tally};
 use crate::config::ConfigState;
@@ -31,9 +33,6 @@ use crate::vote::{Notification, State, Vote};
 /// How many times longer the final wait is if only the oracle makes the quorum. The other voter may
 /// have a newer history, and its connection may still be opening.
 const ORACLE_SETTLE_FACTOR: i64 = 5;
-
-/// How many times longer the final wait is before a founding, while a voter is absent.
-const FOUNDING_SETTLE_FACTOR: i64 = 10;
 
 /// The epoch and zxid of a server that has never had a leader or a transaction.
 pub(crate) const EMPTY: (Epoch, Zxid) = (Epoch::ZERO, Zxid::ZERO);
@@ -70,9 +69,8 @@ pub struct Election {
     is_successor: bool,
     /// This server helps no candidate with an older history to a quorum.
     least: (Epoch, Zxid),
-    /// True if an [`EMPTY`] candidate must wait for an absent voter, which may be starting with
-    /// data.
-    delays_founding: bool,
+    /// Why this server, which is empty, begins each election without supporting another.
+    hold: Option<Hold>,
     /// True from [`Election::appoint`] until the next result.
     is_appointed: bool,
     effects: VecDeque<Effect>,
@@ -110,6 +108,10 @@ struct Search {
     /// A candidate that too few voters hear, or that has just failed to establish its epoch. It gets
     /// no vote until the next resend.
     shunned: Option<ServerId>,
+    /// True while this server supports no other candidate, and decides nothing.
+    is_holding: bool,
+    /// When a hold for an absent voter ends.
+    hold_ends_ms: Option<i64>,
     /// When the election is decided, unless a better candidate appears.
     decide_at_ms: Option<i64>,
     resend_at_ms: i64,
@@ -125,6 +127,8 @@ impl Search {
             vote: own,
             tally: Tally::default(),
             shunned: None,
+            is_holding: false,
+            hold_ends_ms: None,
             decide_at_ms: None,
             resend_at_ms: now_ms + timeouts.resend_ms_min,
             wait_ms: timeouts.resend_ms_min,
@@ -134,6 +138,7 @@ impl Search {
     /// True if this server would give up `old` for `new`.
     fn prefers(&self, new: Vote, old: Vote, ctx: ElectionContext<'_>) -> bool {
         is_better(new, old, ctx)
+            && !self.is_holding
             && self.shunned != Some(new.leader)
             && self.reserve.is_none_or(|own| (new.epoch, new.zxid) >= (own.epoch, own.zxid))
     }
@@ -151,7 +156,7 @@ impl Election {
             reachability: Reachability::default(),
             is_successor: false,
             least: EMPTY,
-            delays_founding: false,
+            hold: None,
             is_appointed: false,
             effects: VecDeque::new(),
         }
@@ -183,8 +188,9 @@ impl Election {
         let reserve = Some(own).filter(|_| is_joiner && own.zxid >= ctx.config.latest_version());
         let own = if is_joiner { Vote::NONE } else { own };
         let shunned = self.reachability.shunned_after(self.unestablished_leader());
+        let is_holding = self.hold.is_some();
         let mut search =
-            Search { reserve, shunned, ..Search::new(own, ctx.now_ms, &self.timeouts) };
+            Search { reserve, shunned, is_holding, ..Search::new(own, ctx.now_ms, &self.timeouts) };
         self.propose(&mut search, own, ctx);
         self.try_decide(search, ctx);
     }
@@ -219,14 +225,6 @@ impl Election {
     pub fn set_least_history(&mut self, least: (Epoch, Zxid), ctx: ElectionContext<'_>) {
         if core::mem::replace(&mut self.least, least) != least {
             self.recount(ctx);
-        }
-    }
-
-    pub fn set_delays_founding(&mut self, delays: bool, ctx: ElectionContext<'_>) {
-        if core::mem::replace(&mut self.delays_founding, delays) != delays
-            && let Some(search) = self.take_search()
-        {
-            self.try_decide(Search { decide_at_ms: None, ..search }, ctx);
         }
     }
 
@@ -334,9 +332,10 @@ impl Election {
     #[must_use]
     pub fn poll_timeout(&self) -> Option<i64> {
         match &self.stage {
-            Stage::Looking(search) => Some(
-                search.decide_at_ms.map_or(search.resend_at_ms, |ms| ms.min(search.resend_at_ms)),
-            ),
+            Stage::Looking(search) => {
+                let due_ms = search.decide_at_ms.or(search.hold_ends_ms);
+                Some(due_ms.map_or(search.resend_at_ms, |ms| ms.min(search.resend_at_ms)))
+            }
             Stage::Idle | Stage::Found(_) => None,
         }
     }
@@ -348,12 +347,17 @@ impl Election {
             let search = search.clone();
             return self.decide(&search, search.vote, self.round, ctx);
         }
+        if search.hold_ends_ms.is_some_and(|due_ms| due_ms <= ctx.now_ms) {
+            let search = search.clone();
+            return self.end_hold(search, ctx);
+        }
         if search.resend_at_ms <= ctx.now_ms {
             let is_overdue = search.wait_ms > self.timeouts.resend_ms_min;
             search.shunned.take_if(|_| search.decide_at_ms.is_none());
             search.wait_ms = (search.wait_ms * 2).min(self.timeouts.resend_ms_max);
             search.resend_at_ms = ctx.now_ms + search.wait_ms;
             if is_overdue
+                && !search.is_holding
                 && search.decide_at_ms.is_none()
                 && self.reachability.is_split(self.me, search.vote, &search.tally, ctx.config)
             {
@@ -494,7 +498,8 @@ impl Election {
             State::Following | State::Leading => {
                 mutant!(LeaderVotesIgnored, return self.try_decide(search, ctx));
                 let own = self.ballot(&search);
-                let abstains = own.abstains || self.is_too_old(notification.vote);
+                let abstains =
+                    own.abstains || search.is_holding || self.is_too_old(notification.vote);
                 let own = Ballot { abstains, ..own };
                 if search.tally.record_decided(own, from, notification, ctx.config) {
                     return self.decide(&search, notification.vote, notification.round, ctx);
@@ -577,17 +582,16 @@ impl Election {
     /// a better candidate. Otherwise keeps looking, and starts the final wait if a quorum agrees.
     fn try_decide(&mut self, mut search: Search, ctx: ElectionContext<'_>) {
         let own = self.ballot(&search);
-        if !self.is_too_old(search.vote) && search.tally.has_quorum(own, ctx.config) {
-            let is_delayed = self.delays_founding && (search.vote.epoch, search.vote.zxid) == EMPTY;
+        if search.is_holding {
+            self.schedule_end_of_hold(&mut search, ctx);
+        } else if !self.is_too_old(search.vote) && search.tally.has_quorum(own, ctx.config) {
             let mut voters = ctx.config.voters();
             if voters.all(|voter| {
-                search.tally.has_agreed(own, voter)
-                    || !is_delayed && self.reachability.is_lost(voter)
+                search.tally.has_agreed(own, voter) || self.reachability.is_lost(voter)
             }) {
                 return self.decide(&search, search.vote, self.round, ctx);
             }
             let factor = if ctx.config.is_oracle_active() { ORACLE_SETTLE_FACTOR } else { 1 };
-            let factor = if is_delayed { FOUNDING_SETTLE_FACTOR } else { factor };
             search.decide_at_ms.get_or_insert(ctx.now_ms + self.timeouts.settle_ms * factor);
         } else {
             search.decide_at_ms = None;

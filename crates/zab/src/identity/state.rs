@@ -9,7 +9,7 @@ use alloc::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
-use super::{EnsembleId, ForeignServer, Identity, IdentityReport, Roster, StoredIdentity};
+use super::{EnsembleId, ForeignServer, Identity, IdentityReport, StoredIdentity};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct IdentityState {
@@ -25,8 +25,8 @@ pub(crate) struct IdentityState {
     pub(crate) reports: BTreeMap<ServerId, Option<Arc<IdentityReport>>>,
     /// The last conflict with each server, and whether it was passed on for the log.
     pub(crate) conflicts: BTreeMap<ServerId, (ForeignServer, bool)>,
-    /// The ensemble whose leader has found that this server's data is not its own.
-    pub(crate) refused_by: Option<EnsembleId>,
+    /// True if this server's tree has no znode of a user.
+    pub(crate) is_blank: bool,
 }
 
 impl IdentityState {
@@ -36,38 +36,51 @@ impl IdentityState {
         spare: EnsembleId,
         current: Epoch,
     ) -> IdentityState {
-        let own = stored.as_ref().map(|stored| stored.identity.clone());
-        let has_missed_epochs = stored.as_ref().is_some_and(|stored| stored.epoch < current);
-        let durable = own.as_ref().map(|own| own.id);
-        let (reports, conflicts, refused_by) = Default::default();
-        let mut state =
-            IdentityState { own, spare, stored, durable, reports, conflicts, refused_by };
-        if has_missed_epochs {
-            state.add_to_roster(&Roster::Any);
+        let has_run_java = stored.is_some_and(|stored| stored.epoch < current);
+        let mut state = IdentityState {
+            own: stored.map(|stored| stored.identity),
+            spare,
+            stored,
+            durable: stored.map(|stored| stored.identity.id),
+            reports: BTreeMap::new(),
+            conflicts: BTreeMap::new(),
+            is_blank: false,
+        };
+        if has_run_java {
+            state.end_clone();
         }
         state
     }
 
-    pub(crate) fn own(&self) -> Option<&Identity> {
-        self.own.as_ref()
+    pub(crate) fn own(&self) -> Option<Identity> {
+        self.own
+    }
+
+    pub(crate) fn id(&self) -> Option<EnsembleId> {
+        self.own.map(|own| own.id)
     }
 
     /// This server's report, if its log ends at `last`. Damaged files still belong to their id.
     pub(crate) fn report(&self, last: Zxid) -> IdentityReport {
-        let has_data = last > Zxid::ZERO || last == Zxid::NONE && self.own.is_some();
-        IdentityReport { identity: self.own.clone(), has_data, ..IdentityReport::default() }
+        IdentityReport {
+            identity: self.own,
+            has_data: last > Zxid::ZERO || last == Zxid::NONE && self.own.is_some(),
+            // Damaged files may have had any znodes.
+            is_blank: last == Zxid::ZERO || self.is_blank && last != Zxid::NONE,
+            ..IdentityReport::default()
+        }
     }
 
     /// Proposes a new id, unless the server has one.
-    pub(crate) fn propose(&mut self, roster: Roster) {
+    pub(crate) fn propose(&mut self) {
         let is_committed = false;
         mutant!(IdBindsEarly, let is_committed = true);
-        self.own.get_or_insert(Identity { id: self.spare, is_committed, roster, is_clone: false });
+        self.own.get_or_insert(Identity { id: self.spare, is_committed, is_clone: false });
     }
 
     /// True if this server's id is durable.
     pub(crate) fn is_durable(&self) -> bool {
-        self.durable == self.own.as_ref().map(|own| own.id)
+        self.durable == self.id()
     }
 
     pub(crate) fn commit(&mut self) {
@@ -76,56 +89,40 @@ impl IdentityState {
         }
     }
 
-    pub(crate) fn add_to_roster(&mut self, servers: &Roster) {
+    /// Makes a clone an ordinary ensemble, because a Java server has got its data.
+    pub(crate) fn end_clone(&mut self) {
         if let Some(own) = &mut self.own {
-            own.roster.merge(servers);
+            own.is_clone = false;
         }
     }
 
     /// Adds what another server knows about the same id.
     pub(crate) fn merge(&mut self, report: &IdentityReport) {
-        if let Some((own, other)) = self.own.as_mut().zip(report.identity.as_ref())
+        if let Some((own, other)) = self.own.as_mut().zip(report.identity)
             && own.id == other.id
         {
             own.is_committed |= other.is_committed;
-            own.is_clone |= other.is_clone;
-            own.roster.merge(&other.roster);
+            own.is_clone &= other.is_clone;
         }
     }
 
     /// Takes the identity of a leader that this server may follow.
     pub(crate) fn follow(&mut self, leader: &IdentityReport, last: Zxid) {
-        let is_bound = self.report(last).has_data && self.own().is_some_and(|it| it.is_committed);
-        if is_bound || self.own().map(|own| own.id) == leader.id() {
+        let is_bound = self.report(last).has_data && self.own.is_some_and(|it| it.is_committed);
+        if is_bound || self.id() == leader.id() {
             self.merge(leader);
         } else {
-            self.own.clone_from(&leader.identity);
+            self.own = leader.identity;
         }
     }
 
-    /// Takes the id of a learner that may follow this leader, if that has the better claim. The
-    /// leader's data may have spread without an id, so any server may hold it.
+    /// Takes the id of a learner that may follow this leader, if that has the better claim.
     pub(crate) fn inherit(&mut self, learner: &IdentityReport) {
         self.merge(learner);
-        let Some(theirs) = learner.identity.as_ref().filter(|_| learner.has_data) else { return };
-        if self.own().is_none_or(|own| theirs.is_committed && !own.is_committed) {
-            self.own = Some(Identity { roster: Roster::Any, ..theirs.clone() });
+        let Some(theirs) = learner.identity.filter(|_| learner.has_data) else { return };
+        if self.own.is_none_or(|own| theirs.is_committed && !own.is_committed) {
+            self.own = Some(theirs);
         }
-    }
-
-    /// True if only the digest can tell whether a server with this report has this ensemble's data:
-    /// a copy of a member's files has no id either.
-    pub(crate) fn needs_proof_from(&self, report: &IdentityReport) -> bool {
-        let is_asking = |own: &Identity| own.is_sealed() && !own.is_clone;
-        report.is_unattributed()
-            && self.own().is_some_and(|own| is_asking(own) && report.id() != Some(own.id))
-    }
-
-    /// True if this server, whose log ends at `last`, may ask the ensemble of a server with this
-    /// report to check its digest.
-    pub(crate) fn may_offer_proof(&self, report: &IdentityReport, last: Zxid) -> bool {
-        let is_asking = |theirs: &Identity| !theirs.is_clone && self.refused_by != Some(theirs.id);
-        self.report(last).is_unattributed() && report.identity.as_ref().is_some_and(is_asking)
     }
 
     /// Drops the id of a server without data.
@@ -134,12 +131,12 @@ impl IdentityState {
     }
 
     /// Returns what to store, if that has changed. `accepted` is the server's `acceptedEpoch`.
-    pub(crate) fn take_change(&mut self, accepted: Epoch) -> Option<&Option<StoredIdentity>> {
-        let next = self.own.clone().map(|identity| {
-            let epoch = if identity.is_sealed() { accepted } else { Epoch::ZERO };
+    pub(crate) fn take_change(&mut self, accepted: Epoch) -> Option<Option<StoredIdentity>> {
+        let next = self.own.map(|identity| {
+            let epoch = if identity.is_clone { accepted } else { Epoch::ZERO };
             StoredIdentity { identity, epoch }
         });
-        (core::mem::replace(&mut self.stored, next) != self.stored).then_some(&self.stored)
+        (core::mem::replace(&mut self.stored, next) != self.stored).then_some(next)
     }
 
     /// Records the id that has become durable.

@@ -3,20 +3,20 @@
 //! ```text
 //! id=5d0c2e9b7a41f368
 //! committed=true
-//! joined=1,2,3
+//! joined=any
 //! ```
-//! `joined=any` is [`Roster::Any`]. A clone adds `clone=true`, the file `epoch`, and a report
-//! `data`, `blank`, `loading` and `evidence.*`. Unknown keys are skipped, so that a later release
+//! A clone has an empty `joined` and `clone=true`. The file adds `epoch`, and a report `data`,
+//! `blank`, `loading`, `shared` and `evidence.*`. Unknown keys are skipped, so that a later release
 //! can add some.
+//!
+//! Releases up to 0.1.2 require `joined`, where they list the servers whose data needs no id.
 
-use alloc::string::{String, ToString};
-use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
 
-use base::{Epoch, ServerId, Zxid};
+use base::{Epoch, Zxid};
 
-use super::{EnsembleId, Identity, IdentityReport, Roster, StoredIdentity};
+use super::{EnsembleId, Identity, IdentityReport, StoredIdentity};
 use crate::evidence::Evidence;
 
 /// The key whose line is missing or invalid.
@@ -56,34 +56,10 @@ impl FromStr for EnsembleId {
     }
 }
 
-impl fmt::Display for Roster {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Roster::Only(servers) = self else { return f.write_str("any") };
-        let servers: Vec<String> = servers.iter().map(|server| server.0.to_string()).collect();
-        f.write_str(&servers.join(","))
-    }
-}
-
-impl FromStr for Roster {
-    type Err = IdentityError;
-
-    fn from_str(text: &str) -> Result<Roster, IdentityError> {
-        if text == "any" {
-            return Ok(Roster::Any);
-        }
-        let servers = text.split_terminator(',').map(|id| id.trim().parse().map(ServerId));
-        let servers = servers.collect::<Result<_, _>>().map_err(|_| IdentityError("joined"))?;
-        // Merging applies the limit on the size.
-        let mut roster = Roster::Only([].into());
-        roster.merge(&Roster::Only(servers));
-        Ok(roster)
-    }
-}
-
 impl fmt::Display for Identity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "id={}\ncommitted={}\njoined={}", self.id, self.is_committed, self.roster)?;
-        if self.is_clone { writeln!(f, "clone=true") } else { Ok(()) }
+        writeln!(f, "id={}\ncommitted={}", self.id, self.is_committed)?;
+        f.write_str(if self.is_clone { "joined=\nclone=true\n" } else { "joined=any\n" })
     }
 }
 
@@ -94,8 +70,7 @@ impl FromStr for Identity {
         Ok(Identity {
             id: value(text, "id")?,
             is_committed: value(text, "committed")?,
-            roster: value(text, "joined")?,
-            is_clone: find(text, "clone") == Some("true"),
+            is_clone: find(text, "clone") == Some("true") && find(text, "joined") != Some("any"),
         })
     }
 }
@@ -125,10 +100,15 @@ impl fmt::Display for IdentityReport {
         if self.is_loading {
             writeln!(f, "loading=true")?;
         }
-        if let Some(Evidence { ensemble, epoch, last, durable, is_intact }) = self.evidence {
+        if let Some(shared) = self.shared {
+            writeln!(f, "shared={}", shared.0)?;
+        }
+        if let Some(evidence) = self.evidence {
+            let Evidence { ensemble, epoch, last, durable, remaining, is_intact } = evidence;
             ensemble.map_or(Ok(()), |id| writeln!(f, "evidence.id={}", EnsembleId(id)))?;
             writeln!(f, "evidence.epoch={}\nevidence.last={}", epoch.0, last.0)?;
             writeln!(f, "evidence.durable={}\nevidence.intact={is_intact}", durable.0)?;
+            writeln!(f, "evidence.remaining={}", remaining.0)?;
         }
         writeln!(f, "data={}", self.has_data)
     }
@@ -145,15 +125,18 @@ impl FromStr for IdentityReport {
             is_blank: find(text, "blank") == Some("true"),
             is_loading: find(text, "loading") == Some("true"),
             evidence: parse_evidence(text).ok(),
+            shared: value(text, "shared").ok().map(Zxid),
         })
     }
 }
 
 fn parse_evidence(text: &str) -> Result<Evidence, IdentityError> {
+    let last = Zxid(value(text, "evidence.last")?);
     Ok(Evidence {
         ensemble: value(text, "evidence.id").ok().map(|EnsembleId(id)| id),
         epoch: Epoch(value(text, "evidence.epoch")?),
-        last: Zxid(value(text, "evidence.last")?),
+        last,
+        remaining: value(text, "evidence.remaining").map_or(last, Zxid),
         durable: Zxid(value(text, "evidence.durable")?),
         is_intact: value(text, "evidence.intact")?,
     })

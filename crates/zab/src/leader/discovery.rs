@@ -61,6 +61,10 @@ impl Leader {
         }
     }
 
+    fn established_epoch(&self) -> Option<Epoch> {
+        self.is_leading().then_some(self.epoch)
+    }
+
     /// True if a learner with this committed version may join. One that is sent a pending
     /// configuration must also know the configuration that it replaces.
     fn accepts_config<P>(&self, version: Zxid, ctx: &Context<'_, P>) -> bool {
@@ -189,7 +193,7 @@ impl Leader {
         if !self.learners.contains(from) {
             return Ok(());
         }
-        if !ctx.admits(from, self.learners.report(from), last) {
+        if !ctx.admits(from, self.learners.report(from), last, self.established_epoch()) {
             self.drop_learner(from, Some(PeerFault::ForeignEnsemble), ctx);
             return Ok(());
         }
@@ -205,7 +209,7 @@ impl Leader {
             self.joined.insert(from);
         }
         let was_standalone = is_standalone_zxid(last) && !self.joined.contains(&from);
-        self.learners.record_position(from, last, was_standalone);
+        self.learners.record_position(from, last, was_standalone, self.epoch);
         if self.phase <= Phase::AwaitingEpochAcks && ctx.config.is_epoch_voter(from) {
             self.count_epoch_ack(from, current, last, ctx)?;
         }
@@ -305,7 +309,8 @@ impl Leader {
         );
         // The leader may have got an id since it admitted the learner.
         let last = self.learners.iter().find(|(id, _)| *id == server).and_then(|(_, it)| it.last());
-        if !ctx.admits(server, self.learners.report(server), last.unwrap_or(Zxid::ZERO)) {
+        let report = self.learners.report(server);
+        if !ctx.admits(server, report, last.unwrap_or(Zxid::ZERO), self.established_epoch()) {
             return self.drop_learner(server, Some(PeerFault::ForeignEnsemble), ctx);
         }
         // Before the epoch is established, its whole initial history is sent as committed.

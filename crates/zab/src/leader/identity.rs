@@ -1,7 +1,7 @@
 //! How a leader gives its ensemble an id, and commits it.
 //!
-//! - The leader of the very first epoch *founds* the ensemble. Each learner stores the id before
-//!   its `currentEpoch`, so every later leader has it, as it has the epoch's history.
+//! - The leader of the very first epoch *founds* the ensemble. Each empty learner stores the id
+//!   before its `currentEpoch`, so every later leader has it, as it has the epoch's history.
 //! - Data without an id may have one on a member that is down. So the leader takes any id that a
 //!   learner has, and proposes a new one only once every member has joined without one.
 //!
@@ -15,17 +15,13 @@ use base::{Epoch, ServerId, Zxid};
 
 use super::{Leader, has_quorum};
 use crate::context::Context;
-use crate::identity::{IdentityReport, Roster};
+use crate::identity::{IdentityReport, IdentityState};
 
 impl Leader {
     /// Founds the ensemble if no member of the epoch's quorum has ever had a leader.
     pub(super) fn found_ensemble<P>(&self, ctx: &mut Context<'_, P>) {
         if self.previous_epoch == Epoch::ZERO && self.initial.epoch() == Epoch::ZERO {
-            // Each member may have been given a copy of a standalone server's data.
-            let members = ctx.config.voters().chain(ctx.config.committed().observers.clone());
-            let holders = members.filter(|it| *it == ctx.me || self.initial > Zxid::ZERO);
-            let roster = Roster::Only(holders.collect());
-            ctx.change_identity(|state| state.propose(roster));
+            ctx.change_identity(IdentityState::propose);
         }
     }
 
@@ -43,7 +39,7 @@ impl Leader {
             let observers =
                 ctx.config.committed().observers.iter().filter(|it| report(**it).is_none());
             let heard: Option<Vec<_>> =
-                observers.map(|id| Some((*id, state.reports.get(id)?.clone()?))).collect();
+                observers.map(|id| state.reports.get(id)?.clone()).collect();
             let has_voters = ctx.config.voters().all(|it| it == ctx.me || report(it).is_some());
             if let Some(heard) = heard.filter(|_| has_voters) {
                 propose_id(&heard, ctx);
@@ -54,11 +50,11 @@ impl Leader {
 }
 
 /// Takes the id of an observer that belongs, or else proposes a new one.
-fn propose_id<P>(observers: &[(ServerId, Arc<IdentityReport>)], ctx: &mut Context<'_, P>) {
-    for (observer, report) in observers {
-        if ctx.may_lead(*observer, Some(report), Zxid::ZERO) {
+fn propose_id<P>(observers: &[Arc<IdentityReport>], ctx: &mut Context<'_, P>) {
+    for report in observers {
+        if ctx.may_lead(Some(report), Zxid::ZERO) {
             ctx.change_identity(|state| state.inherit(report));
         }
     }
-    ctx.change_identity(|state| state.propose(Roster::Any));
+    ctx.change_identity(IdentityState::propose);
 }

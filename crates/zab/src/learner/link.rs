@@ -164,14 +164,22 @@ pub(crate) fn check_identity<P: Clone>(
     history: &History<P>,
     ctx: &mut Context<'_, P>,
 ) -> Result<(), LeaderLostReason> {
-    if ctx.may_follow(link.leader, report, history.last()) {
+    if ctx.may_follow(report, history.last()) {
         return Ok(());
-    }
-    if let Some(state) = ctx.identity {
-        state.refused_by = report.and_then(IdentityReport::id);
     }
     ctx.report_foreign(link.leader, report, true);
     Err(LeaderLostReason::ForeignEnsemble)
+}
+
+/// Like [`check_identity`], for a leader that has admitted this server. Clients may since have
+/// deleted all znodes, so a blank tree is no reason to leave.
+pub(crate) fn check_changed_identity<P: Clone>(
+    report: &IdentityReport,
+    link: &LeaderLink,
+    history: &History<P>,
+    ctx: &mut Context<'_, P>,
+) -> Result<(), LeaderLostReason> {
+    check_identity(Some(&IdentityReport { is_blank: false, ..report.clone() }), link, history, ctx)
 }
 
 /// Stores the leader's identity.
@@ -181,7 +189,7 @@ pub(crate) fn adopt_identity<P: Clone>(
     history: &History<P>,
     ctx: &mut Context<'_, P>,
 ) -> Result<(), LeaderLostReason> {
-    check_identity(Some(report), link, history, ctx)?;
+    check_changed_identity(report, link, history, ctx)?;
     ctx.change_identity(|state| state.follow(report, history.last()));
     Ok(())
 }

@@ -137,13 +137,13 @@ impl ObserverMaster {
         ctx: &mut Context<'_, P>,
     ) -> Result<(), PeerFault> {
         let committed = history.committed();
-        if !ctx.admits(from, self.observers.report(from), last) {
+        if !ctx.admits(from, self.observers.report(from), last, Some(epoch)) {
             return Err(PeerFault::ForeignEnsemble);
         }
         if is_ahead(current.unwrap_or(epoch), last, committed.max(epoch.start_zxid())) {
             return Err(PeerFault::AheadOfMaster);
         }
-        self.observers.record_position(from, last, is_standalone_zxid(last));
+        self.observers.record_position(from, last, is_standalone_zxid(last), epoch);
         self.send_history(from, epoch, history, ctx);
         Ok(())
     }

@@ -6,6 +6,7 @@
 //!   acknowledged (ZOOKEEPER-4643, 4646).
 //! - NEWLEADER is acknowledged before any later proposal (ZOOKEEPER-4685).
 //! - The leader's configuration is durable before `currentEpoch`, and is activated only at UPTODATE.
+//! - Data gets the leader's id only once it has become the leader's history.
 //! - A voter never joins an epoch older than its `acceptedEpoch`.
 
 mod follower;
@@ -20,8 +21,8 @@ use base::{Epoch, Zxid, mutant};
 pub(crate) use self::follower::Follower;
 pub(crate) use self::link::{LeaderLink, check_accepted_epoch};
 use self::link::{
-    PendingAcks, activate_upto, adopt_identity, check_identity, check_role, commit_upto,
-    log_proposal,
+    PendingAcks, activate_upto, adopt_identity, check_changed_identity, check_identity, check_role,
+    commit_upto, log_proposal,
 };
 pub(crate) use self::master::{MasterRotation, ObserverMaster};
 pub(crate) use self::observer::Observer;
@@ -31,7 +32,8 @@ use crate::context::Context;
 use crate::contract::{Effect, LeaderLostReason};
 use crate::epochs::Offer;
 use crate::history::{History, LogPosition};
-use crate::identity::{IdentityReport, IdentityState, Roster};
+use crate::identity::{IdentityReport, IdentityState};
+use crate::overlap::Overlap;
 use crate::packet::{FailoverStatus, LearnerInfo, Packet};
 
 /// The learner's progress through the protocol.
@@ -93,6 +95,15 @@ pub(crate) enum Synced {
     Observer(Observer),
 }
 
+/// Why a server cannot synchronize from its own data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct SnapshotRequest {
+    /// The epoch in which the server asks for a snapshot.
+    pub(crate) epoch: Epoch,
+    /// As in [`IdentityReport::shared`], from the attempt that has failed.
+    pub(crate) shared: Zxid,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Learner {
     pub(crate) link: LeaderLink,
@@ -103,15 +114,18 @@ pub(crate) struct Learner {
     diff_upto: Zxid,
     /// The proposals to acknowledge once the epoch is established, unless this server observes.
     pending_acks: PendingAcks,
-    /// The epoch in which this server's data is unusable, so that it asks for a snapshot.
-    needs_snapshot_in: Option<Epoch>,
+    snapshot_request: Option<SnapshotRequest>,
+    /// As in [`IdentityReport::shared`]. A leader's DIFF or TRUNC shows it too.
+    shared: Option<Zxid>,
+    /// The leader's report, while this server's data has another id or none.
+    deferred_identity: Option<Arc<IdentityReport>>,
 }
 
 impl Learner {
     /// Starts discovery on a newly opened link, by sending FOLLOWERINFO or OBSERVERINFO.
     pub(crate) fn start<P: Clone>(
         link: LeaderLink,
-        needs_snapshot_in: Option<Epoch>,
+        snapshot_request: Option<SnapshotRequest>,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Learner {
@@ -135,7 +149,9 @@ impl Learner {
             committed: Zxid::ZERO,
             diff_upto: Zxid::ZERO,
             pending_acks: PendingAcks::default(),
-            needs_snapshot_in,
+            snapshot_request,
+            shared: None,
+            deferred_identity: None,
         }
     }
 
@@ -164,7 +180,7 @@ impl Learner {
                     ctx.send(self.link.leader, Packet::Pong(ping_seq));
                 }
             }
-            (_, Packet::Identity(report)) => self.handle_identity(&report, history, ctx)?,
+            (_, Packet::Identity(report)) => self.handle_identity(report, history, ctx)?,
             (Phase::AwaitingLeaderInfo, Packet::LeaderInfo(epoch, _)) => {
                 self.handle_leader_info(epoch, history, ctx)?
             }
@@ -184,6 +200,7 @@ impl Learner {
             }
             (Phase::AwaitingSync, Packet::Diff(commit_point)) => {
                 self.enter(Phase::ReceivingDiff);
+                self.shared = Some(history.last());
                 mutant!(EpochBeforeHistory, ctx.save_current_epoch(self.link.epoch));
                 // A Java leader sends the start of its epoch if nothing is committed in it yet.
                 // Missing transactions come with their own COMMIT.
@@ -302,6 +319,10 @@ impl Learner {
         // The start of an epoch is not a transaction, but is a valid target up to the leader's.
         let is_valid_target =
             history.contains(to) || to.counter() == 0 && to.epoch() <= self.link.epoch;
+        // A leader also has uncommitted transactions truncated that it then proposes again.
+        let shared = self.shared.map_or(to, |shared| shared.max(to));
+        self.shared = Some(shared);
+
         // A master may merely lag, and so may a deposed leader. Only the leader's word proves a loss.
         let is_from_leader = self.link.leader == self.link.elected;
         let is_current = self.link.epoch >= ctx.epochs.current() || ctx.config.is_oracle_active();
@@ -311,7 +332,9 @@ impl Learner {
         if to < history.committed() || !is_valid_target {
             return Err(LeaderLostReason::ProtocolViolation);
         }
-        if to < history.base() {
+        // A snapshot lets this server keep its whole tree, if it gives up more than a routine tail.
+        let is_routine = history.after(shared).count() as u64 <= ctx.timing.in_flight_max.into();
+        if to < history.base() || !is_routine {
             return Err(LeaderLostReason::NeedsSnapshot);
         }
         self.enter(Phase::ReceivingDiff);
@@ -326,20 +349,38 @@ impl Learner {
     /// passed discovery, since a stale leader may propose another id than the committed one.
     fn handle_identity<P: Clone>(
         &mut self,
-        report: &IdentityReport,
+        report: Arc<IdentityReport>,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
         self.link.knows_ids = true;
+        self.shared = report.shared.or(self.shared);
+
+        let has_other_id = ctx.identity.as_ref().is_some_and(|state| {
+            state.report(history.last()).has_data && state.id() != report.id()
+        });
         match self.phase {
-            Phase::AwaitingLeaderInfo => check_identity(Some(report), &self.link, history, ctx),
+            Phase::AwaitingLeaderInfo => check_identity(Some(&report), &self.link, history, ctx),
             Phase::SavingAcceptedEpoch => Err(LeaderLostReason::ProtocolViolation),
+            // With the id, the old data would look like the ensemble's after an interrupted sync.
             Phase::AwaitingSync
             | Phase::ReceivingSnapshot(_)
             | Phase::ReceivingDiff
             | Phase::PersistingHistory(_)
             | Phase::SavingCurrentEpoch
-            | Phase::AwaitingUpToDate => adopt_identity(report, &self.link, history, ctx),
+                if self.deferred_identity.is_some()
+                    || has_other_id && self.phase == Phase::AwaitingSync =>
+            {
+                check_changed_identity(&report, &self.link, history, ctx)?;
+                self.deferred_identity = Some(report);
+                Ok(())
+            }
+            Phase::AwaitingSync
+            | Phase::ReceivingSnapshot(_)
+            | Phase::ReceivingDiff
+            | Phase::PersistingHistory(_)
+            | Phase::SavingCurrentEpoch
+            | Phase::AwaitingUpToDate => adopt_identity(&report, &self.link, history, ctx),
         }
     }
 
@@ -350,9 +391,8 @@ impl Learner {
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
         check_identity(None, &self.link, history, ctx)?;
-        match history.last() {
-            Zxid::ZERO => ctx.change_identity(IdentityState::forget),
-            _ => ctx.change_identity(|state| state.add_to_roster(&Roster::Any)),
+        if history.last() == Zxid::ZERO {
+            ctx.change_identity(IdentityState::forget);
         }
         Ok(())
     }
@@ -375,6 +415,8 @@ impl Learner {
             self.accept_leader_without_ids(history, ctx)?;
         }
         self.link.epoch = epoch;
+        self.snapshot_request.take_if(|request| request.epoch != epoch);
+        self.shared = self.snapshot_request.map(|request| request.shared);
         if offer == Offer::Usable {
             self.enter(Phase::SavingAcceptedEpoch);
             ctx.save_accepted_epoch(epoch);
@@ -410,7 +452,34 @@ impl Learner {
     /// The last zxid to report in ACKEPOCH; `Zxid::NONE` requests a snapshot. In a new epoch it is
     /// always the real one, because it decides which server may lead.
     fn reported_zxid<P: Clone>(&self, history: &History<P>) -> Zxid {
-        if self.needs_snapshot_in == Some(self.link.epoch) { Zxid::NONE } else { history.last() }
+        if self.requests_snapshot() { Zxid::NONE } else { history.last() }
+    }
+
+    /// True if this server asks for a snapshot. That is known once LEADERINFO has arrived.
+    pub(crate) fn requests_snapshot(&self) -> bool {
+        self.snapshot_request.is_some()
+    }
+
+    /// The request with which the next attempt begins, if this one cannot use the server's data.
+    pub(crate) fn next_request(&self) -> SnapshotRequest {
+        SnapshotRequest { epoch: self.link.epoch, shared: self.shared.unwrap_or(Zxid::NONE) }
+    }
+
+    /// Compares the history that a snapshot at `received` replaces with the leader's.
+    pub(crate) fn compare<P: Clone>(
+        &self,
+        replaced: &History<P>,
+        received: Zxid,
+        in_flight_max: u32,
+    ) -> Overlap {
+        // Java leaders and older releases tell nothing. An epoch has one history, unless its zxids
+        // come from standalone runs or from two ensembles.
+        let epoch = replaced.last().epoch();
+        let is_same_epoch =
+            epoch == received.epoch() && epoch > Epoch::ZERO && self.deferred_identity.is_none();
+        let shared = self.shared.unwrap_or(if is_same_epoch { received } else { Zxid::NONE });
+
+        Overlap::of(replaced, shared, in_flight_max)
     }
 
     /// True from the leader's DIFF, TRUNC or SNAP until NEWLEADER is acknowledged.
@@ -495,9 +564,17 @@ impl Learner {
         }
     }
 
-    pub(crate) fn handle_current_epoch_saved<P>(&mut self, epoch: Epoch, ctx: &mut Context<'_, P>) {
+    pub(crate) fn handle_current_epoch_saved<P: Clone>(
+        &mut self,
+        epoch: Epoch,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
         if self.phase == Phase::SavingCurrentEpoch && epoch == self.link.epoch {
             self.enter(Phase::AwaitingUpToDate);
+            if let Some(report) = self.deferred_identity.take() {
+                ctx.change_identity(|state| state.follow(&report, history.last()));
+            }
             ctx.send(self.link.leader, self.new_leader_ack());
         }
     }

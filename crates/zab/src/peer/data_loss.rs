@@ -1,7 +1,8 @@
 //! Elections among voters that are empty, or whose files are damaged.
 //!
 //! # Invariants
-//! - An empty server founds no ensemble while a voter that it can reach has data or is loading.
+//! - An empty voter votes for nobody while a voter that it can reach is loading, and founds no
+//!   ensemble while one has data.
 //! - A damaged voter counts for a leader only if all voters are present, those with intact data are
 //!   no quorum, and that leader satisfies the [`Evidence`] of all.
 
@@ -13,7 +14,7 @@ use base::{Epoch, ServerId, Zxid};
 use super::Peer;
 use super::role::Role;
 use crate::contract::Effect;
-use crate::election::{EMPTY, ElectionContext};
+use crate::election::{EMPTY, ElectionContext, Hold};
 use crate::epochs::{EpochState, Epochs};
 use crate::evidence::Evidence;
 use crate::vote::Vote;
@@ -43,7 +44,7 @@ impl<P: Clone> Peer<P> {
         let (ensemble, epoch) = (own.map(|own| own.id.0), self.epochs.current());
         // A live copy that has been loaded still stands for the watermarks of the other copies.
         let durable = self.evidence.map_or(last, |it| it.durable.max(last));
-        let intact = Evidence { ensemble, epoch, last, durable, is_intact: true };
+        let intact = Evidence { ensemble, epoch, last, durable, remaining: last, is_intact: true };
         let evidence = if self.history.is_lost() { self.evidence } else { Some(intact) };
         evidence.filter(|_| !self.has_standalone_writes)
     }
@@ -56,15 +57,19 @@ impl<P: Clone> Peer<P> {
         }
     }
 
-    /// A reachable voter that has or has had data, or is loading.
+    /// A reachable voter that has or has had data.
     pub(super) fn find_voter_with_data(&self) -> Option<ServerId> {
         self.config.voters().find(|voter| {
             self.last_report(*voter).flatten().is_some_and(|it| {
-                it.has_data
-                    || it.is_loading
-                    || it.evidence.is_some_and(|it| it.durable > Zxid::ZERO)
+                it.has_data || it.evidence.is_some_and(|it| it.durable > Zxid::ZERO)
             })
         })
+    }
+
+    /// A reachable voter that is loading its files.
+    pub(super) fn find_loader(&self) -> Option<ServerId> {
+        let is_loading = |voter| self.last_report(voter).flatten().is_some_and(|it| it.is_loading);
+        self.config.voters().find(|voter| is_loading(*voter))
     }
 
     /// Keeps an empty server from electing a history that is known not to be the newest.
@@ -77,12 +82,24 @@ impl<P: Clone> Peer<P> {
         self.election.set_least_history(least.unwrap_or(EMPTY), ctx);
     }
 
-    pub(super) fn update_founding(&mut self, now_ms: i64) {
+    /// Has an empty voter wait for the voters that may have better data than the present ones. It
+    /// may have lost writes that it has acknowledged, so its vote stands for nothing (C-229).
+    pub(super) fn update_empty_voter(&mut self, now_ms: i64) {
+        let is_empty_voter = self.identity.is_some()
+            && self.config.is_voter(self.me)
+            && (self.epochs.current(), self.history.last()) == EMPTY;
         let is_absent = |voter| voter != self.me && self.last_report(voter).is_none();
-        let delays = self.identity.is_some()
-            && self.history.last() == Zxid::ZERO
-            && self.config.voters().any(is_absent);
-        self.election.set_delays_founding(delays, ElectionContext { now_ms, config: &self.config });
+        let hold = match self.find_loader() {
+            Some(_) => Some(Hold::ForLoader),
+            None => self.config.voters().any(is_absent).then_some(Hold::ForAbsent),
+        };
+
+        // Each change may decide the election, so one that restricts it comes first.
+        let hold = hold.filter(|_| is_empty_voter);
+        if hold.is_none() {
+            self.update_least_history(now_ms);
+        }
+        self.election.set_hold(hold, ElectionContext { now_ms, config: &self.config });
         self.update_least_history(now_ms);
     }
 

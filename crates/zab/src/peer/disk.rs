@@ -11,6 +11,7 @@ use base::{Epoch, ServerId};
 use super::Peer;
 use super::role::Role;
 use crate::history::LogPosition;
+use crate::overlap::Overlap;
 
 impl<P: Clone> Peer<P> {
     pub(super) fn handle_persisted(&mut self, now_ms: i64, position: LogPosition) {
@@ -58,11 +59,21 @@ impl<P: Clone> Peer<P> {
             && learner.awaits_snapshot(snapshot)
         {
             learner.handle_snapshot_received(snapshot);
-            self.needs_snapshot_in = None;
+            self.snapshot_request = None;
             let new_history = self.history.after_snapshot(snapshot);
             assert!(self.replaced.is_none(), "a second snapshot is staged over the first");
             self.replaced = Some(core::mem::replace(&mut self.history, new_history));
         }
+    }
+
+    /// How the history that the received snapshot replaces compares with the leader's. Call this
+    /// right after [`Input::SnapshotReceived`](crate::Input::SnapshotReceived).
+    #[must_use]
+    pub fn replaced_overlap(&self) -> Overlap {
+        let (Role::Learning(learner), Some(replaced)) = (&self.role, &self.replaced) else {
+            return Overlap::Unknown;
+        };
+        learner.compare(replaced, self.history.last(), self.timing.in_flight_max)
     }
 
     pub(super) fn handle_transfer_sent(&mut self, now_ms: i64, server: ServerId) {

@@ -14,7 +14,7 @@ use super::role::Role;
 use crate::config::Membership;
 use crate::contract::Effect;
 use crate::election::ElectionContext;
-use crate::identity::{EnsembleId, IdentityReport, Roster};
+use crate::identity::{EnsembleId, IdentityReport};
 use crate::packet::Packet;
 use crate::vote::{Notification, State, Vote};
 
@@ -24,6 +24,21 @@ impl<P: Clone> Peer<P> {
     pub fn identity_report(&self) -> Option<IdentityReport> {
         let report = self.identity.as_ref()?.report(self.history.last());
         Some(IdentityReport { evidence: self.evidence_of(self.me), ..report })
+    }
+
+    /// Records whether the tree has no znode of a user. The caller keeps this current for elections
+    /// and for the start of each link.
+    pub fn set_blank(&mut self, is_blank: bool) {
+        if let Some(state) = &mut self.identity {
+            state.is_blank = is_blank;
+        }
+    }
+
+    /// True if this server and one that knows ids do not have the same.
+    #[must_use]
+    pub fn has_other_id_than(&self, server: ServerId) -> bool {
+        let pair = self.identity.as_ref().zip(self.last_report(server).flatten());
+        pair.is_some_and(|(state, report)| state.id() != report.id())
     }
 
     /// True while this server stays out, because the servers that have a leader are of another
@@ -41,7 +56,7 @@ impl<P: Clone> Peer<P> {
     ) {
         let Some(state) = &mut self.identity else { return };
         if let Some(report) = &report {
-            // A roster may have grown while this server was away. It is stored at the next sync.
+            // The id may have been committed while this server was away. The next sync stores that.
             state.merge(report);
         }
         state.reports.insert(from, report);
@@ -57,25 +72,22 @@ impl<P: Clone> Peer<P> {
     /// True if this server may not follow `server`, as far as its notifications show.
     pub(super) fn is_foreign_leader(&mut self, now_ms: i64, server: ServerId) -> bool {
         let Some(report) = self.last_report(server) else { return false };
-        self.with_role(now_ms, |_, history, ctx| {
-            !ctx.may_follow(server, report.as_deref(), history.last())
-        })
+        self.with_role(now_ms, |_, history, ctx| !ctx.may_follow(report.as_deref(), history.last()))
     }
 
-    /// True if the server's data lacks the id that all of this ensemble's data has. It gets no vote
-    /// from this server, because only an established leader can tell whose data that is.
-    pub(super) fn has_unknown_data(&self, server: ServerId) -> bool {
-        let pair = self.identity.as_ref().zip(self.last_report(server).flatten());
-        self.history.last() > Zxid::ZERO
-            && pair.is_some_and(|(state, report)| {
-                state.own().is_some_and(|own| own.is_committed) && state.needs_proof_from(&report)
-            })
+    /// False if a server may have got the id, or znodes, since its last notification. It sends none
+    /// while it has a leader, and evidence shows that it has sent one in this election.
+    fn has_current_report(&self, server: ServerId) -> bool {
+        self.last_report(server).flatten().is_none_or(|report| {
+            report.identity.is_some_and(|identity| identity.is_committed)
+                || report.evidence.is_some() && self.role.epoch().is_none()
+        })
     }
 
     /// True if this server may adopt the configurations that `server` reports.
     ///
-    /// A new voter that has not synchronized yet has no id, and is on no roster. It may still be
-    /// the only running server that knows that the pending change is committed.
+    /// A new voter that has not synchronized yet has no id and no znodes. It may still be the only
+    /// running server that knows that the pending change is committed.
     pub(super) fn may_adopt_from(
         &mut self,
         now_ms: i64,
@@ -101,38 +113,25 @@ impl<P: Clone> Peer<P> {
         from: ServerId,
         notification: Notification,
     ) -> bool {
-        let (vote, is_looking) = (notification.vote, notification.state == State::Looking);
+        let vote = notification.vote;
+        let is_looking = notification.state == State::Looking;
         let report = self.last_report(from).flatten();
-        let (may_follow_us, last) = (
-            self.with_role(now_ms, |_, _, ctx| ctx.may_lead(from, report.as_deref(), Zxid::ZERO)),
-            self.history.last(),
-        );
-        if notification.state == State::Following && !self.is_foreign_leader(now_ms, from) {
-            self.vouch_for(vote.leader, report.as_deref());
-        }
-        let Some((state, report)) = self.identity.as_ref().map(|it| (it, report.as_deref())) else {
-            return false;
-        };
-        // An established leader compares the digest, and refuses the link if that is needed.
-        if !is_looking && report.is_some_and(|report| state.may_offer_proof(report, last)) {
-            return false;
-        }
-        let is_undecided =
-            self.role.epoch().is_some() && report.is_some_and(|it| state.needs_proof_from(it));
+        let report = report.as_deref();
+
+        let own = Vote { epoch: self.epochs.current(), zxid: self.history.last(), leader: self.me };
+        let is_foreign_vote = (!is_looking || vote > own)
+            && (vote.leader == from || self.has_current_report(vote.leader))
+            && self.is_foreign_leader(now_ms, vote.leader);
         let is_foreign_sender = self.is_foreign_leader(now_ms, from);
-        let own = Vote { epoch: self.epochs.current(), zxid: last, leader: self.me };
-        let is_foreign_vote = match is_looking {
-            true if vote <= own => false,
-            true if self.has_unknown_data(vote.leader) => true,
-            _ => self.is_foreign_leader(now_ms, vote.leader),
-        };
+        let may_follow_us = self.with_role(now_ms, |_, _, ctx| ctx.may_lead(report, Zxid::ZERO));
         if !is_foreign_vote && (may_follow_us || !is_foreign_sender) {
             if let Some(state) = self.identity.as_mut().filter(|_| !is_foreign_sender) {
                 state.conflicts.remove(&from);
             }
             return false;
         }
-        if is_foreign_sender && !is_undecided {
+
+        if is_foreign_sender {
             let has_leader = !is_looking && self.role.epoch().is_none();
             self.with_role(now_ms, |_, _, ctx| ctx.report_foreign(from, report, has_leader));
         }
@@ -147,14 +146,6 @@ impl<P: Clone> Peer<P> {
         }
         self.election.handle_unreachable(from, ElectionContext { now_ms, config: &self.config });
         true
-    }
-
-    /// A server of the roster follows this leader. If the follower knows no ids, the leader may have
-    /// joined while this server was away.
-    fn vouch_for(&mut self, leader: ServerId, of_follower: Option<&IdentityReport>) {
-        if let Some(state) = self.identity.as_mut().filter(|_| of_follower.is_none()) {
-            state.add_to_roster(&Roster::Only([leader].into()));
-        }
     }
 
     /// Lets a leader commit the id, and tells a learner's leader that it is stored.

@@ -27,7 +27,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 
 use base::{Epoch, ServerId, Zxid};
 
-pub use self::obstacle::Obstacle;
+pub use self::obstacle::{Obstacle, Repair};
 use self::role::Role;
 use crate::config::{ConfigState, Membership, QuorumConfig};
 use crate::context::{Context, Restore};
@@ -41,7 +41,7 @@ use crate::evidence::Evidence;
 use crate::history::History;
 use crate::identity::IdentityState;
 use crate::leader::{Leader, LearnerStatus, TransferError};
-use crate::learner::{Follower, MasterRotation, ObserverMaster};
+use crate::learner::{Follower, MasterRotation, ObserverMaster, SnapshotRequest};
 use crate::packet::{LearnerInfo, Packet, PingSeq};
 use crate::timing::Timing;
 use crate::vote::{Notification, State, Vote};
@@ -65,9 +65,7 @@ pub struct Peer<P> {
     early_learners: BTreeMap<ServerId, LearnerInfo>,
     /// The number of consecutive failed attempts to lead or learn.
     failures: u32,
-    /// The epoch in which this server cannot synchronize from its own data, and asks for a
-    /// snapshot.
-    needs_snapshot_in: Option<Epoch>,
+    snapshot_request: Option<SnapshotRequest>,
     /// `None` unless followers serve observers.
     masters: Option<MasterRotation>,
     /// When the oracle's last yes expires; `None` after a no.
@@ -112,7 +110,7 @@ impl<P: Clone> Peer<P> {
             role: Role::Looking,
             early_learners: BTreeMap::new(),
             failures: 0,
-            needs_snapshot_in: None,
+            snapshot_request: None,
             masters: observer_master_seed.map(MasterRotation::new),
             authorized_until_ms: None,
             restore: None,
@@ -125,7 +123,7 @@ impl<P: Clone> Peer<P> {
             is_quarantined,
             effects: VecDeque::new(),
         };
-        peer.update_founding(now_ms);
+        peer.update_empty_voter(now_ms);
         peer.start_election(now_ms, None);
         peer
     }
@@ -342,6 +340,9 @@ impl<P: Clone> Peer<P> {
                 self.handle_identified(from, report);
                 // All else waits for the notification that follows.
                 self.update_least_history(now_ms);
+                if self.find_loader().is_some() {
+                    self.update_empty_voter(now_ms);
+                }
                 return self.drain_election(now_ms);
             }
             Input::Notified(from, notification)
@@ -401,7 +402,7 @@ impl<P: Clone> Peer<P> {
         self.end_hand_over(now_ms);
         // The voters' reports may delay the election, or replace it.
         if matches!(self.role, Role::Looking) {
-            self.update_founding(now_ms);
+            self.update_empty_voter(now_ms);
             self.drain_election(now_ms);
             self.follow_evidence(now_ms);
         }
@@ -511,7 +512,7 @@ impl<P: Clone> Peer<P> {
         }
         if self.has_standalone_writes
             && matches!(packet, Packet::Diff(_) | Packet::Trunc(_))
-            && matches!(&self.role, Role::Learning(it) if it.link.leader == from && self.needs_snapshot_in != Some(it.link.epoch))
+            && matches!(&self.role, Role::Learning(it) if it.link.leader == from && !it.requests_snapshot())
         {
             // The leader's zxids name other transactions, and this server's were acknowledged.
             let cause = ElectionCause::LeaderLost(LeaderLostReason::NeedsSnapshot);

@@ -1,28 +1,52 @@
 //! Why a server has no leader, for operators.
+//!
+//! # Invariant
+//! An obstacle names a voter as the source of data only if that has intact user znodes. A remedy
+//! that sets this server's files aside may so never take the last copy.
 
 use base::{ServerId, Zxid};
 
 use super::Peer;
+use crate::identity::may_follow;
 
 /// What keeps a server from serving, other than voters that are down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Obstacle {
-    /// The server is ahead of a leader that has a quorum.
-    Quarantined,
-    /// The server's data belongs to another ensemble than the running one.
-    OtherEnsemble,
-    /// The server has no database, and so no vote.
+    /// The server is ahead of a leader that has a quorum. Names a voter with intact data, if any.
+    Quarantined(Option<ServerId>),
+    /// The server's data is not the running ensemble's. Names a voter with intact data, if any.
+    OtherEnsemble(Option<ServerId>),
+    /// The server is empty, and `db.autocreate=false` gives it no vote. Names a voter that has or
+    /// has had data, if any.
+    Uninitialized(Option<ServerId>),
+    /// The server's files are damaged, so it has no vote.
     NoDatabase,
-    /// The server has no database, all voters are present, and none has all that it has had.
-    DataLost,
+    /// The server's files are damaged, all voters are present, and none has all that it has had.
+    DataLost(Repair),
     /// This voter has no database.
     DamagedVoter(ServerId),
-    /// This voter's data and the server's are not known to be of one ensemble.
+    /// This voter's data and the server's must not mix.
     OtherData(ServerId),
-    /// The server is empty, and this voter has data or is loading.
+    /// The server is empty, and this voter has data.
     AwaitsData(ServerId),
+    /// The server is empty, and this voter is loading its files.
+    AwaitsLoader(ServerId),
     /// This voter has another list of members.
     OtherList(ServerId),
+}
+
+/// How a damaged voter can get its vote back, so that the best data of all voters is served.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Repair {
+    /// It votes with what remains of its files. This damaged voter has the most left, so it must
+    /// take part in the election.
+    AcceptRemains(ServerId),
+    /// Its files cannot be loaded, so it takes the intact data of this voter.
+    Resync(ServerId),
+    /// Its files cannot be loaded, and this damaged voter has the most left.
+    AwaitRepair(ServerId),
+    /// No voter has data that can be loaded.
+    Restore,
 }
 
 impl<P: Clone> Peer<P> {
@@ -32,32 +56,73 @@ impl<P: Clone> Peer<P> {
         if self.syncs_with().is_some() || self.role.epoch().is_some() {
             None
         } else if self.is_quarantined {
-            Some(Obstacle::Quarantined)
+            Some(Obstacle::Quarantined(self.find_intact_voter()))
         } else if self.is_excluded() {
-            Some(Obstacle::OtherEnsemble)
+            Some(Obstacle::OtherEnsemble(self.find_intact_voter()))
         } else if self.history.is_lost() {
-            let has_all = self.config.voters().all(|voter| self.evidence_of(voter).is_some());
-            Some(if has_all && !self.can_elect() {
-                Obstacle::DataLost
-            } else {
-                Obstacle::NoDatabase
-            })
+            Some(self.obstacle_without_database())
         } else if let Some((voter, _)) = self.config.foreign_lists().next() {
             Some(Obstacle::OtherList(voter))
         } else if self.history.last() == Zxid::ZERO {
-            self.find_voter_with_data().map(Obstacle::AwaitsData)
+            let loader = self.find_loader().map(Obstacle::AwaitsLoader);
+            loader.or(self.find_voter_with_data().map(Obstacle::AwaitsData))
         } else {
-            self.config.voters().find_map(|voter| self.obstacle_at(voter))
+            let other = self.config.voters().find(|voter| self.conflicts_with(*voter));
+            let damaged = self.config.voters().find(|voter| self.is_damaged(*voter));
+            other.map(Obstacle::OtherData).or(damaged.map(Obstacle::DamagedVoter))
         }
     }
 
-    /// Why a reachable voter forms no quorum with this server, which has data.
-    fn obstacle_at(&self, voter: ServerId) -> Option<Obstacle> {
-        let (own, report) = (self.identity_report()?, self.last_report(voter)??);
-        if report.evidence.is_some_and(|it| !it.is_intact) {
-            return Some(Obstacle::DamagedVoter(voter));
+    fn obstacle_without_database(&self) -> Obstacle {
+        let Some(own) = self.evidence else {
+            return Obstacle::Uninitialized(self.find_voter_with_data().or(self.find_loader()));
+        };
+
+        // A voter that is down or loading may have everything, and so may one that knows no ids.
+        let is_present = |voter| voter == self.me || self.last_report(voter).is_some();
+        let has_all = self.config.voters().all(is_present) && self.find_loader().is_none();
+        let has_data = |voter| {
+            let report = self.last_report(voter);
+            !self.is_damaged(voter) && report.is_some_and(|it| it.is_none_or(|it| it.has_data))
+        };
+        if !has_all || self.config.is_election_quorum(has_data) {
+            return Obstacle::NoDatabase;
         }
-        let is_other = report.id() != own.id() && (report.has_data || report.id().is_some());
-        is_other.then_some(Obstacle::OtherData(voter))
+
+        let damaged = self.config.voters().filter(|voter| self.is_damaged(*voter));
+        let remains = damaged.filter_map(|voter| Some((self.evidence_of(voter)?.remaining, voter)));
+        let best = remains.max().filter(|(zxid, _)| *zxid > Zxid::ZERO).map(|(_, voter)| voter);
+        let is_loadable = own.remaining != Zxid::NONE;
+        Obstacle::DataLost(match (best, self.find_intact_voter()) {
+            (Some(best), _) if is_loadable => Repair::AcceptRemains(best),
+            (Some(best), _) => Repair::AwaitRepair(best),
+            (None, Some(intact)) => Repair::Resync(intact),
+            (None, None) => Repair::Restore,
+        })
+    }
+
+    fn is_damaged(&self, voter: ServerId) -> bool {
+        self.evidence_of(voter).is_some_and(|it| !it.is_intact)
+    }
+
+    /// Another reachable voter that has a vote and user znodes. Those that know no ids tell neither,
+    /// and count as intact.
+    fn find_intact_voter(&self) -> Option<ServerId> {
+        self.config.voters().find(|voter| {
+            let has_znodes = self.last_report(*voter).is_some_and(|report| {
+                report.is_none_or(|report| report.has_data && !report.is_blank)
+            });
+            has_znodes && !self.is_damaged(*voter)
+        })
+    }
+
+    /// True if a reachable voter may not follow this server, or the reverse.
+    fn conflicts_with(&self, voter: ServerId) -> bool {
+        let Some((own, report)) = self.identity_report().zip(self.last_report(voter)) else {
+            return false;
+        };
+        let other = report.unwrap_or_default();
+        let has_intact_data = other.has_data && !self.is_damaged(voter);
+        has_intact_data && !(may_follow(&own, &other) && may_follow(&other, &own))
     }
 }

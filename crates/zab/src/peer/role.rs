@@ -214,7 +214,7 @@ impl Role {
         if let Role::Leading(leader) = self {
             leader.handle_current_epoch_saved(epoch, history, ctx);
         } else if let Role::Learning(learner) = self {
-            learner.handle_current_epoch_saved(epoch, ctx);
+            learner.handle_current_epoch_saved(epoch, history, ctx);
         }
     }
 

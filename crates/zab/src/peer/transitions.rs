@@ -15,7 +15,7 @@ use crate::contract::{Effect, ElectionCause, LeaderLostReason, StepDownReason};
 use crate::election::{self, ElectionContext};
 use crate::history::History;
 use crate::leader::Leader;
-use crate::learner::{LeaderLink, Learner};
+use crate::learner::{LeaderLink, Learner, SnapshotRequest};
 use crate::packet::Packet;
 use crate::vote::Vote;
 
@@ -189,27 +189,22 @@ impl<P: Clone> Peer<P> {
         act: impl FnOnce(&mut Role, &mut History<P>, &mut Context<'_, P>) -> Result<(), ElectionCause>,
     ) {
         let Err(cause) = self.with_role(now_ms, act) else { return };
-        match self.role.link().copied() {
-            Some(LeaderLink { leader, elected, epoch, .. })
-                if cause == ElectionCause::LeaderLost(LeaderLostReason::NeedsSnapshot) =>
-            {
-                self.needs_snapshot_in = Some(epoch);
-                self.effects.push_back(Effect::Disconnect(leader, None));
-                self.connect(now_ms, leader, elected);
-            }
-            Some(LeaderLink { epoch, .. })
-                if matches!(
-                    cause,
-                    ElectionCause::LeaderLost(
-                        LeaderLostReason::Gap | LeaderLostReason::CommitsLost
-                    )
-                ) =>
-            {
-                self.needs_snapshot_in = Some(epoch);
-                self.start_election(now_ms, Some(cause));
-            }
-            Some(_) | None => self.start_election(now_ms, Some(cause)),
+        let (Role::Learning(learner), ElectionCause::LeaderLost(reason)) = (&self.role, cause)
+        else {
+            return self.start_election(now_ms, Some(cause));
+        };
+
+        let LeaderLink { leader, elected, .. } = learner.link;
+        if reason == LeaderLostReason::NeedsSnapshot {
+            self.snapshot_request = Some(learner.next_request());
+            self.effects.push_back(Effect::Disconnect(leader, None));
+            return self.connect(now_ms, leader, elected);
         }
+
+        if matches!(reason, LeaderLostReason::Gap | LeaderLostReason::CommitsLost) {
+            self.snapshot_request = Some(learner.next_request());
+        }
+        self.start_election(now_ms, Some(cause));
     }
 
     pub(super) fn end_hand_over(&mut self, now_ms: i64) {
@@ -231,19 +226,19 @@ impl<P: Clone> Peer<P> {
     /// Reconnects for a snapshot without an election, since the leader's quorum may need this server.
     pub(super) fn handle_resync(&mut self, now_ms: i64) {
         if let Some(link) = self.role.serving_link().copied() {
-            self.needs_snapshot_in = Some(link.epoch);
+            self.snapshot_request = Some(SnapshotRequest { epoch: link.epoch, shared: Zxid::NONE });
             self.end_role(now_ms, Some(ElectionCause::LeaderLost(LeaderLostReason::Resync)));
             self.enter_role(now_ms, link.elected);
         }
     }
 
     pub(super) fn handle_connected(&mut self, now_ms: i64, to: ServerId) {
-        let needs_snapshot_in = self.needs_snapshot_in;
+        let snapshot_request = self.snapshot_request;
         self.with_role(now_ms, |role, history, ctx| {
             if let Role::Connecting(link) = *role
                 && link.leader == to
             {
-                let learner = Learner::start(link, needs_snapshot_in, history, ctx);
+                let learner = Learner::start(link, snapshot_request, history, ctx);
                 role.change_to(Role::Learning(learner));
             }
         });

@@ -255,7 +255,7 @@ impl Cluster {
     /// What a stopped server has on disk, apart from its membership.
     pub(super) fn files(&self, id: i64) -> (Log, Epochs, Option<StoredIdentity>) {
         let server = &self.servers[&ServerId(id)];
-        (server.log.clone(), server.epochs, server.identity.clone())
+        (server.log.clone(), server.epochs, server.identity)
     }
 
     /// A server's durable log.
@@ -347,7 +347,7 @@ impl Cluster {
             evidence: None,
             has_standalone_writes: false,
             is_quarantined: server.is_quarantined,
-            identity: server.knows_ids.then(|| (server.identity.clone(), EnsembleId(self.starts))),
+            identity: server.knows_ids.then(|| (server.identity, EnsembleId(self.starts))),
             observer_master_seed: self.observer_masters.map(|seed| seed + id.0.cast_unsigned()),
         };
         server.peer = Some(Peer::new(id, config, timing, initial, now_ms));

@@ -20,6 +20,7 @@ const TIMING: Timing = Timing {
     backoff_ms_max: 0,
     election: ElectionTimeouts { settle_ms: 0, resend_ms_min: 0, resend_ms_max: 0 },
     epoch_txns_max: u32::MAX,
+    in_flight_max: 1000,
 };
 
 /// How many optional events may still occur.

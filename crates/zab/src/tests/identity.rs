@@ -13,8 +13,8 @@ use super::known_faults::in_any_order;
 use super::random::{Run, TIMING};
 use super::reconfig::list;
 use crate::{
-    ConfigState, EnsembleId, Identity, IdentityReport, Membership, QuorumConfig, Roster,
-    StoredIdentity,
+    ConfigState, EnsembleId, Identity, IdentityReport, Input, Membership, Notification, Obstacle,
+    QuorumConfig, State, StoredIdentity, Vote,
 };
 
 const OTHER: EnsembleId = EnsembleId(0xabcd);
@@ -25,13 +25,14 @@ const NEWER: (u32, &[(i64, i64)]) = (9, &[(1, 1), (1, 2), (9, 1)]);
 /// A history whose zxids these tests also use.
 const OLDER: (u32, &[(i64, i64)]) = (1, &[(1, 1)]);
 
-fn only(servers: &[i64]) -> Roster {
-    Roster::Only(servers.iter().copied().map(ServerId).collect())
+fn stored(is_committed: bool) -> Option<StoredIdentity> {
+    let identity = Identity { id: OTHER, is_committed, is_clone: false };
+    Some(StoredIdentity { identity, epoch: Epoch::ZERO })
 }
 
-fn stored(is_committed: bool, roster: Roster) -> Option<StoredIdentity> {
-    let identity = Identity { id: OTHER, is_committed, roster, is_clone: false };
-    Some(StoredIdentity { identity, epoch: Epoch(9) })
+fn cloned() -> Option<StoredIdentity> {
+    let identity = Identity { id: OTHER, is_committed: true, is_clone: true };
+    Some(StoredIdentity { identity, epoch: Epoch::MAX })
 }
 
 impl Run {
@@ -101,7 +102,7 @@ fn a_new_ensemble_has_an_id_and_an_empty_member_adopts_it() {
         run.start_as(&[1, 2], true);
         run.commit(1);
         let founded = run.committed_id(ServerId(1));
-        run.set_volume(3, (0, &[]), stored(true, only(&[3])));
+        run.set_volume(3, (0, &[]), stored(true));
         run.start_as(&[3], true);
         assert_eq!(Some(run.await_common_id()), founded);
     });
@@ -109,55 +110,62 @@ fn a_new_ensemble_has_an_id_and_an_empty_member_adopts_it() {
 
 #[test]
 fn a_member_with_another_id_stays_out() {
-    for (data, roster) in [(NEWER, Roster::Any), (OLDER, Roster::Any), (NEWER, only(&[1, 2, 3]))] {
+    for data in [NEWER, OLDER] {
         in_any_order(|run| {
             run.start_as(&[1, 2, 3], true);
             run.commit(2);
-            run.set_volume(3, data, stored(true, roster.clone()));
+            run.set_volume(3, data, stored(true));
             run.commit(1);
             run.assert_third_stays_out();
         });
     }
 }
 
+/// The zxids of the volume are also the ensemble's, so a DIFF would continue its other data.
 #[test]
-fn a_new_ensemble_does_not_overwrite_data_without_an_id() {
-    for data in [NEWER, OLDER] {
-        in_any_order(|run| {
-            run.start_as(&[1, 2], true);
-            run.commit(2);
-            run.set_volume(3, data, None);
-            run.assert_third_stays_out();
-        });
-    }
-}
-
-#[test]
-fn a_new_ensemble_does_not_overwrite_the_data_of_a_server_that_knows_no_ids() {
+fn data_without_an_id_is_replaced_by_a_snapshot() {
     in_any_order(|run| {
         run.start_as(&[1, 2], true);
         run.commit(2);
         run.set_volume(3, OLDER, None);
-        let log = run.cluster.logged(ServerId(3));
-        run.start_as(&[3], false);
-        run.pass_ms(TIMING.init_ms);
-        assert!(run.serves(1) && run.serves(2) && !run.serves(3));
-        assert_eq!(run.cluster.logged(ServerId(3)), log);
+        run.start_as(&[3], true);
+        run.await_common_id();
+        assert_eq!(run.cluster.logged(ServerId(3)), run.cluster.logged(ServerId(1)));
     });
 }
 
-/// Server 3 lost its disk and ran alone, so it has the highest epoch.
+/// Server 3 has the newest data, and no id.
 #[test]
-fn old_volumes_without_an_id_elect_their_own_leader() {
+fn data_without_an_id_can_win_an_election() {
     in_any_order(|run| {
-        [1, 2].into_iter().for_each(|id| run.set_volume(id, OLDER, None));
-        run.set_volume(3, NEWER, stored(true, only(&[3])));
-        let files = run.cluster.files(3);
-        run.start_as(&[1, 2, 3], true);
-        run.run_holding_back(|_| false, |run| run.serves(1) && run.serves(2));
-        run.pass_ms(TIMING.init_ms);
-        assert_eq!((run.serves(3), run.cluster.files(3)), (false, files));
-        assert_eq!(run.cluster.logged(ServerId(1)), run.cluster.logged(ServerId(2)));
+        run.set_volume(1, OLDER, stored(true));
+        run.set_volume(2, OLDER, stored(true));
+        run.set_volume(3, NEWER, None);
+        run.cluster.committed = run.cluster.logged(ServerId(3));
+        run.start_as(&[1, 3], true);
+        run.await_leader();
+        run.start_as(&[2], true);
+        assert_eq!(run.await_common_id(), OTHER);
+        run.assert_converged();
+    });
+}
+
+#[test]
+fn an_empty_voter_waits_for_one_that_is_loading() {
+    in_any_order(|run| {
+        run.set_volume(1, OLDER, stored(true));
+        run.start_as(&[1, 2], true);
+
+        let loading = IdentityReport { is_loading: true, ..IdentityReport::default() };
+        let vote = Vote { epoch: Epoch::ZERO, zxid: Zxid::NONE, leader: ServerId(3) };
+        let abstention = Notification { state: State::Looking, vote, round: 0 };
+        run.cluster.handle(ServerId(2), Input::Identified(ServerId(3), Some(Arc::new(loading))));
+        run.cluster.handle(ServerId(2), Input::Notified(ServerId(3), abstention));
+        run.pass_ms(3 * TIMING.init_ms);
+
+        assert!(run.cluster.leaders.is_empty(), "the stale member leads");
+        let empty = run.cluster.servers[&ServerId(2)].peer.as_ref().unwrap();
+        assert_eq!(empty.obstacle(), Some(Obstacle::AwaitsLoader(ServerId(3))));
     });
 }
 
@@ -179,7 +187,7 @@ fn existing_data_gets_an_id_once_every_member_knows_ids() {
 fn a_restored_quorum_takes_the_id_of_the_member_that_returns() {
     in_any_order(|run| {
         [1, 2].into_iter().for_each(|id| run.set_volume(id, NEWER, None));
-        run.set_volume(3, OLDER, stored(true, only(&[1, 2, 3])));
+        run.set_volume(3, OLDER, stored(true));
         run.cluster.committed = run.cluster.logged(ServerId(1));
         run.start_as(&[1, 2], true);
         run.commit(1);
@@ -195,7 +203,7 @@ fn an_id_that_was_not_committed_keeps_no_member_out() {
         run.start_as(&[1, 2, 3], true);
         run.commit(2);
         run.crash(ServerId(3));
-        run.cluster.servers.get_mut(&ServerId(3)).unwrap().identity = stored(false, Roster::Any);
+        run.cluster.servers.get_mut(&ServerId(3)).unwrap().identity = stored(false);
         run.commit(1);
         run.start(&[3]);
         assert_ne!(run.await_common_id(), OTHER);
@@ -240,7 +248,7 @@ fn restored_voters_take_the_id_of_an_observer_that_a_follower_serves() {
         run.cluster = Cluster::new(3, 1, TIMING);
         run.cluster.observer_masters = Some(run.prng.bits());
         (1..=3).for_each(|id| run.set_volume(id, NEWER, None));
-        run.set_volume(4, OLDER, stored(true, only(&[1, 2, 3, 4])));
+        run.set_volume(4, OLDER, stored(true));
         run.cluster.committed = run.cluster.logged(ServerId(1));
         run.start_as(&[1, 2, 3], true);
         run.commit(1);
@@ -250,14 +258,11 @@ fn restored_voters_take_the_id_of_an_observer_that_a_follower_serves() {
     });
 }
 
-/// The clone has run, so its roster has the server ids of the original.
 #[test]
 fn a_clone_stays_out_of_an_original_without_an_id() {
     in_any_order(|run| {
         [1, 2].into_iter().for_each(|id| run.set_volume(id, OLDER, None));
-        let mut clone = stored(true, only(&[1, 2, 3])).unwrap();
-        clone.identity.is_clone = true;
-        run.set_volume(3, NEWER, Some(clone));
+        run.set_volume(3, NEWER, cloned());
         run.start_as(&[1, 2], true);
         run.await_leader();
         run.assert_third_stays_out();
@@ -265,10 +270,42 @@ fn a_clone_stays_out_of_an_original_without_an_id() {
 }
 
 #[test]
+fn a_clone_stays_out_of_an_original_that_runs_java() {
+    in_any_order(|run| {
+        [1, 2].into_iter().for_each(|id| run.set_volume(id, OLDER, None));
+        run.set_volume(3, OLDER, cloned());
+        run.start_as(&[1, 2], false);
+        run.await_leader();
+
+        let files = run.cluster.files(3);
+        run.start_as(&[3], true);
+        run.pass_ms(2 * TIMING.init_ms);
+        assert_eq!((run.serves(3), run.cluster.files(3)), (false, files));
+    });
+}
+
+#[test]
+fn a_clone_returns_to_java_and_back_one_member_at_a_time() {
+    in_any_order(|run| {
+        (1..=3).for_each(|id| run.set_volume(id, OLDER, cloned()));
+        run.cluster.committed = run.cluster.logged(ServerId(1));
+        run.start_as(&[1, 2, 3], true);
+        for knows_ids in [false, true] {
+            for id in 1..=3 {
+                run.commit(1);
+                run.assert_converged();
+                run.start_as(&[id], knows_ids);
+            }
+        }
+        assert_eq!(run.await_common_id(), OTHER);
+    });
+}
+
+#[test]
 fn a_standalone_server_that_becomes_a_member_founds_an_ensemble() {
     in_any_order(|run| {
         run.set_volume(2, (0, &[(0, 1), (0, 2)]), None);
-        run.set_volume(3, OLDER, stored(true, only(&[1, 2, 3])));
+        run.set_volume(3, OLDER, stored(true));
         run.start_as(&[1, 2], true);
         run.await_leader();
         run.commit(1);
@@ -313,7 +350,7 @@ fn an_empty_new_voter_activates_only_the_pending_change() {
         let mut run = Run::of_three(1, TIMING);
         run.cluster = Cluster::new(4, 0, TIMING);
         run.cluster.servers.values_mut().for_each(|server| server.knows_ids = true);
-        run.set_volume(1, OLDER, stored(true, only(&[1, 2, 3])));
+        run.set_volume(1, OLDER, stored(true));
         let (committed, pending) = (Arc::new(config(0, &[1, 2, 3])), Arc::new(config(1, &[1, 4])));
         run.restart(1, ConfigState::dynamic(Membership { committed, pending: Some(pending) }));
         run.restart(4, ConfigState::dynamic(reported.into()));
@@ -326,19 +363,33 @@ fn an_empty_new_voter_activates_only_the_pending_change() {
 
 #[test]
 fn the_text_form_round_trips() {
-    for roster in [Roster::Any, only(&[]), only(&[1, 300, -2])] {
-        let stored = stored(true, roster).unwrap();
-        assert_eq!(stored.to_string().parse(), Ok(stored.clone()));
+    for stored in [stored(true), cloned()].into_iter().flatten() {
+        assert_eq!(stored.to_string().parse(), Ok(stored));
         let edited = format!("\u{feff}{}later=1\n", stored.to_string().replace('\n', " \r\n"));
-        assert_eq!(edited.parse(), Ok(stored.clone()));
+        assert_eq!(edited.parse(), Ok(stored));
         for identity in [None, Some(stored.identity)] {
-            let report = IdentityReport { identity, has_data: true, ..IdentityReport::default() };
+            let shared = Some(Zxid::NONE);
+            let report =
+                IdentityReport { identity, has_data: true, shared, ..IdentityReport::default() };
             assert_eq!(report.to_string().parse(), Ok(report));
         }
     }
-    let text = "id=000000000000abcd\ncommitted=true\njoined=1,2\nepoch=9\n";
-    assert_eq!(text.parse().ok(), stored(true, only(&[1, 2])));
+
+    let text = "id=000000000000abcd\ncommitted=true\njoined=1,2\nepoch=0\n";
+    assert_eq!(text.parse().ok(), stored(true));
     for end in 0..text.len() - 1 {
         assert!(text[..end].parse::<StoredIdentity>().is_err(), "{end} bytes");
     }
+}
+
+/// Releases up to 0.1.2 ignore a file or a report without `joined`, and keep a clone apart only
+/// while that is a list.
+#[test]
+fn the_text_form_has_the_fields_of_older_releases() {
+    let texts = [stored(true), cloned()].map(|it| it.unwrap().to_string());
+    assert_eq!(texts[0], "id=000000000000abcd\ncommitted=true\njoined=any\nepoch=0\n");
+    assert!(texts[1].contains("\njoined=\nclone=true\nepoch="), "{texts:?}");
+
+    let after_java = "id=000000000000abcd\ncommitted=true\njoined=any\nclone=true\nepoch=0\n";
+    assert_eq!(after_java.parse().ok(), stored(true));
 }

@@ -64,12 +64,13 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
 }
 
 fn any_report(prng: &mut Prng) -> Arc<IdentityReport> {
-    let roster = if prng.one_in(4) { Roster::Only([].into()) } else { Roster::Any };
     let (id, is_committed) = (EnsembleId(prng.below(2)), prng.one_in(2));
-    let identity = Identity { id, is_committed, roster, is_clone: prng.one_in(8) };
+    let identity = Identity { id, is_committed, is_clone: prng.one_in(8) };
     Arc::new(IdentityReport {
         identity: prng.one_in(2).then_some(identity),
         has_data: prng.one_in(4),
+        is_blank: prng.one_in(4),
+        shared: prng.one_in(2).then(|| Zxid(prng.bits().cast_signed() >> prng.below(64))),
         ..IdentityReport::default()
     })
 }

@@ -17,6 +17,7 @@ pub(super) const TIMING: Timing = Timing {
     backoff_ms_max: 1000,
     election: ElectionTimeouts { settle_ms: 200, resend_ms_min: 200, resend_ms_max: 60_000 },
     epoch_txns_max: u32::MAX,
+    in_flight_max: 1000,
 };
 
 pub(super) struct Run {

@@ -71,12 +71,10 @@ fn assert_has_only_old_data(ensemble: &mut Ensemble) -> Result<()> {
     Ok(())
 }
 
-fn check_growth_with_old_volumes(have_id: bool) -> Result<()> {
+#[test]
+fn a_member_that_was_founded_again_stays_out() -> Result<()> {
     let mut ensemble = Ensemble::of(&ours(3)).start()?;
     found_again(&mut ensemble)?.terminate()?;
-    if !have_id {
-        (2..=3).try_for_each(|id| fs::remove_file(id_file(&ensemble[id])))?;
-    }
     let before = history_files(&ensemble[1])?;
     ensemble.respawn_all()?;
     ensemble[1].wait_for_log(STAYS_OUT)?;
@@ -100,16 +98,6 @@ fn check_growth_with_old_volumes(have_id: bool) -> Result<()> {
     let doctor = rookeeper(&["doctor"], &ensemble[1])?;
     ensure!(String::from_utf8(doctor.stdout)?.contains(&format!("ensemble id {id}")));
     assert_has_only_old_data(&mut ensemble)
-}
-
-#[test]
-fn a_member_that_was_founded_again_stays_out() -> Result<()> {
-    check_growth_with_old_volumes(true)
-}
-
-#[test]
-fn a_member_that_was_founded_again_overwrites_no_volume_without_an_id() -> Result<()> {
-    check_growth_with_old_volumes(false)
 }
 
 /// A delayed lock of the directory stands in for a large tree.
@@ -151,9 +139,9 @@ fn a_wiped_quorum_leaves_the_remaining_member_its_data() -> Result<()> {
     assert_has_only_old_data(&mut ensemble)
 }
 
-/// Member 3 once started without its volume, so the new ensemble knows its `myid`.
+/// The volume has the same epoch as the new ensemble, and fewer transactions.
 #[test]
-fn a_volume_without_an_id_that_is_mounted_late_stays_out() -> Result<()> {
+fn a_volume_without_an_id_that_is_mounted_late_is_kept_as_a_copy() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut ensemble = Ensemble::of(&ours(3)).folder(&folder).start()?;
     create_logged(&mut ensemble, 3, "/old")?;
@@ -173,12 +161,13 @@ fn a_volume_without_an_id_that_is_mounted_late_stays_out() -> Result<()> {
     ensemble[3].kill9()?;
     copy_data(&volume, &mounted)?;
     ensemble[3].respawn()?;
-    ensemble[3].wait_for_log(STAYS_OUT)?;
-    ensure!(!id_file(&ensemble[3]).exists() && names(&mounted, "replaced.")?.is_empty());
+    ensemble.assert_same_tree(&[1, 3])?;
+    ensure!(committed_id(&ensemble[3])? == committed_id(&ensemble[1])?);
+    ensure!(!names(&mounted, "replaced.log.")?.is_empty(), "{}", ensemble.logs());
     Ok(())
 }
 
-/// Members 2 and 3 get other data without an id. Member 1 runs on, so it reports no tree.
+/// Members 2 and 3 get other data without an id. Member 1 runs on.
 #[test]
 fn a_member_that_follows_data_without_an_id_keeps_its_files() -> Result<()> {
     let mut ensemble = Ensemble::of(&ours(3)).start()?;

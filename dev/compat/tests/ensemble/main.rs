@@ -20,10 +20,12 @@ mod outages;
 mod peers;
 mod pipelines;
 mod reads;
+mod remedies;
 mod restores;
 mod resync;
 mod sessions;
 mod undo;
+mod walk;
 
 use std::fs;
 use std::iter;

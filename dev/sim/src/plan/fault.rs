@@ -7,7 +7,6 @@ use storage::SilentFault;
 
 use super::change::{Change, ReconfigTrigger};
 use super::gray::{GrayFault, Target};
-use super::operations::ForeignVolume;
 use crate::model::partition::PartitionShape;
 use crate::model::sync_step::SyncStep;
 use crate::process::waits::Wait;
@@ -438,8 +437,8 @@ pub enum Action {
     MountForeign {
         /// The server's index.
         server: usize,
-        /// The volume.
-        volume: ForeignVolume,
+        /// The seed of the run that has filled the volume.
+        seed: u64,
     },
     /// Restarts servers without their ensemble id, as after an upgrade from a version without ids.
     RemoveId {
@@ -487,8 +486,8 @@ impl fmt::Display for Action {
             Action::HoldDown { server } => {
                 return write!(f, "the operator keeps server {server} stopped");
             }
-            Action::MountForeign { server, volume } => {
-                return write!(f, "the operator gives server {server} {volume:?}");
+            Action::MountForeign { server, seed } => {
+                return write!(f, "the operator gives server {server} the foreign volume {seed}");
             }
             Action::RemoveId { server: None } => "the operator restarts all servers without an id",
             Action::RemoveId { server: Some(server) } => {

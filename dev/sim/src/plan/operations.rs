@@ -13,15 +13,6 @@ const SECOND_US: u64 = 1_000_000;
 const RESTARTS: [Fault; 5] =
     [Fault::Kill, Fault::PowerCut, Fault::Blackout, Fault::Reset, Fault::Stop];
 
-/// The history of a volume that is not from the ensemble of the run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ForeignVolume {
-    /// The seed of the run that has filled it.
-    pub seed: u64,
-    /// False if a version without ensemble ids has written it.
-    pub has_id: bool,
-}
-
 impl Plan {
     /// A run of the kind of operations that the seed selects.
     #[must_use]
@@ -101,17 +92,14 @@ impl Plan {
         plan.voters = plan.voters.max(3);
         plan.remove_data_loss();
         let (server, upto_us) = (prng.pick(plan.servers()), (plan.seconds - QUIET_S) * SECOND_US);
-        // Data without an id is foreign only if its server has never been part of the ensemble.
-        let is_late = prng.one_in(2);
-        if is_late {
+        if prng.one_in(2) {
             plan.add_action(0, Action::HoldDown { server });
         }
         for _ in 0..prng.below(4) {
             plan.faults.push((0, Fault::Triggered(TriggeredFault::random(&mut prng))));
         }
-        let volume = ForeignVolume { seed: prng.bits(), has_id: !is_late || prng.one_in(3) };
         let at_us = prng.below(upto_us / 2);
-        plan.add_action(at_us, Action::MountForeign { server, volume });
+        plan.add_action(at_us, Action::MountForeign { server, seed: prng.bits() });
         if prng.one_in(2) {
             plan.add_action(at_us + prng.below(upto_us - at_us), Action::MountOwn { server });
         }

@@ -15,6 +15,9 @@ pub(crate) const FAILOVER_MS: i64 = 600;
 /// The time without a leader after which read-only mode begins, as in the server.
 const READ_ONLY_AFTER_MS: i64 = 2000;
 
+/// The longest routine tail. It is short, so that runs also give up longer ones.
+const IN_FLIGHT_MAX: u32 = 20;
+
 /// How the membership of an ensemble changes during a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MembershipMode {
@@ -122,6 +125,7 @@ impl Topology {
                 backoff_ms_max: 1000,
                 election: ElectionTimeouts::default(),
                 epoch_txns_max: self.epoch_txns_max,
+                in_flight_max: IN_FLIGHT_MAX,
             },
             leader_serves: true,
             local_sessions: self.local_sessions,

@@ -74,8 +74,6 @@ const ONLINE_RESTORE_MUTANTS: &[Mutant] =
 const WAIT_MUTANTS: &[Mutant] =
     &[Mutant::ReadPassesWaitingWrite, Mutant::RefusalOvertakesReplies, Mutant::UnreadSessionAges];
 
-const FOREIGN_MUTANTS: &[Mutant] = &[Mutant::ForeignIdAdmitted, Mutant::FounderOverwritesData];
-
 const DIVERGENCE_MUTANTS: &[Mutant] = &[Mutant::DivergedTreeKept, Mutant::DivergedFilesRemoved];
 
 /// Bugs in the recovery of a torn write. They show only if a second crash precedes the snapshot of
@@ -128,7 +126,7 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
         None if WAIT_MUTANTS.contains(&mutant) => Plan::for_waits(seed),
         None if mutant == Mutant::IdleSessionIsRenewed => Plan::for_silent_clients(seed),
         None if FILE_MUTANTS.contains(&mutant) => Plan::for_files(seed),
-        None if FOREIGN_MUTANTS.contains(&mutant) => Plan::for_foreign_member(seed),
+        None if mutant == Mutant::ForeignIdAdmitted => Plan::for_foreign_member(seed),
         None if DIVERGENCE_MUTANTS.contains(&mutant) => Plan::for_separate_restores(seed),
         None if mutant == Mutant::CloneReplacesMember => Plan::for_clone(seed),
         None if mutant == Mutant::IdBindsEarly => Plan::for_lost_ids(seed),

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use base::{Epoch, Zxid};
-use storage::{Disk, ENSEMBLE_FILE, FakeDisk, FileName};
+use storage::{ENSEMBLE_FILE, FakeDisk, FileName};
 
 use super::scripted::Notice;
 use super::{Event, STOP_FAULTS_US, Simulation};
@@ -18,7 +18,6 @@ use crate::checkers::Violation;
 use crate::checkers::ids;
 use crate::plan::Plan;
 use crate::plan::fault::{Action, Fault};
-use crate::plan::operations::ForeignVolume;
 use crate::process::open_directory;
 use crate::process::volume::{self, name_of};
 
@@ -109,13 +108,11 @@ impl Simulation {
         }
     }
 
-    /// True if all other members have an id that keeps this volume out.
-    fn can_tell_foreign(&self, server: usize, volume: ForeignVolume) -> bool {
+    /// True if all other members have an id that keeps a foreign volume out.
+    fn can_tell_foreign(&self, server: usize) -> bool {
         let others = self.hosts.iter().enumerate().filter(|(other, _)| *other != server);
         others.map(|(_, host)| (stored_id(&host.disk), host.durable)).all(|(text, durable)| {
-            ids::value(&text, "committed") == Some("true")
-                && durable > Zxid::ZERO
-                && (volume.has_id || ids::value(&text, "joined") != Some("any"))
+            ids::value(&text, "committed") == Some("true") && durable > Zxid::ZERO
         })
     }
 
@@ -180,21 +177,18 @@ impl Simulation {
     }
 
     /// Restarts a server with a foreign volume, once the ensemble has an id and data.
-    pub(super) fn mount_foreign(&mut self, server: usize, volume: ForeignVolume) {
+    pub(super) fn mount_foreign(&mut self, server: usize, seed: u64) {
         if self.now_us + STOP_FAULTS_US > self.end_us {
             return;
         }
-        if !self.can_tell_foreign(server, volume) {
-            let again = Fault::Operator(Action::MountForeign { server, volume });
+        if !self.can_tell_foreign(server) {
+            let again = Fault::Operator(Action::MountForeign { server, seed });
             return self.queue.schedule(self.now_us + RETRY_US, Event::Fault(server, again));
         }
-        let mut other = Simulation::new(&Plan::for_foreign_volume(volume.seed));
+        let mut other = Simulation::new(&Plan::for_foreign_volume(seed));
         other.run_to_end();
         other.shut_down(0);
         let disk = other.hosts[0].disk.clone();
-        if !volume.has_id {
-            disk.remove(&id_path()).expect("an ensemble has an id");
-        }
         self.inject(server, Fault::Kill);
         let (host, data) = (&mut self.hosts[server], data_files(&disk));
         host.foreign = Some(Foreign { own_disk: std::mem::replace(&mut host.disk, disk), data });

@@ -48,7 +48,7 @@ impl Simulation {
                 self.inject(server, Fault::Kill);
                 self.hosts[server].is_held_down = true;
             }
-            Action::MountForeign { server, volume } => self.mount_foreign(server, volume),
+            Action::MountForeign { server, seed } => self.mount_foreign(server, seed),
             Action::RemoveId { server } => self.remove_id(server),
             Action::StartClone { server } => self.start_clone(server),
             Action::StopClone => self.stop_clone(),

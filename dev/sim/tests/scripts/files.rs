@@ -7,8 +7,9 @@ use node::zab::EnsembleId;
 use rookeeper_scripts::command::Words;
 use sim::volume::{self, name_of};
 use sim::{ScriptedCluster, open_directory};
-use storage::{Disk, FakeDisk};
+use storage::{Access, Disk, FakeDisk, LogReader, LogStep};
 use tree::Tree;
+use wire::LogEntry;
 
 use crate::syntax::{check_options, host, hosts};
 
@@ -21,9 +22,9 @@ pub struct Files {
 }
 
 impl Files {
-    pub const COMMANDS: [&str; 11] = [
-        "id", "wipe", "copy", "remove", "cleanup", "restore", "recover", "remember", "changes",
-        "files", "tree",
+    pub const COMMANDS: [&str; 12] = [
+        "id", "wipe", "copy", "remove", "empty", "cleanup", "restore", "recover", "remember",
+        "changes", "files", "tree",
     ];
 
     /// Runs one of [`Files::COMMANDS`], and returns its output.
@@ -54,6 +55,13 @@ impl Files {
                 assert!(!paths.is_empty(), "no file matches {pattern}");
                 paths.iter().for_each(|path| disk.remove(path).unwrap());
             }
+            ("empty", [pattern]) => {
+                let paths = matching(&disk, pattern);
+                assert!(!paths.is_empty(), "no file matches {pattern}");
+                for path in paths {
+                    disk.open(&path, Access::Write).unwrap().set_len(0).unwrap();
+                }
+            }
             ("cleanup", []) => _ = volume::clean_up(&disk, 3),
             ("restore", [source]) => {
                 let restored = volume::restore(&self.source(cluster, source)).unwrap();
@@ -68,8 +76,8 @@ impl Files {
             }
             ("recover", ["new-id", id]) => {
                 assert!(!cluster.is_running(host), "the server is running");
-                let (me, id) = (cluster.myid(host), EnsembleId(id.parse().unwrap()));
-                engine::set_ensemble_id(&open_directory(&disk).unwrap(), me, id).unwrap();
+                let id = EnsembleId(id.parse().unwrap());
+                engine::set_ensemble_id(&open_directory(&disk).unwrap(), id).unwrap();
             }
             ("remember", []) => _ = self.remembered.insert(host, volume::copy(&disk)),
             ("changes", []) => return Some(changes(&self.remembered[&host], &disk)),
@@ -81,6 +89,7 @@ impl Files {
             ("tree", []) if cluster.is_running(host) => return Some(cluster.with_tree(host, show)),
             ("tree", [] | ["stored"]) => return Some(show_stored(&disk)),
             ("tree", ["replaced"]) => return Some(show_replaced(&disk)),
+            ("tree", ["truncated"]) => return Some(show_truncated(&disk)),
             _ => panic!("{command} does not take {words:?}"),
         }
         None
@@ -179,4 +188,17 @@ fn show_stored(disk: &FakeDisk) -> String {
 fn show_replaced(disk: &FakeDisk) -> String {
     let kept = volume::replaced_files(disk);
     if kept.paths().is_empty() { "no file was kept".into() } else { show_stored(&kept) }
+}
+
+/// The paths that the transactions in `truncated.*` begin with.
+fn show_truncated(disk: &FakeDisk) -> String {
+    let mut paths = Vec::new();
+    for file in matching(disk, "truncated.*") {
+        let mut reader = LogReader::open(disk, &file).unwrap();
+        while let LogStep::Entry(entry) = reader.step().unwrap() {
+            let path = LogEntry::leading_path(entry.payload);
+            paths.extend(path.map(|path| String::from_utf8_lossy(path).into_owned()));
+        }
+    }
+    list(paths.into_iter(), "no znode was truncated")
 }

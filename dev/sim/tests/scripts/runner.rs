@@ -167,7 +167,10 @@ impl ScriptRunner {
             ("snapshot", []) => cluster.snapshot(host).unwrap(),
             ("fault", words) => cluster.inject(host, fault(words)),
             ("status", []) => return vec![cluster.status(host)],
-            ("obstacle", []) => return vec![format!("{:?}", cluster.obstacle(host))],
+            ("obstacle", []) => {
+                let cause = cluster.obstacle(host).map(engine::explain_obstacle);
+                return vec![cause.unwrap_or_else(|| "none".into())];
+            }
             ("members", []) => {
                 let (voters, observers) = cluster.members(host);
                 return vec![format!("voters {voters:?}, observers {observers:?}")];

@@ -44,6 +44,7 @@ impl QuorumMember {
                     true => self.on_3_4.insert(from),
                     false => self.on_3_4.remove(&from),
                 };
+                self.update_blank(tree);
                 self.handle_zab_input(role, now, identity_input(from, &message));
                 self.handle_zab_input(role, now, notification_input(from, &message));
             }
@@ -51,7 +52,7 @@ impl QuorumMember {
                 return Some((from, self.handle_message(role, tree, now, from, message)?));
             }
             PeerInput::SnapshotReceived(position, received) => {
-                self.handle_snapshot(role, now, tree.last_zxid(), (position, received));
+                self.handle_snapshot(role, now, position, received);
             }
             PeerInput::Backpressure => self.handle_zab_input(role, now, Input::Backpressure),
         }

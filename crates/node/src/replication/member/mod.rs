@@ -90,17 +90,10 @@ pub(crate) struct QuorumMember {
     pub(crate) digests: DigestMonitor,
     /// The tree that the next FOLLOWERINFO or OBSERVERINFO reports.
     reported_tree: Option<TreeDigest>,
-    /// True if that packet reports a tree without a znode of a user.
-    is_blank: bool,
     /// The tree from the files or from the last snapshot, if that ends at the start of an epoch.
     first_tree: Option<TreeDigest>,
     /// The voters whose last FOLLOWERINFO had a tree of this server's history.
     matching_voters: BTreeSet<ServerId>,
-    /// True if the server has had data and no id since it last served.
-    was_unattributed: bool,
-    /// True if this server has led without an id since the last election, and met a learner with
-    /// one.
-    inherits_id: bool,
     tree_stage: TreeStage,
     /// The number and the size of the transactions that the current synchronization has brought.
     synced: (usize, usize),
@@ -155,11 +148,8 @@ impl QuorumMember {
             appends: Default::default(),
             digests: DigestMonitor::default(),
             reported_tree: None,
-            is_blank: false,
             first_tree: None,
             matching_voters: BTreeSet::new(),
-            was_unattributed: false,
-            inherits_id: false,
             tree_stage: TreeStage::Loaded,
             synced: (0, 0),
             next_heartbeat_ms: 0,
@@ -279,7 +269,6 @@ impl QuorumMember {
         assert!(self.has_tree(), "epoch {epoch} is established without a tree");
         self.epoch_start = epoch.start_zxid();
         self.digests.handle_epoch_established();
-        self.was_unattributed = false;
         self.push_disk_op(DiskOp::TreeCommitted(tree.last_zxid()));
         if self.reconfig.is_some() {
             self.publish_config(tree, now);
@@ -290,11 +279,6 @@ impl QuorumMember {
         if let Some(leader) = self.peer.followed_leader() {
             self.push_effect(Effect::Send(leader, message));
         }
-    }
-
-    /// True if every server with this ensemble's data has its id.
-    fn is_sealed(&self) -> bool {
-        self.peer.identity_report().and_then(|it| it.identity).is_some_and(|it| it.is_sealed())
     }
 
     /// True if `server` is a synchronized learner of this one. No other server may forward requests
@@ -419,9 +403,6 @@ impl QuorumMember {
     fn send_packet(&mut self, role: &mut Role, to: ServerId, mut packet: Packet<Entry>) {
         if let Packet::LearnerInfo(info) = &mut packet {
             info.tree = self.reported_tree;
-            if let Some(report) = info.identity.as_mut().filter(|it| it.is_unattributed()) {
-                Arc::make_mut(report).is_blank = self.is_blank;
-            }
         } else if let Packet::LeaderInfo(_, capabilities) = &mut packet {
             // An observer master prepares nothing, so it announces what its leader can prepare.
             let is_master = self.peer.followed_leader().is_some();
@@ -534,6 +515,7 @@ mod tests {
                 backoff_ms_max,
                 election,
                 epoch_txns_max,
+                in_flight_max: 1000,
             },
             leader_serves: true,
             local_sessions: LocalSessions::Disabled,
@@ -575,6 +557,7 @@ mod tests {
         let (mut member, message) = (one_of_two(), |packet| Input::Received(OTHER, packet));
         let vote = Vote { epoch: Epoch::ZERO, zxid: Zxid::ZERO, leader: ME };
         let discovery = [
+            Input::Identified(OTHER, None),
             Input::Notified(OTHER, Notification { state: State::Looking, vote, round: 1 }),
             message(Packet::LearnerInfo(LearnerInfo::follower(Epoch::ZERO))),
             Input::AcceptedEpochSaved(Epoch(1)),

@@ -9,11 +9,12 @@ use zab::{Input, LearnerInfo, Packet, TreeCheck};
 
 use super::QuorumMember;
 use crate::replication::digests::Electorate;
-use crate::replication::divergence::{check_tree, is_blank, reported_digest};
+use crate::replication::divergence::{check_tree, reported_digest};
 use crate::replication::{DigestReport, Effect, PeerMessage, Role};
 
 impl QuorumMember {
-    /// Begins discovery on a new link to a leader. A tree that has never matched is reported.
+    /// Begins discovery on a new link to a leader. The tree is reported unless it is known to be of
+    /// that leader's ensemble.
     pub(super) fn handle_connected(
         &mut self,
         role: &mut Role,
@@ -22,10 +23,10 @@ impl QuorumMember {
         leader: ServerId,
     ) {
         if self.has_tree() {
-            self.reported_tree = reported_digest(tree).filter(|_| !self.digests.has_matched());
-            self.is_blank = is_blank(tree);
+            let is_in_doubt = !self.digests.has_matched() || self.peer.has_other_id_than(leader);
+            self.reported_tree = reported_digest(tree).filter(|_| is_in_doubt);
         }
-        self.was_unattributed |= self.peer.identity_report().is_some_and(|it| it.is_unattributed());
+        self.update_blank(tree);
         self.synced = (0, 0);
         self.handle_zab_input(role, now, Input::Connected(leader));
     }
@@ -46,38 +47,21 @@ impl QuorumMember {
             true => self.matching_voters.insert(from),
             false => self.matching_voters.remove(&from),
         };
-        // Such a learner is refused instead.
-        let is_foreign =
-            self.is_sealed() && info.identity.as_ref().is_some_and(|it| it.is_unattributed());
-        let differs = check == Some(TreeCheck::Differs) && !is_foreign;
+
+        let differs = check == Some(TreeCheck::Differs);
         let is_restored = info.tree.is_some_and(|tree| tree.zxid.counter() == 0);
         let is_replaced = differs && (is_restored || self.is_confirmed_without(role, from));
         info.check = check.filter(|_| is_replaced || !differs).unwrap_or_default();
-        let is_blank = is_foreign && info.identity.as_ref().is_some_and(|it| it.is_blank);
-        if is_blank && info.check != TreeCheck::Matches && self.peer.serving_epoch().is_some() {
-            info.check = TreeCheck::Blank;
-        }
         // A member on 3.4 gets a snapshot, because it may be unable to read the log.
-        let is_unrelated = self.may_be_unrelated(&info);
-        if is_unrelated || self.on_3_4.contains(&from) {
+        if self.on_3_4.contains(&from) {
             info.check = TreeCheck::Suspect;
         }
-        let input = Input::Received(from, Packet::LearnerInfo(info));
-        self.handle_zab_input(role, now, input);
-        if is_replaced || is_unrelated {
+
+        self.update_blank(tree);
+        self.handle_zab_input(role, now, Input::Received(from, Packet::LearnerInfo(info)));
+        if is_replaced {
             self.push_effect(Effect::Send(from, PeerMessage::Resync));
         }
-    }
-
-    /// True if a learner's data has an id that this leader's lacked at its election, and is not
-    /// known to be part of its history.
-    fn may_be_unrelated(&mut self, info: &LearnerInfo) -> bool {
-        let has_id = info.identity.as_ref().is_some_and(|it| it.has_data && !it.is_unattributed());
-        let lacks_id = self.peer.identity_report().is_some_and(|own| own.id().is_none());
-        self.inherits_id |= has_id && lacks_id;
-        let is_new =
-            lacks_id || self.peer.serving_epoch().is_none_or(|epoch| info.accepted < epoch);
-        self.inherits_id && has_id && is_new && info.check != TreeCheck::Matches
     }
 
     fn electorate(&self) -> Electorate<'_> {

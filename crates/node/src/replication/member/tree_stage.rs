@@ -11,21 +11,21 @@ use core::mem;
 use base::{Now, Zxid, mutant};
 use tree::Tree;
 use wire::LogEntry;
-use zab::{ElectionCause, Input, LeaderLostReason, LogPosition};
+use zab::{ElectionCause, Input, LeaderLostReason, LogPosition, Overlap};
 
 use super::QuorumMember;
-use crate::replication::divergence::epoch_start_digest;
+use crate::replication::divergence::{epoch_start_digest, is_blank};
 use crate::replication::{DiskOp, Effect, Entry, PeerMessage, Reload, Role, TreeStep};
 
 pub(super) enum TreeStage {
     Loaded,
-    /// The tree, which ended at this zxid, has made room for a snapshot.
-    Freed(Zxid),
+    /// The tree has made room for a snapshot.
+    Freed,
     /// A snapshot waits to be installed together with its epoch.
     Staged {
         tree: Box<Tree>,
-        /// The last zxid of the previous tree, if that is freed.
-        freed: Option<Zxid>,
+        /// True if the previous tree is freed.
+        is_freed: bool,
     },
     Reloading,
     /// The tree from the files waits for the write lock.
@@ -39,6 +39,14 @@ impl QuorumMember {
     pub(crate) fn adopt_tree(&mut self, tree: &mut Tree, now: Now) {
         self.publish_config(tree, now);
         self.first_tree = epoch_start_digest(tree);
+        self.peer.set_blank(is_blank(tree));
+    }
+
+    /// Tells ZAB whether the tree has user znodes, before it reports that to another server.
+    pub(super) fn update_blank(&mut self, tree: &Tree) {
+        if self.has_tree() {
+            self.peer.set_blank(is_blank(tree));
+        }
     }
 
     pub(crate) fn run_tree_step(&mut self, tree: &mut Tree, now: Now, step: TreeStep) {
@@ -70,7 +78,7 @@ impl QuorumMember {
             TreeStep::ReceiveSnapshot(position) => {
                 // A member without a database has an empty tree, and no files to reload it from.
                 if !self.peer.history().is_lost() {
-                    self.free_tree(tree, TreeStage::Freed(tree.last_zxid()));
+                    self.free_tree(tree, TreeStage::Freed);
                 }
                 self.push_effect(Effect::ReceiveSnapshot(position));
             }
@@ -92,10 +100,10 @@ impl QuorumMember {
     /// Keeps a snapshot's tree until the next `currentEpoch` is saved.
     pub(crate) fn stage_tree(&mut self, tree: Box<Tree>) {
         assert!(
-            matches!(self.tree_stage, TreeStage::Loaded | TreeStage::Freed(_)),
+            matches!(self.tree_stage, TreeStage::Loaded | TreeStage::Freed),
             "a tree is staged while another replaces the current one"
         );
-        self.tree_stage = TreeStage::Staged { tree, freed: self.freed_zxid() };
+        self.tree_stage = TreeStage::Staged { tree, is_freed: self.is_freed() };
     }
 
     /// Applies committed transactions to the staged tree. Returns false if there is none. No client
@@ -117,15 +125,15 @@ impl QuorumMember {
         match mem::replace(&mut self.tree_stage, TreeStage::Loaded) {
             TreeStage::Reloaded { tree } => self.replace_tree(current, tree, now),
             stage @ (TreeStage::Loaded
-            | TreeStage::Freed(_)
+            | TreeStage::Freed
             | TreeStage::Staged { .. }
             | TreeStage::Reloading) => self.tree_stage = stage,
         }
     }
 
     /// Announces an election, and returns to the tree of the files if it interrupts a snapshot.
-    pub(crate) fn handle_election(&mut self, cause: Option<ElectionCause>) {
-        self.inherits_id = false;
+    pub(crate) fn handle_election(&mut self, tree: &Tree, cause: Option<ElectionCause>) {
+        self.update_blank(tree);
         if let Some(staged) = self.take_staged() {
             self.push_effect(Effect::DropTree(staged));
             self.push_disk_op(DiskOp::AbortStaged);
@@ -138,26 +146,24 @@ impl QuorumMember {
             self.digests.handle_diverged();
         }
         self.push_effect(Effect::StartElection(cause));
-        if self.freed_zxid().is_some() && cause != Some(ElectionCause::Shutdown) {
+        if self.is_freed() && cause != Some(ElectionCause::Shutdown) {
             self.tree_stage = TreeStage::Reloading;
             self.push_disk_op(DiskOp::Reload);
         }
     }
 
-    /// Stages a leader's snapshot, unless ZAB has given it up. `applied` is the tree's last zxid.
+    /// Stages a leader's snapshot, unless ZAB has given it up.
     pub(super) fn handle_snapshot(
         &mut self,
         role: &mut Role,
         now: Now,
-        applied: Zxid,
-        (snapshot, tree): (LogPosition, Box<Tree>),
+        snapshot: LogPosition,
+        tree: Box<Tree>,
     ) {
         self.handle_zab_input(role, now, Input::SnapshotReceived(snapshot));
         if self.peer.history().position(snapshot.zxid) == snapshot {
-            let (own, keeps_old_files) =
-                (self.freed_zxid().unwrap_or(applied), self.keeps_old_files());
             self.stage_tree(tree);
-            self.push_disk_op(DiskOp::UseStaged { snapshot, own, keeps_old_files });
+            self.push_disk_op(DiskOp::UseStaged { snapshot, overlap: self.replaced_overlap() });
         } else {
             self.push_effect(Effect::DropTree(tree));
             self.push_disk_op(DiskOp::DiscardStaged(snapshot));
@@ -171,34 +177,41 @@ impl QuorumMember {
 
     /// False while an empty tree stands in for the freed one.
     pub(super) fn has_tree(&self) -> bool {
-        matches!(self.tree_stage, TreeStage::Loaded | TreeStage::Staged { freed: None, .. })
+        matches!(self.tree_stage, TreeStage::Loaded | TreeStage::Staged { is_freed: false, .. })
     }
 
     pub(super) fn is_reloading(&self) -> bool {
         matches!(self.tree_stage, TreeStage::Reloading | TreeStage::Reloaded { .. })
     }
 
-    fn freed_zxid(&self) -> Option<Zxid> {
-        if let TreeStage::Freed(zxid) = self.tree_stage { Some(zxid) } else { None }
+    fn is_freed(&self) -> bool {
+        matches!(self.tree_stage, TreeStage::Freed)
     }
 
     /// Takes the staged tree, if there is one, and returns to the stage before it.
     fn take_staged(&mut self) -> Option<Box<Tree>> {
         let stage = mem::replace(&mut self.tree_stage, TreeStage::Loaded);
-        let TreeStage::Staged { tree, freed } = stage else {
+        let TreeStage::Staged { tree, is_freed } = stage else {
             self.tree_stage = stage;
             return None;
         };
-        self.tree_stage = freed.map_or(TreeStage::Loaded, TreeStage::Freed);
+        self.tree_stage = if is_freed { TreeStage::Freed } else { TreeStage::Loaded };
         Some(tree)
     }
 
-    /// True if a snapshot replaces a tree that may exist nowhere else.
-    fn keeps_old_files(&self) -> bool {
-        mutant!(DivergedFilesRemoved, return false);
-        self.digests.is_resyncing()
-            || self.may_be_restored()
-            || self.was_unattributed && self.is_sealed()
+    /// How the history that a received snapshot replaces compares with the leader's.
+    fn replaced_overlap(&self) -> Overlap {
+        mutant!(DivergedFilesRemoved, return Overlap::Contained);
+
+        // ZAB compares zxids, which prove nothing about such a tree.
+        let may_differ = self.digests.is_resyncing() || self.may_be_restored();
+        match self.peer.replaced_overlap() {
+            Overlap::Contained | Overlap::InFlightAfter(_) if may_differ => Overlap::Unknown,
+            overlap @ (Overlap::Contained
+            | Overlap::InFlightAfter(_)
+            | Overlap::LostAfter(_)
+            | Overlap::Unknown) => overlap,
+        }
     }
 
     fn replace_tree(&mut self, current: &mut Tree, mut tree: Box<Tree>, now: Now) {

@@ -2,15 +2,15 @@
 
 use std::net::IpAddr;
 
-use node::zab::Obstacle;
+use engine::KeptHistory;
 
 use crate::admin::status::StatusCollector;
 
-const RESYNC: &str = "if the running members have the data that you want, stop it and run \
-                      `rookeeper recover resync zoo.cfg`";
-const COPY: &str = "stop all members and replace their version-2 with copies of the right one";
+/// For how long `status` names files that a member has set aside, in milliseconds.
+const RECENT_MS: i64 = 7 * 24 * 60 * 60 * 1000;
 
-/// The lines on why a serving member may refuse the client at `peer`, and on its limits file.
+/// The lines on why a serving member may refuse the client at `peer`, on its limits file, and
+/// on history that it has given up.
 pub(crate) fn explain_refusals(status: &StatusCollector, peer: IpAddr) -> String {
     let mut lines = Vec::new();
     if status.driver.memory.is_short() {
@@ -28,44 +28,22 @@ pub(crate) fn explain_refusals(status: &StatusCollector, peer: IpAddr) -> String
              run `rookeeper doctor zoo.cfg` there\n"
         ));
     }
+    let kept = *status.driver.shared.kept_history.lock();
+    lines.extend(kept.and_then(|kept| explain_kept(kept, status.driver.clock.now().wall_ms)));
     lines.concat()
 }
 
-pub(super) fn explain(obstacle: Obstacle) -> String {
-    match obstacle {
-        Obstacle::Quarantined => {
-            format!("it is quarantined, with newer data than the leader; {RESYNC}")
-        }
-        Obstacle::OtherEnsemble => {
-            format!(
-                "its data belongs to another ensemble, or lacks the id; {RESYNC}; otherwise, {COPY}"
-            )
-        }
-        Obstacle::NoDatabase => format!(
-            "its files are incomplete, so it has no vote; start all voters with this release; if \
-             they stay down, {COPY}"
-        ),
-        Obstacle::DataLost => {
-            "its files are incomplete, and no voter is known to have all that it \
-            had; put the files back; or, to go on with the data of the other members, stop it and \
-            run `rookeeper recover resync zoo.cfg && rookeeper recover accept-restored zoo.cfg`"
-                .into()
-        }
-        Obstacle::DamagedVoter(voter) => format!(
-            "server {} has lost files and has no vote; run `rookeeper doctor zoo.cfg` there",
-            voter.0
-        ),
-        Obstacle::OtherData(voter) => format!(
-            "server {} has data with another ensemble id, or one of the two has none; start all \
-             voters; if it stays out, {COPY}",
-            voter.0
-        ),
-        Obstacle::AwaitsData(voter) => {
-            format!("it is empty, and waits for the data of server {}", voter.0)
-        }
-        Obstacle::OtherList(voter) => format!(
-            "server {} has other server.N lines; start a quorum of both lists, or make them equal",
-            voter.0
-        ),
+fn explain_kept(kept: KeptHistory, now_ms: i64) -> Option<String> {
+    const ADVICE: &str = "remove those files once you do not need them";
+    if let Some(after) = kept.lost_after {
+        return Some(format!(
+            "Lost: it has given up its transactions after zxid {after}, which the leader lacks; it \
+             keeps them in version-2/replaced.*; {ADVICE}\n"
+        ));
     }
+
+    let is_recent = kept.kept_ms.is_none_or(|ms| now_ms.saturating_sub(ms) < RECENT_MS);
+    is_recent.then(|| {
+        format!("Note: it keeps data that it has given up in version-2/replaced.*; {ADVICE}\n")
+    })
 }

@@ -4,9 +4,9 @@ use std::fmt::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use engine::explain_obstacle;
 use tree::ConnId;
 
-use super::cause::explain;
 use super::text::truncation_notice;
 use super::{
     BoundedText, CONNECTION_STATS_RESET, IMOK, NOT_SERVING, SERVER_STATS_RESET, Word, answer, conf,
@@ -78,8 +78,9 @@ pub(crate) fn answer_word(
         (Word::Envi, _) => answer(bytes_max, |out| envi(out, &status.environment)),
         (Word::Srvr, None) if after.starts_with(b"cause") => {
             let obstacle = status.driver.lock().engine.core.obstacle();
-            obstacle
-                .map_or(NOT_SERVING.into(), |it| format!("{NOT_SERVING}Cause: {}\n", explain(it)))
+            obstacle.map_or(NOT_SERVING.into(), |it| {
+                format!("{NOT_SERVING}Cause: {}\n", explain_obstacle(it))
+            })
         }
         (_, None) => NOT_SERVING.into(),
         (Word::Crst, _) => {

@@ -4,10 +4,6 @@
 //! tree or from the log on disk. The first is a snapshot or a DIFF. Each further one has what was
 //! committed during the one before, so they shrink as long as the link outruns the writes.
 //!
-//! A former leader can get a DIFF across the end of its epoch only if its successor has seen that
-//! epoch end since it started. Logs do not record how older epochs ended, and Java's learners leave
-//! gaps there.
-//!
 //! # Invariants
 //! - Transactions are queued for a learner only from its last transfer on.
 //! - A further transfer has only committed transactions.
@@ -29,6 +25,16 @@ pub(super) struct Transfer {
 }
 
 impl LearnerProgress {
+    /// The value of [`IdentityReport::shared`](crate::IdentityReport::shared). There is none for a
+    /// learner that asks for a snapshot, because it does not say where its log ends.
+    fn last_shared<P: Clone>(&self, history: &History<P>) -> Option<Zxid> {
+        if self.has_other_history {
+            return Some(Zxid::NONE);
+        }
+        let last = self.last.filter(|last| *last != Zxid::NONE)?;
+        Some(history.last_shared(last).unwrap_or(Zxid::NONE))
+    }
+
     /// Sends DIFF or TRUNC, and returns the zxid after which the in-memory history continues.
     /// Returns `None` if a transfer starts instead.
     fn begin_sync<P: Clone>(
@@ -113,13 +119,13 @@ impl LearnerSet {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
-        let Some(&LearnerProgress { last: Some(_), sent_upto: None, feed, transfer, .. }) =
+        let Some(&learner @ LearnerProgress { last: Some(_), sent_upto: None, transfer, .. }) =
             self.learners.get(&server)
         else {
             return;
         };
         if transfer.is_none() {
-            self.enroll(server, feed, ctx);
+            self.enroll(server, learner.last_shared(history), ctx);
         }
         let Some(learner) = self.learners.get_mut(&server) else { return };
         let from = match transfer {

@@ -17,14 +17,13 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use base::{Capabilities, Epoch, ServerId, Zxid, mutant};
+use base::{Capabilities, Epoch, ServerId, Zxid};
 
 use self::catch_up::Transfer;
-use super::is_standalone_zxid;
 use crate::context::Context;
 use crate::contract::PeerFault;
 use crate::detector::{LagWatch, is_learner_unheard};
-use crate::identity::{Identity, IdentityReport, Roster};
+use crate::identity::{Identity, IdentityReport};
 use crate::packet::{FailoverStatus, KEEPALIVE, LearnerInfo, Packet, PingSeq, TreeCheck};
 
 /// The connected learners.
@@ -42,6 +41,8 @@ pub(crate) struct LearnerSet {
     reports: BTreeMap<ServerId, Arc<IdentityReport>>,
     /// The identity that was last sent to all learners.
     announced: Option<Identity>,
+    /// True once this server has taken a learner's id. An equal id then shows no common history.
+    has_inherited_id: bool,
 }
 
 /// A connected learner, for monitoring.
@@ -76,8 +77,10 @@ pub(crate) struct LearnerProgress {
     /// The last zxid from the learner's ACKEPOCH; `None` before that.
     last: Option<Zxid>,
     /// True if the learner's zxids name other transactions than this server's: they come from its
-    /// own standalone run, or its tree has diverged.
+    /// own standalone run or from data with another id, or its tree has diverged.
     has_other_history: bool,
+    /// True if the learner's digest has shown its tree to be a state of this server's history.
+    has_matching_tree: bool,
     /// The last transfer, until the learner is sent the rest of its history.
     transfer: Option<Transfer>,
     /// The commit point up to which the learner was synchronized. Once set, the learner is sent all
@@ -183,23 +186,6 @@ fn commit_packet<P>(zxid: Zxid, successor: Option<ServerId>) -> Packet<P> {
     successor.map_or(Packet::Commit(zxid), |leader| Packet::CommitAndActivate(zxid, leader))
 }
 
-fn needs_proof<P>(info: &LearnerInfo, ctx: &Context<'_, P>) -> bool {
-    let pair = ctx.identity.as_ref().zip(info.identity.as_deref());
-    pair.is_some_and(|(state, report)| state.needs_proof_from(report))
-}
-
-/// True if this server's data has no id, although all of the learner's ensemble has one, and
-/// nothing relates the two. A restore does: it raises the epoch by far more than elections have
-/// since.
-fn is_of_other_ensemble<P>(info: &LearnerInfo, ctx: &Context<'_, P>) -> bool {
-    let theirs = info.identity.as_ref().and_then(|report| report.identity.as_ref());
-    ctx.identity.as_ref().is_some_and(|state| state.own().is_none())
-        && theirs.is_some_and(|it| it.is_committed && it.is_sealed())
-        && info.tree.is_some()
-        && info.check != TreeCheck::Matches
-        && ctx.epochs.current().0.saturating_sub(info.accepted.0) < Epoch::RESTORE_GAP / 2
-}
-
 impl LearnerSet {
     /// Adds a learner that has connected, in place of its record from an earlier link.
     pub(crate) fn insert<P>(&mut self, server: ServerId, info: &LearnerInfo, ctx: &Context<'_, P>) {
@@ -209,14 +195,18 @@ impl LearnerSet {
             false if ctx.config.is_dynamic() || ctx.config.is_voter(server) => Feed::Proposals,
             false => Feed::Commits,
         };
+        let has_other_id = |it: &Arc<IdentityReport>| {
+            ctx.identity.is_some() && it.has_data && it.id() != ctx.ensemble_id()
+        };
         let learner = LearnerProgress {
             accepted: info.accepted,
             feed,
             has_other_history: match info.check {
                 TreeCheck::Matches => false,
-                TreeCheck::Unknown => needs_proof(info, ctx),
-                TreeCheck::Differs | TreeCheck::Suspect | TreeCheck::Blank => true,
+                TreeCheck::Unknown => info.identity.as_ref().is_some_and(has_other_id),
+                TreeCheck::Differs | TreeCheck::Suspect => true,
             },
+            has_matching_tree: info.check == TreeCheck::Matches,
             last_seen_ms: ctx.now_ms,
             supports_failover: info.supports_failover,
             ..Default::default()
@@ -275,34 +265,14 @@ impl LearnerSet {
         info: &LearnerInfo,
         ctx: &mut Context<'_, P>,
     ) -> bool {
-        let (report, needs_proof) = (info.identity.as_deref(), needs_proof(info, ctx));
-        if is_of_other_ensemble(info, ctx) {
-            self.remove(server);
-            ctx.disconnect(server, Some(PeerFault::ForeignEnsemble));
-            return false;
-        }
-        if needs_proof && matches!(info.check, TreeCheck::Matches | TreeCheck::Blank) {
-            ctx.change_identity(|state| state.add_to_roster(&Roster::Only([server].into())));
-        }
-        // A standalone server that joins gives up its data, and keeps its files.
-        let was_standalone = info.tree.is_some_and(|tree| is_standalone_zxid(tree.zxid));
-        let is_disproved = needs_proof && info.check == TreeCheck::Differs && !was_standalone;
-        mutant!(FounderOverwritesData, let is_disproved = false);
-        if !is_disproved && ctx.may_lead(server, report, Zxid::ZERO) {
+        let report = info.identity.as_deref();
+        if ctx.may_lead(report, Zxid::ZERO) {
             return true;
         }
+
         self.remove(server);
-        if needs_proof && report.is_some_and(|it| it.is_blank) {
-            // It is admitted once the epoch is established.
-            ctx.disconnect(server, None);
-            return false;
-        }
         ctx.report_foreign(server, report, false);
-        let mut own = ctx.leader_report();
-        if let Some(Identity { roster: Roster::Only(servers), .. }) = &mut own.identity {
-            servers.remove(&server);
-        }
-        ctx.send(server, Packet::Identity(Arc::new(own)));
+        ctx.send(server, Packet::Identity(Arc::new(ctx.leader_report())));
         false
     }
 
@@ -316,7 +286,7 @@ impl LearnerSet {
         self.report(server).filter(|_| self.select(LearnerProgress::is_synced)(server))
     }
 
-    /// Records a report that a learner has stored. Its roster may have the learner's observers.
+    /// Records a report that a learner has stored.
     pub(crate) fn record_report<P>(
         &mut self,
         server: ServerId,
@@ -330,27 +300,28 @@ impl LearnerSet {
         }
     }
 
-    /// Records that a learner gets the ensemble's data, and sends it the identity first.
-    fn enroll<P>(&mut self, server: ServerId, feed: Feed, ctx: &mut Context<'_, P>) {
-        let report = self.report(server);
-        // A follower that knows no ids may become the leader, and then admits any server.
-        let may_admit_others = report.is_none() && feed != Feed::Informs;
-        let joined = if may_admit_others { Roster::Any } else { Roster::Only([server].into()) };
-        ctx.change_identity(|state| {
-            if let Some(report) = report {
-                state.inherit(report);
-            }
-            state.add_to_roster(&joined);
+    /// Sends the identity to a learner that is about to get the ensemble's data. `shared` is as in
+    /// [`IdentityReport::shared`].
+    fn enroll<P>(&mut self, server: ServerId, shared: Option<Zxid>, ctx: &mut Context<'_, P>) {
+        let id_before = ctx.ensemble_id();
+        ctx.change_identity(|state| match self.report(server) {
+            Some(report) => state.inherit(report),
+            None => state.end_clone(),
         });
+        self.has_inherited_id |= ctx.ensemble_id() != id_before;
         self.announce_identity(ctx);
-        self.send_identity(server, ctx);
+
+        if self.reports.contains_key(&server) {
+            let report = IdentityReport { shared, ..ctx.leader_report() };
+            ctx.send(server, Packet::Identity(Arc::new(report)));
+        }
     }
 
     /// Sends the identity to the learners that get this server's data, if it has changed.
     pub(crate) fn announce_identity<P>(&mut self, ctx: &mut Context<'_, P>) {
         let own = ctx.identity.as_ref().and_then(|state| state.own());
-        if own != self.announced.as_ref() {
-            self.announced = own.cloned();
+        if own != self.announced {
+            self.announced = own;
             let enrolled =
                 self.iter().filter(|(_, it)| it.sent_upto.is_some() || it.transfer.is_some());
             enrolled.for_each(|(server, _)| self.send_identity(server, ctx));
@@ -377,11 +348,22 @@ impl LearnerSet {
     }
 
     /// Records the end of a learner's log, from its ACKEPOCH.
-    pub(crate) fn record_position(&mut self, server: ServerId, last: Zxid, was_standalone: bool) {
-        if let Some(learner) = self.learners.get_mut(&server) {
-            learner.last = Some(last);
-            learner.has_other_history |= was_standalone;
-        }
+    pub(crate) fn record_position(
+        &mut self,
+        server: ServerId,
+        last: Zxid,
+        was_standalone: bool,
+        epoch: Epoch,
+    ) {
+        let Some(learner) = self.learners.get_mut(&server) else { return };
+        let is_from_before_id = self.has_inherited_id
+            && self.reports.contains_key(&server)
+            && last > Zxid::ZERO
+            && last.epoch() < epoch;
+
+        learner.last = Some(last);
+        learner.has_other_history |=
+            was_standalone || is_from_before_id && !learner.has_matching_tree;
     }
 
     /// Records an ACK. The start zxid of `epoch` acknowledges NEWLEADER.

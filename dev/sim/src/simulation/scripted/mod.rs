@@ -8,7 +8,7 @@ mod notice;
 
 use std::collections::BTreeMap;
 
-use base::{Prng, ServerId};
+use base::Prng;
 use node::PeerInput;
 use node::zab::Input as ZabInput;
 use storage::{Error, FakeDisk};
@@ -276,12 +276,6 @@ impl ScriptedCluster {
     #[must_use]
     pub fn is_running(&self, host: usize) -> bool {
         self.simulation.hosts[host].process.is_some()
-    }
-
-    /// The `myid` of a host.
-    #[must_use]
-    pub fn myid(&self, host: usize) -> ServerId {
-        self.simulation.id_of(host)
     }
 
     /// Describes the state of a running server.
