@@ -11,7 +11,7 @@ use node::{
     SharedWatches,
 };
 use parking_lot::{Mutex, RwLock};
-use storage::{DataDirectory, Error, Origin, Progress, Recovered, RecoveryOptions};
+use storage::{Case, DataDirectory, Error, Finding, Origin, Progress, Recovered, RecoveryOptions};
 use tree::Watches;
 
 use crate::disk::{DiskSettings, DiskWorker, FilesAtStart, snapshot_before_start};
@@ -68,16 +68,21 @@ pub fn recover(
         }
         recovered => recovered?,
     };
-    if settings.quorum.is_some()
-        && recovered.origin != Origin::Unformatted
-        && let Some(since) = directory.find_unchanged_since(recovered.tree.last_zxid())
-        && directory.undo_standalone_writes(since)?
-    {
-        tracing::warn!(to = %since, "undid a standalone run that changed no znode; its sessions have ended");
-        // Memory must never hold two trees.
-        drop(recovered);
-        return recover(directory, settings, progress);
+
+    let last = recovered.tree.last_zxid();
+    let is_member = settings.quorum.is_some() && recovered.origin != Origin::Unformatted;
+    if is_member && let Some(since) = directory.find_unchanged_since(last) {
+        if directory.undo_standalone_writes(since, last)? {
+            tracing::warn!(to = %since, "undid a standalone run that changed no znode; its sessions have ended");
+            // Memory must never hold two trees.
+            drop(recovered);
+            return recover(directory, settings, progress);
+        }
+        if is_dispensable {
+            recovered = start_without_vote(directory, settings, last)?;
+        }
     }
+
     recovered.warnings().for_each(|finding| tracing::warn!("{finding}"));
     match &recovered.purged {
         Ok(paths) => {
@@ -90,7 +95,6 @@ pub fn recover(
             "no database; this server does not vote until it has synced from the leader; damaged files are kept as `replaced.*`"
         );
     } else if settings.quorum.is_some() {
-        let last = recovered.tree.last_zxid();
         directory.advance_epochs(last)?;
         let storage::Epochs { accepted, current } = &mut recovered.epochs;
         for known in [accepted, current].into_iter().flatten() {
@@ -99,6 +103,24 @@ pub fn recover(
     }
     snapshot_before_start(directory, &settings.recovery, &mut recovered, progress)?;
     Ok(recovered)
+}
+
+/// Starts a member whose log ends with the sessions of a standalone run, at `last`, and that has no
+/// snapshot from before them. Its vote would stand for transactions that it has never had.
+fn start_without_vote(
+    directory: &DataDirectory,
+    settings: &EngineSettings,
+    last: Zxid,
+) -> Result<Recovered, Error> {
+    tracing::warn!("no snapshot is left from before a standalone run; resyncing from the leader");
+    let finding = Finding {
+        case: Case::SyncedLost,
+        file: directory.layout().snap_dir.clone(),
+        offset: None,
+        zxid: Some(last),
+        detail: String::new(),
+    };
+    directory.start_empty(settings.recovery.tree, &finding)
 }
 
 /// Builds the core and the disk worker from the result of [`recover`].

@@ -44,7 +44,7 @@ pub use backup::{
 };
 pub use directory::{
     DataDirectory, DirectoryOptions, ENSEMBLE_FILE, JavaProcess, LOCK_FILE, Layout,
-    QUARANTINE_FILE, RESTORING_FILE, ReplacedFiles,
+    QUARANTINE_FILE, RESTORING_FILE, ReplacedFiles, changes_znodes,
 };
 #[cfg(any(test, feature = "fakes"))]
 pub use disk::fake::{FakeDisk, Fault, SilentFault};

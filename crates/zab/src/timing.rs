@@ -20,7 +20,7 @@ pub struct Timing {
     /// counter has 32 bits.
     pub epoch_txns_max: u32,
     /// The most transactions that count as a leader's proposals in flight, when a learner gives
-    /// them up (`globalOutstandingLimit`).
+    /// them up.
     pub in_flight_max: u32,
 }
 

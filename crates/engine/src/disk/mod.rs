@@ -27,8 +27,8 @@ use storage::{
 use self::file_repair::FileRepair;
 use self::idle_detector::IdleDetector;
 pub use self::live_snapshot::LiveSnapshot;
+use self::start_snapshot::StartSnapshot;
 pub(crate) use self::start_snapshot::snapshot_before_start;
-use self::start_snapshot::{StartSnapshot, start_target};
 use crate::disk_queue::{QueuedBatch, Work};
 use crate::shared::Shared;
 
@@ -114,6 +114,8 @@ pub struct DiskWorker {
     is_damaged: bool,
     /// True while the marker of a standalone run on a member's files exists.
     has_standalone_writes: bool,
+    /// True once this process has recorded in that marker that a client has changed a znode.
+    has_standalone_changes: bool,
     /// True if the tree matches the files and holds only committed transactions. A member's
     /// recovered tree has its whole log applied, so that is unknown until it has joined an epoch.
     is_tree_committed: bool,
@@ -154,6 +156,7 @@ impl DiskWorker {
             durable,
             since_snapshot,
             has_standalone_writes,
+            has_standalone_changes: false,
         };
         worker.record_newest_snapshot();
         worker.shared.directory.adopt_files();
@@ -161,8 +164,7 @@ impl DiskWorker {
         let is_committed = !recovery.is_member;
         mutant!(UncommittedSnapshotTaken, let is_committed = true);
         if is_committed {
-            let target = start_target(&worker.shared.directory, &recovery, durable);
-            worker.shared.disk_queue.lock().push_op(DiskOp::TreeCommitted(target));
+            worker.shared.disk_queue.lock().push_op(DiskOp::TreeCommitted(durable));
         }
         worker
     }
@@ -207,9 +209,8 @@ impl DiskWorker {
         let payloads = batches.iter().flat_map(|batch| batch.append.payloads());
         payloads.for_each(|payload| frame_entry(payload, &mut self.frames));
         let (first, last) = (batches[0].append.entries[0].0, last_position(&batches).zxid);
-        if !self.recovery.is_member && !self.has_standalone_writes && first.epoch() > Epoch::ZERO {
-            self.shared.directory.mark_standalone_writes(self.durable)?;
-            self.has_standalone_writes = true;
+        if !self.recovery.is_member && first.epoch() > Epoch::ZERO {
+            self.mark_standalone_run(&batches)?;
         }
         match &mut self.staged {
             Some((staged, _)) => staged.append(first..=last, &self.frames)?,
@@ -217,6 +218,23 @@ impl DiskWorker {
         }
         let txns = batches.iter().map(|batch| batch.append.entries.len() as u64).sum();
         self.unsynced = Some(Synced { batches, txns, bytes: self.frames.len() });
+        Ok(())
+    }
+
+    /// Records that a standalone server is about to write `batches` on a member's files, and
+    /// whether it changes a znode. After a purge, the log no longer shows that.
+    fn mark_standalone_run(&mut self, batches: &[QueuedBatch]) -> Result<(), Error> {
+        let directory = &self.shared.directory;
+        if !self.has_standalone_writes {
+            directory.mark_standalone_writes(self.durable)?;
+            self.has_standalone_writes = true;
+        }
+
+        let mut payloads = batches.iter().flat_map(|batch| batch.append.payloads());
+        if !self.has_standalone_changes && payloads.any(storage::changes_znodes) {
+            directory.keep_standalone_writes()?;
+            self.has_standalone_changes = true;
+        }
         Ok(())
     }
 

@@ -39,18 +39,6 @@ fn estimate_bytes(tree: &Tree) -> u64 {
     (tree.data_size() + tree.node_count() * ZNODE_BYTES) as u64
 }
 
-/// The zxid that the snapshot of this start must reach, if the tree ends at `last`.
-///
-/// A standalone run on a member's data needs none for mere sessions. After a few restarts, a purge
-/// would otherwise remove the snapshot with which the member undoes that run.
-pub(super) fn start_target(
-    directory: &DataDirectory,
-    options: &RecoveryOptions,
-    last: Zxid,
-) -> Zxid {
-    if options.is_member { last } else { directory.find_unchanged_since(last).unwrap_or(last) }
-}
-
 /// Writes the snapshot of this start now, in the cases that must not wait. A failure is only logged,
 /// because the log has all data.
 ///
@@ -63,8 +51,7 @@ pub(crate) fn snapshot_before_start(
     progress: &mut dyn FnMut(Progress),
 ) -> Result<(), Error> {
     mutant!(StartSnapshotSkipped, return Ok(()));
-    let target = start_target(directory, options, recovered.tree.last_zxid());
-    if directory.snapshot_zxid().is_none_or(|zxid| zxid >= target) {
+    if directory.snapshot_zxid().is_none_or(|zxid| zxid >= recovered.tree.last_zxid()) {
         return Ok(());
     }
     let logs = directory.count_needed_logs()?;

@@ -87,13 +87,18 @@ pub fn has_quorum_without_me(ensemble: &Ensemble) -> bool {
     configs.all(|config| config.quorum.is_met(|server| server != ensemble.me()))
 }
 
-/// The default of `globalOutstandingLimit`.
-const IN_FLIGHT_MIN: u32 = 1000;
+/// How far a leader's proposals in flight may exceed `globalOutstandingLimit`. Followers forward as
+/// many again, and each connection finishes the pipeline that it has begun to read.
+const IN_FLIGHT_FACTOR: u32 = 10;
+
+/// That bound for the default limit. Many connections reach it under a lower limit too.
+const IN_FLIGHT_MIN: u32 = 10_000;
 
 /// Builds the core's quorum settings from the configuration.
 pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> QuorumSettings {
     let tick_ms = i64::from(config.sessions.tick_time_ms);
     let ticks = |count: u32| tick_ms * i64::from(count);
+    let outstanding_max = config.limits.global_outstanding_limit;
     QuorumSettings {
         me: ensemble.me(),
         ensemble: (*ensemble.membership.committed).clone(),
@@ -114,8 +119,7 @@ pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> Quo
             backoff_ms_max: BACKOFF_MS_MAX,
             election: ElectionTimeouts::default(),
             epoch_txns_max: ensemble.epoch_txns_max,
-            // Each connection may have a request in flight beyond a small limit.
-            in_flight_max: config.limits.global_outstanding_limit.max(IN_FLIGHT_MIN),
+            in_flight_max: outstanding_max.saturating_mul(IN_FLIGHT_FACTOR).max(IN_FLIGHT_MIN),
         },
         leader_serves: ensemble.leader_serves,
         local_sessions: ensemble.local_sessions,

@@ -26,6 +26,7 @@ use lock::Lock;
 pub use quarantine::QUARANTINE_FILE;
 pub use restoring::RESTORING_FILE;
 pub(crate) use standalone::STANDALONE_FILE;
+pub use standalone::changes_znodes;
 
 use crate::disk::{Disk, DiskSpace, RealDisk};
 use crate::epochs::EpochFile;

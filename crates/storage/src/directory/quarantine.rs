@@ -78,6 +78,7 @@ impl DataDirectory {
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         }
         self.lower_current_epoch()?;
+        self.keep_standalone_writes()?;
         self.layout.remove_watermarks(&*self.disk)
     }
 

@@ -30,6 +30,13 @@ const LINE_BYTES_MAX: usize = 64;
 const UNCHANGING: [OpCode; 4] =
     [OpCode::CreateSession, OpCode::CloseSession, OpCode::DeleteContainer, OpCode::Error];
 
+/// True if a client may have changed a znode with this transaction.
+#[must_use]
+pub fn changes_znodes(payload: &[u8]) -> bool {
+    let header = Reader::new(payload, Limits::default()).read::<TxnHeader>();
+    !header.is_ok_and(|header| UNCHANGING.iter().any(|op| op.code() == header.op))
+}
+
 impl DataDirectory {
     fn standalone_path(&self) -> PathBuf {
         self.layout.snap_dir.join(STANDALONE_FILE)
@@ -59,6 +66,18 @@ impl DataDirectory {
         write_atomically(&*self.disk, &unfinished, &self.standalone_path(), &line)
     }
 
+    /// Lets the standalone runs stay, whatever the log shows of them.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn keep_standalone_writes(&self) -> Result<(), Error> {
+        if !self.has_standalone_writes()? {
+            return Ok(());
+        }
+        let unfinished = self.layout.snap_dir.join(format!("{STANDALONE_FILE}.tmp"));
+        write_atomically(&*self.disk, &unfinished, &self.standalone_path(), "")
+    }
+
     /// Removes the marker, durably.
     ///
     /// # Errors
@@ -70,8 +89,8 @@ impl DataDirectory {
         self.disk.sync_dir(dir).map_err(Error::io("sync", dir))
     }
 
-    /// The zxid at which the standalone runs began, if the log up to `last` shows that no client has
-    /// changed a znode since. What cannot be read counts as changed.
+    /// The zxid at which the standalone runs began, if no client has changed a znode since. The log
+    /// ends at `last`, and what cannot be read of it counts as changed.
     #[must_use]
     pub fn find_unchanged_since(&self, last: Zxid) -> Option<Zxid> {
         let mut bytes = [0; LINE_BYTES_MAX];
@@ -84,22 +103,24 @@ impl DataDirectory {
         if epoch.parse() != Ok(self.stored_epoch()) || since.epoch() != last.epoch() {
             return None;
         }
-        let mut is_unchanging = |_, payload: &[u8]| {
-            let header = Reader::new(payload, Limits::default()).read::<TxnHeader>();
-            header.is_ok_and(|header| UNCHANGING.iter().any(|op| op.code() == header.op))
-        };
-        self.has_all(since, last, &mut is_unchanging).then_some(since)
+
+        // Java and older releases do not record their changes, so check the logs that are left.
+        let logs = list_logs(&*self.disk, &self.layout.log_dir).ok()?;
+        let purged = logs.first().map_or(last, |first| Zxid(first.0 - 1));
+        let is_unchanged =
+            self.has_all(since.max(purged), last, &mut |_, payload| !changes_znodes(payload));
+        is_unchanged.then_some(since)
     }
 
     /// Returns the files to their state at `since`, and removes the marker. Returns false, and
-    /// changes nothing, if that state cannot be recovered any more.
+    /// changes nothing, unless a snapshot from before is left, with the log from there to `last`.
     ///
     /// # Errors
     /// If the disk fails. The call can be repeated.
-    pub fn undo_standalone_writes(&self, since: Zxid) -> Result<bool, Error> {
+    pub fn undo_standalone_writes(&self, since: Zxid, last: Zxid) -> Result<bool, Error> {
         let snapshots = valid_snapshots(&*self.disk, &self.layout.snap_dir, usize::MAX)?;
         let is_recoverable = snapshots.iter().find(|it| it.zxid <= since).is_some_and(|base| {
-            self.has_all(base.zxid, since, &mut |_, _| true)
+            self.has_all(base.zxid, last, &mut |_, _| true)
                 && verify_snapshot(&*self.disk, base).is_ok()
         });
         if !is_recoverable {

@@ -33,6 +33,7 @@ impl<P> Context<'_, P> {
             identity: state.and_then(IdentityState::own),
             has_data: true,
             is_blank: state.is_some_and(|state| state.is_blank),
+            may_lack_writes: state.is_some_and(|state| state.may_lack_writes),
             ..IdentityReport::default()
         }
     }

@@ -77,6 +77,9 @@ pub struct IdentityReport {
     /// Only from a leader, before its history: the last transaction of the learner's log that it
     /// knows to be in its own, or [`Zxid::NONE`]. The learner keeps a copy of what follows.
     pub shared: Option<Zxid>,
+    /// Only from a leader: true if voters without data have elected it. Even a short tail of a
+    /// learner may then have been acknowledged.
+    pub may_lack_writes: bool,
 }
 
 impl IdentityReport {

@@ -27,6 +27,8 @@ pub(crate) struct IdentityState {
     pub(crate) conflicts: BTreeMap<ServerId, (ForeignServer, bool)>,
     /// True if this server's tree has no znode of a user.
     pub(crate) is_blank: bool,
+    /// As in [`IdentityReport::may_lack_writes`], while this server leads.
+    pub(crate) may_lack_writes: bool,
 }
 
 impl IdentityState {
@@ -45,6 +47,7 @@ impl IdentityState {
             reports: BTreeMap::new(),
             conflicts: BTreeMap::new(),
             is_blank: false,
+            may_lack_writes: false,
         };
         if has_run_java {
             state.end_clone();

@@ -6,8 +6,8 @@
 //! joined=any
 //! ```
 //! A clone has an empty `joined` and `clone=true`. The file adds `epoch`, and a report `data`,
-//! `blank`, `loading`, `shared` and `evidence.*`. Unknown keys are skipped, so that a later release
-//! can add some.
+//! `blank`, `loading`, `shared`, `incomplete` and `evidence.*`. Unknown keys are skipped, so that a
+//! later release can add some.
 //!
 //! Releases up to 0.1.2 require `joined`, where they list the servers whose data needs no id.
 
@@ -100,6 +100,9 @@ impl fmt::Display for IdentityReport {
         if self.is_loading {
             writeln!(f, "loading=true")?;
         }
+        if self.may_lack_writes {
+            writeln!(f, "incomplete=true")?;
+        }
         if let Some(shared) = self.shared {
             writeln!(f, "shared={}", shared.0)?;
         }
@@ -125,6 +128,7 @@ impl FromStr for IdentityReport {
             is_blank: find(text, "blank") == Some("true"),
             is_loading: find(text, "loading") == Some("true"),
             evidence: parse_evidence(text).ok(),
+            may_lack_writes: find(text, "incomplete") == Some("true"),
             shared: value(text, "shared").ok().map(Zxid),
         })
     }

@@ -117,6 +117,8 @@ pub(crate) struct Learner {
     snapshot_request: Option<SnapshotRequest>,
     /// As in [`IdentityReport::shared`]. A leader's DIFF or TRUNC shows it too.
     shared: Option<Zxid>,
+    /// The longest tail that counts as routine under this leader.
+    in_flight_max: u32,
     /// The leader's report, while this server's data has another id or none.
     deferred_identity: Option<Arc<IdentityReport>>,
 }
@@ -151,6 +153,7 @@ impl Learner {
             pending_acks: PendingAcks::default(),
             snapshot_request,
             shared: None,
+            in_flight_max: ctx.timing.in_flight_max,
             deferred_identity: None,
         }
     }
@@ -333,7 +336,7 @@ impl Learner {
             return Err(LeaderLostReason::ProtocolViolation);
         }
         // A snapshot lets this server keep its whole tree, if it gives up more than a routine tail.
-        let is_routine = history.after(shared).count() as u64 <= ctx.timing.in_flight_max.into();
+        let is_routine = history.after(shared).count() as u64 <= self.in_flight_max.into();
         if to < history.base() || !is_routine {
             return Err(LeaderLostReason::NeedsSnapshot);
         }
@@ -355,6 +358,9 @@ impl Learner {
     ) -> Result<(), LeaderLostReason> {
         self.link.knows_ids = true;
         self.shared = report.shared.or(self.shared);
+        if report.may_lack_writes {
+            self.in_flight_max = 0;
+        }
 
         let has_other_id = ctx.identity.as_ref().is_some_and(|state| {
             state.report(history.last()).has_data && state.id() != report.id()
@@ -466,12 +472,7 @@ impl Learner {
     }
 
     /// Compares the history that a snapshot at `received` replaces with the leader's.
-    pub(crate) fn compare<P: Clone>(
-        &self,
-        replaced: &History<P>,
-        received: Zxid,
-        in_flight_max: u32,
-    ) -> Overlap {
+    pub(crate) fn compare<P: Clone>(&self, replaced: &History<P>, received: Zxid) -> Overlap {
         // Java leaders and older releases tell nothing. An epoch has one history, unless its zxids
         // come from standalone runs or from two ensembles.
         let epoch = replaced.last().epoch();
@@ -479,7 +480,7 @@ impl Learner {
             epoch == received.epoch() && epoch > Epoch::ZERO && self.deferred_identity.is_none();
         let shared = self.shared.unwrap_or(if is_same_epoch { received } else { Zxid::NONE });
 
-        Overlap::of(replaced, shared, in_flight_max)
+        Overlap::of(replaced, shared, self.in_flight_max)
     }
 
     /// True from the leader's DIFF, TRUNC or SNAP until NEWLEADER is acknowledged.

@@ -20,15 +20,26 @@ use crate::evidence::Evidence;
 use crate::vote::Vote;
 
 impl<P: Clone> Peer<P> {
-    /// True if the voters that had intact data at the last election are no quorum. The others may
-    /// have lost writes that this server lacks.
+    /// True if this server leads, and the voters with intact data at its election were no quorum.
+    /// The others may have lost writes that it lacks.
     #[must_use]
     pub fn may_lack_writes(&self) -> bool {
+        self.identity.as_ref().is_some_and(|state| state.may_lack_writes)
+    }
+
+    /// Decides [`Peer::may_lack_writes`] as a role begins. A voter that arrives later with all its
+    /// data must not change that.
+    pub(super) fn record_missing_data(&mut self, leader: ServerId) {
         let lacks_data = |voter| self.evidence_of(voter).is_some_and(|it| !it.has_intact_data());
         let is_present = |voter| voter == self.me || self.last_report(voter).is_some();
-        self.history.last() > Zxid::ZERO
+        let may_lack_writes = leader == self.me
+            && self.history.last() > Zxid::ZERO
             && self.config.voters().any(lacks_data)
-            && !self.config.is_election_quorum(|voter| is_present(voter) && !lacks_data(voter))
+            && !self.config.is_election_quorum(|voter| is_present(voter) && !lacks_data(voter));
+
+        if let Some(state) = &mut self.identity {
+            state.may_lack_writes = may_lack_writes;
+        }
     }
 
     /// The evidence of a voter that has no leader, and is ready to take one.
@@ -45,8 +56,15 @@ impl<P: Clone> Peer<P> {
         // A live copy that has been loaded still stands for the watermarks of the other copies.
         let durable = self.evidence.map_or(last, |it| it.durable.max(last));
         let intact = Evidence { ensemble, epoch, last, durable, remaining: last, is_intact: true };
-        let evidence = if self.history.is_lost() { self.evidence } else { Some(intact) };
-        evidence.filter(|_| !self.has_standalone_writes)
+
+        // The zxids of a standalone run prove nothing, so no history is known to cover them.
+        let uncovered = |it| Evidence { last: Zxid::NONE, durable: Zxid(i64::MAX), ..it };
+        match (self.history.is_lost(), self.has_standalone_writes) {
+            (false, false) => Some(intact),
+            (false, true) => None,
+            (true, false) => self.evidence,
+            (true, true) => self.evidence.map(uncovered),
+        }
     }
 
     /// An established epoch outdates all evidence.

@@ -73,7 +73,7 @@ impl<P: Clone> Peer<P> {
         let (Role::Learning(learner), Some(replaced)) = (&self.role, &self.replaced) else {
             return Overlap::Unknown;
         };
-        learner.compare(replaced, self.history.last(), self.timing.in_flight_max)
+        learner.compare(replaced, self.history.last())
     }
 
     pub(super) fn handle_transfer_sent(&mut self, now_ms: i64, server: ServerId) {

@@ -122,7 +122,10 @@ impl<P: Clone> Peer<P> {
             return false;
         };
         let other = report.unwrap_or_default();
-        let has_intact_data = other.has_data && !self.is_damaged(voter);
+
+        // An ensemble that has just been founded has an id and a leader, but no data.
+        let is_founded = other.id().is_some() && other.evidence.is_none();
+        let has_intact_data = (other.has_data || is_founded) && !self.is_damaged(voter);
         has_intact_data && !(may_follow(&own, &other) && may_follow(&other, &own))
     }
 }

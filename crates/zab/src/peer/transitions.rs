@@ -124,6 +124,7 @@ impl<P: Clone> Peer<P> {
     /// Starts to lead, or connects to the elected leader.
     pub(super) fn enter_role(&mut self, now_ms: i64, leader: ServerId) {
         self.election.set_successor(false);
+        self.record_missing_data(leader);
         if leader == self.me {
             return self.start_leading(now_ms);
         }

@@ -3,12 +3,13 @@
 use std::fs;
 use std::process::{Command, Output};
 
-use anyhow::{Context, Result, ensure};
-use compat::client::Session;
+use anyhow::{Context, Result, bail, ensure};
+use compat::client::{Session, encoded};
 use compat::ensemble::{Ensemble, Id};
 use compat::strace::traced;
 use compat::{JAVA, Kind, Server, load, ours, wait_until, workspace};
-use wire::CreateMode;
+use rustix::process::Signal;
+use wire::{CreateMode, OpCode, SetDataRequest};
 
 use crate::restores::{create, create_logged, rookeeper};
 use crate::{TIMEOUT, names};
@@ -66,12 +67,39 @@ fn members_without_logs_serve_their_snapshots_after_the_printed_remedy() -> Resu
     ensemble.assert_same_tree(&[1, 2, 3])
 }
 
+/// The followers are paused, so the leader logs all that its clients may have in flight.
+#[test]
+fn the_tail_of_deep_pipelines_raises_no_alarm() -> Result<()> {
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    let [leader, followers @ ..] = &ensemble.leader_first()?[..] else { bail!("no members") };
+    create(&mut ensemble, *leader, "/n")?;
+    let open = |_| Session::open(ensemble.addr(*leader), 30_000);
+    let mut sessions: Vec<Session> = (0..16).map(open).collect::<Result<_>>()?;
+    followers.iter().try_for_each(|id| ensemble[*id].signal(Signal::STOP))?;
+
+    let set = SetDataRequest { path: "/n".into(), data: Some(&b"in flight"[..]), version: -1 };
+    for session in &mut sessions {
+        (0..400).for_each(|_| _ = session.queue(OpCode::SetData, &encoded(&set)));
+        session.connection.flush()?;
+    }
+    ensemble[*leader].wait_for_txn("in flight")?;
+    ensemble.kill_all()?;
+    ensemble.respawn(followers)?;
+    ensemble.wait_for_write(followers[0])?;
+    ensemble[*leader].restart()?;
+
+    let files = ensemble[*leader].files();
+    ensure!(names(&files, "replaced.")?.is_empty(), "{}", ensemble.logs());
+    ensure!(!names(&files, "truncated.")?.is_empty(), "{}", ensemble.logs());
+    wait_for_status(&ensemble, "healthy").map(drop)
+}
+
 /// Returns a stopped ensemble in which member 1 is stale, 2 is empty, and 3 has `/acknowledged`.
 fn lose_a_quorum_of_writes() -> Result<Ensemble> {
     let mut ensemble = Ensemble::of(&ours(3)).start()?;
     create_logged(&mut ensemble, 1, "/first")?;
     ensemble[1].kill9()?;
-    write_many(&mut ensemble, 3, "/acknowledged", 1100)?;
+    write_many(&mut ensemble, 3, "/acknowledged", 10)?;
     ensemble.kill_all()?;
     fs::remove_dir_all(ensemble[2].files())?;
     Ok(ensemble)

@@ -274,13 +274,15 @@ impl Case {
 
         // The foreign disk with its id is a clone's.
         let is_clone = |disk: Disk| disk.kind == "foreign" && disk.has_id;
+        let is_intact = |it: &Disk| !it.is_any(&["empty", "live", "logless", "deleted"]);
         let has_mixed = |(disk, it): (Disk, &Outcome)| {
             let has_other_data = (disk.kind == "foreign") != it.tree.contains("/foreign");
             let is_bound = is_clone(disk)
                 || self.disks.iter().filter(|it| it.kind == "foreign").all(|it| it.has_id);
-            it.is_serving && !disk.znodes.is_empty() && has_other_data && is_bound
+            // Damaged files without an id count as empty, and are kept.
+            let has_data = !disk.znodes.is_empty() && (disk.has_id || is_intact(&disk));
+            it.is_serving && has_data && has_other_data && is_bound
         };
-        let is_intact = |it: &Disk| !it.is_any(&["empty", "live", "logless", "deleted"]);
         let may_all_join = self.disks.iter().all(|it| is_intact(it) && !is_clone(*it))
             && (self.order.len() == 1 || self.count(&["current"]) == 3)
             && !self.has_larger_list;
