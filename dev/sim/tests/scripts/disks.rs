@@ -128,6 +128,16 @@ impl Outcome {
     }
 }
 
+/// Each session is a transaction, at which the members compare their digests.
+fn open_sessions() -> Vec<String> {
+    let mut lines = Vec::new();
+    for _ in 0..3 {
+        lines.extend((1..=3).map(|host| format!("c{host} connect {host}")));
+        lines.push("tick 500".into());
+    }
+    lines
+}
+
 impl Case {
     fn commands(&self) -> Vec<String> {
         // The first start creates the hosts.
@@ -145,11 +155,7 @@ impl Case {
             }
             lines.push("tick 3000".into());
         }
-        // Each session is a transaction, at which the members compare their digests.
-        for _ in 0..3 {
-            lines.extend((1..=3).map(|host| format!("c{host} connect {host}")));
-            lines.push("tick 500".into());
-        }
+        lines.extend(open_sessions());
         lines
     }
 
@@ -173,6 +179,10 @@ impl Case {
             let mut lines = self.remedy(&outcomes);
             lines.push("tick 4000".into());
             outcomes = run(lines);
+            if outcomes.iter().any(|it| it.is_serving) {
+                outcomes = run(open_sessions());
+            }
+
             if let Some(served) = outcomes.iter().find(|it| it.is_serving) {
                 let is_best = self.best_disks().any(|(_, disk)| disk.is_in(&served.tree));
                 return (!is_best).then_some(("the remedy serves the best data", outcomes));
@@ -263,7 +273,8 @@ impl Case {
         let all_serve = |disk: Disk| trees.len() == 3 && trees.iter().all(|tree| disk.is_in(tree));
 
         let is_kept = |(disk, it): (Disk, &Outcome)| {
-            disk.is_in(&(&it.tree | &it.truncated)) || disk.is_in(&it.replaced) || it.has_same_logs
+            let has_all = |kept: &Znodes| disk.is_in(&(kept | &it.truncated));
+            has_all(&it.tree) || has_all(&it.replaced) || it.has_same_logs
         };
         let may_found = self.count(&["empty"]) == 3
             || self.order.len() > 1 && self.has_early_quorum(&["empty"]);
