@@ -9,7 +9,7 @@ use node::zab::{Obstacle, Repair};
 
 const RESYNC: &str = "rookeeper recover resync zoo.cfg";
 const ACCEPT: &str = "rookeeper recover accept-restored zoo.cfg";
-const COPY: &str = "stop all members, move the version-2 of the others away, and give them copies \
+const COPY: &str = "stop all members, move the others' version-2 away, and give them copies \
                     of this one's";
 
 /// The cause and the remedy, in one line.
@@ -76,7 +76,7 @@ fn offer_resync(intact: Option<ServerId>) -> String {
 fn explain_repair(repair: Repair) -> String {
     match repair {
         Repair::AcceptRemains(ServerId(best)) => format!(
-            "or, to go on with what is left, stop all members with this cause, run `{ACCEPT}` on \
+            "or, to use what is left, stop all members with this cause, run `{ACCEPT}` on \
              each, and start server {best} first"
         ),
         Repair::Resync(ServerId(intact)) => format!(

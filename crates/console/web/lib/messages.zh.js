@@ -102,7 +102,7 @@ export default {
   "if server {id} has the data that you want, stop this member and run {command}":
     "如果服务器 {id} 持有所需的数据，请停止该成员并运行 {command}",
   "to keep this member's data, see {command}": "如需保留该成员的数据，请参阅 {command}",
-  "to keep this member's data, stop all members, move the version-2 of the others away, and give them copies of this one's":
+  "to keep this member's data, stop all members, move the others' version-2 away, and give them copies of this one's":
     "如需保留该成员的数据，请停止所有成员，移走其他成员的 version-2，并换成该成员的副本",
   "it has no data, and db.autocreate=false gives it no vote": "没有数据，且 db.autocreate=false 使其没有投票权",
   "start the other voters": "请启动其他投票成员",
@@ -114,7 +114,7 @@ export default {
   "its files are incomplete, and no voter is known to have all that it had":
     "文件不完整，且无法确认有投票成员持有其全部数据",
   "put the files back": "请放回这些文件",
-  "or, to go on with what is left, stop all members with this cause, run {command} on each, and start server {id} first":
+  "or, to use what is left, stop all members with this cause, run {command} on each, and start server {id} first":
     "如需使用剩余的数据，请停止所有报告此原因的成员，逐个运行 {command}，并最先启动服务器 {id}",
   "or, to go on with the data of server {id}, stop this member and run {command}":
     "如需改用服务器 {id} 的数据，请停止该成员并运行 {command}",

@@ -144,7 +144,7 @@ fn log_foreign_server(me: ServerId, conflict: &ForeignServer) {
             myid, server, %own_id, %other_id,
             "this server's data belongs to another ensemble, so it stays out and keeps its files; \
              the running ensemble has no znodes; to serve this data, stop all members, move the \
-             version-2 of the others away, and give them copies of this one's"
+             others' version-2 away, and give them copies of this one's"
         );
     } else if conflict.is_excluded {
         tracing::error!(
