@@ -92,8 +92,11 @@ impl<P> Context<'_, P> {
         let (theirs, ours) = (report.and_then(IdentityReport::id), state.id());
         let is_blank = report.is_some_and(|it| it.is_blank) && !state.is_blank;
         let conflict = ForeignServer { server, theirs, ours, is_blank, is_excluded };
-        // The next notification may show that a leader without an id belongs.
-        let is_due = !has_leader || theirs.is_some() || state.conflicts.contains_key(&server);
+
+        // A new connection first carries the last notification again, which may be from before the
+        // leader had an id or znodes. The next one shows whether it belongs.
+        let may_be_outdated = has_leader && (theirs.is_none() || is_blank);
+        let is_due = !may_be_outdated || state.conflicts.contains_key(&server);
         if state.conflicts.insert(server, (conflict, is_due)) != Some((conflict, true)) && is_due {
             self.effects.push_back(Effect::ForeignServer(conflict));
         }
