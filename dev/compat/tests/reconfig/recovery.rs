@@ -82,8 +82,12 @@ fn a_change_that_makes_the_old_members_observers_on_other_ports_is_completed() -
     let moved = [(1, Ports::free()), (2, Ports::free())];
     let observers = moved.map(|(id, ports)| ports.line(id, "observer"));
     let next = stopped.next(&[&observers, &stopped.ensemble.voters(&[3, 4, 5])[..]].concat())?;
-    stopped.start_with_pending(&[1, 2], &next)?;
+
+    // A joiner knows only the old ports, so one that starts after the move would find nobody.
     stopped.start_as_joiners(&[3, 4, 5])?;
+    stopped.ensemble.wait_until_not_serving(&[3, 4, 5])?;
+    stopped.start_with_pending(&[1, 2], &next)?;
+
     stopped.ensemble.ports.extend(moved);
     stopped.ensemble.wait_for_mode(1, "observer")?;
     stopped.ensemble.wait_for_mode(2, "observer")?;
