@@ -1,7 +1,7 @@
 //! Elections among voters that are empty, or whose files are damaged.
 //!
 //! # Invariants
-//! - An empty voter votes for nobody while a voter that it can reach is loading, and founds no
+//! - An empty voter supports no candidate while a reachable voter is loading, and founds no
 //!   ensemble while one has data.
 //! - A damaged voter counts for a leader only if all voters are present, those with intact data are
 //!   no quorum, and that leader satisfies the [`Evidence`] of all.

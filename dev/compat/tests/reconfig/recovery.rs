@@ -83,7 +83,7 @@ fn a_change_that_makes_the_old_members_observers_on_other_ports_is_completed() -
     let observers = moved.map(|(id, ports)| ports.line(id, "observer"));
     let next = stopped.next(&[&observers, &stopped.ensemble.voters(&[3, 4, 5])[..]].concat())?;
 
-    // A joiner knows only the old ports, so one that starts after the move would find nobody.
+    // A joiner knows only the old ports, so it could reach no member after the move.
     stopped.start_as_joiners(&[3, 4, 5])?;
     stopped.ensemble.wait_until_not_serving(&[3, 4, 5])?;
     stopped.start_with_pending(&[1, 2], &next)?;
