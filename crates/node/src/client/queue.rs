@@ -24,16 +24,9 @@ pub(crate) struct RequestMeta {
 }
 
 impl RequestMeta {
-    /// The xid of a `closeSession` that the server issues for its client. No client uses it for that.
+    /// The xid of a `closeSession` that the server issues for its client.
     pub(crate) const UNREQUESTED_XID: i32 = wire::ReplyHeader::PING_XID;
 
-    /// True if the client expects no reply. Old C clients abort their process at such a packet.
-    pub(crate) fn is_unrequested(&self) -> bool {
-        self.op == OpCode::CloseSession && self.xid == Self::UNREQUESTED_XID
-    }
-}
-
-impl RequestMeta {
     /// True if this transaction of the same session is the result of this write.
     pub(crate) fn is_request_of(&self, header: &TxnHeader) -> bool {
         // Sessions also expire without a request, and a failed request has the error opcode. So

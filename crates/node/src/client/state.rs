@@ -44,6 +44,8 @@ pub struct ConnectionState {
     is_awaiting_share: AtomicBool,
     /// The requests that wait for a client limit.
     delayed_requests: AtomicUsize,
+    /// True once the server has issued a `closeSession` for this client, which a limit denies.
+    is_evicted: AtomicBool,
     is_closed: AtomicBool,
     /// When the lease ends, on the monotonic clock; [`NO_LEASE`] if output needs none.
     lease_until_ms: AtomicI64,
@@ -72,6 +74,7 @@ impl ConnectionState {
             refused_at_bytes: AtomicU64::new(0),
             is_awaiting_share: AtomicBool::new(false),
             delayed_requests: AtomicUsize::new(0),
+            is_evicted: AtomicBool::new(false),
             is_closed: AtomicBool::new(false),
             lease_until_ms: AtomicI64::new(NO_LEASE),
             has_withheld: AtomicBool::new(false),
@@ -163,6 +166,14 @@ impl ConnectionState {
             self.delayed_requests.store(count, Ordering::Relaxed);
             self.backpressure.change_delayed(before, count);
         }
+    }
+
+    pub(super) fn is_evicted(&self) -> bool {
+        self.is_evicted.load(Ordering::Acquire)
+    }
+
+    pub(super) fn set_evicted(&self) {
+        self.is_evicted.store(true, Ordering::Release);
     }
 
     pub(crate) fn is_awaiting_share(&self) -> bool {

@@ -7,7 +7,7 @@ use base::{SessionId, Zxid};
 use foldhash::quality::FixedState;
 use hashbrown::HashMap;
 use tree::ConnId;
-use wire::{Id, ReplyHeader, SessionTouch, TxnHeader, write_reply};
+use wire::{Id, OpCode, ReplyHeader, SessionTouch, TxnHeader, write_reply};
 
 use super::backpressure::Load;
 use super::cost::OutputCost;
@@ -100,6 +100,14 @@ impl Connection {
         }
     }
 
+    /// True if the client expects no reply. Old C clients abort their process at such a packet.
+    pub(crate) fn is_unrequested(&self, meta: RequestMeta) -> bool {
+        // The xid alone does not tell, because a client may give its own request any xid.
+        meta.op == OpCode::CloseSession
+            && meta.xid == RequestMeta::UNREQUESTED_XID
+            && self.state.is_evicted()
+    }
+
     /// Answers a request with a reply that has no body.
     pub(crate) fn reply_with_header(
         &self,
@@ -108,7 +116,7 @@ impl Connection {
         zxid: Zxid,
         err: i32,
     ) {
-        if !meta.is_unrequested() {
+        if !self.is_unrequested(meta) {
             let header = ReplyHeader { xid: meta.xid, zxid, err };
             self.append_reply(sink, &mut |out| write_reply(out, header, |_| {}));
         }

@@ -208,7 +208,7 @@ impl ServerCore {
         connection.output.record_events(events);
         if meta.op.is_keeper() {
             connection.reply_as_keeper(cx.sink, meta, write, zxid, outcome);
-        } else if meta.is_unrequested() {
+        } else if connection.is_unrequested(meta) {
             connection.complete(cx.sink, meta, zxid, err);
         } else if meta.op != OpCode::CreateSession {
             connection

@@ -110,3 +110,19 @@ fn a_half_closed_session_is_not_renewed_after_a_restart() {
     commit(&mut harness);
     assert_eq!(harness.replica.tree.ephemeral_count(), 0);
 }
+
+#[test]
+fn a_close_session_is_answered_whatever_its_xid() {
+    for xid in [i32::MIN, -8, -4, -2, -1, 0, i32::MAX] {
+        let mut harness = with_ephemerals(1, 1);
+        let request = Request { xid, op: OpCode::CloseSession, body: Vec::new() };
+
+        let input = harness.take(ConnId(1), &request).unwrap();
+        harness.handle(input);
+        commit(&mut harness);
+
+        let replies = harness.client(ConnId(1)).sent();
+        assert_eq!(replies.len(), 1, "xid {xid}");
+        assert!(replies[0].starts_with(&xid.to_be_bytes()), "xid {xid}");
+    }
+}

@@ -39,6 +39,7 @@ impl ClientConnection {
         if is_denied {
             host.on_limit_event(LimitEvent::SessionClosed(binding.rule()));
             self.stage = Stage::Closing;
+            self.state.set_evicted();
             let close = ClientInput::Requested {
                 conn: self.state.id,
                 xid: RequestMeta::UNREQUESTED_XID,
