@@ -182,9 +182,7 @@ pub(crate) fn start_empty(
 ) -> Result<Recovered, Error> {
     let survey = DirectoryScan::run(disk, layout)?;
     let remains = Remains::read(disk, layout, &survey, refusal)?;
-    for path in survey.unfinished {
-        disk.remove(&path).map_err(Error::io("remove", &path))?;
-    }
+    survey.remove_unfinished(disk)?;
     let (epochs, findings) = scan::epochs(disk, layout, Zxid::ZERO)?;
     Ok(Recovered {
         tree: Tree::new(tree),
@@ -440,7 +438,7 @@ impl Recovery<'_> {
             self.report_case(case, survey)?;
         }
         // Free space before the first write, because the disk may be full.
-        self.remove_unfinished(survey)?;
+        survey.remove_unfinished(self.disk)?;
         let purged = self.purge();
         if self.is_short_copy() {
             self.layout.remove_watermarks(self.disk)?;
@@ -585,13 +583,6 @@ impl Recovery<'_> {
         };
         let file = self.layout.snap_dir.clone();
         Some(Finding { case: Case::TtlOff, file, offset: None, zxid: None, detail })
-    }
-
-    /// Removes the unfinished files of earlier runs. Call this only once the server is sure to
-    /// start.
-    fn remove_unfinished(&self, survey: &DirectoryScan) -> Result<(), Error> {
-        let remove = |path: &PathBuf| self.disk.remove(path).map_err(Error::io("remove", path));
-        survey.unfinished.iter().try_for_each(remove)
     }
 
     fn purge(&self) -> Result<Vec<PathBuf>, Error> {

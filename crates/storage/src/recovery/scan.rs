@@ -129,6 +129,19 @@ impl DirectoryScan {
         }
         Ok(())
     }
+
+    /// Removes the unfinished files of earlier runs. Call this only once the server is sure to
+    /// start.
+    pub(super) fn remove_unfinished(&self, disk: &dyn Disk) -> Result<(), Error> {
+        for path in &self.unfinished {
+            match disk.remove(path) {
+                // `doctor` runs beside a server, which may have finished the file since the scan.
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                removed => removed.map_err(Error::io("remove", path))?,
+            }
+        }
+        Ok(())
+    }
 }
 
 fn has_entry(disk: &dyn Disk, path: &Path) -> Result<bool, Error> {
