@@ -80,6 +80,7 @@ pub(crate) enum Release {
     Early0_1_0,
     V0_1_0,
     V0_1_1,
+    V0_1_2,
 }
 
 impl Release {
@@ -89,6 +90,7 @@ impl Release {
             Self::Early0_1_0 => "early 0.1.0",
             Self::V0_1_0 => "0.1.0",
             Self::V0_1_1 => "0.1.1 or earlier",
+            Self::V0_1_2 => "0.1.2 or earlier",
         }
     }
 }

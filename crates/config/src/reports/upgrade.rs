@@ -107,6 +107,18 @@ mod tests {
     }
 
     #[test]
+    fn a_reaping_rate_is_named_only_above_the_old_bound() {
+        let notes = |rate: u32| {
+            let flag = format!("-Dznode.container.maxPerMinute={rate}");
+            let text = "dataDir=/data\nclientPort=2181";
+            crate::fixtures::config(1, text, &flag).unwrap().upgrade_notes
+        };
+
+        assert_eq!(notes(60_000), [""; 0]);
+        assert!(notes(60_001)[0].ends_with("upgrade from 0.1.2 or earlier)"));
+    }
+
+    #[test]
     fn other_keys_are_not_named() {
         let lines =
             "snapCount=5\nauthProvider.1=org.apache.zookeeper.server.auth.IPAuthenticationProvider";
