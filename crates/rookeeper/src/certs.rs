@@ -214,7 +214,7 @@ impl Authority {
             let is_left = dir.join(UNFINISHED).exists() && key_path.exists();
             let key = match is_left {
                 true => read_key(&key_path)?,
-                false => KeyPair::generate().map_err(|error| error.to_string())?,
+                false => generate_key().map_err(|error| error.to_string())?,
             };
             // Java keeps one certificate per subject, so an old and a new CA need different names.
             let id = key.public_key_raw().iter().rev().take(4).map(|byte| format!("{byte:02x}"));
@@ -261,11 +261,16 @@ impl Authority {
         }
         let sign = move || {
             params.subject_alt_names = CertificateParams::new(hosts)?.subject_alt_names;
-            let key = KeyPair::generate()?;
+            let key = generate_key()?;
             Ok(key.serialize_pem() + &params.signed_by(&key, &self.issuer)?.pem())
         };
         sign().map_err(|error: rcgen::Error| format!("{name}: {error}"))
     }
+}
+
+/// Generates a P-256 key. rcgen's default is P-384, which nearly doubles the cost of a handshake.
+fn generate_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }
 
 fn read_key(path: &Path) -> Result<KeyPair, String> {
@@ -293,4 +298,34 @@ fn base_params(name: &str, days: u64) -> CertificateParams {
 
 pub(crate) fn now_secs() -> u64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384};
+
+    use super::*;
+
+    #[test]
+    fn a_new_ca_has_a_p256_key() {
+        let dir = tempfile::tempdir().unwrap();
+        let ca = Authority::open(dir.path(), "ca", "client", &mut Vec::new()).unwrap();
+        assert_eq!(ca.issuer.key().algorithm(), &PKCS_ECDSA_P256_SHA256);
+    }
+
+    /// Releases up to 0.1.2 created such CAs.
+    #[test]
+    fn a_p384_ca_issues_p256_keys() {
+        let dir = tempfile::tempdir().unwrap();
+        let key = KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).unwrap();
+        let certificate = ca_params("Rookeeper client CA 0").self_signed(&key).unwrap();
+        fs::write(dir.path().join("ca.key"), key.serialize_pem()).unwrap();
+        fs::write(dir.path().join("ca.pem"), certificate.pem()).unwrap();
+
+        let ca = Authority::open(dir.path(), "ca", "client", &mut Vec::new()).unwrap();
+        let store = ca.issue("app", Vec::new(), 1).unwrap();
+
+        assert_eq!(ca.issuer.key().algorithm(), &PKCS_ECDSA_P384_SHA384);
+        assert_eq!(KeyPair::from_pem(&store).unwrap().algorithm(), &PKCS_ECDSA_P256_SHA256);
+    }
 }
