@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 use std::io::{self, Read, Write};
 
-use sha2::{Digest, Sha256};
+use aws_lc_rs::digest::{Context, SHA256};
 use tar::{Builder, EntryType, Header};
 
 use super::Result;
@@ -24,7 +24,8 @@ const MANIFEST_BYTES_MAX: u64 = 1 << 20;
 /// Hashes what is read through it, and advances a progress bar.
 struct Hashed<'p, R> {
     input: R,
-    hash: Sha256,
+    /// AWS-LC uses vector instructions on a processor that has none for SHA.
+    hash: Context,
     progress: &'p mut Progress,
 }
 
@@ -32,7 +33,10 @@ impl<R> Hashed<'_, R> {
     /// Appends the line that `sha256sum` prints for this content.
     fn record(self, name: &str, checksums: &mut String) {
         // Writing to a string cannot fail.
-        let _ = writeln!(checksums, "{:x}  {name}", self.hash.finalize());
+        for byte in self.hash.finish().as_ref() {
+            let _ = write!(checksums, "{byte:02x}");
+        }
+        let _ = writeln!(checksums, "  {name}");
     }
 }
 
@@ -73,7 +77,8 @@ impl<W: Write> ArchiveWriter<W> {
         header.set_gid(0);
         header.set_mtime(self.created_s);
         header.set_cksum();
-        let mut hashed = Hashed { input, hash: Sha256::new(), progress: &mut self.progress };
+        let mut hashed =
+            Hashed { input, hash: Context::new(&SHA256), progress: &mut self.progress };
         self.builder.append(&header, &mut hashed)?;
         hashed.record(name, &mut self.checksums);
         Ok(())
@@ -171,7 +176,8 @@ impl<R: Read + Send> ArchiveReader<R> {
         consume: impl FnOnce(&mut (dyn Read + Send)) -> Result<T>,
     ) -> Result<()> {
         let input = self.input.by_ref().take(bytes);
-        let mut hashed = Hashed { input, hash: Sha256::new(), progress: &mut self.progress };
+        let mut hashed =
+            Hashed { input, hash: Context::new(&SHA256), progress: &mut self.progress };
         consume(&mut hashed)?;
         io::copy(&mut hashed, &mut io::sink()).map_err(read_error)?;
         if hashed.input.limit() > 0 {
