@@ -63,10 +63,7 @@ pub(crate) struct Shell {
 impl Shell {
     /// Creates a shell without a session.
     pub(crate) fn new(invocation: Invocation, version: &str) -> CommandResult<Shell> {
-        let runtime =
-            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
-        let runtime = runtime
-            .map_err(|error| CommandError::new(format!("cannot spawn a thread: {error}")))?;
+        let runtime = crate::background_event_loop()?;
         show_progress();
         Ok(Shell {
             runtime,
@@ -257,19 +254,26 @@ impl Shell {
         Ok(())
     }
 
-    /// Reads a file that a command names. `-` is standard input.
+    /// Opens a file that a command names. `-` is standard input.
+    pub(crate) fn open_file(&self, name: &str) -> CommandResult<Box<dyn Read>> {
+        match name {
+            "-" if self.invocation.command.is_empty() => Err(CommandError::new(
+                "cannot read -, because the commands come from standard input",
+            )),
+            "-" => Ok(Box::new(io::stdin())),
+            _ => match std::fs::File::open(name) {
+                Ok(file) => Ok(Box::new(file)),
+                Err(error) => Err(CommandError::new(format!("{name}: {error}"))),
+            },
+        }
+    }
+
+    /// Reads the whole of a file that a command names.
     pub(crate) fn read_file(&self, name: &str) -> CommandResult<Vec<u8>> {
         let mut bytes = Vec::new();
-        let read = match name {
-            "-" if self.invocation.command.is_empty() => {
-                return Err(CommandError::new(
-                    "cannot read -, because the commands come from standard input",
-                ));
-            }
-            "-" => io::stdin().read_to_end(&mut bytes).map(|_| bytes),
-            _ => std::fs::read(name),
-        };
-        read.map_err(|error| CommandError::new(format!("{name}: {error}")))
+        let read = self.open_file(name)?.read_to_end(&mut bytes);
+        read.map_err(|error| CommandError::new(format!("{name}: {error}")))?;
+        Ok(bytes)
     }
 
     /// Prints a line of the startup banner, unless the banner is suppressed.

@@ -21,6 +21,11 @@ impl Progress {
         Progress(NEW_OBSERVER.get().map(|new_observer| new_observer(label, total as u64)))
     }
 
+    /// For a part of an operation that reports its own progress.
+    pub(crate) fn hidden() -> Progress {
+        Progress(None)
+    }
+
     /// Counts items that are `done`, and adds those `found` on the way to the total.
     pub(crate) fn advance(&mut self, done: usize, found: usize) {
         if let Some(observer) = &mut self.0 {

@@ -45,6 +45,11 @@ pub fn escape_bytes(bytes: &[u8]) -> String {
 /// Escapes the control characters that JSON allows in strings. The result is equivalent JSON.
 #[must_use]
 pub fn escape_json(json: &str) -> String {
+    // Most JSON has nothing to escape, and these two scans take a word at a time.
+    if json.is_ascii() && !json.contains('\x7f') {
+        return json.to_owned();
+    }
+
     let mut escaped = String::with_capacity(json.len());
     for character in json.chars() {
         if character > '~' && is_unsafe(character) {

@@ -5,8 +5,8 @@ use std::path::Path;
 use ops::check_path;
 use ops::subtree::{
     Counters, Skipped, SubtreeReader, WriteOptions, Znodes, check_movable, check_target_outside,
-    delete_copied, export, lacks_counters, read_subtree, source_versions, stream_differences,
-    ttl_notice, write_subtree,
+    delete_copied, export, lacks_counters, read_subtree, stream_differences, ttl_notice,
+    write_subtree,
 };
 use rookeeper_client::Client;
 use serde_json::{Value, json};
@@ -72,18 +72,17 @@ fn copy(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     Ok(())
 }
 
-/// Copies a subtree. Returns the source paths with their versions, parents first, and the number of
+/// Copies a subtree. Returns the paths and versions of the source's znodes, and the number of
 /// znodes that were skipped.
-fn copied(shell: &Shell, args: &ParsedArgs) -> CommandResult<(Vec<(String, i32)>, usize)> {
+fn copied(shell: &Shell, args: &ParsedArgs) -> CommandResult<(Znodes, usize)> {
     let client = shell.client()?;
     let (source, target) = (check_path(args.word(1))?, check_path(args.word(2))?);
     check_target_outside(source, target)?;
-    let (nodes, skipped) = shell.wait(read_subtree(&client, source, counters(args)?))??;
-    let versions = source_versions(source, &nodes);
-    let (count, root_differs) = write(shell, target, nodes, args)?;
+    let (mut nodes, skipped) = shell.wait(read_subtree(&client, source, counters(args)?))??;
+    let (count, root_differs) = write(shell, target, &mut nodes, args)?;
     eprint_line(&format!("copied {count} znodes to {target}"));
     report_skipped(shell, &skipped)?;
-    Ok((versions, skipped.count + usize::from(root_differs)))
+    Ok((nodes, skipped.count + usize::from(root_differs)))
 }
 
 fn report_ttls(shell: &Shell, client: &Client) -> CommandResult {
@@ -116,7 +115,7 @@ fn check_complete(shell: &Shell, unreadable: usize) -> CommandResult {
 fn write(
     shell: &Shell,
     target: &str,
-    znodes: Znodes,
+    znodes: &mut Znodes,
     args: &ParsedArgs,
 ) -> CommandResult<(usize, bool)> {
     let client = shell.client()?;
@@ -231,12 +230,12 @@ fn export(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
 
 fn import(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let (file, target) = (args.word(1), check_path(args.word(2))?);
-    let znodes = export::parse(&shell.read_file(file)?)
+    let mut znodes = export::parse(shell.open_file(file)?)
         .map_err(|reason| CommandError::new(format!("{file}: {reason}; nothing was imported")))?;
     if counters(args)? == Counters::All && lacks_counters(&znodes) {
         notify("the file was exported without --counters, so it lacks some counters");
     }
-    let (count, _) = write(shell, target, znodes, args)?;
+    let (count, _) = write(shell, target, &mut znodes, args)?;
     eprint_line(&format!("imported {count} znodes under {target}"));
     shell.print_summary(json!({ "path": target, "imported": count }));
     Ok(())

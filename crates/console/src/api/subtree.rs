@@ -2,7 +2,7 @@
 //! `deleteall`. Each measures the subtree first, and refuses one that is too large to hold.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -103,16 +103,15 @@ pub(super) async fn copy(client: &Client, arguments: &Arguments, limits: &Limits
         let checked = subtree::check_movable(source, target, true);
         checked.map_err(|error| ApiError::invalid(error.text))?;
     }
-    let (znodes, skipped) = read(client, source, counters(arguments), limits).await?;
+    let (mut znodes, skipped) = read(client, source, counters(arguments), limits).await?;
     if is_move && skipped.count > 0 {
         let message = format!("{source} has ephemeral or unreadable znodes; nothing was moved");
         return Err(ApiError::new("Failed", message));
     }
-    let versions = subtree::source_versions(source, &znodes);
     let notices = Vec::from_iter(skipped.counter_notice());
-    let mut reply = write(client, target, znodes, arguments, notices, limits).await?;
+    let mut reply = write(client, target, &mut znodes, arguments, notices, limits).await?;
     if is_move {
-        subtree::delete_copied(client, source, &versions).await?;
+        subtree::delete_copied(client, source, &znodes).await?;
     }
     reply["skipped"] = skipped.count.into();
     Ok(reply)
@@ -122,12 +121,12 @@ pub(super) async fn copy(client: &Client, arguments: &Arguments, limits: &Limits
 async fn write(
     client: &Client,
     target: &str,
-    znodes: Znodes,
+    znodes: &mut Znodes,
     arguments: &Arguments,
     notices: Vec<String>,
     limits: &Limits,
 ) -> Reply {
-    let path_bytes = znodes.keys().map(|below| target.len() + below.len()).sum();
+    let path_bytes = znodes.paths().map(|below| target.len() + below.len()).sum();
     check_size("the copy", znodes.len(), path_bytes, limits)?;
     let (notices, omitted) = (RefCell::new(notices), Cell::new(0));
     let notify = |notice: &str| match &mut *notices.borrow_mut() {
@@ -154,11 +153,15 @@ pub(super) async fn export(client: &Client, arguments: &Arguments, limits: &Limi
     let (roots, counters) = (roots(arguments)?, counters(arguments));
     let base = arguments.path("path")?.trim_end_matches('/');
     check_content(client, &roots, limits).await?;
-    let (mut znodes, mut skipped, mut notices, mut bytes) = (Znodes::new(), 0, Vec::new(), 0);
+    let (mut znodes, mut skipped, mut notices, mut bytes) = (BTreeMap::new(), 0, Vec::new(), 0);
     for root in roots {
         let prefix = &root.trim_end_matches('/')[base.len()..];
-        let (copies, left_out) = subtree::read_subtree(client, root, counters).await?;
-        znodes.extend(copies.into_iter().map(|(below, copy)| (format!("{prefix}{below}"), copy)));
+        let mut reader = subtree::SubtreeReader::open(client, root, counters).await?;
+        while let Some((below, copy)) = reader.next().await? {
+            znodes.insert(format!("{prefix}{below}"), copy);
+        }
+
+        let left_out = reader.finish();
         skipped += left_out.count;
         notices.extend(left_out.counter_notice().filter(|_| notices.len() < NOTICES_MAX));
         for below in ancestors(prefix) {
@@ -172,6 +175,8 @@ pub(super) async fn export(client: &Client, arguments: &Arguments, limits: &Limi
             check_size("the selection", znodes.len(), bytes, limits)?;
         }
     }
+
+    let znodes = Znodes::from(znodes);
     let (text, notice) = export::format(&znodes, counters)?;
     notices.extend(notice);
     let mut reply = json!({ "znodes": znodes.len(), "skipped": skipped, "notices": notices });
@@ -180,7 +185,7 @@ pub(super) async fn export(client: &Client, arguments: &Arguments, limits: &Limi
 }
 
 pub(super) fn parse_file(arguments: &Arguments, limits: &Limits) -> Result<Znodes, ApiError> {
-    let parsed = export::parse(&arguments.bytes("file")?.unwrap_or_default());
+    let parsed = export::parse(&arguments.bytes("file")?.unwrap_or_default()[..]);
     let znodes = parsed
         .map_err(|reason| ApiError::new("Failed", format!("not an export file: {reason}")))?;
     check_size("the file", znodes.len(), 0, limits)?;
@@ -194,7 +199,7 @@ async fn read_target(
     limits: &Limits,
 ) -> Result<(Znodes, usize), ApiError> {
     match read(client, path, Counters::None, limits).await {
-        Err(error) if error.kind == "NoNode" => Ok((Znodes::new(), 0)),
+        Err(error) if error.kind == "NoNode" => Ok((Znodes::default(), 0)),
         read => read.map(|(znodes, skipped)| (znodes, skipped.count)),
     }
 }
@@ -224,7 +229,7 @@ pub(super) async fn import(client: &Client, arguments: &Arguments, limits: &Limi
             return Err(ApiError::new("BadVersion", message));
         }
     }
-    write(client, path, parse_file(arguments, limits)?, arguments, Vec::new(), limits).await
+    write(client, path, &mut parse_file(arguments, limits)?, arguments, Vec::new(), limits).await
 }
 
 /// Lists what a file would create (`right`) and change (`other`) at `path`.
@@ -238,7 +243,7 @@ pub(super) async fn preview_import(
     let mut differences = subtree::differences(&existing, &file, false);
     differences.retain(|(_, how)| *how != "left");
     let mut reply = describe_differences(&differences, file.len(), skipped);
-    reply["existing"] = file.keys().filter(|below| existing.contains_key(*below)).count().into();
+    reply["existing"] = file.paths().filter_map(|below| existing.get(below)).count().into();
     reply["fingerprint"] = fingerprint(path, &existing).into();
     Ok(reply)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tools::CommandResult;
 
 use super::read::{Skipped, SubtreeReader};
-use super::znode::{NodeCopy, Znodes};
+use super::{NodeCopy, Znodes};
 
 /// Returns `left` or `right` if only that side has the znode, `other` if the data or the ACL
 /// differs, and otherwise `counter`. An unspecified ACL equals any.
@@ -31,7 +31,7 @@ pub fn differences<'a>(
     right: &'a Znodes,
     compares_counters: bool,
 ) -> Vec<(&'a str, &'static str)> {
-    let all: BTreeSet<&str> = left.keys().chain(right.keys()).map(String::as_str).collect();
+    let all: BTreeSet<&str> = left.paths().chain(right.paths()).collect();
     let how = |path| compare([left.get(path), right.get(path)], compares_counters);
     all.into_iter().filter_map(|path| Some((path, how(path)?))).collect()
 }

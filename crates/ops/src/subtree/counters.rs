@@ -14,7 +14,8 @@ use tools::{CommandError, CommandResult};
 use wire::counter::{INTERIM_CHILD, request_data};
 
 use super::walk::{batch_length, error_of, for_each};
-use super::znode::{Znodes, join};
+use super::znode::join;
+use super::znodes::Znodes;
 use crate::Progress;
 use crate::error::PathContext;
 
@@ -120,7 +121,7 @@ impl Children<'_> {
 /// Summarizes the children of each parent, by the parent's relative path.
 pub(crate) fn children_by_parent(znodes: &Znodes) -> BTreeMap<&str, Children<'_>> {
     let mut parents: BTreeMap<&str, Children<'_>> = BTreeMap::new();
-    for path in znodes.keys() {
+    for path in znodes.paths() {
         let Some((parent, _)) = path.rsplit_once('/') else { continue };
         let children = parents.entry(parent).or_default();
         if !children.add(path) {
@@ -132,7 +133,7 @@ pub(crate) fn children_by_parent(znodes: &Znodes) -> BTreeMap<&str, Children<'_>
 
 /// True if a parent among `znodes` does not specify its counter.
 pub fn lacks_counters(znodes: &Znodes) -> bool {
-    let lacks_counter = |parent: &&str| znodes.get(*parent).is_some_and(|it| it.counter.is_none());
+    let lacks_counter = |parent: &&str| znodes.get(parent).is_some_and(|it| it.counter.is_none());
     children_by_parent(znodes).keys().any(lacks_counter)
 }
 
@@ -271,7 +272,7 @@ mod tests {
             ("/backup-20260127113054", 0, true),
             ("/0e1f6a52-77aa-4c1b-9d3e-ab0345678901", 0, true),
         ] {
-            let znodes = Znodes::from([(child.to_owned(), NodeCopy::default())]);
+            let znodes = Znodes::from(BTreeMap::from([(child.to_owned(), NodeCopy::default())]));
             let children = children_by_parent(&znodes)[""];
             let found = (children.above_highest, children.ignored.is_some());
             assert_eq!(found, (above_highest, is_ignored), "{child}");

@@ -5,10 +5,10 @@
 
 use std::io::{self, BufReader, BufWriter, Cursor, Read, Seek, Write};
 
-use rookeeper_client::validate_path;
-use tools::{CommandError, CommandResult, decode_text, escape_json};
+use tools::{CommandError, CommandResult, escape_json};
 
 use super::counters::{Children, STEPS_MAX};
+pub use super::export_parser::parse;
 use super::{Counters, NodeCopy, Znodes};
 use crate::NodeContent;
 use crate::acl;
@@ -51,7 +51,7 @@ impl<S: Read + Write + Seek> Export<S> {
         node.check_acl_not_masked(path)?;
         let mut content = NodeContent::new(path, node.data.as_deref());
         if node.has_restricted_acl() {
-            content.acl = node.acl.iter().flatten().map(acl::text).collect();
+            content.acl = node.acl_entries().iter().map(acl::text).collect();
         }
         let array =
             escape_json(&serde_json::to_string_pretty(&[content]).map_err(CommandError::new)?);
@@ -133,82 +133,36 @@ pub fn format(znodes: &Znodes, counters: Counters) -> CommandResult<(String, Opt
     Ok((String::from_utf8(text).map_err(CommandError::new)?, notice))
 }
 
-/// Parses and validates a whole file. Each returned path is empty or a valid absolute path, so
-/// appending it to a target cannot lead outside of the target.
-pub fn parse(bytes: &[u8]) -> Result<Znodes, String> {
-    let text = decode_text(bytes)?;
-    if text.trim().is_empty() {
-        return Err("the file is empty".to_owned());
-    }
-    let entries: Vec<NodeContent> =
-        serde_json::from_str(&text).map_err(|error| error.to_string())?;
-    let mut znodes = Znodes::new();
-    for (number, entry) in (1..).zip(&entries) {
-        let located = |reason| format!("entry {number}, path {:?}: {reason}", entry.path);
-        let (path, node) = parse_entry(entry).map_err(located)?;
-        if znodes.insert(path, node).is_some() {
-            return Err(located("the path appears twice".to_owned()));
-        }
-    }
-    Ok(znodes)
-}
-
-fn parse_entry(entry: &NodeContent) -> Result<(String, NodeCopy), String> {
-    let path = match entry.path.as_str() {
-        "" | "/" => "",
-        path => validate_path(path).map(|()| path).map_err(|error| error.to_string())?,
-    };
-    let acl = entry.acl.iter().map(|text| acl::parse_entry_strictly(text));
-    let acl = Some(acl.collect::<Result<Vec<_>, _>>()?).filter(|acl| !acl.is_empty());
-    Ok((path.to_owned(), NodeCopy { data: entry.data()?, acl, version: 0, counter: entry.counter }))
-}
-
 /// Parses the input as an export. Its paths and data must survive another export.
 ///
 /// # Panics
 /// Panics if they do not, or if a path could lead outside of an import's target.
 pub fn fuzz(bytes: &[u8]) {
     let Ok(znodes) = parse(bytes) else { return };
-    for path in znodes.keys() {
+    for path in znodes.paths() {
         assert!(path.is_empty() || path.starts_with('/') && path.split('/').all(|it| it != ".."));
     }
     let Ok((text, _)) = format(&znodes, Counters::All) else { return };
-    let content =
-        |all: Znodes| all.into_iter().map(|(path, node)| (path, node.data)).collect::<Vec<_>>();
+    let content = |all: Znodes| {
+        Vec::from_iter(all.iter().map(|(path, node)| (path.to_owned(), node.data.clone())))
+    };
     assert_eq!(parse(text.as_bytes()).map(content), Ok(content(znodes)));
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use std::collections::BTreeMap;
 
-    #[test]
-    fn invalid_entries_are_refused_with_their_cause() {
-        for (entries, cause) in [
-            (r#"{"path":"","text":"","acls":[]}"#, "unknown field `acls`"),
-            (r#"{"path":"","text":"a","text":"b"}"#, "duplicate field `text`"),
-            (r#"{"path":"","text":""},{"path":"/","text":""}"#, "appears twice"),
-            (r#"{"path":"db","text":""}"#, "must start with /"),
-            (r#"{"path":"/../db","text":""}"#, "relative paths"),
-            (r#"{"path":""}"#, "exactly one of"),
-            (r#"{"path":"","text":"","base64":""}"#, "exactly one of"),
-            (r#"{"path":"","text":"a","null":true}"#, "both data"),
-            (r#"{"path":"","base64":"?"}"#, "invalid base64"),
-            (r#"{"path":"","text":"","counter":-1}"#, "invalid value"),
-            (r#"{"path":"","text":"","acl":["world:anyone:rx"]}"#, "ACL entry"),
-        ] {
-            let error = parse(format!("[{entries}]").as_bytes()).unwrap_err();
-            assert!(error.contains(cause), "{entries}: {error}");
-        }
-    }
+    use super::*;
 
     #[test]
     fn a_counter_follows_from_children_that_sort_after_a_sibling() {
         let counters =
             [("", 0), ("/a", 8), ("/a-b", 9), ("/a-b/0000000007", 0), ("/a/0000000007", 0)];
         let node = |counter| NodeCopy { counter: Some(counter), ..NodeCopy::default() };
-        let znodes = Znodes::from(counters.map(|(path, counter)| (path.into(), node(counter))));
-        let (text, _) = format(&znodes, Counters::Sequential).unwrap();
+        let znodes =
+            BTreeMap::from(counters.map(|(path, counter)| (path.to_owned(), node(counter))));
+        let (text, _) = format(&znodes.into(), Counters::Sequential).unwrap();
         let entries: Vec<NodeContent> = serde_json::from_str(&text).unwrap();
         assert!(
             entries.iter().map(|it| it.counter).eq([None, None, Some(9), None, None]),
@@ -220,7 +174,8 @@ mod tests {
     #[test]
     fn null_and_empty_data_stay_distinct() {
         let node = |data| NodeCopy { data, ..NodeCopy::default() };
-        let znodes = Znodes::from([(String::new(), node(None)), ("/a".into(), node(Some(vec![])))]);
+        let both = [(String::new(), node(None)), ("/a".into(), node(Some(Box::default())))];
+        let znodes = Znodes::from(BTreeMap::from(both));
         let saved_on_windows = format!(
             "\u{feff}{}",
             format(&znodes, Counters::Sequential).unwrap().0.replace('\n', "\r\n")

@@ -3,6 +3,7 @@
 mod compare;
 pub(crate) mod counters;
 pub mod export;
+mod export_parser;
 mod moving;
 mod pattern;
 mod plan;
@@ -12,6 +13,7 @@ mod stream;
 mod walk;
 mod write;
 mod znode;
+mod znodes;
 
 pub use compare::{differences, stream_differences};
 pub use counters::{Counters, lacks_counters};
@@ -25,7 +27,9 @@ pub use recorded::copy_recorded;
 pub use stream::{SubtreeStream, stream_data};
 pub use walk::{DELETE_BATCH, Subtree, delete_all, error_of, for_each};
 pub use write::{WriteSummary, write_subtree};
-pub use znode::{NodeCopy, Znodes};
+pub use znode::NodeCopy;
+pub use znodes::Znodes;
 
+pub(crate) use walk::child_names;
 pub(crate) use write::try_writes;
 pub(crate) use znode::counter_of;

@@ -4,7 +4,8 @@ use rookeeper_client::{Client, Delete};
 use tools::{CommandError, CommandResult};
 
 use super::walk::{DELETE_BATCH, batch_length};
-use super::znode::{Znodes, join};
+use super::znode::join;
+use super::znodes::Znodes;
 use crate::error::is_connection_error;
 
 fn is_inside(path: &str, root: &str) -> bool {
@@ -48,19 +49,20 @@ pub fn source_versions(source: &str, nodes: &Znodes) -> Vec<(String, i32)> {
     nodes.iter().map(|(below, node)| (join(source, below), node.version)).collect()
 }
 
-/// Deletes the source of a move, given its [`source_versions`]. The deletes are conditional: a
-/// znode created or changed since the copy is not at the target, so it must stay.
-pub async fn delete_copied(
-    client: &Client,
-    source: &str,
-    mut copied: &[(String, i32)],
-) -> CommandResult {
-    while !copied.is_empty() {
-        let paths = copied.iter().rev().take(DELETE_BATCH).map(|(path, _)| path.as_str());
-        let (rest, last) = copied.split_at(copied.len() - batch_length(paths));
-        let deletes = last.iter().rev().fold(client.multi(), |multi, (path, version)| {
-            multi.delete(Delete::new(path).version(*version))
-        });
+/// Deletes the source of a move, given what was read from it. The deletes are conditional: a znode
+/// created or changed since the copy is not at the target, so it must stay.
+pub async fn delete_copied(client: &Client, source: &str, copied: &Znodes) -> CommandResult {
+    let mut remaining = copied.len();
+    while remaining > 0 {
+        let children_first = (0..remaining).rev().take(DELETE_BATCH);
+        let mut paths: Vec<String> =
+            children_first.clone().map(|index| join(source, copied.path(index))).collect();
+        paths.truncate(batch_length(paths.iter().map(String::as_str)));
+
+        let deletes =
+            paths.iter().zip(children_first).fold(client.multi(), |multi, (path, index)| {
+                multi.delete(Delete::new(path).version(copied.node(index).version))
+            });
         deletes.await.map_err(|error| {
             let text = format!(
                 "failed to delete {source} after copying; some or all of it remains: {error}"
@@ -68,7 +70,7 @@ pub async fn delete_copied(
             let code = error.code().filter(|code| is_connection_error(Some(*code)));
             CommandError { code, ..CommandError::new(text) }
         })?;
-        copied = rest;
+        remaining -= paths.len();
     }
     Ok(())
 }

@@ -2,13 +2,15 @@
 //! refused here, before the first write.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
-use rookeeper_client::{Acl, Client, ErrorCode, ReadError};
+use rookeeper_client::{Client, ErrorCode, ReadError};
 use tools::{CommandError, CommandResult};
 
 use super::counters::{Children, Counters, Raise, children_by_parent, choose_jumps};
-use super::walk::{error_of, for_each};
-use super::znode::{NodeCopy, Znodes, counter_of, join};
+use super::walk::{TASK_ITEMS, error_of, for_each};
+use super::znode::{NodeCopy, SharedAcl, counter_of, join};
+use super::znodes::Znodes;
 use crate::Progress;
 use crate::acl;
 use crate::error::PathContext;
@@ -30,7 +32,7 @@ pub struct WriteOptions<'n> {
 #[derive(Clone, Default)]
 pub(super) struct Existing {
     /// Its ACL, if both that and the data are replaced.
-    pub(super) old_acl: Option<Vec<Acl<'static>>>,
+    pub(super) old_acl: Option<SharedAcl>,
     pub(super) data_differs: bool,
     pub(super) acl_differs: bool,
     /// The znode may be ephemeral, or complete after an interrupted copy. It is not written.
@@ -48,58 +50,122 @@ pub(super) struct Step {
     pub(super) raise: Option<Raise>,
 }
 
-/// Returns the steps level by level, parents first.
-pub(super) async fn plan(
-    client: &Client,
-    target: &str,
-    znodes: Znodes,
-    options: WriteOptions<'_>,
-) -> CommandResult<Vec<Vec<Step>>> {
-    for (below, node) in &znodes {
-        let path = join(target, below);
-        node.check_acl_not_masked(&path)?;
-        if let Some(problem) = node.acl.iter().flatten().find_map(acl::unusable_digest) {
-            (options.notify)(&format!("{path}: {problem}"));
-        }
-    }
-    let existing = inspect_target(client, target, &znodes, options.overwrite).await?;
-    let mut new_children: BTreeMap<&str, u32> = BTreeMap::new();
-    for below in znodes.keys().filter(|below| !existing.contains_key(*below)) {
-        if let Some((parent, _)) = below.rsplit_once('/') {
-            *new_children.entry(parent).or_default() += 1;
-        }
-    }
-    let children = children_by_parent(&znodes);
-    let counts = znodes.iter().map(|(below, node)| {
-        let created = new_children.get(below.as_str()).copied().unwrap_or(0);
-        let reached = existing.get(below).map_or(0, |it| it.counter).saturating_add(created);
-        let children = children.get(below.as_str()).copied().unwrap_or_default();
-        match existing.get(below).is_some_and(|it| it.is_unreadable) {
-            true => (created, 0),
-            false => {
-                (created, counter_steps((target, below), node.counter, reached, children, options))
+/// What a znode needs besides its data and its ACL.
+struct Parent {
+    new_children: u32,
+    raise: Option<Raise>,
+}
+
+/// The writes for a subtree. It refers to znodes by their index, and makes a [`Step`] only when that
+/// is due, because a step is larger than most znodes.
+pub(super) struct Plan<'a> {
+    target: &'a str,
+    znodes: &'a mut Znodes,
+    /// One element per znode, or none at all if the target does not exist.
+    existing: Vec<Option<Existing>>,
+    parents: BTreeMap<usize, Parent>,
+}
+
+impl<'a> Plan<'a> {
+    /// Reads the target. It changes no znode.
+    pub(super) async fn new(
+        client: &Client,
+        target: &'a str,
+        znodes: &'a mut Znodes,
+        options: WriteOptions<'_>,
+    ) -> CommandResult<Plan<'a>> {
+        for (below, node) in znodes.iter().filter(|(_, node)| node.has_restricted_acl()) {
+            let path = join(target, below);
+            node.check_acl_not_masked(&path)?;
+            if let Some(problem) = node.acl_entries().iter().find_map(acl::unusable_digest) {
+                (options.notify)(&format!("{path}: {problem}"));
             }
         }
-    });
-    let counts: Vec<(u32, u32)> = counts.collect();
-    let mut levels: BTreeMap<usize, Vec<Step>> = BTreeMap::new();
-    for ((below, node), (new_children, steps)) in znodes.into_iter().zip(counts) {
-        let (path, existing) = (join(target, &below), existing.get(&below).cloned());
-        let from = existing.as_ref().map(|it| it.counter);
-        let raise = (steps > 0).then(|| Raise {
-            parent: path.clone(),
-            from,
-            steps,
-            new_children,
-            jumps: false,
-        });
-        let step = Step { path, node, existing, new_children, raise };
-        levels.entry(below.matches('/').count()).or_default().push(step);
+
+        let existing = inspect_target(client, target, znodes, options.overwrite).await?;
+        let mut plan = Plan { target, znodes, existing, parents: BTreeMap::new() };
+        plan.parents = plan.find_parents(options);
+
+        let raises = plan.parents.values_mut().filter_map(|parent| parent.raise.as_mut());
+        choose_jumps(client, raises.collect()).await?;
+        Ok(plan)
     }
-    let mut levels: Vec<Vec<Step>> = levels.into_values().collect();
-    let raises = levels.iter_mut().flatten().filter_map(|step| step.raise.as_mut());
-    choose_jumps(client, raises.collect()).await?;
-    Ok(levels)
+
+    /// Returns the indexes of the znodes level by level, parents first.
+    pub(super) fn levels(&self) -> Vec<Vec<Range<usize>>> {
+        let mut levels: BTreeMap<usize, Vec<Range<usize>>> = BTreeMap::new();
+        for (index, below) in self.znodes.paths().enumerate() {
+            let level = levels.entry(below.matches('/').count()).or_default();
+            match level.last_mut() {
+                Some(run) if run.end == index => run.end += 1,
+                Some(_) | None => level.push(index..index + 1),
+            }
+        }
+        levels.into_values().collect()
+    }
+
+    /// The paths of the existing znodes that this client may not read.
+    pub(super) fn unreadable_paths(&self) -> impl Iterator<Item = String> {
+        let is_unreadable =
+            |index: &usize| self.existing(*index).is_some_and(|it| it.is_unreadable);
+        let indexes = (0..self.existing.len()).filter(is_unreadable);
+        indexes.map(|index| join(self.target, self.znodes.path(index)))
+    }
+
+    /// Returns the writes for a znode, and moves its data and its ACL into them.
+    pub(super) fn take_step(&mut self, index: usize) -> Step {
+        let parent = self.parents.remove(&index);
+        Step {
+            path: join(self.target, self.znodes.path(index)),
+            node: self.znodes.take(index),
+            existing: self.existing(index).cloned(),
+            new_children: parent.as_ref().map_or(0, |parent| parent.new_children),
+            raise: parent.and_then(|parent| parent.raise),
+        }
+    }
+
+    fn existing(&self, index: usize) -> Option<&Existing> {
+        self.existing.get(index)?.as_ref()
+    }
+
+    /// Finds the znodes that get children, or whose counter must be raised.
+    fn find_parents(&self, options: WriteOptions<'_>) -> BTreeMap<usize, Parent> {
+        let children = children_by_parent(self.znodes);
+        let mut existing_children: BTreeMap<&str, u32> = BTreeMap::new();
+        for (below, _) in self.znodes.paths().zip(&self.existing).filter(|(_, it)| it.is_some()) {
+            if let Some((parent, _)) = below.rsplit_once('/') {
+                *existing_children.entry(parent).or_default() += 1;
+            }
+        }
+
+        let mut parents = BTreeMap::new();
+        for (index, (below, node)) in self.znodes.iter().enumerate() {
+            let children = children.get(below).copied().unwrap_or_default();
+            let new_children = children.count - existing_children.get(below).unwrap_or(&0);
+
+            let existing = self.existing(index);
+            let from = existing.map(|existing| existing.counter);
+            let reached = from.unwrap_or(0).saturating_add(new_children);
+            let steps = match existing.is_some_and(|existing| existing.is_unreadable) {
+                true => 0,
+                false => {
+                    counter_steps((self.target, below), node.counter, reached, children, options)
+                }
+            };
+            let raise = (steps > 0).then(|| Raise {
+                parent: join(self.target, below),
+                from,
+                steps,
+                new_children,
+                jumps: false,
+            });
+
+            if new_children > 0 || raise.is_some() {
+                parents.insert(index, Parent { new_children, raise });
+            }
+        }
+        parents
+    }
 }
 
 /// Returns how far a counter must be raised beyond `reached`, its value after the creates alone.
@@ -134,24 +200,38 @@ fn counter_steps(
     wanted.saturating_sub(reached)
 }
 
-/// Returns the znodes that exist at the target, by relative path.
+/// Returns what the target has in the place of each znode; nothing if the target does not exist.
 async fn inspect_target(
     client: &Client,
     target: &str,
-    znodes: &Znodes,
+    znodes: &mut Znodes,
     overwrite: bool,
-) -> CommandResult<BTreeMap<String, Existing>> {
+) -> CommandResult<Vec<Option<Existing>>> {
     client.sync(target).await.for_path(target)?;
     if client.acl(target).await.is_err_and(|error| error == ReadError::NoNode) {
-        return Ok(BTreeMap::new());
+        return Ok(Vec::new());
     }
+
     let mut progress = Progress::new("checking the target", znodes.len());
-    let found = for_each(&mut progress, znodes.iter().collect(), error_of, |(below, node)| {
-        let (client, path, node) = (client.clone(), join(target, below), node.clone());
-        let below = below.clone();
-        async move { Ok(inspect(&client, &path, &node, overwrite).await?.map(|it| (below, it))) }
-    });
-    found.await.into_iter().filter_map(Result::transpose).collect()
+    let mut found = Vec::with_capacity(znodes.len());
+    while found.len() < znodes.len() {
+        // The requests run in another task, so each takes its znode along and returns it.
+        let batch = (found.len()..znodes.len()).take(TASK_ITEMS).collect();
+        let inspect_one = |index| {
+            let client = client.clone();
+            let path = join(target, znodes.path(index));
+            let node = znodes.take(index);
+            async move { Ok((inspect(&client, &path, &node, overwrite).await?, node)) }
+        };
+
+        let results = for_each(&mut progress, batch, error_of, inspect_one).await;
+        for result in results {
+            let (existing, node) = result?;
+            *znodes.node_mut(found.len()) = node;
+            found.push(existing);
+        }
+    }
+    Ok(found)
 }
 
 /// Compares `node` with the znode at `path`, if that exists. Fails if it must not be overwritten.
@@ -185,11 +265,13 @@ async fn inspect(
     };
     let data_differs = match client.get(path).await {
         Err(ReadError::NoAuth) => true,
-        read => read.map(|it| (!it.is_null).then_some(it.data) != node.data).for_path(path)?,
+        read => read
+            .map(|it| (!it.is_null).then_some(&it.data[..]) != node.data.as_deref())
+            .for_path(path)?,
     };
-    let acl_differs = node.acl.as_ref().is_some_and(|wanted| *wanted != acl);
+    let acl_differs = node.acl.as_ref().is_some_and(|wanted| **wanted != acl);
     Ok(Some(Existing {
-        old_acl: (data_differs && acl_differs).then_some(acl),
+        old_acl: (data_differs && acl_differs).then(|| acl.into()),
         data_differs,
         acl_differs,
         is_unreadable: false,

@@ -7,7 +7,8 @@ use tools::{CommandError, CommandResult};
 
 use super::counters::Counters;
 use super::stream::SubtreeStream;
-use super::znode::{NodeCopy, Znodes, counter_of};
+use super::znode::{NodeCopy, counter_of};
+use super::znodes::{Znodes, ZnodesBuilder};
 use crate::error::{PathContext, check_path};
 
 /// What [`read_subtree`] left out.
@@ -49,8 +50,12 @@ pub(super) async fn read_znode(
         read => read.for_path(path)?,
     };
     let Node { data, is_null, stat } = node;
-    let (data, counter) = ((!is_null).then_some(data), Some(counter_of(&stat)));
-    let copy = NodeCopy { data, acl: Some(acl), version: stat.version, counter };
+    let copy = NodeCopy {
+        data: (!is_null).then(|| data.into()),
+        acl: Some(acl.into()),
+        version: stat.version,
+        counter: Some(counter_of(&stat)),
+    };
     Ok((stat.ephemeral_owner == 0).then_some((copy, stat.num_children > 0)))
 }
 
@@ -63,7 +68,7 @@ pub async fn read_parent(
     let (mut copy, _) = read_znode(client, path).await?.ok_or(ReadError::NoNode).for_path(path)?;
     let children = client.children(path).await.for_path(path)?;
     copy.counter = Some(counters.select(copy.counter.unwrap_or(0), &children.names));
-    let data_bytes = copy.data.as_ref().map_or(0, Vec::len);
+    let data_bytes = copy.data.as_ref().map_or(0, |data| data.len());
     Ok((copy, data_bytes))
 }
 
@@ -126,7 +131,7 @@ impl SubtreeReader {
             }
         };
         let bytes_of = |found: &Found| match found {
-            Found::Znode { copy, .. } => copy.data.as_ref().map_or(0, Vec::len),
+            Found::Znode { copy, .. } => copy.data.as_ref().map_or(0, |data| data.len()),
             Found::Nothing | Found::Unreadable => 0,
         };
         let stream = SubtreeStream::open(client, check_path(root)?, bytes_of, read).await?;
@@ -166,12 +171,16 @@ pub async fn read_subtree(
     root: &str,
     counters: Counters,
 ) -> CommandResult<(Znodes, Skipped)> {
-    let (mut reader, mut copies) =
-        (SubtreeReader::open(client, root, counters).await?, Znodes::new());
+    let mut reader = SubtreeReader::open(client, root, counters).await?;
+    let mut copies = ZnodesBuilder::default();
     while let Some((below, copy)) = reader.next().await? {
-        copies.insert(below, copy);
+        copies.push(&below, copy);
     }
-    Ok((copies, reader.finish()))
+
+    let znodes = copies.finish().map_err(|duplicate| {
+        CommandError::new(format!("the server has listed {} twice in {root}", duplicate.path))
+    })?;
+    Ok((znodes, reader.finish()))
 }
 
 /// Returns a notice if the ensemble can have TTL znodes. No reply tells them from persistent ones,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tools::history::{Owner, Znode};
 
 use super::counters::Counters;
-use super::znode::{NodeCopy, Znodes};
+use super::{NodeCopy, Znodes};
 
 /// Copies the znodes at and below `root`, except ephemerals and, below `/`, the ensemble's own.
 #[must_use]
@@ -26,7 +26,8 @@ pub fn copy_recorded(root: &str, znodes: BTreeMap<String, Znode>, counters: Coun
         let path = below(&path);
         let children = children.remove(&path).unwrap_or_default();
         let counter = Some(counters.select(stat.cversion.cast_unsigned(), &children));
-        (path, NodeCopy { data, acl: Some(acl.to_vec()), version: stat.version, counter })
+        let data = data.map(Vec::into_boxed_slice);
+        (path, NodeCopy { data, acl: Some(acl.to_vec().into()), version: stat.version, counter })
     };
-    znodes.into_iter().filter(is_copied).map(copy).collect()
+    znodes.into_iter().filter(is_copied).map(copy).collect::<BTreeMap<_, _>>().into()
 }

@@ -6,38 +6,48 @@
 use std::collections::BTreeMap;
 use std::future::Future;
 
-use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use rookeeper_client::{Client, ReadError};
-use tools::CommandResult;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tools::{CommandError, CommandResult};
 
-use super::walk::{IN_FLIGHT_MAX, check_exists, child_names};
+use super::walk::{IN_FLIGHT_MAX, TASK_ITEMS, check_exists, child_names};
 use crate::Progress;
 use crate::error::PathContext;
 
 /// While more data than this waits for lower paths, only the next path is requested.
 const WAITING_BYTES_MAX: usize = 8 << 20;
 
+/// A batch of results ends early once it has this much data.
+const BATCH_BYTES: usize = 1 << 20;
+
 /// The read of one znode. It yields the result, and the names of the children to read.
 type Read<T> = BoxFuture<'static, (String, CommandResult<(T, Vec<String>)>)>;
 
+/// Results that the walk passes to the stream at once.
+struct Batch<T> {
+    results: Vec<(String, T)>,
+    /// The number of paths that were discovered since the last batch.
+    found: usize,
+    /// How the walk has ended, in the last batch.
+    end: Option<CommandResult>,
+}
+
 /// A result for each znode of a subtree.
 pub struct SubtreeStream<T> {
-    read: Box<dyn Fn(String) -> Read<T> + Send + Sync>,
-    /// The next unread child of each directory, with the names after it. Those are in descending
-    /// order, and each has a slash before it.
-    unread: BTreeMap<String, String>,
-    in_flight: FuturesUnordered<Read<T>>,
-    /// The paths that are requested and not yet returned.
-    results: BTreeMap<String, Option<T>>,
-    bytes_of: fn(&T) -> usize,
-    waiting_bytes: usize,
+    /// Dropping this cancels the walk.
+    _walk: JoinSet<()>,
+    batches: mpsc::Receiver<Batch<T>>,
+    results: std::vec::IntoIter<(String, T)>,
+    end: Option<CommandResult>,
     progress: Progress,
 }
 
-impl<T> SubtreeStream<T> {
-    pub(super) async fn open<F>(
+impl<T: Send + 'static> SubtreeStream<T> {
+    pub(crate) async fn open<F>(
         client: &Client,
         root: &str,
         bytes_of: fn(&T) -> usize,
@@ -47,23 +57,97 @@ impl<T> SubtreeStream<T> {
         F: Future<Output = CommandResult<(T, Vec<String>)>> + Send + 'static,
     {
         check_exists(client, root).await?;
+
         let client = client.clone();
-        Ok(SubtreeStream {
+        let walk = Walk {
             read: Box::new(move |path| {
                 let read = read(client.clone(), path.clone());
-                Box::pin(async { (path, read.await) })
+                Box::pin(read.map(|result| (path, result)))
             }),
             unread: [(root.to_owned(), String::new())].into(),
             in_flight: FuturesUnordered::new(),
             results: BTreeMap::new(),
             bytes_of,
             waiting_bytes: 0,
+            found: 0,
+        };
+
+        let (sender, batches) = mpsc::channel(1);
+        let mut task = JoinSet::new();
+        task.spawn(walk.run(sender));
+        Ok(SubtreeStream {
+            _walk: task,
+            batches,
+            results: Vec::new().into_iter(),
+            end: None,
             progress: Progress::new("reading", 1),
         })
     }
 
     /// Returns the next path with its result, or `None` at the end.
     pub async fn next(&mut self) -> CommandResult<Option<(String, T)>> {
+        loop {
+            if let Some(result) = self.results.next() {
+                return Ok(Some(result));
+            }
+            if let Some(end) = &mut self.end {
+                return std::mem::replace(end, Ok(())).map(|()| None);
+            }
+
+            // A walk that is cut short must not look like a complete subtree.
+            let batch = self.batches.recv().await;
+            let batch =
+                batch.ok_or_else(|| CommandError::new("reading the subtree was canceled"))?;
+            self.progress.advance(batch.results.len(), batch.found);
+            self.results = batch.results.into_iter();
+            self.end = batch.end;
+        }
+    }
+}
+
+/// The task that makes the requests of a stream.
+struct Walk<T> {
+    read: Box<dyn Fn(String) -> Read<T> + Send + Sync>,
+    /// The next unread child of each directory, with the names after it. Those are in descending
+    /// order, and each has a slash before it.
+    unread: BTreeMap<String, String>,
+    in_flight: FuturesUnordered<Read<T>>,
+    /// The paths that are requested and not yet returned.
+    results: BTreeMap<String, Option<T>>,
+    bytes_of: fn(&T) -> usize,
+    waiting_bytes: usize,
+    /// As in [`Batch::found`].
+    found: usize,
+}
+
+impl<T> Walk<T> {
+    async fn run(mut self, batches: mpsc::Sender<Batch<T>>) {
+        loop {
+            let batch = self.next_batch().await;
+            let is_last = batch.end.is_some();
+            if batches.send(batch).await.is_err() || is_last {
+                return;
+            }
+        }
+    }
+
+    async fn next_batch(&mut self) -> Batch<T> {
+        let mut results = Vec::new();
+        let mut bytes = 0;
+        let mut end = None;
+        while end.is_none() && results.len() < TASK_ITEMS && bytes < BATCH_BYTES {
+            match self.next().await {
+                Ok(Some((path, result))) => {
+                    bytes += path.len() + (self.bytes_of)(&result);
+                    results.push((path, result));
+                }
+                ended => end = Some(ended.map(drop)),
+            }
+        }
+        Batch { results, found: std::mem::take(&mut self.found), end }
+    }
+
+    async fn next(&mut self) -> CommandResult<Option<(String, T)>> {
         loop {
             if let Some(first) = self.results.first_entry().filter(|it| it.get().is_some())
                 && self.unread.keys().next().is_none_or(|unread| first.key() < unread)
@@ -72,14 +156,16 @@ impl<T> SubtreeStream<T> {
                 self.waiting_bytes -= result.as_ref().map_or(0, self.bytes_of);
                 return Ok(Some(path).zip(result));
             }
+
             while let Some((path, rest)) = self.take_unread() {
                 self.queue_children(path.rsplit_once('/').map_or("", |(parent, _)| parent), rest);
                 self.results.insert(path.clone(), None);
                 self.in_flight.push((self.read)(path));
             }
+
             let Some((path, read)) = self.in_flight.next().await else { return Ok(None) };
             let (result, mut names) = read?;
-            self.progress.advance(1, names.len());
+            self.found += names.len();
             names.sort_unstable();
             self.queue_children(&path, names.iter().rev().flat_map(|name| ["/", name]).collect());
             self.waiting_bytes += (self.bytes_of)(&result);
@@ -91,7 +177,13 @@ impl<T> SubtreeStream<T> {
     fn take_unread(&mut self) -> Option<(String, String)> {
         let first = self.unread.first_entry().filter(|_| self.in_flight.len() < IN_FLIGHT_MAX)?;
         let window = if self.waiting_bytes > WAITING_BYTES_MAX { 1 } else { IN_FLIGHT_MAX };
-        let limit = self.results.keys().nth(window - 1);
+
+        // Counting to the window's last path is linear, so begin at the nearer end.
+        let limit = match self.results.len().checked_sub(window) {
+            None => None,
+            Some(beyond) if beyond < window => self.results.keys().nth_back(beyond),
+            Some(_) => self.results.keys().nth(window - 1),
+        };
         limit.is_none_or(|limit| first.key() < limit).then(|| first.remove_entry())
     }
 

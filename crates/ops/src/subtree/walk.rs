@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::future::Future;
 
+use futures_util::stream::{FuturesOrdered, StreamExt};
 use rookeeper_client::{Client, Delete, ErrorCode, MultiError, ReadError};
 use tokio::task::JoinSet;
 use tools::{CommandError, CommandResult};
@@ -12,6 +13,12 @@ use crate::error::{PathContext, is_connection_error};
 
 /// The maximum number of requests in flight.
 pub(super) const IN_FLIGHT_MAX: usize = 64;
+
+/// The number of znodes that pass between a command and its task at once.
+///
+/// Bulk requests are made in a task, which runs on the thread of the client's I/O. The command may
+/// run on another, and waking a thread costs more than a request does.
+pub(super) const TASK_ITEMS: usize = 1024;
 
 /// The number of deletes in one multi, unless the user chooses another.
 pub const DELETE_BATCH: usize = 1000;
@@ -61,24 +68,44 @@ where
     T: Send + 'static,
     F: Future<Output = T> + Send + 'static,
 {
-    let mut results: Vec<Option<T>> = all.iter().map(|_| None).collect();
-    let mut in_flight = JoinSet::new();
-    let mut rest = all.into_iter().enumerate();
-    let mut is_disconnected = false;
-    loop {
-        let room = if is_disconnected { 0 } else { IN_FLIGHT_MAX - in_flight.len() };
-        for (index, one) in rest.by_ref().take(room) {
-            let result = request(one);
-            in_flight.spawn(async move { (index, result.await) });
+    let mut results = Vec::with_capacity(all.len());
+    let mut rest = all.into_iter();
+
+    // Dropping the set cancels the task, so an interrupted command sends nothing more.
+    let mut task = JoinSet::new();
+    while !rest.as_slice().is_empty() {
+        let requests = rest.by_ref().take(TASK_ITEMS).map(&mut request).collect();
+        task.spawn(run_pipelined(requests, error_of));
+        let joined = task.join_next().await.and_then(Result::ok);
+        let (batch, is_disconnected) = joined.expect("the task neither panics nor is canceled");
+
+        progress.advance(batch.len(), 0);
+        results.extend(batch);
+        if is_disconnected {
+            break;
         }
-        let Some(result) = in_flight.join_next().await else { break };
-        if let Ok((index, result)) = result {
-            is_disconnected |= error_of(&result).is_some_and(|it| is_connection_error(it.code));
-            results[index] = Some(result);
-        }
-        progress.advance(1, 0);
     }
-    results.into_iter().flatten().collect()
+    results
+}
+
+/// Runs one batch of [`for_each`]. Also returns whether a request had a connection error.
+async fn run_pipelined<T>(
+    requests: Vec<impl Future<Output = T>>,
+    error_of: fn(&T) -> Option<&CommandError>,
+) -> (Vec<T>, bool) {
+    let mut results = Vec::with_capacity(requests.len());
+    let mut rest = requests.into_iter();
+    let mut in_flight: FuturesOrdered<_> = rest.by_ref().take(IN_FLIGHT_MAX).collect();
+
+    let mut is_disconnected = false;
+    while let Some(result) = in_flight.next().await {
+        is_disconnected |= error_of(&result).is_some_and(|it| is_connection_error(it.code));
+        results.push(result);
+        if !is_disconnected {
+            in_flight.extend(rest.next());
+        }
+    }
+    (results, is_disconnected)
 }
 
 /// The `error_of` of [`for_each`] for a request that returns a plain result.
@@ -185,23 +212,6 @@ impl Subtree {
         self.visit(|path| paths.push(path.to_owned()))?;
         Ok(paths)
     }
-
-    /// Returns all paths, parents first, except those below a znode that the ACL does not allow to
-    /// list.
-    ///
-    /// # Errors
-    /// Returns an error if a znode could not be listed for another reason.
-    pub(crate) fn readable_paths(&self) -> CommandResult<Vec<String>> {
-        let mut paths = vec![self.root.clone()];
-        let mut next = 0;
-        while let Some(path) = paths.get(next).cloned() {
-            if !matches!(self.children.get(&path), Some(Err(ReadError::NoAuth))) {
-                paths.extend_from_slice(self.children(&path)?);
-            }
-            next += 1;
-        }
-        Ok(paths)
-    }
 }
 
 pub(super) async fn check_exists(client: &Client, root: &str) -> CommandResult {
@@ -213,7 +223,7 @@ pub(super) async fn check_exists(client: &Client, root: &str) -> CommandResult {
 }
 
 /// The names of a znode's children; none if it is deleted.
-pub(super) async fn child_names(client: &Client, path: &str) -> Result<Vec<String>, ReadError> {
+pub(crate) async fn child_names(client: &Client, path: &str) -> Result<Vec<String>, ReadError> {
     match client.children(path).await {
         Err(ReadError::NoNode) => Ok(Vec::new()),
         children => Ok(children?.names),
@@ -235,11 +245,13 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_connection_error_stops_the_requests() {
-        for (code, sent) in [(ErrorCode::ConnectionLoss, IN_FLIGHT_MAX), (ErrorCode::NoAuth, 200)] {
+        let count = 2 * TASK_ITEMS + 1;
+        for (code, sent) in [(ErrorCode::ConnectionLoss, IN_FLIGHT_MAX), (ErrorCode::NoAuth, count)]
+        {
             let fail =
                 |_| async move { CommandError { code: Some(code), ..CommandError::new("") } };
-            let mut progress = Progress::new("testing", 200);
-            let results = for_each(&mut progress, vec![0; 200], |it| Some(it), fail).await;
+            let mut progress = Progress::new("testing", count);
+            let results = for_each(&mut progress, vec![0; count], |it| Some(it), fail).await;
             assert_eq!(results.len(), sent);
         }
     }

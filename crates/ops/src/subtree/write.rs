@@ -9,16 +9,18 @@
 //!   repetition with `overwrite` can complete a copy that stopped at any point.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
 use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, MultiError, Perms, Set, SetError};
 use tokio::sync::OnceCell;
 use tools::{CommandError, CommandResult};
 
 use super::counters::{self, Raise};
-use super::plan::{Step, WriteOptions, plan};
+use super::plan::{Plan, Step, WriteOptions};
 use super::read::read_znode;
-use super::walk::{error_of, for_each};
-use super::znode::{NodeCopy, Znodes};
+use super::walk::{TASK_ITEMS, error_of, for_each};
+use super::znode::{NodeCopy, SharedAcl};
+use super::znodes::Znodes;
 use crate::Progress;
 use crate::acl;
 use crate::error::{PathContext, is_connection_error};
@@ -32,19 +34,20 @@ pub struct WriteSummary {
     pub root_differs: bool,
 }
 
-/// Writes the znodes at `target`. An error names each znode that keeps an interim ACL.
+/// Writes the znodes at `target`, and leaves only their paths and versions in `znodes`. An error
+/// names each znode that keeps an interim ACL.
 pub async fn write_subtree(
     client: &Client,
     target: &str,
-    mut znodes: Znodes,
+    znodes: &mut Znodes,
     options: WriteOptions<'_>,
 ) -> CommandResult<WriteSummary> {
     let count = znodes.len();
-    let kept_root = znodes.get_mut("").filter(|_| target == "/" && !options.overwrite);
+    let kept_root = znodes.position("").filter(|_| target == "/" && !options.overwrite);
+    let kept_root = kept_root.map(|index| znodes.node_mut(index));
     let root = kept_root.map(|root| NodeCopy { acl: root.acl.take(), ..root.clone() });
-    let levels = plan(client, target, znodes, options).await?;
-    let unreadable = levels.iter().flatten().filter(|step| is_unreadable(step));
-    let unreadable: Vec<String> = unreadable.map(|step| step.path.clone()).collect();
+    let mut plan = Plan::new(client, target, znodes, options).await?;
+
     let mut writer = Writer {
         client,
         trace: options.trace,
@@ -53,18 +56,21 @@ pub async fn write_subtree(
         permitted: HashMap::new(),
         interim: BTreeMap::new(),
     };
-    for level in levels {
-        if let Err(error) = writer.write_level(level).await {
+    for level in plan.levels() {
+        let steps = level.into_iter().flatten().map(|index| plan.take_step(index));
+        if let Err(error) = writer.write_level(steps).await {
             return Err(writer.describe_remains(error));
         }
     }
-    if let Some(first) = unreadable.first() {
+
+    if let Some(first) = plan.unreadable_paths().next() {
         return Err(CommandError::new(format!(
             "{} existing znodes, such as {first}, are unreadable and were left as they are; \
              all others were written",
-            unreadable.len()
+            plan.unreadable_paths().count()
         )));
     }
+
     let root_differs = match root {
         Some(root) => !fill_root(client, &root).await?,
         None => false,
@@ -80,44 +86,59 @@ struct Writer<'a> {
     /// Whether an ACL grants this client a set of permissions.
     permitted: HashMap<(Vec<String>, i32), bool>,
     /// The znodes that may have an interim ACL, with their final ones.
-    interim: BTreeMap<String, Vec<Acl<'static>>>,
+    interim: BTreeMap<String, SharedAcl>,
 }
 
 impl Writer<'_> {
-    async fn write_level(&mut self, mut level: Vec<Step>) -> CommandResult {
+    async fn write_level(&mut self, level: impl Iterator<Item = Step>) -> CommandResult {
         // The children of these znodes are in this level.
         let mut complete: Vec<String> = self.interim.keys().cloned().collect();
-        for step in &mut level {
-            let old = step.existing.as_ref().and_then(|it| it.old_acl.as_deref());
-            let common = old
-                .zip(step.node.acl.as_deref())
-                .and_then(|(old, new)| interim_acl::common(old, new));
-            if common.is_none() && !self.needs_interim_acl(step).await? {
-                continue;
-            }
-            let own = self.own.get_or_try_init(|| OwnIdentity::ask(self.client)).await?;
-            let perms = needed_perms(step);
-            let Some(acl) = &mut step.node.acl else { continue };
-            let interim = own.extend(common.as_deref().unwrap_or(acl), perms)?;
-            if interim == *acl {
-                continue;
-            }
-            (self.trace)(&interim_acl::notice(&step.path));
-            self.interim.insert(step.path.clone(), std::mem::replace(acl, interim));
-            if let Some(existing) = &mut step.existing {
-                existing.acl_differs = true;
-            }
-            if step.new_children == 0 {
+        let mut raises = Vec::new();
+
+        let mut batch = Vec::new();
+        for mut step in level {
+            if self.choose_interim_acl(&mut step).await? && step.new_children == 0 {
                 complete.push(step.path.clone());
             }
+            raises.extend(step.raise.take());
+
+            batch.push(step);
+            if batch.len() == TASK_ITEMS {
+                self.write_znodes(std::mem::take(&mut batch)).await?;
+            }
         }
-        let raises = level.iter().filter_map(|step| step.raise.clone()).collect();
-        self.write_znodes(level).await?;
+        self.write_znodes(batch).await?;
+
         counters::raise(self.client, raises).await?;
         self.set_final_acls(complete).await
     }
 
-    async fn write_znodes(&mut self, level: Vec<Step>) -> CommandResult {
+    /// Replaces the ACL of a step by an interim one, if it needs that. Returns true if it does.
+    async fn choose_interim_acl(&mut self, step: &mut Step) -> CommandResult<bool> {
+        let old = step.existing.as_ref().and_then(|it| it.old_acl.as_deref());
+        let common =
+            old.zip(step.node.acl.as_deref()).and_then(|(old, new)| interim_acl::common(old, new));
+        if common.is_none() && !self.needs_interim_acl(step).await? {
+            return Ok(false);
+        }
+
+        let own = self.own.get_or_try_init(|| OwnIdentity::ask(self.client)).await?;
+        let perms = needed_perms(step);
+        let Some(acl) = &mut step.node.acl else { return Ok(false) };
+        let interim = Arc::new(own.extend(common.as_deref().unwrap_or(acl), perms)?);
+        if interim == *acl {
+            return Ok(false);
+        }
+
+        (self.trace)(&interim_acl::notice(&step.path));
+        self.interim.insert(step.path.clone(), std::mem::replace(acl, interim));
+        if let Some(existing) = &mut step.existing {
+            existing.acl_differs = true;
+        }
+        Ok(true)
+    }
+
+    async fn write_znodes(&mut self, steps: Vec<Step>) -> CommandResult {
         let write = |step: Step| {
             let client = self.client.clone();
             async move {
@@ -128,7 +149,7 @@ impl Writer<'_> {
                 }
             }
         };
-        let outcomes = for_each(&mut self.progress, level, |(it, _)| error_of(it), write).await;
+        let outcomes = for_each(&mut self.progress, steps, |(it, _)| error_of(it), write).await;
         for rejected in outcomes.iter().filter_map(|(_, rejected)| rejected.as_ref()) {
             self.interim.remove(rejected);
         }

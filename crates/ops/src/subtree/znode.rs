@@ -1,19 +1,19 @@
 //! The copy of a znode in memory.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use rookeeper_client::{Acl, Perms, Stat};
 use tools::{CommandError, CommandResult};
 
-/// A subtree, by path relative to its root. The root has the empty path.
-pub type Znodes = BTreeMap<String, NodeCopy>;
+/// An ACL that many znodes may have. The `Vec` keeps the pointer in each of them thin.
+pub(super) type SharedAcl = Arc<Vec<Acl<'static>>>;
 
 /// The data, ACL, version and sequence counter of a znode.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NodeCopy {
-    pub(crate) data: Option<Vec<u8>>,
+    pub(crate) data: Option<Box<[u8]>>,
     /// `None` if unspecified: a new znode gets the open ACL, and an existing one keeps its ACL.
-    pub(crate) acl: Option<Vec<Acl<'static>>>,
+    pub(crate) acl: Option<SharedAcl>,
     pub(crate) version: i32,
     /// The lowest number that the copy may give its next sequential child. `None` if unspecified:
     /// the counter then follows from the names of the children.
@@ -21,9 +21,14 @@ pub struct NodeCopy {
 }
 
 impl NodeCopy {
+    /// The entries of the ACL; none if that is unspecified.
+    pub(super) fn acl_entries(&self) -> &[Acl<'static>] {
+        self.acl.as_deref().map_or(&[], Vec::as_slice)
+    }
+
     /// True if an ACL is specified and is not the open ACL.
     pub(crate) fn has_restricted_acl(&self) -> bool {
-        self.acl.as_ref().is_some_and(|acl| *acl != [Acl::world(Perms::ALL)])
+        self.acl.as_ref().is_some_and(|acl| **acl != [Acl::world(Perms::ALL)])
     }
 
     /// Checks that the ACL can be copied.
@@ -33,7 +38,7 @@ impl NodeCopy {
     pub(crate) fn check_acl_not_masked(&self, path: &str) -> CommandResult {
         let is_masked =
             |entry: &Acl<'_>| entry.id.scheme() == "digest" && entry.id.name().ends_with(":x");
-        if self.acl.iter().flatten().any(is_masked) {
+        if self.acl_entries().iter().any(is_masked) {
             let why = "cannot copy the ACL; reading its digest hashes requires ADMIN permission";
             return Err(CommandError::new(format!("{path}: {why}")));
         }
@@ -49,9 +54,5 @@ pub(crate) fn counter_of(stat: &Stat) -> u32 {
 
 /// Returns the full path of the znode at the relative path `below`.
 pub(super) fn join(root: &str, below: &str) -> String {
-    if below.is_empty() {
-        root.to_owned()
-    } else {
-        format!("{}{below}", root.trim_end_matches('/'))
-    }
+    if below.is_empty() { root.to_owned() } else { [root.trim_end_matches('/'), below].concat() }
 }

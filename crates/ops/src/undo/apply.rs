@@ -1,15 +1,15 @@
 //! Sends the writes of a plan.
 
 use futures_util::future::join_all;
-use futures_util::stream::{self, StreamExt};
 use rookeeper_client::{Acl, Client, ErrorCode, MultiError, Perms};
 use tools::{CommandError, CommandResult};
 
 use super::write::{AclWrite, Kind, Write};
 use super::{Action, Plan};
+use crate::subtree::{error_of, for_each};
 use crate::{PathContext, Progress, is_connection_error};
 
-/// The maximum number of reads or setACLs in flight.
+/// The maximum number of setACLs in flight.
 const IN_FLIGHT_MAX: usize = 64;
 
 impl Plan {
@@ -84,20 +84,21 @@ async fn check_not_replaced(client: &Client, batch: &[&Write]) -> CommandResult 
         Kind::Delete { seen } => Some((&write.path, seen.czxid)),
         Kind::Create { .. } | Kind::Counter { .. } => None,
     });
-    let check = |(path, czxid)| async move {
-        let path: &String = path;
-        match client.exists(path).await.for_path(path) {
-            Ok(Some(stat)) if stat.czxid != czxid => Err(conflict(path, "was replaced")),
-            // The restored ACL may lack READ.
-            Err(error) if error.code != Some(ErrorCode::NoAuth) => Err(error),
-            Ok(_) | Err(_) => Ok(()),
+    let check = |(path, czxid): (&String, _)| {
+        let client = client.clone();
+        let path = path.clone();
+        async move {
+            match client.exists(&path).await.for_path(&path) {
+                Ok(Some(stat)) if stat.czxid != czxid => Err(conflict(&path, "was replaced")),
+                // The restored ACL may lack READ.
+                Err(error) if error.code != Some(ErrorCode::NoAuth) => Err(error),
+                Ok(_) | Err(_) => Ok(()),
+            }
         }
     };
-    let mut checks = stream::iter(existing).map(check).buffered(IN_FLIGHT_MAX);
-    while let Some(checked) = checks.next().await {
-        checked?;
-    }
-    Ok(())
+
+    let checks = for_each(&mut Progress::hidden(), existing.collect(), error_of, check).await;
+    checks.into_iter().collect()
 }
 
 async fn send(client: &Client, batch: &[&Write]) -> CommandResult {

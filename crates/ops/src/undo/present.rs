@@ -7,8 +7,8 @@ use tools::history::Znode;
 use tools::{CommandError, CommandResult};
 
 use super::{Past, ancestors, is_within};
-use crate::subtree::{Subtree, error_of, for_each};
-use crate::{PathContext, Progress};
+use crate::PathContext;
+use crate::subtree::{SubtreeStream, child_names};
 
 /// A znode that an undo may write.
 pub(super) struct Current {
@@ -55,32 +55,28 @@ impl Present {
         if client.exists(root).await.for_path(root)?.is_none() {
             return check_creatable(client, past).await.map(|()| present);
         }
-        let mut paths = Subtree::load(client, root).await?.readable_paths()?;
-        paths.retain(|path| !past.chroot.is_reserved(path));
-        let mut progress = Progress::new("reading", paths.len());
-        let all = for_each(&mut progress, paths, error_of, |path| {
-            let client = client.clone();
-            async move {
-                match tokio::try_join!(client.get(&path), client.acl(&path)) {
-                    read @ (Ok(_) | Err(ReadError::NoNode | ReadError::NoAuth)) => Ok((path, read)),
-                    Err(error) => Err(error).for_path(&path),
-                }
+
+        let has_reserved_child = past.chroot.is_reserved("/zookeeper");
+        let read = move |client: Client, path: String| async move {
+            let (found, mut names) = match find(&client, &path).await {
+                Err(ReadError::NoNode) => (Found::Nothing, Vec::new()),
+                Err(ReadError::NoAuth) => (Found::Unreadable, Vec::new()),
+                found => found.for_path(&path)?,
+            };
+            if has_reserved_child && path == "/" {
+                names.retain(|name| name != "zookeeper");
             }
-        });
-        for read in all.await {
-            match read? {
-                (path, Ok((node, _))) if node.stat.ephemeral_owner != 0 => {
-                    present.ephemerals.insert(path);
-                }
-                (path, Ok((node, (acl, Stat { aversion, .. })))) => {
-                    let (data, stat) = ((!node.is_null).then_some(node.data), node.stat);
-                    let stat = Stat { aversion, ..stat };
-                    present.znodes.insert(path, Current { data, acl, stat });
-                }
-                (_, Err(ReadError::NoNode)) => {}
-                (path, Err(_)) => {
-                    present.unreadable.insert(path);
-                }
+            Ok((found, names))
+        };
+
+        // All data is kept anyway, so its size need not slow the walk down.
+        let mut stream = SubtreeStream::open(client, root, |_| 0, read).await?;
+        while let Some((path, found)) = stream.next().await? {
+            match found {
+                Found::Znode(current) => drop(present.znodes.insert(path, current)),
+                Found::Ephemeral => drop(present.ephemerals.insert(path)),
+                Found::Unreadable => drop(present.unreadable.insert(path)),
+                Found::Nothing => {}
             }
         }
         Ok(present)
@@ -99,6 +95,33 @@ impl Present {
             |path: &str| self.ephemerals.contains(path) || self.unreadable.contains(path);
         is_blocked(path) || ancestors(path).any(is_blocked)
     }
+}
+
+/// What an undo finds at a path.
+enum Found {
+    Znode(Current),
+    Ephemeral,
+    Unreadable,
+    /// The znode was deleted after its parent was listed.
+    Nothing,
+}
+
+/// Reads a znode, and the names of its children.
+async fn find(client: &Client, path: &str) -> Result<(Found, Vec<String>), ReadError> {
+    let (node, (acl, acl_stat)) = tokio::try_join!(client.get(path), client.acl(path))?;
+    if node.stat.ephemeral_owner != 0 {
+        return Ok((Found::Ephemeral, Vec::new()));
+    }
+
+    let names = match node.stat.num_children {
+        0 => Vec::new(),
+        _ => child_names(client, path).await?,
+    };
+
+    // Each version must be that of the value which was read with it.
+    let stat = Stat { aversion: acl_stat.aversion, ..node.stat };
+    let data = (!node.is_null).then_some(node.data);
+    Ok((Found::Znode(Current { data, acl, stat }), names))
 }
 
 /// Checks a root that does not exist.

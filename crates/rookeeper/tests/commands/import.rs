@@ -65,3 +65,29 @@ fn a_script_cannot_import_its_own_input() {
         "the commands come from standard input",
     );
 }
+
+#[test]
+fn a_subtree_of_many_batches_keeps_its_data_acls_and_counters() {
+    let here = Workspace::new();
+    let mut entries = vec![serde_json::json!({ "path": "", "text": "" })];
+    for number in (0..1100).rev() {
+        let acl = [if number % 100 == 0 { "world:anyone:dr" } else { "world:anyone:cdrwa" }];
+        let path = format!("/q{number}");
+        entries.push(serde_json::json!({ "path": format!("{path}/n-0000000003"), "text": path }));
+        entries.push(serde_json::json!({ "path": path, "text": "", "acl": acl, "counter": 7 }));
+    }
+    here.write("unsorted.json", serde_json::to_string(&entries).unwrap());
+
+    here.stdout("rookeeper import unsorted.json /a; rookeeper cp /a /b; rookeeper mv /b /c");
+    here.stdout("rookeeper set /c/q999/n-0000000003 other; rookeeper cp -f /a /c");
+
+    let exported = here.json("rookeeper export /c", 0);
+    let exported = exported.as_array().unwrap();
+    entries.sort_by_key(|entry| entry["path"].as_str().unwrap().to_owned());
+    assert_eq!(exported.len(), entries.len());
+    for (exported, mut entry) in exported.iter().zip(entries) {
+        entry.as_object_mut().unwrap().retain(|_, value| value[0] != "world:anyone:cdrwa");
+        assert_eq!(*exported, entry);
+    }
+    assert_eq!(here.stdout("rookeeper ls /"), "a\nc\nzookeeper\n");
+}
