@@ -17,6 +17,9 @@ use crate::connection::ConnectionOptions;
 /// How long a server may take to name its ensemble.
 const ID_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
+/// The rows of a plan that are printed with one system call.
+const ROWS_PER_WRITE: usize = 1024;
+
 /// What to undo.
 #[derive(clap::Args)]
 pub struct Undo {
@@ -86,7 +89,7 @@ impl Undo {
         ensemble_id: Option<String>,
         connection: &ConnectionOptions,
     ) -> CommandResult {
-        crate::block_on(async {
+        crate::run_to_end(crate::background_event_loop()?, async {
             let client = open_session(connection).await?;
             let result = match self.plan(&client, source, ensemble_id, connection).await {
                 Ok(plan) => self.undo(&client, &plan, connection).await,
@@ -172,9 +175,8 @@ impl Undo {
 
     fn print(&self, plan: &Plan, servers: &str) {
         outln!("Undo {} on {servers} to {}:", escape_field(&self.path), plan.to);
-        for Row { action, path, detail, .. } in &plan.rows {
-            let action: &str = (*action).into();
-            outln!("  {action:<8} {}  ({})", escape_field(path), escape_field(detail));
+        for rows in plan.rows.chunks(ROWS_PER_WRITE) {
+            outln!("{}", rows.iter().map(format_row).collect::<Vec<_>>().join("\n"));
         }
         outln!("{}", plan.summary());
         if !self.prune && plan.rows.iter().any(|row| row.action == Action::Keep) {
@@ -193,6 +195,11 @@ impl Undo {
             }
         }
     }
+}
+
+fn format_row(Row { action, path, detail, .. }: &Row) -> String {
+    let action: &str = (*action).into();
+    format!("  {action:<8} {}  ({})", escape_field(path), escape_field(detail))
 }
 
 /// True if the source has every write that its own servers have acknowledged.

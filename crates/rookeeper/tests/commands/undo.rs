@@ -117,6 +117,23 @@ fn a_large_undo_is_split_and_keeps_its_names_from_other_clients() {
 }
 
 #[test]
+fn an_undo_keeps_its_session_while_its_plan_waits_for_a_pager() {
+    let here = Workspace::new();
+    let mut session = open(&here);
+    session.create("/app", b"", CreateMode::Persistent).unwrap();
+    // The plan must not fit in a pipe.
+    for number in 0..20 {
+        session.create(&format!("/app/{number:010000}x"), b"", CreateMode::Persistent).unwrap();
+    }
+    let undo = undo_after(&here, "");
+    here.stdout("rookeeper rm -r /app");
+
+    let pager = "{ read -r title; sleep 8; tail -n 1; }";
+    assert_eq!(here.stdout(&format!("{undo} /app --timeout 4 --yes | {pager}")), "Applied.\n");
+    assert_eq!(open(&here).children("/app", false).unwrap().len(), 20);
+}
+
+#[test]
 fn acls_and_lifetimes_return_below_a_chroot() {
     let here =
         Workspace::with(|settings| settings.line("extendedTypesEnabled=true").line(NO_OPERATORS));
