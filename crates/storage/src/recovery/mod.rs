@@ -212,13 +212,19 @@ pub fn recover(
     progress: &mut dyn FnMut(Progress),
 ) -> Result<Recovered, Error> {
     finish_install(disk, layout)?;
+
+    // `doctor` runs beside a server. Read after the listing, the watermarks could name a newer log,
+    // which would look lost. Their errors count only if there is a database to recover.
+    let log_watermark = Watermark::read_with_origin(disk, &layout.log_dir);
+    let snapshot_watermark = Watermark::read(disk, &layout.snap_dir);
     let mut survey = DirectoryScan::run(disk, layout)?;
     if options.is_running {
         survey.unfinished.retain(|path| !is_staged(path));
     }
-    let synced = match survey.is_initialize_requested() {
-        true => None,
-        false => Watermark::read_with_origin(disk, &layout.log_dir)?,
+
+    let (synced, snapshot_watermark) = match survey.is_initialize_requested() {
+        true => (None, None),
+        false => (log_watermark?, snapshot_watermark?),
     };
     let (synced, is_copy) = (synced.map(|it| it.0), synced.is_some_and(|it| it.1));
     mutant!(LiveCopyRefused, let is_copy = false);
@@ -227,7 +233,7 @@ pub fn recover(
     let may_lack_log = is_copy
         && !options.is_member
         && (!survey.logs.is_empty() || layout.log_dir == layout.snap_dir);
-    let absent_log = match survey.check_log_present(disk, layout) {
+    let absent_log = match survey.check_log_present(layout, snapshot_watermark) {
         Err(Error::Refused(finding)) if may_lack_log => Some(finding),
         checked => checked.map(|()| None)?,
     };

@@ -63,12 +63,14 @@ impl DirectoryScan {
 
     /// Fails if the log that was last started in a separate `dataLogDir` is missing, also if that
     /// key has since been removed. The replay checks the full watermark of a shared directory.
-    pub(super) fn check_log_present(&self, disk: &dyn Disk, layout: &Layout) -> Result<(), Error> {
-        if self.is_initialize_requested() {
-            return Ok(());
-        }
+    /// `watermark` is the one beside the snapshots.
+    pub(super) fn check_log_present(
+        &self,
+        layout: &Layout,
+        watermark: Option<Watermark>,
+    ) -> Result<(), Error> {
         let is_separate = |it: &Watermark| layout.log_dir != layout.snap_dir || it.is_name_only();
-        match Watermark::read(disk, &layout.snap_dir)?.filter(is_separate) {
+        match watermark.filter(is_separate) {
             Some(watermark) if self.logs.last() < Some(&watermark.log) => {
                 Err(new_finding(Case::LogAbsent, layout.log(watermark.log)).into())
             }

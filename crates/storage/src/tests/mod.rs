@@ -6,6 +6,7 @@ mod clean_up;
 mod copies;
 mod crash;
 mod damage;
+mod dry_run;
 mod log;
 mod purge;
 mod recovery;

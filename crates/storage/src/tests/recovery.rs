@@ -575,20 +575,3 @@ fn later_matching_digest_clears_a_snapshot_mismatch() {
     assert!(is_reported(None));
     assert!(is_reported(Some(78)));
 }
-
-#[test]
-fn an_unfinished_file_may_vanish_during_the_recovery() {
-    let disk = FakeDisk::new();
-    let unfinished = at("unfinished.snapshot.3");
-    disk.create_dir(&layout().snap_dir).unwrap();
-    disk.create(&at("snapshot.2")).unwrap().write_at(&snapshot(2), 0).unwrap();
-    disk.create(&at("log.1")).unwrap().write_at(&log((1..=3).map(create)), 0).unwrap();
-    disk.create(&unfinished).unwrap();
-
-    let mut has_vanished = false;
-    let mut finish_snapshot = |_| has_vanished |= disk.remove(&unfinished).is_ok();
-    let recovered = recover(&disk, &layout(), &RecoveryOptions::default(), &mut finish_snapshot);
-
-    assert!(has_vanished);
-    assert_eq!(recovered.unwrap().tree.last_zxid(), Zxid(3));
-}
