@@ -79,7 +79,7 @@ pub fn recover(
             return recover(directory, settings, progress);
         }
         if is_dispensable {
-            recovered = start_without_vote(directory, settings, last)?;
+            recovered = start_without_vote(directory, settings, since)?;
         }
     }
 
@@ -105,19 +105,20 @@ pub fn recover(
     Ok(recovered)
 }
 
-/// Starts a member whose log ends with the sessions of a standalone run, at `last`, and that has no
-/// snapshot from before them. Its vote would stand for transactions that it has never had.
+/// Starts a member whose log ends with the sessions of a standalone run, after `since`, and that has
+/// no snapshot from before them. Its vote would stand for transactions that it has never had.
 fn start_without_vote(
     directory: &DataDirectory,
     settings: &EngineSettings,
-    last: Zxid,
+    since: Zxid,
 ) -> Result<Recovered, Error> {
     tracing::warn!("no snapshot is left from before a standalone run; resyncing from the leader");
     let finding = Finding {
         case: Case::SyncedLost,
         file: directory.layout().snap_dir.clone(),
         offset: None,
-        zxid: Some(last),
+        // Remedies compare this with what the other voters have left.
+        zxid: Some(since),
         detail: String::new(),
     };
     directory.start_empty(settings.recovery.tree, &finding)

@@ -7,6 +7,7 @@
 use base::{ServerId, Zxid};
 
 use super::Peer;
+use crate::evidence::Evidence;
 use crate::identity::may_follow;
 
 /// What keeps a server from serving, other than voters that are down.
@@ -41,9 +42,9 @@ pub enum Repair {
     /// It votes with what remains of its files. This damaged voter has the most left, so it must
     /// take part in the election.
     AcceptRemains(ServerId),
-    /// Its files cannot be loaded, so it takes the intact data of this voter.
+    /// Its files cannot be loaded or must not vote, so it takes the intact data of this voter.
     Resync(ServerId),
-    /// Its files cannot be loaded, and this damaged voter has the most left.
+    /// Its files cannot be loaded or must not vote, and this damaged voter has the most left.
     AwaitRepair(ServerId),
     /// No voter has data that can be loaded.
     Restore,
@@ -89,6 +90,13 @@ impl<P: Clone> Peer<P> {
             return Obstacle::NoDatabase;
         }
 
+        // With its files accepted, the sessions of its standalone run could outvote newer data.
+        if self.has_standalone_writes
+            && let Some(repair) = self.defer_to_newer_data(own)
+        {
+            return Obstacle::DataLost(repair);
+        }
+
         let damaged = self.config.voters().filter(|voter| self.is_damaged(*voter));
         let remains = damaged.filter_map(|voter| Some((self.evidence_of(voter)?.remaining, voter)));
         let best = remains.max().filter(|(zxid, _)| *zxid > Zxid::ZERO).map(|(_, voter)| voter);
@@ -101,19 +109,35 @@ impl<P: Clone> Peer<P> {
         })
     }
 
+    /// The repair that takes the data of the voter with the most left, if that has more than `own`.
+    fn defer_to_newer_data(&self, own: Evidence) -> Option<Repair> {
+        let newer = self.config.voters().filter_map(|voter| {
+            let other = self.evidence_of(voter).filter(|it| it.ensemble == own.ensemble)?;
+            (other.remaining > own.remaining.max(Zxid::ZERO)).then_some((other.remaining, voter))
+        });
+
+        let (_, best) = newer.max()?;
+        match self.is_damaged(best) {
+            true => Some(Repair::AwaitRepair(best)),
+            false => self.has_intact_znodes(best).then_some(Repair::Resync(best)),
+        }
+    }
+
     fn is_damaged(&self, voter: ServerId) -> bool {
         self.evidence_of(voter).is_some_and(|it| !it.is_intact)
     }
 
-    /// Another reachable voter that has a vote and user znodes. Those that know no ids tell neither,
-    /// and count as intact.
     fn find_intact_voter(&self) -> Option<ServerId> {
-        self.config.voters().find(|voter| {
-            let has_znodes = self.last_report(*voter).is_some_and(|report| {
-                report.is_none_or(|report| report.has_data && !report.is_blank)
-            });
-            has_znodes && !self.is_damaged(*voter)
-        })
+        self.config.voters().find(|voter| self.has_intact_znodes(*voter))
+    }
+
+    /// True for another reachable voter that has a vote and user znodes. Those that know no ids tell
+    /// neither, and count as intact.
+    fn has_intact_znodes(&self, voter: ServerId) -> bool {
+        let has_znodes = self
+            .last_report(voter)
+            .is_some_and(|report| report.is_none_or(|report| report.has_data && !report.is_blank));
+        has_znodes && !self.is_damaged(voter)
     }
 
     /// True if a reachable voter may not follow this server, or the reverse.
