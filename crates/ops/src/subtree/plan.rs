@@ -83,6 +83,8 @@ impl<'a> Plan<'a> {
         }
 
         let existing = inspect_target(client, target, znodes, options.overwrite).await?;
+        check_unlisted_parents(client, target, znodes).await?;
+
         let mut plan = Plan { target, znodes, existing, parents: BTreeMap::new() };
         plan.parents = plan.find_parents(options);
 
@@ -198,6 +200,31 @@ fn counter_steps(
         (options.notify)(&format!("{}: {notice}", join(target, below)));
     }
     wanted.saturating_sub(reached)
+}
+
+/// An edited file may leave out the parent of a znode, which the target must then have.
+async fn check_unlisted_parents(client: &Client, target: &str, znodes: &Znodes) -> CommandResult {
+    let parents = children_by_parent(znodes).into_keys();
+    let unlisted = parents.filter(|below| znodes.get(below).is_none()).collect();
+
+    let check = |below| {
+        let client = client.clone();
+        let path = join(target, below);
+        async move {
+            match client.acl(&path).await {
+                // Creating a child takes no permission to read its parent.
+                Ok(_) | Err(ReadError::NoAuth) => Ok(()),
+                Err(ReadError::NoNode) => {
+                    let missing = crate::request_error(Some(ErrorCode::NoNode), &"", &path);
+                    Err(missing.with_line(
+                        "nothing was written; create this parent, or add it to the file",
+                    ))
+                }
+                Err(error) => Err(error).for_path(&path),
+            }
+        }
+    };
+    for_each(&mut Progress::hidden(), unlisted, error_of, check).await.into_iter().collect()
 }
 
 /// Returns what the target has in the place of each znode; nothing if the target does not exist.

@@ -17,6 +17,19 @@ fn an_invalid_file_is_refused_before_anything_is_written() {
 }
 
 #[test]
+fn a_parent_that_the_file_leaves_out_must_exist_before_anything_is_written() {
+    let here = Workspace::new();
+    here.write("file.json", r#"[{"path":"","text":""},{"path":"/gap/child","text":"data"}]"#);
+
+    let refused = here.run("rookeeper import file.json /target", 1);
+    assert!(refused.stderr.contains("/target/gap\nnothing was written"), "{}", refused.stderr);
+    assert_eq!(here.stdout("rookeeper ls /"), "zookeeper\n");
+
+    here.stdout("rookeeper create -p /target/gap ''; rookeeper import -f file.json /target");
+    assert_eq!(here.stdout("rookeeper get /target/gap/child"), "data");
+}
+
+#[test]
 fn export_and_import_preserve_null_data() {
     let workspace = Workspace::new();
     workspace.stdout("rookeeper shell create /a; rookeeper create /a/empty ''");
