@@ -137,6 +137,19 @@ fn requests_wait_for_the_session_and_are_answered_in_order() {
 }
 
 #[test]
+fn a_disconnected_session_is_lost_at_its_deadline() {
+    let mut fixture = Fixture::connected();
+    fixture.handle(Input::Disconnected);
+    let deadline_ms = fixture.session.deadline_ms();
+
+    for (now_ms, state) in [(deadline_ms - 1, State::Suspended), (deadline_ms, State::Lost)] {
+        fixture.now_ms = now_ms;
+        fixture.handle(Input::TimePassed);
+        assert_eq!(fixture.session.state(), state);
+    }
+}
+
+#[test]
 fn only_a_lost_session_can_be_abandoned() {
     assert_eq!(Fixture::new(1).session.deadline_ms(), 0);
 

@@ -66,6 +66,7 @@ const SCENARIOS: &[(&str, Location, &str)] = &[
     ("UnreadLeaderSuspected", Script, "followers_that_do_not_read_their_leader"),
     ("OutageBlamedOnLeader", Script, "links_that_resume_at_their_next_retransmission"),
     ("LagClosesConnections", Script, "a_lagging_follower_keeps_its_clients"),
+    ("LossOverlooked", Unit, "a_disconnected_session_is_lost_at_its_deadline"),
 ];
 
 /// Runs each scenario with its mutant. `--test` selects by the mutant's name.

@@ -6,6 +6,7 @@ use crate::checkers::Violation;
 use crate::model::partition::PartitionShape;
 use crate::model::sync_step::SyncStep;
 use crate::plan::fault::{Fault, TriggeredFault};
+use crate::plan::gray::{GrayFault, Target};
 use crate::plan::{Failover, Plan, Recipe};
 use crate::simulation::run;
 
@@ -22,7 +23,6 @@ pub struct Detection {
 const CLIENT_MUTANTS: &[(Mutant, Recipe)] = &[
     (Mutant::ProtectedCreateRepeated, Recipe::Protected),
     (Mutant::DeletionTriedOnce, Recipe::Lock),
-    (Mutant::LossOverlooked, Recipe::Lock),
     (Mutant::WatchGapNotReported, Recipe::Cache),
 ];
 
@@ -53,7 +53,6 @@ const GRAY_MUTANTS: &[Mutant] = &[
     Mutant::LeaseOutlastsSession,
     Mutant::ElectionRestartsTimeouts,
     Mutant::IdleLeaseEnds,
-    Mutant::StallUnnoticed,
 ];
 
 const FILE_MUTANTS: &[Mutant] = &[
@@ -80,8 +79,8 @@ const DIVERGENCE_MUTANTS: &[Mutant] = &[Mutant::DivergedTreeKept, Mutant::Diverg
 /// the start.
 const TORN_WRITE_MUTANTS: &[Mutant] = &[Mutant::TruncateAtWatermark];
 
-/// Mutants that need one order of events, or that cost only an election or a reconnect. A script or
-/// the model check finds each, in `cargo xtask scenarios`.
+/// Mutants that need one order of events, or that cost only an election or a reconnect. A script, a
+/// unit test or the model check finds each, in `cargo xtask scenarios`.
 const DIRECTED_MUTANTS: &[Mutant] = &[
     Mutant::UsedEpochReusable,
     Mutant::ReuseSurvivesRestart,
@@ -90,6 +89,8 @@ const DIRECTED_MUTANTS: &[Mutant] = &[
     Mutant::UnreadLeaderSuspected,
     Mutant::OutageBlamedOnLeader,
     Mutant::LagClosesConnections,
+    // The recipes also read the clock, which hides it from programs that hold a lock only briefly.
+    Mutant::LossOverlooked,
 ];
 
 /// The mutants that a random run must find.
@@ -114,6 +115,9 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
     }
     if mutant == Mutant::MovesNotLogged {
         return Plan::for_missed_moves(seed);
+    }
+    if mutant == Mutant::StallUnnoticed {
+        return election_beside_a_hung_disk(seed);
     }
     if GRAY_MUTANTS.contains(&mutant) {
         return Plan::for_gray_failures(seed);
@@ -176,6 +180,15 @@ fn damage_beside_a_lagging_member(seed: u64) -> Plan {
     let faults = (1..=4)
         .flat_map(|number| round.map(|(after_us, fault)| (number * 9_000_000 + after_us, fault)));
     Plan { voters: 3, faults: faults.collect(), ..Plan::from_seed(seed << 1) }
+}
+
+/// A plan in which the leader's disk hangs, and its links then break. A second gray failure would
+/// also cause an election, but the progress checker allows ZooKeeper's timeouts after that.
+fn election_beside_a_hung_disk(seed: u64) -> Plan {
+    let hang =
+        Fault::Gray { kind: GrayFault::HungDisk, target: Target::Leader, for_us: 20_000_000 };
+    let faults = vec![(5_000_000, hang), (7_000_000, Fault::AtLeader(&Fault::Reset))];
+    Plan { voters: 3, faults, ..Plan::for_gray_failures(seed) }
 }
 
 /// Returns the first of these seeds whose run detects the mutant.
