@@ -118,8 +118,18 @@ impl DoubleBarrier {
     ///
     /// # Errors
     /// Returns an error if the name is in use, or no server is reachable within the retry period.
+    ///
+    /// Also fails if the session expires meanwhile. The others may have counted this participant
+    /// and finished the round, which leaves no trace, so another `enter` could wait forever.
     pub async fn enter(&self, name: &str) -> Result<BarrierGuard, Error> {
-        self.sessions.run_across_sessions(|session| Box::pin(self.enter_in(session, name))).await
+        loop {
+            let data_losses = self.sessions.data_losses();
+            match Box::pin(self.enter_in(self.sessions.current(), name)).await {
+                // The servers have lost the round, so all of its waiting participants enter again.
+                Err(error) if error.has_expired() && self.sessions.data_losses() > data_losses => {}
+                outcome => return outcome,
+            }
+        }
     }
 
     async fn enter_in(&self, session: SessionHandle, name: &str) -> Result<BarrierGuard, Error> {

@@ -5,7 +5,7 @@ mod recovery;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::atomic::AtomicI64;
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rookeeper_client::{
@@ -50,6 +50,8 @@ struct Shared {
     cleanups: Arc<watch::Sender<BTreeMap<String, usize>>>,
     /// The id of the last session that has found the chroot.
     chroot_seen_by: Arc<AtomicI64>,
+    /// Changed only while `client` is locked.
+    data_losses: AtomicUsize,
 }
 
 impl Shared {
@@ -89,6 +91,7 @@ impl Sessions {
             client: Mutex::new(client.clone()),
             cleanups: Arc::default(),
             chroot_seen_by: Arc::default(),
+            data_losses: AtomicUsize::new(0),
         });
         recovery::supervise(&shared, &client);
 
@@ -146,6 +149,13 @@ impl Sessions {
             cleanups: self.shared.cleanups.clone(),
             chroot_seen_by: self.shared.chroot_seen_by.clone(),
         }
+    }
+
+    /// How often the session was replaced because the servers had lost data.
+    pub(crate) fn data_losses(&self) -> usize {
+        // A request of the old session can fail before its replacement has been counted.
+        let _replacement = self.shared.client();
+        self.shared.data_losses.load(Ordering::Relaxed)
     }
 
     /// Runs `work`, and restarts it in a new session whenever the session expires.

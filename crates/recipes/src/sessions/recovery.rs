@@ -4,6 +4,7 @@
 //! client, a server that returns empty looks like one without a quorum. A second session tells the
 //! two apart: the ensemble grants it, and shows how far its history reaches.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use rookeeper_client::{Client, RequestError, State, StatusWatch};
@@ -58,6 +59,7 @@ fn try_replace(shared: &Arc<Shared>, candidate: &Client) -> bool {
 
     supervise(shared, candidate);
     *current = candidate.clone();
+    shared.data_losses.fetch_add(1, Ordering::Relaxed);
     drop(current);
 
     tracing::warn!(

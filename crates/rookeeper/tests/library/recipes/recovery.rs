@@ -5,14 +5,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::Server;
 use compat::connection_cutter::{ConnectionCutter, Cut};
+use compat::faults::port_forwarder::PortForwarder;
 use compat::library::client::block_on as block_on_one_thread;
 use compat::library::recipes::{block_on, expect, sessions, start, test_bed, within};
+use compat::{Server, ports};
 use futures_util::FutureExt;
-use rookeeper_client::{Client, State};
+use rookeeper_client::{Client, ErrorCode, State};
 use rookeeper_recipes::{
-    Cache, Change, Error, LeaderLatch, LockGuard, Mutex, Queue, Role, Sessions, TtlNode,
+    Cache, Change, DoubleBarrier, Error, LeaderLatch, LockGuard, Mutex, Queue, Role, Sessions,
+    TtlNode,
 };
 use tokio::runtime::{Builder, Runtime};
 
@@ -100,6 +102,31 @@ fn a_guard_that_outlives_its_runtime_keeps_the_lock() -> Result<()> {
     ensure!(held.is_some(), "the lock was not free");
     ensure!(Runtime::new()?.block_on(try_acquire())?.is_none(), "the lock was released");
     Ok(())
+}
+
+#[test]
+fn a_participant_that_has_missed_its_round_does_not_wait_for_it() -> Result<()> {
+    let (_folder, server) = start()?;
+    block_on(async {
+        let port = ports::free(1);
+        let forwarder = PortForwarder::start(port, server.addr())?;
+        let client = Client::connect(&format!("127.0.0.1:{port}")).session_timeout(3 * TIMEOUT);
+        let cut_off = DoubleBarrier::new(&Sessions::open(client).await?, "/round", 2);
+        let other = sessions(&server).await?;
+
+        let (_, mut arrival) = other.client().exists_and_watch("/round/a").await?;
+        let waiting = tokio::spawn(async move { cut_off.enter("a").await.map(drop) });
+        within("the first participant", arrival.next()).await?;
+        drop(forwarder);
+
+        // The round ends when the first participant's session expires.
+        let barrier = DoubleBarrier::new(&other, "/round", 2);
+        within("the round", async { barrier.enter("b").await?.leave().await }).await??;
+
+        let _forwarder = PortForwarder::start(port, server.addr())?;
+        let outcome = within("the end of the wait", waiting).await??;
+        expect("error", &outcome.map_err(|it| it.code()), &Err(Some(ErrorCode::SessionExpired)))
+    })
 }
 
 #[test]
