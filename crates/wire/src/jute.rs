@@ -195,7 +195,7 @@ impl<'a> Record<'a> for base::SessionId {
     }
 }
 
-fn write_len(len: usize, out: &mut Vec<u8>) {
+pub(crate) fn write_len(len: usize, out: &mut Vec<u8>) {
     // A length above `i32::MAX` cannot be framed, and `end_frame` panics on such a message.
     i32::try_from(len).unwrap_or(i32::MAX).write(out);
 }

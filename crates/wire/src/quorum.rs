@@ -5,7 +5,8 @@ use alloc::vec::Vec;
 use base::{Capabilities, ServerId, SessionId, Zxid};
 
 use crate::acl::Id;
-use crate::jute::{Buffer, DecodeError, Limits, Reader, Record};
+use crate::frame::{begin_frame, end_frame};
+use crate::jute::{Buffer, DecodeError, Limits, Reader, Record, write_len};
 
 records! {
     /// A quorum packet. It has no length prefix, so its end is found only by decoding it.
@@ -168,6 +169,27 @@ const FAST_FAILOVER_V1: &[u8] = b"FAIL\0\0\0\x01";
 pub const LEARNER_DATA: &[u8] = b"DATA\0\0\0\x01";
 
 impl QuorumPacket<'_> {
+    /// Appends a REQUEST, whose data is written in place.
+    pub fn write_request(
+        out: &mut Vec<u8>,
+        identities: &[Id<'_>],
+        write_data: impl FnOnce(&mut Vec<u8>),
+    ) {
+        (PacketKind::Request as i32).write(out);
+        Zxid::NONE.write(out);
+
+        // A buffer has the same length prefix as a frame.
+        let data = begin_frame(out);
+        write_data(out);
+        end_frame(out, data);
+
+        if identities.is_empty() {
+            return None::<Vec<Id<'_>>>.write(out);
+        }
+        write_len(identities.len(), out);
+        identities.iter().for_each(|identity| identity.write(out));
+    }
+
     /// True if this is the first packet of a server that supports the extension packets.
     #[must_use]
     pub fn announces_extensions(&self) -> bool {

@@ -1,7 +1,7 @@
 //! The in-memory tail of the transaction log, and the choice among DIFF, TRUNC and SNAP for a
 //! learner.
 
-use alloc::collections::VecDeque;
+use alloc::collections::{VecDeque, vec_deque};
 
 use base::{Epoch, Zxid, mutant};
 
@@ -280,9 +280,21 @@ impl<P: Clone> History<P> {
         self.entries.range(self.count_upto(zxid)..)
     }
 
-    /// The entry after the commit point.
-    pub(crate) fn first_uncommitted(&self) -> Option<&(Zxid, P)> {
-        self.entries.get(self.count_upto(self.committed))
+    /// The retained entries after `since`, up to and including `upto`.
+    pub fn between(&self, since: Zxid, upto: Zxid) -> vec_deque::Iter<'_, (Zxid, P)> {
+        self.entries.range(self.count_upto(since.min(upto))..self.count_upto(upto))
+    }
+
+    /// The zxid after the commit point.
+    pub(crate) fn first_uncommitted(&self) -> Option<Zxid> {
+        self.entries.get(self.count_upto(self.committed)).map(|(zxid, _)| *zxid)
+    }
+
+    /// The last of the entries after `since` that meet a condition, or else `since`. An entry that
+    /// meets the condition must not follow one that does not.
+    pub(crate) fn last_meeting(&self, since: Zxid, condition: impl Fn(Zxid) -> bool) -> Zxid {
+        let count = self.entries.partition_point(|(zxid, _)| *zxid <= since || condition(*zxid));
+        count.checked_sub(1).map_or(since, |index| self.entries[index].0)
     }
 
     /// Removes the entries after `zxid`, and starts a new generation.

@@ -135,13 +135,7 @@ pub fn quorums() -> Vec<Vec<u8>> {
     };
     let forwarded = |op: OpCode, body: Vec<u8>| {
         let (op, body) = (op.code(), Bytes::from(body));
-        PeerMessage::Request(ForwardedRequest {
-            session,
-            cxid: 1,
-            op,
-            body,
-            identities: Vec::new(),
-        })
+        PeerMessage::Request(ForwardedRequest { session, cxid: 1, op, body, identities: [].into() })
     };
     let touch = SessionTouch { session, timeout_ms: 6000 };
     let learner_messages = [
@@ -222,7 +216,7 @@ fn reconfig_learner_streams(members: (&[i64], &[i64])) -> Vec<Vec<u8>> {
             .write(&mut body);
         let forwarded = |op: OpCode, body: &[u8]| {
             let (op, body, session) = (op.code(), Bytes::copy_from_slice(body), SessionId(5));
-            let identities = vec![Id::new("super", "")];
+            let identities = [Id::new("super", "")].into();
             PeerMessage::Request(ForwardedRequest { session, cxid: 1, op, body, identities })
         };
         let messages = [

@@ -34,6 +34,7 @@ use super::host::{
 use super::keeper::WideRequests;
 use super::limited::{Limiter, Selection};
 use super::pause::Withheld;
+use super::queued_reads::{QUEUED_READS_MAX, QueuedReads};
 use super::read::{ReadContext, is_read};
 use super::session::Handshake;
 use super::state::ConnectionState;
@@ -42,10 +43,6 @@ use crate::settings::Settings;
 
 /// In-flight requests per connection at which its input is no longer processed.
 const IN_FLIGHT_MAX: usize = 4096;
-
-/// Maximum reads of one connection that are queued after its writes. Their reply sizes are unknown,
-/// and all replies are produced at once.
-pub(super) const QUEUED_READS_MAX: u16 = 128;
 
 /// The [`cost`] that a connection may spend in one turn.
 const TURN_BUDGET: u16 = 512;
@@ -58,6 +55,10 @@ const TURN_MS_MAX: i64 = 2;
 
 /// Maximum size of a buffered partial handshake. Clients send 49 bytes.
 const HANDSHAKE_BYTES_MAX: usize = 1 << 10;
+
+/// The input that is copied along with a request, for the next ones. Backpressure may stop at any
+/// of them, and the rest is then copied again.
+const COPY_AHEAD_BYTES: usize = 4 << 10;
 
 /// The lifecycle of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,8 +112,7 @@ pub struct ClientConnection {
     consumed: usize,
     /// True if `input` may contain complete frames.
     pub(super) has_backlog: bool,
-    /// Reads submitted to the core since the connection last had nothing in flight.
-    queued_reads: u16,
+    queued_reads: QueuedReads,
     pub(super) budget: u16,
     is_short_turn: bool,
 }
@@ -144,7 +144,7 @@ impl ClientConnection {
             input: Vec::new(),
             consumed: 0,
             has_backlog: false,
-            queued_reads: 0,
+            queued_reads: QueuedReads::default(),
             budget: 0,
             is_short_turn: false,
         }
@@ -279,11 +279,13 @@ impl ClientConnection {
 
     fn has_room(&self, host: &impl ConnectionHost) -> bool {
         let in_flight = self.state.gate.in_flight();
+        let queued_reads = self.queued_reads.among(in_flight).total();
+
         in_flight == 0
             || in_flight < IN_FLIGHT_MAX
                 && !self.state.is_awaiting_share()
-                && self.queued_reads < QUEUED_READS_MAX
-                && host.has_room_for_replies(self.queued_reads.into())
+                && queued_reads < QUEUED_READS_MAX
+                && host.has_room_for_replies(queued_reads.into())
                 && !self.state.backpressure.is_over_soft_limit()
     }
 
@@ -472,11 +474,14 @@ impl ClientConnection {
                 if !self.state.try_charge(bytes) {
                     return Err(ClientError::TooLarge(bytes));
                 }
-                let before = if self.state.gate.is_open() { 0 } else { self.queued_reads };
-                self.queued_reads = match op == OpCode::KeeperMultiRead {
-                    true => before + self.count_batched_reads(input.rest()),
-                    false => before + u16::from(is_read(op)),
-                };
+
+                self.queued_reads = self.queued_reads.among(self.state.gate.in_flight());
+                if op == OpCode::KeeperMultiRead {
+                    self.queued_reads.batched += self.count_batched_reads(input.rest());
+                } else {
+                    self.queued_reads.single += u16::from(is_read(op));
+                }
+
                 let request = ClientInput::Requested {
                     conn: self.state.id,
                     xid,
@@ -499,14 +504,14 @@ impl ClientConnection {
     }
 }
 
-/// The input of one socket read. The requests in it that go to the core share one copy.
+/// The input of one socket read. The requests in it that go to the core share their copies.
 struct Batch<'b> {
     bytes: &'b [u8],
     /// The position of `bytes` in all that the client has sent.
     offset: u64,
     /// End offset of the last frame taken.
     end: usize,
-    /// A start offset, and a copy of all bytes from there on.
+    /// A start offset, and a copy of some bytes from there on.
     copy: Option<(usize, Bytes)>,
     received_ms: i64,
 }
@@ -515,8 +520,12 @@ impl Batch<'_> {
     /// The last `len` bytes of the last frame.
     fn last(&mut self, len: usize) -> Bytes {
         let begin = self.end - len;
-        let rest = || (begin, Bytes::copy_from_slice(&self.bytes[begin..]));
-        let (from, copy) = self.copy.get_or_insert_with(rest);
+        self.copy.take_if(|(from, copy)| *from + copy.len() < self.end);
+
+        let (from, copy) = self.copy.get_or_insert_with(|| {
+            let end = self.bytes.len().min(self.end + COPY_AHEAD_BYTES);
+            (begin, Bytes::copy_from_slice(&self.bytes[begin..end]))
+        });
         copy.slice(begin - *from..self.end - *from)
     }
 }

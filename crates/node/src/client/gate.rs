@@ -44,9 +44,14 @@ impl ReadGate {
 
     /// Records that a request's reply is in the outbox, or that it gets none.
     pub fn leave(&self) {
+        self.leave_many(1);
+    }
+
+    /// Records that the replies to this many requests are in the outbox.
+    pub fn leave_many(&self, count: usize) {
         // SeqCst, to order this with a task that marks itself as paused and then checks the gate.
-        let before = self.in_flight.fetch_sub(1, Ordering::SeqCst);
-        assert!(before > 0, "the read gate is left more often than it is entered");
+        let before = self.in_flight.fetch_sub(count, Ordering::SeqCst);
+        assert!(before >= count, "the read gate is left more often than it is entered");
     }
 
     /// Marks the task as paused unless it `can_read`, and returns true if it is paused. A thread

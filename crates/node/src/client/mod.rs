@@ -17,6 +17,7 @@ mod read;
 mod wrong_protocol;
 
 mod queue;
+mod queued_reads;
 mod reply;
 mod sink;
 mod slow;
@@ -35,7 +36,7 @@ pub use host::{
 pub use keeper::{KeeperOffer, WideReplies};
 pub use limited::{LimitEvent, LimitHost};
 pub use pause::{Pause, Polled, Step};
-pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta};
+pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta, Totals};
 pub use read::{ReadContext, read};
 pub(crate) use reply::{error_of, refused_multi, write_outcome};
 pub use session::Handshake;

@@ -4,8 +4,8 @@ use alloc::collections::VecDeque;
 use alloc::sync::Arc;
 
 use bytes::Bytes;
-use tree::ConnId;
-use wire::{ErrorCode, Id, OpCode, TxnHeader};
+use tree::{ConnId, Tree};
+use wire::{ErrorCode, Id, OpCode, TxnHeader, path};
 
 use super::backpressure::Load;
 
@@ -93,6 +93,10 @@ impl PendingRequest {
         Some(meta)
     }
 
+    fn as_read(&self) -> Option<(&RequestMeta, &[u8])> {
+        if let PendingRequest::Read(meta, body) = self { Some((meta, body)) } else { None }
+    }
+
     /// The body of a write in flight, if it was kept.
     pub(crate) fn kept_body(&self) -> Option<&[u8]> {
         let (PendingRequest::Write(_, kept) | PendingRequest::Forwarded(_, kept)) = self else {
@@ -139,57 +143,72 @@ pub(crate) struct Totals {
 /// The unanswered requests of one connection, in arrival order. The front always waits for a commit
 /// or for the leader: other requests are answered as soon as they reach it.
 #[derive(Default)]
-pub(crate) struct RequestQueue(VecDeque<PendingRequest>);
+pub(crate) struct RequestQueue {
+    pending: VecDeque<PendingRequest>,
+    /// The number of requests at the front whose reads are prefetched.
+    prefetched: usize,
+}
 
 impl RequestQueue {
     pub(crate) fn len(&self) -> usize {
-        self.0.len()
+        self.pending.len()
     }
 
     pub(crate) fn push(&mut self, queued: PendingRequest, totals: &mut Totals) {
         totals.load.requests += 1;
         totals.load.bytes += queued.held_bytes();
         totals.bulk_cost += queued.bulk_cost();
-        if self.0.capacity() == 0 {
+        if self.pending.capacity() == 0 {
             // Most connections never have two requests in flight.
-            self.0.reserve_exact(1);
+            self.pending.reserve_exact(1);
         }
-        self.0.push_back(queued);
+        self.pending.push_back(queued);
     }
 
     pub(crate) fn pop(&mut self, totals: &mut Totals) -> Option<PendingRequest> {
-        let queued = self.0.pop_front()?;
+        let queued = self.pending.pop_front()?;
+        self.prefetched = self.prefetched.saturating_sub(1);
+
         totals.load.requests -= 1;
         totals.load.bytes -= queued.held_bytes();
         totals.bulk_cost -= queued.bulk_cost();
         Some(queued)
     }
 
-    /// Removes the front request if it can be answered from local state.
-    pub(crate) fn pop_ready(&mut self, totals: &mut Totals) -> Option<PendingRequest> {
-        if self.has_ready() { self.pop(totals) } else { None }
+    pub(crate) fn front(&self) -> Option<&PendingRequest> {
+        self.pending.front()
     }
 
+    /// True if the front request can be answered from local state.
     pub(crate) fn has_ready(&self) -> bool {
-        self.ready_reads().next().is_some()
+        self.front().is_some_and(|front| match front {
+            PendingRequest::Write(..)
+            | PendingRequest::Forwarded(..)
+            | PendingRequest::Held(..)
+            | PendingRequest::Sync(..) => false,
+            PendingRequest::Read(..)
+            | PendingRequest::Rejected(..)
+            | PendingRequest::Answered(..)
+            | PendingRequest::CloseLocalSession(_) => true,
+        })
     }
 
     /// The front request, if it is a write.
     pub(crate) fn next_write(&self) -> Option<&RequestMeta> {
-        self.0.front()?.write_in_flight()
+        self.pending.front()?.write_in_flight()
     }
 
     /// True if the front request is a `sync`, and this transaction is the result of the next write.
     pub(crate) fn has_sync_before(&self, header: &TxnHeader) -> bool {
-        let write = || self.0.iter().find_map(PendingRequest::write_in_flight);
-        matches!(self.0.front(), Some(PendingRequest::Sync(..)))
+        let write = || self.pending.iter().find_map(PendingRequest::write_in_flight);
+        matches!(self.pending.front(), Some(PendingRequest::Sync(..)))
             && write().is_some_and(|meta| meta.is_request_of(header))
     }
 
     /// True if the client waits for the reply to closeSession, which is always its last request.
     pub(crate) fn closes_session(&self) -> bool {
         matches!(
-            self.0.back(),
+            self.pending.back(),
             Some(PendingRequest::Write(meta, _) | PendingRequest::Forwarded(meta, _) | PendingRequest::Held(meta, _))
                 if meta.op == OpCode::CloseSession
         )
@@ -230,26 +249,29 @@ impl RequestQueue {
     /// Completes the oldest `sync`, which from now on is an ordinary read.
     pub(crate) fn complete_oldest_sync(&mut self) {
         let is_sync = |queued: &&mut PendingRequest| matches!(queued, PendingRequest::Sync(..));
-        if let Some(queued) = self.0.iter_mut().find(is_sync)
+        if let Some(queued) = self.pending.iter_mut().find(is_sync)
             && let PendingRequest::Sync(meta, body) = queued
         {
             *queued = PendingRequest::Read(*meta, body.clone());
         }
     }
 
-    /// The bodies of the leading requests that can be answered now; empty for those that are not
-    /// reads.
-    pub(crate) fn ready_reads(&self) -> impl Iterator<Item = &[u8]> {
-        self.0.iter().map_while(|queued| match queued {
-            PendingRequest::Write(..)
-            | PendingRequest::Forwarded(..)
-            | PendingRequest::Held(..)
-            | PendingRequest::Sync(..) => None,
-            PendingRequest::Read(_, body) => Some(&body[..]),
-            PendingRequest::Rejected(..)
-            | PendingRequest::Answered(..)
-            | PendingRequest::CloseLocalSession(_) => Some(&[][..]),
-        })
+    /// The reads before any other request, with their bodies.
+    pub(crate) fn leading_reads(&self) -> impl Iterator<Item = (&RequestMeta, &[u8])> {
+        self.pending.iter().map_while(PendingRequest::as_read)
+    }
+
+    /// Prefetches the znodes of the next reads, unless that is done. It looks past writes, because
+    /// those are mostly applied in the same batch.
+    pub(crate) fn prefetch_reads(&mut self, tree: &Tree) {
+        if self.prefetched >= self.len().min(Tree::PREFETCH_MAX / 2) {
+            return;
+        }
+
+        let end = self.len().min(self.prefetched + Tree::PREFETCH_MAX);
+        let reads = self.pending.range(self.prefetched..end).filter_map(PendingRequest::as_read);
+        tree.prefetch(reads.filter_map(|(_, body)| path::leading(body)));
+        self.prefetched = end;
     }
 
     /// Drops all requests, because the connection has closed.

@@ -300,8 +300,10 @@ fn respond(
         ReadRequest::GetData(args) => {
             let node = readable(tree, context, &args.path)?;
             watch(Some(node), &args.path, args.watch, Watches::watch_data);
-            DataResponse { data: node.data(), stat: node.stat() }.write(out);
-            bytes_read = node.data().map_or(Some(0), |data| Some(data.len()));
+
+            let data = node.data();
+            DataResponse { data, stat: node.stat() }.write(out);
+            bytes_read = Some(data.map_or(0, <[u8]>::len));
         }
         ReadRequest::GetAcl(args) => acl(tree, context, &args.path, out)?,
         ReadRequest::GetChildren(args) => {

@@ -105,7 +105,9 @@ pub enum Effect {
         /// arrives, instead of holding all of it.
         is_in_epoch: bool,
         /// A point-in-time view of the tree.
-        view: View,
+        ///
+        /// Boxed, because its size would be copied with every packet.
+        view: Box<View>,
     },
     /// See [`zab::Effect::SendLog`].
     SendLog {

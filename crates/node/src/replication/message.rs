@@ -10,9 +10,9 @@ use alloc::vec::Vec;
 use base::{Capabilities, Epoch, ServerId, SessionId, Zxid};
 use bytes::Bytes;
 use wire::{
-    DecodeError, EXTENSIONS, ElectionNotification, FAST_FAILOVER, Id, LEARNER_DATA, LearnerData,
-    LearnerInfo, LeaseId, LeaseReply, LeaseRequest, Limits, OpCode, PacketKind, QuorumPacket,
-    Reader, Record, SessionTouch,
+    DecodeError, EXTENSIONS, ElectionNotification, FAST_FAILOVER, LEARNER_DATA, LearnerData,
+    LearnerInfo, LeaseId, LeaseReply, LeaseRequest, Limits, PacketKind, QuorumPacket, Reader,
+    Record, SessionTouch,
 };
 use zab::{
     IdentityReport, Membership, Notification, Packet, QuorumConfig, State, TreeCheck, TreeDigest,
@@ -20,24 +20,10 @@ use zab::{
 };
 
 use super::digests::{DigestReport, DigestStatus};
+use super::forwarded::ForwardedRequest;
 
 /// A serialized transaction, as it is replicated and logged.
 pub type Entry = Bytes;
-
-/// A client request that a learner forwards to its leader.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ForwardedRequest {
-    /// The client's session.
-    pub session: SessionId,
-    /// The request's xid.
-    pub cxid: i32,
-    /// The operation, as the code of an [`OpCode`].
-    pub op: i32,
-    /// The encoded request body.
-    pub body: Bytes,
-    /// The client's authenticated identities.
-    pub identities: Vec<Id<'static>>,
-}
 
 /// A decoded message of the quorum port.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -105,20 +91,7 @@ impl PeerMessage {
             PeerMessage::Zab(packet) => write_packet(packet, me, out),
             PeerMessage::Pong(ping_seq, touched) => write_pong(*ping_seq, touched, out),
             PeerMessage::SyncHeartbeat => write_pong(0, &[], out),
-            PeerMessage::Request(request) => {
-                let mut data = Vec::with_capacity(16 + request.body.len());
-                request.session.write(&mut data);
-                request.cxid.write(&mut data);
-                request.op.write(&mut data);
-                data.extend_from_slice(&request.body);
-                QuorumPacket {
-                    kind: PacketKind::Request as i32,
-                    zxid: Zxid::NONE,
-                    data: Some(&data),
-                    identities: Some(request.identities.clone()).filter(|all| !all.is_empty()),
-                }
-                .write(out);
-            }
+            PeerMessage::Request(request) => request.write(out),
             PeerMessage::Revalidate(revalidation) => {
                 let mut data = Vec::with_capacity(12);
                 revalidation.write(&mut data);
@@ -168,13 +141,7 @@ impl PeerMessage {
                 PeerMessage::Pong(zxid.0, touched)
             }
             PacketKind::Revalidate => PeerMessage::Revalidate(data.read()?),
-            PacketKind::Request => PeerMessage::Request(ForwardedRequest {
-                session: data.read()?,
-                cxid: data.read()?,
-                op: data.read()?,
-                body: Bytes::copy_from_slice(data.rest()),
-                identities: owned(packet.identities.as_deref().unwrap_or_default()),
-            }),
+            PacketKind::Request => PeerMessage::Request(ForwardedRequest::decode(packet, None)?),
             PacketKind::DigestReport => {
                 let status = match (zxid, data.read()?) {
                     (Zxid::NONE, _) => DigestStatus::Unknown,
@@ -373,10 +340,6 @@ fn unexpected(packet: &QuorumPacket<'_>) -> DecodeError {
     DecodeError::Unknown { what: "packet between servers", value: packet.kind }
 }
 
-fn owned(identities: &[Id<'_>]) -> Vec<Id<'static>> {
-    identities.iter().cloned().map(Id::into_owned).collect()
-}
-
 fn write_packet(packet: &Packet<Entry>, me: ServerId, out: &mut Vec<u8>) {
     match packet {
         Packet::LearnerInfo(info) => write_learner_info(info, me, out),
@@ -469,44 +432,11 @@ fn write_pong(ping_seq: zab::PingSeq, touched: &[SessionTouch], out: &mut Vec<u8
     write(out, PacketKind::Ping, Zxid(ping_seq), Some(&data));
 }
 
-/// The only identity of a request that stands in for one of a session that has moved. No auth
-/// provider has this scheme.
-const MOVED_SCHEME: &str = "rookeeper-moved";
-
-impl ForwardedRequest {
-    /// A stand-in for a write on a connection that its session has left. Any leader turns it into
-    /// an error transaction, which the observer needs to finish the request: it deletes the empty
-    /// path. A Java leader's error is BADARGUMENTS (C-101).
-    pub(crate) fn moved(session: SessionId, cxid: i32) -> ForwardedRequest {
-        let (op, body) = (OpCode::Delete.code(), Bytes::from_static(&[0; 8]));
-        let identities = Vec::from([Id::new(MOVED_SCHEME, "")]);
-        ForwardedRequest { session, cxid, op, body, identities }
-    }
-
-    /// True if an observer master has found that the session has moved.
-    pub(crate) fn is_moved(&self) -> bool {
-        matches!(&self.identities[..], [only] if only.scheme() == MOVED_SCHEME)
-    }
-
-    /// A createSession request.
-    pub(crate) fn new_session(session: SessionId, timeout_ms: i32) -> ForwardedRequest {
-        let body = Bytes::copy_from_slice(&timeout_ms.to_be_bytes());
-        let op = OpCode::CreateSession.code();
-        ForwardedRequest { session, cxid: 0, op, body, identities: Vec::new() }
-    }
-
-    /// A `sync` that the learner sends on its own behalf.
-    pub(crate) fn sync(session: SessionId) -> ForwardedRequest {
-        let body = Bytes::from_static(b"\0\0\0\x01/");
-        ForwardedRequest { session, cxid: 0, op: OpCode::Sync.code(), body, identities: Vec::new() }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::vec;
-    use wire::Packets;
+    use wire::{Id, Packets};
 
     const ME: ServerId = ServerId(3);
     const LEASE: LeaseId = LeaseId { server: ME, process: 4, number: 5 };
@@ -532,7 +462,7 @@ mod tests {
             cxid: 5,
             op: 1,
             body: Bytes::from_static(b"body"),
-            identities: vec![Id::new("ip", "10.0.0.1")],
+            identities: [Id::new("ip", "10.0.0.1")].into(),
         };
         for message in [
             PeerMessage::Zab(Packet::LearnerInfo(zab::LearnerInfo {

@@ -4,6 +4,7 @@
 //! and [`Effect`]s for the shell. That is the same for a standalone server and for a member.
 
 mod effect;
+mod forwarded;
 mod message;
 mod settings;
 
@@ -29,12 +30,11 @@ pub use self::digests::{DigestReport, DigestStatus};
 pub use self::effect::{
     DiskEvent, DiskOp, Effect, LeaderStats, PeerInput, Reload, RestoreOutcome, ServerMode,
 };
+pub use self::forwarded::ForwardedRequest;
 pub(crate) use self::leader_state::{LeaderState, SyncWaiter};
 pub(crate) use self::learner_state::{LearnerState, LearnerSyncWaiter, Revalidation};
 pub(crate) use self::member::{QuorumMember, SessionMessage};
-pub use self::message::{
-    Entry, ForwardedRequest, PeerMessage, decode_notification, encode_notification,
-};
+pub use self::message::{Entry, PeerMessage, decode_notification, encode_notification};
 pub(crate) use self::role::Role;
 pub use self::settings::{DurableState, LocalSessions, QuorumSettings};
 pub(crate) use self::standalone::Standalone;

@@ -72,7 +72,7 @@ impl ServerCore {
                 cxid: OPERATOR_CXID,
                 op: OpCode::CloseSession.code(),
                 body: Bytes::new(),
-                identities: Vec::new(),
+                identities: [].into(),
             })),
         }
         Ok(())

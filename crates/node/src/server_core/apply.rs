@@ -4,13 +4,10 @@ use alloc::collections::BTreeMap;
 
 use base::{Capabilities, Zxid};
 use tree::{AclCache, Change, ConnId, Outcome, Rules, Tree, Watches, permits};
-use wire::{ErrorCode, EventType, LogEntry, OpCode, Perms, WatcherEvent, path};
+use wire::{ErrorCode, EventType, LogEntry, OpCode, Perms, WatcherEvent};
 
 use super::{ApplyContext, Context, ServerCore};
-use crate::client::{
-    Connections, PendingRequest, ReadContext, Sink, SlowRequest, error_of, first_path, read,
-    write_outcome,
-};
+use crate::client::{Connections, Sink, SlowRequest, error_of, first_path, write_outcome};
 use crate::replica::Replica;
 use crate::replication::{ApplyStep, RestoreOutcome, Role, SyncWaiter};
 use crate::sessions::is_move;
@@ -229,60 +226,6 @@ impl ServerCore {
             self.close_connection(cx, conn);
         } else if connection.requests.has_ready() {
             self.drain_requests(cx, conn);
-        }
-    }
-
-    /// Answers the requests at the front of the connection's queue, up to the next pending write or
-    /// `sync`.
-    pub(super) fn drain_requests(&mut self, cx: &mut Context<'_>, conn: ConnId) {
-        let Some((connection, totals)) = self.connections.get_mut(conn) else { return };
-        let (replica, session, zxid) =
-            (cx.replica, connection.session, cx.replica.tree.last_zxid());
-        let context =
-            ReadContext::new(&self.settings, &connection.state, session, &connection.identities);
-        for index in 0.. {
-            if index % Tree::PREFETCH_MAX == 0 {
-                let next = connection.requests.ready_reads().take(Tree::PREFETCH_MAX);
-                replica.tree.prefetch(next.filter_map(path::leading));
-            }
-            match connection.requests.pop_ready(totals) {
-                Some(PendingRequest::Read(meta, body)) => {
-                    let (mut bytes_read, mut reply_bytes) = (None, 0);
-                    connection.append_reply(cx.sink, &mut |out| {
-                        let before = out.len();
-                        bytes_read = read(replica, &context, meta.xid, meta.op, &body, out);
-                        reply_bytes = out.len() - before;
-                    });
-                    connection.output.record_reply(reply_bytes);
-                    if let Some(bytes) = bytes_read {
-                        cx.sink.on_read(&body, bytes);
-                    }
-                    connection.complete(cx.sink, meta, zxid, 0);
-                    if let Some(slow) =
-                        SlowRequest::check(&meta, reply_bytes, &self.settings, cx.now)
-                    {
-                        let path = path::first_of(meta.op, &body);
-                        cx.sink.on_slow_request(conn, &SlowRequest { path, ..slow });
-                    }
-                }
-                Some(PendingRequest::Rejected(meta, code)) => {
-                    connection.reply_with_header(cx.sink, meta, zxid, code.code());
-                }
-                Some(PendingRequest::Answered(meta, body)) => {
-                    connection.reply_with_body(cx.sink, meta, zxid, &body);
-                }
-                Some(PendingRequest::CloseLocalSession(meta)) => {
-                    connection.reply_with_header(cx.sink, meta, zxid, 0);
-                    return self.close_connection(cx, conn);
-                }
-                Some(
-                    PendingRequest::Write(..)
-                    | PendingRequest::Forwarded(..)
-                    | PendingRequest::Held(..)
-                    | PendingRequest::Sync(..),
-                )
-                | None => return,
-            }
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The learner's handling of clients: it forwards writes and `sync` to the leader, replies once it
 //! has applied the result, and reports active sessions.
 
-use alloc::vec::Vec;
+use alloc::sync::Arc;
 
 use base::{Now, SessionId, Zxid, mutant};
 use tree::ConnId;
@@ -50,7 +50,7 @@ impl ServerCore {
             }
             Role::Learning(learner) => {
                 learner.syncs.push_back(LearnerSyncWaiter::Client(conn));
-                let (session, identities) = (connection.session, connection.identities.to_vec());
+                let (session, identities) = (connection.session, connection.identities.clone());
                 self.forward(session, identities, &request);
             }
             Role::Looking { .. } | Role::ReadOnly => return,
@@ -62,10 +62,10 @@ impl ServerCore {
     pub(super) fn forward(
         &mut self,
         session: SessionId,
-        identities: Vec<Id<'static>>,
+        identities: Arc<[Id<'static>]>,
         request: &ClientRequest,
     ) {
-        mutant!(SuperNotForwarded, let identities = identities.into_iter().filter(|id| id.scheme() != "super").collect());
+        mutant!(SuperNotForwarded, let identities = identities.iter().filter(|id| id.scheme() != "super").cloned().collect());
         self.send_to_leader(PeerMessage::Request(ForwardedRequest {
             session,
             cxid: request.meta.xid,

@@ -13,6 +13,7 @@
 mod requests;
 
 mod apply;
+mod drain;
 mod handshake;
 mod sessions;
 
@@ -35,7 +36,7 @@ use alloc::boxed::Box;
 
 use base::{Now, ServerId, Zxid};
 use tree::Tree;
-use zab::LogPosition;
+use zab::{LogPosition, Packet};
 
 use crate::client::{ClientInput, Connections, KeeperOffer, Sink};
 use crate::failover::{Failover, LeaseTerms};
@@ -43,8 +44,8 @@ use crate::intake::Intake;
 use crate::primary::Preparer;
 use crate::replica::Replica;
 use crate::replication::{
-    DiskEvent, DurableState, Effect, LeaderState, PeerInput, QuorumMember, QuorumSettings,
-    Replication, Role, Standalone,
+    DiskEvent, DurableState, Effect, LeaderState, PeerInput, PeerMessage, QuorumMember,
+    QuorumSettings, Replication, Role, Standalone,
 };
 use crate::sessions::Sessions;
 use crate::settings::Settings;
@@ -162,6 +163,13 @@ impl ServerCore {
     pub fn handle(&mut self, cx: &mut Context<'_>, input: Input) {
         match input {
             Input::Client(input) => return self.handle_client_input(cx, input),
+            // Most inputs from peers are these. They change no lease and make no room.
+            Input::Peer(
+                input @ PeerInput::Message(
+                    _,
+                    PeerMessage::Zab(Packet::Proposal(..)) | PeerMessage::Request(_),
+                ),
+            ) => return self.handle_peer_input(cx, input),
             Input::Peer(input) => self.handle_peer_input(cx, input),
             Input::Persisted(position) => {
                 self.replication.handle_persisted(&mut self.role, cx.now, position);

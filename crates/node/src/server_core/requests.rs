@@ -124,8 +124,7 @@ impl ServerCore {
         } else if op == OpCode::Admin {
             self.handle_admin_request(cx, &request)
         } else if !op.is_write() {
-            self.connections.enqueue(conn, PendingRequest::Read(meta, request.body));
-            return self.drain_requests(cx, conn);
+            return self.start_read(cx, request);
         } else {
             match WriteRequest::decode(op, &request.body, self.settings.limits) {
                 // As in Java, an undecodable multi consumes a zxid.
@@ -213,7 +212,7 @@ impl ServerCore {
         }
         let identities = kept.as_ref().map_or(&connection.identities, |kept| &kept.identities);
         let Some(preparer) = self.role.preparer_mut() else {
-            let identities = identities.to_vec();
+            let identities = identities.clone();
             connection.requests.push(PendingRequest::Forwarded(meta, kept), totals);
             let plain = plain.map(|plain| request.replaced_by(&plain));
             return self.forward(session, identities, plain.as_ref().unwrap_or(request));

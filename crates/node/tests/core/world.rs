@@ -107,13 +107,18 @@ impl Sink for Clients {
         let Some(client) = self.open(conn) else { return };
         let (begin, in_flight) = (client.outbox.len(), client.state.gate.in_flight());
         write(&mut client.outbox);
-        let is_event = client.outbox.get(begin + 4..begin + 8) == Some(&(-1i32).to_be_bytes());
-        if !is_event && client.state.is_established() {
+
+        let mut frames = wire::Frames::new(&client.outbox[begin..], wire::Limits::new(u32::MAX, 0));
+        let payloads = std::iter::from_fn(|| frames.next_frame().unwrap());
+        let replies = payloads.filter(|it| !it.starts_with(&(-1i32).to_be_bytes())).count();
+        // An authentication leaves the gate without a reply.
+        let answers = if client.outbox.len() == begin { 1 } else { replies };
+        if client.state.is_established() {
             // Sending the reply wakes the connection's task only once, so the gate must already be
             // left.
             assert_eq!(
                 client.state.gate.in_flight(),
-                in_flight - 1,
+                in_flight - answers,
                 "the gate is left with the answer"
             );
         }

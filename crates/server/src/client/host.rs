@@ -116,8 +116,8 @@ impl ConnectionHost for Host<'_> {
                 if bytes >= suspect_bytes && answered.op != OpCode::Ping {
                     (suspect, suspect_bytes) = (Some((answered, body)), bytes);
                 }
-                stats.record_response(answered, answered.received_ms);
-                recorder.count_request(answered.op);
+                stats.record_responses(&[answered], answered.received_ms);
+                recorder.count_requests(answered.op, 1);
                 if let Some(weight) = sampler.pick(answered.received_ms) {
                     recorder.direct_read_timed(answered.op, received.get().elapsed(), weight);
                     attribute(self.context, self.client, answered.op, body, weight);

@@ -156,7 +156,7 @@ impl PeerLinks {
             Effect::Send(to, message) => self.send(to, &message),
             Effect::SendSnapshot { to, since, is_in_epoch, view } => {
                 let to = self.link_to(to).map(|link| link.begin_sync());
-                self.jobs.push(BackgroundJob::SyncLearner { to, since, is_in_epoch, view });
+                self.jobs.push(BackgroundJob::SyncLearner { to, since, is_in_epoch, view: *view });
             }
             Effect::SendLog { to, since, upto } => {
                 if let Some(link) = self.link_to(to) {

@@ -10,6 +10,7 @@
 
 mod combining;
 pub(crate) mod compactor;
+mod completions;
 mod eviction;
 mod flush_queue;
 mod follower_lag;
@@ -37,6 +38,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot, watch};
 
 use self::combining::Combiner;
+use self::completions::Completions;
 use self::flush_queue::FlushQueue;
 use self::links::PeerLinks;
 use self::log_queue::LogQueue;
@@ -84,6 +86,7 @@ pub(crate) struct DriverState {
     sessions: Directory,
     writers: WriterTracker,
     log_times: LogTimes,
+    completions: Completions,
     recorder: Recorder,
     pub(crate) quorum_metrics: QuorumMetrics,
     state_log: StateLog,
@@ -166,6 +169,7 @@ impl Driver {
             sessions: Directory::new(engine.core.schemes().clone()),
             writers,
             log_times: LogTimes::default(),
+            completions: Completions::default(),
             engine,
             clients: Connections::default(),
             recorder: metrics.recorder(),
@@ -295,6 +299,8 @@ impl Driver {
             sessions: &mut state.sessions,
             writers: &mut state.writers,
             log_times: &mut state.log_times,
+            completions: &mut state.completions,
+            used_links: Vec::new(),
             recorder,
             quorum_metrics,
             turn: TurnMetrics::new(recorder, engine.core.mode(), started),
@@ -304,12 +310,14 @@ impl Driver {
         };
         let before = engine.core.pending_changes();
         let load = engine.handle_inbox(&self.inbox, now, shell);
+        shell.record_completions();
         shell.turn.end_inbox(load.requests as u64, &engine.core);
         if self.links.is_some() && engine.core.load().requests > 0 {
             shell.quorum_metrics.survey_queues(shell.clients, now.mono_ms, recorder);
         }
         let prepared = engine.core.pending_changes();
         engine.apply(now, shell);
+        shell.record_completions();
         shell.turn.end_apply(&engine.core);
         let left = engine.core.pending_changes();
         let queued = prepared.max(left).saturating_sub(before);

@@ -1,7 +1,6 @@
 //! Turns what the core reports into logs, metrics and audit records.
 
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use base::{SessionId, Zxid};
 use node::{
@@ -10,16 +9,12 @@ use node::{
 };
 use tree::{Change, ConnId, Outcome, SessionTracker, Tree};
 use wire::admin::AdminRequest;
-use wire::{ErrorCode, EventType, LogEntry, OpCode, TxnHeader};
+use wire::{ErrorCode, EventType, LogEntry, TxnHeader};
 
 use super::shell::DriverShell;
 use crate::audit::Tracker;
 use crate::metrics::{Counter, CounterSet, Refusal, Summary, namespace};
 use crate::net::traffic::{record_read, record_write};
-
-/// A request that takes longer than this is timed by the core's clock, in whole milliseconds, and
-/// not by sampling. So the histograms miss no outlier.
-const SAMPLED_LATENCY_MAX_MS: u64 = 10;
 
 impl DriverShell<'_> {
     /// Runs `record` if the audit log is enabled.
@@ -107,26 +102,12 @@ impl Monitor for DriverShell<'_> {
         replica: &Replica,
         local: &SessionTracker,
     ) -> Result<Vec<u8>, ErrorCode> {
+        self.record_completions();
         self.encode_answer(query, replica, local)
     }
 
     fn on_completed(&mut self, conn: ConnId, answered: Completion) {
-        let Some(client) = self.clients.get(&conn) else { return };
-        let (recorder, op, mut stats) = (self.recorder, answered.op, client.stats.lock());
-        let latency_ms = stats.record_response(answered, self.now.mono_ms);
-        let timed = stats.take_timed(answered);
-        drop(stats);
-        recorder.request_answered(latency_ms);
-        let summary = if op.is_write() { Summary::UpdateLatency } else { Summary::ReadLatency };
-        recorder.sample(summary, latency_ms);
-        recorder.count_request(op);
-        // A handshake is no request, so the sampler does not see it.
-        if latency_ms > SAMPLED_LATENCY_MAX_MS || op == OpCode::CreateSession {
-            recorder.request_timed(op, Duration::from_millis(latency_ms), 1);
-        } else if let Some(timed) = timed {
-            recorder.request_timed(op, timed.received.elapsed(), timed.weight);
-        }
-        self.turn.record_answered(op, latency_ms, &client.state);
+        self.add_completion(conn, answered);
     }
 
     fn on_slow_request(&mut self, conn: ConnId, request: &SlowRequest<'_>) {

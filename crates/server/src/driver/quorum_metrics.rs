@@ -52,8 +52,6 @@ pub(crate) struct QuorumMetrics {
     syncing_since_ms: Option<i64>,
     is_leader: bool,
     is_follower: bool,
-    /// The last zxid announced as committed.
-    committed: Zxid,
     /// The last zxid and the proposal time of each uncommitted batch.
     proposed: VecDeque<(Zxid, i64)>,
     /// The last zxid and the first timestamp of each batch that is not durable yet.
@@ -154,12 +152,7 @@ impl QuorumMetrics {
                 self.followers.record_ping(to, now_ms, recorder);
             }
             Packet::Snap(_) => recorder.add(Counter::SnapCount, 1),
-            // A commit is sent to every learner; count it once.
-            Packet::Commit(zxid) | Packet::Inform(zxid, _)
-                if self.is_leader && *zxid > self.committed =>
-            {
-                self.committed = *zxid;
-                recorder.add(Counter::CommitCount, 1);
+            Packet::Commit(zxid) | Packet::Inform(zxid, _) => {
                 while let Some((_, since_ms)) =
                     self.proposed.pop_front_if(|(last, _)| *last <= *zxid)
                 {
@@ -178,9 +171,6 @@ impl QuorumMetrics {
                     if let Some(time_ms) = timestamp(txn).filter(|_| self.is_follower) {
                         sample_age(to, Summary::ProposalLatency, time_ms, now);
                     }
-                }
-                Packet::Commit(_) | Packet::Inform(..) => {
-                    to.add(Counter::LearnerCommitReceivedCount, 1);
                 }
                 Packet::LearnerInfo(_) => self.followers.retain(|it| it != *from),
                 Packet::Ack(zxid) => self.followers.record_ack(*from, *zxid, now.mono_ms, to),

@@ -4,12 +4,14 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use base::Now;
+use base::{Now, ServerId};
 use engine::Shell;
-use node::{DiskOp, Effect, Input, PeerInput, ServerCore, ServerMode, Sink};
+use node::zab::Packet;
+use node::{DiskOp, Effect, Input, PeerInput, PeerMessage, ServerCore, ServerMode, Sink};
 use parking_lot::Mutex;
 use tree::ConnId;
 
+use super::completions::Completions;
 use super::quorum_metrics::{EffectContext, QuorumMetrics};
 use super::sessions::{Directory, LogTimes, WriterTracker};
 use super::state_log::StateLog;
@@ -18,6 +20,7 @@ use crate::audit::Tracker;
 use crate::driver::{Driver, Event};
 use crate::metrics::{Counter, Recorder};
 use crate::net::connection_handle::ConnectionHandle;
+use crate::net::link::Link;
 
 /// The connections by id. Clients cannot choose the ids, so a fixed hash seed is safe.
 pub(crate) type Connections = HashMap<ConnId, Arc<ConnectionHandle>, foldhash::fast::FixedState>;
@@ -34,6 +37,10 @@ pub(crate) struct DriverShell<'d> {
     pub(crate) sessions: &'d mut Directory,
     pub(crate) writers: &'d mut WriterTracker,
     pub(crate) log_times: &'d mut LogTimes,
+    pub(crate) completions: &'d mut Completions,
+    /// The links of the latest proposals and forwarded requests, which spare the next ones the
+    /// table's lock. Any other effect or event may replace a link, and so empties this.
+    pub(crate) used_links: Vec<Arc<Link>>,
     pub(crate) recorder: &'d Recorder,
     pub(crate) quorum_metrics: &'d mut QuorumMetrics,
     pub(crate) turn: TurnMetrics<'d>,
@@ -43,10 +50,25 @@ pub(crate) struct DriverShell<'d> {
     pub(crate) dirty: &'d mut Vec<Arc<ConnectionHandle>>,
 }
 
+impl DriverShell<'_> {
+    fn send_on_used_link(&mut self, to: ServerId, message: &PeerMessage) {
+        let Some(links) = &self.driver.links else { return };
+        let write = |out: &mut Vec<u8>| message.write(links.me, out);
+
+        if let Some(link) = self.used_links.iter().find(|link| link.peer == to) {
+            link.append(write);
+        } else if let Some(link) = links.link_to(to) {
+            link.append(write);
+            self.used_links.push(link);
+        }
+    }
+}
+
 impl Shell for DriverShell<'_> {
     type Event = Event;
 
     fn handle_event(&mut self, event: Event) -> Option<Input> {
+        self.used_links.clear();
         match event {
             Event::Opened(client) => {
                 // The task may have paused for backpressure that ended before it was registered
@@ -69,6 +91,14 @@ impl Shell for DriverShell<'_> {
     }
 
     fn execute(&mut self, effect: Effect, core: &ServerCore) {
+        // Most effects are these, and they concern neither the log nor the metrics.
+        if let Effect::Send(to, message) = &effect
+            && matches!(message, PeerMessage::Zab(Packet::Proposal(..)) | PeerMessage::Request(_))
+        {
+            return self.send_on_used_link(*to, message);
+        }
+        self.used_links.clear();
+
         let (driver, now_ms) = (self.driver, self.now.mono_ms);
         if let Some(links) = &driver.links {
             if matches!(effect, Effect::StartElection(_) | Effect::StartServing(..)) {
@@ -151,6 +181,7 @@ impl Sink for DriverShell<'_> {
     }
 
     fn on_disconnected(&mut self, conn: ConnId) {
+        self.record_completions();
         if let Some(client) = self.clients.remove(&conn) {
             tracing::debug!(peer = %client.peer, "connection closed");
             self.writers.handle_disconnected(&client, self.sessions);

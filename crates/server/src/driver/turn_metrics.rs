@@ -8,7 +8,9 @@
 use std::time::Instant;
 
 use node::zab::Packet;
-use node::{ClientInput, ConnectionState, Input, PeerInput, PeerMessage, ServerCore, ServerMode};
+use node::{
+    ClientInput, Completion, ConnectionState, Input, PeerInput, PeerMessage, ServerCore, ServerMode,
+};
 use wire::OpCode;
 
 use crate::metrics::{Counter, Recorder, Summary};
@@ -22,6 +24,8 @@ pub(crate) struct TurnMetrics<'r> {
     taken: Taken,
     /// A run of admitted requests that have waited equally long: the time, and their number.
     admitted: (u64, u64),
+    /// A run of applied transactions of equal age: that age, and their number.
+    committed: (Option<u64>, u64),
     /// When the input that is being handled began, if it is a `closeSession`.
     close_started: Option<Instant>,
     /// When the inbox was handled; `None` before that, or if nothing needs the time.
@@ -53,21 +57,21 @@ struct Applied {
 
 impl<'r> TurnMetrics<'r> {
     pub(crate) fn new(recorder: &'r Recorder, mode: ServerMode, started: Instant) -> Self {
-        let (taken, admitted, close_started, handled, locked, applied) = Default::default();
         TurnMetrics {
             recorder,
             mode,
             started,
-            taken,
-            admitted,
-            close_started,
-            handled,
-            locked,
-            applied,
+            taken: Taken::default(),
+            admitted: (0, 0),
+            committed: (None, 0),
+            close_started: None,
+            handled: None,
+            locked: None,
+            applied: Applied::default(),
         }
     }
 
-    fn is_member(&self) -> bool {
+    pub(super) fn is_member(&self) -> bool {
         self.mode != ServerMode::Standalone
     }
 
@@ -160,39 +164,50 @@ impl<'r> TurnMetrics<'r> {
     /// the leader's clock is ahead.
     #[inline]
     pub(crate) fn record_commit(&mut self, age_ms: Option<u64>) {
-        if let Some(age_ms) = age_ms {
-            self.recorder.sample(Summary::PropagationLatency, age_ms);
-            // A learner applies a commit in the turn in which it arrives.
-            if matches!(self.mode, ServerMode::Following | ServerMode::Observing) {
-                self.recorder.sample(Summary::CommitPropagationLatency, age_ms);
-            }
+        if age_ms != self.committed.0 {
+            self.flush_committed();
         }
+        self.committed = (age_ms, self.committed.1 + 1);
+
         if self.is_member() {
             self.locked.get_or_insert_with(Instant::now);
             self.applied.txns += 1;
         }
     }
 
-    /// Called after a queued request is answered.
-    #[inline]
-    pub(crate) fn record_answered(&mut self, op: OpCode, latency_ms: u64, state: &ConnectionState) {
-        if !self.is_member() {
-            return;
+    fn flush_committed(&mut self) {
+        let (age_ms, count) = std::mem::take(&mut self.committed);
+
+        // One COMMIT can stand for many of Java's, so these count transactions.
+        let is_learner = matches!(self.mode, ServerMode::Following | ServerMode::Observing);
+        if is_learner {
+            self.recorder.add(Counter::LearnerCommitReceivedCount, count);
+        } else if self.mode == ServerMode::Leading {
+            self.recorder.add(Counter::CommitCount, count);
         }
-        let summary = match op.is_write() {
-            true => Summary::WriteCommitProcTimeMs,
-            false => Summary::ReadCommitProcTimeMs,
-        };
-        self.recorder.sample(summary, latency_ms);
+
+        let Some(age_ms) = age_ms else { return };
+        self.recorder.sample_many(Summary::PropagationLatency, age_ms, count);
+        // A learner applies a commit in the turn in which it arrives.
+        if is_learner {
+            self.recorder.sample_many(Summary::CommitPropagationLatency, age_ms, count);
+        }
+    }
+
+    /// Called after queued requests of one connection are answered.
+    pub(crate) fn record_answered(&mut self, run: &[Completion], state: &ConnectionState) {
         if self.locked.is_none() {
             return;
         }
-        if op.is_write() {
-            self.flush_reads_after_write();
-            self.applied.own_writes += 1;
-        } else {
-            self.applied.reads += 1;
-            self.applied.reads_after_write += 1;
+
+        for answered in run {
+            if answered.op.is_write() {
+                self.flush_reads_after_write();
+                self.applied.own_writes += 1;
+            } else {
+                self.applied.reads += 1;
+                self.applied.reads_after_write += 1;
+            }
         }
         self.applied.emptied_queues += u64::from(state.gate.in_flight() == 0);
     }
@@ -207,6 +222,8 @@ impl<'r> TurnMetrics<'r> {
     /// Ends the second phase, and the turn.
     pub(crate) fn end_apply(&mut self, core: &ServerCore) {
         self.flush_admitted();
+        self.flush_committed();
+
         let Some((handled, locked)) = self.handled.zip(self.locked) else { return };
         self.flush_reads_after_write();
         let (recorder, now) = (self.recorder, Instant::now());

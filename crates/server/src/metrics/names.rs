@@ -91,7 +91,7 @@ metrics! {
         UnrecoverableErrorCount = "unrecoverable_error_count",
         /// TLS handshakes that failed.
         UnsuccessfulHandshake = "unsuccessful_handshake",
-        /// Commits that the leader announced to its learners.
+        /// Transactions committed as leader.
         CommitCount = "commit_count",
         /// Pending changes added by the prepare stage.
         OutstandingChangesQueued = "outstanding_changes_queued",
@@ -123,7 +123,7 @@ metrics! {
         DeadWatchersCleared = "dead_watchers_cleared",
         /// Connections that named this ensemble.
         EnsembleAuthSuccess = "ensemble_auth_success",
-        /// COMMIT and INFORM packets received as learner.
+        /// Committed transactions received as follower or observer.
         LearnerCommitReceivedCount = "learner_commit_received_count",
         /// Snapshots that failed.
         SnapshotErrorCount = "snapshot_error_count",

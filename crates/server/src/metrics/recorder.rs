@@ -125,13 +125,15 @@ impl Shard {
 
     pub(super) fn namespaces(&self) -> Vec<Box<str>> {
         let sets = self.keyed();
-        Set::PER_NAMESPACE.iter().flat_map(|set| sets.0[set.index()].keys().cloned()).collect()
+        let keyed = Set::PER_NAMESPACE.iter().flat_map(|set| sets.0[set.index()].values());
+        keyed.map(|keyed| keyed.key.clone()).collect()
     }
 
     pub(super) fn release_namespace(&self, namespace: &str) {
         let mut sets = self.keyed();
-        for keyed in
-            Set::PER_NAMESPACE.iter().filter_map(|set| sets.0[set.index()].remove(namespace))
+        for keyed in Set::PER_NAMESPACE
+            .iter()
+            .filter_map(|set| sets.0[set.index()].remove(namespace.as_bytes()))
         {
             keyed.is_released.store(true, Relaxed);
             self.has_released.store(true, Release);
@@ -185,7 +187,8 @@ impl Keyed {
     }
 }
 
-type Keys = HashMap<Box<str>, Arc<Keyed>, foldhash::fast::RandomState>;
+/// By bytes, so that a path is checked for UTF-8 only when its key is new.
+type Keys = HashMap<Box<[u8]>, Arc<Keyed>, foldhash::fast::RandomState>;
 
 /// One thread's handle for recording metrics. It writes cells that no other thread writes, without
 /// locks or atomic additions. Its values remain after it is dropped.
@@ -242,9 +245,9 @@ impl Recorder {
         bump(&self.shard().fractions_us[summary.index()], us % 1000 * count);
     }
 
-    /// Records a sample under a key of a set.
-    pub fn sample_set(&self, set: SummarySet, key: &str, value: u64) {
-        self.with_key(Set::Summary(set), key, |keyed| {
+    /// Records a sample under a key of a set, unless that is not UTF-8.
+    pub fn sample_set(&self, set: SummarySet, key: &(impl AsRef<[u8]> + ?Sized), value: u64) {
+        self.with_key(Set::Summary(set), key.as_ref(), |keyed| {
             keyed.cells.record(value);
             if let Some(percentiles) = &keyed.percentiles {
                 percentiles.record(value);
@@ -254,7 +257,7 @@ impl Recorder {
 
     /// Adds `n` to the counter under a key of a set.
     pub fn add_set(&self, set: CounterSet, key: &str, n: u64) {
-        self.with_key(Set::Counter(set), key, |keyed| bump(&keyed.cells.sum, n));
+        self.with_key(Set::Counter(set), key.as_bytes(), |keyed| bump(&keyed.cells.sum, n));
     }
 
     /// Removes the series of a deleted top-level znode, for all threads (C-112).
@@ -275,10 +278,10 @@ impl Recorder {
         bump(&self.shard().server.packets_sent, 1);
     }
 
-    /// Records the latency of any request. Reads and writes also have separate summaries.
+    /// Records the latency of one or more requests. Reads and writes also have separate summaries.
     #[inline]
-    pub fn request_answered(&self, latency_ms: u64) {
-        self.shard().server.request_latency.record(latency_ms);
+    pub fn requests_answered(&self, latency_ms: u64, count: u64) {
+        self.shard().server.request_latency.record_many(latency_ms, count);
     }
 
     /// Records reads that were received and answered without waiting.
@@ -300,10 +303,10 @@ impl Recorder {
         bump(fraction_us, whole_us(time).wrapping_mul(weight));
     }
 
-    /// Counts an answered request by its operation.
+    /// Counts answered requests by their operation.
     #[inline]
-    pub fn count_request(&self, op: OpCode) {
-        bump(&self.shard().own.requests[opcode_slot(op)], 1);
+    pub fn count_requests(&self, op: OpCode, count: u64) {
+        bump(&self.shard().own.requests[opcode_slot(op)], count);
     }
 
     /// Records the duration of a request that stands for `weight` requests.
@@ -349,7 +352,7 @@ impl Recorder {
         &self.shard
     }
 
-    fn with_key(&self, set: Set, key: &str, record: impl FnOnce(&Keyed)) {
+    fn with_key(&self, set: Set, key: &[u8], record: impl FnOnce(&Keyed)) {
         let shard = self.shard();
         let is_live = |keyed: &Keyed| !keyed.is_released.load(Relaxed);
         let mut sets = self.keys.borrow_mut();
@@ -360,8 +363,11 @@ impl Recorder {
             sets.iter_mut().for_each(|keys| keys.retain(|_, keyed| is_live(keyed)));
         }
         let keys = &mut sets[set.index()];
-        if keys.len() < SET_KEYS_MAX && key.len() <= super::LABEL_BYTES_MAX {
-            let keyed = Arc::new(Keyed::new(set, key));
+        if keys.len() < SET_KEYS_MAX
+            && key.len() <= super::LABEL_BYTES_MAX
+            && let Ok(text) = str::from_utf8(key)
+        {
+            let keyed = Arc::new(Keyed::new(set, text));
             record(&keyed);
             shard.keyed().0[set.index()].insert(key.into(), Arc::clone(&keyed));
             keys.insert(key.into(), keyed);

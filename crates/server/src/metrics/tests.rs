@@ -135,7 +135,7 @@ fn server_stats_are_shown_among_the_gauges() {
     recorder.packet_received();
     recorder.packet_received();
     recorder.packet_sent();
-    [4, 3].into_iter().for_each(|latency| recorder.request_answered(latency));
+    [4, 3].into_iter().for_each(|latency| recorder.requests_answered(latency, 1));
     [90, 16, 40].into_iter().for_each(|bytes| recorder.response_encoded(bytes));
     assert_eq!(lines_with(&metrics, "packets"), ["packets_sent=1", "packets_received=2"]);
     let mut latency = lines_with(&metrics, "_latency=");

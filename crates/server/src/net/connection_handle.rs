@@ -87,12 +87,12 @@ pub(crate) struct Latency {
 }
 
 impl Latency {
-    fn add(&mut self, ms: u64) {
+    fn add(&mut self, ms: u64, count: u64) {
         self.min_ms = if self.count == 0 { ms } else { self.min_ms.min(ms) };
         self.max_ms = self.max_ms.max(ms);
         self.last_ms = ms;
-        self.total_ms += ms;
-        self.count += 1;
+        self.total_ms += ms * count;
+        self.count += count;
     }
 }
 
@@ -119,16 +119,20 @@ impl ConnectionStats {
         Some(timed)
     }
 
-    /// Records a response and returns its latency in milliseconds.
-    pub(crate) fn record_response(&mut self, answered: Completion, now_ms: i64) -> u64 {
+    /// Records the responses to requests that arrived together, and returns their latency in
+    /// milliseconds.
+    #[inline]
+    pub(crate) fn record_responses(&mut self, batch: &[Completion], now_ms: i64) -> u64 {
+        let Some(answered) = batch.last() else { return 0 };
         let latency_ms = u64::try_from(now_ms - answered.received_ms).unwrap_or(0);
-        self.latency.add(latency_ms);
-        self.body_bytes += answered.bytes as u64;
+        self.latency.add(latency_ms, batch.len() as u64);
+        self.body_bytes += batch.iter().map(|it| it.bytes as u64).sum::<u64>();
+
         // As in Java, a failed request is not shown by name, unless it is a multi.
         let hides_op = answered.err != 0 && !answered.op.is_multi();
         self.last = LastResponse {
             op: (!hides_op).then_some(answered.op),
-            xid: Some(answered.xid).filter(|xid| *xid >= 0).or(self.last.xid),
+            xid: batch.iter().map(|it| it.xid).rfind(|xid| *xid >= 0).or(self.last.xid),
             zxid: answered.zxid,
             response_ms: now_ms,
         };

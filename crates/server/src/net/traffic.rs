@@ -1,6 +1,5 @@
 //! Records traffic metrics for replies, events, reads and writes.
 
-use bstr::ByteSlice;
 use tree::{Change, ChangeKind};
 use wire::{ReplyHeader, path};
 
@@ -57,9 +56,9 @@ pub(crate) fn record_read(recorder: &Recorder, body: &[u8], bytes: usize) {
 pub(crate) fn record_write(recorder: &Recorder, change: &Change<'_>) {
     let path = change.path.as_bytes();
     if change.kind == ChangeKind::Deleted
-        && let Some(namespace) = namespace(path).filter(|name| name.len() + 1 == path.len())
+        && namespace(path).is_some_and(|name| name.len() + 1 == path.len())
     {
-        return recorder.release_namespace(namespace);
+        return recorder.release_namespace(&change.path[1..]);
     }
     let bytes = path.len() + change.data_bytes;
     record_namespace(recorder, SummarySet::WritePerNamespace, path, bytes);
@@ -71,11 +70,10 @@ fn record_namespace(recorder: &Recorder, set: SummarySet, path: &[u8], bytes: us
     }
 }
 
-/// The first component of a path. The rest is not validated, because this runs for every read.
-fn namespace(path: &[u8]) -> Option<&str> {
-    let names = path.strip_prefix(b"/")?;
-    let end = names.find_byte(b'/').unwrap_or(names.len());
-    names[..end].to_str().ok().filter(|namespace| !namespace.is_empty())
+/// The first component of a path. It is not validated, because this runs for every read.
+fn namespace(path: &[u8]) -> Option<&[u8]> {
+    let mut names = path.strip_prefix(b"/")?.split(|byte| *byte == b'/');
+    names.next().filter(|namespace| !namespace.is_empty())
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use base::ServerId;
 use bytes::{Buf, Bytes, BytesMut};
 use engine::{Attempt, LiveSnapshot};
 use node::zab::{Input, Packet};
-use node::{PeerInput, PeerMessage, WrongProtocol};
+use node::{ForwardedRequest, PeerInput, PeerMessage, WrongProtocol};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 use wire::{DecodeError, LearnerInfo, Limits, PacketKind, Packets, QuorumPacket};
@@ -58,7 +58,18 @@ pub(super) enum PeerRole {
 }
 
 impl PeerRole {
-    fn message(self, packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
+    /// Decodes the packet that follows the `previous` input of its link.
+    fn message(
+        self,
+        packet: &QuorumPacket<'_>,
+        previous: Option<&PeerInput>,
+    ) -> Result<PeerMessage, DecodeError> {
+        if packet.kind == PacketKind::Request as i32
+            && let Some(PeerInput::Message(_, PeerMessage::Request(previous))) = previous
+        {
+            return ForwardedRequest::decode(packet, Some(previous)).map(PeerMessage::Request);
+        }
+
         match self {
             PeerRole::Learner | PeerRole::Observer => PeerMessage::decode_from_learner(packet),
             PeerRole::Leader => PeerMessage::decode_from_leader(packet),
@@ -256,13 +267,13 @@ async fn read(
     mut received: BytesMut,
 ) -> io::Result<()> {
     let mut spent = Duration::ZERO;
+    let mut inputs = Vec::new();
     loop {
         let started = Instant::now();
         let mut packets = Packets::new(&received, quorum.limits);
-        let mut inputs = Vec::new();
         let mut is_snapshot_next = false;
         while !is_snapshot_next && let Some(packet) = packets.next_packet().map_err(decode_error)? {
-            let message = role.message(&packet).map_err(io::Error::other)?;
+            let message = role.message(&packet, inputs.last()).map_err(io::Error::other)?;
             if packet.announces_extensions() {
                 link.enable_extensions();
             }
@@ -286,7 +297,7 @@ async fn read(
         if inputs.is_empty() && !received.is_empty() {
             inputs.push(PeerInput::Zab(Input::Receiving(link.peer)));
         }
-        if !inputs.is_empty() && !quorum.driver.submit_from_link(link, inputs) {
+        if !inputs.is_empty() && !quorum.driver.submit_from_link(link, inputs.drain(..)) {
             return Ok(());
         }
         spent += started.elapsed();

@@ -55,6 +55,7 @@ impl AclCache {
 /// True if `acl` grants any permission bit of `required` to one of `identities`. An empty list is
 /// open to all, and the super user needs no entry.
 #[must_use]
+#[inline]
 pub fn permits(
     schemes: &Authenticator,
     acl: &[Acl<'_>],

@@ -112,19 +112,39 @@ impl Leader {
         }
     }
 
-    /// Commits the proposals that a quorum has logged. Each gets its own COMMIT or INFORM.
+    /// Commits the proposals that a quorum has logged.
     fn commit_acked<P: Clone>(&mut self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
-        while let Some(&(zxid, ref txn)) = history.first_uncommitted()
-            && self.is_logged_by_quorum(zxid, history, ctx)
-        {
-            let successor = self.successor(zxid, ctx);
-            self.learners.send_commit(zxid, txn, successor, ctx);
+        while let Some(upto) = self.next_commit_point(history, ctx) {
+            let successor = self.successor(upto, ctx);
+            let entries = history.between(history.committed(), upto);
+            self.learners.send_commits(&entries, successor.map(|leader| (upto, leader)), ctx);
+
             if let Some(successor) = successor {
-                self.activate(zxid, successor, ctx);
+                self.activate(upto, successor, ctx);
             }
-            history.commit(zxid);
-            ctx.effects.push_back(Effect::Commit(zxid));
+            history.commit(upto);
+            ctx.effects.push_back(Effect::Commit(upto));
         }
+    }
+
+    /// The end of the proposals that can be committed in one step.
+    fn next_commit_point<P: Clone>(
+        &self,
+        history: &History<P>,
+        ctx: &Context<'_, P>,
+    ) -> Option<Zxid> {
+        let is_logged = |zxid| self.is_logged_by_quorum(zxid, history, ctx);
+        let first = history.first_uncommitted().filter(|first| is_logged(*first))?;
+
+        // A change of the configuration has a packet of its own, and changes the commit rule.
+        if ctx.config.pending().is_some() {
+            return Some(first);
+        }
+        Some(history.last_meeting(first, is_logged))
+    }
+
+    pub(crate) fn sends_cumulative_commits(&self, to: ServerId) -> bool {
+        self.learners.takes_cumulative_commits(to)
     }
 
     /// The commit rule.

@@ -1,7 +1,7 @@
 //! The broadcast phase of a follower: it logs and acknowledges proposals, and applies commits.
 //!
 //! # Invariants
-//! - A follower acknowledges each proposal once, in order, and only when the proposal is durable.
+//! - A follower acknowledges proposals in order, and only when they are durable.
 
 use base::{ServerId, Zxid, mutant};
 
@@ -119,6 +119,6 @@ impl Follower {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
-        self.pending_acks.send_durable(self.link.leader, history, ctx);
+        self.pending_acks.send_durable(&self.link, history, ctx);
     }
 }

@@ -71,7 +71,7 @@ impl LeaderLink {
     }
 }
 
-/// Proposals that still need an ACK. Each gets its own, in order.
+/// Proposals that still need an ACK, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct PendingAcks(VecDeque<Zxid>);
 
@@ -85,17 +85,21 @@ impl PendingAcks {
         while self.0.pop_front_if(|proposal| *proposal <= upto).is_some() {}
     }
 
-    /// Acknowledges each proposal that is durable.
+    /// Acknowledges the proposals that are durable.
     pub(crate) fn send_durable<P: Clone>(
         &mut self,
-        to: ServerId,
+        link: &LeaderLink,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
-        let (durable, last) = (history.persisted(), history.last());
-        while let Some(proposal) = self.0.pop_front_if(|proposal| *proposal <= durable) {
+        let count = self.0.iter().take_while(|proposal| **proposal <= history.persisted()).count();
+
+        // Java counts the ACKs of each proposal. Every leader that knows ids takes the last for all.
+        let implied = if link.knows_ids { count.saturating_sub(1) } else { 0 };
+        let last = history.last();
+        for proposal in self.0.drain(..count).skip(implied) {
             assert!(proposal <= last, "ACK of {proposal}, but the log ends at {last}");
-            ctx.send(to, Packet::Ack(proposal));
+            ctx.send(link.leader, Packet::Ack(proposal));
         }
     }
 }

@@ -181,11 +181,7 @@ impl ObserverMaster {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
-        let committed = history.committed();
-        for (zxid, txn) in history.after(since).take_while(|(zxid, _)| *zxid <= committed) {
-            let successor = change.filter(|(at, _)| at == zxid).map(|(_, leader)| leader);
-            self.observers.send_commit(*zxid, txn, successor, ctx);
-        }
+        self.observers.send_commits(&history.between(since, history.committed()), change, ctx);
     }
 
     /// Passes on a change of the identity.

@@ -556,7 +556,7 @@ impl Learner {
         mutant!(
             ProposalsAckedFirst,
             if ctx.is_voter() {
-                self.pending_acks.send_durable(self.link.leader, history, ctx)
+                self.pending_acks.send_durable(&self.link, history, ctx)
             }
         );
         if history.persisted() >= end {

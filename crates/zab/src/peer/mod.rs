@@ -286,6 +286,12 @@ impl<P: Clone> Peer<P> {
         leader.into_iter().flat_map(Leader::learners).chain(observers)
     }
 
+    /// True if this server leads, and sends that follower one COMMIT for several transactions.
+    #[must_use]
+    pub fn sends_cumulative_commits(&self, to: ServerId) -> bool {
+        self.role.leader().is_some_and(|leader| leader.sends_cumulative_commits(to))
+    }
+
     /// Returns the next effect.
     #[must_use]
     pub fn poll_effect(&mut self) -> Option<Effect<P>> {

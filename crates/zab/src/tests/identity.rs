@@ -37,7 +37,7 @@ fn cloned() -> Option<StoredIdentity> {
 
 impl Run {
     /// Starts servers of this release, or servers that know no ids.
-    fn start_as(&mut self, ids: &[i64], knows_ids: bool) {
+    pub(super) fn start_as(&mut self, ids: &[i64], knows_ids: bool) {
         for id in ids.iter().copied().map(ServerId) {
             self.crash(id);
             self.cluster.servers.get_mut(&id).unwrap().knows_ids = knows_ids;

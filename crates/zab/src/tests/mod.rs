@@ -4,6 +4,7 @@
     reason = "a test matches only the packets that it checks"
 )]
 
+mod batches;
 mod catch_up;
 mod cluster;
 mod exhaustive;

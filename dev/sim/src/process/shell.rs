@@ -139,7 +139,7 @@ impl Shell for SimShell {
                     .extend(self.links.get(to).map(|link| HostEffect::Send(*link, message)));
             }
             Effect::SendSnapshot { to, since, view, .. } => {
-                let (snapshot, link) = (LiveSnapshot::new(&self.shared, view), self.links.get(to));
+                let (snapshot, link) = (LiveSnapshot::new(&self.shared, *view), self.links.get(to));
                 self.effects.push_back(HostEffect::SyncLearner(link.copied(), since, snapshot));
             }
             Effect::SendLog { to, since, upto } => {

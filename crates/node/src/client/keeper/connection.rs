@@ -5,8 +5,9 @@ use alloc::boxed::Box;
 use wire::keeper::{API_VERSION, FEATURE_FLAGS, KeeperConnect, KeeperRead};
 use wire::{FrameError, Frames, Limits, OpCode, Reader, RequestHeader, WatchRequest};
 
-use crate::client::connection::{ClientConnection, QUEUED_READS_MAX, Stage};
+use crate::client::connection::{ClientConnection, Stage};
 use crate::client::host::{ClientError, ConnectionHost};
+use crate::client::queued_reads::QUEUED_READS_MAX;
 
 /// The limit on Keeper's multiRead request, which ClickHouse does not split by size (C-219).
 const MULTI_READ_BYTES_MAX: u32 = 32 << 20;

@@ -28,7 +28,7 @@ use self::tree_stage::TreeStage;
 use super::activation::ActivationGate;
 use super::digests::DigestMonitor;
 use super::effect::{DiskOp, Effect};
-use super::leader_state::SyncWaiter;
+use super::leader_state::{LeaderState, SyncWaiter};
 use super::learner_state::LearnerState;
 use super::message::{Entry, PeerMessage};
 use super::role::Role;
@@ -292,6 +292,15 @@ impl QuorumMember {
         use zab::Effect as Zab;
         while let Some(effect) = self.peer.poll_effect() {
             let queued = match effect {
+                // No later effect is queued ahead of these two, so they need not pass the queue.
+                Zab::Append(position, entry) if self.queue.is_empty() => {
+                    self.append(position, &entry);
+                    continue;
+                }
+                Zab::Send(to, packet @ Packet::Proposal(..)) if self.queue.is_empty() => {
+                    self.effects.push_back(Effect::Send(to, PeerMessage::Zab(packet)));
+                    continue;
+                }
                 Zab::Commit(zxid) if self.apply_to_staged(zxid) => continue,
                 Zab::SendLog { to, since, upto } => {
                     Queued::Shell(Effect::SendLog { to, since, upto })
@@ -347,7 +356,10 @@ impl QuorumMember {
             };
             self.queue.push_back(queued);
         }
-        if let Some(step) = self.dispatch_until_step(role) {
+
+        if !matches!(self.queue.front(), None | Some(Queued::Apply(_)))
+            && let Some(step) = self.dispatch_until_step(role)
+        {
             self.queue.push_front(Queued::Apply(step));
         }
     }
@@ -387,17 +399,19 @@ impl QuorumMember {
                 Queued::Gate => {}
                 Queued::Apply(step) => return Some(step),
                 Queued::Send(to, packet) => self.send_packet(role, to, packet),
-                Queued::Append(position, entry) => {
-                    if position.generation != self.appends.1 {
-                        self.flush_appends();
-                        self.appends.1 = position.generation;
-                    }
-                    self.appends.0.add(position.zxid, |out| out.extend_from_slice(&entry));
-                }
+                Queued::Append(position, entry) => self.append(position, &entry),
                 Queued::Shell(effect) => self.push_effect(effect),
             }
         }
         None
+    }
+
+    fn append(&mut self, position: LogPosition, entry: &[u8]) {
+        if position.generation != self.appends.1 {
+            self.flush_appends();
+            self.appends.1 = position.generation;
+        }
+        self.appends.0.add(position.zxid, |out| out.extend_from_slice(entry));
     }
 
     fn send_packet(&mut self, role: &mut Role, to: ServerId, mut packet: Packet<Entry>) {
@@ -413,19 +427,30 @@ impl QuorumMember {
             let touched = role.learner_mut().map(LearnerState::take_touched).unwrap_or_default();
             return self.push_effect(Effect::Send(to, PeerMessage::Pong(ping_seq, touched)));
         }
-        // A commit proves that a quorum still followed after each earlier `sync` arrived. The
-        // replies must come before the COMMIT, to keep the order of the clients' requests.
+
         if let Packet::Commit(zxid)
         | Packet::Inform(zxid, _)
         | Packet::CommitAndActivate(zxid, _)
         | Packet::InformAndActivate(zxid, ..) = &packet
             && let Some(leader) = role.leader_mut()
         {
-            while leader.pop_before(*zxid, |waiter| *waiter == SyncWaiter::Learner(to)).is_some() {
-                self.push_effect(Effect::Send(to, PeerMessage::Synced));
-            }
+            self.answer_syncs_before(leader, to, *zxid);
         }
         self.push_effect(Effect::Send(to, PeerMessage::Zab(packet)));
+    }
+
+    /// A commit proves that a quorum still followed after each earlier `sync` arrived. The replies
+    /// must come before the COMMIT, to keep the order of the clients' requests.
+    fn answer_syncs_before(&mut self, leader: &mut LeaderState, to: ServerId, committed: Zxid) {
+        let is_of_learner = |waiter: &SyncWaiter| *waiter == SyncWaiter::Learner(to);
+        while let Some((_, after)) = leader.pop_before(committed, is_of_learner) {
+            // A cumulative COMMIT may also cover writes that the `sync` must see. The learner
+            // ignores this one if it has had it.
+            if after.counter() > 0 && self.peer.sends_cumulative_commits(to) {
+                self.push_effect(Effect::Send(to, PeerMessage::Zab(Packet::Commit(after))));
+            }
+            self.push_effect(Effect::Send(to, PeerMessage::Synced));
+        }
     }
 
     /// Queues the handling of a leader's reply, so that earlier commits are applied first.
@@ -450,7 +475,7 @@ impl QuorumMember {
     }
 
     pub(super) fn take_entries(&mut self, applied: Zxid, upto: Zxid) -> Vec<Entry> {
-        let committed = self.peer.history().after(applied).take_while(|(zxid, _)| *zxid <= upto);
+        let committed = self.peer.history().between(applied, upto);
         let entries = committed.map(|(_, entry)| entry.clone()).collect();
         self.peer.record_applied(upto, Entry::len);
         entries

@@ -63,7 +63,7 @@ impl QuorumMember {
                     to,
                     since,
                     is_in_epoch,
-                    view: tree.view(),
+                    view: Box::new(tree.view()),
                 });
             }
             TreeStep::Truncate(to) => {

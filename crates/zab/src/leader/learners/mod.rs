@@ -13,7 +13,7 @@
 
 mod catch_up;
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::{BTreeMap, BTreeSet, vec_deque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -179,6 +179,23 @@ impl LearnerProgress {
 
     pub(crate) fn was_seen_since(&self, since_ms: i64) -> bool {
         self.last_seen_ms >= since_ms
+    }
+
+    /// The packet that announces a commit; `None` if that must wait until UPTODATE.
+    fn announce_commit<P: Clone>(
+        &self,
+        zxid: Zxid,
+        txn: &P,
+        successor: Option<ServerId>,
+    ) -> Option<Packet<P>> {
+        if !self.is_observer() {
+            return self.is_synced().then(|| commit_packet(zxid, successor));
+        }
+
+        Some(match successor {
+            None => Packet::Inform(zxid, txn.clone()),
+            Some(leader) => Packet::InformAndActivate(zxid, leader, txn.clone()),
+        })
     }
 }
 
@@ -433,31 +450,35 @@ impl LearnerSet {
         }
     }
 
-    /// Sends COMMIT to the synchronized followers, and INFORM to the observers. If the transaction
-    /// changes the configuration, `successor` is the leader of the new one.
-    pub(crate) fn send_commit<P: Clone>(
+    /// True if one COMMIT tells the learner of all earlier ones. That holds for every server that
+    /// knows ids, while a Java follower exits at a COMMIT that skips a proposal.
+    pub(crate) fn takes_cumulative_commits(&self, server: ServerId) -> bool {
+        self.reports.contains_key(&server) && self.select(LearnerProgress::can_ack)(server)
+    }
+
+    /// Sends COMMIT to the synchronized followers, and INFORM to the observers. `change` names the
+    /// entry that changes the configuration, if any, and the leader of the new one.
+    pub(crate) fn send_commits<P: Clone>(
         &mut self,
-        zxid: Zxid,
-        txn: &P,
-        successor: Option<ServerId>,
+        entries: &vec_deque::Iter<'_, (Zxid, P)>,
+        change: Option<(Zxid, ServerId)>,
         ctx: &mut Context<'_, P>,
     ) {
         for (&server, learner) in self.learners.iter().filter(|(_, it)| it.sent_upto.is_some()) {
-            if learner.feed == Feed::Commits {
-                ctx.send(server, Packet::Proposal(zxid, txn.clone()));
+            let is_cumulative = change.is_none() && self.takes_cumulative_commits(server);
+            let implied = if is_cumulative { entries.len().saturating_sub(1) } else { 0 };
+
+            for &(zxid, ref txn) in entries.clone().skip(implied) {
+                if learner.feed == Feed::Commits {
+                    ctx.send(server, Packet::Proposal(zxid, txn.clone()));
+                }
+
+                let successor = change.filter(|(at, _)| *at == zxid).map(|(_, leader)| leader);
+                match learner.announce_commit(zxid, txn, successor) {
+                    Some(packet) => ctx.send(server, packet),
+                    None => self.withheld_activations.extend(successor.map(|_| (server, zxid))),
+                }
             }
-            let packet = match successor {
-                None if learner.is_observer() => Packet::Inform(zxid, txn.clone()),
-                Some(leader) if learner.is_observer() => {
-                    Packet::InformAndActivate(zxid, leader, txn.clone())
-                }
-                _ if learner.is_synced() => commit_packet(zxid, successor),
-                _ => {
-                    self.withheld_activations.extend(successor.map(|_| (server, zxid)));
-                    continue;
-                }
-            };
-            ctx.send(server, packet);
         }
     }
 
