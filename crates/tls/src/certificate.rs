@@ -4,7 +4,10 @@ use std::fmt::Write;
 use std::net::IpAddr;
 
 use x509_parser::asn1_rs::{Any, Class, Tag};
-use x509_parser::prelude::{FromDer, GeneralName, X509Certificate, X509Name};
+use x509_parser::nom::Parser;
+use x509_parser::prelude::{
+    FromDer, GeneralName, X509Certificate, X509CertificateParser, X509Name,
+};
 
 use crate::der::{Element, oid_text};
 use crate::verify::{names, revocation};
@@ -57,20 +60,23 @@ pub struct CertificateInfo {
 impl CertificateInfo {
     /// Parses a DER certificate. Returns `None` if it is malformed.
     pub fn parse(der: &[u8]) -> Option<Self> {
-        let certificate = parse(der)?;
+        Self::of(&parse(der)?)
+    }
+
+    pub(crate) fn of(certificate: &X509Certificate<'_>) -> Option<Self> {
         let mut info = Self {
             subject: name_text(certificate.subject().as_raw())?,
             issuer: name_text(certificate.issuer().as_raw())?,
             not_before: certificate.validity().not_before.timestamp(),
             not_after: certificate.validity().not_after.timestamp(),
-            common_name: common_name(&certificate),
+            common_name: common_name(certificate),
             has_name_constraints: !matches!(certificate.name_constraints(), Ok(None)),
-            has_crl_url: !revocation::crl_urls(&certificate).is_empty(),
-            has_ocsp_url: !revocation::responder_urls(&certificate).is_empty(),
+            has_crl_url: !revocation::crl_urls(certificate).is_empty(),
+            has_ocsp_url: !revocation::responder_urls(certificate).is_empty(),
             dns_names: Vec::new(),
             addresses: Vec::new(),
-            allows_server: allows(&certificate, Side::Server),
-            allows_client: allows(&certificate, Side::Client),
+            allows_server: allows(certificate, Side::Server),
+            allows_client: allows(certificate, Side::Client),
         };
         let alternatives = certificate.subject_alternative_name().ok()?;
         for name in alternatives.iter().flat_map(|names| &names.value.general_names) {
@@ -101,7 +107,9 @@ impl CertificateInfo {
 
 /// Returns the subject of the peer's certificate after a handshake, if it sent one.
 pub fn peer_subject(connection: &rustls::CommonState) -> Option<String> {
-    name_text(parse(connection.peer_certificates()?.first()?)?.subject().as_raw())
+    name_text(
+        parse_without_extensions(connection.peer_certificates()?.first()?)?.subject().as_raw(),
+    )
 }
 
 /// The role of a certificate's owner in a handshake.
@@ -113,6 +121,13 @@ pub(crate) enum Side {
 
 pub(crate) fn parse(der: &[u8]) -> Option<X509Certificate<'_>> {
     X509Certificate::from_der(der).ok().filter(|(rest, _)| rest.is_empty()).map(|parsed| parsed.1)
+}
+
+/// Like [`parse`], but faster, for the names and the key of a certificate that has been verified.
+pub(crate) fn parse_without_extensions(der: &[u8]) -> Option<X509Certificate<'_>> {
+    let mut parser = X509CertificateParser::new().with_deep_parse_extensions(false);
+    let (rest, certificate) = parser.parse(der).ok()?;
+    rest.is_empty().then_some(certificate)
 }
 
 /// Whether the usage extensions allow `side`. An absent extension allows everything.

@@ -55,9 +55,12 @@ impl Verifier {
         {
             return Err(Refusal("the peer's certificates are larger than 32 KiB".into()));
         }
-        let info = CertificateInfo::parse(leaf).ok_or_else(malformed)?;
+
+        let parsed = certificate::parse(leaf).ok_or_else(malformed)?;
+        let info = CertificateInfo::of(&parsed).ok_or_else(malformed)?;
         let refuse = |cause| Refusal(format!("certificate {:?} refused: {cause}", info.subject));
-        let path = self.trust.build_path(leaf, intermediates, side, now).map_err(refuse)?;
+        let path =
+            self.trust.build_path_from(parsed, &info, intermediates, side, now).map_err(refuse)?;
         if let Some(check) = &self.name_check {
             check.verify(&info).map_err(refuse)?;
         }
@@ -75,7 +78,7 @@ impl Verifier {
         signed: &DigitallySignedStruct,
         is_tls13: bool,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let leaf = certificate::parse(leaf).ok_or_else(malformed)?;
+        let leaf = certificate::parse_without_extensions(leaf).ok_or_else(malformed)?;
         let key = SubjectPublicKeyInfoDer::from(leaf.public_key().raw);
         let is_valid = if is_tls13 {
             verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms).is_ok()

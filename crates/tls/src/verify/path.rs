@@ -66,11 +66,23 @@ impl TrustStore {
         side: Side,
         now: UnixTime,
     ) -> Result<Vec<X509Certificate<'a>>, String> {
-        let parsed = certificate::parse(leaf).zip(CertificateInfo::parse(leaf));
-        let (parsed, info) = parsed.ok_or("it is malformed")?;
+        let parsed = certificate::parse(leaf).ok_or("it is malformed")?;
+        let info = CertificateInfo::of(&parsed).ok_or("it is malformed")?;
+        self.build_path_from(parsed, &info, intermediates, side, now)
+    }
+
+    /// Like [`TrustStore::build_path`], for a leaf that is already parsed.
+    pub(super) fn build_path_from<'a>(
+        &'a self,
+        parsed: X509Certificate<'a>,
+        info: &CertificateInfo,
+        intermediates: &'a [CertificateDer<'a>],
+        side: Side,
+        now: UnixTime,
+    ) -> Result<Vec<X509Certificate<'a>>, String> {
         let seconds = now.as_secs().cast_signed();
         // A certificate that is itself trusted needs no path. Java ignores its dates too (C-067).
-        if self.anchors.iter().any(|anchor| *anchor.der == *leaf) {
+        if self.anchors.iter().any(|anchor| *anchor.der == *parsed.as_raw()) {
             check_dates(&parsed, seconds).map_err(|problem| format!("it {problem}"))?;
             return Ok(vec![parsed]);
         }
