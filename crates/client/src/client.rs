@@ -288,9 +288,15 @@ pub(crate) fn check_status<E: From<Refusal>>(response: Response) -> Result<Respo
     if response.err == 0 { Ok(response) } else { Err(Refusal(response.err).into()) }
 }
 
+/// Returns an empty request body, in which a small request fits without reallocation.
+pub(crate) fn new_body() -> Vec<u8> {
+    const BODY_BYTES: usize = 256;
+    Vec::with_capacity(BODY_BYTES)
+}
+
 /// Encodes a record as a request body.
 pub(crate) fn encode<'a>(record: &impl Record<'a>) -> Vec<u8> {
-    let mut body = Vec::new();
+    let mut body = new_body();
     record.write(&mut body);
     body
 }

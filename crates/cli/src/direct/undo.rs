@@ -8,7 +8,7 @@ use serde_json::json;
 use tools::history::{Moment, Source, progress_bar};
 use tools::{
     ClosedOutput, CommandError, CommandResult, eprint_line, escape_field, escape_json,
-    on_closed_output, outln,
+    on_closed_output, outln, write_output,
 };
 
 use super::{close_session, explain_session_error, open_session, parse_path, report};
@@ -157,20 +157,37 @@ impl Undo {
         let requests = plan.requests();
         let applied = if self.yes { plan.apply(client).await } else { Ok(()) };
         if self.json {
-            let outcome = json!({
-                "path": self.path,
-                "to": plan.to,
-                "before": plan.before.to_string(),
-                "plan": plan.rows,
-                "requests": requests,
-                "summary": plan.summary(),
-                "applied": self.yes && applied.is_ok(),
-            });
-            outln!("{}", escape_json(&outcome.to_string()));
+            self.print_json(plan, self.yes && applied.is_ok());
         } else if self.yes && requests > 0 && applied.is_ok() {
             outln!("Applied.");
         }
         applied.and_then(|()| plan.check_complete())
+    }
+
+    /// Prints one object in pieces, because a large plan takes far more memory as JSON.
+    fn print_json(&self, plan: &Plan, is_applied: bool) {
+        let path = json!(self.path);
+        let before = plan.before;
+        let mut text =
+            format!(r#"{{"applied":{is_applied},"before":"{before}","path":{path},"plan":["#);
+
+        let mut separator = "";
+        for rows in plan.rows.chunks(ROWS_PER_WRITE) {
+            for Row { action, path, detail, .. } in rows {
+                let row = json!({ "action": action, "detail": &**detail, "path": &**path });
+                text += separator;
+                text += &row.to_string();
+                separator = ",";
+            }
+            write_output(escape_json(&text).as_bytes());
+            text.clear();
+        }
+
+        let requests = plan.requests();
+        let summary = json!(plan.summary());
+        let to = json!(plan.to);
+        let rest = format!(r#"{text}],"requests":{requests},"summary":{summary},"to":{to}}}"#);
+        outln!("{}", escape_json(&rest));
     }
 
     fn print(&self, plan: &Plan, servers: &str) {

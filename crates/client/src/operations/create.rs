@@ -9,7 +9,7 @@ use wire::{
 };
 
 use super::body_reader;
-use crate::client::Client;
+use crate::client::{Client, new_body};
 use crate::error::{AccessError, CreateError, ReadError, RequestError};
 use crate::retry::{Retry, Transient};
 use crate::runtime::BoxFuture;
@@ -383,7 +383,7 @@ impl Client {
     }
 
     async fn send_create(&self, request: &WriteRequest<'_>) -> Result<Created, CreateError> {
-        let mut body = Vec::new();
+        let mut body = new_body();
         request.write(&mut body);
         let response = self.call::<CreateError>(request.op(), body).await?;
         let mut input = body_reader(&response.body);

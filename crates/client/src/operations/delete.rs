@@ -5,7 +5,7 @@ use std::future::IntoFuture;
 use base::mutant;
 use wire::{DeleteRequest, OpCode, WriteRequest};
 
-use crate::client::Client;
+use crate::client::{Client, new_body};
 use crate::error::{DeleteError, RequestError};
 use crate::retry::Retry;
 use crate::runtime::BoxFuture;
@@ -93,7 +93,7 @@ impl<'a> IntoFuture for Delete<'a, &'a Client> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let mut body = Vec::new();
+            let mut body = new_body();
             self.request(self.client)?.write(&mut body);
             self.client.call::<DeleteError>(OpCode::Delete, body).await.map(drop)
         })

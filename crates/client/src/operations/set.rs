@@ -5,7 +5,7 @@ use std::future::IntoFuture;
 use wire::{Acl, OpCode, SetAclRequest, SetDataRequest, Stat, WriteRequest};
 
 use super::read;
-use crate::client::{Client, encode};
+use crate::client::{Client, encode, new_body};
 use crate::error::{RequestError, SetAclError, SetError};
 use crate::runtime::BoxFuture;
 
@@ -93,7 +93,7 @@ impl<'a> IntoFuture for Set<'a, &'a Client> {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let mut body = Vec::new();
+            let mut body = new_body();
             self.request(self.client)?.write(&mut body);
             let response = self.client.call::<SetError>(OpCode::SetData, body).await?;
             Ok(read(&response.body)?)

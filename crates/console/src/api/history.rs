@@ -173,7 +173,7 @@ fn moment(arguments: &Arguments, name: &str) -> Result<Moment, ApiError> {
 fn describe(plan: &Plan) -> Value {
     let row = |Row { action, path, detail, seen, .. }: &Row| {
         let seen = seen.map(|(zxid, acl_version)| format!("{zxid} {acl_version}"));
-        json!({ "action": action, "path": path, "detail": detail, "seen": seen })
+        json!({ "action": action, "path": &**path, "detail": &**detail, "seen": seen })
     };
     let mut hash = Sha1::new();
     // A busy parent gets newer children all the time, which matter only if they are deleted.
@@ -183,7 +183,7 @@ fn describe(plan: &Plan) -> Value {
     let mut diffs = 0..DIFFS_MAX;
     let with_diff = |it: &Row| {
         let (mut row, mut diff) = (row(it), String::new());
-        if let Some([now, then]) = it.values.as_ref().filter(|_| diffs.next().is_some()) {
+        if let Some([now, then]) = it.values.as_deref().filter(|_| diffs.next().is_some()) {
             write_hunks(&to_utf8(now), &to_utf8(then), &mut diff);
         }
         row["diff"] = (!diff.is_empty()).then(|| shorten(&diff)).into();

@@ -75,6 +75,12 @@ struct WithoutCtrlZ<'a>(&'a mut dyn Read);
 impl Read for WithoutCtrlZ<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let length = self.0.read(into)?;
+
+        // This search takes a word at a time, and nearly always finds nothing.
+        if !into[..length].contains(&b'\x1a') {
+            return Ok(length);
+        }
+
         for byte in into[..length].iter_mut().filter(|byte| **byte == b'\x1a') {
             *byte = b'\t';
         }

@@ -1,7 +1,7 @@
 //! Gives an interim ACL to each znode whose old ACL would expose what it has now, or forbid the
 //! rest of the undo. An ACL that the undo does not restore is never widened.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use rookeeper_client::{Acl, Client, Perms};
 use tokio::sync::OnceCell;
@@ -16,15 +16,28 @@ use crate::subtree::counters::interim_child;
 use crate::subtree::try_writes;
 
 impl Plan {
+    /// The permissions that the writes take on the znodes that may get an interim ACL.
+    fn needed_perms(&self) -> HashMap<String, i32> {
+        let changed: HashSet<&str> = self.first_acls.iter().map(|it| &*it.path).collect();
+
+        let mut needs = HashMap::new();
+        for write in &self.writes {
+            let (path, perms) = write.needs();
+            let is_overwrite = matches!(write.kind, Kind::Set { seen: Some(_), .. });
+            if !is_overwrite || changed.contains(path) {
+                *needs.entry(path.to_owned()).or_insert(0) |= perms;
+            }
+        }
+        needs
+    }
+
     pub(super) async fn add_interim_acls(
         &mut self,
         client: &Client,
         now: &Present,
     ) -> CommandResult {
-        let mut needs: HashMap<String, i32> = HashMap::new();
-        for (path, perms) in self.writes.iter().map(Write::needs) {
-            *needs.entry(path.to_owned()).or_default() |= perms;
-        }
+        let needs = self.needed_perms();
+
         // The root's parent is outside of the subtree, and exists.
         let outside =
             self.writes.first().and_then(|it| parent_of(&it.path)).unwrap_or("/").to_owned();
@@ -37,7 +50,7 @@ impl Plan {
         });
         let (own, mut verdicts) = (OnceCell::new(), HashMap::new());
         for (path, acl, version) in set.chain(created) {
-            let perms = needs.get(path).copied().unwrap_or(0);
+            let perms = needs.get(&**path).copied().unwrap_or(0);
             let is_open = |it: &Acl<'_>| *it == Acl::world(it.perms) && it.perms & perms == perms;
             // The names of children that are to be deleted are hidden like data.
             let replaced =
@@ -48,8 +61,8 @@ impl Plan {
             }
             let key = (acl.iter().map(acl::text).collect::<Vec<_>>(), perms);
             if common.is_none() && !verdicts.contains_key(&key) {
-                let mut above = std::iter::once(path.as_str()).chain(ancestors(path));
-                let base = above.find(|it| now.znodes.contains_key(*it)).unwrap_or(&outside);
+                let mut above = std::iter::once(&**path).chain(ancestors(path));
+                let base = above.find(|it| now.znodes.contains_key(it)).unwrap_or(&outside);
                 // A trial can delete only a child that it has created.
                 let perms = if perms & Perms::DELETE == 0 { perms } else { perms | Perms::CREATE };
                 let verdict = try_writes(client, &interim_child(base), Some(acl), perms).await?;

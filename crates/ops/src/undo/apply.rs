@@ -1,5 +1,7 @@
 //! Sends the writes of a plan.
 
+use std::sync::Arc;
+
 use futures_util::future::join_all;
 use rookeeper_client::{Acl, Client, ErrorCode, MultiError, Perms};
 use tools::{CommandError, CommandResult};
@@ -84,7 +86,7 @@ async fn check_not_replaced(client: &Client, batch: &[&Write]) -> CommandResult 
         Kind::Delete { seen } => Some((&write.path, seen.czxid)),
         Kind::Create { .. } | Kind::Counter { .. } => None,
     });
-    let check = |(path, czxid): (&String, _)| {
+    let check = |(path, czxid): (&Arc<str>, _)| {
         let client = client.clone();
         let path = path.clone();
         async move {

@@ -10,6 +10,7 @@ mod access;
 mod apply;
 mod origin;
 mod past;
+mod path_map;
 mod plan;
 mod present;
 mod write;

@@ -52,13 +52,12 @@ impl Past {
                 .znodes
                 .get(path)
                 .map(|it| [(it.stat.czxid, it.stat.ctime), (it.stat.mzxid, it.stat.mtime)]);
-            let stamps = [
-                ("creation", now.stat.czxid, now.stat.ctime),
-                ("data", now.stat.mzxid, now.stat.mtime),
-            ];
+            let later = self.later.get(path);
+            let stamps =
+                [("creation", now.stat.czxid, now.ctime), ("data", now.stat.mzxid, now.mtime)];
             for (what, zxid, time_ms) in stamps {
                 let evidence = || format!("it does not show the {what} of {path} at {zxid}");
-                if then.iter().chain(self.later.get(path)).any(|it| it.contains(&(zxid, time_ms))) {
+                if then.iter().chain(later).any(|it| it.contains(&(zxid, time_ms))) {
                     has_match = true;
                 } else if zxid <= complete_to.zxid {
                     return Some(evidence());

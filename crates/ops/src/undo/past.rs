@@ -1,6 +1,7 @@
 //! The state that an undo returns to.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use base::Zxid;
 use tools::history::{
@@ -8,6 +9,10 @@ use tools::history::{
 };
 
 use super::parent_of;
+use super::path_map::PathMap;
+
+/// Each box takes the memory that the scan has just freed for the same znode.
+pub(super) type PastZnodes = PathMap<Box<Znode>>;
 
 /// The chroot of a connect string. History has the server's paths, and a session has the client's.
 #[derive(Clone, Debug)]
@@ -35,8 +40,12 @@ impl Chroot {
 
     /// True if the client's path is in `/zookeeper`, which belongs to the ensemble.
     pub(super) fn is_reserved(&self, path: &str) -> bool {
-        self.to_server(path).split('/').nth(1) == Some("zookeeper")
+        is_reserved_on_server(&self.to_server(path))
     }
+}
+
+fn is_reserved_on_server(path: &str) -> bool {
+    path.split('/').nth(1) == Some("zookeeper")
 }
 
 /// A subtree at a moment, without its ephemeral znodes.
@@ -45,12 +54,12 @@ pub struct Past {
     pub(super) chroot: Chroot,
     pub(super) at: Point,
     /// By the client's path. Each has the highest counter that its path has had since.
-    pub(super) znodes: BTreeMap<String, Znode>,
+    pub(super) znodes: PastZnodes,
     pub(super) notes: Vec<String>,
     /// The end of the source, if it could be read that far. There may be gaps before it.
     pub(super) end: Option<Point>,
     /// The zxid and time of the first and the last later write of each znode that exists at the end.
-    pub(super) later: BTreeMap<String, [(Zxid, i64); 2]>,
+    pub(super) later: BTreeMap<Arc<str>, [(Zxid, i64); 2]>,
     /// The later ranges that could not be read.
     pub(super) gaps: Vec<String>,
 }
@@ -69,13 +78,25 @@ impl Past {
             return Err("/zookeeper belongs to the ensemble, and cannot be undone".to_owned());
         }
         let selection = Selection { path: chroot.to_server(root), depth: Depth::Subtree };
-        let state = source.state_within(&selection, moment, bytes_max, progress)?;
-        let (at, mut znodes, mut notes) = (state.at, state.znodes, state.notes);
-        let count = znodes.len();
-        znodes.retain(|_, znode| !matches!(znode.owner(), Owner::Session(_)));
-        if let ephemerals @ 1.. = count - znodes.len() {
+
+        let mut entries = Vec::new();
+        let mut ephemerals = 0_usize;
+        let mut keep = |path: String, znode: Znode| {
+            if matches!(znode.owner(), Owner::Session(_)) {
+                ephemerals += 1;
+            } else if !is_reserved_on_server(&path) {
+                entries.push((Arc::from(chroot.to_client(&path)), Box::new(znode)));
+            }
+        };
+        let state = source.visit_state(&selection, moment, bytes_max, progress, &mut keep)?;
+
+        let at = state.to;
+        let mut znodes = PastZnodes::new(entries);
+        let mut notes = state.notes;
+        if ephemerals > 0 {
             notes.push(format!("ephemeral znodes are not restored; there were {ephemerals}"));
         }
+
         // A parent may have given out more numbers between the moment and its deletion.
         let listing = Listing { selection, since: Some(Moment::Zxid(at.zxid)), has_values: false };
         let mut writes = BTreeMap::new();
@@ -84,13 +105,15 @@ impl Past {
             let stamp = (change.zxid, change.time_ms);
             match change.operation {
                 Operation::Create | Operation::SetData => {
-                    writes.entry(path.to_owned()).or_insert([stamp; 2])[1] = stamp
+                    let (shared, _) = znodes.share(path);
+                    writes.entry(shared).or_insert([stamp; 2])[1] = stamp;
                 }
                 Operation::Delete => drop(writes.remove(path)),
                 Operation::SetAcl | Operation::Reconfig => {}
             }
-            let parent = parent_of(&change.path).and_then(|parent| znodes.get_mut(parent));
-            if let Some((parent, counter)) = parent.zip(change.parent_counter) {
+            if let Some(counter) = change.parent_counter
+                && let Some(parent) = parent_of(path).and_then(|parent| znodes.get_mut(parent))
+            {
                 parent.stat.cversion = parent.stat.cversion.max(counter);
             }
             Ok(())
@@ -104,8 +127,6 @@ impl Past {
         let end = later.as_ref().ok().map(|it| it.to);
         // Damage after the moment must not prevent the undo.
         let gaps = later.map_or_else(|error| vec![error], |summary| summary.missing);
-        let znodes = znodes.into_iter().map(|(path, it)| (chroot.to_client(&path).to_owned(), it));
-        let znodes = znodes.filter(|(path, _)| !chroot.is_reserved(path)).collect();
         Ok(Past { root: root.to_owned(), chroot, at, znodes, notes, end, later: writes, gaps })
     }
 }

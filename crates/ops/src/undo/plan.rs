@@ -1,19 +1,20 @@
 //! Compares the past with the present, and lists the writes of an undo.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use base::Zxid;
-use rookeeper_client::{Acl, Client, Stat};
+use rookeeper_client::{Acl, Client};
 use serde::Serialize;
 use tools::history::{Owner, Point, Znode};
 use tools::{CommandError, CommandResult};
 use wire::Limits;
 use wire::counter::request_data;
 
-use super::present::{Current, Present};
+use super::past::PastZnodes;
+use super::present::{Current, Present, Versions};
 use super::write::{AclWrite, Capacity, Kind, Write};
 use super::{Past, ancestors, is_within, other_ensemble, parent_of};
-use crate::subtree::counter_of;
 use crate::subtree::counters::{Raise, choose_jumps, interim_child, sequence_number};
 use crate::{PathContext, acl};
 
@@ -76,20 +77,18 @@ impl From<Action> for &'static str {
 }
 
 /// One line of a plan.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug)]
 pub struct Row {
     /// What happens.
     pub action: Action,
     /// The client's path.
-    pub path: String,
+    pub path: Arc<str>,
     /// The sizes, ACLs or numbers, or the reason.
-    pub detail: String,
+    pub detail: Arc<str>,
     /// The last data change and the ACL version of a znode that is overwritten or deleted.
-    #[serde(skip)]
     pub seen: Option<(Zxid, i32)>,
     /// For [`Action::SetData`], on request: the present data and the old data.
-    #[serde(skip)]
-    pub values: Option<[Vec<u8>; 2]>,
+    pub values: Option<Box<[Vec<u8>; 2]>>,
 }
 
 /// The writes that bring a subtree back.
@@ -116,13 +115,16 @@ impl Plan {
     pub async fn new(client: &Client, past: Past, options: UndoOptions) -> CommandResult<Plan> {
         client.sync(&past.root).await.for_path(&past.root)?;
         let before = client.last_zxid();
-        let mut present = Present::read(client, &past).await?;
+        let mut present = Present::read(client, &past, options.keeps_values).await?;
         if let Some(evidence) = past.contradicts(&present, before, &options)
             && !options.allows_other_ensemble
         {
             return Err(other_ensemble(&evidence));
         }
-        let Past { root, chroot, at: to, mut znodes, mut notes, mut gaps, .. } = past;
+        let Past { root, chroot, at: to, mut znodes, mut notes, mut gaps, later, .. } = past;
+        // The plan can use this memory.
+        drop(later);
+
         if znodes.is_empty() {
             let note = format!("{root} did not exist at {to}, or was ephemeral");
             if !options.prunes {
@@ -134,13 +136,13 @@ impl Plan {
             .excluded
             .iter()
             .try_for_each(|path| check_excluded(path, &root, &znodes, &present))?;
-        znodes.retain(|path, _| !options.excluded.iter().any(|it| is_within(path, it)));
+        znodes.retain(|path| !options.excluded.iter().any(|it| is_within(path, it)));
         present.exclude(&options.excluded);
         // A znode that has existed all the time has kept its counter.
-        let is_same = |(path, then): (&String, &Znode)| {
+        let is_same = |path: &str, then: &Znode| {
             present.znodes.get(path).is_some_and(|now| now.stat.czxid == then.stat.czxid)
         };
-        if !options.raises_counters || znodes.iter().all(is_same) {
+        if !options.raises_counters || znodes.iter().all(|(path, then)| is_same(path, then)) {
             gaps.clear();
         }
         let default = Limits::default().frame_bytes_max;
@@ -151,11 +153,11 @@ impl Plan {
         let mut plan =
             Plan { to, before, rows, notes, gaps, first_acls, writes, final_acls, capacity };
         plan.list_skipped(&znodes, &present, options.only_creates);
-        znodes.retain(|path, _| !present.is_blocked(path));
-        for (path, then) in &mut znodes {
+        znodes.retain(|path| !present.is_blocked(path));
+        for (path, then) in znodes.iter_mut() {
             match present.znodes.get(path) {
                 Some(_) if options.only_creates => {}
-                Some(now) => plan.overwrite(path, then, now, options.keeps_values),
+                Some(now) => plan.overwrite(path, then, now, present.values.remove(path)),
                 None => plan.create(path, then),
             }
         }
@@ -189,44 +191,42 @@ impl Plan {
         format!("{how}. Watches fire. Versions, zxids and times will be new.")
     }
 
-    fn list(&mut self, action: Action, path: &str, detail: impl Into<String>, seen: Option<Stat>) {
+    fn list(&mut self, action: Action, path: &Arc<str>, detail: &str, seen: Option<Versions>) {
+        // Neighbors often have the same detail, and each of them has up to two rows.
+        let same = self.rows.iter().rev().take(2).find(|row| *row.detail == *detail);
+        let detail = same.map_or_else(|| Arc::from(detail), |row| Arc::clone(&row.detail));
+
         let seen = seen.map(|stat| (stat.mzxid, stat.aversion));
-        self.rows.push(Row {
-            action,
-            path: path.to_owned(),
-            detail: detail.into(),
-            seen,
-            values: None,
-        });
+        self.rows.push(Row { action, path: Arc::clone(path), detail, seen, values: None });
     }
 
-    fn list_skipped(
-        &mut self,
-        past: &BTreeMap<String, Znode>,
-        present: &Present,
-        only_creates: bool,
-    ) {
-        for path in present.ephemerals.iter().filter(|path| past.contains_key(*path)) {
-            self.list(Action::Skip, path, "an ephemeral znode has taken its place", None);
+    fn list_skipped(&mut self, past: &PastZnodes, present: &Present, only_creates: bool) {
+        for path in present.ephemerals.iter().filter(|path| past.contains_key(path)) {
+            let why = "an ephemeral znode has taken its place";
+            self.list(Action::Skip, &Arc::from(path.as_str()), why, None);
         }
-        let parents: BTreeSet<&str> = past.keys().filter_map(|path| parent_of(path)).collect();
+        let parents: BTreeSet<&str> = past.keys().filter_map(parent_of).collect();
         for path in
             present.unreadable.iter().filter(|it| !only_creates || parents.contains(it.as_str()))
         {
-            self.list(Action::Skip, path, "this client may not read it", None);
+            self.list(Action::Skip, &Arc::from(path.as_str()), "this client may not read it", None);
         }
     }
 
-    fn create(&mut self, path: &str, then: &mut Znode) {
-        let (data, acl, owner) = (then.data.take(), then.acl.clone(), then.owner());
+    fn create(&mut self, path: &Arc<str>, then: &mut Znode) {
+        let data_bytes = then.data.as_ref().map(Vec::len);
+        let data = then.data.take().map(Vec::into_boxed_slice);
+        let acl = then.acl.clone();
+        let owner = then.owner();
+
         let lifetime = match owner {
             Owner::Container => ", container".to_owned(),
             Owner::Ttl(ttl_ms) => format!(", TTL {ttl_ms} ms"),
             Owner::Persistent | Owner::Session(_) => String::new(),
         };
-        let detail = format!("{}, {}{lifetime}", size_text(data.as_deref()), acl_text(&acl));
-        self.list(Action::Create, path, detail, None);
-        let mut write = Write { path: path.to_owned(), kind: Kind::Create { data, acl, owner } };
+        let detail = format!("{}, {}{lifetime}", size_text(data_bytes), acl_text(&acl));
+        self.list(Action::Create, path, &detail, None);
+        let mut write = Write { path: Arc::clone(path), kind: Kind::Create { data, acl, owner } };
         // Data that filled a setData request does not fit in a create.
         let is_too_long = self.capacity.size_of(&write) > self.capacity.bytes;
         let mut set = None;
@@ -234,18 +234,24 @@ impl Plan {
             set = Some(Kind::Set { data: data.take(), seen: None });
         }
         self.writes.push(write);
-        self.writes.extend(set.map(|kind| Write { path: path.to_owned(), kind }));
+        self.writes.extend(set.map(|kind| Write { path: Arc::clone(path), kind }));
     }
 
-    fn overwrite(&mut self, path: &str, then: &mut Znode, now: &Current, keeps_values: bool) {
+    fn overwrite(
+        &mut self,
+        path: &Arc<str>,
+        then: &mut Znode,
+        now: &Current,
+        value: Option<Vec<u8>>,
+    ) {
         let seen = Some(now.stat);
         match now.has_acl_of(then) {
             Some(true) => {}
             Some(false) => {
                 let detail = format!("{} -> {}", acl_text(&now.acl), acl_text(&then.acl));
-                self.list(Action::SetAcl, path, detail, seen);
+                self.list(Action::SetAcl, path, &detail, seen);
                 let (acl, version) = (then.acl.clone(), now.stat.aversion);
-                self.first_acls.push(AclWrite { path: path.to_owned(), acl, version });
+                self.first_acls.push(AclWrite { path: Arc::clone(path), acl, version });
             }
             None => {
                 return self.list(
@@ -256,45 +262,43 @@ impl Plan {
                 );
             }
         }
-        if now.data != then.data {
-            let [from, to] = [&now.data, &then.data].map(|data| size_text(data.as_deref()));
-            self.list(Action::SetData, path, format!("{from} -> {to}"), seen);
-            if let Some(row) = self.rows.last_mut().filter(|_| keeps_values) {
-                row.values = Some([&now.data, &then.data].map(|it| it.clone().unwrap_or_default()));
+        if !now.has_past_data {
+            let from = size_text(now.data_bytes);
+            let to = size_text(then.data.as_ref().map(Vec::len));
+            self.list(Action::SetData, path, &format!("{from} -> {to}"), seen);
+            if let Some((row, value)) = self.rows.last_mut().zip(value) {
+                row.values = Some(Box::new([value, then.data.clone().unwrap_or_default()]));
             }
-            let kind = Kind::Set { data: then.data.take(), seen };
-            self.writes.push(Write { path: path.to_owned(), kind });
+
+            let kind = Kind::Set { data: then.data.take().map(Vec::into_boxed_slice), seen };
+            self.writes.push(Write { path: Arc::clone(path), kind });
         }
     }
 
-    fn find_low_counters(
-        &mut self,
-        past: &BTreeMap<String, Znode>,
-        present: &Present,
-    ) -> Vec<Raise> {
+    fn find_low_counters(&mut self, past: &PastZnodes, present: &Present) -> Vec<Raise> {
         // The number of new children, and one more than their highest sequence number.
         let mut created: BTreeMap<&str, (u32, u32)> = BTreeMap::new();
-        for path in past.keys().filter(|path| !present.znodes.contains_key(*path)) {
+        for path in past.keys().filter(|path| !present.znodes.contains_key(path)) {
             let (count, above) = created.entry(parent_of(path).unwrap_or_default()).or_default();
             *count += 1;
             *above = sequence_number(path).map_or(0, |number| number + 1).max(*above);
         }
         let is_split = self.capacity.batches(&self.writes).nth(1).is_some();
         let mut raises = Vec::new();
-        for (path, then) in past {
+        for (path, then) in past.iter() {
             let Ok(wanted) = u32::try_from(then.stat.cversion) else {
                 self.notes
                     .push(format!("the counter of {path} had overflowed, and is not restored"));
                 continue;
             };
-            let (new_children, above) = created.get(path.as_str()).copied().unwrap_or_default();
+            let (new_children, above) = created.get(&**path).copied().unwrap_or_default();
             // Between two multis, another client must not get the name of a child that is to come.
             let floor = if is_split { above.min(wanted) } else { 0 };
-            let from = present.znodes.get(path).map(|now| counter_of(&now.stat));
+            let from = present.znodes.get(path).map(|now| now.counter);
             let to = wanted.saturating_sub(new_children).max(floor);
             if let steps @ 1.. = to.saturating_sub(from.unwrap_or(0)) {
                 raises.push(Raise {
-                    parent: path.clone(),
+                    parent: path.to_string(),
                     from,
                     steps,
                     new_children,
@@ -307,33 +311,34 @@ impl Plan {
 
     /// Puts each raise after the writes to its parent, and so before those to the children.
     fn add_counters(&mut self, raises: Vec<Raise>) {
-        let mut others = std::mem::take(&mut self.writes).into_iter().peekable();
         for raise in raises {
-            while let Some(write) = others.next_if(|write| write.path <= raise.parent) {
-                self.writes.push(write);
-            }
             let detail = format!("next sequence number {}", raise.to() + raise.new_children);
-            self.list(Action::Counter, &raise.parent, detail, None);
-            let (path, request) = (interim_child(&raise.parent), request_data(raise.to()));
-            self.writes.push(Write { path, kind: Kind::Counter { raise, request } });
+            self.list(Action::Counter, &Arc::from(raise.parent.as_str()), &detail, None);
+
+            let path = interim_child(&raise.parent).into();
+            let request = request_data(raise.to());
+            let kind = Kind::Counter { raise: Box::new(raise), request };
+            self.writes.push(Write { path, kind });
         }
-        self.writes.extend(others);
+
+        // The sort is stable, so the writes to one znode keep their order.
+        self.writes.sort_by(|one, other| one.restored_path().cmp(other.restored_path()));
     }
 
-    fn handle_newer(&mut self, past: &BTreeMap<String, Znode>, present: &Present, prunes: bool) {
+    fn handle_newer(&mut self, past: &PastZnodes, present: &Present, prunes: bool) {
         let staying = present.ephemerals.iter().chain(&present.unreadable);
         let needed: BTreeSet<&str> = staying.flat_map(|path| ancestors(path)).collect();
         let excluded: BTreeSet<&str> =
             present.excluded.iter().flat_map(|path| ancestors(path)).collect();
-        let newer = present.znodes.iter().filter(|(path, _)| !past.contains_key(*path));
+        let newer = present.znodes.iter().filter(|(path, _)| !past.contains_key(path));
         for (path, now) in newer.rev() {
-            if !prunes || excluded.contains(path.as_str()) {
+            if !prunes || excluded.contains(&**path) {
                 self.list(Action::Keep, path, "newer", None);
-            } else if needed.contains(path.as_str()) {
+            } else if needed.contains(&**path) {
                 let why = "newer, but above an ephemeral or unreadable znode";
                 self.list(Action::Keep, path, why, None);
             } else {
-                self.list(Action::Delete, path, size_text(now.data.as_deref()), Some(now.stat));
+                self.list(Action::Delete, path, &size_text(now.data_bytes), Some(now.stat));
                 self.writes
                     .push(Write { path: path.clone(), kind: Kind::Delete { seen: now.stat } });
             }
@@ -342,12 +347,7 @@ impl Plan {
 }
 
 /// A typo must not let the undo overwrite what was meant to be excluded.
-fn check_excluded(
-    path: &str,
-    root: &str,
-    past: &BTreeMap<String, Znode>,
-    now: &Present,
-) -> CommandResult {
+fn check_excluded(path: &str, root: &str, past: &PastZnodes, now: &Present) -> CommandResult {
     if path != root
         && (past.contains_key(path) || now.znodes.contains_key(path) || now.is_blocked(path))
     {
@@ -358,8 +358,8 @@ fn check_excluded(
     )))
 }
 
-fn size_text(data: Option<&[u8]>) -> String {
-    match data.map(<[u8]>::len) {
+fn size_text(data_bytes: Option<usize>) -> String {
+    match data_bytes {
         None => "null".to_owned(),
         Some(1) => "1 byte".to_owned(),
         Some(bytes) => format!("{bytes} bytes"),

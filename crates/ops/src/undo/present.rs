@@ -1,23 +1,57 @@
 //! Reads the subtree that an undo changes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
+use base::Zxid;
 use rookeeper_client::{Acl, Client, ReadError, Stat};
 use tools::history::Znode;
 use tools::{CommandError, CommandResult};
 
+use super::path_map::PathMap;
 use super::{Past, ancestors, is_within};
 use crate::PathContext;
-use crate::subtree::{SubtreeStream, child_names};
+use crate::subtree::{SubtreeStream, child_names, counter_of};
 
-/// A znode that an undo may write.
+/// The part of a stat that reveals a concurrent change.
+#[derive(Clone, Copy)]
+pub(super) struct Versions {
+    pub(super) czxid: Zxid,
+    pub(super) mzxid: Zxid,
+    pub(super) version: i32,
+    pub(super) aversion: i32,
+}
+
+/// A znode that an undo may write. Its data is compared as it arrives, and is not kept.
 pub(super) struct Current {
-    pub(super) data: Option<Vec<u8>>,
-    pub(super) acl: Vec<Acl<'static>>,
-    pub(super) stat: Stat,
+    /// `None` for null data.
+    pub(super) data_bytes: Option<usize>,
+    pub(super) has_past_data: bool,
+    pub(super) acl: Arc<[Acl<'static>]>,
+    pub(super) stat: Versions,
+    pub(super) ctime: i64,
+    pub(super) mtime: i64,
+    pub(super) counter: u32,
 }
 
 impl Current {
+    fn new(read: &ReadZnode, then: Option<&Znode>, previous: Option<&Current>) -> Current {
+        // Most znodes have their old ACL, or that of their neighbor.
+        let known = [then.map(|it| &it.acl), previous.map(|it| &it.acl)];
+        let shared = known.into_iter().flatten().find(|acl| acl[..] == read.acl[..]);
+
+        let Stat { czxid, mzxid, version, aversion, ctime, mtime, .. } = read.stat;
+        Current {
+            data_bytes: read.data.as_ref().map(Vec::len),
+            has_past_data: then.is_some_and(|then| then.data == read.data),
+            acl: shared.map_or_else(|| Arc::from(read.acl.as_slice()), Arc::clone),
+            stat: Versions { czxid, mzxid, version, aversion },
+            ctime,
+            mtime,
+            counter: counter_of(&read.stat),
+        }
+    }
+
     /// Whether the ACL is that of `past`. `None` if only digest hashes could tell, which a client
     /// without ADMIN permission does not get.
     pub(super) fn has_acl_of(&self, past: &Znode) -> Option<bool> {
@@ -41,7 +75,9 @@ impl Current {
 /// The znodes of a subtree, by the client's path.
 #[derive(Default)]
 pub(super) struct Present {
-    pub(super) znodes: BTreeMap<String, Current>,
+    pub(super) znodes: PathMap<Current>,
+    /// On request, the data that differs from the past.
+    pub(super) values: BTreeMap<Arc<str>, Vec<u8>>,
     pub(super) ephemerals: BTreeSet<String>,
     /// Their descendants are unknown.
     pub(super) unreadable: BTreeSet<String>,
@@ -50,7 +86,11 @@ pub(super) struct Present {
 }
 
 impl Present {
-    pub(super) async fn read(client: &Client, past: &Past) -> CommandResult<Present> {
+    pub(super) async fn read(
+        client: &Client,
+        past: &Past,
+        keeps_values: bool,
+    ) -> CommandResult<Present> {
         let (root, mut present) = (&past.root, Present::default());
         if client.exists(root).await.for_path(root)?.is_none() {
             return check_creatable(client, past).await.map(|()| present);
@@ -69,23 +109,38 @@ impl Present {
             Ok((found, names))
         };
 
-        // All data is kept anyway, so its size need not slow the walk down.
-        let mut stream = SubtreeStream::open(client, root, |_| 0, read).await?;
+        let bytes_of = |found: &Found| match found {
+            Found::Znode(znode) => znode.data.as_ref().map_or(0, Vec::len),
+            Found::Ephemeral | Found::Unreadable | Found::Nothing => 0,
+        };
+        let mut stream = SubtreeStream::open(client, root, bytes_of, read).await?;
+
+        let mut entries: Vec<(Arc<str>, Current)> = Vec::new();
         while let Some((path, found)) = stream.next().await? {
             match found {
-                Found::Znode(current) => drop(present.znodes.insert(path, current)),
+                Found::Znode(znode) => {
+                    let (path, then) = past.znodes.share(&path);
+                    let previous = entries.last().map(|(_, previous)| previous);
+                    let current = Current::new(&znode, then.map(Box::as_ref), previous);
+                    if keeps_values && !current.has_past_data {
+                        present.values.insert(Arc::clone(&path), znode.data.unwrap_or_default());
+                    }
+                    entries.push((path, current));
+                }
                 Found::Ephemeral => drop(present.ephemerals.insert(path)),
                 Found::Unreadable => drop(present.unreadable.insert(path)),
                 Found::Nothing => {}
             }
         }
+
+        present.znodes = PathMap::new(entries);
         Ok(present)
     }
 
     pub(super) fn exclude(&mut self, roots: &[String]) {
-        let stays = |path: &String| !roots.iter().any(|root| is_within(path, root));
-        self.znodes.retain(|path, _| stays(path));
-        self.unreadable.retain(stays);
+        let stays = |path: &str| !roots.iter().any(|root| is_within(path, root));
+        self.znodes.retain(stays);
+        self.unreadable.retain(|path| stays(path));
         self.excluded = roots.to_vec();
     }
 
@@ -97,9 +152,16 @@ impl Present {
     }
 }
 
+/// A znode as the server has sent it.
+struct ReadZnode {
+    data: Option<Vec<u8>>,
+    acl: Vec<Acl<'static>>,
+    stat: Stat,
+}
+
 /// What an undo finds at a path.
 enum Found {
-    Znode(Current),
+    Znode(ReadZnode),
     Ephemeral,
     Unreadable,
     /// The znode was deleted after its parent was listed.
@@ -121,7 +183,7 @@ async fn find(client: &Client, path: &str) -> Result<(Found, Vec<String>), ReadE
     // Each version must be that of the value which was read with it.
     let stat = Stat { aversion: acl_stat.aversion, ..node.stat };
     let data = (!node.is_null).then_some(node.data);
-    Ok((Found::Znode(Current { data, acl, stat }), names))
+    Ok((Found::Znode(ReadZnode { data, acl, stat }), names))
 }
 
 /// Checks a root that does not exist.

@@ -4,10 +4,11 @@ use std::iter::{from_fn, repeat_n};
 use std::sync::Arc;
 use std::time::Duration;
 
-use rookeeper_client::{Acl, Create, Delete, Multi, Perms, Set, Stat};
+use rookeeper_client::{Acl, Create, Delete, Multi, Perms, Set};
 use tools::history::Owner;
 
 use super::parent_of;
+use super::present::Versions;
 use crate::subtree::counters::{self, Raise};
 
 /// What an operation takes in a request, a transaction or a reply, besides its path, data and ACL.
@@ -15,28 +16,28 @@ const OVERHEAD_BYTES: usize = 96;
 
 /// A write that a multi can hold.
 pub(super) struct Write {
-    pub(super) path: String,
+    pub(super) path: Arc<str>,
     pub(super) kind: Kind,
 }
 
 /// `seen` is the znode as the plan has read it.
 pub(super) enum Kind {
     Create {
-        data: Option<Vec<u8>>,
+        data: Option<Box<[u8]>>,
         acl: Arc<[Acl<'static>]>,
         owner: Owner,
     },
     /// Without `seen`, the znode is one that the undo has just created.
     Set {
-        data: Option<Vec<u8>>,
-        seen: Option<Stat>,
+        data: Option<Box<[u8]>>,
+        seen: Option<Versions>,
     },
     Delete {
-        seen: Stat,
+        seen: Versions,
     },
     /// Creates and deletes an interim child. `request` is its data if the counter jumps.
     Counter {
-        raise: Raise,
+        raise: Box<Raise>,
         request: String,
     },
 }
@@ -44,18 +45,26 @@ pub(super) enum Kind {
 /// A setACL, which no multi can hold.
 #[derive(Clone)]
 pub(super) struct AclWrite {
-    pub(super) path: String,
+    pub(super) path: Arc<str>,
     pub(super) acl: Arc<[Acl<'static>]>,
     pub(super) version: i32,
 }
 
 impl Write {
+    /// The znode that the write is made for.
+    pub(super) fn restored_path(&self) -> &str {
+        match &self.kind {
+            Kind::Counter { raise, .. } => &raise.parent,
+            Kind::Create { .. } | Kind::Set { .. } | Kind::Delete { .. } => &self.path,
+        }
+    }
+
     /// The znode whose ACL decides on this write, and the permissions that it takes.
     pub(super) fn needs(&self) -> (&str, i32) {
         let parent = parent_of(&self.path).unwrap_or_default();
         match &self.kind {
             Kind::Create { .. } => (parent, Perms::CREATE),
-            Kind::Set { .. } => (&self.path, Perms::WRITE),
+            Kind::Set { .. } => (&*self.path, Perms::WRITE),
             Kind::Delete { .. } => (parent, Perms::DELETE),
             Kind::Counter { raise, .. } => (parent, raise.perms()),
         }
@@ -78,7 +87,7 @@ impl Write {
 
     /// `hidden` is the ACL of an interim child.
     pub(super) fn add_to<'a>(&'a self, multi: Multi<'a>, hidden: &'a [Acl<'a>]) -> Multi<'a> {
-        let path = &self.path;
+        let path = &*self.path;
         match &self.kind {
             Kind::Create { data, acl, owner } => {
                 let create = Create::new(path, data.as_deref().unwrap_or_default()).acl(acl);
@@ -117,9 +126,9 @@ impl Capacity {
         let entry_bytes = |it: &Acl<'_>| 12 + it.id.scheme().len() + it.id.name().len();
         let content = match &write.kind {
             Kind::Create { data, acl, .. } => {
-                data.as_ref().map_or(0, Vec::len) + acl.iter().map(entry_bytes).sum::<usize>()
+                data.as_deref().map_or(0, <[u8]>::len) + acl.iter().map(entry_bytes).sum::<usize>()
             }
-            Kind::Set { data, .. } => data.as_ref().map_or(0, Vec::len),
+            Kind::Set { data, .. } => data.as_deref().map_or(0, <[u8]>::len),
             Kind::Delete { .. } | Kind::Counter { .. } => 0,
         };
         content + write.parts() * (OVERHEAD_BYTES + self.chroot_bytes + write.path.len())

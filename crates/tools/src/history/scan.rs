@@ -235,7 +235,7 @@ impl<'q> Scan<'q> {
         let mut summary = Summary { from: self.from.unwrap_or(to), to, ..Summary::default() };
         let Query::Changes(Listing { since, .. }) = *self.query else {
             for (path, znode) in self.subtree.znodes {
-                emit(Event::Znode(path, znode))?;
+                emit(Event::Znode(path.into(), *znode))?;
             }
             return Ok(summary);
         };

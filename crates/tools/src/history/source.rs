@@ -75,21 +75,37 @@ impl Source {
         bytes_max: usize,
         progress: &mut dyn FnMut(u64, u64),
     ) -> Result<State> {
-        let (mut znodes, mut bytes) = (Vec::new(), 0);
-        let summary =
-            self.scan(&Query::State(selection.clone(), moment), bytes_max, &mut |event| {
-                match event {
-                    Event::Progress(done, total) => progress(done, total),
-                    Event::Znode(path, znode) if selection.contains(&path) => {
-                        bytes += weigh(&path, &znode);
-                        check_memory(bytes, bytes_max)?;
-                        znodes.push((path, znode));
-                    }
-                    _ => return Err(UNEXPECTED.to_owned()),
-                }
-                Ok(())
-            })?;
+        let mut znodes = Vec::new();
+        let mut keep = |path, znode| znodes.push((path, znode));
+        let summary = self.visit_state(selection, moment, bytes_max, progress, &mut keep)?;
         Ok(State { at: summary.to, znodes: znodes.into_iter().collect(), notes: summary.notes })
+    }
+
+    /// Passes the znodes at a moment to `each`, in any order.
+    ///
+    /// # Errors
+    /// Returns the errors of [`state_within`](Self::state_within).
+    pub fn visit_state(
+        &self,
+        selection: &Selection,
+        moment: Moment,
+        bytes_max: usize,
+        progress: &mut dyn FnMut(u64, u64),
+        each: &mut dyn FnMut(String, Znode),
+    ) -> Result<Summary> {
+        let mut bytes = 0;
+        self.scan(&Query::State(selection.clone(), moment), bytes_max, &mut |event| {
+            match event {
+                Event::Progress(done, total) => progress(done, total),
+                Event::Znode(path, znode) if selection.contains(&path) => {
+                    bytes += weigh(&path, &znode);
+                    check_memory(bytes, bytes_max)?;
+                    each(path, znode);
+                }
+                _ => return Err(UNEXPECTED.to_owned()),
+            }
+            Ok(())
+        })
     }
 
     /// Passes the changes to `each`, oldest first.

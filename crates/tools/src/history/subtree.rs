@@ -90,7 +90,8 @@ pub(super) struct Subtree<'a> {
     selection: &'a Selection,
     /// False to keep only the ephemerals, without their data.
     keeps_values: bool,
-    pub(super) znodes: HashMap<String, Znode, RandomState>,
+    /// Boxed, because half of the table's slots may be empty.
+    pub(super) znodes: HashMap<Box<str>, Box<Znode>, RandomState>,
     /// The paths of each session, because a closeSession need not list them.
     ephemerals: HashMap<SessionId, BTreeSet<String>, RandomState>,
     /// Sessions whose ephemerals the server deletes in multis (C-051).
@@ -131,7 +132,7 @@ impl<'a> Subtree<'a> {
             self.ephemerals.entry(session).or_default().insert(path.to_owned());
         }
         self.bytes += weigh(path, &znode);
-        self.znodes.insert(path.to_owned(), znode);
+        self.znodes.insert(path.into(), Box::new(znode));
     }
 
     fn share(&mut self, acl: Option<&[Acl<'_>]>) -> Arc<[Acl<'static>]> {
@@ -193,7 +194,7 @@ impl<'a> Subtree<'a> {
 
     /// The value that `edit` replaces, unless a fuzzy snapshot has supplied a later one.
     pub(super) fn old_value(&self, edit: &Edit<'_>, zxid: Zxid, is_fuzzy: bool) -> Option<Value> {
-        let Znode { data, acl, stat } = self.znodes.get(edit.path)?;
+        let Znode { data, acl, stat } = &**self.znodes.get(edit.path)?;
         let is_later = match edit.operation {
             Operation::Create => true,
             Operation::SetAcl => {
@@ -247,9 +248,11 @@ impl<'a> Subtree<'a> {
 
     fn update_parent(&mut self, zxid: Zxid, edit: &Edit<'_>) {
         let parent = wire::path::split(edit.path).filter(|(it, _)| self.selection.contains(it));
-        let Some(Znode { stat, .. }) = parent.and_then(|(it, _)| self.znodes.get_mut(it)) else {
+        let Some(parent) = parent.and_then(|(it, _)| self.znodes.get_mut(it)) else {
             return;
         };
+
+        let stat = &mut parent.stat;
         stat.pzxid = stat.pzxid.max(zxid);
         let counter = if edit.version == -1 { stat.cversion.wrapping_add(1) } else { edit.version };
         if edit.operation == Operation::Create && counter.wrapping_sub(stat.cversion) > 0 {
