@@ -81,6 +81,9 @@ struct Arguments {
     /// Run one trial as the router of a new network. The program passes this to itself.
     #[arg(long, hide = true, exclusive = true)]
     isolated: Option<String>,
+    /// Hold a group of sessions through a failover. The program passes this to itself.
+    #[arg(long, hide = true, exclusive = true)]
+    session_group: Option<String>,
 }
 
 fn main() -> ExitCode {
@@ -101,6 +104,9 @@ fn run() -> Result<()> {
     }
     if let Some(trial) = &arguments.gray_trial {
         return gray::run_trial(trial);
+    }
+    if let Some(group) = &arguments.session_group {
+        return workloads::session_group::run(group);
     }
     if arguments.list {
         list_rows();

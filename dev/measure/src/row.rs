@@ -129,6 +129,10 @@ pub enum Work {
     },
     /// A load sent through a follower.
     LoadOnFollower(Traffic),
+    /// A load that is spread over all members, once their JIT compilers are idle.
+    DeepLoad(Traffic),
+    /// The leader is killed while this many sessions are spread over all members.
+    SessionFailover(u32),
     /// The leader stops and later rejoins.
     Failover(FailoverCause),
     /// A killed follower rejoins after missing this many operations, while a low-rate client

@@ -10,11 +10,11 @@ use crate::row::{
     Task, Traffic, Trial, Unit, WatchLayout, Work,
 };
 use crate::setups::{
-    BAD_CLIENTS, BESIDE_ETCD, BURST, CLICKHOUSE, CONSOLE, CURATOR, CURATOR_SILENT, DIRECTORY,
+    BAD_CLIENTS, BESIDE_ETCD, BURST, CLICKHOUSE, CONSOLE, CURATOR, CURATOR_SILENT, DEEP, DIRECTORY,
     FAN_OUT, GROWTH_1K, GROWTH_1M, GROWTH_10M, GROWTH_20M, GROWTH_100K, IDLE, ISOLATION, KAFKA,
     KILOBYTES, LISTED, LOCK, LONG_LOG, MASTERS, MILLION, MISSING, OBSERVERS, OLD, OLD_SLOW_DISK,
     OLD_THREE, OPERATED, PRODUCTION, QUERIED, RECONNECT, RECONNECT_TLS, REWRITTEN, SATURATED,
-    SERVICE, SHARED, SHORT_LOG, SILENT_LEADER, SIZE, SLOW_DISK, SLOW_LINKS, SNAPSHOTS, SPARSE,
+    SERVICE, SHARED, SHORT_LOG, SILENT_LEADER, SIX, SIZE, SLOW_DISK, SLOW_LINKS, SNAPSHOTS, SPARSE,
     START_EMPTY, START_LARGE, START_LOG, START_SNAPSHOT, STEADY, TEN_KILOBYTES, THOUSAND, THREADS,
     THREE, THREE_IDLE, THREE_SHORT_EPOCHS, THREE_SLOW_DISKS, THREE_SLOW_WITH_MILLION,
     THREE_WITH_MILLION, TLS, TLS_IDLE, VOTERS_3, VOTERS_5, VOTERS_7,
@@ -141,6 +141,10 @@ const fn load(
     traffic: Traffic,
 ) -> Row {
     row(id, title, setup, Work::Load(traffic), LOAD)
+}
+
+const fn deep(id: &'static str, title: &'static str, mix: &'static str) -> Row {
+    row(id, title, &DEEP, Work::DeepLoad(traffic(mix, 10, 1000)), &[THROUGHPUT, P99])
 }
 
 const fn beside_etcd(id: &'static str, title: &'static str, traffic: Traffic) -> Row {
@@ -460,6 +464,22 @@ pub static ROWS: &[Row] = &[
         &CONSOLE,
         Work::Overhead(traffic(GET, 32, 16), Task::Console),
         &[THROUGHPUT, metric("kept", "throughput relative to a closed console", Attained)],
+    ),
+    deep("D-get", "get 10×1000, ensemble", GET),
+    deep("D-95", "95% get 10×1000, ensemble", "get=95,set=5"),
+    deep("D-50", "50% get 10×1000, ensemble", "get=50,set=50"),
+    deep("D-create", "create 10×1000, ensemble", "create=100"),
+    row(
+        "F5",
+        "leader killed, 80k sessions",
+        &SIX,
+        Work::SessionFailover(80_000),
+        &[
+            metric("served_s", "time to serve all", Seconds),
+            metric("dropped", "disconnected sessions", Count),
+            metric("expired", "expired sessions, worst round", Count),
+            metric("peak_bytes", "peak memory, largest member", Bytes),
+        ],
     ),
     load("Q1-leader", "set 32×16, ensemble", &THREE, traffic(SET, 32, 16)),
     row(

@@ -180,6 +180,14 @@ pub static THREE: Setup = Setup {
     members: 3,
     ..EMPTY
 };
+pub static DEEP: Setup = Setup {
+    name: "three servers, 100k znodes of 64 B",
+    tree: flat(100_000, 64),
+    rounds: 3,
+    ..THREE
+};
+pub static SIX: Setup =
+    Setup { name: "six servers", lines: LONG_QUEUE, heap: "2g", members: 6, rounds: 1, ..EMPTY };
 pub static ISOLATION: Setup = Setup {
     name: "three servers, 1M znodes of 100 B, a light and a heavy client",
     tree: flat(1_000_000, 100),

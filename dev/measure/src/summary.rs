@@ -158,7 +158,7 @@ impl Summary {
     fn comparison_cells(&self) -> Vec<String> {
         let [java, ours, null] =
             [Subject::Java, Subject::Rookeeper, Subject::Null].map(|it| self.cell(it));
-        let ratio = if ["expired", "refused", "snapshots"].contains(&self.metric.key) {
+        let ratio = if ["dropped", "expired", "refused", "snapshots"].contains(&self.metric.key) {
             String::new()
         } else {
             self.format_ratio()

@@ -162,7 +162,8 @@ mod tests {
         Docs::after(3).assert_once(&[
             "| set 32×16 | throughput | 100/s | 800/s | **8.0×** |  | 3 |",
             "| multi of 10 sets 32×4 | throughput | 100/s | 800/s | **8.0×** | 800/s | 3 |",
-            "| expired sessions, worst round | 100 | 800 |  |  | 1 |",
+            "| expired sessions, worst round | 100 | 800 |  |  | 3 |",
+            "| disconnected sessions | 100 | 800 |  |  | 1 |",
             "| 5 voters | 800 µs | 800 B | 800 µs | 800 B | 1 |",
             "abc",
             "a processor",

@@ -8,7 +8,7 @@ use crate::summary::{Spread, Summary};
 
 const TITLE: &str = "Improvement over Apache ZooKeeper";
 /// Width and height in pixels.
-const SIZE: (u32, u32) = (820, 420);
+const SIZE: (u32, u32) = (820, 550);
 const LABELS_WIDTH: u32 = 400;
 const TICKS: [f64; 9] = [0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0];
 const GRID: RGBColor = RGBColor(0xe0, 0xdc, 0xd6);

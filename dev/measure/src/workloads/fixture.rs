@@ -110,6 +110,8 @@ impl<'a> Fixture<'a> {
                 let tool = Tool { address, ..self.tool() };
                 load_figures(&tool.load(traffic, self.length(), self.path())?)
             }
+            Work::DeepLoad(traffic) => self.deep_load(traffic),
+            Work::SessionFailover(count) => self.session_failover(self.scale.count(*count)),
             Work::Failover(cause) => self.failover(*cause),
             Work::Rejoin(traffic, missed) => self.rejoin(traffic, *missed),
             Work::Interference(traffic) => self.interference(traffic),

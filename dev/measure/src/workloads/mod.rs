@@ -1,6 +1,7 @@
 //! The workloads, and the choice of the servers that a row runs on.
 
 pub mod etcd;
+mod link;
 mod report;
 mod running;
 mod scale;
@@ -8,6 +9,7 @@ mod secure_port;
 mod tool;
 
 mod console;
+mod deep;
 mod failover;
 mod fixture;
 mod history;
@@ -21,6 +23,8 @@ mod recipes;
 mod reconnect;
 mod replication;
 mod restarts;
+mod session_failover;
+pub mod session_group;
 mod sessions;
 pub mod trials;
 

@@ -3,28 +3,24 @@
 //! All clients run on one thread. They use no client library, whose backoff would be measured too.
 
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use compat::bad_clients::raise_file_limit;
-use compat::client::{NEW_SESSION, Session, connect_request, encoded, reader, watch_body};
+use compat::client::{NEW_SESSION, Session, connect_request, watch_body};
 use compat::harness::status::Status;
 use compat::harness::usage::Usage;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::sync::{Barrier, Semaphore, SetOnce};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
-use wire::{
-    ConnectRequest, ConnectResponse, CreateMode, Limits, OpCode, ReplyHeader, RequestHeader,
-    SetWatchesRequest, begin_frame, end_frame,
-};
+use wire::{ConnectRequest, ConnectResponse, CreateMode, OpCode, ReplyHeader, SetWatchesRequest};
 
 use super::Fixture;
+use super::link::{ATTEMPT_TIMEOUT, Link, OPENING_MAX, RETRY_DELAY, request};
 use super::report::figures;
 use super::secure_port::SecurePort;
 use crate::record::Measurements;
@@ -33,13 +29,6 @@ use crate::record::Measurements;
 const DEADLINE: Duration = Duration::from_secs(420);
 /// Time limit for the reconnects. An overloaded server may never finish a handshake in time.
 const RECONNECT_DEADLINE: Duration = Duration::from_secs(90);
-/// The session timeout, which Java's client also allows for connecting to its only server.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
-const PING_INTERVAL: Duration = Duration::from_secs(10);
-const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// Sessions that are opened at a time before the measurement.
-const OPENING_MAX: usize = 32;
-const LIMITS: Limits = Limits { frame_bytes_max: 1024, field_bytes_max: 1024 };
 
 impl Fixture<'_> {
     pub(super) fn reconnect(&self, clients: u32, watches: u32) -> Result<Measurements> {
@@ -102,18 +91,6 @@ fn create_watched(address: SocketAddr, count: u32) -> Result<Vec<u8>> {
     watches.write(OpCode::SetWatches, &mut body);
     let get = request(1, OpCode::GetData, &watch_body(&root, false));
     Ok([request(ReplyHeader::SET_WATCHES_XID, OpCode::SetWatches, &body), get].concat())
-}
-
-fn request(xid: i32, op: OpCode, body: &[u8]) -> Vec<u8> {
-    frame(|out| out.extend(encoded(&RequestHeader { xid, op: op.code() }).iter().chain(body)))
-}
-
-fn frame(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
-    let mut out = Vec::new();
-    let start = begin_frame(&mut out);
-    write(&mut out);
-    end_frame(&mut out, start);
-    out
 }
 
 /// What the clients share.
@@ -228,69 +205,11 @@ impl Crowd {
         request: &ConnectRequest<'_>,
     ) -> Result<Option<(Link, ConnectResponse)>> {
         let socket = TcpStream::connect(self.address).await?;
-        socket.set_nodelay(true)?;
-        // Ports in TIME_WAIT would slow down the kernel's search for free ones.
-        socket.set_zero_linger()?;
-        let mut link = Link(match &self.tls {
-            Some((connector, name)) => Box::new(connector.connect(name.clone(), socket).await?),
-            None => Box::new(BufReader::with_capacity(256, socket)),
-        });
-        link.send(&frame(|out| request.write(out))).await?;
-        let response = ConnectResponse::decode(&link.receive().await?, LIMITS)?;
-        if response.timeout_ms <= 0 {
-            return Ok(None);
-        }
+        let mut link = Link::new(socket, self.tls.as_ref()).await?;
+        let Some(response) = link.handshake(request).await? else { return Ok(None) };
+
         link.send(&self.requests).await?;
         let is_alive = link.reply(ReplyHeader::SET_WATCHES_XID).await? && link.reply(1).await?;
         Ok(is_alive.then_some((link, response)))
-    }
-}
-
-trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
-
-/// A connection, with or without TLS.
-struct Link(Box<dyn Stream>);
-
-impl Link {
-    async fn send(&mut self, frames: &[u8]) -> Result<()> {
-        self.0.write_all(frames).await?;
-        Ok(self.0.flush().await?)
-    }
-
-    async fn receive(&mut self) -> Result<Vec<u8>> {
-        let length = self.0.read_u32().await?;
-        ensure!(length <= LIMITS.frame_bytes_max, "a reply has {length} bytes");
-        let mut payload = vec![0; usize::try_from(length)?];
-        self.0.read_exact(&mut payload).await?;
-        Ok(payload)
-    }
-
-    /// Waits for the reply to `xid`. Returns false if it says that the session has expired.
-    async fn reply(&mut self, xid: i32) -> Result<bool> {
-        loop {
-            let header: ReplyHeader = reader(&self.receive().await?).read()?;
-            if header == ReplyHeader::KEEP_ALIVE {
-                continue;
-            }
-            let is_expired = header.err == wire::ErrorCode::SessionExpired.code();
-            let is_expected = header.xid == xid && (header.err == 0 || is_expired);
-            ensure!(is_expected, "unexpected reply to request {xid}: {header:?}");
-            return Ok(!is_expired);
-        }
-    }
-
-    /// Keeps the session alive until `event` happens.
-    async fn ping_until<T>(&mut self, event: impl Future<Output = T>) -> Result<T> {
-        let mut event = pin!(event);
-        loop {
-            if let Ok(output) = timeout(PING_INTERVAL, &mut event).await {
-                return Ok(output);
-            }
-            self.send(&request(ReplyHeader::PING_XID, OpCode::Ping, &[])).await?;
-            let reply = self.reply(ReplyHeader::PING_XID).await;
-            ensure!(reply.context("an idle client was disconnected")?, "an idle session expired");
-        }
     }
 }

@@ -91,6 +91,11 @@ impl Fixture<'_> {
         let before = machine::listen_drops()?;
         let report = self.tool().run("sessions", &["--count", &count.to_string()])?;
         let drops = machine::listen_drops()?.saturating_sub(before);
+
+        // The tool only counts refusals, and refusing a session is faster than opening it.
+        let refused = number(&report, &["refused"])?;
+        ensure!(refused == 0.0, "{refused} of {count} sessions were refused");
+
         Ok(figures([
             ("elapsed_s", number(&report, &["elapsed_s"])?),
             ("p99_us", number(&report, &["latency_us", "p99"])?),

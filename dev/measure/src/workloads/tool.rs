@@ -45,10 +45,14 @@ pub enum RunLength {
 
 impl Tool {
     fn command(&self, name: &str) -> Command {
+        let address = self.secure.as_ref().map_or(self.address, |port| port.address);
+        self.command_for(name, &address.to_string())
+    }
+
+    fn command_for(&self, name: &str, servers: &str) -> Command {
         let mut command = Command::new(workspace::binary());
         command.args(["bench", name, "--json", "--timeout", TIMEOUT_S]);
-        let address = self.secure.as_ref().map_or(self.address, |port| port.address);
-        command.args(["--server", &address.to_string()]);
+        command.args(["--server", servers]);
         command.args(self.secure.iter().flat_map(SecurePort::client_options));
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command
@@ -75,7 +79,21 @@ impl Tool {
     /// # Errors
     /// Returns an error if the tool fails.
     pub fn load(&self, traffic: &Traffic, length: RunLength, path: Option<&str>) -> Result<Value> {
-        finish(self.load_command(traffic, length, path))
+        finish(self.with_load(self.command("load"), traffic, length, path))
+    }
+
+    /// Runs a load whose connections use the servers of a connect string in turn.
+    ///
+    /// # Errors
+    /// Returns an error if the tool fails.
+    pub fn spread_load(
+        &self,
+        servers: &str,
+        traffic: &Traffic,
+        length: RunLength,
+        path: Option<&str>,
+    ) -> Result<Value> {
+        finish(self.with_load(self.command_for("load", servers), traffic, length, path))
     }
 
     /// Starts a load that runs until it is dropped, for an hour at most.
@@ -85,13 +103,18 @@ impl Tool {
     pub fn start_load(&self, traffic: &Traffic, path: Option<&str>) -> Result<BackgroundLoad> {
         let length =
             RunLength::Time { measured: Duration::from_secs(3600), warm_up: Duration::ZERO };
-        let mut command = self.load_command(traffic, length, path);
+        let mut command = self.with_load(self.command("load"), traffic, length, path);
         let child = command.stderr(Stdio::inherit()).spawn();
         Ok(BackgroundLoad(child.context("failed to start `rookeeper bench`")?))
     }
 
-    fn load_command(&self, traffic: &Traffic, length: RunLength, path: Option<&str>) -> Command {
-        let mut command = self.command("load");
+    fn with_load(
+        &self,
+        mut command: Command,
+        traffic: &Traffic,
+        length: RunLength,
+        path: Option<&str>,
+    ) -> Command {
         command.args(["--mix", traffic.mix, "-c", &traffic.connections.to_string()]);
         command.args(["-p", &traffic.outstanding.to_string()]);
         command.args(["--multi-size", &traffic.multi_size.to_string()]);
