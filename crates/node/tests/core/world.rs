@@ -113,7 +113,7 @@ impl Sink for Clients {
         let replies = payloads.filter(|it| !it.starts_with(&(-1i32).to_be_bytes())).count();
         // An authentication leaves the gate without a reply.
         let answers = if client.outbox.len() == begin { 1 } else { replies };
-        if client.state.is_established() {
+        if answers > 0 && client.state.is_established() {
             // Sending the reply wakes the connection's task only once, so the gate must already be
             // left.
             assert_eq!(
