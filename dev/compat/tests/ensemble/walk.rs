@@ -213,7 +213,8 @@ impl Walk {
             return Ok(());
         }
 
-        let old = self.ensemble.next(id);
+        // Earlier removals have left gaps in the ids.
+        let old = ids.iter().copied().find(|other| *other > id).unwrap_or(ids[0]);
         self.taken.push(format!("remove {old}"));
         self.ensemble.reconfig_with_handover(id, &Change::remove(&[old]))?;
         let files = self.ensemble[old].files();
