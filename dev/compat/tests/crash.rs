@@ -133,7 +133,9 @@ fn check_follower_acks(force_sync: &str) -> Result<()> {
     write(both.addr(leader), 20, 300)?;
     let follower = both.next(leader);
     let findings = findings(&mut both[follower], AckRecipient::Leader)?;
-    assert!(findings.frames >= 320, "the trace misses frames: {findings:?}");
+
+    // Each sequential write has its own ACK, and the pipelined ones share theirs.
+    assert!(findings.frames > 20 && findings.entries >= 320, "the trace has gaps: {findings:?}");
     let early = if force_sync == "yes" { 0 } else { findings.frames };
     assert_eq!(findings.early.len(), early, "forceSync={force_sync}: {findings:?}");
     Ok(())
