@@ -17,6 +17,7 @@ use rookeeper_recipes::{
     TtlNode,
 };
 use tokio::runtime::{Builder, Runtime};
+use tokio::task::block_in_place;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -109,7 +110,9 @@ fn a_participant_that_has_missed_its_round_does_not_wait_for_it() -> Result<()> 
     let (_folder, server) = start()?;
     block_on(async {
         let port = ports::free(1);
-        let forwarder = PortForwarder::start(port, server.addr())?;
+        // The forwarder has a runtime of its own.
+        let forward = || block_in_place(|| PortForwarder::start(port, server.addr()));
+        let forwarder = forward()?;
         let client = Client::connect(&format!("127.0.0.1:{port}")).session_timeout(3 * TIMEOUT);
         let cut_off = DoubleBarrier::new(&Sessions::open(client).await?, "/round", 2);
         let other = sessions(&server).await?;
@@ -117,15 +120,17 @@ fn a_participant_that_has_missed_its_round_does_not_wait_for_it() -> Result<()> 
         let (_, mut arrival) = other.client().exists_and_watch("/round/a").await?;
         let waiting = tokio::spawn(async move { cut_off.enter("a").await.map(drop) });
         within("the first participant", arrival.next()).await?;
-        drop(forwarder);
+        block_in_place(|| drop(forwarder));
 
         // The round ends when the first participant's session expires.
         let barrier = DoubleBarrier::new(&other, "/round", 2);
         within("the round", async { barrier.enter("b").await?.leave().await }).await??;
 
-        let _forwarder = PortForwarder::start(port, server.addr())?;
-        let outcome = within("the end of the wait", waiting).await??;
-        expect("error", &outcome.map_err(|it| it.code()), &Err(Some(ErrorCode::SessionExpired)))
+        let forwarder = forward()?;
+        let outcome = within("the end of the wait", waiting).await;
+        block_in_place(|| drop(forwarder));
+
+        expect("error", &outcome??.map_err(|it| it.code()), &Err(Some(ErrorCode::SessionExpired)))
     })
 }
 
