@@ -4,7 +4,7 @@
 //! `sync` is linearizable, like Raft's ReadIndex: it completes only after a quorum has confirmed
 //! the leader and all earlier transactions are committed.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use base::{Now, ServerId, SessionId, Zxid, mutant};
 use tree::ConnId;
@@ -68,6 +68,9 @@ pub(crate) struct LeaderState {
     pub(crate) owners: Owners,
     pub(crate) moves: Moves,
     syncs: VecDeque<PendingSync>,
+    /// The followers that have forwarded a `sync`, and get cumulative COMMITs. ZAB cannot be asked
+    /// at the reply: it has already stepped down when the last COMMIT of a hand-over is sent.
+    pub(crate) cumulative_followers: BTreeSet<ServerId>,
     replies: VecDeque<PendingReply>,
     pub(crate) arbiter: ResyncArbiter,
     confirmed: PingSeq,
@@ -218,6 +221,7 @@ impl LeaderState {
     /// or reconnected.
     pub(crate) fn forget_learner(&mut self, server: ServerId) {
         self.syncs.retain(|sync| sync.waiter != SyncWaiter::Learner(server));
+        self.cumulative_followers.remove(&server);
         self.replies.retain(|reply| reply.to.link != Some(server));
         self.owners.forget_link(server);
         self.moves.forget_link(server);

@@ -26,6 +26,10 @@ impl ServerCore {
         let caller = Caller { session, cxid, identities: &request.identities };
         match OpCode::from_code(request.op) {
             Some(OpCode::Sync) => {
+                let member = self.replication.member();
+                if member.is_some_and(|member| member.peer.sends_cumulative_commits(from)) {
+                    leader.cumulative_followers.insert(from);
+                }
                 leader.queue_sync(SyncWaiter::Learner(from), preparer.last_zxid())
             }
             Some(OpCode::CreateSession) => {

@@ -446,7 +446,7 @@ impl QuorumMember {
         while let Some((_, after)) = leader.pop_before(committed, is_of_learner) {
             // A cumulative COMMIT may also cover writes that the `sync` must see. The learner
             // ignores this one if it has had it.
-            if after.counter() > 0 && self.peer.sends_cumulative_commits(to) {
+            if after.counter() > 0 && leader.cumulative_followers.contains(&to) {
                 self.push_effect(Effect::Send(to, PeerMessage::Zab(Packet::Commit(after))));
             }
             self.push_effect(Effect::Send(to, PeerMessage::Synced));
