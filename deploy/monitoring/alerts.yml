@@ -163,6 +163,14 @@ groups:
           summary: "The limits file of {{ $labels.instance }} has an error."
           description: "The last valid rules apply. The log names the line."
 
+      - alert: RookeeperLargeChildList
+        expr: increase(rookeeper_large_child_lists_total{job=~"rookeeper.*"}[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has sent a child list near or above the Java client's default limit of 1 MiB."
+          description: "The log line `large child list` names the path and the client. Delete the children that are not needed."
+
       - alert: RookeeperSessionsExpire
         expr: increase(stale_sessions_expired{job=~"rookeeper.*"}[5m]) > 50
         labels:

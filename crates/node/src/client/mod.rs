@@ -2,6 +2,7 @@
 
 mod backpressure;
 mod gate;
+mod large_list;
 mod session;
 mod state;
 
@@ -34,6 +35,7 @@ pub use host::{
     ClientError, ClientInput, ConnectionEvent, ConnectionHost, SaslExchange, SaslStep, WordMatch,
 };
 pub use keeper::{KeeperOffer, WideReplies};
+pub use large_list::ListMonitor;
 pub use limited::{LimitEvent, LimitHost};
 pub use pause::{Pause, Polled, Step};
 pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta, Totals};

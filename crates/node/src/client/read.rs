@@ -14,6 +14,7 @@ use wire::{
 };
 
 use super::keeper;
+use super::large_list::LargestList;
 use super::state::ConnectionState;
 use crate::replica::Replica;
 use crate::settings::Settings;
@@ -31,6 +32,9 @@ const MULTI_READ_UNMEASURED_BYTES: usize = 4 << 20;
 
 /// A multiRead walks a list of this many children only once, however often it names it.
 const REUSED_CHILDREN_MIN: i32 = 16;
+
+/// The size of the header before each result of a multiRead.
+const PART_HEADER_BYTES: usize = 9;
 
 /// The error for a reply that exceeds its limit (C-026).
 pub(super) const TOO_LONG: ErrorCode = ErrorCode::MarshallingError;
@@ -103,6 +107,15 @@ impl<'a> ReadContext<'a> {
         let is_short = self.conn.backpressure.is_memory_short();
         let cache_bytes_max = if is_short { 0 } else { self.list_cache_bytes };
         node.write_children(out, bytes_max, cache_bytes_max).ok_or(TOO_LONG)
+    }
+
+    /// Reports the largest list of a complete reply, if that list is large.
+    pub(super) fn report_list(&self, largest: LargestList) {
+        if let Some((path, bytes)) = largest.0
+            && let Some(monitor) = &self.conn.list_monitor
+        {
+            monitor.on_large_list(self.session, &path, bytes);
+        }
     }
 
     pub(super) fn check_acl(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {
@@ -230,7 +243,6 @@ fn measure_list(
     request: &ReadRequest<'_>,
 ) -> Option<usize> {
     const INT_BYTES: usize = size_of::<i32>();
-    const PART_HEADER_BYTES: usize = 9;
     const STAT_BYTES: usize = 68;
     let add = |sum: usize, bytes| Some(sum + bytes).filter(|sum| *sum <= context.list_bytes_max);
     let mut measured = BTreeMap::new();
@@ -308,12 +320,12 @@ fn respond(
         ReadRequest::GetAcl(args) => acl(tree, context, &args.path, out)?,
         ReadRequest::GetChildren(args) => {
             let node = readable(tree, context, &args.path)?;
-            bytes_read = Some(context.write_children(node, context.list_bytes(), out)?);
+            bytes_read = Some(children(context, node, &args.path, out)?);
             watch(Some(node), &args.path, args.watch, Watches::watch_children);
         }
         ReadRequest::GetChildren2(args) => {
             let node = readable(tree, context, &args.path)?;
-            bytes_read = Some(context.write_children(node, context.list_bytes(), out)?);
+            bytes_read = Some(children(context, node, &args.path, out)?);
             watch(Some(node), &args.path, args.watch, Watches::watch_children);
             node.stat().write(out);
         }
@@ -362,6 +374,22 @@ pub(super) fn exists<'t>(
         return Err(ErrorCode::BadArguments);
     }
     readable(tree, context, path)
+}
+
+/// Appends the list of a getChildren reply, and returns the total length of the names.
+fn children(
+    context: &ReadContext<'_>,
+    node: NodeRef<'_>,
+    path: &str,
+    out: &mut Vec<u8>,
+) -> Result<usize, ErrorCode> {
+    let start = out.len();
+    let name_bytes = context.write_children(node, context.list_bytes(), out)?;
+
+    let mut largest = LargestList::default();
+    largest.record(path, out.len() - start);
+    context.report_list(largest);
+    Ok(name_bytes)
 }
 
 fn acl(
@@ -424,13 +452,21 @@ fn multi_read(
     let (acl_cache, mut lists) = (AclCache::default(), BTreeMap::new());
     let context = context.with_acl_cache(&acl_cache);
     check_multi_read(tree, &context, parts)?;
+
+    let mut largest = LargestList::default();
     for part in parts {
-        write_part(tree, &context, part, &mut lists, end - out.len(), out)?;
+        let start = out.len();
+        write_part(tree, &context, part, &mut lists, end - start, out)?;
         if out.len() > end {
             return Err(TOO_LONG);
         }
+        if let MultiReadPart::GetChildren(args) = part {
+            largest.record(&args.path, out.len() - start - PART_HEADER_BYTES);
+        }
     }
+
     MultiResult::write_end(out);
+    context.report_list(largest);
     Ok(())
 }
 

@@ -1,5 +1,6 @@
 //! The state of a connection that its task and the core share.
 
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, AtomicUsize, Ordering};
@@ -10,6 +11,7 @@ use tree::ConnId;
 use super::backpressure::Backpressure;
 use super::gate::ReadGate;
 use super::keeper::KeeperState;
+use super::large_list::ListMonitor;
 
 /// The most that a socket buffers, with the defaults of Linux.
 const SOCKET_BYTES_MAX: u64 = 6 << 20;
@@ -27,6 +29,8 @@ pub struct ConnectionState {
     pub reserve_reply: fn(&mut Vec<u8>, usize) -> bool,
     /// Reports that one of Keeper's reads exceeds a limit, with the size that its reply may have.
     pub report_long_read: fn(SessionId, usize),
+    /// Receives the reports of large child lists.
+    pub list_monitor: Option<Box<dyn ListMonitor>>,
     pub(crate) backpressure: Arc<Backpressure>,
     pub(crate) keeper: KeeperState,
     /// Zero until the handshake is complete.
@@ -64,6 +68,7 @@ impl ConnectionState {
             gate: ReadGate::default(),
             reserve_reply: |_, _| true,
             report_long_read: |_, _| {},
+            list_monitor: None,
             backpressure,
             keeper: KeeperState::default(),
             session: AtomicI64::new(SessionId::NONE.0),

@@ -18,6 +18,7 @@ use tokio::sync::{mpsc, watch};
 use tree::ConnId;
 
 use crate::client::connection::{Connection, ConnectionContext, WorkerContext};
+use crate::client::large_lists::LargeListLog;
 use crate::client::secure::SecurePort;
 use crate::client::startup_port::Waiting;
 use crate::config::Listen;
@@ -285,6 +286,7 @@ fn init_connection(
     let mut state =
         ConnectionState::new(conn, driver.shared.backpressure.clone(), driver.clock.mono_ms());
     state.reserve_reply = headroom::reserve_reply;
+    state.list_monitor = Some(Box::new(LargeListLog::new(context, peer)));
     state.report_long_read = |session, bytes_max| {
         tracing::warn!(
             %session,

@@ -4,6 +4,7 @@
 pub(crate) mod acceptor;
 pub(crate) mod connection;
 mod host;
+mod large_lists;
 mod limits;
 pub(crate) mod operators;
 mod scheduler;

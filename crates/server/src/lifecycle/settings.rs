@@ -17,6 +17,7 @@ use crate::config::ServerConfig;
 use crate::driver::Driver;
 use crate::memory::MemoryBudget;
 use crate::net::client_limits::ClientLimits;
+use crate::net::log_limits::IntervalLimiter;
 use crate::net::services::Services;
 use crate::net::throttle::{ConnectKind, ConnectionThrottle};
 use crate::net::tls::ServerTls;
@@ -173,7 +174,14 @@ pub(super) fn connection_context(
     };
     let throttle = ConnectionThrottle::new(config.connection_throttle, driver.clock.mono_ms());
     let (throttle, busiest) = (throttle.into(), driver.busiest.clone());
-    let services = Arc::new(Services { tls, limits, throttle, busiest, auth_failed: 0.into() });
+    let services = Arc::new(Services {
+        tls,
+        limits,
+        throttle,
+        busiest,
+        auth_failed: 0.into(),
+        large_lists: IntervalLimiter::default(),
+    });
     ConnectionContext {
         driver: driver.clone(),
         services: services.clone(),

@@ -62,6 +62,7 @@ pub(super) struct OwnCells {
     /// Indexed by the absolute value of the code.
     pub(super) errors: [AtomicU64; ERROR_CODES],
     pub(super) refusals: [AtomicU64; Refusal::ALL.len()],
+    pub(super) large_lists: AtomicU64,
     pub(super) fsyncs: Buckets,
 }
 
@@ -72,12 +73,14 @@ impl OwnCells {
             durations: [const { Buckets::new() }; _],
             errors: [const { AtomicU64::new(0) }; _],
             refusals: [const { AtomicU64::new(0) }; _],
+            large_lists: AtomicU64::new(0),
             fsyncs: Buckets::new(),
         }
     }
 
     pub(super) fn clear(&self) {
         self.requests.iter().chain(&self.errors).chain(&self.refusals).for_each(zero);
+        zero(&self.large_lists);
         self.durations.iter().chain([&self.fsyncs]).for_each(Buckets::clear);
     }
 
@@ -105,6 +108,7 @@ impl OwnCells {
             OwnMetric::RequestDuration.family(durations),
             OwnMetric::RequestErrors.family(errors),
             OwnMetric::Refusals.family(refusals),
+            OwnMetric::LargeChildLists.family([([], counter(all, |it| &it.large_lists))]),
             OwnMetric::FsyncDuration.family([([], histogram(all, |it| &it.fsyncs))]),
         ]
     }

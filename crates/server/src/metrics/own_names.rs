@@ -21,6 +21,8 @@ metrics! {
         RequestErrors = "rookeeper_request_errors_total",
         /// Connections and requests that the server has refused or closed.
         Refusals = "rookeeper_refusals_total",
+        /// Replies with a child list of 768 KiB or more. By default, Java clients fail at 1 MiB.
+        LargeChildLists = "rookeeper_large_child_lists_total",
         /// Time of one fsync of the transaction log.
         FsyncDuration = "rookeeper_fsync_duration_seconds",
         /// Leader only: proposals that a synchronized follower has not acknowledged.
@@ -67,6 +69,7 @@ impl OwnMetric {
             Self::RequestDuration => ("histogram", &["op"]),
             Self::RequestErrors => ("counter", &["error"]),
             Self::Refusals => ("counter", &["cause"]),
+            Self::LargeChildLists => ("counter", &[]),
             Self::FsyncDuration => ("histogram", &[]),
             Self::FollowerLagTransactions | Self::FollowerLagSeconds | Self::PeerUnsentBytes => {
                 ("gauge", &["server"])

@@ -327,6 +327,11 @@ impl Recorder {
         bump(&self.shard().own.refusals[cause.index()], 1);
     }
 
+    /// Counts a reply with a large child list.
+    pub fn large_list_sent(&self) {
+        bump(&self.shard().own.large_lists, 1);
+    }
+
     /// Records one fsync of the log.
     pub fn log_synced(&self, time: Duration) {
         self.shard().own.fsyncs.record(time, 1);

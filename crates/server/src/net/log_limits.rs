@@ -1,8 +1,10 @@
 //! Keeps events that a peer can repeat at will from flooding the log.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::hash::BuildHasher;
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -13,6 +15,14 @@ const LOG_QUIET_PERIOD: Duration = Duration::from_secs(60);
 /// The most addresses whose last failure is remembered. Beyond it all are forgotten.
 const ADDRESSES_MAX: usize = 1024;
 
+/// The most bytes of a client's path that a line shows.
+const PATH_BYTES_MAX: usize = 256;
+
+/// The part of a client's path that a line shows.
+pub(crate) fn shorten_path(path: &[u8]) -> Cow<'_, str> {
+    String::from_utf8_lossy(&path[..path.len().min(PATH_BYTES_MAX)])
+}
+
 /// Limits a recurring event to one log line per burst.
 #[derive(Debug, Default)]
 pub(crate) struct LogLimiter(Option<Instant>);
@@ -22,6 +32,29 @@ impl LogLimiter {
     pub(crate) fn should_log(&mut self) -> bool {
         let before = self.0.replace(Instant::now());
         before.is_none_or(|before| before.elapsed() > LOG_QUIET_PERIOD)
+    }
+}
+
+/// Limits an event of any thread to one log line per interval.
+#[derive(Debug, Default)]
+pub(crate) struct IntervalLimiter {
+    next_line_ms: AtomicI64,
+    skipped: AtomicU64,
+}
+
+impl IntervalLimiter {
+    /// Records an occurrence. Returns true if it should be logged.
+    pub(crate) fn should_log(&self, now_ms: i64, interval_ms: i64) -> bool {
+        let next = |next_ms| (now_ms >= next_ms).then_some(now_ms + interval_ms);
+        let is_due =
+            self.next_line_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok();
+        self.skipped.fetch_add(u64::from(!is_due), Ordering::Relaxed);
+        is_due
+    }
+
+    /// Returns the number of occurrences without a line since the last call.
+    pub(crate) fn take_skipped(&self) -> u64 {
+        self.skipped.swap(0, Ordering::Relaxed)
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicU64;
 use parking_lot::Mutex;
 
 use super::client_limits::ClientLimits;
+use super::log_limits::IntervalLimiter;
 use super::throttle::ConnectionThrottle;
 use super::tls::ServerTls;
 use crate::metrics::Busiest;
@@ -17,4 +18,6 @@ pub(crate) struct Services {
     /// Locked only for sampled requests. No other lock is taken while it is held.
     pub(crate) busiest: Arc<Mutex<Busiest>>,
     pub(crate) auth_failed: AtomicU64,
+    /// Limits the warnings about large child lists.
+    pub(crate) large_lists: IntervalLimiter,
 }

@@ -1,15 +1,12 @@
 //! The log line for a slow request: its client, its path, and where its time went (C-197).
 
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-
 use wire::OpCode;
 
 use super::connection_handle::ConnectionHandle;
+use super::log_limits::{IntervalLimiter, shorten_path};
 
 /// The minimum time between two lines. A stall makes thousands of requests slow at once.
 const INTERVAL_MS: i64 = 1000;
-
-const PATH_BYTES_MAX: usize = 256;
 
 /// When a request finished each stage, on the monotonic clock; `None` for a stage that it lacks.
 #[derive(Default)]
@@ -36,18 +33,13 @@ pub(crate) struct Subject<'r> {
 
 #[derive(Default)]
 pub(crate) struct SlowLog {
-    next_line_ms: AtomicI64,
-    skipped: AtomicU64,
+    limiter: IntervalLimiter,
 }
 
 impl SlowLog {
     /// Counts a slow request. Returns true if it is to be [logged](SlowLog::log).
     pub(crate) fn should_log(&self, now_ms: i64) -> bool {
-        let next = |next_ms| (now_ms >= next_ms).then_some(now_ms + INTERVAL_MS);
-        let is_due =
-            self.next_line_ms.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok();
-        self.skipped.fetch_add(u64::from(!is_due), Ordering::Relaxed);
-        is_due
+        self.limiter.should_log(now_ms, INTERVAL_MS)
     }
 
     #[cold]
@@ -63,7 +55,7 @@ impl SlowLog {
         let ends = [times.prepared_ms, times.durable_ms, times.committed_ms, times.ordered_ms];
         let [prepare_ms, disk_ms, commit_ms, order_ms] = ends.map(|end| end.map(&mut until));
         let path = subject.path.filter(|path| path.starts_with(b"/"));
-        let path = path.map(|it| String::from_utf8_lossy(&it[..it.len().min(PATH_BYTES_MAX)]));
+        let path = path.map(shorten_path);
         // The variants have the names of ZooKeeper's operations.
         let mut op = format!("{:?}", subject.op);
         op[..1].make_ascii_lowercase();
@@ -82,7 +74,7 @@ impl SlowLog {
             commit_ms,
             order_ms,
             execute_ms = until(times.answered_ms),
-            skipped = self.skipped.swap(0, Ordering::Relaxed),
+            skipped = self.limiter.take_skipped(),
             "slow request"
         );
     }

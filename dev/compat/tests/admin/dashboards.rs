@@ -14,7 +14,9 @@ use compat::{ChildProcess, Kind, ports, process, wait_until, workspace};
 use serde_json::Value;
 
 use crate::http::{CA, KEY};
-use crate::support::{DEADLINE, address, connect, get, limits_line, prometheus_lines, settings};
+use crate::support::{
+    DEADLINE, address, connect, create_children, get, limits_line, prometheus_lines, settings,
+};
 
 fn shipped(name: &str) -> Result<String> {
     Ok(fs::read_to_string(workspace::root().join("deploy/monitoring").join(name))?)
@@ -157,10 +159,25 @@ fn every_query_returns_data_and_killing_members_fires_the_alerts() -> Result<()>
     }
     prometheus.wait_for_alerts(&["ClientLimited"])?;
 
+    create_children(&mut session, "/wide", 800, 1000)?;
+    session.children("/wide", false)?;
+    prometheus.wait_for_alerts(&["ClientLimited", "LargeChildList"])?;
+
     ensemble[order[2]].kill9()?;
-    prometheus.wait_for_alerts(&["ClientLimited", "MemberDown", "VoterMissing"])?;
+    prometheus.wait_for_alerts(&[
+        "ClientLimited",
+        "LargeChildList",
+        "MemberDown",
+        "VoterMissing",
+    ])?;
     ensemble[order[0]].kill9()?;
-    prometheus.wait_for_alerts(&["ClientLimited", "MemberDown", "NoLeader", "NotServing"])?;
+    prometheus.wait_for_alerts(&[
+        "ClientLimited",
+        "LargeChildList",
+        "MemberDown",
+        "NoLeader",
+        "NotServing",
+    ])?;
     ensemble[order[1]].kill9()?;
-    prometheus.wait_for_alerts(&["MemberDown", "NoLeader"])
+    prometheus.wait_for_alerts(&["LargeChildList", "MemberDown", "NoLeader"])
 }

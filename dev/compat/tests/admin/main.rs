@@ -12,6 +12,7 @@ mod dashboards;
 mod divergence;
 mod full_memory;
 mod http;
+mod large_lists;
 mod listings;
 mod memory;
 mod metrics;

@@ -13,6 +13,7 @@ use wire::keeper::{
 };
 use wire::{Buffer, ErrorCode, MultiHeader, OpCode, Perms, Record, Stat, path};
 
+use crate::client::large_list::LargestList;
 use crate::client::read::{ReadContext, TOO_LONG, exists, readable};
 use crate::replica::Replica;
 
@@ -66,12 +67,13 @@ pub(in crate::client) fn read(
         out.truncate(start);
         let out = Output { out, start, measured: 0, bytes_max, is_measuring };
         let (children, descendants) = (tree.node_count() + VISITS_MAX, VISITS_MAX);
-        let mut pass = Pass { tree, context, out, children, descendants };
-        pass.write_request(op, body).map(|watched| (watched, pass.out.len()))
+        let largest = LargestList::default();
+        let mut pass = Pass { tree, context, out, children, descendants, largest };
+        pass.write_request(op, body).map(|watched| (watched, pass.out.len(), pass.largest))
     };
-    let (watched, _) = match run(out, context.list_bytes(), false) {
+    let (watched, _, largest) = match run(out, context.list_bytes(), false) {
         Err(TOO_LONG) => {
-            let (_, bytes) = run(out, context.list_bytes_max, true).inspect_err(|_| {
+            let (_, bytes, _) = run(out, context.list_bytes_max, true).inspect_err(|_| {
                 // A malformed request has the same error code.
                 if KeeperRead::parts(op, body, context.limits).all(|part| part.is_ok()) {
                     (context.conn.report_long_read)(context.conn.session(), context.list_bytes_max);
@@ -85,6 +87,8 @@ pub(in crate::client) fn read(
         }
         result => result?,
     };
+    context.report_list(largest);
+
     for part in watched {
         // The lock is taken for each path, so that other readers can set watches meanwhile.
         replica.watches.with(|watches| match matches!(part, KeeperRead::List(_)) {
@@ -163,6 +167,7 @@ struct Pass<'p> {
     children: usize,
     /// The znodes that recursive lists may still visit.
     descendants: usize,
+    largest: LargestList,
 }
 
 impl<'p> Pass<'p> {
@@ -216,18 +221,26 @@ impl<'p> Pass<'p> {
                 self.out.put(&node.stat())
             }
             KeeperRead::List(list) => self.write_list(list, node),
-            KeeperRead::ListRecursive(list) => self.write_descendants(list, node),
+            KeeperRead::ListRecursive(list) => {
+                let start = self.out.len();
+                self.write_descendants(list, node)?;
+                self.largest.record(&list.path, self.out.len() - start);
+                Ok(())
+            }
         }
     }
 
     fn write_list(&mut self, list: &ListRequest<'_>, node: NodeRef<'_>) -> Result<(), ErrorCode> {
         let out = &mut self.out;
+        let start = out.len();
         if list.reads_children() || out.is_measuring {
             out.put_each(listed(node, list), |out, it| out.put_buffer(Some(it.name().as_bytes())))?;
         } else {
             self.context.write_children(node, out.bytes_max - out.len(), out.out)?;
             out.check_size()?;
         }
+        self.largest.record(&list.path, out.len() - start);
+
         if list.op != OpCode::GetChildren {
             out.put(&node.stat())?;
         }
