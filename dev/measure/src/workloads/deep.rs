@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use compat::ensemble::Ensemble;
 use compat::process;
 
@@ -17,7 +17,7 @@ use crate::subject::Subject;
 
 /// A JVM is warm once it compiles for less than this share of the time. It never stops entirely.
 const COMPILING_SHARE_MAX: f64 = 0.05;
-const WARM_UP_DEADLINE: Duration = Duration::from_secs(300);
+const WARM_UP_DEADLINE: Duration = Duration::from_secs(600);
 const JSTAT_DEADLINE: Duration = Duration::from_secs(60);
 
 impl Fixture<'_> {
@@ -31,10 +31,11 @@ impl Fixture<'_> {
         let traffic = Traffic { outstanding: self.scale.count(traffic.outstanding), ..*traffic };
         let load = |length| self.tool().spread_load(&servers, &traffic, length, self.path());
 
-        if self.subject == Subject::Java {
+        // A run at reduced scale publishes nothing, so it need not wait.
+        if self.subject == Subject::Java && self.scale.divisor == 1 {
             let step =
                 RunLength::Time { measured: 3 * self.scale.warm_up, warm_up: Duration::ZERO };
-            let deadline = Instant::now() + WARM_UP_DEADLINE / self.scale.divisor;
+            let deadline = Instant::now() + WARM_UP_DEADLINE;
             repeat_until_compiled(ensemble, deadline, || load(step).map(drop))?;
         }
 
@@ -65,10 +66,11 @@ fn repeat_until_compiled(
         if share < COMPILING_SHARE_MAX {
             return Ok(());
         }
-        if Instant::now() >= deadline {
-            eprintln!("warm-up timed out; a JVM still compiles {:.0}% of the time", 100.0 * share);
-            return Ok(());
-        }
+        ensure!(
+            Instant::now() < deadline,
+            "warm-up timed out; a JVM still compiles {:.0}% of the time",
+            100.0 * share
+        );
 
         before = after;
     }

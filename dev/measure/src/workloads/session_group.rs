@@ -20,7 +20,8 @@ use wire::{ConnectResponse, OpCode, PathRequest, ReplyHeader};
 
 use super::link::{ATTEMPT_TIMEOUT, Link, OPENING_MAX, PING_INTERVAL, RETRY_DELAY, request};
 
-const PHASE_DEADLINE: Duration = Duration::from_secs(180);
+/// Six JVMs on two cores need over five minutes to open 80,000 sessions.
+const PHASE_DEADLINE: Duration = Duration::from_secs(600);
 
 /// The parameters of one client process.
 #[derive(Serialize, Deserialize)]
