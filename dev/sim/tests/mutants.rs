@@ -65,7 +65,7 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::MovedSessionUnsynced, 2),
     (Mutant::LeaderCommitsAlone, 2),
     (Mutant::HalfIsEnough, 2),
-    (Mutant::UncommittedApplied, 1426),
+    (Mutant::UncommittedApplied, 4),
     (Mutant::TruncationKeepsTree, 146),
     (Mutant::PrefixAssumedFromZxid, 18),
     (Mutant::DiffInsteadOfSnap, 2),

@@ -140,6 +140,7 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
         None if mutant == Mutant::ReadOnlyClientsStay => Plan::for_read_only_mode(seed),
         None if ONLINE_RESTORE_MUTANTS.contains(&mutant) => Plan::for_online_restore(seed),
         None if mutant == Mutant::AbortedSnapKeepsHistory => interrupted_syncs(seed),
+        None if mutant == Mutant::UncommittedApplied => lost_uncommitted_histories(seed),
         None if mutant == Mutant::DamagedServerVotes => damage_beside_a_lagging_member(seed),
         None => Plan::from_seed(seed),
     };
@@ -167,6 +168,28 @@ fn interrupted_syncs(seed: u64) -> Plan {
         faults: faults.collect(),
         ..Plan::from_seed(seed << 1)
     }
+}
+
+/// A plan in which a leader is elected again with proposals that only it has logged, and is cut off
+/// while it sends them. The first learner to get them fails too, so that they are never committed.
+fn lost_uncommitted_histories(seed: u64) -> Plan {
+    const ISOLATION: Fault =
+        Fault::Partition { shape: PartitionShape::Isolated, for_us: 6_000_000 };
+    const SILENCE: Fault = Fault::Partition { shape: PartitionShape::NoOutbound, for_us: 500_000 };
+    let at_new_leader = |targets_sender, fault| {
+        Fault::Triggered(TriggeredFault { at: SyncStep::NewLeader, targets_sender, fault })
+    };
+
+    let round = [
+        (0, Fault::AtLeader(&SILENCE)),
+        (400_000, Fault::Blackout),
+        (400_001, at_new_leader(true, &ISOLATION)),
+        (400_002, at_new_leader(false, &Fault::PowerCut)),
+    ];
+    let faults = (0..3).flat_map(|number| {
+        round.map(|(after_us, fault)| (5_000_000 + number * 14_000_000 + after_us, fault))
+    });
+    Plan { voters: 3, faults: faults.collect(), ..Plan::from_seed(seed << 1) }
 }
 
 /// A plan in which all members restart, while one lags and the leader's files are damaged. Those two
