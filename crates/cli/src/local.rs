@@ -17,7 +17,7 @@ use crate::connection::{ConnectionOptions, TIMEOUT, jvm_variable};
 pub(crate) struct MemberOption {
     /// Use the member on this machine that has this zoo.cfg. Its user and root need no credentials.
     #[arg(long, value_name = "ZOO.CFG", help_heading = "Connection")]
-    config: Option<PathBuf>,
+    pub(crate) config: Option<PathBuf>,
 }
 
 impl MemberOption {

@@ -61,10 +61,23 @@ pub(crate) fn show_progress() {
     ops::Progress::observe(|label, total| {
         let mut bar = tools::Progress::items(label, total);
         Box::new(move |done, found| {
-            bar.extend(found);
+            if found > 0 {
+                bar.extend(found);
+            }
             bar.advance(done);
         })
     });
+}
+
+/// Formats a size as `du -h` does, such as `1.5M`.
+pub(crate) fn show_bytes(bytes: u64) -> String {
+    let units = [("G", 1 << 30), ("M", 1 << 20), ("K", 1 << 10)];
+    let Some((unit, size)) = units.into_iter().find(|(_, size)| bytes >= *size) else {
+        return format!("{bytes}B");
+    };
+
+    let count = bytes as f64 / size as f64;
+    format!("{count:.*}{unit}", usize::from(count < 10.0))
 }
 
 /// Formats each row as a line, with every column as wide as its widest cell.

@@ -11,6 +11,7 @@ pub mod members;
 mod progress;
 mod session;
 pub mod sessions;
+pub mod space;
 pub mod subtree;
 pub mod undo;
 

@@ -6,7 +6,7 @@ use clap::Command;
 pub(crate) const GROUPS: [(&str, &[&str]); 8] = [
     ("Run servers", &["server", "ensemble", "doctor", "certs"]),
     ("Read and write znodes", &["get", "set", "create", "delete", "ls", "stat", "watch", "shell"]),
-    ("Work with subtrees", &["tree", "find", "cp", "mv", "diff", "export", "import"]),
+    ("Work with subtrees", &["tree", "du", "find", "cp", "mv", "diff", "export", "import"]),
     (
         "Coordinate applications",
         &[

@@ -124,6 +124,9 @@ enum Command {
     #[command(flatten)]
     Subtree(cli::direct::SubtreeCommand),
 
+    #[command(flatten)]
+    Space(cli::direct::SpaceCommand),
+
     /// Run the commands of ZooKeeper's zkCli.sh, and more, at a prompt or from a script.
     Shell(cli::Invocation),
 
@@ -219,14 +222,14 @@ fn report_failure(prefix: &str, result: Result<(), impl Display>) -> ExitCode {
     report(prefix, result.map_err(CommandError::new))
 }
 
-/// The command line, with the options of `zkCli.sh` translated for clap.
+/// The command line, with the options of `zkCli.sh` and find(1) translated for clap.
 fn command_line() -> Vec<OsString> {
     let mut arguments = std::env::args_os();
     let mut line: Vec<OsString> = arguments.by_ref().take(2).collect();
-    if line.get(1).is_some_and(|subcommand| subcommand == "shell") {
-        line.extend(cli::translate_shell_arguments(arguments));
-    } else {
-        line.extend(arguments);
+    match line.get(1).and_then(|subcommand| subcommand.to_str()) {
+        Some("shell") => line.extend(cli::translate_shell_arguments(arguments)),
+        Some("find") => line.extend(cli::direct::translate_find_arguments(arguments)),
+        _ => line.extend(arguments),
     }
     line
 }
@@ -293,6 +296,7 @@ fn run(command: Command) -> ExitCode {
         Command::Shell(invocation) => cli::run(invocation, server::version::full_version()).into(),
         Command::Direct(command) => cli::direct::run(command).into(),
         Command::Subtree(command) => command.run().into(),
+        Command::Space(command) => command.run().into(),
         Command::Recipe(command) => cli::recipes::run(&command).into(),
         Command::ReadSetting(arguments) => read_setting::run(&arguments),
         Command::Image(arguments) => image::run(&arguments),

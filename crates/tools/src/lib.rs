@@ -1,6 +1,7 @@
 //! Tools for the data files of Rookeeper and Apache ZooKeeper: print logs and snapshots, repair and
 //! truncate logs, and purge old files. Arguments, output and exit codes match ZooKeeper's toolkits.
 //! [`backup`] writes and restores archives, and [`history`] reads past changes and states.
+//! [`usage`] adds up the size of subtrees.
 
 pub mod acl;
 pub mod backup;
@@ -17,6 +18,7 @@ pub mod secrets;
 mod snapshot;
 mod terminal;
 mod txnlog;
+pub mod usage;
 
 pub use anstyle::AnsiColor as Color;
 pub use error::{CommandError, CommandResult};

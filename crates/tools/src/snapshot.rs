@@ -19,14 +19,15 @@ use crate::escape::escape_json;
 use crate::options::{OptionSpec, Options, flag, value};
 use crate::progress::Progress;
 use crate::terminal::{eprint_line, print_line};
+use crate::usage::{Totals, Usage, ZnodeSize};
 
 const USAGE: &str = "USAGE: SnapshotFormatter [-d|-json] snapshot_file
        -d dump the data for each znode
        -json dump znode info in json format";
 
-/// Loads a snapshot. Returns the tree and the zxid in the file name, or -1 if the name has none.
-fn load(path: &str) -> CommandResult<(Tree, Zxid)> {
-    let file = Path::new(path);
+/// Describes a snapshot file. Its zxid is -1 if the name has none.
+pub(crate) fn identify(file: &Path) -> CommandResult<SnapshotFile> {
+    let path = file.display();
     if !file.exists() {
         return Err(CommandError::usage(format!("File '{path}' does not exist.")));
     }
@@ -42,13 +43,19 @@ fn load(path: &str) -> CommandResult<(Tree, Zxid)> {
         _ => (Zxid(-1), Compression::None),
     };
     let bytes = file.metadata().map_or(0, |metadata| metadata.len());
-    let snapshot = SnapshotFile { path: file.to_owned(), zxid, compression, bytes };
+    Ok(SnapshotFile { path: file.to_owned(), zxid, compression, bytes })
+}
+
+/// Loads a snapshot. Returns the tree and the zxid in the file name.
+fn load(path: &str) -> CommandResult<(Tree, Zxid)> {
+    let snapshot = identify(Path::new(path))?;
+
     let options = tree::Options { digest_disabled: true, ..tree::Options::default() };
-    let mut progress = Progress::bytes("reading the snapshot", bytes);
+    let mut progress = Progress::bytes("reading the snapshot", snapshot.bytes);
     let loaded =
         load_snapshot(&RealDisk, &snapshot, options, &mut |read| progress.set_position(read));
     let loaded = loaded.map_err(CommandError::new)?;
-    Ok((loaded.tree, zxid))
+    Ok((loaded.tree, snapshot.zxid))
 }
 
 /// Visits a subtree in preorder, with children sorted by name.
@@ -179,31 +186,39 @@ pub fn summarize(arguments: &[String]) -> CommandResult {
     if tree.node(start).is_none() {
         return Err(CommandError::new(format!("znode {start} not found in {file}")));
     }
+
+    let mut directories = Vec::new();
+    for_each_subtree(&tree, start, |usage| {
+        if usage.children > 0 && (depth == 0 || usage.depth <= depth) {
+            directories.push(usage);
+        }
+    });
+    directories.sort_unstable_by(|one, other| one.path.split('/').cmp(other.path.split('/')));
+
     let mut text = String::new();
-    sum(&tree, start, 0, depth, &mut text);
+    for Usage { path, depth, znodes, bytes, .. } in directories {
+        let dashes = "--".repeat(depth);
+        let others = znodes - 1;
+        let _ = writeln!(
+            text,
+            "{dashes} {path}\n{dashes}   children: {others}\n{dashes}   data: {bytes}"
+        );
+    }
     print_line(&text);
     Ok(())
 }
 
-/// Appends the summary of a subtree to `text`. Returns its znode count and data bytes, including
-/// its root.
-fn sum(tree: &Tree, path: &str, level: usize, depth: usize, text: &mut String) -> (usize, usize) {
-    let (mut count, mut bytes) = (1, data_len(tree, path));
-    let mut below = String::new();
-    let children = children(tree, path);
-    for child in &children {
-        let (child_count, child_bytes) = sum(tree, child, level + 1, depth, &mut below);
-        (count, bytes) = (count + child_count, bytes + child_bytes);
+/// Passes the sums of `root` and of each of its descendants to `each`, children first.
+fn for_each_subtree(tree: &Tree, root: &str, mut each: impl FnMut(Usage)) {
+    let mut totals = Totals::new(&mut each);
+    walk(tree, root, &mut |path| {
+        let node = tree.node(path);
+        totals.add(path, node.map(|it| ZnodeSize::from_stored(&it.stat_persisted(), it.data())));
+    });
+
+    if let Some(total) = totals.finish() {
+        each(total);
     }
-    if !children.is_empty() && (depth == 0 || level <= depth) {
-        let dashes = "--".repeat(level);
-        let others = count - 1;
-        let _ = write!(
-            text,
-            "{dashes} {path}\n{dashes}   children: {others}\n{dashes}   data: {bytes}\n{below}"
-        );
-    }
-    (count, bytes)
 }
 
 /// The options of `rookeeper snapshot-diff`.
@@ -247,7 +262,7 @@ impl Layers {
         ));
         let started = Instant::now();
         let mut layers = Layers(Vec::new());
-        layers.measure(&tree, "/", 0);
+        for_each_subtree(&tree, "/", |usage| layers.insert(usage));
         print_line(&format!(
             "Processed data tree in {:.6} seconds",
             started.elapsed().as_secs_f64()
@@ -255,21 +270,16 @@ impl Layers {
         Ok(layers)
     }
 
-    fn measure(&mut self, tree: &Tree, path: &str, depth: usize) -> SubtreeSize {
-        let bytes = i64::try_from(data_len(tree, path)).unwrap_or(i64::MAX);
-        let mut size = SubtreeSize { bytes, descendants: 0 };
-        for child in children(tree, path) {
-            let below = self.measure(tree, &child, depth + 1);
-            size.bytes += below.bytes;
-            size.descendants += below.descendants + 1;
-        }
+    fn insert(&mut self, Usage { path, depth, znodes, bytes, .. }: Usage) {
         if self.0.len() <= depth {
             self.0.resize(depth + 1, BTreeMap::new());
         }
+
         // Apache's comparer names the root with an empty string.
-        let name = if path == "/" { "" } else { path };
-        self.0[depth].insert(name.to_owned(), size);
-        size
+        let name = if path == "/" { String::new() } else { path };
+        let size =
+            SubtreeSize { bytes: bytes.cast_signed(), descendants: znodes.cast_signed() - 1 };
+        self.0[depth].insert(name, size);
     }
 
     /// Returns the znodes at a depth.

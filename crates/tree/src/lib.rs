@@ -46,6 +46,7 @@ pub use state::options::Options;
 pub use state::owner::{ExtendedTypes, Owner, TTL_MS_MAX, is_ttl_owner};
 pub use state::quota::Limits as QuotaLimits;
 pub use state::tree::{NodeRef, Tree};
+pub use store::footprint::Footprint;
 pub use txn::apply::{Change, ChangeKind, Outcome, Replayed};
 pub use txn::keeper::REMOVED_DESCENDANTS_MAX;
 pub use txn::overlay::Overlay;

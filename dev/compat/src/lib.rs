@@ -19,6 +19,7 @@ pub mod container;
 pub mod differential;
 pub mod library;
 pub mod release;
+pub mod runbook;
 pub mod script;
 
 pub use devtools::conditions::{Conditions, Switch};

@@ -26,7 +26,7 @@ const TOPICS: &[(&str, &str, &str)] = &[
     ("deleteall", "Delete a subtree.", "deleteall /app"),
     ("delquota", "Remove one limit of a quota, or the whole quota.", "delquota -n /app"),
     ("diff", "Compare two subtrees: < only left, > only right, ! different data or ACL.", "diff /app /app-copy"),
-    ("du", "Print the bytes and znodes below each child, largest first.", "du /"),
+    ("du", "Print the bytes and znodes below each child, most memory first.", "du /"),
     ("edit", "Edit the data in $EDITOR. The write fails if the znode changed meanwhile.", "edit /app/db"),
     ("exit", "Close the session and leave the shell.", "exit"),
     ("export", "Write a subtree as JSON, except /zookeeper and ephemeral znodes.", "export /app app.json"),

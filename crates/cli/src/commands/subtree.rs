@@ -1,10 +1,12 @@
 //! Recursive commands: `deleteall`, `tree`, `find`, `grep` and `du`.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
 
 use ops::check_path;
+use ops::space::measure;
 use ops::subtree::{DELETE_BATCH, Subtree, matches_pattern, stream_data};
 use serde_json::{Value, json};
+use tools::usage::Usage;
 use tools::{CommandError, CommandResult, eprint_if_terminal, escape_field, escape_lines};
 
 use super::{Command, parse_number};
@@ -140,22 +142,18 @@ fn grep(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
 }
 
 fn du(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
-    let root = args.word(1);
-    let mut sums: BTreeMap<String, (usize, usize)> = BTreeMap::new();
-    let (mut znodes, mut bytes) = (0, 0);
-    visit_data(shell, root, |path, data| {
-        let length = data.len();
-        let below = path[root.len().min(path.len())..].trim_start_matches('/');
-        let end = below.find('/').map_or(path.len(), |end| path.len() - below.len() + end);
-        if !below.is_empty() {
-            let sum = sums.entry(path[..end].to_owned()).or_default();
-            (sum.0, sum.1) = (sum.0 + 1, sum.1 + length);
-        }
-        (znodes, bytes) = (znodes + 1, bytes + length);
-    })?;
-    let mut sums: Vec<_> = sums.into_iter().chain([(root.to_owned(), (znodes, bytes))]).collect();
-    sums.sort_by_key(|(_, (znodes, bytes))| std::cmp::Reverse((*bytes, *znodes)));
-    let rows = sums.into_iter().map(|(path, (znodes, bytes))| {
+    let root = check_path(args.word(1))?;
+    let client = shell.client()?;
+
+    // All children are listed, so only what is printed or sorted by is kept of each.
+    let row = |it: Usage| (Reverse(it.memory_bytes), it.path, it.znodes, it.bytes);
+    let mut sums = Vec::new();
+    let keep_child = |usage: Usage| sums.extend((usage.depth == 1).then(|| row(usage)));
+    let (total, unreadable) = shell.wait(measure(&client, root, &mut |_, _| {}, keep_child))??;
+    sums.push(row(total));
+    sums.sort_unstable();
+
+    let rows = sums.into_iter().map(|(_, path, znodes, bytes)| {
         let value =
             shell.prints_json().then(|| json!({ "path": path, "znodes": znodes, "bytes": bytes }));
         (format!("{bytes:>12} {znodes:>12}  {path}"), value.unwrap_or_default())
@@ -163,5 +161,5 @@ fn du(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let mut output = CommandOutput::rows(rows);
     output.lines.insert(0, format!("{:>12} {:>12}  path", "bytes", "znodes"));
     shell.print_output(output);
-    Ok(())
+    unreadable.check()
 }

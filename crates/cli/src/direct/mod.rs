@@ -6,6 +6,7 @@ mod cluster;
 mod four_letter;
 pub(crate) mod read;
 mod sessions;
+mod space;
 mod status;
 mod subtree;
 mod sync;
@@ -22,6 +23,7 @@ use crate::connection::{
     ConnectProblem, ConnectionOptions, TIMEOUT, diagnose_connection, explain_oversized_reply,
 };
 pub use cluster::allow_local_reconfig;
+pub use space::{SpaceCommand, translate_find_arguments};
 pub use subtree::SubtreeCommand;
 pub use sync::while_synced;
 pub use undo::Undo;

@@ -22,9 +22,8 @@ const SOURCE: Positional = ("SOURCE", "Path of the subtree");
 const TARGET: Positional = ("TARGET", "The path that the subtree's root gets, not its parent");
 
 /// The shell commands that are subcommands too.
-const SUBCOMMANDS: [(&str, &[Positional]); 7] = [
+const SUBCOMMANDS: [(&str, &[Positional]); 6] = [
     ("tree", &[ROOT]),
-    ("find", &[ROOT, ("PATTERN", "Without * or ?, it matches any part of a name")]),
     ("cp", &[SOURCE, TARGET]),
     ("mv", &[SOURCE, TARGET]),
     ("diff", &[("LEFT", "Path of one subtree"), ("RIGHT", "Path of the other subtree")]),
@@ -74,7 +73,6 @@ fn define(name: &'static str) -> Option<clap::Command> {
         let arg = Arg::new(name).help(help).required(index < command.words_min);
         match name {
             "FILE" => arg.value_hint(ValueHint::FilePath),
-            "PATTERN" => arg,
             _ => arg.value_parser(parse_path),
         }
     });

@@ -30,6 +30,7 @@ pub use write::{WriteSummary, write_subtree};
 pub use znode::NodeCopy;
 pub use znodes::Znodes;
 
-pub(crate) use walk::child_names;
+pub(crate) use pattern::matches_glob;
+pub(crate) use walk::{batch_length, check_exists, child_names};
 pub(crate) use write::try_writes;
 pub(crate) use znode::counter_of;

@@ -3,9 +3,11 @@
 /// Matches a name against a glob pattern. A pattern without `*` or `?` matches any substring.
 #[must_use]
 pub fn matches_pattern(name: &str, pattern: &str) -> bool {
-    if !pattern.contains(['*', '?']) {
-        return name.contains(pattern);
-    }
+    if pattern.contains(['*', '?']) { matches_glob(name, pattern) } else { name.contains(pattern) }
+}
+
+/// Matches a whole name against a pattern with `*` and `?`.
+pub(crate) fn matches_glob(name: &str, pattern: &str) -> bool {
     let (name, pattern): (Vec<char>, Vec<char>) =
         (name.chars().collect(), pattern.chars().collect());
     // `star` is the backtracking point: the last `*`, and the end of the text that it has matched.

@@ -58,6 +58,20 @@ impl<T: Send + 'static> SubtreeStream<T> {
     {
         check_exists(client, root).await?;
 
+        let stream = SubtreeStream::start(client, root, bytes_of, read);
+        Ok(SubtreeStream { progress: Progress::new("reading", 1), ..stream })
+    }
+
+    /// Starts a stream that neither checks its root nor reports its progress.
+    pub(crate) fn start<F>(
+        client: &Client,
+        root: &str,
+        bytes_of: fn(&T) -> usize,
+        read: impl Fn(Client, String) -> F + Send + Sync + 'static,
+    ) -> SubtreeStream<T>
+    where
+        F: Future<Output = CommandResult<(T, Vec<String>)>> + Send + 'static,
+    {
         let client = client.clone();
         let walk = Walk {
             read: Box::new(move |path| {
@@ -75,13 +89,13 @@ impl<T: Send + 'static> SubtreeStream<T> {
         let (sender, batches) = mpsc::channel(1);
         let mut task = JoinSet::new();
         task.spawn(walk.run(sender));
-        Ok(SubtreeStream {
+        SubtreeStream {
             _walk: task,
             batches,
             results: Vec::new().into_iter(),
             end: None,
-            progress: Progress::new("reading", 1),
-        })
+            progress: Progress::hidden(),
+        }
     }
 
     /// Returns the next path with its result, or `None` at the end.

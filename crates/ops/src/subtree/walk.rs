@@ -214,7 +214,7 @@ impl Subtree {
     }
 }
 
-pub(super) async fn check_exists(client: &Client, root: &str) -> CommandResult {
+pub(crate) async fn check_exists(client: &Client, root: &str) -> CommandResult {
     if client.exists(root).await.for_path(root)?.is_none() {
         let error = CommandError::new(format!("Node does not exist: {root}"));
         return Err(CommandError { code: Some(ErrorCode::NoNode), ..error });

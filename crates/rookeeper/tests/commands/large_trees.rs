@@ -43,6 +43,21 @@ fn jute_maxbuffer_sets_the_limit_and_the_error_names_it() {
 }
 
 #[test]
+fn du_and_find_read_a_list_above_jute_maxbuffer() {
+    let workspace = wide_tree();
+    workspace.stdout("rookeeper create -p /wide-2/child ''");
+    let rookeeper = "JVMFLAGS=-Djute.maxbuffer=1048576 rookeeper";
+
+    let report = workspace.json(&format!("{rookeeper} du --json"), 0);
+    assert_eq!([&report["subtrees"][0]["znodes"], &report["total"]["znodes"]], [601, 607]);
+    let listed = workspace.stdout("rookeeper shell find / '*' | grep ^/");
+    assert!(workspace.stdout(&format!("{rookeeper} find /")) == listed);
+
+    workspace.stdout(&format!("{rookeeper} find /wide -mtime +0s -delete --yes"));
+    assert_eq!(workspace.stdout("rookeeper ls /wide"), "");
+}
+
+#[test]
 fn tree_reads_only_the_levels_that_it_draws() {
     let workspace = wide_tree();
     // Listing `/wide` would exceed this limit.

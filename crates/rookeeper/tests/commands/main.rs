@@ -27,6 +27,7 @@ mod scripts;
 mod session_logs;
 mod sessions;
 mod silent_changes;
+mod space;
 mod status;
 mod subtrees;
 mod tls_ports;

@@ -10,18 +10,12 @@ use std::time::Duration;
 use anyhow::Result;
 use compat::client::Session;
 use compat::ensemble::{Ensemble, Id};
+use compat::runbook::documented;
 use compat::{Settings, ours};
 use rustix::net;
 
 use crate::Workspace;
 use crate::sessions::owner;
-
-/// The script in the runbook that starts with this text.
-fn documented(start: &str) -> String {
-    let page = compat::workspace::root().join("docs/operations/incidents.md");
-    let text = fs::read_to_string(page).unwrap();
-    text.split("```").map(str::trim).find(|block| block.starts_with(start)).unwrap().to_owned()
-}
 
 /// Three members without any setting of ours, and the script that goes to a follower's folder.
 fn unprepared() -> Result<(Workspace, Ensemble, String)> {

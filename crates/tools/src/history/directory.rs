@@ -221,7 +221,7 @@ fn list(layout: &Layout) -> Result<HistoryFiles<'_>> {
 }
 
 /// Replaces the remedies of `storage`, which are about starting a server.
-fn describe_error(error: storage::Error) -> String {
+pub(crate) fn describe_error(error: storage::Error) -> String {
     match error {
         storage::Error::Refused(it) if !it.detail.is_empty() => format!(
             "{} is damaged or incomplete: {}; name a moment after the next snapshot, or ask another member",

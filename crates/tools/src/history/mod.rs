@@ -26,6 +26,7 @@ mod subtree;
 pub use change::{Cause, Change, Data, Operation, Value, Znode};
 pub use clients::{Client, Clients};
 pub use diff::write_hunks;
+pub(crate) use directory::describe_error;
 pub use directory::{Directory, ScanOptions, SyncServer, scan_directory};
 pub use event::{Event, Summary};
 pub use fuzz::fuzz;
@@ -34,6 +35,7 @@ pub use moment::{Moment, Point, show_time, zone_name};
 pub use query::{Depth, Listing, Query, Selection};
 pub use server::{Secure, Server};
 pub use source::{Source, State, progress_bar};
+pub(crate) use subtree::{Edit, Subtree};
 pub use tree::Owner;
 
 pub use crate::backup::Result;

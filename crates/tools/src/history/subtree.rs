@@ -21,15 +21,15 @@ const ZNODE_BYTES: usize = 400;
 
 /// What a transaction does to one znode.
 #[derive(Clone, Copy)]
-pub(super) struct Edit<'a> {
-    pub(super) operation: Operation,
+pub(crate) struct Edit<'a> {
+    pub(crate) operation: Operation,
     pub(super) cause: Cause,
-    pub(super) path: &'a str,
-    data: Option<&'a [u8]>,
+    pub(crate) path: &'a str,
+    pub(crate) data: Option<&'a [u8]>,
     acl: Option<&'a [Acl<'a>]>,
     /// The new version of the data or the ACL; for a create, the parent's new counter.
     pub(super) version: i32,
-    owner: Owner,
+    pub(crate) owner: Owner,
 }
 
 impl<'a> Edit<'a> {
@@ -86,7 +86,7 @@ impl<'a> Edit<'a> {
 }
 
 /// The selected znodes.
-pub(super) struct Subtree<'a> {
+pub(crate) struct Subtree<'a> {
     selection: &'a Selection,
     /// False to keep only the ephemerals, without their data.
     keeps_values: bool,
@@ -103,7 +103,7 @@ pub(super) struct Subtree<'a> {
 }
 
 impl<'a> Subtree<'a> {
-    pub(super) fn new(selection: &'a Selection, keeps_values: bool) -> Subtree<'a> {
+    pub(crate) fn new(selection: &'a Selection, keeps_values: bool) -> Subtree<'a> {
         Subtree {
             selection,
             keeps_values,
@@ -154,7 +154,7 @@ impl<'a> Subtree<'a> {
     }
 
     /// Passes the edits of a transaction to `visit`, whether they are selected or not.
-    pub(super) fn for_each_edit(
+    pub(crate) fn for_each_edit(
         &mut self,
         LogEntry { header, txn, .. }: &LogEntry<'_>,
         visit: &mut dyn FnMut(&mut Self, &Edit<'_>) -> Result<()>,

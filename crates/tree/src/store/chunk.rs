@@ -32,7 +32,7 @@ pub(crate) struct Content<'a> {
 
 /// The minimum spare capacity of a full chunk: enough for the first update of four nodes. Without
 /// it, scattered writes would reallocate every heap and fragment memory.
-const SPARE_BYTES: usize = 4 * 28;
+pub(super) const SPARE_BYTES: usize = 4 * 28;
 
 /// An allocation of at least this size has its own pages, so moving it frees nothing.
 const OWN_PAGES_BYTES: usize = 16 << 10;

@@ -12,6 +12,7 @@
 pub(crate) mod record;
 
 pub(crate) mod chunk;
+pub(crate) mod footprint;
 pub(crate) mod index;
 
 mod arena;

@@ -65,7 +65,7 @@ const PREFIX_AT: usize = ACL_AT + 4;
 const FLAGS_AT: usize = PREFIX_AT + 4;
 const NAME_LEN_AT: usize = FLAGS_AT + 1;
 const NAME_AT: usize = NAME_LEN_AT + 1;
-const OVERFLOW_LEN: usize = 5;
+pub(super) const OVERFLOW_LEN: usize = 5;
 
 /// The data is not null, though it may be empty.
 const HAS_DATA: u8 = 1;
@@ -103,6 +103,14 @@ pub(crate) fn split_name(name: &[u8]) -> (&[u8], &[u8]) {
 pub(crate) fn len(name: &[u8], data: Option<&[u8]>, stat: &StatPersisted) -> usize {
     let tail = if is_small(name, data) { data.map_or(0, <[u8]>::len) } else { OVERFLOW_LEN };
     NAME_AT + split_name(name).0.len() + stat_len(stat_flags(stat)) + tail
+}
+
+/// The length of a record without its name and data.
+pub(super) fn fixed_len(was_set: bool, had_children: bool, has_owner: bool) -> usize {
+    let changed = if was_set { CHANGED | VERSIONED } else { 0 };
+    let parent = if had_children { PARENT | VERSIONED } else { 0 };
+    let owned = if has_owner { OWNED } else { 0 };
+    NAME_AT + stat_len(changed | parent | owned)
 }
 
 /// Appends a record with inline name and data.

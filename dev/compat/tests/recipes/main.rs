@@ -8,6 +8,7 @@ mod dubbo;
 mod events;
 mod faults;
 mod kazoo;
+mod leak;
 mod old_server;
 mod sharing;
 mod spring;

@@ -1,0 +1,166 @@
+//! `rookeeper du`.
+
+use std::path::PathBuf;
+
+use ops::space::{Unreadable, measure};
+use serde_json::json;
+use tools::backup::DirectoryOptions;
+use tools::history::show_time;
+use tools::usage::{Files, Largest, Order, Usage};
+use tools::{CommandError, CommandResult, eprint_line, escape_field, escape_json, print_line};
+
+use super::with_session;
+use crate::direct::{Options, parse_path};
+use crate::local::MemberOption;
+use crate::output::{align_columns, show_bytes};
+
+/// The length of a date with hours and minutes.
+const MINUTES_LENGTH: usize = "2026-03-01T14:30".len();
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum Sort {
+    Memory,
+    Znodes,
+    Data,
+}
+
+#[derive(clap::Args)]
+#[command(group = clap::ArgGroup::new("source").args(["snapshot", "data_dir", "archive", "config"]))]
+pub struct Du {
+    /// Path of the subtree.
+    #[arg(default_value = "/", value_parser = parse_path)]
+    path: String,
+
+    /// List subtrees down to this many levels below PATH.
+    #[arg(long, short, alias = "max-depth", value_name = "LEVELS", default_value_t = 1)]
+    depth: usize,
+
+    /// List at most this many subtrees.
+    #[arg(long, value_name = "ROWS", default_value_t = 20)]
+    limit: usize,
+
+    /// What the subtrees are ranked by.
+    #[arg(long, value_enum, default_value = "memory")]
+    sort: Sort,
+
+    /// Read this snapshot file.
+    #[arg(long, value_name = "FILE", help_heading = "Files")]
+    snapshot: Option<PathBuf>,
+
+    /// Read the newest snapshot in this dataDir and the log after it, also while the server runs.
+    #[arg(long, value_name = "DIR", help_heading = "Files")]
+    data_dir: Option<PathBuf>,
+
+    /// The server's dataLogDir [default: --data-dir].
+    #[arg(long, value_name = "DIR", help_heading = "Files", requires = "data_dir")]
+    #[arg(conflicts_with_all = ["snapshot", "archive", "config"])]
+    data_log_dir: Option<PathBuf>,
+
+    /// Read this archive of `rookeeper backup`.
+    #[arg(long, value_name = "FILE", help_heading = "Files")]
+    archive: Option<PathBuf>,
+
+    #[command(flatten)]
+    options: Options,
+
+    #[command(flatten)]
+    member: MemberOption,
+}
+
+impl Du {
+    pub(super) fn run(&self) -> CommandResult {
+        let order = match self.sort {
+            Sort::Memory => Order::Memory,
+            Sort::Znodes => Order::Znodes,
+            Sort::Data => Order::Data,
+        };
+
+        let mut largest = Largest::new(order, self.limit);
+        let mut offered = 0;
+        let (total, unreadable) = self.measure(|usage| {
+            if usage.depth <= self.depth {
+                largest.offer(&usage);
+                offered += 1;
+            }
+        })?;
+
+        let subtrees = largest.into_sorted();
+        let omitted = offered - subtrees.len();
+        if self.options.json {
+            let value = json!({
+                "subtrees": subtrees, "omitted": omitted, "total": total, "unreadable": unreadable
+            });
+            print_line(&escape_json(&value.to_string()));
+        } else {
+            print_table(&subtrees, omitted, &total);
+        }
+        unreadable.check()
+    }
+
+    fn measure(&self, each: impl FnMut(Usage)) -> CommandResult<(Usage, Unreadable)> {
+        let connection = &self.options.connection;
+        let Some(files) = self.files() else {
+            return with_session(&self.member, connection, async |client| {
+                measure(client, &self.path, &mut |_, _| {}, each).await
+            });
+        };
+        if connection.has_server_option() {
+            return Err(CommandError::usage("name either --server or files"));
+        }
+
+        let summary = files.measure(&self.path, each).map_err(CommandError::new)?;
+        if let Some(zxid) = summary.zxid {
+            eprint_line(&format!("note: the files have the tree as of {zxid}"));
+        }
+        Ok((summary.total, Unreadable::default()))
+    }
+
+    fn files(&self) -> Option<Files> {
+        let directory = self.data_dir.as_ref().map(|data_dir| DirectoryOptions {
+            data_dir: data_dir.clone(),
+            data_log_dir: self.data_log_dir.as_ref().unwrap_or(data_dir).clone(),
+            autocreate: false,
+        });
+
+        let snapshot = self.snapshot.clone().map(Files::Snapshot);
+        snapshot.or(directory.map(Files::Directory)).or(self.archive.clone().map(Files::Archive))
+    }
+}
+
+fn print_table(subtrees: &[Usage], omitted: usize, total: &Usage) {
+    let heading = ["MEMORY", "ZNODES", "EPHEMERAL", "DATA", "NEWEST", "PATH", "WIDEST DIRECTORY"];
+    let mut rows = vec![heading.map(str::to_owned)];
+    rows.extend(subtrees.iter().map(|it| format_row(it, &it.path)));
+    rows.push(format_row(total, "total"));
+
+    let mut lines = align_columns(&rows);
+    if omitted > 0 {
+        lines.insert(lines.len() - 1, format!("... and {omitted} more; --limit lists them"));
+    }
+    print_line(&lines.join("\n"));
+}
+
+fn format_row(usage: &Usage, label: &str) -> [String; 7] {
+    let newest = match usage.newest_ms {
+        ..=0 => "-".to_owned(),
+        time_ms => show_time(time_ms).chars().take(MINUTES_LENGTH).collect(),
+    };
+    let widest = usage.widest.as_ref().map_or("-".to_owned(), |it| {
+        format!(
+            "{} in {} ({} list)",
+            it.children,
+            escape_field(&it.path),
+            show_bytes(it.list_bytes)
+        )
+    });
+
+    [
+        show_bytes(usage.memory_bytes),
+        usage.znodes.to_string(),
+        usage.ephemerals.to_string(),
+        show_bytes(usage.bytes),
+        newest,
+        escape_field(label).into_owned(),
+        widest,
+    ]
+}

@@ -1,0 +1,155 @@
+//! The matches of a search, as a tree of names. A million whole paths would take too much memory.
+
+use rookeeper_client::Zxid;
+use tools::{CommandError, CommandResult};
+
+/// A match, or the ancestor of one.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Node {
+    /// The index of its parent. The root has its own.
+    parent: u32,
+    /// Its name ends here in [`Matches::names`], and starts where the previous one ends.
+    name_end: u32,
+    pub(super) is_match: bool,
+    pub(super) facts: Facts,
+}
+
+/// What is kept of a match's stat.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Facts {
+    pub(super) last_change: Zxid,
+    pub(super) memory_bytes: u32,
+    /// True if its own time has failed the test for being young, so that its zxid decides.
+    pub(super) looks_too_old: bool,
+    pub(super) is_ephemeral: bool,
+    pub(super) has_children: bool,
+    pub(super) has_data: bool,
+}
+
+pub(super) struct Matches {
+    /// The root of the search comes first.
+    pub(super) nodes: Vec<Node>,
+    /// Each name has a slash before it. That of the root is its whole path, or empty for `/`.
+    names: String,
+    name_bytes_max: usize,
+    /// The last path that was added.
+    path: String,
+    /// The nodes whose paths are prefixes of `path`, each after the length of its path.
+    open: Vec<(usize, u32)>,
+}
+
+impl Matches {
+    pub(super) fn new(root: &str, name_bytes_max: usize) -> CommandResult<Matches> {
+        let root = root.trim_end_matches('/');
+        Ok(Matches {
+            nodes: vec![Node { name_end: to_index(root.len())?, ..Node::default() }],
+            names: root.to_owned(),
+            name_bytes_max,
+            path: root.to_owned(),
+            open: vec![(root.len(), 0)],
+        })
+    }
+
+    /// Adds a match, and the ancestors that are missing. Paths must come in the order of a walk.
+    pub(super) fn push(&mut self, path: &str, facts: Facts) -> CommandResult {
+        let path = path.trim_end_matches('/');
+        while self.open.last().is_some_and(|(end, _)| !path.starts_with(&self.path[..*end])) {
+            self.open.pop();
+        }
+        path.clone_into(&mut self.path);
+
+        // `/a` is a prefix of `/a-b`, but no ancestor.
+        let is_ancestor = |end: usize| path.as_bytes().get(end).is_none_or(|it| *it == b'/');
+        let nearest = self.open.iter().rfind(|(end, _)| is_ancestor(*end));
+        let (mut end, mut index) = *nearest.expect("the root is an ancestor of every match");
+
+        for name in path[end..].split('/').skip(1) {
+            self.names.extend(["/", name]);
+            let name_end = to_index(self.names.len())?;
+            self.nodes.push(Node { parent: index, name_end, ..Node::default() });
+            index = to_index(self.nodes.len() - 1)?;
+            end += 1 + name.len();
+            self.open.push((end, index));
+        }
+
+        if self.names.len() > self.name_bytes_max {
+            return Err(too_many_names());
+        }
+
+        let node = &mut self.nodes[index as usize];
+        node.is_match = true;
+        node.facts = facts;
+        Ok(())
+    }
+
+    pub(super) fn node(&self, index: u32) -> &Node {
+        &self.nodes[index as usize]
+    }
+
+    fn name(&self, index: u32) -> &str {
+        let start = index.checked_sub(1).map_or(0, |it| self.node(it).name_end);
+        &self.names[start as usize..self.node(index).name_end as usize]
+    }
+
+    pub(super) fn path(&self, index: u32) -> String {
+        let parent = |index: &u32| (*index > 0).then(|| self.node(*index).parent);
+        let upward: Vec<u32> = std::iter::successors(Some(index), parent).collect();
+
+        let path: String = upward.iter().rev().map(|it| self.name(*it)).collect();
+        if path.is_empty() { "/".to_owned() } else { path }
+    }
+
+    /// The matches in the order of `ls -R`, in which siblings come before their descendants.
+    pub(super) fn in_listing_order(&self) -> Vec<u32> {
+        let mut by_parent: Vec<u32> = (1..).take(self.nodes.len() - 1).collect();
+        by_parent.sort_unstable_by_key(|it| (self.node(*it).parent, self.name(*it)));
+        let children_of = |parent: u32| {
+            let rest = &by_parent[by_parent.partition_point(|it| self.node(*it).parent < parent)..];
+            &rest[..rest.partition_point(|it| self.node(*it).parent == parent)]
+        };
+
+        let mut listed = vec![0];
+        let mut unlisted = vec![0];
+        while let Some(parent) = unlisted.pop() {
+            let children = children_of(parent);
+            listed.extend(children);
+            unlisted.extend(children.iter().rev());
+        }
+
+        listed.retain(|it| self.node(*it).is_match);
+        listed
+    }
+}
+
+fn to_index(length: usize) -> CommandResult<u32> {
+    u32::try_from(length).map_err(|_| too_many_names())
+}
+
+fn too_many_names() -> CommandError {
+    CommandError::new("the matching names take too much memory; select fewer znodes")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_selection_of_paths_comes_back_in_listing_order() {
+        let listing =
+            ["/", "/a", "/a-b", "/ab", "/a/b", "/a/b.c", "/a/b/c", "/a/b.c/d", "/a-b/x", "/ab/é"];
+        for selection in 0..1 << listing.len() {
+            let selected = listing.iter().enumerate().filter(|(bit, _)| selection >> bit & 1 == 1);
+            let expected: Vec<&str> = selected.map(|(_, path)| *path).collect();
+            let mut sorted = expected.clone();
+            sorted.sort_unstable();
+
+            let mut matches = Matches::new("/", usize::MAX).unwrap();
+            for path in sorted {
+                matches.push(path, Facts::default()).unwrap();
+            }
+
+            let listed = matches.in_listing_order().into_iter().map(|it| matches.path(it));
+            assert_eq!(listed.collect::<Vec<_>>(), expected);
+        }
+    }
+}

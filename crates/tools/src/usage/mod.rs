@@ -1,0 +1,10 @@
+//! What fills a tree: the sums of each subtree, from a walk or from files.
+
+mod files;
+mod largest;
+mod log_changes;
+mod totals;
+
+pub use files::{Files, FilesSummary};
+pub use largest::{Largest, Order};
+pub use totals::{Totals, Usage, Widest, ZnodeSize};
