@@ -27,6 +27,10 @@ impl ApiError {
         ApiError::new("TooLarge", message)
     }
 
+    pub(crate) fn busy() -> ApiError {
+        ApiError::new("Busy", "another large operation is running; try again")
+    }
+
     pub(crate) fn refused() -> ApiError {
         ApiError::new("AuthFailed", "the server requires valid credentials")
     }

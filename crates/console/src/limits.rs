@@ -4,6 +4,7 @@
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
 const ZNODES_MAX: usize = 200_000;
+const CLEANUP_ZNODES_MAX: usize = 4_000_000;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
@@ -31,6 +32,8 @@ pub(crate) struct Limits {
     pub(crate) subtree_data_bytes: usize,
     /// The paths and ACLs of a subtree, of which a server stores the common parts only once.
     pub(crate) subtree_name_bytes: usize,
+    /// The subtree of a cleanup. Its plan takes about 40 bytes for a znode besides the name.
+    pub(crate) cleanup_znodes: usize,
 }
 
 impl Limits {
@@ -51,6 +54,7 @@ impl Limits {
             subtree_znodes: share(4 * KIB, 0, ZNODES_MAX),
             subtree_data_bytes: share(16, MIB, 16 * MIB),
             subtree_name_bytes: share(16, MIB, 256 * MIB),
+            cleanup_znodes: share(256, 0, CLEANUP_ZNODES_MAX),
         }
     }
 

@@ -9,6 +9,7 @@ import { emptyState, loading } from "./lib/widgets.js";
 import { recipesPage } from "./recipes/page.js";
 import { sessionsPage } from "./sessions/page.js";
 import { createHeader } from "./shell/header.js";
+import { spacePage } from "./space/page.js";
 import { treePage } from "./tree/page.js";
 import { searchPage } from "./tree/search.js";
 
@@ -19,6 +20,7 @@ const PAGES = new Map([
   ["cluster", clusterPage],
   ["tree", treePage],
   ["search", searchPage],
+  ["space", spacePage],
   ["sessions", sessionsPage],
   ["recipes", recipesPage],
 ]);

@@ -62,7 +62,8 @@ const scenarios = {
     await tab.signIn("sasl", "ann", "secret");
     await tab.see(".actions");
     assert.deepEqual(await page.locator(".actions button").allInnerTexts(), ["Compare", "Export"]);
-    for (const operation of ["set", "set-acl", "create", "copy", "import", "delete", "close-session"]) {
+    const cleanup = ["space-prepare", "space-apply"];
+    for (const operation of ["set", "set-acl", "create", "copy", "import", "delete", "close-session", ...cleanup]) {
       assert.equal(await failure(url, operation, {}, await keyOf(page)), "ReadOnly");
     }
   },

@@ -65,6 +65,7 @@ module.exports = {
       ["/tree/app", ".data"],
       ["/tree/app?history", ".change"],
       ["/search", ".search-page input"],
+      ["/space/app", ".space-page .summary"],
       ["/recipes", ".recipes-page .state strong"],
       ["/missing", ".-page .state"],
     ]) {

@@ -51,6 +51,16 @@ fn console_shows_and_edits_the_data_of_applications() -> Result<()> {
     run("znodes.js", &[server.addr().to_string()], &mut server, 11)
 }
 
+#[test]
+fn console_shows_and_frees_space() -> Result<()> {
+    check_space(Kind::under_test())
+}
+
+#[test]
+fn console_shows_and_frees_space_in_apache_zookeeper() -> Result<()> {
+    check_space(Kind::Java(Release::V3_9))
+}
+
 /// C-195, C-196
 #[test]
 fn console_lists_and_closes_sessions_without_a_configuration() -> Result<()> {
@@ -119,6 +129,12 @@ impl Target for Mocks {
 fn check_pages(kind: Kind) -> Result<()> {
     let ensemble = Ensemble::of(&vec![kind; 3]).start()?;
     run("pages.js", &[ensemble.connect_string()], &mut LeaderKiller(ensemble), 18)
+}
+
+fn check_space(kind: Kind) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut server = Server::start(kind, &Settings::new(folder.path()))?;
+    run("space.js", &[server.addr().to_string()], &mut server, 6)
 }
 
 fn run(

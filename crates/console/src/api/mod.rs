@@ -14,6 +14,7 @@ mod names;
 mod search;
 mod session;
 mod sessions;
+mod space;
 mod subtree;
 mod timeline;
 mod tree;
@@ -30,6 +31,7 @@ use tokio::sync::{AcquireError, Semaphore, SemaphorePermit};
 pub(crate) use self::arguments::Arguments;
 use self::cluster::Cluster;
 use self::sessions::Surveyors;
+use self::space::Space;
 use crate::error::ApiError;
 use crate::limits::Limits;
 use crate::tabs::Tabs;
@@ -54,6 +56,7 @@ pub(crate) struct Api {
     tabs: Tabs,
     cluster: Cluster,
     surveyors: Surveyors,
+    space: Space,
     /// Subtree operations hold the subtree in memory, so one runs at a time.
     subtree_turn: Semaphore,
     /// Reads of many znodes have several large replies in flight, so one runs at a time.
@@ -78,6 +81,7 @@ impl Api {
             tabs: Tabs::default(),
             cluster,
             surveyors: Surveyors::default(),
+            space: Space::default(),
             subtree_turn: Semaphore::new(1),
             batch_turn: Semaphore::new(1),
             scan_turn: Arc::new(Semaphore::new(1)),
@@ -94,6 +98,7 @@ impl Api {
             "close" => {
                 self.tabs.close(tab);
                 self.surveyors.remove(tab);
+                self.space.close_tab(tab);
                 return Ok(json!({}));
             }
             "cluster" => return Ok(self.cluster.status(arguments.flag("withMetrics")).await),
@@ -150,6 +155,9 @@ impl Api {
             "set-acl" => znode::set_acl(self.writable(client)?, arguments).await,
             "create" => znode::create(self.writable(client)?, arguments).await,
             "history" => self.history(tab, client, arguments).await,
+            _ if operation.starts_with("space-") => {
+                self.run_on_space(operation, tab, client, arguments).await
+            }
             _ => self.run_on_subtree(operation, tab, client, arguments).await,
         }
     }
@@ -199,8 +207,7 @@ async fn wait_for_turn<P>(
     turn: impl Future<Output = Result<P, AcquireError>>,
 ) -> Result<P, ApiError> {
     let permit = tokio::time::timeout(TURN_TIMEOUT, turn).await;
-    let busy = || ApiError::new("Busy", "another large operation is running; try again");
-    permit.ok().and_then(Result::ok).ok_or_else(busy)
+    permit.ok().and_then(Result::ok).ok_or_else(ApiError::busy)
 }
 
 /// Parses the body of a request, and runs all that the operations do with it without a server.

@@ -92,6 +92,14 @@ import { ensembleName } from "./session.js";
  * @property {string} fingerprint
  * @property {boolean} [isApplied]
  *
+ * @typedef {object} JobStatus
+ * @property {boolean} isQueued
+ * @property {number} done
+ * @property {number} total
+ * @property {number} deleted
+ * @property {unknown} [result]
+ * @property {{ kind: string, message: string }} [error]
+ *
  * @typedef {object} Entry One result of a read of many paths.
  * @property {"NoNode" | "NoAuth"} [error]
  * @property {Stat} [stat]
@@ -111,6 +119,8 @@ import { ensembleName } from "./session.js";
  *   "preview-acls": { rows: { path: string, acl: string[] }[], total: number, unchanged: number, fingerprint: string },
  *   digest: { id: string }, "check-yaml": { problem: string | null },
  *   sessions: Survey, "close-session": SessionRow, history: Timeline, undo: UndoPlan,
+ *   "space-scan": { job: number }, "space-plan": { job: number }, "space-apply": { job: number },
+ *   "space-prepare": { undo: string }, "space-poll": JobStatus, "space-cancel": JobStatus,
  * }} Replies
  */
 
@@ -208,7 +218,8 @@ async function post(operation, body, signal) {
   const headers = { "Content-Type": "application/json", "X-Rookeeper-Tab": currentTab() ?? "" };
   const token = sessionStorage.getItem("token");
   if (token) headers["Authorization"] = `Bearer ${token}`;
-  const request = { method: "POST", headers, body: JSON.stringify(body) };
+  // A page that is closing must still be able to cancel its job.
+  const request = { method: "POST", headers, body: JSON.stringify(body), keepalive: operation === "space-cancel" };
   let response, text;
   try {
     response = await fetch(`api/${operation}`, { ...request, signal: AbortSignal.any([deadline, signal ?? deadline]) });

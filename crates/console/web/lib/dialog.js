@@ -12,6 +12,7 @@ import { button, errorNotice, loading } from "./widgets.js";
  * @property {() => unknown} [run] Runs the action. An error is shown in the dialog.
  * @property {boolean} [isDangerous]
  * @property {() => void} [back]
+ * @property {() => void} [stop] Stops the work of this step. Until the next step, it takes the place of closing.
  */
 
 export class Dialog {
@@ -20,6 +21,10 @@ export class Dialog {
   #problem = h("div", { class: "problem" });
   #isBusy = false;
   #open = new AbortController();
+  /** Aborts when the dialog closes. */
+  signal = this.#open.signal;
+  /** @type {(() => void) | undefined} */
+  #stop;
   /** Tells whether closing the dialog would lose what the user entered. */
   hasEdits = () => false;
 
@@ -52,18 +57,20 @@ export class Dialog {
     const isOnTop = [...document.querySelectorAll("dialog")].at(-1) === this.#element;
     if (event.key !== "Escape" || event.isComposing || !isOnTop) return;
     event.preventDefault();
-    if (this.#mayDismiss()) this.close();
+    if (this.#stop) this.#stop();
+    else if (this.#mayDismiss()) this.close();
   }
 
   /** A busy dialog stays, because it shows the outcome of a write. */
   #mayDismiss() {
-    return !this.#isBusy && (!this.hasEdits() || confirm(t("Discard your changes?")));
+    return !this.#isBusy && !this.#stop && (!this.hasEdits() || confirm(t("Discard your changes?")));
   }
 
   /** @param {Step} step */
-  show({ content, action, run, isDangerous, back }) {
+  show({ content, action, run, isDangerous, back, stop }) {
+    this.#stop = stop;
     const main = action && h("button", { class: isDangerous ? "danger solid" : "primary" }, action);
-    const cancel = button(action ? t("Cancel") : t("Close"), () => this.close());
+    const cancel = stop ? button(t("Stop"), stop) : button(action ? t("Cancel") : t("Close"), () => this.close());
     fill(this.#problem);
     fill(
       this.#form,

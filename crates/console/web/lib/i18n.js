@@ -5,6 +5,7 @@ import changes from "../history/zh.js";
 import recipes from "../recipes/zh.js";
 import sessions from "../sessions/zh.js";
 import shell from "../shell/zh.js";
+import space from "../space/zh.js";
 import tree from "../tree/zh.js";
 import znode from "../znode/zh.js";
 import lib from "./zh.js";
@@ -12,7 +13,7 @@ import lib from "./zh.js";
 const STORAGE_KEY = "language";
 
 /** @type {Map<string, string>} */
-const CHINESE = new Map([cluster, changes, lib, recipes, sessions, shell, tree, znode].flatMap(Object.entries));
+const CHINESE = new Map([cluster, changes, lib, recipes, sessions, shell, space, tree, znode].flatMap(Object.entries));
 
 /** The user's choice, or else the first of the browser's languages that the console has. */
 export const language =

@@ -54,6 +54,19 @@ export default {
   "nothing was written": "未写入任何内容",
   "not an export file: {reason}": "不是导出文件：{reason}",
   "YAML of more than {count} bytes is not checked": "不检查超过 {count} 字节的 YAML",
+  "the child list of {path} is too long for this console; use rookeeper du and rookeeper find":
+    "{path} 的子节点列表超出此控制台的上限，请改用 rookeeper du 和 rookeeper find",
+  "this console plans a cleanup among at most {count} znodes; run: {command}":
+    "此控制台最多为 {count} 个节点生成清理计划，请运行：{command}",
+  "the operation was stopped, because the console lost contact with this tab": "控制台与此标签页失去联系，操作已停止",
+  "the matching names take too much memory; select fewer znodes": "匹配的名称占用内存过多，请缩小范围",
+  "the plan has expired or was replaced; make a new one": "计划已过期或已被替换，请重新生成",
+  "the name is too long, or has a slash or a control character": "名称过长，或含有斜杠或控制字符",
+  "no permission to delete {count} znodes, such as {path}": "无权删除 {count} 个节点，例如 {path}",
+  "a barrier: deleting it releases the clients that wait for it": "屏障：删除后，正在等待它的客户端会被放行",
+  "a sequence counter: the numbers of its children start again at 0": "顺序计数器：其子节点的序号会重新从 0 开始",
+  "the parent of an idle kazoo lock: that Lock does not create it again, and fails with NoNode":
+    "空闲的 kazoo 锁的父节点：该 Lock 不会重新创建它，并会因 NoNode 而失败",
   "history needs an admin port": "查看历史需要管理端口",
   "set admin.enableServer=true in a server, or run rookeeper console --admin-url URL":
     "请在服务器上设置 admin.enableServer=true，或运行 rookeeper console --admin-url URL",

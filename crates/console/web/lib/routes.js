@@ -11,7 +11,13 @@ import { normalize } from "./paths.js";
  */
 
 /** @param {string} path */
-export const znodeUrl = (path) => `#/tree${path.split("/").map(encodeURIComponent).join("/")}`;
+const encodePath = (path) => path.split("/").map(encodeURIComponent).join("/");
+
+/** @param {string} path */
+export const znodeUrl = (path) => `#/tree${encodePath(path)}`;
+
+/** @param {string} path @param {string} [metric] */
+export const spaceUrl = (path, metric) => `#/space${encodePath(path)}${metric === "znodes" ? "?by=znodes" : ""}`;
 
 /** @param {string} path */
 export const historyUrl = (path) => `${znodeUrl(path)}?history`;

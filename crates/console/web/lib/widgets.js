@@ -5,7 +5,7 @@ import { number, visible } from "./format.js";
 import { t } from "./i18n.js";
 import { translateMessage } from "./messages.js";
 import { ancestors, decodePath, nameOf } from "./paths.js";
-import { historyUrl, sessionUrl, znodeUrl } from "./routes.js";
+import { historyUrl, sessionUrl, spaceUrl, znodeUrl } from "./routes.js";
 
 /** @import { Child } from "./dom.js" */
 
@@ -54,6 +54,7 @@ export function znodeHeader(path, actions, isHistory = false) {
   const tabs = [
     h("a", { href: znodeUrl(path), "aria-current": !isHistory && "page" }, t("Current")),
     h("a", { href: historyUrl(path), "aria-current": isHistory && "page" }, t("History")),
+    h("a", { href: spaceUrl(path) }, t("Space")),
   ];
   return h("header", {}, h("h1", {}, crumbs), actions, h("nav", { "aria-label": t("Znode") }, tabs));
 }

@@ -16,6 +16,7 @@ export default {
   "Ensemble: {name}": "集群：{name}",
   "Cancel": "取消",
   "Close": "关闭",
+  "Stop": "停止",
   "Back": "返回",
   "Discard your changes?": "要放弃所做的修改吗？",
   "the znode {path} does not exist": "节点 {path} 不存在",

@@ -31,6 +31,7 @@ const TITLES = {
   cluster: t("Cluster"),
   tree: t("Tree"),
   search: t("Search"),
+  space: t("Space"),
   sessions: t("Sessions"),
   recipes: t("Recipes"),
 };

@@ -8,6 +8,7 @@ mod commands;
 mod console_api;
 mod console_memory;
 mod console_proxy;
+mod console_space;
 mod dashboards;
 mod divergence;
 mod full_memory;
