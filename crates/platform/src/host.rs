@@ -86,6 +86,12 @@ pub fn user_home() -> Option<PathBuf> {
     account(&user_id(), 5).map(PathBuf::from).or_else(env::home_dir)
 }
 
+/// The group of a user who has an account.
+#[cfg(unix)]
+pub(crate) fn primary_group(uid: u32) -> Option<u32> {
+    account(&uid.to_string(), 3)?.parse().ok()
+}
+
 /// A field of a user in `/etc/passwd`.
 fn account(id: &str, field: usize) -> Option<String> {
     let users = cfg!(unix).then(|| std::fs::read("/etc/passwd"))?.ok()?;

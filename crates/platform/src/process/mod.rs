@@ -4,6 +4,8 @@ mod child;
 mod other;
 #[cfg(linux)]
 mod paths;
+mod priority;
+mod user;
 
 use std::fs;
 use std::io;
@@ -19,6 +21,8 @@ pub use self::child::{
     was_killed,
 };
 pub use self::other::Process;
+pub use self::priority::lower_thread_priority;
+pub use self::user::become_owner_of;
 
 /// Runs a program's `main` with as many open files as the system allows, as the JVM does.
 #[cfg(unix)]
