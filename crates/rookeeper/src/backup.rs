@@ -16,7 +16,7 @@ use tools::backup::{
 };
 use tools::history::Server;
 
-use crate::serve::configure;
+use crate::serve::configure_existing;
 
 /// How long the check whether a member is running may take.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -46,7 +46,7 @@ pub(crate) struct Arguments {
     #[arg(long)]
     no_sync: bool,
 
-    /// Do not pause to leave the CPU and the disk to a running server.
+    /// Run at normal CPU and I/O priority, instead of giving way to a running server.
     #[arg(long)]
     full_speed: bool,
 
@@ -82,7 +82,7 @@ impl Location {
     /// The configuration, if one is named, and the directories.
     pub(crate) fn resolve(&self) -> Result<(Option<ServerConfig>, Option<DirectoryOptions>)> {
         if let Some(path) = &self.config {
-            let config = configure(std::slice::from_ref(path)).map_err(|it| it.text)?;
+            let config = configure_existing(std::slice::from_ref(path)).map_err(|it| it.text)?;
             let dirs = config.dirs.options();
             return Ok((Some(config), Some(dirs)));
         }
@@ -150,8 +150,11 @@ fn write(
         Some("-") => Output::Stdout,
         _ => Output::File { path: arguments.archive.clone(), overwrite: arguments.overwrite },
     };
-    let (is_paced, version) = (!arguments.full_speed, server::version::full_version());
-    tools::backup::backup(&Backup { source, output, began, synced, is_paced, version })
+
+    // The session of a `sync` pings on another thread, which keeps its priority.
+    let is_background = !arguments.full_speed;
+    let version = server::version::full_version();
+    tools::backup::backup(&Backup { source, output, began, synced, is_background, version })
 }
 
 /// False if the server refuses connections, and so is stopped.
@@ -179,5 +182,5 @@ pub(crate) fn admin_port<const HAS_AUTH: bool>(
     let auth = connection.settings.auth.as_ref();
     let authorization =
         auth.map_or_else(|| fallback.into(), |it| format!("{} {}", it.scheme, it.id));
-    Ok(Server { url: url.clone(), authorization, secure: Arc::new(secure), is_paced: true })
+    Ok(Server { url: url.clone(), authorization, secure: Arc::new(secure), is_paced: false })
 }

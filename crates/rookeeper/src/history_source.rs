@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cli::ConnectionOptions;
 use cli::local::{DevelopmentServer, connect_to_member, find_development_server};
 use tools::backup::AdminUrl;
-use tools::history::{Directory, Server, Source, SyncServer};
+use tools::history::{Directory, Source, SyncServer};
 use tools::{CommandError, CommandResult};
 
 use crate::backup::{Location, admin_port, is_listening};
@@ -30,9 +30,9 @@ pub(crate) struct SourceOptions {
     #[arg(long)]
     no_sync: bool,
 
-    /// Do not pause to leave the CPU to a running server.
-    #[arg(long)]
-    full_speed: bool,
+    /// Has no effect: a scan always runs at full speed.
+    #[arg(long = "full-speed")]
+    _full_speed: bool,
 }
 
 /// A source, and the connection to the server that has its files, if that is known.
@@ -41,11 +41,10 @@ pub(crate) type Opened = (Source, Option<ConnectionOptions>);
 impl SourceOptions {
     pub(crate) fn open(&self, connection: &ConnectionOptions) -> CommandResult<Opened> {
         let (config, dirs) = self.location.resolve().map_err(CommandError::new)?;
-        let is_paced = !self.full_speed;
         let (dirs, is_member, own) = match (&self.url, &self.archive, dirs) {
             (Some(url), ..) => {
                 let server = admin_port(url, connection).map_err(CommandError::new)?;
-                return Ok((Source::Server(Server { is_paced, ..server }), None));
+                return Ok((Source::Server(server), None));
             }
             (_, Some(archive), _) => return Ok((Source::Archive(archive.clone()), None)),
             (.., Some(dirs)) => {
@@ -66,7 +65,13 @@ impl SourceOptions {
         let is_log_dir_named = own.is_some() || self.location.names_log_dir();
         let sync = (!self.no_sync).then(|| sync_server(own.clone(), connection.clone()));
         Ok((
-            Source::Directory(Directory { dirs, is_member, is_log_dir_named, sync, is_paced }),
+            Source::Directory(Directory {
+                dirs,
+                is_member,
+                is_log_dir_named,
+                sync,
+                is_paced: false,
+            }),
             own,
         ))
     }

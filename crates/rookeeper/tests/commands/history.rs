@@ -149,10 +149,9 @@ fn a_scan_keeps_its_bounds_and_outlives_a_purge() {
     server.terminate().and_then(|_| server.restart()).unwrap();
     let layout = storage::Layout::new(server.data_dir(), server.data_dir());
     workspace.stdout("rookeeper set /a committed; rookeeper set /a logged");
-    let (query, is_paced) = Query::decode("path=/a&values=true").unwrap();
+    let (query, _) = Query::decode("path=/a&values=true").unwrap();
     let committed = tools::backup::parse_zxid("0x7").ok();
-    let small =
-        ScanOptions { committed, session: None, is_current: true, is_paced, bytes_max: 200 };
+    let small = ScanOptions { committed, session: None, is_current: true, bytes_max: 200 };
     let error = scan_directory(&layout, &query, small, &mut |_| Ok(())).unwrap_err();
     assert!(error.contains("name a smaller one"), "{error}");
     let (options, mut zxids) = (ScanOptions { bytes_max: usize::MAX, ..small }, Vec::new());

@@ -11,8 +11,8 @@ use super::Result;
 use super::archive::{ArchiveReader, ArchiveWriter, DATA_PREFIX};
 use super::installation::Members;
 use super::manifest::{FORMAT, HexZxid, Manifest};
-use super::pacer::{Paced, Pacer};
 use super::source::{Source, Synced};
+use super::write_back::WriteBack;
 use crate::progress::Progress;
 use crate::terminal::eprint_line;
 
@@ -41,8 +41,8 @@ pub struct Backup<'a> {
     pub began: SystemTime,
     /// How far the ensemble has committed.
     pub synced: Option<Synced>,
-    /// True to leave most of the CPU and the disk to a running server.
-    pub is_paced: bool,
+    /// True to give way to a running server. The calling thread keeps its low priority afterwards.
+    pub is_background: bool,
     /// The version of this program.
     pub version: &'a str,
 }
@@ -54,8 +54,12 @@ pub struct Backup<'a> {
 pub fn backup(backup: &Backup<'_>) -> Result<()> {
     let began = jiff::Timestamp::try_from(backup.began).map_err(|error| error.to_string())?;
     let spool_dir = backup.output.check()?;
-    let (pacer, synced) = (&Pacer::new(backup.is_paced), backup.synced.as_ref());
-    let (selected, origin) = backup.source.read(synced, &spool_dir, pacer)?;
+    if backup.is_background {
+        platform::process::lower_thread_priority();
+    }
+
+    let synced = backup.synced.as_ref();
+    let (selected, origin) = backup.source.read(synced, &spool_dir, backup.is_background)?;
     eprint_line(&format!("source: {origin}"));
     let range = selected.range;
     // A served snapshot holds only applied transactions, and a standalone server commits its log.
@@ -77,7 +81,7 @@ pub fn backup(backup: &Backup<'_>) -> Result<()> {
         first_time_ms: range.times_ms.map(|(first, _)| first),
         last_time_ms: range.times_ms.map(|(_, last)| last),
     };
-    let name = backup.output.write(&manifest, selected, pacer)?;
+    let name = backup.output.write(&manifest, selected, backup.is_background)?;
     manifest.caveats(range.last).iter().for_each(|caveat| eprint_line(caveat));
     eprint_line(&format!("wrote {name}: {}", manifest.coverage()));
     if let Output::File { path, .. } = &backup.output
@@ -109,23 +113,30 @@ impl Output {
     }
 
     /// Writes the archive, and returns its name for messages.
-    fn write(&self, manifest: &Manifest, selected: BackupFiles, pacer: &Pacer) -> Result<String> {
+    fn write(
+        &self,
+        manifest: &Manifest,
+        selected: BackupFiles,
+        is_background: bool,
+    ) -> Result<String> {
         let Output::File { path, overwrite } = self else {
             // `Stdout` itself would flush at every newline byte.
             let out = platform::terminal::duplicate(&io::stdout());
-            out.and_then(|out| write_archive(out, manifest, selected, pacer))
-                .map_err(|error| format!("cannot write to standard output: {error}"))?;
+            out.and_then(|out| {
+                write_archive(WriteBack::new(&out, is_background), manifest, selected)
+            })
+            .map_err(|error| format!("cannot write to standard output: {error}"))?;
             return Ok("the archive".into());
         };
         let failed = |error: io::Error| format!("cannot write {}: {error}", path.display());
         // Only the owner can read the file, which holds all data and the ACLs' password hashes.
         let new = NewFile::create(path, 0o600).map_err(failed)?;
         let mut file = new.file();
-        write_archive(Paced(file, pacer), manifest, selected, pacer).map_err(failed)?;
+        write_archive(WriteBack::new(file, is_background), manifest, selected).map_err(failed)?;
         file.sync_all().map_err(failed)?;
         let bytes = file.metadata().map_err(failed)?.len();
         file.rewind().map_err(failed)?;
-        let written = BufReader::with_capacity(BUFFER_BYTES, Paced(file, pacer));
+        let written = BufReader::with_capacity(BUFFER_BYTES, file);
         let (reader, _) = ArchiveReader::open(written, Progress::bytes("verifying", bytes))?;
         reader.read_files(|_, _| Ok(()))?;
         new.publish(*overwrite).map_err(failed)?;
@@ -133,18 +144,13 @@ impl Output {
     }
 }
 
-fn write_archive(
-    out: impl Write,
-    manifest: &Manifest,
-    selected: BackupFiles,
-    pacer: &Pacer,
-) -> io::Result<()> {
+fn write_archive(out: impl Write, manifest: &Manifest, selected: BackupFiles) -> io::Result<()> {
     let progress = Progress::bytes("writing", selected.files.iter().map(|it| it.bytes()).sum());
     let out = BufWriter::with_capacity(BUFFER_BYTES, out);
     let mut writer = ArchiveWriter::new(out, manifest, progress)?;
     for file in selected.files {
         let (name, bytes) = (format!("{DATA_PREFIX}{}", file.name), file.bytes());
-        writer.append(&name, bytes, BufReader::with_capacity(BUFFER_BYTES, Paced(file, pacer)))?;
+        writer.append(&name, bytes, BufReader::with_capacity(BUFFER_BYTES, file))?;
     }
     writer.finish()
 }

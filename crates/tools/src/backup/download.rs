@@ -1,8 +1,7 @@
 //! Downloads a snapshot through the AdminServer's `snapshot` command, with one HTTP/1.1 request.
 
 use std::fmt;
-use std::fs::File;
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::str::FromStr;
 use std::time::Duration;
@@ -87,7 +86,7 @@ pub struct Download<'a> {
 
 impl Download<'_> {
     /// Writes the snapshot to `file`, and describes it.
-    pub(super) fn save_to(&self, file: &mut File) -> io::Result<SnapshotFile> {
+    pub(super) fn save_to(&self, file: &mut impl Write) -> io::Result<SnapshotFile> {
         let (head, body) = self.request("snapshot?streaming=true")?.into_parts();
         let header = |name| head.headers.get(name)?.to_str().ok();
         let mut body = body.into_reader();

@@ -11,13 +11,13 @@ mod create;
 pub(crate) mod download;
 mod installation;
 pub(crate) mod manifest;
-pub(crate) mod pacer;
 pub(crate) mod restore;
 mod source;
 mod target;
 #[cfg(test)]
 mod tests;
 mod transport;
+mod write_back;
 
 pub use create::{Backup, Output, backup};
 pub use download::{AdminUrl, Download};

@@ -12,7 +12,7 @@ use storage::{
 use super::Result;
 use super::download::Download;
 use super::installation::{Installation, Members};
-use super::pacer::Pacer;
+use super::write_back::WriteBack;
 use crate::progress::Progress;
 use crate::terminal::eprint_line;
 
@@ -67,11 +67,11 @@ impl Source<'_> {
         &self,
         synced: Option<&Synced>,
         spool_dir: &Path,
-        pacer: &Pacer,
+        is_background: bool,
     ) -> Result<(BackupFiles, Installation)> {
         let (selected, mut origin) = match self {
-            Source::Directory(directory) => directory.read(synced, pacer)?,
-            Source::Server(download) => read_server(download, spool_dir, synced, pacer)?,
+            Source::Directory(directory) => directory.read(synced)?,
+            Source::Server(download) => read_server(download, spool_dir, synced, is_background)?,
         };
         let is_configured = matches!(self, Source::Directory(it) if it.members.is_some());
         match synced {
@@ -91,10 +91,9 @@ fn listed_members(selected: &BackupFiles) -> Option<Members> {
     Some(Members::parse(&selected.config)).filter(|members| !members.is_standalone())
 }
 
-fn with_progress<T>(pacer: &Pacer, verify: impl FnOnce(&mut dyn FnMut(u64)) -> T) -> T {
+fn with_progress<T>(verify: impl FnOnce(&mut dyn FnMut(u64)) -> T) -> T {
     let (mut progress, mut read, mut shown) = (Progress::message(), 0, None);
     verify(&mut |bytes| {
-        pacer.pause();
         read += bytes;
         if shown.replace(read >> 20) != Some(read >> 20) {
             progress.set_label(format!("verifying the files: {} MiB", read >> 20));
@@ -103,7 +102,7 @@ fn with_progress<T>(pacer: &Pacer, verify: impl FnOnce(&mut dyn FnMut(u64)) -> T
 }
 
 impl Directory {
-    fn read(&self, synced: Option<&Synced>, pacer: &Pacer) -> Result<(BackupFiles, Installation)> {
+    fn read(&self, synced: Option<&Synced>) -> Result<(BackupFiles, Installation)> {
         let layout = Layout::new(&self.dirs.data_dir, &self.dirs.data_log_dir);
         eprint_line(&format!("reading {}", self.dirs.data_dir.display()));
         if layout.snap_dir.join(QUARANTINE_FILE).exists() {
@@ -115,7 +114,7 @@ impl Directory {
             let select = |progress: &mut dyn FnMut(u64)| {
                 BackupFiles::select(&RealDisk, &layout, query, progress)
             };
-            let selected = with_progress(pacer, select).map_err(|error| error.to_string())?;
+            let selected = with_progress(select).map_err(|error| error.to_string())?;
             // Only an election starts an epoch.
             let is_standalone = !selected.is_member && selected.epoch.0 == 0;
             let stored = listed_members(&selected).or(is_standalone.then(Members::default));
@@ -177,15 +176,16 @@ fn read_server(
     download: &Download<'_>,
     dir: &Path,
     synced: Option<&Synced>,
-    pacer: &Pacer,
+    is_background: bool,
 ) -> Result<(BackupFiles, Installation)> {
     let url = &download.url;
-    let mut spool = tempfile::tempfile_in(dir)
+    let spool = tempfile::tempfile_in(dir)
         .map_err(|error| format!("cannot create a file in {}: {error}", dir.display()))?;
     eprint_line(&format!("downloading a snapshot from {url}"));
-    let snapshot = download.save_to(&mut spool).map_err(|error| format!("{url}: {error}"))?;
+    let snapshot = download.save_to(&mut WriteBack::new(&spool, is_background));
+    let snapshot = snapshot.map_err(|error| format!("{url}: {error}"))?;
     let session = synced.and_then(|it| it.session);
-    let selected = with_progress(pacer, |progress| {
+    let selected = with_progress(|progress| {
         BackupFiles::from_snapshot(spool.into(), &snapshot, session, progress)
     });
     let selected = selected.map_err(|error| format!("{url} sent a damaged snapshot: {error}"))?;

@@ -77,7 +77,7 @@ impl Fixture {
     fn back_up_synced(&self, source: Source<'_>, synced: Option<Synced>) -> Result<()> {
         let output = Output::File { path: self.path("archive"), overwrite: true };
         let began = UNIX_EPOCH + Duration::from_secs(9);
-        backup(&Backup { source, output, began, synced, is_paced: false, version: "test" })
+        backup(&Backup { source, output, began, synced, is_background: false, version: "test" })
     }
 
     fn source(&self, start: BackupStart, is_log_dir_named: bool) -> Source<'_> {

@@ -1,4 +1,4 @@
-//! Scans a data directory: chooses the snapshot, follows the log, and paces the work.
+//! Scans a data directory: chooses the snapshot and follows the log.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -18,7 +18,6 @@ use super::scan::{Bounds, Scan};
 use super::start::Start;
 use super::subtree::Subtree;
 use crate::backup::Synced;
-use crate::backup::pacer::{Paced, Pacer};
 
 /// How long a member may take to log a committed transaction, and the pause between two looks.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -46,7 +45,7 @@ pub struct Directory {
     pub is_log_dir_named: bool,
     /// `None` to take a member's log as it is.
     pub sync: Option<SyncServer>,
-    /// True to leave most of the CPU to the server, if it is running.
+    /// Has no effect: a scan never pauses.
     pub is_paced: bool,
 }
 
@@ -91,7 +90,6 @@ impl Directory {
                 .and_then(|it| it.session)
                 .filter(|_| self.is_member.is_none() || !is_running),
             is_current: committed.is_some() || !is_member && !files.logs.is_empty(),
-            is_paced: self.is_paced && (is_running || committed.is_some()),
             bytes_max,
         };
         let mut summary = scan_directory(&layout, query, options, emit)?;
@@ -154,8 +152,6 @@ pub struct ScanOptions {
     pub session: Option<SessionId>,
     /// True if the last transaction that counts is the latest one.
     pub is_current: bool,
-    /// True to work for only a twelfth of the time.
-    pub is_paced: bool,
     /// The memory limit for the selected znodes.
     pub bytes_max: usize,
 }
@@ -171,14 +167,13 @@ pub fn scan_directory(
     options: ScanOptions,
     emit: Emit<'_>,
 ) -> Result<Summary> {
-    let ScanOptions { committed, session, is_current, is_paced, bytes_max } = options;
+    let ScanOptions { committed, session, is_current, bytes_max } = options;
     let bounds = Bounds {
         committed,
         current_ms: is_current.then(|| jiff::Timestamp::now().as_millisecond() + CLOCK_SKEW_MS),
         bytes_max,
     };
-    let pacer = &Pacer::new(is_paced);
-    let meter = Meter { emit, pacer, reported: Instant::now(), ticked: 0, total: 0 };
+    let meter = Meter { emit, reported: Instant::now(), ticked: 0, total: 0 };
     let mut reader = Reader { layout, files: list(layout)?, bounds, meter, unseen: session };
     let anchor = match (query, query.moment()) {
         (_, Some(Moment::Time(ms))) => reader.files.find_zxid_before(ms).0.saturating_sub(1),
@@ -200,10 +195,7 @@ pub fn scan_directory(
             if matches!(query, Query::State(..)) {
                 reader.check_committed(scan.at.zxid)?;
             }
-            let mut summary = scan.finish(&mut |event| {
-                pacer.pause();
-                (reader.meter.emit)(event)
-            })?;
+            let mut summary = scan.finish(reader.meter.emit)?;
             if reader.unseen.is_some() && Some(summary.to.zxid) >= committed {
                 summary.notes.push(
                     "the log does not show the session on --server; unless that server has local \
@@ -235,10 +227,9 @@ pub(crate) fn describe_error(error: storage::Error) -> String {
     }
 }
 
-/// Paces the reading, and reports its progress.
+/// Reports the progress of the reading.
 struct Meter<'a> {
     emit: Emit<'a>,
-    pacer: &'a Pacer,
     reported: Instant,
     ticked: u64,
     total: u64,
@@ -250,7 +241,6 @@ impl Meter<'_> {
             return Ok(());
         }
         self.ticked = done;
-        self.pacer.pause();
         if self.reported.elapsed() < PROGRESS_INTERVAL {
             return Ok(());
         }
@@ -270,8 +260,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn load<'q>(&mut self, query: &'q Query, file: &SnapshotFile) -> Result<(Start, Subtree<'q>)> {
-        let mut input =
-            Paced(self.files.open_snapshot(file).map_err(describe_error)?, self.meter.pacer);
+        let mut input = self.files.open_snapshot(file).map_err(describe_error)?;
         self.meter.total = file.bytes + self.files.log_bytes(file.zxid);
         // A receiver that has failed fails again at the next event.
         let mut progress = |done| drop(self.meter.advance_to(done));
@@ -371,7 +360,7 @@ impl Reader<'_> {
             if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
         if !is_proven {
-            let mut input = Paced(files.open_snapshot(next).map_err(describe_error)?, meter.pacer);
+            let mut input = files.open_snapshot(next).map_err(describe_error)?;
             let mut see = |seen: Seen<'_>| {
                 if let Seen::Node { stat, .. } = seen {
                     let shown = [stat.czxid, stat.mzxid, stat.pzxid];

@@ -108,7 +108,7 @@ impl Query {
         pairs.extend_pairs(self.moment().map(|moment| (key, text(moment)))).finish()
     }
 
-    /// Parses the query string of the admin command. The flag is true if the scan is to be paced.
+    /// Parses the query string of the admin command. The flag is `paced`, which has no effect.
     ///
     /// # Errors
     /// Returns an error if a parameter is unknown, invalid or missing.

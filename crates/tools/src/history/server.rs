@@ -25,7 +25,7 @@ pub struct Server {
     pub authorization: String,
     /// Prepares each connection.
     pub secure: Secure,
-    /// True to leave most of the CPU to the server's clients.
+    /// True to let a server of an earlier release pause during the scan.
     pub is_paced: bool,
 }
 

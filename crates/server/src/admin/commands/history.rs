@@ -33,7 +33,7 @@ impl AdminServer {
             let bytes = read.map_err(|error| Refusal::internal(error.to_string()))?;
             return Ok(respond(StatusCode::OK, "application/octet-stream", bytes.into()));
         }
-        let (query, is_paced) =
+        let (query, _) =
             Query::decode(parameters).map_err(|it| Refusal::new(StatusCode::BAD_REQUEST, it))?;
         let committed = Some(status.driver.shared.replica.read().tree.last_zxid());
         // Without a leader, the tree may hold transactions that were only logged.
@@ -45,8 +45,7 @@ impl AdminServer {
         let output = Output { sender: sender.clone(), chunk: Vec::new() };
         let scan = Lane::History.run(move || {
             let bytes_max = headroom::available_memory(MemoryBudget::PAST_SUBTREE.bytes());
-            let options =
-                ScanOptions { committed, session: None, is_current: true, is_paced, bytes_max };
+            let options = ScanOptions { committed, session: None, is_current: true, bytes_max };
             output.scan(&layout, &query, options);
         });
         tokio::spawn(async move {
