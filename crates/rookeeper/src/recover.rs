@@ -9,7 +9,8 @@ use server::{DataDirectory, EnsembleId};
 use sha2::{Digest, Sha256};
 use tools::{CommandError, CommandResult, outln};
 
-use crate::serve::configure;
+use crate::owner::become_owner;
+use crate::serve::configure_existing;
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Command {
@@ -19,7 +20,7 @@ pub(crate) enum Command {
     /// command gives those transactions up. In an ensemble, use it only if no member has
     /// them; to repair one member of a serving ensemble, use `resync`.
     ///
-    /// Example: rookeeper recover accept-restored conf/zoo.cfg
+    /// Example: rookeeper recover accept-restored --config conf/zoo.cfg
     AcceptRestored(Configuration),
 
     /// Make a member take the leader's data at its next start, and end its quarantine.
@@ -28,7 +29,7 @@ pub(crate) enum Command {
     /// has no vote until it has received a snapshot, so the other members must form a quorum
     /// without it.
     ///
-    /// Example: rookeeper recover resync conf/zoo.cfg
+    /// Example: rookeeper recover resync --config conf/zoo.cfg
     Resync(Configuration),
 
     /// End a member's quarantine and keep its data.
@@ -37,7 +38,7 @@ pub(crate) enum Command {
     /// other members have are lost. Stop all members, run this command, replace the version-2
     /// directories of the others with copies of this member's, and start all members.
     ///
-    /// Example: rookeeper recover keep-history conf/zoo.cfg
+    /// Example: rookeeper recover keep-history --config conf/zoo.cfg
     KeepHistory(Configuration),
 
     /// Found a new ensemble from this member, after a majority is gone for good.
@@ -46,7 +47,7 @@ pub(crate) enum Command {
     /// old files are kept as replaced.*, and the old members cannot join with their data. Stop all
     /// members first, and apply this on one only.
     ///
-    /// Example: rookeeper recover lost-quorum --yes conf/zoo.cfg
+    /// Example: rookeeper recover lost-quorum --yes --config conf/zoo.cfg
     LostQuorum {
         #[command(flatten)]
         options: lost_quorum::Options,
@@ -59,7 +60,7 @@ pub(crate) enum Command {
     /// Run this with the same name on every member of the clone, before its first start. The data
     /// stays as it is. The id derives from the name; a name of 16 hex digits is the id itself.
     ///
-    /// Example: rookeeper recover new-id staging conf/zoo.cfg
+    /// Example: rookeeper recover new-id staging --config conf/zoo.cfg
     NewId {
         /// A name that no other ensemble has been given.
         #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
@@ -69,16 +70,53 @@ pub(crate) enum Command {
     },
 }
 
-#[derive(clap::Args)]
+#[derive(Clone, clap::Args)]
 pub(crate) struct Configuration {
-    /// The arguments of `rookeeper server`: a zoo.cfg file and any -Dname=value properties.
+    /// The server's zoo.cfg, which names its directories.
+    #[arg(long, value_name = "ZOO.CFG")]
+    config: Option<String>,
+
+    /// The zoo.cfg, unless --config names it, and any -Dname=value properties of the server.
     #[arg(
         value_name = "ZOO.CFG",
-        required = true,
+        required_unless_present = "config",
         trailing_var_arg = true,
         allow_hyphen_values = true
     )]
     words: Vec<String>,
+}
+
+impl Configuration {
+    fn read(&self) -> CommandResult<ServerConfig> {
+        let mut words = self.words.clone();
+        if let Some(file) = take_config(self.config.as_deref(), &mut words)? {
+            if words.iter().any(|word| !word.starts_with('-')) {
+                return Err(CommandError::usage("with --config, name no other zoo.cfg"));
+            }
+            words.push(file);
+        }
+        configure_existing(&words)
+    }
+}
+
+/// The value of `--config`: `parsed`, or else removed from the trailing `words`, in which clap
+/// looks for no options.
+pub(crate) fn take_config(
+    parsed: Option<&str>,
+    words: &mut Vec<String>,
+) -> CommandResult<Option<String>> {
+    let found = words.iter().position(|it| it == "--config" || it.starts_with("--config="));
+    let Some(at) = found else { return Ok(parsed.map(str::to_owned)) };
+    if parsed.is_some() {
+        return Err(CommandError::usage("--config is given twice"));
+    }
+
+    let option = words.remove(at);
+    match option.strip_prefix("--config=") {
+        Some(file) => Ok(Some(file.to_owned())),
+        None if at < words.len() => Ok(Some(words.remove(at))),
+        None => Err(CommandError::usage("--config needs the path of a zoo.cfg")),
+    }
 }
 
 type Outcome = Result<(), Box<dyn Error>>;
@@ -89,9 +127,9 @@ pub(crate) fn run(command: &Command) -> CommandResult {
         Command::Resync(configuration) => run_on(configuration, resync),
         Command::KeepHistory(configuration) => run_on(configuration, keep_history),
         Command::LostQuorum { options, configuration } => {
-            let mut words = configuration.words.clone();
-            let options = options.with_trailing(&mut words);
-            run_on(&Configuration { words }, |config, it| lost_quorum::run(&options, config, it))
+            let mut configuration = configuration.clone();
+            let options = options.with_trailing(&mut configuration.words);
+            run_on(&configuration, |config, it| lost_quorum::run(&options, config, it))
         }
         Command::NewId { name, configuration } => {
             run_on(configuration, |config, directory| new_id(name, config, directory))
@@ -103,9 +141,11 @@ fn run_on(
     configuration: &Configuration,
     action: impl FnOnce(&ServerConfig, &DataDirectory) -> Outcome,
 ) -> CommandResult {
-    let config = configure(&configuration.words)?;
+    let config = configuration.read()?;
     let mut options = config.dirs.options();
     options.autocreate = false;
+    become_owner(&options)?;
+
     // Opening takes the lock, so this fails while a server runs.
     let opened = DataDirectory::open(&options).map_err(Into::into);
     opened.and_then(|directory| action(&config, &directory)).map_err(CommandError::new)

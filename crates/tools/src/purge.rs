@@ -5,9 +5,12 @@ use std::time::UNIX_EPOCH;
 
 use storage::{Layout, RealDisk};
 
-use crate::dates;
 use crate::error::{CommandError, CommandResult};
-use crate::terminal::{ClosedOutput, eprint_line, on_closed_output, print_line};
+use crate::owner::become_owner;
+use crate::terminal::{
+    ClosedOutput, eprint_if_terminal, eprint_line, on_closed_output, print_line,
+};
+use crate::{dates, retention_file};
 
 const USAGE: &str = "Usage:
 PurgeTxnLog dataLogDir [snapDir] -n count
@@ -49,15 +52,38 @@ pub fn purge(arguments: &[String]) -> CommandResult {
         ));
     }
     on_closed_output(ClosedOutput::Continue);
-    let layout = Layout::new(Path::new(snap_dir), Path::new(log_dir));
-    let history = crate::retention_file::read(Path::new(snap_dir)).map_err(CommandError::new)?;
-    storage::purge_keeping(&RealDisk, &layout, count, history, &mut |path| {
+    remove_old_files(Path::new(snap_dir), Path::new(log_dir), count)
+}
+
+fn remove_old_files(data_dir: &Path, data_log_dir: &Path, count: usize) -> CommandResult {
+    let history = retention_file::read(data_dir).map_err(CommandError::new)?;
+    // A purge creates no file, so it calls for no `chown`.
+    become_owner(data_dir, data_log_dir).map_err(CommandError::new)?;
+
+    let layout = Layout::new(data_dir, data_log_dir);
+    let removed = storage::purge_keeping(&RealDisk, &layout, count, history, &mut |path| {
         let changed = path.metadata().and_then(|metadata| metadata.modified());
         let changed = changed.ok().and_then(|changed| changed.duration_since(UNIX_EPOCH).ok());
         let ms = changed.map_or(0, |changed| i64::try_from(changed.as_millis()).unwrap_or(0));
         print_line(&format!("Removing file: {}\t{}", dates::medium(ms), path.display()));
     })
     .map_err(CommandError::new)?;
+
+    let has_more_than_count = || {
+        storage::valid_snapshots(&RealDisk, &layout.snap_dir, count.saturating_add(1))
+            .is_ok_and(|kept| kept.len() > count)
+    };
+    if history.is_some() && has_more_than_count() {
+        let advice = retention_file::override_advice(data_dir);
+        if removed.is_empty() {
+            eprint_line(&format!(
+                "nothing was removed: rookeeper.historyRetention keeps all files; {advice}"
+            ));
+        } else {
+            // A cron job would mail this line after every ordinary purge.
+            eprint_if_terminal(&format!("rookeeper.historyRetention keeps more files; {advice}"));
+        }
+    }
     Ok(())
 }
 

@@ -24,6 +24,11 @@ pub fn write(data_dir: &Path, period_ms: Option<i64>, bytes_max: u64) -> io::Res
     }
 }
 
+/// How an operator purges in spite of the retention.
+pub(crate) fn override_advice(data_dir: &Path) -> String {
+    format!("remove {} to purge regardless", data_dir.join(NAME).display())
+}
+
 /// What a purge must keep now.
 pub(crate) fn read(data_dir: &Path) -> Result<Option<HistoryRetention>, String> {
     let path = data_dir.join(NAME);
@@ -32,15 +37,9 @@ pub(crate) fn read(data_dir: &Path) -> Result<Option<HistoryRetention>, String> 
         let since_ms = jiff::Timestamp::now().as_millisecond().saturating_sub(ms.parse().ok()?);
         Some(HistoryRetention { since_ms, bytes_max: bytes.parse().ok()? })
     };
-    let advice = format!("remove {} to purge regardless", path.display());
+    let advice = override_advice(data_dir);
     match fs::read_to_string(&path).and_then(|it| parse(it).ok_or(ErrorKind::InvalidData.into())) {
-        Ok(retention) => {
-            // A cron job would mail this line.
-            crate::eprint_if_terminal(&format!(
-                "keeping what rookeeper.historyRetention needs; {advice}"
-            ));
-            Ok(Some(retention))
-        }
+        Ok(retention) => Ok(Some(retention)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(error) => Err(format!("cannot read the history retention: {error}; {advice}")),
     }

@@ -10,9 +10,12 @@ use storage::frame_entry;
 
 use crate::error::{CommandError, CommandResult};
 use crate::options::{OptionSpec, Options, ParsedArgs, flag, value};
+use crate::owner::become_owner;
 use crate::progress::Progress;
 use crate::records;
-use crate::terminal::{ClosedOutput, eprint_line, on_closed_output, print_line};
+use crate::terminal::{
+    ClosedOutput, eprint_if_terminal, eprint_line, on_closed_output, print_line,
+};
 
 /// The options of `rookeeper txnlog`.
 pub const OPTIONS: &[OptionSpec] = &[
@@ -55,18 +58,34 @@ pub fn run(arguments: &[String]) -> CommandResult {
         return Err(CommandError::new(""));
     };
     let path = Path::new(name);
-    if File::open(path).is_err() {
+    let Ok(file) = File::open(path) else {
         return Err(CommandError::new(format!("File doesn't exist or not readable: {name}")));
-    }
+    };
     warn_of_unused(&args);
     if args.has("r") || (args.has("c") && args.has("z")) {
         // The new file must be completed even if the output is not read.
         on_closed_output(ClosedOutput::Continue);
+        become_owner_of_log(path)?;
     }
     match args.value("z").filter(|_| args.has("c")) {
-        Some(zxid) => chop(path, zxid),
-        None => dump(path, &args),
+        Some(zxid) => chop(file, path, zxid),
+        None => dump(file, path, &args),
     }
+}
+
+/// In a data directory, the new file is to replace the log, so the server must be able to write it.
+fn become_owner_of_log(log: &Path) -> CommandResult {
+    let log = std::path::absolute(log).map_err(CommandError::new)?;
+    let Some(dir) = log.parent().filter(|it| it.ends_with("version-2")).and_then(Path::parent)
+    else {
+        return Ok(());
+    };
+
+    // A script gets only the output of Apache's toolkit.
+    if let Some(advice) = become_owner(dir, dir).map_err(CommandError::new)? {
+        eprint_if_terminal(&advice);
+    }
+    Ok(())
 }
 
 /// Warns about arguments that Apache's toolkit ignores silently.
@@ -115,8 +134,7 @@ struct Entry {
 }
 
 impl LogReader {
-    fn open(path: &Path) -> io::Result<LogReader> {
-        let file = File::open(path)?;
+    fn new(file: File) -> io::Result<LogReader> {
         let bytes = file.metadata()?.len();
         Ok(LogReader {
             input: BufReader::with_capacity(1 << 20, file),
@@ -196,10 +214,10 @@ impl Entry {
     }
 }
 
-fn dump(path: &Path, args: &ParsedArgs) -> CommandResult {
+fn dump(file: File, path: &Path, args: &ParsedArgs) -> CommandResult {
     let recovers = args.has("r");
     let mut repaired = if recovers { Some(RepairedLog::create(path)?) } else { None };
-    let mut log = LogReader::open(path).map_err(CommandError::new)?;
+    let mut log = LogReader::new(file).map_err(CommandError::new)?;
     let too_short = |_| CommandError::new(format!("{} is too short to be a log", path.display()));
     let header: [u8; HEADER_LEN] = log.take().map_err(too_short)?;
     if !header.starts_with(MAGIC) {
@@ -320,14 +338,14 @@ fn print_question(text: &str) {
 }
 
 /// Writes a copy of the log, up to and including the given zxid, next to the original.
-fn chop(path: &Path, wanted: &str) -> CommandResult {
+fn chop(file: File, path: &Path, wanted: &str) -> CommandResult {
     let zxid = match wanted.strip_prefix("0x") {
         Some(digits) => i64::from_str_radix(digits, 16),
         None => wanted.parse(),
     };
     let zxid = zxid.map_err(|_| CommandError::new(format!("For input string: \"{wanted}\"")))?;
     let target = PathBuf::from(format!("{}.chopped{zxid}", path.display()));
-    match write_chopped(path, &target, zxid).map_err(CommandError::new)? {
+    match write_chopped(file, &target, zxid).map_err(CommandError::new)? {
         Some(count) => print_line(&format!("Chopping at {zxid:x} new log has {count} records")),
         None => {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -352,8 +370,8 @@ fn has_entry(bytes: &[u8]) -> bool {
 
 /// Copies entries up to `zxid` to `target`. Returns their number, or `None` and writes no file if
 /// the log lacks `zxid`.
-fn write_chopped(path: &Path, target: &Path, zxid: i64) -> io::Result<Option<usize>> {
-    let mut log = LogReader::open(path)?;
+fn write_chopped(file: File, target: &Path, zxid: i64) -> io::Result<Option<usize>> {
+    let mut log = LogReader::new(file)?;
     let header: [u8; HEADER_LEN] = log.take()?;
     let chopped = NewFile::create(target, MODE)?;
     let mut output = BufWriter::new(chopped.file().try_clone()?);

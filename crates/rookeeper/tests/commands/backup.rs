@@ -114,3 +114,68 @@ fn another_installation_is_named() {
     let same = ours.run("mv data old; rookeeper restore --config zoo.cfg backup.tar", 0).stderr;
     assert!(!same.contains("warning"), "{same}");
 }
+
+/// A stopped server with five snapshots, which its retention keeps.
+fn stopped_with_history() -> Workspace {
+    let mut here = Workspace::with(|it| it.line("rookeeper.historyRetention=1h"));
+    for round in 0..5 {
+        here.stdout(&format!("rookeeper create /{round} ''"));
+        let server = here.server.as_mut().unwrap();
+        server.terminate().and_then(|_| server.restart()).unwrap();
+    }
+    here.server.as_mut().unwrap().terminate().unwrap();
+    here
+}
+
+#[test]
+fn file_commands_take_config_anywhere_and_find_a_relative_data_dir() {
+    let here = stopped_with_history();
+    here.stdout("mkdir away; sed 's/^dataDir=.*/dataDir=data/' zoo.cfg > relative.cfg");
+
+    for (words, code, message) in [
+        ("backup --config ../relative.cfg a.tar", 0, "wrote a.tar"),
+        ("restore --config ../relative.cfg a.tar", 1, "is not empty"),
+        ("recover keep-history --config ../relative.cfg", 1, "not quarantined"),
+        ("recover resync -Da=b --config ../relative.cfg", 1, "cannot resync"),
+        ("recover new-id a --config ../relative.cfg", 1, "standalone"),
+        ("recover lost-quorum --config ../relative.cfg --yes", 1, "standalone"),
+        ("recover accept-restored --config ../relative.cfg b.cfg", 2, "no other zoo.cfg"),
+        ("purge --config ../relative.cfg -n 3", 0, "nothing was removed"),
+        ("purge -n 3 --config=../relative.cfg", 0, "nothing was removed"),
+        ("purge --config ../relative.cfg data -n 3", 2, "no directory"),
+        ("purge -n 3 --config", 2, "--config"),
+    ] {
+        here.expect(&format!("cd away; rookeeper {words}"), code, message);
+    }
+
+    // Here the count keeps everything, so the retention is not the reason.
+    assert_eq!(here.stdout("rookeeper purge --config zoo.cfg -n 99 2>&1"), "");
+}
+
+#[test]
+fn root_writes_as_the_owner_of_the_directory_or_prints_the_chown() {
+    let here = stopped_with_history();
+    // Only a root that has other users can run the rest.
+    if here.stdout("mkdir new; chown 54321:54321 new || echo refused").contains("refused") {
+        return;
+    }
+    here.stdout("chmod 755 .; rookeeper backup --config zoo.cfg a.tar");
+
+    for dir in ["new/missing", "new"] {
+        let restore = format!("rm -rf new/*; rookeeper restore --data-dir {dir} a.tar");
+        assert_eq!(here.run(&restore, 0).stderr.contains("chown"), dir != "new");
+        assert_eq!(here.stdout("find new ! -uid 54321 -o ! -gid 54321"), "");
+    }
+
+    here.expect("rookeeper restore --data-dir roots a.tar", 0, "chown -R USER /");
+    here.stdout("mkdir -m 700 closed; mkdir closed/volume; chown 54321 closed/volume");
+    here.expect("rookeeper restore --data-dir closed/volume a.tar", 0, "chown -R 54321 /");
+
+    // The server has run as root on another user's volume.
+    let recover = "rookeeper recover accept-restored --config zoo.cfg";
+    here.expect(&format!("chown 54321 data data/version-2; {recover}"), 0, "chown -R 54321 /");
+
+    here.stdout(&format!("chown -R 54321 data; chmod 600 zoo.cfg; {recover}"));
+    here.stdout("rookeeper txnlog -r -y $(find data -path '*/version-2/log.*' -print -quit)");
+    assert_eq!(here.stdout("find data ! -uid 54321"), "");
+}

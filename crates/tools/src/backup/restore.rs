@@ -19,6 +19,7 @@ use super::installation::{Installation, Members};
 use super::manifest::{Manifest, show_time};
 use super::target::Target;
 use crate::escape::escape_field;
+use crate::owner::become_owner;
 use crate::progress::Progress;
 use crate::terminal::eprint_line;
 
@@ -26,6 +27,9 @@ use crate::terminal::eprint_line;
 const EPOCH_GAP: u32 = base::Epoch::RESTORE_GAP;
 
 const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
+
+/// An archive that is open and unread, and its size unless it is standard input.
+type RawInput = (Box<dyn Read + Send>, Option<u64>);
 
 /// The description of a restore.
 pub struct Restore {
@@ -43,29 +47,37 @@ pub struct Restore {
     pub snapshot: SnapshotOptions,
 }
 
-/// Restores the archive, and reports the result on stderr.
+/// Restores the archive, and reports the result on stderr. Under root, the process becomes the
+/// owner of the directories.
 ///
 /// # Errors
 /// Returns an error if the archive is damaged or does not cover the restore point, or if a
 /// directory is not empty or fails. Nothing has changed then.
 pub fn restore(restore: &Restore) -> Result<()> {
-    let report = match &restore.dirs {
-        Some(dirs) => {
-            let summary = Target::with(dirs, |target| {
-                let (mut tree, ensemble, summary) = load(restore)?;
-                target.write(&mut tree, ensemble.as_deref(), restore.snapshot).map(|()| summary)
-            });
-            format!("restored {}", summary?)
-        }
-        None => format!("the archive is intact, and would restore {}", load(restore)?.2),
+    // The archive is opened first, because only root may be able to read it.
+    let input = open_raw(restore.archive.as_deref())?;
+    let Some(dirs) = &restore.dirs else {
+        let (.., summary) = load(restore, input)?;
+        eprint_line(&format!("the archive is intact, and would restore {summary}"));
+        return Ok(());
     };
-    eprint_line(&report);
+
+    let advice = become_owner(&dirs.data_dir, &dirs.data_log_dir)?;
+    let summary = Target::with(dirs, |target| {
+        let (mut tree, ensemble, summary) = load(restore, input)?;
+        target.write(&mut tree, ensemble.as_deref(), restore.snapshot).map(|()| summary)
+    })?;
+
+    if let Some(advice) = advice {
+        eprint_line(&advice);
+    }
+    eprint_line(&format!("restored {summary}"));
     Ok(())
 }
 
 /// Reads the whole archive. Returns the restored tree, its ensemble's identity and its description.
-fn load(restore: &Restore) -> Result<(Tree, Option<String>, String)> {
-    let (input, progress) = open(restore.archive.as_deref())?;
+fn load(restore: &Restore, input: RawInput) -> Result<(Tree, Option<String>, String)> {
+    let (input, progress) = decompress(input)?;
     let (reader, manifest) = ArchiveReader::open(BufReader::new(input), progress)?;
     check_coverage(&manifest, restore.point)?;
     let epoch = choose_epoch(manifest.epoch, restore.epoch)?;
@@ -152,7 +164,11 @@ pub fn read_ensemble_file(archive: &Path) -> Option<String> {
 
 /// Opens the archive, and decompresses it if it starts as gzip does.
 pub(crate) fn open(archive: Option<&Path>) -> Result<(Box<dyn Read + Send>, Progress)> {
-    let (mut input, bytes): (Box<dyn Read + Send>, _) = match archive {
+    decompress(open_raw(archive)?)
+}
+
+fn open_raw(archive: Option<&Path>) -> Result<RawInput> {
+    let input: RawInput = match archive {
         None if io::stdin().is_terminal() => {
             return Err("standard input is a terminal; redirect it, or name a file".into());
         }
@@ -164,6 +180,10 @@ pub(crate) fn open(archive: Option<&Path>) -> Result<(Box<dyn Read + Send>, Prog
             (Box::new(file), Some(bytes))
         }
     };
+    Ok(input)
+}
+
+fn decompress((mut input, bytes): RawInput) -> Result<(Box<dyn Read + Send>, Progress)> {
     let mut start = Vec::new();
     let read = input.by_ref().take(GZIP_MAGIC.len() as u64).read_to_end(&mut start);
     read.map_err(|error| format!("cannot read the archive: {error}"))?;

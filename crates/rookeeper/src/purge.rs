@@ -1,0 +1,31 @@
+//! `rookeeper purge`: takes the directories from a `zoo.cfg`, or as `zkCleanup.sh` does.
+
+use tools::{CommandError, CommandResult};
+
+use crate::recover::take_config;
+use crate::serve::configure_existing;
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// The server's zoo.cfg, which names its directories.
+    #[arg(long, value_name = "ZOO.CFG")]
+    config: Option<String>,
+
+    /// The directories, unless --config names them, and -n COUNT.
+    #[arg(value_name = "ARGUMENTS", trailing_var_arg = true, allow_hyphen_values = true)]
+    words: Vec<String>,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> CommandResult {
+    let mut words = arguments.words.clone();
+    let Some(file) = take_config(arguments.config.as_deref(), &mut words)? else {
+        return tools::purge(&words);
+    };
+    if !matches!(words.as_slice(), [option, _] if option == "-n") {
+        return Err(CommandError::usage("with --config, pass -n COUNT and no directory"));
+    }
+
+    let dirs = configure_existing(&[file])?.dirs.options();
+    let dirs = [dirs.data_log_dir, dirs.data_dir].map(|dir| dir.display().to_string());
+    tools::purge(&[dirs.to_vec(), words].concat())
+}
