@@ -29,6 +29,9 @@ pub fn diagnostics(settings: &Settings, is_member: bool) -> Vec<Notice> {
         match table::find_property(name) {
             Some(key) => {
                 diagnostics.check_known(key, written, &property.value);
+                if let Some(text) = find_placeholder(key, &property.value) {
+                    diagnostics.mistakes.push(property.warning(text));
+                }
             }
             None if in_file => diagnostics.warn_unknown_key(written, &property.origin),
             None if is_jvm_property(name) => {}
@@ -101,6 +104,22 @@ impl Diagnostics {
             Notice::warning(format!("not supported, and ignored: {} ({reason})", keys.join(", ")))
         });
         self.mistakes.into_iter().chain(unsupported).chain(grouped).collect()
+    }
+}
+
+/// Recognizes a superuser that was copied from the manual without filling it in.
+fn find_placeholder(key: &Key, value: &str) -> Option<&'static str> {
+    let (_, hash) = value.split_once(':').filter(|_| key.name.ends_with("superDigest"))?;
+    match hash.trim() {
+        "DIGEST" | "PASSWORD" | "hash" => Some(
+            "this is the manual's placeholder, so no password matches; write the digest of yours",
+        ),
+        // The digest of `super:PASSWORD`.
+        "UOetC+p+nL8/irik5TzqjyWjAig=" => Some(
+            "this is the digest of the manual's placeholder, so anyone can be the superuser; \
+             choose a password of your own",
+        ),
+        _ => None,
     }
 }
 
