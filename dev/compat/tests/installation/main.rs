@@ -173,6 +173,17 @@ fn guide_commands_print_the_documented_output() -> Result<()> {
             let may_retry = line.contains(" status") && Instant::now() < deadline;
             ensure!(missing.is_none() || may_retry, "$ {line}\n{printed}\n{missing:?} is missing");
             if missing.is_none() {
+                // Under root, the commands also advise a change of the owner.
+                let is_warning = |it: &&str| {
+                    (it.starts_with("warning:") || it.starts_with("  ! ")) && !it.contains("chown")
+                };
+                let is_shown = |it: &str| expected.lines().any(|shown| it.contains(shown));
+                // Free space depends on the machine.
+                let unshown = printed
+                    .lines()
+                    .filter(is_warning)
+                    .find(|it| !is_shown(it) && !it.contains("free"));
+                ensure!(unshown.is_none(), "$ {line}\nthe guide does not show {unshown:?}");
                 break;
             }
         }
