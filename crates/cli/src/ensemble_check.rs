@@ -21,6 +21,10 @@ pub struct EnsembleCheck {
     pub lines: Vec<String>,
     /// True if trees differ, a member is low on memory, or the one that asks runs and is kept out.
     pub has_errors: bool,
+    /// True if a member runs Apache ZooKeeper.
+    pub has_java: bool,
+    /// True if no member has answered.
+    pub is_down: bool,
 }
 
 impl EnsembleCheck {
@@ -43,7 +47,11 @@ impl EnsembleCheck {
             found.mark(&mut rows);
             Ok((rows, found))
         })?;
-        let mut check = EnsembleCheck::default();
+        let mut check = EnsembleCheck {
+            has_java: rows.iter().any(|row| row.srvr.version.is_some() && !row.srvr.is_rookeeper()),
+            is_down: rows.iter().all(|row| matches!(row.srvr.mode, Mode::Down | Mode::Unknown)),
+            ..EnsembleCheck::default()
+        };
         rows.iter().for_each(|row| check.add_member(row, row.id == Some(id)));
         check.add_trees(&rows, |row| has_digests && found.is_equal(row));
         if rows.iter().any(|row| row.srvr.is_3_4()) {
@@ -57,6 +65,13 @@ impl EnsembleCheck {
     pub fn find_low_memory(server: &Server) -> Option<String> {
         let inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
         crate::block_on(async { Ok(inspector.cause(server, &["Memory"]).await) }).ok()?
+    }
+
+    /// Asks a running server for its version.
+    #[must_use]
+    pub fn find_version(server: &Server) -> Option<String> {
+        let inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
+        crate::block_on(async { Ok(inspector.srvr(server).await.ok()) }).ok()??.version
     }
 
     fn add_member(&mut self, row: &Row, is_own: bool) {

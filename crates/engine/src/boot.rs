@@ -38,8 +38,7 @@ pub struct EngineSettings {
     pub load: LoadLimits,
 }
 
-/// Recovers the tree. A member whose files have lost data starts without a database instead, if the
-/// others form a quorum without it. Writes a snapshot if that cannot wait until the server runs.
+/// Runs [`recover_tree`], and writes a snapshot if that cannot wait until the server runs.
 ///
 /// # Errors
 /// Returns an error if the disk fails, or the tree might differ from the acknowledged state.
@@ -48,11 +47,26 @@ pub fn recover(
     settings: &EngineSettings,
     progress: &mut dyn FnMut(Progress),
 ) -> Result<Recovered, Error> {
+    let (mut recovered, _) = recover_tree(directory, settings, progress)?;
+    snapshot_before_start(directory, &settings.recovery, &mut recovered, progress)?;
+    Ok(recovered)
+}
+
+/// Recovers the tree. A member whose files have lost data starts without a database instead, if the
+/// others form a quorum without it; the finding then names the loss.
+///
+/// # Errors
+/// Returns an error if the disk fails, or the tree might differ from the acknowledged state.
+pub fn recover_tree(
+    directory: &DataDirectory,
+    settings: &EngineSettings,
+    progress: &mut dyn FnMut(Progress),
+) -> Result<(Recovered, Option<Finding>), Error> {
     let is_dispensable = settings
         .quorum
         .as_ref()
         .is_some_and(|quorum| quorum.ensemble.quorum.is_met(|server| server != quorum.me));
-    let mut recovered = match directory.recover(&settings.recovery, progress) {
+    let (mut recovered, loss) = match directory.recover(&settings.recovery, progress) {
         Err(Error::Refused(finding)) if is_dispensable && finding.case.is_loss() => {
             let empty = directory.start_empty(settings.recovery.tree, &finding)?;
             let is_standalone_copy = empty
@@ -64,9 +78,9 @@ pub fn recover(
                 return Err(Error::Refused(finding));
             }
             tracing::error!("recovery failed; resyncing from the leader: {finding}");
-            empty
+            (empty, Some(*finding))
         }
-        recovered => recovered?,
+        recovered => (recovered?, None),
     };
 
     let last = recovered.tree.last_zxid();
@@ -76,7 +90,7 @@ pub fn recover(
             tracing::warn!(to = %since, "undid a standalone run that changed no znode; its sessions have ended");
             // Memory must never hold two trees.
             drop(recovered);
-            return recover(directory, settings, progress);
+            return recover_tree(directory, settings, progress);
         }
         if is_dispensable {
             recovered = start_without_vote(directory, settings, since)?;
@@ -101,8 +115,7 @@ pub fn recover(
             *known = (*known).max(last.epoch().into());
         }
     }
-    snapshot_before_start(directory, &settings.recovery, &mut recovered, progress)?;
-    Ok(recovered)
+    Ok((recovered, loss))
 }
 
 /// Starts a member whose log ends with the sessions of a standalone run, after `since`, and that has

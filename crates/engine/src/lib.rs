@@ -20,7 +20,7 @@ mod remedy;
 mod transfer;
 mod turn;
 
-pub use boot::{EngineSettings, boot, recover};
+pub use boot::{EngineSettings, boot, recover, recover_tree};
 pub use busy::{BusyDetector, CoreSample};
 pub use callers::{Caller, Contest};
 pub use disk::{DiskHost, DiskSettings, DiskWorker, LiveSnapshot, Synced};

@@ -1,5 +1,6 @@
 //! `rookeeper doctor`.
 
+mod arguments;
 mod java_server;
 mod members;
 mod security;
@@ -7,30 +8,23 @@ mod tls_peers;
 
 use std::process::ExitCode;
 
-use server::config::{LimitsPlace, ServerConfig, Severity, limits_file};
-use server::{DoctorReport, Origin, Progress};
-use tools::{escape_field, escape_lines, outln};
+use server::config::{JavaComparison, LimitsPlace, ServerConfig, Severity, limits_file};
+use server::{DoctorReport, EarlierServer, Origin, Progress};
+use tools::{CommandResult, escape_field, escape_lines, outln};
 
+pub(crate) use self::arguments::Arguments;
+use self::arguments::Request;
 use self::security::SecurityReport;
-use crate::serve::configure;
-
-#[derive(clap::Args)]
-#[command(after_help = "Examples:
-  rookeeper doctor conf/zoo.cfg
-  rookeeper doctor -Djute.maxbuffer=4194304 /etc/zookeeper/zoo.cfg")]
-pub(crate) struct Arguments {
-    /// The arguments of `rookeeper server`: a zoo.cfg file and any -Dname=value properties.
-    #[arg(
-        value_name = "ZOO.CFG",
-        required = true,
-        trailing_var_arg = true,
-        allow_hyphen_values = true
-    )]
-    words: Vec<String>,
-}
+use crate::serve::{configure, configure_existing};
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    let config = match configure(&arguments.words) {
+    let checked = Request::parse(arguments).and_then(|request| check(&request));
+    checked.unwrap_or_else(|error| crate::report("error: ", Err(error)))
+}
+
+/// Prints the report, and returns the exit code of its verdict. An error means that there is none.
+fn check(request: &Request) -> CommandResult<ExitCode> {
+    let config = match configure_existing(&request.words) {
         Ok(config) => config,
         Err(error) => {
             outln!(
@@ -38,67 +32,98 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
                 escape_lines(&tools::secrets::hide(&error.text))
             );
             outln!("\nRookeeper would not start with this configuration.");
-            return ExitCode::from(error.exit_code);
+            return Ok(ExitCode::from(error.exit_code));
         }
     };
+
+    // A pipe cannot be read again.
+    let is_file = request.file.as_ref().is_some_and(|it| it.is_file());
     print_configuration(&config);
+    if is_file
+        && !configure(&request.words).is_ok_and(|it| it.dirs.data_dir == config.dirs.data_dir)
+    {
+        outln!(
+            "  ! the relative dataDir was found from the place of zoo.cfg, as {}; a server that \
+             starts in the current directory would not use it",
+            escape_field(&config.dirs.data_dir.to_string_lossy())
+        );
+    }
+    print_upgrade_notes(request, &config);
     print_platform_gaps();
-    let java = java_server::print_lost_settings(&arguments.words, &config);
-    let security = SecurityReport::collect(&config);
+
+    // The environment of a Java server may be readable only for root. For all that follows, root's
+    // permissions would hide what stops the server.
+    let java = java_server::print_lost_settings(&request.words, &config);
+    let caller = platform::host::user_id();
+    crate::owner::become_owner(&config.dirs.options())?;
+    if is_file
+        && platform::host::user_id() != caller
+        && let Err(error) = configure_existing(&request.words)
+    {
+        outln!("\nconfiguration, as the owner of the data reads it");
+        outln!("  ! {}", escape_lines(&tools::secrets::hide(&error.text)));
+    }
+
+    Ok(check_start(request, &config, java))
+}
+
+/// Prints the sections that depend on the permissions of the server's user, and the verdict.
+fn check_start(request: &Request, config: &ServerConfig, java: Option<JavaComparison>) -> ExitCode {
+    let security = SecurityReport::collect(config);
     if !security.lines.is_empty() {
         outln!("\nsecurity");
         security.lines.iter().for_each(|line| outln!("  {}", escape_field(line)));
     }
-    let has_valid_limits = print_client_limits(&crate::limits::place(&config));
-    let examined = with_progress(|progress| DoctorReport::collect(&config, progress));
-    if let Some(report) = examined.as_ref().ok().filter(|it| !it.differences.is_empty()) {
+    let has_valid_limits = print_client_limits(&crate::limits::place(config));
+
+    let heading = format!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
+    let mut report = match with_progress(|progress| DoctorReport::collect(config, progress)) {
+        Ok(report) => report,
+        Err(error) => {
+            outln!("{heading}\n  refused: {error}");
+            outln!("\nRookeeper would not start. Nothing was changed.");
+            return ExitCode::from(error.exit_code());
+        }
+    };
+    let ensemble = members::print_members(config, &report);
+
+    let is_migration = request.shows_all
+        || java.is_some()
+        || ensemble.has_java
+        || EarlierServer::find(config) == Some(EarlierServer::Java);
+    if is_migration && !report.differences.is_empty() {
         outln!("\ndifferences from Apache ZooKeeper");
         report.differences.iter().for_each(|line| outln!("  ! {line}"));
     }
-    let has_member_errors =
-        examined.as_ref().is_ok_and(|data| members::print_members(&config, data));
-    outln!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
-    match examined {
-        Ok(mut report) => {
-            java_server::check_charset(&arguments.words, java.charset, &mut report);
-            report.problems.extend(members::find_low_memory(&config, &report));
-            print_data_report(&report);
-            if let Some(loss) = &report.loss {
-                outln!("  error: {loss}");
-                outln!(
-                    "\nRookeeper would start without a vote, and resync from the leader. Nothing was changed."
-                );
-                return ExitCode::FAILURE;
-            }
-            if security.has_errors || !report.problems.is_empty() {
-                report.problems.iter().for_each(|problem| outln!("  error: {problem}"));
-                outln!("\nRookeeper would start, but not serve all clients. Nothing was changed.");
-                return ExitCode::FAILURE;
-            }
-            if has_member_errors {
-                outln!(
-                    "\nRookeeper would start, but the ensemble has errors. Nothing was changed."
-                );
-                return ExitCode::FAILURE;
-            }
-            if java.lost.iter().any(|setting| setting.is_protection) {
-                outln!("\nRookeeper would start, but lose security settings. Nothing was changed.");
-                return ExitCode::FAILURE;
-            }
-            if !has_valid_limits {
-                outln!(
-                    "\nRookeeper would start, but not use this limits file. Nothing was changed."
-                );
-                return ExitCode::FAILURE;
-            }
-            outln!("\nRookeeper would start. Nothing was changed.");
-            ExitCode::SUCCESS
-        }
-        Err(error) => {
-            outln!("  refused: {error}");
-            outln!("\nRookeeper would not start. Nothing was changed.");
-            ExitCode::from(error.exit_code())
-        }
+
+    let java = java.unwrap_or_default();
+    java_server::check_charset(&request.words, java.charset, is_migration, &mut report);
+    report.problems.extend(members::find_low_memory(config, &report));
+    outln!("{heading}");
+    print_data_report(&report);
+
+    // The verdict names the gravest reservation.
+    let reservations = [
+        (report.loss.is_some(), " without a vote, and resync from the leader"),
+        (security.has_errors || !report.problems.is_empty(), ", but not serve all clients"),
+        (ensemble.has_errors, ", but the ensemble has errors"),
+        (java.lost.iter().any(|it| it.is_protection), ", but lose security settings"),
+        (!has_valid_limits, ", but not use this limits file"),
+    ];
+    let reservation = reservations.into_iter().find_map(|(applies, text)| applies.then_some(text));
+    outln!("\nRookeeper would start{}. Nothing was changed.", reservation.unwrap_or_default());
+    if reservation.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+}
+
+/// Names the settings whose effect has changed, if an earlier release may have run here.
+fn print_upgrade_notes(request: &Request, config: &ServerConfig) {
+    if config.upgrade_notes.is_empty() {
+        return;
+    }
+
+    let has_run = EarlierServer::find(config) == Some(EarlierServer::Rookeeper);
+    if request.shows_all || (has_run && !members::is_up_to_date(config)) {
+        config.upgrade_notes.iter().for_each(|note| outln!("  ! {note}"));
     }
 }
 
@@ -132,9 +157,6 @@ fn print_configuration(config: &ServerConfig) {
     }
     if config.access.has_local_operators && !platform::IS_WINDOWS {
         outln!("  the server's user and root are its superusers (rookeeper.localOperators)");
-    }
-    for note in &config.upgrade_notes {
-        outln!("  ! {note}");
     }
     for notice in &config.notices {
         let mark = if notice.severity == Severity::Warning { "!" } else { "-" };
@@ -182,6 +204,10 @@ fn print_data_report(report: &DoctorReport) {
         outln!("  ensemble id {id}");
     }
     report.notes.iter().for_each(|note| outln!("  ! {note}"));
+    match &report.loss {
+        Some(loss) => outln!("  error: {loss}"),
+        None => report.problems.iter().for_each(|problem| outln!("  error: {problem}")),
+    }
 }
 
 /// Loads the data, with a progress line on a terminal, since a large database takes long to read.

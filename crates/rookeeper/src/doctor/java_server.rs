@@ -7,10 +7,11 @@ use tools::{escape_field, outln};
 use crate::serve::read_command_line;
 
 /// Prints the section if a Java server uses the data.
-pub(super) fn print_lost_settings(words: &[String], config: &ServerConfig) -> JavaComparison {
-    let Some(java) = JavaProcess::find(&config.dirs.options()) else {
-        return JavaComparison::default();
-    };
+pub(super) fn print_lost_settings(
+    words: &[String],
+    config: &ServerConfig,
+) -> Option<JavaComparison> {
+    let java = JavaProcess::find(&config.dirs.options())?;
     outln!("\nsettings of the running Java server, process {}", java.pid);
     let compared = read_command_line(words).and_then(|own| JavaComparison::new(&java, &own));
     let unknown = |gap| JavaComparison { gaps: vec![gap], ..JavaComparison::default() };
@@ -32,12 +33,17 @@ pub(super) fn print_lost_settings(words: &[String], config: &ServerConfig) -> Ja
     if config.log_format == LogFormat::Text && !is_advised {
         outln!("  - {}", LogFormat::ADVICE);
     }
-    compared
+    Some(compared)
 }
 
 /// Reports digest logins that Java has read in another charset. No hash shows whether its password
 /// is ASCII, so only the operator can rule that out, with a flag among the arguments.
-pub(super) fn check_charset(words: &[String], of_java: Option<Charset>, report: &mut DoctorReport) {
+pub(super) fn check_charset(
+    words: &[String],
+    of_java: Option<Charset>,
+    is_migration: bool,
+    report: &mut DoctorReport,
+) {
     let of_flags = |line: Result<CommandLine, _>| Charset::of_flags(&line.ok()?);
     let is_confirmed = of_flags(CommandLine::read(words, |_| None)).is_some_and(|it| it.is_utf8);
     if is_confirmed || !report.has_digest_logins {
@@ -46,7 +52,8 @@ pub(super) fn check_charset(words: &[String], of_java: Option<Charset>, report: 
     let Some(Charset { source, is_utf8 }) = of_java.or(of_flags(read_command_line(words))) else {
         let note = "not checked, because no Java server runs: if one has hashed digest logins that \
                     are not ASCII in another charset than UTF-8, they get NoAuth (C-222)";
-        return report.notes.push(note.into());
+        report.notes.extend(is_migration.then(|| note.to_owned()));
+        return;
     };
     if is_utf8 {
         return;

@@ -4,29 +4,36 @@ use std::net::Ipv4Addr;
 
 use cli::EnsembleCheck;
 use rookeeper_client::Server;
-use server::DoctorReport;
 use server::config::ServerConfig;
+use server::{DataDirectory, DoctorReport, Origin};
 use tools::{escape_field, outln};
 
-/// Prints the section for a member. Returns true if it has errors.
-pub(super) fn print_members(config: &ServerConfig, data: &DoctorReport) -> bool {
-    let Some(ensemble) = &config.ensemble else { return false };
+/// Prints the section for a member.
+pub(super) fn print_members(config: &ServerConfig, data: &DoctorReport) -> EnsembleCheck {
+    let Some(ensemble) = &config.ensemble else { return EnsembleCheck::default() };
     outln!("\nensemble");
     if !config.listen.has_plain_port {
         outln!("  ! not checked, for lack of a plaintext port; run `rookeeper status --tls`");
-        return false;
+        return EnsembleCheck::default();
     }
     let own = own_address(config);
     let list = ensemble.membership.committed.to_text();
     let digests = (config.features.digest, data.has_portable_digest);
     match EnsembleCheck::collect(&list, ensemble.my_id, &own, digests) {
         Ok(check) => {
-            check.lines.iter().for_each(|line| outln!("  {}", escape_field(line)));
-            check.has_errors
+            // Before the first start of an ensemble, no member is expected to answer.
+            let is_new = check.is_down && data.origin == Origin::FirstStart;
+            for line in &check.lines {
+                match line.strip_prefix("! ").filter(|_| is_new) {
+                    Some(note) => outln!("  - {}", escape_field(note)),
+                    None => outln!("  {}", escape_field(line)),
+                }
+            }
+            check
         }
         Err(error) => {
             outln!("  error: {}", error.text);
-            true
+            EnsembleCheck { has_errors: true, ..EnsembleCheck::default() }
         }
     }
 }
@@ -36,6 +43,15 @@ pub(super) fn find_low_memory(config: &ServerConfig, data: &DoctorReport) -> Opt
     let can_ask = data.is_running && config.ensemble.is_none() && config.listen.has_plain_port;
     let cause = can_ask.then(|| EnsembleCheck::find_low_memory(&own_address(config)))??;
     Some(format!("the server runs, and {cause}"))
+}
+
+/// True if this very build serves the data, so that no upgrade lies ahead.
+pub(super) fn is_up_to_date(config: &ServerConfig) -> bool {
+    let build = server::version::full_version().split(',').next();
+    config.listen.has_plain_port
+        && DataDirectory::is_in_use(&config.dirs.options())
+        && EnsembleCheck::find_version(&own_address(config))
+            .is_some_and(|it| it.split(',').next() == build)
 }
 
 fn own_address(config: &ServerConfig) -> Server {

@@ -23,6 +23,6 @@ fn doctor_warns_of_an_acl_near_the_limit() {
         workspace.stdout(&format!("rookeeper create --acl {} /{entries} x", acl.join(",")));
         workspace.stdout("rookeeper doctor zoo.cfg")
     };
-    assert!(!create(899).contains("differences from Apache ZooKeeper"));
+    assert!(!create(899).contains("(C-037)"));
     assert!(create(900).contains("(C-037)"));
 }

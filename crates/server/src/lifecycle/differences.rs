@@ -17,7 +17,24 @@ pub(super) struct DataFacts {
     pub(super) needed_logs: usize,
 }
 
-/// Returns one line for each difference that applies.
+/// Returns the differences that put this data at risk, even where Java has never run.
+pub(super) fn find_risks(data: DataFacts) -> impl Iterator<Item = String> {
+    let warnings = [
+        (
+            data.needed_logs > storage::NEEDED_LOGS_MAX,
+            "the data needs more than three logs, so a job that keeps only the newest three would \
+             destroy it; suspend such a job until this server has started (C-130)",
+        ),
+        (
+            data.longest_acl >= LONG_ACL_ENTRIES,
+            "an ACL in the tree is near or above the limit of 1,000 entries, beyond which create \
+             and setACL get InvalidACL; use ip ranges or shared identities (C-037)",
+        ),
+    ];
+    warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.into())
+}
+
+/// Returns one line for each difference that concerns an operator who migrates from Java.
 pub(super) fn find(config: &ServerConfig, data: DataFacts) -> Vec<String> {
     let ensemble = config.ensemble.as_ref();
     let client_tls = config.tls.client.as_ref();
@@ -38,16 +55,6 @@ pub(super) fn find(config: &ServerConfig, data: DataFacts) -> Vec<String> {
             config.txn_log.size_limit_kb.is_some(),
             "txnLogSizeLimitInKb causes a snapshot for every second log, and a log can exceed it \
              until that is written (C-130)",
-        ),
-        (
-            data.needed_logs > storage::NEEDED_LOGS_MAX,
-            "the data needs more than three logs, so a job that keeps only the newest three would \
-             destroy it; suspend such a job until this server has started (C-130)",
-        ),
-        (
-            data.longest_acl >= LONG_ACL_ENTRIES,
-            "an ACL in the tree is near or above the limit of 1,000 entries, beyond which create \
-             and setACL get InvalidACL; use ip ranges or shared identities (C-037)",
         ),
         (
             client_tls.is_some(),
@@ -134,7 +141,9 @@ mod tests {
         std::fs::write(folder.path().join("myid"), "1").unwrap();
         let env = SystemEnv::current().unwrap();
         let config = ServerConfig::from_file(&file, &CommandLine::default(), &env).unwrap();
-        find(&config, data).iter().map(|line| &line[line.rfind('(').unwrap()..]).collect()
+        let mut lines = find(&config, data);
+        lines.extend(find_risks(data));
+        lines.iter().map(|line| &line[line.rfind('(').unwrap()..]).collect()
     }
 
     #[test]

@@ -7,15 +7,18 @@ use base::Zxid;
 use engine::{quarantine_notice, read_identity};
 use node::zab::{EnsembleId, Identity};
 use platform::file;
-use storage::{DataDirectory, Epochs, Error, Origin, OverlayDisk, Progress};
+use storage::{Case, DataDirectory, Epochs, Error, Origin, OverlayDisk, Progress, Recovered};
 use tools::history::Source;
 
+use crate::clock::Clock;
 use crate::config::ServerConfig;
 use crate::disk::space::low_space_note;
 use crate::lifecycle::ServerError;
+use crate::lifecycle::audit::probe_audit;
 use crate::lifecycle::auth_gaps;
 use crate::lifecycle::differences::{self, DataFacts};
 use crate::lifecycle::ports::probe_ports;
+use crate::lifecycle::recovery::check_database;
 use crate::lifecycle::settings::engine_settings;
 use crate::net::tls::ServerTls;
 
@@ -61,27 +64,42 @@ impl DoctorReport {
         config: &ServerConfig,
         progress: &mut dyn FnMut(Progress),
     ) -> Result<DoctorReport, ServerError> {
+        probe_audit(config)?;
         ServerTls::load(&config.tls)?;
         let ports_in_use = probe_ports(config)?;
         check_writable(&config.dirs.data_dir)?;
         check_writable(&config.dirs.data_log_dir)?;
+
+        // These are the steps of a start, without its snapshot, which would stay in memory here.
         let disk = Arc::new(OverlayDisk::default());
         let directory = DataDirectory::open_on(disk, &config.dirs.options())?;
         let settings = engine_settings(config);
-        let (recovered, loss) = match directory.recover(&settings.recovery, progress) {
-            // A member may start without its data. Only the engine decides that.
-            Err(Error::Refused(finding)) if config.ensemble.is_some() => {
-                (engine::recover(&directory, &settings, progress)?, Some(finding.to_string()))
-            }
-            recovered => (recovered?, None),
-        };
+        let (recovered, loss) = engine::recover_tree(&directory, &settings, progress)?;
+        check_database(config, &recovered)?;
+        let report = DoctorReport::describe(config, &directory, &recovered, &ports_in_use)?;
+        engine::boot::<()>(Arc::new(directory), &settings, recovered, Clock::start().now(), 0)?;
+
+        Ok(DoctorReport { loss: loss.as_ref().map(ToString::to_string), ..report })
+    }
+
+    fn describe(
+        config: &ServerConfig,
+        directory: &DataDirectory,
+        recovered: &Recovered,
+        ports_in_use: &[String],
+    ) -> Result<DoctorReport, Error> {
         let tree = &recovered.tree;
         let in_use = |address: &String| {
             format!("{address} is in use by a running server or another process")
         };
-        let found = recovered.warnings().map(ToString::to_string);
+
+        // An unfinished snapshot is no leftover while its server runs.
+        let found = recovered.warnings().filter(|finding| {
+            finding.case != Case::Unfinished || !DataDirectory::is_in_use(&config.dirs.options())
+        });
+
         let quarantine = directory.quarantine_reason()?.filter(|_| config.ensemble.is_some());
-        let identity = read_identity(&directory)?.map(|stored| stored.identity);
+        let identity = read_identity(directory)?.map(|stored| stored.identity);
         let facts = DataFacts {
             snapshot_bytes: directory.snapshot_bytes()?,
             longest_acl: tree.longest_acl(),
@@ -94,7 +112,7 @@ impl DoctorReport {
                 .into_iter()
                 .chain(auth_gaps::find(config, tree))
                 .collect(),
-            loss,
+            loss: None,
             is_running: !ports_in_use.is_empty(),
             has_portable_digest: tree.has_portable_digest(),
             has_digest_logins: config.access.super_digest.is_some()
@@ -109,13 +127,37 @@ impl DoctorReport {
             notes: ports_in_use
                 .iter()
                 .map(in_use)
-                .chain(found)
+                .chain(found.map(ToString::to_string))
+                .chain(differences::find_risks(facts))
                 .chain(unwritable_config(config))
                 .chain(short_history(config))
                 .chain(low_space(config))
                 .chain(high_counter(tree))
                 .collect(),
         })
+    }
+}
+
+/// The kind of server that has run on a data directory. No file records its release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EarlierServer {
+    /// Every release of Rookeeper leaves its lock file.
+    Rookeeper,
+    /// There are logs, but no lock file.
+    Java,
+}
+
+impl EarlierServer {
+    /// Returns `None` for a directory that is new, freshly restored or unreadable.
+    #[must_use]
+    pub fn find(config: &ServerConfig) -> Option<EarlierServer> {
+        if config.dirs.data_dir.join("version-2").join(storage::LOCK_FILE).exists() {
+            return Some(EarlierServer::Rookeeper);
+        }
+
+        let mut files = config.dirs.data_log_dir.join("version-2").read_dir().ok()?.flatten();
+        let has_logs = files.any(|file| file.file_name().to_string_lossy().starts_with("log."));
+        has_logs.then_some(EarlierServer::Java)
     }
 }
 

@@ -70,16 +70,26 @@ pub(crate) fn recover(
     let mut stopwatch = Stopwatch::start();
     let recovered =
         engine::recover(directory, settings, &mut |it| stopwatch.on_progress(it, systemd))?;
+    check_database(config, &recovered)?;
+
     auth_gaps::find(config, &recovered.tree).iter().for_each(|gap| tracing::warn!("{gap}"));
     if recovered.origin != Origin::Unformatted {
         record_recovery(metrics, &stopwatch, &recovered);
-    } else if config.ensemble.is_none() {
-        // Java serves here with zxid -1 and names its files after it, which is unusable later
-        // (C-013).
+    }
+    Ok(recovered)
+}
+
+/// Refuses a standalone server without a database, which has no leader to get one from. Java serves
+/// here with zxid -1 and names its files after it, which is unusable later (C-013).
+pub(super) fn check_database(
+    config: &ServerConfig,
+    recovered: &Recovered,
+) -> Result<(), ServerError> {
+    if recovered.origin == Origin::Unformatted && config.ensemble.is_none() {
         let findings: Vec<String> = recovered.findings.iter().map(ToString::to_string).collect();
         return Err(ServerError::Unformatted(findings.join("; ")));
     }
-    Ok(recovered)
+    Ok(())
 }
 
 fn record_recovery(metrics: &Metrics, stopwatch: &Stopwatch, recovered: &Recovered) {

@@ -140,8 +140,10 @@ fn doctor_names_pitfalls_and_keys_with_a_new_effect() -> Result<()> {
         "bin/rookeeper doctor zoo.cfg",
         "line 3: dataLogDir=./log # fast disk: the comment",
     )?;
-    installation
-        .expect_output("bin/rookeeper doctor zoo.cfg", "line 4: ensembleAuthName now takes effect")
+    installation.expect_output(
+        "bin/rookeeper doctor --all zoo.cfg",
+        "line 4: ensembleAuthName now takes effect",
+    )
 }
 
 #[test]

@@ -1,0 +1,85 @@
+//! The command line of `doctor`. A mistake in it is a usage error, and gets no verdict.
+
+use std::path::{Path, PathBuf};
+
+use server::config::USAGE;
+use tools::{CommandError, CommandResult};
+
+use crate::serve::read_command_line;
+
+#[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper doctor --config conf/zoo.cfg
+  rookeeper doctor -Djute.maxbuffer=4194304 /etc/zookeeper/zoo.cfg")]
+pub(crate) struct Arguments {
+    /// The server's zoo.cfg.
+    #[arg(long, value_name = "ZOO.CFG")]
+    config: Option<String>,
+
+    /// List the changes since earlier releases and the differences from Apache ZooKeeper, even
+    /// without a sign that either has run here.
+    #[arg(long)]
+    all: bool,
+
+    /// The arguments of `rookeeper server`: a zoo.cfg file and any -Dname=value properties.
+    #[arg(
+        value_name = "ZOO.CFG",
+        required_unless_present = "config",
+        trailing_var_arg = true,
+        allow_hyphen_values = true
+    )]
+    words: Vec<String>,
+}
+
+/// What to check.
+pub(super) struct Request {
+    /// The arguments of `rookeeper server`.
+    pub(super) words: Vec<String>,
+    /// The configuration file among them.
+    pub(super) file: Option<PathBuf>,
+    pub(super) shows_all: bool,
+}
+
+impl Request {
+    pub(super) fn parse(arguments: &Arguments) -> CommandResult<Request> {
+        let mut words = Vec::from_iter(arguments.config.clone());
+        let mut needs_file = arguments.config.is_some();
+        let mut shows_all = arguments.all;
+
+        // clap leaves the options after the first property or operand in `words`.
+        for word in &arguments.words {
+            let file = word.strip_prefix("--config=");
+            needs_file |= file.is_some();
+            match word.as_str() {
+                "--all" => shows_all = true,
+                "--config" => needs_file = true,
+                word => words.push(file.unwrap_or(word).to_owned()),
+            }
+        }
+
+        let line = read_command_line(&words).map_err(|error| usage_error(&error.to_string()))?;
+        let file = match &line.operands[..] {
+            [file] if matches!(Path::new(file).try_exists(), Ok(false)) => {
+                return Err(usage_error(&format!("{file} does not exist")));
+            }
+            [file] if Path::new(file).is_dir() => {
+                return Err(usage_error(&format!("{file} is a directory; name the zoo.cfg")));
+            }
+            [file] => Some(PathBuf::from(file)),
+            [] if !needs_file => None,
+            [port, _, rest @ ..]
+                if !needs_file && rest.len() <= 2 && port.parse::<u16>().is_ok() =>
+            {
+                None
+            }
+            _ => return Err(usage_error("name one configuration file")),
+        };
+        Ok(Request { words, file, shows_all })
+    }
+}
+
+/// Ends the text with the usage of `doctor`, in place of that of the server.
+fn usage_error(text: &str) -> CommandError {
+    CommandError::usage(tools::secrets::hide(text.trim_end_matches(USAGE).trim_end()))
+        .with_line("Usage: rookeeper doctor [--all] [-Dname=value ...] --config ZOO.CFG")
+}
