@@ -52,6 +52,15 @@ fn address(dir: &Path) -> io::Result<String> {
 fn identify(stream: UnixStream) -> io::Result<Connection> {
     let credentials = stream.peer_cred()?;
     let pid = credentials.pid().and_then(|it| u32::try_from(it).ok()).filter(|it| *it != 0);
+
+    // Before November 2025, gVisor reports the caller's own credentials, so every user would pass
+    // as ours. No process connects to its own socket.
+    if pid == Some(std::process::id()) {
+        let text = "this system does not identify local users, as under an older gVisor; \
+                    use --server and --auth instead of --config";
+        return Err(io::Error::new(io::ErrorKind::PermissionDenied, text));
+    }
+
     let socket = std::os::fd::OwnedFd::from(stream.into_std()?);
     Ok((socket.into(), Peer { uid: credentials.uid(), pid }))
 }
@@ -59,7 +68,7 @@ fn identify(stream: UnixStream) -> io::Result<Connection> {
 /// Connects to the socket of a directory.
 ///
 /// # Errors
-/// Returns an error if no process listens there, and on Windows.
+/// Returns an error if no process listens there or the peer is not identified, and on Windows.
 #[cfg_attr(windows, expect(unused_variables, reason = "Windows has no such sockets"))]
 pub async fn connect(dir: &Path) -> io::Result<Connection> {
     cfg_select! {
@@ -92,7 +101,7 @@ impl Listener {
     /// Waits for a connection. On Windows, none arrives.
     ///
     /// # Errors
-    /// Those of `accept(2)`.
+    /// Those of `accept(2)`, and `PermissionDenied` if the system does not identify the peer.
     pub async fn accept(&self) -> io::Result<Connection> {
         cfg_select! {
             unix => identify(self.0.accept().await?.0),
@@ -107,6 +116,20 @@ impl Drop for Listener {
         if let Some(path) = self.0.local_addr().ok().as_ref().and_then(|it| it.as_pathname()) {
             // The next server removes a file that stays.
             let _ = std::fs::remove_file(path);
+        }
+    }
+}
+
+#[cfg(test)]
+#[cfg(linux)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn both_ends_refuse_a_peer_with_their_own_pid() {
+        let (client, server) = UnixStream::pair().unwrap();
+        for end in [client, server].map(identify) {
+            assert_eq!(end.unwrap_err().kind(), io::ErrorKind::PermissionDenied);
         }
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! They come during an incident, so the limits on connections and sessions do not apply to them.
 
+use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 
@@ -37,6 +38,12 @@ pub(crate) async fn accept(
             accepted = listener.accept() => accepted,
             () = closing(&mut stage) => return,
         };
+        if let Err(error) = &accepted
+            && error.kind() == ErrorKind::PermissionDenied
+        {
+            tracing::warn!(%error, "refused a local user who is no operator");
+            continue;
+        }
         let Ok((socket, peer)) = accepted else {
             tokio::time::sleep(ACCEPT_RETRY).await;
             continue;
