@@ -45,22 +45,29 @@ pub fn limit_bytes() -> Option<usize> {
 }
 
 /// Reads cgroup v1 and v2 limits. In a container the path is the host's and the limit is at the
-/// root, so all ancestors are checked.
+/// root, so all ancestors are checked. In v1, `memory.stat` also has the limit of the ancestors
+/// that a container cannot see, such as an ECS task.
 fn cgroup_limit(read: impl Fn(&Path) -> Option<String>) -> Option<usize> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
     let limits = groups.lines().filter_map(|line| {
         let (controller, group) = line.split_once(':')?.1.split_once(":/")?;
         let files: &[&str] = match controller {
             "" => &["memory.max", "memory.high"],
-            "memory" => &["memory.limit_in_bytes"],
+            "memory" => &["memory.limit_in_bytes", "memory.stat"],
             _ => return None,
         };
         let root = Path::new("/sys/fs/cgroup").join(controller);
         let folders = Path::new(group).ancestors().map(|group| root.join(group));
         let paths = folders.flat_map(|folder| files.iter().map(move |file| folder.join(file)));
-        paths.filter_map(|path| read(&path)?.trim().parse::<usize>().ok()).min()
+        paths.filter_map(|path| parse_limit(&read(&path)?)).min()
     });
     limits.min()
+}
+
+/// Parses `memory.stat`, or a file that holds only a limit.
+fn parse_limit(text: &str) -> Option<usize> {
+    let inherited = text.lines().find_map(|line| line.strip_prefix("hierarchical_memory_limit "));
+    inherited.unwrap_or(text).trim().parse().ok()
 }
 
 /// Parses a size from a `/proc` table, in bytes.
@@ -166,5 +173,12 @@ mod tests {
     #[test]
     fn sizes_are_in_bytes() {
         assert_eq!(size("MemTotal:     8 kB\nMemFree: 1 kB\n", "MemTotal:"), Some(8192));
+    }
+
+    #[test]
+    fn the_limit_of_a_hidden_v1_parent_applies() {
+        let own = ("memory/memory.limit_in_bytes", "9223372036854771712\n");
+        let stat = "cache 1\nhierarchical_memory_limit 512\nhierarchical_memsw_limit 1024\n";
+        check("4:memory:/ecs/task/1\n", &[own, ("memory/memory.stat", stat)], Some(512));
     }
 }
