@@ -127,6 +127,27 @@ pub fn format_rule(rule: &LimitRule) -> String {
     words.join(" ")
 }
 
+/// Says which clients and paths a rule selects, with control characters escaped.
+#[must_use]
+pub fn describe_selection(rule: &LimitRule) -> String {
+    let identities = rule.identities.iter().map(|(scheme, name)| format!("{scheme}:{name:?}"));
+    let selectors: [(&str, Vec<String>); 3] = [
+        ("identity", identities.collect()),
+        ("address", rule.addresses.iter().map(ToString::to_string).collect()),
+        ("session", rule.session_ids.iter().map(ToString::to_string).collect()),
+    ];
+    let used = selectors.iter().filter(|(_, values)| !values.is_empty());
+    let used = Vec::from_iter(used.map(|(kind, values)| format!("{kind} {}", values.join(" or "))));
+
+    let paths = Vec::from_iter(rule.paths.iter().map(|path| format!("{path:?}"))).join(" or ");
+    let place = if paths.is_empty() { paths } else { format!(", in {paths}") };
+    if used.is_empty() {
+        format!("ALL clients{place}; to select fewer, add address=, identity= or sessionId=")
+    } else {
+        format!("the clients with {}{place}", used.join(" and "))
+    }
+}
+
 fn parse_line(line: &str) -> Result<Option<LimitRule>, String> {
     // Joined files keep their byte order marks, and text from a web page has no-break spaces.
     let line = line.trim_start_matches('\u{feff}').replace('\u{a0}', " ");

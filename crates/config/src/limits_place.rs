@@ -18,7 +18,7 @@ pub struct LimitsPlace {
     /// The copy of the last valid file.
     pub saved_path: PathBuf,
     /// In the default place, the server's user. Others may be able to write to `dataDir`, so a file
-    /// there counts only if this user and root alone can write it.
+    /// there counts only if it belongs to this user or to root, and is not world-writable.
     pub trusted_uid: Option<u32>,
 }
 

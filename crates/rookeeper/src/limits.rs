@@ -61,7 +61,7 @@ pub(crate) fn place(config: &ServerConfig) -> LimitsPlace {
 }
 
 pub(crate) fn run(Arguments { action, config }: &Arguments) -> CommandResult {
-    let config = crate::serve::configure(config.as_slice())?;
+    let config = crate::serve::configure_existing(config.as_slice())?;
     if !config.dirs.data_dir.is_dir() {
         let text = format!("{} does not exist", config.dirs.data_dir.display());
         return Err(CommandError::usage(text)
@@ -86,6 +86,13 @@ pub(crate) fn run(Arguments { action, config }: &Arguments) -> CommandResult {
     write(&place, &text).map_err(|error| in_file(error.to_string()))?;
     wait_until_loaded(&config, &place, &text).map_err(|error| in_file(error.into()))?;
     outln!("{done} the rule {name} in {}", place.path.display());
+
+    // A rule with a forgotten selector is valid, and limits everyone.
+    let rules = limits_file::parse(text.as_bytes()).map_err(in_file)?;
+    if let Some(rule) = rules.iter().find(|rule| rule.name == *name) {
+        outln!("it selects {}", limits_file::describe_selection(rule));
+    }
+
     if let Some(ensemble) = &config.ensemble {
         let others =
             ensemble.membership.committed.addresses.keys().filter(|id| **id != ensemble.me());

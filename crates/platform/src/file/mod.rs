@@ -225,7 +225,8 @@ pub fn owner(metadata: &Metadata) -> u32 {
     }
 }
 
-/// Opens a file for reading. On Unix, it must be one that only the user `uid` and root can write.
+/// Opens a file for reading. On Unix, it must belong to the user `uid` or to root, and not be
+/// world-writable. Its group may write it, because a pod's `fsGroup` allows that at each start.
 ///
 /// # Errors
 /// Returns an error for any other file, and for a symbolic link, which anyone may have made.
@@ -236,7 +237,7 @@ pub fn open_trusted(path: &Path, uid: u32) -> io::Result<File> {
             let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
             let file = File::options().read(true).custom_flags(flags).open(path)?;
             let metadata = file.metadata()?;
-            if ![0, uid].contains(&metadata.uid()) || metadata.mode() & 0o022 != 0 {
+            if ![0, uid].contains(&metadata.uid()) || metadata.mode() & 0o002 != 0 {
                 let text = "users other than the server's and root can write it; check its content, \
                             then correct its owner, and run chmod go-w";
                 return Err(io::Error::other(text));

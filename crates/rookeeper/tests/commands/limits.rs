@@ -1,4 +1,4 @@
-//! The limits of quota znodes and `multiRead`.
+//! The limits of clients, quota znodes and `multiRead`.
 
 use compat::library::recipes::block_on;
 use rookeeper_client::{Client, ErrorCode};
@@ -29,5 +29,18 @@ fn a_multi_read_is_limited_only_on_request() {
             Ok(())
         })
         .unwrap();
+    }
+}
+
+#[test]
+fn a_new_rule_says_whom_it_selects() {
+    let here = Workspace::new();
+    for (selectors, expected) in [
+        ("", "it selects ALL clients;"),
+        ("address=127.0.0.7 path=/a", "the clients with address 127.0.0.7/32, in \"/a\""),
+    ] {
+        let script = format!("rookeeper limits set a {selectors} watches=9 --config zoo.cfg");
+        let output = here.stdout(&script);
+        assert!(output.contains(expected), "{output}");
     }
 }

@@ -100,7 +100,12 @@ impl LimitsFile {
         });
         *self.limits.file_error.lock() = result.clone().err();
         if let Err(error) = &result {
-            tracing::error!(%path, %error, rules = self.rule_count(), "invalid limits file; the previous rules stay in force");
+            let rules = self.rule_count();
+            if rules == 0 {
+                tracing::error!(%path, %error, rules, "invalid limits file; no rules are in force");
+            } else {
+                tracing::error!(%path, %error, rules, "invalid limits file; the previous rules stay in force");
+            }
         }
         result.is_ok()
     }
@@ -150,6 +155,24 @@ mod tests {
                     "{text:?}"
                 );
             }
+        }
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn the_group_may_write_the_file_and_its_copy_but_others_may_not() {
+        let folder = tempfile::tempdir().unwrap();
+        let config = ServerConfig::with_defaults(None, 0, folder.path().into());
+        let place = LimitsFile::load(&config).place;
+
+        for (file_mode, copy_mode, rules) in
+            [(0o664, 0o666, 1), (0o666, 0o664, 1), (0o666, 0o666, 0)]
+        {
+            for (path, mode) in [(&place.path, file_mode), (&place.saved_path, copy_mode)] {
+                fs::write(path, "a watches=5").unwrap();
+                platform::file::set_mode(&fs::File::open(path).unwrap(), mode).unwrap();
+            }
+            assert_eq!(LimitsFile::load(&config).rule_count(), rules);
         }
     }
 }
