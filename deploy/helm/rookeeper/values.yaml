@@ -89,6 +89,7 @@ sidecars: []
 startupProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 60}
 livenessProbe: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
 readinessProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 5}
+# A deleted pod serves for half of this time, and at most 10 seconds, before its server stops.
 terminationGracePeriodSeconds: 30
 
 # Labels of all objects and pods, except the volume claims.

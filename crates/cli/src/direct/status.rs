@@ -16,6 +16,30 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 const HEADER: [&str; 8] =
     ["ID", "ADDRESS", "ROLE", "ZXID", "LAG", "LATENCY AVG/MAX", "CONNECTIONS", "ZNODES"];
 
+/// Words of a problem whose remedy differs in the Helm chart, and the remedy there. A pod has no
+/// stopped server to repair, and its configuration is written at each start.
+const CHART_REMEDIES: [(&[&str], &str); 6] = [
+    (
+        &["recover resync"],
+        "instead of a resync, delete that pod's volume claims and then the pod, while the others \
+         are a quorum; this erases its data, so back it up first",
+    ),
+    (
+        &[
+            "recover keep-history",
+            "recover accept-restored",
+            "recover lost-quorum",
+            "stop all members",
+        ],
+        "to continue from one member's data, restore from its volume; see \"Restore\" in \
+         docs/operations/kubernetes.md",
+    ),
+    (&["server.N"], "replicaCount sets the members; see `/chart/admin.sh cluster list`"),
+    (&["limits file"], "correct the value clientLimits, and run `helm upgrade`"),
+    (&["low on memory"], "the value resources sets the memory"),
+    (&["4lw.commands.whitelist"], "that key is in the value config"),
+];
+
 #[derive(clap::Args)]
 #[command(mut_arg("timeout", |arg| arg.help("Seconds to wait for each server [default: 3]")))]
 pub struct Status {
@@ -66,6 +90,24 @@ fn describe_history(row: &Row) -> Option<String> {
     Some(format!("history on {address} goes back to {time}zxid {}\n", start.zxid))
 }
 
+/// True in a pod of the Helm chart, which sets these variables.
+fn is_in_chart() -> bool {
+    ["CHART_NAME", "CHART_DOMAIN"].iter().all(|name| std::env::var_os(name).is_some())
+}
+
+/// Gives a problem the paths and the remedies of the chart's pods.
+fn fit_to_chart(problem: &str) -> String {
+    let mut text = problem
+        .replace(" zoo.cfg`", " /data/member/zoo.cfg`")
+        .replace("`rookeeper cluster", "`/chart/admin.sh cluster");
+    for (words, remedy) in CHART_REMEDIES {
+        if words.iter().any(|word| problem.contains(word)) {
+            text.extend(["\n  with the Helm chart: ", remedy]);
+        }
+    }
+    text
+}
+
 /// Formats the table, the problem of each member, and the summary.
 fn report(rows: &[Row], health: &str, has_members: bool) -> String {
     let paint = |color: Color, text: &str| tools::paint(color, text, &io::stdout());
@@ -85,6 +127,7 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
         for error in row.problems() {
             let [id, address, ..] = cells(row);
             let name = if row.address.is_some() { address } else { format!("server {id}") };
+            let error = if is_in_chart() { fit_to_chart(error) } else { error.clone() };
             text += &format!("{name}: {error}\n");
         }
     }
@@ -92,6 +135,9 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
         text += match rows.iter().any(|row| row.srvr.is_3_4()) {
             true => {
                 "ZooKeeper 3.4 publishes no member list; `rookeeper doctor` reads it from zoo.cfg\n"
+            }
+            false if is_in_chart() => {
+                "the member list cannot be read; run `/chart/admin.sh status`, which asks every pod\n"
             }
             false => "the member list cannot be read; allow the word conf, or use --auth or SASL\n",
         };
@@ -103,4 +149,17 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
     };
     let serving = rows.iter().filter(|row| row.srvr.mode.is_serving()).count();
     text + &format!("{}: {serving} of {} serving\n", paint(color, health), rows.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn advice_fits_a_pod_of_the_chart() {
+        let text = fit_to_chart("its limits file is invalid; run `rookeeper doctor zoo.cfg` there");
+        assert!(text.contains("doctor /data/member/zoo.cfg`") && text.contains("clientLimits"));
+        assert!(fit_to_chart("run `rookeeper recover resync zoo.cfg`").contains("volume claims"));
+        assert_eq!(fit_to_chart("Connection refused"), "Connection refused");
+    }
 }

@@ -90,6 +90,17 @@ spec:
         {{- if .Values.metrics.enabled }}
         - {name: metrics, containerPort: 7000}
         {{- end }}
+      {{- /*
+      The Service sends clients here until every kube-proxy has seen the deletion. At least half
+      of the grace period is left for the shutdown. The `sleep` action needs Kubernetes 1.30.
+      */}}
+      {{- $grace := .Values.terminationGracePeriodSeconds }}
+      {{- with min 10 (div (ternary 30 (int $grace) (kindIs "invalid" $grace)) 2) }}
+      lifecycle:
+        preStop:
+          exec:
+            command: [sleep, {{ quote . }}]
+      {{- end }}
       startupProbe:
         exec:
           command: [/chart/live.sh]

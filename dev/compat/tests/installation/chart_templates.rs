@@ -225,3 +225,16 @@ fn a_name_check_that_the_user_has_chosen_stays() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn a_terminating_pod_serves_on_within_its_grace_period() -> Result<()> {
+    for (grace, expected) in [("30", "sleep 10"), ("null", "sleep 10"), ("9", "sleep 4"), ("0", "")]
+    {
+        let value = format!("terminationGracePeriodSeconds={grace}");
+        let manifest = Manifest::render(&[value.as_str()])?;
+        let server = &manifest.servers()?["template"]["spec"]["containers"][0];
+        let command = items(&server["lifecycle"]["preStop"]["exec"]["command"]);
+        ensure!(Vec::from_iter(command.iter().map(text)).join(" ") == expected, "{value}");
+    }
+    Ok(())
+}
