@@ -101,7 +101,9 @@ fn a_host_with_a_session_per_request_is_found_and_limited() -> Result<()> {
         let advice = "run this on that member too; its clients are missing";
         assert_eq!(top.stderr.matches(advice).count(), 2, "{}", top.stderr);
         workspace.expect(&steps[1], 0, "repeat this on servers");
-        // The rates cover the last seconds.
+        // The rates cover up to four seconds, so a shorter view would include the flood. They are
+        // sampled, so one view of so few requests may be off.
+        assert!(steps[2].contains("--interval 5"), "{}", steps[2]);
         compat::wait_until("the host is slow", Duration::from_secs(60), || {
             let view = workspace.json(&format!("{} --json", steps[2]), 1);
             let host = view["hosts"].as_array().unwrap().iter().find(|it| it["ip"] == "127.0.0.7");

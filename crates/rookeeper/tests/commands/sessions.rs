@@ -59,7 +59,7 @@ fn a_bare_server_lists_filters_and_closes_for_this_machine() -> Result<()> {
     ann.auth_digest("secret-without-a-user")?;
     ann.auth_digest("two words\n\x1b[2J:secret")?;
     bob.create("/lock", b"", CreateMode::Persistent)?;
-    bob.create("/lock/z-", b"", CreateMode::EphemeralSequential)?;
+    bob.create("/lock/z-", b"cron on web7\n", CreateMode::EphemeralSequential)?;
     ann.create("/lock/a-", b"", CreateMode::EphemeralSequential)?;
     bob.exists("/ann", true)?;
     let [a, b] = [ann.id, bob.id].map(|id| id.to_string());
@@ -79,6 +79,8 @@ fn a_bare_server_lists_filters_and_closes_for_this_machine() -> Result<()> {
     let table = workspace.stdout("rookeeper sessions --interval 0.1");
     let identities = r#"digest:ann digest:(hidden) "digest:two words\n\u{1b}[2J""#;
     assert!(table.contains(identities) && table.lines().count() == 3, "{table}");
+    let holder = "rookeeper sessions --owner-of /lock --interval 0.1";
+    workspace.expect(holder, 0, r#"describes itself as "cron on web7\n""#);
     workspace.expect("rookeeper sessions --owner-of /", 1, "is not ephemeral");
     workspace.expect("rookeeper sessions --server $CLOSED", 125, "its clients are missing");
 

@@ -16,7 +16,6 @@ use self::selection::Selection;
 pub(super) use self::top::Top;
 use super::Options;
 use crate::connection::ConnectionOptions;
-use crate::local::MemberOption;
 use crate::output::CommandOutput;
 
 /// How long one server may take for one request, unless `--timeout` is given.
@@ -36,8 +35,6 @@ pub struct Sessions {
     selection: Selection,
     #[command(flatten)]
     options: Options,
-    #[command(flatten)]
-    local: MemberOption,
 }
 
 #[derive(clap::Subcommand)]
@@ -61,17 +58,14 @@ struct Close {
     id: SessionId,
     #[command(flatten)]
     options: Options,
-    #[command(flatten)]
-    local: MemberOption,
 }
 
 impl Sessions {
     pub(super) async fn run(self) -> CommandResult<u8> {
-        let Sessions { action, selection, mut options, local } = self;
+        let Sessions { action, selection, options } = self;
         if let Some(Action::Close(close)) = action {
             return close.run().await;
         }
-        local.apply(&mut options.connection).await?;
         let only = selection.find_session(&options.connection).await?;
         let surveyor = new_surveyor(&options.connection)?;
         selection.check_member(&*surveyor.members().await)?;
@@ -94,8 +88,7 @@ impl Sessions {
 }
 
 impl Close {
-    async fn run(mut self) -> CommandResult<u8> {
-        self.local.apply(&mut self.options.connection).await?;
+    async fn run(self) -> CommandResult<u8> {
         let surveyor = new_surveyor(&self.options.connection)?;
         let result = surveyor.close(self.id).await;
         surveyor.finish().await;

@@ -8,11 +8,13 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use ops::close_session;
 use ops::members::Members;
 use ops::sessions::{Order, SessionRow, Survey, find_owner, parse_session_id};
-use rookeeper_client::SessionId;
+use rookeeper_client::{Client, SessionId};
 use tools::{CommandError, CommandResult, IpRange, eprint_line};
 
 use crate::connection::ConnectionOptions;
 use crate::direct::{explain_session_error, open_session, parse_path};
+
+const DESCRIPTION_CHARS_MAX: usize = 200;
 
 // A doc comment would replace the help of the subcommands.
 #[derive(clap::Args)]
@@ -67,10 +69,18 @@ impl Selection {
         let client = open_session(connection).await?;
         let found = find_owner(&client, path).await;
         let found = found.map_err(|error| explain_session_error(&client, error));
+        let description = match &found {
+            Ok((_, owned)) => read_description(&client, owned).await,
+            Err(_) => None,
+        };
         close_session(&client).await;
+
         let (owner, owned) = found?;
         if owned != *path {
             eprint_line(&format!("rookeeper: showing the owner of the first child, {owned}"));
+        }
+        if let Some(description) = description {
+            eprint_line(&format!("rookeeper: the holder describes itself as {description:?}"));
         }
         Ok(Some(owner))
     }
@@ -114,6 +124,14 @@ impl Selection {
             && self.identity.as_deref().is_none_or(has_identity)
             && self.member.is_none_or(|member| row.member == Some(member))
     }
+}
+
+/// The text in a holder's znode, where recipes put a host name or an id. An ACL may hide it, and a
+/// request to release the lock replaces it.
+async fn read_description(client: &Client, path: &str) -> Option<String> {
+    let node = client.get(path).await.ok()?;
+    let text = str::from_utf8(&node.data).ok().filter(|it| !matches!(*it, "" | "__REVOKE__"))?;
+    Some(text.chars().take(DESCRIPTION_CHARS_MAX).collect())
 }
 
 fn parse_address(text: &str) -> Result<Address, &'static str> {

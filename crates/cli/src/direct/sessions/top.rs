@@ -15,7 +15,6 @@ use super::{
     TIMEOUT_HELP, exit_code, new_surveyor, problem_lines, report_problems, table, to_json,
 };
 use crate::direct::Options;
-use crate::local::MemberOption;
 use crate::output::CommandOutput;
 
 /// The sessions in one view without a terminal, unless `--limit` is given.
@@ -35,8 +34,6 @@ pub struct Top {
     selection: Selection,
     #[command(flatten)]
     options: Options,
-    #[command(flatten)]
-    local: MemberOption,
 }
 
 /// What the views share with the keyboard.
@@ -51,7 +48,6 @@ struct Live {
 
 impl Top {
     pub(in crate::direct) async fn run(mut self) -> CommandResult<u8> {
-        self.local.apply(&mut self.options.connection).await?;
         let listen = |signal| Listener::new(signal).map_err(CommandError::unavailable);
         let (mut interrupt, mut terminate) =
             (listen(Signal::Interrupt)?, listen(Signal::Terminate)?);
