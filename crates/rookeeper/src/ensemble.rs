@@ -8,11 +8,11 @@ mod supervisor;
 
 use std::ffi::OsString;
 use std::fs;
-use std::io::{self, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::io::{self, Read, Write};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, SyncSender};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tools::{DigestScheme, eprint_line, outln};
 
@@ -30,6 +30,10 @@ const ELECTION_PORT_OFFSET: u16 = 1707;
 
 /// How long the servers may take to load their data and form their first quorum.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// How long the last line of the start waits for the servers outside the first quorum.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
@@ -104,9 +108,7 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
     );
     outln!("{}", control::USAGE);
     let (on_quorum, quorum) = mpsc::sync_channel(1);
-    std::thread::spawn(move || {
-        allow_cluster_commands(&addresses.join(","), &super_user, &on_quorum)
-    });
+    std::thread::spawn(move || finish_start(&addresses.join(","), &super_user, &on_quorum));
     supervisor::supervise(&mut members, &control, &delayed, &quorum)
 }
 
@@ -118,7 +120,7 @@ fn random_super_user() -> io::Result<String> {
     Ok(format!("super:{:032x}", u128::from_le_bytes(bytes)))
 }
 
-fn allow_cluster_commands(servers: &str, super_user: &str, on_quorum: &SyncSender<()>) {
+fn finish_start(servers: &str, super_user: &str, on_quorum: &SyncSender<()>) {
     if let Err(error) = cli::direct::allow_local_reconfig(servers, super_user, QUORUM_TIMEOUT) {
         return eprint_line(&format!("cannot allow `rookeeper cluster`: {}", error.text));
     }
@@ -126,6 +128,30 @@ fn allow_cluster_commands(servers: &str, super_user: &str, on_quorum: &SyncSende
     let _ = on_quorum.send(());
     // A closed stdout must not end the servers.
     let _ = writeln!(io::stdout(), "`rookeeper cluster` is allowed from this machine");
+    repeat_addresses(servers);
+}
+
+/// Prints the addresses after the logs of the start, which push the first line off the screen.
+fn repeat_addresses(servers: &str) {
+    let deadline = Instant::now() + JOIN_TIMEOUT;
+    for server in servers.split(',') {
+        while Instant::now() < deadline && !is_serving(server).unwrap_or(false) {
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    // A closed stdout must not end the servers.
+    let _ = writeln!(io::stdout(), "ready; clients connect to {servers}; Ctrl-C stops all servers");
+}
+
+fn is_serving(server: &str) -> io::Result<bool> {
+    let mut stream = TcpStream::connect(server)?;
+    stream.set_read_timeout(Some(JOIN_TIMEOUT))?;
+    stream.write_all(b"srvr")?;
+
+    let mut reply = String::new();
+    stream.read_to_string(&mut reply)?;
+    Ok(reply.contains("Mode: "))
 }
 
 /// Fails if a port of this server is taken, before any file is written.

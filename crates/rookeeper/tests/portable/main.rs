@@ -119,6 +119,7 @@ fn an_ensemble_survives_each_member_and_ends_with_its_supervisor() -> Result<()>
     let mut sandbox = Sandbox::new()?;
     let mut ensemble = sandbox.start(&format!("ensemble --port {port}"))?;
     ensemble.wait_for("is allowed from this machine")?;
+    ensemble.wait_for(&format!("ready; clients connect to {}", address(1)))?;
     for id in 1..=3 {
         ensemble.type_line(&format!("kill {id}"))?;
         wait_until_closed(&address(id))?;
