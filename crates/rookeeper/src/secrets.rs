@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use clap::error::{ContextKind, ContextValue};
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use formats::secrets::is_secret_key;
 use tools::secrets;
 
@@ -29,13 +29,11 @@ pub(crate) fn exit(error: clap::Error, line: &[OsString]) -> ! {
     std::process::exit(error.exit_code())
 }
 
-/// Hides a rejected value of `--auth`, which has no form by which to find its password. It also
-/// hides a rejected word that is the rest of such a value, as in `--auth digest user:password`, or
-/// follows a secret's key.
-fn hide_credentials(mut error: clap::Error, line: &[OsString]) -> clap::Error {
-    let option = error.get(ContextKind::InvalidArg).map(ToString::to_string).unwrap_or_default();
-    let is_secret = option.starts_with("--auth ");
+/// Hides a rejected word that may be a secret, and names its position instead. A word that could
+/// not be parsed has no form by which to find its password.
+pub(crate) fn hide_credentials(mut error: clap::Error, line: &[OsString]) -> clap::Error {
     let words: Vec<_> = line.iter().map(|word| word.to_string_lossy()).collect();
+    // The word is the rest of a value, as in `--auth digest user:password`.
     let follows_auth = |text: &str| {
         !text.starts_with('-')
             && words.windows(3).any(|it| {
@@ -43,17 +41,39 @@ fn hide_credentials(mut error: clap::Error, line: &[OsString]) -> clap::Error {
                     && (it[0] == "--auth" || it[1].starts_with("--auth=") || is_secret_key(&it[1]))
             })
     };
+
     for kind in [ContextKind::InvalidValue, ContextKind::InvalidArg, ContextKind::InvalidSubcommand]
     {
         // An empty value has a message of its own.
         if let Some(text) = error.get(kind).map(ToString::to_string).filter(|it| !it.is_empty())
-            && (is_secret && kind == ContextKind::InvalidValue || follows_auth(&text))
+            && (may_be_secret(&error, kind, &text) || follows_auth(&text))
         {
             error.insert(kind, ContextValue::String(secrets::HIDDEN.into()));
             error.remove(ContextKind::Suggested);
+            if let Some(position) = words.iter().rposition(|word| *word == text) {
+                let tip = format!("argument {position} is not shown, because it may be a secret");
+                error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+            }
         }
     }
     error
+}
+
+/// Judges one part of an error. Mistyped names of options and commands, and paths, are shown.
+fn may_be_secret(error: &clap::Error, part: ContextKind, text: &str) -> bool {
+    match part {
+        ContextKind::InvalidValue => {
+            let option = error.get(ContextKind::InvalidArg).map(ToString::to_string);
+            option.is_some_and(|it| it.starts_with("--auth ") || it.contains("=VALUE"))
+                || error.kind() == ErrorKind::TooManyValues
+                // The value of `--ensemble` has options of its own.
+                || text.contains(" --auth")
+        }
+        ContextKind::InvalidArg => {
+            error.kind() == ErrorKind::UnknownArgument && !text.starts_with(['-', '/'])
+        }
+        _ => !text.chars().all(|it| it.is_ascii_alphabetic() || it == '-'),
+    }
 }
 
 #[cfg(test)]
@@ -84,7 +104,12 @@ mod tests {
     #[test]
     fn no_option_repeats_a_password() {
         let (mut binary, mut hidden) = (crate::Arguments::command(), 0);
-        for value in ["digest:a:hunter2:cdrwa", "http://a:hunter2@host", "x.password=hunter2"] {
+        for value in [
+            "digest:a:hunter2:cdrwa",
+            "http://a:hunter2@host",
+            "x.password=hunter2",
+            "password:hunter2",
+        ] {
             remember(&[value.into()]);
             for prefix in prefixes(&crate::Arguments::command()) {
                 let line: Vec<OsString> =

@@ -14,7 +14,7 @@ static KNOWN: Mutex<Vec<(String, String)>> = Mutex::new(Vec::new());
 /// Records the secrets in an argument, a variable or a word of the shell.
 pub fn remember(word: &str) {
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-    for Secret { name, value } in find(word) {
+    for Secret { name, value } in find(word).into_iter().chain(find_mistyped(word)) {
         let quoted = format!("{value:?}");
         // A parser may quote the word, or split it at a comma or a slash.
         let start = value.split([',', '/']).next().filter(|it| !it.is_empty());
@@ -23,6 +23,17 @@ pub fn remember(word: &str) {
         }
         known.truncate(KNOWN_MAX);
     }
+}
+
+/// Finds the secret of a setting with another separator than `=`, such as `password:SECRET`.
+fn find_mistyped(word: &str) -> Option<Secret<'_>> {
+    let (key, value) = word.split_once([':', '：', '＝'])?;
+    let key = key.to_ascii_lowercase();
+
+    // Only the key's end counts, because `secrets-zk:2181` is an address.
+    let is_secret = ["password", "passwd", "secret"].iter().any(|end| key.ends_with(end));
+    let name = word.strip_suffix(value)?;
+    (is_secret && !value.is_empty() && !word.starts_with('/')).then_some(Secret { name, value })
 }
 
 /// Returns a message without the recorded secrets. All output on stderr passes through this.

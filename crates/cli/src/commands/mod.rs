@@ -12,6 +12,7 @@ mod writing;
 
 use crate::shell::Shell;
 use tools::options::{OptionSpec, Options, ParsedArgs};
+use tools::secrets::HIDDEN;
 use tools::{CommandError, CommandResult, eprint_line};
 
 /// The exit code for an unknown command, as in POSIX shells.
@@ -175,7 +176,10 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
         return shell.soft_fail_stdout(error);
     }
     let exit_code = if command.is_extension { CommandError::USAGE } else { 1 };
+    // A password may look like an option or a path.
+    let has_password = name == "addauth";
     let args = command.options.parse(words);
+    let args = args.map_err(|text| if has_password { command.usage() } else { text });
     let args = args.map_err(|text| CommandError::new(text).with_exit_code(exit_code))?;
     if args.words.len() <= command.words_min {
         return Err(CommandError::new(command.usage()));
@@ -183,7 +187,10 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
     // `-file` takes the place of the data word.
     let words_max = command.words_max.saturating_sub(args.has("file").into());
     if let Some(extra @ [_, ..]) = args.words.get(words_max + 1..) {
-        let extra = extra.join(" ");
+        // Any word but a path may be the rest of a secret.
+        let is_path = |word: &str| word.starts_with('/') && !has_password;
+        let shown = extra.iter().map(|word| if is_path(word) { word.as_str() } else { HIDDEN });
+        let extra = Vec::from_iter(shown).join(" ");
         if command.is_extension {
             let text = format!(
                 "{name} does not take the extra words `{extra}`; usage: {}",
@@ -191,9 +198,11 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
             );
             return Err(CommandError::usage(text));
         }
-        eprint_line(&format!(
-            "warning: {name} ignores the extra words `{extra}`; quote a value that contains spaces"
-        ));
+        let advice = match has_password {
+            true => "write USER:PASSWORD as one word",
+            false => "quote a value that contains spaces",
+        };
+        eprint_line(&format!("warning: {name} ignores the extra words `{extra}`; {advice}"));
     }
     (command.run)(shell, &args).map_err(|error| match command.name {
         "create" if args.has("c") => error.requiring("a container", "3.5"),

@@ -58,7 +58,7 @@ fn extra_words_get_a_warning() {
     workspace.expect(
         r#"rookeeper shell <<< 'set /w {"a": 1}'"#,
         0,
-        "set ignores the extra words `1}`",
+        "set ignores the extra words `(hidden)`",
     );
     workspace.expect(
         "rookeeper shell deleteall /w /x",
@@ -119,4 +119,20 @@ fn cleanup_purges_only_the_directory_that_is_named() {
         "$SCRIPTS/zkCleanup.sh --config conf data -n 3; test ! -e data/version-2/snapshot.0",
     );
     workspace.expect("$SCRIPTS/zkCleanup.sh --config other -n 3", 1, "cannot read dataDir");
+}
+
+#[test]
+fn a_word_that_was_not_parsed_is_not_repeated() {
+    let workspace = Workspace::new();
+    for (command, exit_code) in [
+        ("shell addauth digest ann hunter2", 0),
+        ("shell <<< 'addauth digest ann /hunter2'", 0),
+        ("config set app password:hunter2", 2),
+        ("config set app key= hunter2", 2),
+        ("set /a two hunter2", 2),
+        ("ann:hunter2", 2),
+    ] {
+        let stderr = workspace.run(&format!("rookeeper {command}"), exit_code).stderr;
+        assert!(stderr.contains("(hidden)") && !stderr.contains("hunter2"), "{command}: {stderr}");
+    }
 }
