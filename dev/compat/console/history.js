@@ -23,6 +23,7 @@ const scenarios = {
     await tab.see(".notice", "sign in with digest as the superuser");
     assert.match(await failureOf(page, "undo"), /^NoAuth/);
     await tab.signIn("digest", "super", "wrong");
+    await tab.see(".tools", "password not verified");
     await tab.see(".notice", "Not authorized");
     assert.match(await failureOf(page, "undo"), /Not authorized/);
     await page.evaluate("sessionStorage.clear()");

@@ -1,10 +1,11 @@
 //! Commands for the session and the shell itself, such as `connect`, `close` and `quit`.
 
+use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use ops::PathContext;
 use serde_json::json;
-use tools::{CommandError, CommandResult, print_line};
+use tools::{CommandError, CommandResult, eprint_line, print_line};
 
 use super::Command;
 use crate::output::CommandOutput;
@@ -40,7 +41,22 @@ fn authenticate(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         // Replies come in order, so a rejection of the credentials fails this request.
         shell.wait(client.sync("/"))?.for_path("")?;
     }
+    note_unverified(&[scheme]);
     Ok(())
+}
+
+/// A server accepts every digest password, and confirms only the superuser's.
+fn is_unverified(schemes: &[&str]) -> bool {
+    schemes.contains(&"digest") && !schemes.contains(&"super")
+}
+
+/// Keeps a wrong password from looking signed in. Scripts get the output of Apache's shell.
+fn note_unverified(schemes: &[&str]) {
+    if is_unverified(schemes) && io::stderr().is_terminal() {
+        eprint_line(
+            "note: the password is not verified; a wrong one shows the same user, but matches no ACL",
+        );
+    }
 }
 
 fn close(shell: &mut Shell, _: &ParsedArgs) -> CommandResult {
@@ -120,5 +136,18 @@ fn who_am_i(shell: &mut Shell, _: &ParsedArgs) -> CommandResult {
     }));
     output.lines.insert(0, "Auth scheme: User".to_owned());
     shell.print_output(output);
+    note_unverified(&Vec::from_iter(ids.iter().map(rookeeper_client::Id::scheme)));
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_unverified;
+
+    #[test]
+    fn only_the_superusers_digest_password_is_verified() {
+        assert!(is_unverified(&["ip", "digest"]));
+        assert!(!is_unverified(&["ip", "super", "digest"]));
+        assert!(!is_unverified(&["ip", "sasl"]));
+    }
 }

@@ -36,6 +36,15 @@ export function openAccount(onChange) {
   });
 }
 
+/** True if this tab's password may be wrong. Of the digest passwords, a server confirms only the superuser's. */
+export async function isUnverified() {
+  if (!currentUser()) return false;
+  // Servers before 3.7 cannot tell.
+  const identities = await call("identities").catch(() => ["digest:"]);
+  const schemes = identities.map((identity) => identity.split(":")[0]);
+  return schemes.includes("digest") && !schemes.includes("super");
+}
+
 /** @param {() => Promise<void>} signOut */
 async function describeSession(signOut) {
   // Servers before 3.7 cannot tell, and signing out must work without a server.

@@ -9,7 +9,7 @@ import { translateMessage } from "../lib/messages.js";
 import { poll } from "../lib/poll.js";
 import { ensembleName, session } from "../lib/session.js";
 import { badge, button, messageOf, notice, toast } from "../lib/widgets.js";
-import { acceptToken, askForToken, openAccount } from "./account.js";
+import { acceptToken, askForToken, isUnverified, openAccount } from "./account.js";
 import { ensembleChooser } from "./ensembles.js";
 import { themeButton } from "./theme.js";
 
@@ -51,6 +51,8 @@ export function createHeader(pages, onSession) {
   const [health, banner] = [h("span", { class: "health" }), h("div", { class: "banner" })];
   const ensembles = ensembleChooser();
   const account = button(t("Sign in"), () => openAccount(refresh), "account");
+  const hint = t("ZooKeeper accepts any digest password. A wrong one only matches no ACL.");
+  const caveat = h("span", { title: hint });
   /** @type {string | null | undefined} */
   let shownTab;
 
@@ -69,6 +71,14 @@ export function createHeader(pages, onSession) {
     if (shownTab === undefined) monitor.start(showHealth);
     shownTab = currentTab();
     onSession();
+    showCaveat();
+  }
+
+  /** The user's name alone would look signed in, also after a wrong password. */
+  async function showCaveat() {
+    const tab = currentTab();
+    const isShown = await isUnverified();
+    if (tab === currentTab()) patch(caveat, isShown && badge(t("password not verified")));
   }
 
   function showHealth() {
@@ -89,7 +99,7 @@ export function createHeader(pages, onSession) {
   setInterval(() => document.hidden && call("status").catch(() => {}), HEARTBEAT_MS);
 
   const brand = h("a", { class: "brand", href: "#/cluster" }, h("img", { src: "icon.svg", alt: "" }), "Rookeeper");
-  const tools = h("div", { class: "tools" }, health, account, languageButton(), themeButton());
+  const tools = h("div", { class: "tools" }, health, account, caveat, languageButton(), themeButton());
   const bar = h("div", { class: "bar" }, brand, ensembles.element, h("nav", {}, links), tools);
   return {
     element: h("header", { class: "top" }, bar, banner),

@@ -7,6 +7,7 @@ export default {
   "Your session": "当前会话",
   "ZooKeeper accepts any digest password. A wrong one only matches no ACL.":
     "ZooKeeper 接受任何 digest 密码。密码错误时，只是无法匹配 ACL。",
+  "password not verified": "密码未经验证",
   "Scheme": "认证方式",
   "User": "用户",
   "Password": "密码",
