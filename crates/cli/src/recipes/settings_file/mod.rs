@@ -44,15 +44,36 @@ pub(crate) fn parse(
         Some(Format::Json) => file.settings = json::parse(&text, &mut file.warnings)?,
         None => parse_flat(&text, is_stream(path), &mut file)?,
     }
-    // Indentation that is copied from a web page consists of no-break spaces.
-    let is_odd_space = |character: char| character.is_whitespace() && !character.is_ascii();
-    for (key, _) in file.settings.iter().filter(|(key, _)| key.contains(is_odd_space)) {
-        file.warnings.push(format!("the key {key:?} contains a non-ASCII space"));
-    }
+    file.warnings
+        .extend(file.settings.iter().filter_map(|(key, value)| find_look_alike(key, value)));
     if file.settings.is_empty() {
         file.warnings.push("the file has no settings".to_owned());
     }
     Ok(file)
+}
+
+/// What an input method types for `:` and `=`.
+const ODD_SEPARATORS: [char; 4] = ['：', '﹕', '∶', '＝'];
+
+/// True for the spaces of web pages and input methods, which no format treats as white space.
+fn is_odd_space(character: char) -> bool {
+    character.is_whitespace() && !character.is_ascii()
+        || matches!(character, '\u{200b}' | '\u{2060}' | '\u{feff}')
+}
+
+/// The warning for a setting with a character that was probably meant as syntax.
+fn find_look_alike(key: &str, value: &str) -> Option<String> {
+    let before_comment = value.split('#').next().unwrap_or(value);
+    let problem = if key.contains(is_odd_space) {
+        "contains a non-ASCII space"
+    } else if key.contains(ODD_SEPARATORS) || value.starts_with(ODD_SEPARATORS) {
+        "has a non-ASCII : or =, which does not end a key"
+    } else if value.starts_with(is_odd_space) || before_comment.ends_with(is_odd_space) {
+        "has a non-ASCII space as part of its value"
+    } else {
+        return None;
+    };
+    Some(format!("the key {key:?} {problem}"))
 }
 
 /// Returns `None` for a text that may be either properties or YAML.

@@ -208,3 +208,32 @@ fn bad_files_are_refused_with_the_cause() {
         assert!(error.contains(cause), "{cause}: {error}");
     }
 }
+
+#[test]
+fn look_alikes_of_yaml_syntax_are_refused() {
+    for line in [
+        "  port:\u{a0}8080",
+        "  port:\u{3000}8080",
+        "  port:\u{200b} 8080",
+        "  port：8080",
+        "  - port： 8080",
+        "  -\u{a0}a",
+        "  {port:\u{202f}8080}",
+        "\u{a0}\u{a0}port: 8080",
+    ] {
+        let text = format!("server:\n{line}\n");
+        let error = parse(Path::new("a.yml"), text.as_bytes(), None).unwrap_err();
+        assert!(error.starts_with("line 2: U+"), "{line}: {error}");
+    }
+
+    let prose = "a: Tip：1\u{a0}kg\nb:\n- 注意：好\n- 'c：d'\n";
+    check("a.yml", prose, &["a=Tip：1\u{a0}kg", "b[0]=注意：好", "b[1]=c：d"]);
+}
+
+#[test]
+fn doubtful_separators_get_a_warning() {
+    for text in ["port:\u{a0}1", "port=1\u{3000}", "port： 1", "port ＝ 1", "port\u{200b}=1"] {
+        assert!(read("a.properties", text).1.contains("non-ASCII"), "{text}");
+    }
+    assert!(read("a.yml", "server:\n  port:8080\n").1.contains("line 2 is the value of server"));
+}

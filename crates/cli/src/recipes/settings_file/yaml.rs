@@ -7,8 +7,8 @@ use std::str::Chars;
 use yaml_rust2::parser::{Event, Parser};
 use yaml_rust2::scanner::TScalarStyle;
 
-use super::check_not_conditional;
 use super::tree::{DEPTH_MAX, Value};
+use super::{ODD_SEPARATORS, check_not_conditional, is_odd_space};
 
 /// Limit for the memory of all copies that anchors and aliases make.
 const COPIED_BYTES_MAX: usize = 64 << 20;
@@ -52,6 +52,21 @@ pub(super) fn parse(
         warnings.push(format!("{key} replaces the value of an earlier document"));
     }
     Ok(settings)
+}
+
+fn is_key_character(character: char) -> bool {
+    character.is_ascii_alphanumeric() || "-_.[]".contains(character)
+}
+
+/// Finds a look-alike of indentation, of the space after `-` or `key:`, or of a key's colon.
+fn find_false_syntax(text: &str) -> Option<char> {
+    let after_colon = text.split_once(':').filter(|(key, _)| !key.contains(' ')).map(|it| it.1);
+    let places = [Some(text), text.strip_prefix('-'), after_colon].into_iter().flatten();
+    let space = places.filter_map(|rest| rest.chars().next()).find(|it| is_odd_space(*it));
+
+    // Chinese prose has full-width colons, so only one after an ASCII key counts.
+    let after_key = text.trim_start_matches(is_key_character).trim_start().chars().next();
+    space.or(after_key.filter(|it| ODD_SEPARATORS.contains(it)))
 }
 
 struct Reader<'a> {
@@ -130,7 +145,10 @@ impl Reader<'_> {
         loop {
             match self.next()? {
                 Event::SequenceEnd => return Ok(Value::List(items)),
-                event => items.push(self.read_value(event, depth + 1)?),
+                event => {
+                    self.check_syntax(&event)?;
+                    items.push(self.read_value(event, depth + 1)?);
+                }
             }
         }
     }
@@ -146,6 +164,10 @@ impl Reader<'_> {
                 return Err(self.error(&format!("{key} is set twice")));
             }
             let (key_line, event) = (self.line, self.next()?);
+            // Text on the line of its key is a value, whatever it looks like.
+            if self.line > key_line {
+                self.check_syntax(&event)?;
+            }
             self.check_scalar(&key, key_line, &event);
             match self.read_value(event, depth + 1)? {
                 Value::List(maps) if key == "<<" => merged.extend(maps),
@@ -160,9 +182,29 @@ impl Reader<'_> {
         Ok(Value::Map(entries))
     }
 
+    /// Refuses unquoted text that only looks like a setting or a list item. It would be stored
+    /// under another key, and `--prune` would delete the intended one.
+    fn check_syntax(&self, event: &Event) -> Result<(), String> {
+        let Event::Scalar(text, TScalarStyle::Plain, ..) = event else { return Ok(()) };
+        let Some(character) = find_false_syntax(text) else { return Ok(()) };
+        Err(self.error(&format!(
+            "U+{:04X} is not a space or a colon in YAML; retype it, or put the text in quotes",
+            u32::from(character)
+        )))
+    }
+
     /// Warns of a value that loses text for want of quotes: `color: #fff` or `password: &secret`.
     fn check_scalar(&mut self, key: &str, key_line: usize, value: &Event) {
-        let Event::Scalar(_, TScalarStyle::Plain, anchor, _) = value else { return };
+        let Event::Scalar(text, TScalarStyle::Plain, anchor, _) = value else { return };
+        // `port:8080` below its parent lacks a space, but `host:2181` may be meant as a value.
+        let rest = text.trim_start_matches(is_key_character);
+        if self.line > key_line && rest.starts_with([':', '=']) && !text.contains("://") {
+            let line = self.line;
+            self.warnings.push(format!(
+                "line {line} is the value of {key}; a nested key needs a colon and a space"
+            ));
+        }
+
         if *anchor != 0 {
             self.unused_anchors.insert(*anchor, key.to_owned());
         }
@@ -177,6 +219,8 @@ impl Reader<'_> {
 
     /// Spring writes a key that is a number or a boolean in brackets: `errors[404]`.
     fn read_key(&mut self, event: Event, depth: usize) -> Result<String, String> {
+        self.check_syntax(&event)?;
+
         let is_plain = matches!(event, Event::Scalar(_, TScalarStyle::Plain, _, None));
         let is_number = |key: &str| key.parse::<f64>().is_ok_and(f64::is_finite);
         let is_typed = |key: &str| is_plain && (is_number(key) || key.parse::<bool>().is_ok());
