@@ -2,11 +2,16 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{RecvTimeoutError, sync_channel};
+use std::time::Duration;
 
 use rookeeper_client::{Client, Event, EventKind, State};
 
 use crate::editor::PendingInput;
 use tools::print_line;
+
+/// How long the client's I/O waits for an event to be printed.
+const PRINT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Prints events if enabled, and then redraws the line being typed.
 #[derive(Clone, Debug, Default)]
@@ -52,7 +57,19 @@ impl EventPrinter {
                 EventKind::ChildrenChanged => "NodeChildrenChanged",
                 EventKind::Missed => continue,
             };
-            self.print("SyncConnected", kind, &path, zxid.map_or(-1, |zxid| zxid.0));
+
+            let printer = self.clone();
+            let (is_printing, printed) = sync_channel::<()>(0);
+            let printing = tokio::task::spawn_blocking(move || {
+                printer.print("SyncConnected", kind, &path, zxid.map_or(-1, |zxid| zxid.0));
+                drop(is_printing);
+            });
+
+            // Blocking the client's thread keeps the event before the output of later commands.
+            // That thread also pings, so it must not wait for a pager.
+            if printed.recv_timeout(PRINT_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
+                let _ = printing.await;
+            }
         }
     }
 

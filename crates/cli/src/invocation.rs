@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use crate::commands;
 use crate::connection::ConnectionOptions;
-use crate::local::MemberOption;
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -61,9 +60,6 @@ pub struct Invocation {
 
     #[command(flatten, next_help_heading = "Connection")]
     pub(crate) connection: ConnectionOptions,
-
-    #[command(flatten)]
-    pub(crate) member: MemberOption,
 }
 
 impl Invocation {
@@ -81,7 +77,6 @@ impl Invocation {
             is_subcommand: true,
             command,
             connection,
-            member: MemberOption::default(),
         }
     }
 

@@ -4,7 +4,8 @@ use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 
-use config::{CommandLine, ServerConfig, SystemEnv};
+use clap::ArgMatches;
+use config::{CommandLine, ConfigError, HostEnv, ServerConfig, SystemEnv};
 use ops::LocalMember;
 use rookeeper_client::Server;
 use tools::backup::DirectoryOptions;
@@ -12,33 +13,96 @@ use tools::{CommandError, CommandResult, eprint_line};
 
 use crate::connection::{ConnectionOptions, TIMEOUT, jvm_variable};
 
-// A doc comment would replace the help of the subcommands.
-#[derive(Clone, Debug, Default, clap::Args)]
-pub(crate) struct MemberOption {
-    /// Use the member on this machine that has this zoo.cfg. Its user and root need no credentials.
-    #[arg(long, value_name = "ZOO.CFG", help_heading = "Connection")]
-    pub(crate) config: Option<PathBuf>,
+/// The id of the `--config` in [`ConnectionOptions`].
+pub const MEMBER_ID: &str = "member_config";
+
+/// The server that `--config` names.
+#[derive(Clone, Debug)]
+pub struct MemberConfig {
+    /// The path of its configuration, as it was given.
+    pub file: PathBuf,
+    /// Its directories.
+    pub dirs: DirectoryOptions,
+    /// False if it is standalone.
+    pub is_member: bool,
+    plain_address: SocketAddr,
+    tls_address: SocketAddr,
 }
 
-impl MemberOption {
-    /// Points `connection` at the member, if one is named.
-    pub(crate) async fn apply(&self, connection: &mut ConnectionOptions) -> CommandResult {
-        let Some(path) = &self.config else { return Ok(()) };
-        if connection.has_server_option() {
-            return Err(CommandError::usage("--config and --server exclude each other"));
-        }
-        let line = CommandLine::read(&[], jvm_variable).map_err(CommandError::usage)?;
-        let machine = SystemEnv::current().map_err(CommandError::new)?;
-        let config = ServerConfig::from_file(path, &line, &machine).map_err(CommandError::usage)?;
-        connection.server = client_address(&config, connection).to_string();
-        attach(connection, &config.dirs.data_dir).await
+impl MemberConfig {
+    pub(crate) fn read(file: PathBuf) -> Result<MemberConfig, String> {
+        let line = CommandLine::read(&[], jvm_variable).map_err(|error| error.to_string())?;
+        let config = read_member_config(&file, &line).map_err(|error| error.to_string())?;
+        Ok(MemberConfig {
+            file,
+            dirs: config.dirs.options(),
+            is_member: config.ensemble.is_some(),
+            plain_address: listen_address(&config, false),
+            tls_address: listen_address(&config, true),
+        })
     }
+
+    /// The value of `--config` in a client command, if it has one.
+    #[must_use]
+    pub fn from_matches(matches: &ArgMatches) -> Option<&MemberConfig> {
+        matches.try_get_one(MEMBER_ID).ok().flatten()
+    }
+
+    pub(crate) fn local_member(&self, has_tls: bool) -> LocalMember {
+        let address = if has_tls { self.tls_address } else { self.plain_address };
+        let address = Server { host: address.ip().to_string(), port: address.port() };
+        LocalMember { address, data_dir: self.dirs.data_dir.clone() }
+    }
+
+    /// Checks that the server accepts this user as its operator. A client would only keep retrying.
+    ///
+    /// # Errors
+    /// Returns the reason if it does not.
+    pub fn check_access(&self) -> CommandResult {
+        crate::block_on(check_access(&self.local_member(false)))
+    }
+}
+
+/// Reads the configuration of an existing server, for a command other than `rookeeper server`.
+///
+/// Relative paths in it start at the server's working directory, which no file records. So this
+/// takes the first place from which `dataDir` has data: the current directory, that of the file,
+/// or the one above its `conf` or `config`. Without any data, it takes the current one.
+///
+/// # Errors
+/// Returns an error if the configuration is invalid from the current directory, and leads to no
+/// data from the others.
+pub fn read_member_config(file: &Path, line: &CommandLine) -> Result<ServerConfig, ConfigError> {
+    let here = SystemEnv::current().map_err(|error| {
+        ConfigError::Usage(format!("the working directory cannot be used: {error}"))
+    })?;
+
+    // Data that this user may not see must not give way to that of another installation.
+    let has_data =
+        |it: &ServerConfig| it.dirs.data_dir.join("version-2").try_exists().unwrap_or(true);
+    let from_here = ServerConfig::from_file(file, line, &here);
+    if from_here.as_ref().is_ok_and(has_data) {
+        return from_here;
+    }
+
+    let file = here.working_dir().join(file);
+    let read_from = |dir: &Path| {
+        ServerConfig::from_file(&file, line, &SystemEnv::in_directory(dir.to_owned())).ok()
+    };
+    let beside = file.parent();
+    let above = beside.filter(|it| it.ends_with("conf") || it.ends_with("config"));
+    let places = beside.into_iter().chain(above.and_then(Path::parent));
+    places.filter_map(read_from).find(has_data).map_or(from_here, Ok)
 }
 
 /// The client address of the server with this configuration, on its own machine.
 #[must_use]
 pub fn client_address(config: &ServerConfig, connection: &ConnectionOptions) -> SocketAddr {
-    let (listen, has_tls) = (&config.listen, connection.settings.security.tls().is_some());
+    listen_address(config, connection.settings.security.tls().is_some())
+}
+
+fn listen_address(config: &ServerConfig, has_tls: bool) -> SocketAddr {
+    let listen = &config.listen;
     let (ip, port) = match listen.secure {
         Some(secure) if has_tls || !listen.has_plain_port => (secure.ip, secure.port),
         _ => (listen.ip, listen.port),
@@ -51,19 +115,25 @@ pub fn client_address(config: &ServerConfig, connection: &ConnectionOptions) -> 
 async fn attach(connection: &mut ConnectionOptions, data_dir: &Path) -> CommandResult {
     let member =
         LocalMember { address: connection.servers()?.remove(0), data_dir: data_dir.to_owned() };
+    check_access(&member).await?;
+
+    connection.settings.local = Some(member);
+    Ok(())
+}
+
+async fn check_access(member: &LocalMember) -> CommandResult {
+    let data_dir = &member.data_dir;
     let dir = data_dir.display();
-    member.connect().await.map_err(|error| match error.kind() {
+    member.connect().await.map(drop).map_err(|error| match error.kind() {
         ErrorKind::PermissionDenied => CommandError::new(format!("{dir}: {error}")),
         _ if !data_dir.exists() => CommandError::unavailable(format!(
             "{dir} does not exist; if dataDir is relative, go to the server's working directory"
         )),
         _ => CommandError::unavailable(format!(
             "no server accepts local operators on {dir} ({error}); it may be stopped, be Java or \
-             an older release, or have rookeeper.localOperators=false"
+             an older release, or have rookeeper.localOperators=false; --server reaches any server"
         )),
-    })?;
-    connection.settings.local = Some(member);
-    Ok(())
+    })
 }
 
 /// The connection to the member with this configuration: as an operator, or else to its client

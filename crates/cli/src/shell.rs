@@ -105,11 +105,6 @@ impl Shell {
             shell.execute(&command);
             return shell.exit_code;
         }
-        let Invocation { member, connection, .. } = &mut shell.invocation;
-        if let Err(error) = shell.runtime.block_on(member.apply(connection)) {
-            eprint_line(&error.text);
-            return error.exit_code;
-        }
         let servers = shell.servers().to_owned();
         shell.event_printer.set_enabled(!shell.invocation.is_brief());
         shell.print_banner(&format!("Connecting to {}", tools::secrets::hide(&servers)));

@@ -46,11 +46,17 @@ impl SystemEnv {
     pub fn current() -> io::Result<Self> {
         Ok(Self { working_dir: std::env::current_dir()? })
     }
+
+    /// Resolves relative paths as a process in `working_dir` would.
+    #[must_use]
+    pub fn in_directory(working_dir: PathBuf) -> Self {
+        Self { working_dir }
+    }
 }
 
 impl HostEnv for SystemEnv {
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
-        std::fs::read(path)
+        std::fs::read(self.working_dir.join(path))
     }
 
     fn resolve(&self, host: &str) -> io::Result<IpAddr> {

@@ -16,18 +16,18 @@ pub struct Ensemble {
     pub settings: ClientSettings,
     /// The members' admin ports, which serve their history.
     pub admin_ports: Vec<tools::history::Server>,
-    /// The files of a developer's servers. Every tab gets the history that no ACL hides from it.
+    /// The files of servers on this machine. Every tab gets the history that no ACL hides from it.
     pub directories: Vec<tools::history::Directory>,
     /// Refuse every write.
     pub is_read_only: bool,
 }
 
 impl Ensemble {
-    /// True if the console has a key or SASL credentials for these servers.
+    /// True if the console has a key or SASL credentials for these servers, or is an operator.
     pub(crate) fn has_identity(&self) -> bool {
         let security = &self.settings.security;
         let has_key = security.tls().is_some_and(|it| it.context().settings().key_store.is_some());
-        has_key || security.sasl().is_some()
+        has_key || security.sasl().is_some() || self.settings.local.is_some()
     }
 
     /// The URL path of the page as a browser encodes it, without the final slash.

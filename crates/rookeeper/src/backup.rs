@@ -182,5 +182,5 @@ pub(crate) fn admin_port<const HAS_AUTH: bool>(
     let auth = connection.settings.auth.as_ref();
     let authorization =
         auth.map_or_else(|| fallback.into(), |it| format!("{} {}", it.scheme, it.id));
-    Ok(Server { url: url.clone(), authorization, secure: Arc::new(secure), is_paced: false })
+    Ok(Server { url: url.clone(), authorization, secure: Arc::new(secure) })
 }

@@ -68,6 +68,9 @@ pub(crate) enum Command {
 #[command(mut_arg("server", |arg| {
     arg.help("Servers: a:2181,b:2181. Connections are distributed round-robin")
 }))]
+#[command(mut_arg(cli::local::MEMBER_ID, |arg| {
+    arg.help("The server on this machine that has this zoo.cfg, measured on its client port")
+}))]
 #[command(mut_arg("timeout", |arg| {
     let arg = arg.help("Seconds to wait for a response before the run fails");
     arg.alias("patience").default_value("10").value_parser(seconds)

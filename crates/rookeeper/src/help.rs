@@ -63,4 +63,56 @@ mod tests {
         grouped.sort_unstable();
         assert_eq!(grouped, visible);
     }
+
+    /// The commands that neither talk to an existing server nor work on its directories.
+    const WITHOUT_SERVER: [&str; 11] = [
+        "server",
+        "ensemble",
+        "certs",
+        "bench null",
+        "txnlog",
+        "snapshot",
+        "snapshot-diff",
+        "snapshot-sum",
+        "quorum-dump",
+        "man",
+        "completions",
+    ];
+
+    /// The commands that work on a server's directories, and open no session.
+    const WITHOUT_SESSION: [&str; 5] = ["doctor", "limits", "restore", "recover", "purge"];
+
+    /// Collects each option that `command` or one of its subcommands lacks.
+    fn find_missing_options(command: &Command, name: &str, missing: &mut Vec<String>) {
+        if command.is_hide_set() || command.get_name() == "help" || WITHOUT_SERVER.contains(&name) {
+            return;
+        }
+        for subcommand in command.get_subcommands() {
+            let name = format!("{name} {}", subcommand.get_name());
+            find_missing_options(subcommand, name.trim_start(), missing);
+        }
+        if command.is_subcommand_required_set() {
+            return;
+        }
+
+        let option = |long| command.get_arguments().find(|it| it.get_long() == Some(long));
+        assert_eq!(option("config").and_then(|it| it.get_env()), None, "{name}");
+
+        let mut needed = vec!["config"];
+        if !WITHOUT_SESSION.contains(&name.split(' ').next().unwrap()) {
+            needed.extend(["server", "tls", "sasl-user", "client-configuration"]);
+        }
+        let lacking = needed.into_iter().filter(|long| option(long).is_none());
+        missing.extend(lacking.map(|long| format!("{name} --{long}")));
+    }
+
+    #[test]
+    fn every_command_names_its_server_in_the_same_ways() {
+        let mut binary = crate::Arguments::command();
+        binary.build();
+
+        let mut missing = Vec::new();
+        find_missing_options(&binary, "", &mut missing);
+        assert!(missing.is_empty(), "{missing:?}");
+    }
 }

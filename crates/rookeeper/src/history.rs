@@ -60,11 +60,5 @@ fn open_member(place: &str, connection: &ConnectionOptions) -> Result<Source> {
     if !dirs.data_dir.join("version-2").is_dir() {
         return Err(format!("{place} is neither a URL nor a dataDir"));
     }
-    Ok(Source::Directory(Directory {
-        dirs,
-        is_member: None,
-        is_log_dir_named: false,
-        sync: None,
-        is_paced: false,
-    }))
+    Ok(Source::Directory(Directory { dirs, is_member: None, is_log_dir_named: false, sync: None }))
 }

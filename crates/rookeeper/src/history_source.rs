@@ -64,16 +64,7 @@ impl SourceOptions {
         };
         let is_log_dir_named = own.is_some() || self.location.names_log_dir();
         let sync = (!self.no_sync).then(|| sync_server(own.clone(), connection.clone()));
-        Ok((
-            Source::Directory(Directory {
-                dirs,
-                is_member,
-                is_log_dir_named,
-                sync,
-                is_paced: false,
-            }),
-            own,
-        ))
+        Ok((Source::Directory(Directory { dirs, is_member, is_log_dir_named, sync }), own))
     }
 
     /// The words that name this source to another command. None for a development server.

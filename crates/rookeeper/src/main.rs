@@ -14,6 +14,8 @@ mod limits;
 #[cfg(not(target_os = "linux"))]
 mod linux_only;
 mod logging;
+mod owner;
+mod purge;
 mod quorum_dump;
 mod read_setting;
 mod recover;
@@ -29,6 +31,7 @@ use std::fmt::Display;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
+use cli::local::MemberConfig;
 use tools::{ClosedOutput, CommandError, CommandResult};
 
 #[cfg(not(target_os = "linux"))]
@@ -182,9 +185,11 @@ enum Command {
     ///
     /// Keeps the newest COUNT snapshots, at least 3, and the logs that they need. It also keeps
     /// what the server's rookeeper.historyRetention needs.
-    #[command(override_usage = "rookeeper purge DATA_LOG_DIR [DATA_DIR] -n COUNT")]
+    #[command(
+        override_usage = "rookeeper purge (--config ZOO.CFG | DATA_LOG_DIR [DATA_DIR]) -n COUNT"
+    )]
     #[command(after_help = "Example:\n  rookeeper purge /var/lib/zookeeper -n 3")]
-    Purge(ToolArguments),
+    Purge(purge::Arguments),
 
     /// Benchmark any server that implements ZooKeeper's client protocol.
     #[command(subcommand)]
@@ -249,6 +254,25 @@ fn prints_json(matches: &ArgMatches) -> bool {
         || matches.subcommand().is_some_and(|(_, matches)| prints_json(matches))
 }
 
+/// The arguments of the last subcommand on the line.
+fn innermost(matches: &ArgMatches) -> &ArgMatches {
+    matches.subcommand().map_or(matches, |(_, matches)| innermost(matches))
+}
+
+/// Fails if `--config` names a server that does not accept this user as its operator.
+fn check_operator(command: &Command, matches: &ArgMatches) -> CommandResult {
+    let Some(member) = MemberConfig::from_matches(matches) else { return Ok(()) };
+    match command {
+        // A benchmark measures the port that clients use.
+        Command::Bench(_) => Ok(()),
+        // Other codes could be taken for those of the job.
+        Command::Recipe(_) => {
+            member.check_access().map_err(|it| it.with_exit_code(CommandError::UNAVAILABLE))
+        }
+        _ => member.check_access(),
+    }
+}
+
 fn main() -> ExitCode {
     platform::process::run_main(parse_and_run)
 }
@@ -261,13 +285,16 @@ fn parse_and_run() -> ExitCode {
         tools::on_closed_output(ClosedOutput::Fail);
     }
     match Arguments::from_arg_matches(&matches) {
-        Ok(arguments) => run(arguments.command),
+        Ok(arguments) => run(arguments.command, innermost(&matches)),
         Err(error) => report("", Err(CommandError::usage(error))),
     }
 }
 
-fn run(command: Command) -> ExitCode {
+fn run(command: Command, matches: &ArgMatches) -> ExitCode {
     allocator::settle_huge_pages(matches!(command, Command::Server(_)));
+    if let Err(error) = check_operator(&command, matches) {
+        return report("rookeeper: ", Err(error));
+    }
 
     match command {
         Command::Server(arguments) => serve::run(&arguments),
@@ -292,12 +319,15 @@ fn run(command: Command) -> ExitCode {
         Command::Snapshot(it) => report("", tools::show_snapshot(&it.arguments)),
         Command::SnapshotDiff(it) => report("", tools::compare(&it.arguments)),
         Command::SnapshotSum(it) => report("", tools::summarize(&it.arguments)),
-        Command::Purge(it) => report("", tools::purge(&it.arguments)),
+        Command::Purge(it) => report("", purge::run(&it)),
         Command::Shell(invocation) => cli::run(invocation, server::version::full_version()).into(),
         Command::Direct(command) => cli::direct::run(command).into(),
         Command::Subtree(command) => command.run().into(),
         Command::Space(command) => command.run().into(),
-        Command::Recipe(command) => cli::recipes::run(&command).into(),
+        Command::Recipe(command) => {
+            let has_child = matches!(matches.try_get_raw("command"), Ok(Some(_)));
+            cli::recipes::run(&command, has_child).into()
+        }
         Command::ReadSetting(arguments) => read_setting::run(&arguments),
         Command::Image(arguments) => image::run(&arguments),
         Command::Guarded(command) => ExitCode::from(command.run()),

@@ -161,6 +161,20 @@ pub(crate) fn configure(words: &[String]) -> CommandResult<ServerConfig> {
     configure_in(words, None)
 }
 
+/// Like [`configure`], for a command on an existing server, which may run in another directory.
+pub(crate) fn configure_existing(words: &[String]) -> CommandResult<ServerConfig> {
+    let failed = |error: ConfigError| CommandError::new(&error).with_exit_code(error.exit_code());
+    let line = read_command_line(words).map_err(failed)?;
+    let file = match &line.operands[..] {
+        [file] if Path::new(file).exists() => file,
+        _ => return configure(words),
+    };
+
+    let mut config = cli::local::read_member_config(Path::new(file), &line).map_err(failed)?;
+    config.notices.extend(config.heap_limit_warning(&line, server::has_memory_limit));
+    Ok(config)
+}
+
 fn configure_in(words: &[String], temporary_dir: Option<&Path>) -> CommandResult<ServerConfig> {
     let config = match temporary_dir {
         Some(dir) => read_command_line(words).and_then(|line| ServerConfig::temporary(dir, &line)),

@@ -6,24 +6,27 @@ mod security;
 
 use std::time::Duration;
 
-use clap::builder::TypedValueParser;
+use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args, Command, FromArgMatches, arg, value_parser};
+use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, ValueHint, arg, value_parser};
 use ops::members::{Inspector, find_tls_ports};
 use ops::{ClientSettings, Credentials};
 use rookeeper_client::{Client, Server};
-use tools::{CommandError, CommandResult};
+use tools::{CommandError, CommandResult, eprint_line};
 
 pub(crate) use diagnosis::{ConnectProblem, diagnose_connection, explain_oversized_reply};
 pub use properties::jvm_variable;
 use security::SecurityOptions;
 
+use crate::local::{MEMBER_ID, MemberConfig};
+
 /// The default of `--timeout` in most commands.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// `--server`, the options for TLS and SASL, and optionally `--auth` and `--timeout`. Parsing them
-/// loads the files that they name. A command changes help texts and defaults with `mut_arg`.
+/// `--server` or `--config`, the options for TLS and SASL, and optionally `--auth` and `--timeout`.
+/// Parsing them loads the files that they name. A command changes help texts and defaults with
+/// `mut_arg`.
 #[derive(Clone, Debug)]
 pub struct ConnectionOptions<const HAS_AUTH_AND_TIMEOUT: bool = true> {
     /// The connect string.
@@ -34,6 +37,8 @@ pub struct ConnectionOptions<const HAS_AUTH_AND_TIMEOUT: bool = true> {
     pub timeout: Option<Duration>,
     /// What the other options and the Java client's properties specify.
     pub settings: ClientSettings,
+    /// The value of `--config`. `server` and `settings` then lead to that server.
+    pub member: Option<MemberConfig>,
 }
 
 impl<const HAS_AUTH_AND_TIMEOUT: bool> ConnectionOptions<HAS_AUTH_AND_TIMEOUT> {
@@ -41,6 +46,24 @@ impl<const HAS_AUTH_AND_TIMEOUT: bool> ConnectionOptions<HAS_AUTH_AND_TIMEOUT> {
     #[must_use]
     pub fn has_server_option(&self) -> bool {
         self.is_server_named && !std::env::var("ROOKEEPER_SERVER").is_ok_and(|it| it == self.server)
+    }
+
+    /// Replaces the servers with the one that `--config` names.
+    fn use_member(&mut self, member: &MemberConfig) -> Result<(), clap::Error> {
+        if self.has_server_option() {
+            let conflict = "--config and --server exclude each other";
+            return Err(clap::Error::raw(ErrorKind::ArgumentConflict, conflict));
+        }
+        if self.server.split_once('/').is_some_and(|(_, chroot)| !chroot.is_empty()) {
+            eprint_line("note: with --config, the chroot of ROOKEEPER_SERVER does not apply");
+        }
+
+        let local = member.local_member(self.settings.security.tls().is_some());
+        self.server = local.address.to_string();
+        self.is_server_named = false;
+        self.settings.local = Some(local);
+        self.member = Some(member.clone());
+        Ok(())
     }
 }
 
@@ -53,6 +76,7 @@ impl ConnectionOptions {
             is_server_named: true,
             timeout: None,
             settings: ClientSettings::default(),
+            member: None,
         }
     }
 
@@ -72,11 +96,27 @@ impl ConnectionOptions {
     }
 }
 
+/// This option has no variable, because it makes the caller the superuser.
+fn member_option() -> Arg {
+    Arg::new(MEMBER_ID)
+        .long("config")
+        .value_name("ZOO.CFG")
+        .value_hint(ValueHint::FilePath)
+        .value_parser(PathBufValueParser::new().try_map(MemberConfig::read))
+        .help("The server on this machine that has this zoo.cfg. Its user and root are superusers")
+}
+
 impl<const HAS_AUTH_AND_TIMEOUT: bool> Args for ConnectionOptions<HAS_AUTH_AND_TIMEOUT> {
     fn augment_args(command: Command) -> Command {
         let server = arg!(--server <SERVERS> "Servers, and an optional chroot: a:2181,b:2181/app");
         let server = server.env("ROOKEEPER_SERVER").hide_env_values(true);
         let mut command = command.arg(server.default_value("localhost:2181"));
+
+        // A command that reads the files has its own `--config`, because its server may be stopped.
+        if !command.get_arguments().any(|it| it.get_long() == Some("config")) {
+            command = command.arg(member_option());
+        }
+
         if HAS_AUTH_AND_TIMEOUT {
             let auth = arg!(--auth <"SCHEME:ID"> "Credentials, such as digest:user:password")
                 .env("ROOKEEPER_AUTH")
@@ -102,12 +142,18 @@ impl<const HAS_AUTH_AND_TIMEOUT: bool> FromArgMatches for ConnectionOptions<HAS_
         let optional = HAS_AUTH_AND_TIMEOUT.then_some(matches);
         let auth = optional.and_then(|it| it.get_one("auth")).cloned();
         let settings = properties::load(&SecurityOptions::from_arg_matches(matches)?, auth);
-        Ok(ConnectionOptions {
+        let mut options = ConnectionOptions {
             server: matches.get_one::<String>("server").expect("it has a default").clone(),
             is_server_named: matches.value_source("server") != Some(ValueSource::DefaultValue),
             timeout: optional.and_then(|it| it.get_one("timeout")).copied(),
             settings: settings.map_err(|error| clap::Error::raw(ErrorKind::InvalidValue, error))?,
-        })
+            member: None,
+        };
+
+        if let Some(member) = MemberConfig::from_matches(matches) {
+            options.use_member(member)?;
+        }
+        Ok(options)
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

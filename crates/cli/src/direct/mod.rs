@@ -176,7 +176,9 @@ pub fn run(command: Command) -> u8 {
             Command::FourLetterWord(word) => word.run().await,
         }
     };
-    crate::block_on(work).unwrap_or_else(|error| report(&error))
+
+    let result = crate::background_event_loop().and_then(|it| crate::run_to_end(it, work));
+    result.unwrap_or_else(|error| report(&error))
 }
 
 /// Prints an error and returns its exit code. Unlike in the shell, a lost connection has its own.

@@ -152,9 +152,10 @@ struct Connection {
     acl: String,
 }
 
-/// Runs a subcommand and returns its exit code.
+/// Runs a subcommand and returns its exit code. `has_child` is true if its arguments name a
+/// command to run.
 #[must_use]
-pub fn run(command: &Command) -> u8 {
+pub fn run(command: &Command, has_child: bool) -> u8 {
     log::start();
 
     let work = async {
@@ -171,9 +172,14 @@ pub fn run(command: &Command) -> u8 {
             Command::Count(count) => run_subcommand(count).await,
         }
     };
-    // Children must be spawned on the main thread, because the parent-death signal fires when the
-    // spawning thread exits. Dropping the runtime waits for a child's last output to be written.
-    let runtime = crate::event_loop().map_err(|error| error.text);
+
+    // A supervisor needs one thread, to see signals and exits in order. That is the main thread,
+    // because the parent-death signal fires when the spawning thread exits. The other subcommands
+    // print lists and changes, and must keep pinging while a pager holds those up.
+    let runtime = if has_child { crate::event_loop() } else { crate::background_event_loop() };
+
+    // Dropping the runtime waits for a child's last output to be written.
+    let runtime = runtime.map_err(|error| error.text);
     runtime.and_then(|runtime| runtime.block_on(work)).unwrap_or_else(|error| {
         report(&error);
         FAILED

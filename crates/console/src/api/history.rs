@@ -118,6 +118,9 @@ impl Api {
         }
         let visibility =
             Visibility::new(&self.tabs.login(tab), 2 * self.limits().subtree_data_bytes);
+        // No ACL applies to the sessions of a local operator.
+        let visibility = self.ensemble.settings.local.is_none().then_some(visibility);
+
         let turn = wait_for_turn(self.scan_turn.clone().acquire_owned()).await?;
         let scan = tokio::task::spawn_blocking(move || {
             let _turn = turn;
@@ -126,8 +129,7 @@ impl Api {
                 return Ok(whole);
             }
             let running = files.iter().filter(|it| it.is_running());
-            let visible =
-                first_success(running.map(|it| read(it, &files, Some(visibility.clone()))));
+            let visible = first_success(running.map(|it| read(it, &files, visibility.clone())));
             visible.or(whole).unwrap_or_else(|| Err("no server is running".into()))
         });
         let result = scan.await.unwrap_or_else(|error| Err(error.to_string()));
@@ -138,7 +140,8 @@ impl Api {
     fn sources(&self, tab: &str) -> Result<Vec<Source>, ApiError> {
         if self.ensemble.admin_ports.is_empty() {
             let message = "history needs an admin port; set admin.enableServer=true in a server, \
-                           or run rookeeper console --admin-url URL";
+                           or run rookeeper console --admin-url URL; on a member, rookeeper \
+                           console --config zoo.cfg needs none";
             return Err(ApiError::new("Failed", message));
         }
         let login = match self.tabs.login(tab) {

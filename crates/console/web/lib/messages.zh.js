@@ -68,6 +68,7 @@ export default {
   "the parent of an idle kazoo lock: that Lock does not create it again, and fails with NoNode":
     "空闲的 kazoo 锁的父节点：该 Lock 不会重新创建它，并会因 NoNode 而失败",
   "history needs an admin port": "查看历史需要管理端口",
+  "on a member, rookeeper console --config zoo.cfg needs none": "在成员上运行 rookeeper console --config zoo.cfg 则不需要",
   "set admin.enableServer=true in a server, or run rookeeper console --admin-url URL":
     "请在服务器上设置 admin.enableServer=true，或运行 rookeeper console --admin-url URL",
   "history holds old secrets": "历史记录含有以往的敏感数据",

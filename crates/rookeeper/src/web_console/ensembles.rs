@@ -4,8 +4,10 @@ use clap::Parser;
 use cli::ConnectionOptions;
 use console::Ensemble;
 use tools::backup::AdminUrl;
+use tools::history::Directory;
 
 use crate::backup::admin_port;
+use crate::history_source::sync_server;
 
 const ENSEMBLES_MAX: usize = 32;
 const NAME_LENGTH_MAX: usize = 40;
@@ -33,15 +35,34 @@ impl EnsembleOptions {
         Ok(Ensemble {
             name,
             admin_ports: admin_ports.collect::<Result<_, _>>().map_err(|it| it.to_string())?,
-            directories: Vec::new(),
+            directories: Vec::from_iter(self.member_files()),
             servers: self.connection.server,
             settings: self.connection.settings,
             is_read_only: self.read_only,
         })
     }
 
+    /// The files of the server that `--config` names, as a source of history.
+    fn member_files(&self) -> Option<Directory> {
+        let member = self.connection.member.as_ref()?;
+        let operator = ConnectionOptions {
+            settings: self.connection.settings.clone(),
+            ..ConnectionOptions::for_server(self.connection.server.clone())
+        };
+
+        Some(Directory {
+            is_member: Some(member.is_member),
+            sync: Some(sync_server(None, operator)),
+            ..super::history_files(member.dirs.clone(), None)
+        })
+    }
+
     /// Refuses what would apply to all named ensembles, but can belong to only one.
     fn check_shared(&self) -> Result<(), String> {
+        if self.connection.member.is_some() {
+            return Err("--config and --ensemble exclude each other".to_owned());
+        }
+
         let security = &self.connection.settings.security;
         // A key among the JVM's flags would serve every ensemble that turns TLS on.
         let has_key = security.unused_properties().iter().any(|it| it == KEY_STORE);
@@ -106,7 +127,7 @@ fn parse(name: &str, text: &str) -> Result<Ensemble, String> {
     }
     let arguments = ["console", "--server"].map(String::from).into_iter().chain(words);
     let options = EnsembleOptions::try_parse_from(arguments).map_err(|error| {
-        let text = error.to_string();
+        let text = crate::secrets::hide_credentials(error, &[]).to_string();
         text.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default().to_owned()
     })?;
     let ConnectionOptions { server, settings, .. } = &options.connection;

@@ -23,11 +23,13 @@ const KEY_STORE_PASSWORD: &str = "ROOKEEPER_HTTPS_KEY_STORE_PASSWORD";
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   rookeeper console --server zk1:2181,zk2:2181,zk3:2181
+  rookeeper console --config conf/zoo.cfg
   rookeeper console --ensemble test=zk9:2181 --ensemble 'prod=zk1:2281,zk2:2281 --tls --read-only'
   rookeeper console --read-only --listen 0.0.0.0:8443 --allow-host zk.example --https zk.pem
 
-If other machines can reach the console, or it has a key store or SASL credentials, it requires an
-access token. That is random and part of the printed address, unless ROOKEEPER_CONSOLE_TOKEN is set.")]
+If other machines can reach the console, or it has --config, a key store or SASL credentials, it
+requires an access token. That is random and part of the printed address, unless
+ROOKEEPER_CONSOLE_TOKEN is set.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
     shared: EnsembleOptions,
@@ -116,7 +118,6 @@ fn local_admin_port(address: SocketAddr, path: &str) -> Option<Server> {
         url: format!("http://{}{path}", reachable(address)).parse().ok()?,
         authorization: "ip".to_owned(),
         secure: Arc::new(|socket| Ok(Box::new(socket))),
-        is_paced: true,
     })
 }
 
@@ -125,13 +126,7 @@ fn local_admin_port(address: SocketAddr, path: &str) -> Option<Server> {
 pub(crate) fn history_files(dirs: DirectoryOptions, member: Option<String>) -> Directory {
     let sync = member
         .map(|it| crate::history_source::sync_server(None, cli::ConnectionOptions::for_server(it)));
-    Directory {
-        dirs,
-        is_member: Some(sync.is_some()),
-        is_log_dir_named: true,
-        sync,
-        is_paced: true,
-    }
+    Directory { dirs, is_member: Some(sync.is_some()), is_log_dir_named: true, sync }
 }
 
 /// Opens the port of a console that runs beside its servers.

@@ -9,9 +9,11 @@
 mod backup;
 mod bench;
 mod certs;
+mod common_options;
 mod connection;
 mod copies;
 mod differences;
+mod doctor;
 mod help;
 mod history;
 mod import;

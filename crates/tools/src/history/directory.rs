@@ -45,8 +45,6 @@ pub struct Directory {
     pub is_log_dir_named: bool,
     /// `None` to take a member's log as it is.
     pub sync: Option<SyncServer>,
-    /// Has no effect: a scan never pauses.
-    pub is_paced: bool,
 }
 
 impl Directory {

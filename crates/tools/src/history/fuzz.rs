@@ -17,10 +17,10 @@ pub fn fuzz(mut bytes: &[u8]) -> bool {
     let text = String::from_utf8_lossy(bytes);
     let is_moment = text.parse::<Moment>().is_ok_and(|it| !it.to_string().is_empty());
     let query = Query::decode(&text);
-    if let Ok((decoded, is_paced)) = &query {
-        assert_eq!(Query::decode(&decoded.encode(*is_paced)), query);
+    if let Ok(decoded) = &query {
+        assert_eq!(Query::decode(&decoded.encode()), query);
     }
-    for (query, _) in ["path=/&depth=subtree&values=true", "path=/&depth=subtree&at=2"]
+    for query in ["path=/&depth=subtree&values=true", "path=/&depth=subtree&at=2"]
         .into_iter()
         .flat_map(Query::decode)
     {

@@ -92,11 +92,12 @@ impl Query {
         !matches!(self, Query::Changes(Listing { has_values: false, .. }))
     }
 
-    pub(super) fn encode(&self, is_paced: bool) -> String {
+    pub(super) fn encode(&self) -> String {
         let mut pairs = form_urlencoded::Serializer::new(String::new());
         let Selection { path, depth } = self.selection();
         pairs.append_pair("path", path).append_pair("depth", depth.name());
-        pairs.append_pair("paced", &is_paced.to_string());
+        // Without this, a server of release 0.1 sleeps for most of the scan.
+        pairs.append_pair("paced", "false");
         if let Query::Changes(listing) = self {
             pairs.append_pair("values", &listing.has_values.to_string());
         }
@@ -108,13 +109,13 @@ impl Query {
         pairs.extend_pairs(self.moment().map(|moment| (key, text(moment)))).finish()
     }
 
-    /// Parses the query string of the admin command. The flag is `paced`, which has no effect.
+    /// Parses the query string of the admin command.
     ///
     /// # Errors
     /// Returns an error if a parameter is unknown, invalid or missing.
-    pub fn decode(text: &str) -> Result<(Query, bool)> {
+    pub fn decode(text: &str) -> Result<Query> {
         let (mut path, mut depth, mut at, mut since) = (None, Depth::Node, None, None);
-        let (mut has_values, mut is_paced) = (None, true);
+        let mut has_values = None;
         for (key, value) in form_urlencoded::parse(text.as_bytes()) {
             let flag = || value.parse().map_err(|_| format!("{key} must be true or false"));
             let moment = || value.parse().map_err(|error| format!("invalid {key}: {error}"));
@@ -129,7 +130,7 @@ impl Query {
                 "at" => at = Some(moment()?),
                 "since" => since = Some(moment()?),
                 "values" => has_values = Some(flag()?),
-                "paced" => is_paced = flag()?,
+                "paced" => flag().map(drop)?,
                 _ => return Err(format!("unknown parameter {key}")),
             }
         }
@@ -142,6 +143,6 @@ impl Query {
                 Query::Changes(Listing { selection, since, has_values: has_values == Some(true) })
             }
         };
-        Ok((query, is_paced))
+        Ok(query)
     }
 }

@@ -275,7 +275,7 @@ mod tests {
     fn a_snapshot_without_a_digest_is_fuzzy_if_it_shows_a_later_delete_or_acl() {
         let delete = |path: &'static str| Txn::Delete(DeleteTxn { path: path.into() });
         let set_acl = |version| Txn::SetAcl(SetAclTxn { path: "/a".into(), acl: None, version });
-        let (query, _) = Query::decode("path=/a&depth=subtree&at=0x5").unwrap();
+        let query = Query::decode("path=/a&depth=subtree&at=0x5").unwrap();
         for (txn, is_fuzzy) in [
             (delete("/a/b"), true),
             (delete("/a"), false),

@@ -25,8 +25,6 @@ pub struct Server {
     pub authorization: String,
     /// Prepares each connection.
     pub secure: Secure,
-    /// True to let a server of an earlier release pause during the scan.
-    pub is_paced: bool,
 }
 
 impl Server {
@@ -41,7 +39,7 @@ impl Server {
     }
 
     pub(super) fn scan(&self, query: &Query, emit: Emit<'_>) -> Result<Summary> {
-        let body = self.request(&query.encode(self.is_paced), "application/x-ndjson")?;
+        let body = self.request(&query.encode(), "application/x-ndjson")?;
         read_events(&mut BufReader::new(body), emit)
     }
 

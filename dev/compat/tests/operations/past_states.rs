@@ -196,13 +196,8 @@ fn receive_reads(session: &mut Session) -> Result<Znodes> {
 fn compare(server: &Server, seen: &BTreeMap<Zxid, Znodes>) -> Result<()> {
     let data_dir = server.data_dir().to_owned();
     let dirs = DirectoryOptions { data_log_dir: data_dir.clone(), data_dir, autocreate: false };
-    let source = Source::Directory(Directory {
-        dirs,
-        is_member: None,
-        is_log_dir_named: true,
-        sync: None,
-        is_paced: false,
-    });
+    let source =
+        Source::Directory(Directory { dirs, is_member: None, is_log_dir_named: true, sync: None });
     let selection = Selection { path: "/h".into(), depth: Depth::Subtree };
     let (listing, mut changes) = (Listing { selection, since: None, has_values: true }, Vec::new());
     let listed = source.changes(&listing, &mut |_, _| {}, &mut |change| {

@@ -19,8 +19,9 @@ pub(super) const CONFIG: &str = "/zookeeper/config";
 /// The delay between two looks at a state that is waited for.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-const NO_PERMISSION: &str = "no permission to write /zookeeper/config; authenticate as the super \
-    user (DigestAuthenticationProvider.superDigest on the servers, and --auth \
+const NO_PERMISSION: &str = "no permission to write /zookeeper/config; pass --config zoo.cfg on a \
+    member, or authenticate as the super user \
+    (DigestAuthenticationProvider.superDigest on the servers, and --auth \
     digest:super:PASSWORD), or as a user to whom the super user has granted the right with setAcl";
 
 const NO_TRANSFER: &str = "the leader cannot hand over on request, because it runs Apache \

@@ -10,7 +10,7 @@ use tools::{CommandError, CommandResult, eprint_line, escape_field, escape_json,
 
 use crate::connection::ConnectionOptions;
 use crate::direct::Options;
-use crate::local::{MemberOption, find_development_server};
+use crate::local::find_development_server;
 use crate::output::show_bytes;
 
 #[derive(clap::Args)]
@@ -115,9 +115,9 @@ fn print_plan(plan: &CleanupSummary) {
 }
 
 /// The options with which `undo` finds the history and these servers. This blocks.
-pub(super) fn undo_options(connection: &ConnectionOptions, member: &MemberOption) -> Vec<String> {
-    if let Some(config) = &member.config {
-        return vec!["--config".to_owned(), config.display().to_string()];
+pub(super) fn undo_options(connection: &ConnectionOptions) -> Vec<String> {
+    if let Some(member) = &connection.member {
+        return vec!["--config".to_owned(), member.file.display().to_string()];
     }
 
     // The path is relative to the chroot of these servers.

@@ -11,7 +11,7 @@ use tools::{CommandError, CommandResult, eprint_line, escape_field, escape_json,
 
 use super::with_session;
 use crate::direct::{Options, parse_path};
-use crate::local::MemberOption;
+use crate::local::MEMBER_ID;
 use crate::output::{align_columns, show_bytes};
 
 /// The length of a date with hours and minutes.
@@ -25,7 +25,7 @@ enum Sort {
 }
 
 #[derive(clap::Args)]
-#[command(group = clap::ArgGroup::new("source").args(["snapshot", "data_dir", "archive", "config"]))]
+#[command(group = clap::ArgGroup::new("source").args(["snapshot", "data_dir", "archive", MEMBER_ID]))]
 pub struct Du {
     /// Path of the subtree.
     #[arg(default_value = "/", value_parser = parse_path)]
@@ -53,7 +53,7 @@ pub struct Du {
 
     /// The server's dataLogDir [default: --data-dir].
     #[arg(long, value_name = "DIR", help_heading = "Files", requires = "data_dir")]
-    #[arg(conflicts_with_all = ["snapshot", "archive", "config"])]
+    #[arg(conflicts_with_all = ["snapshot", "archive", MEMBER_ID])]
     data_log_dir: Option<PathBuf>,
 
     /// Read this archive of `rookeeper backup`.
@@ -62,9 +62,6 @@ pub struct Du {
 
     #[command(flatten)]
     options: Options,
-
-    #[command(flatten)]
-    member: MemberOption,
 }
 
 impl Du {
@@ -100,7 +97,7 @@ impl Du {
     fn measure(&self, each: impl FnMut(Usage)) -> CommandResult<(Usage, Unreadable)> {
         let connection = &self.options.connection;
         let Some(files) = self.files() else {
-            return with_session(&self.member, connection, async |client| {
+            return with_session(connection, async |client| {
                 measure(client, &self.path, &mut |_, _| {}, each).await
             });
         };

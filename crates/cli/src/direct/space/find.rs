@@ -9,7 +9,6 @@ use tools::{CommandResult, eprint_line, escape_field, escape_json, write_output}
 use super::cleanup::{DeleteOptions, undo_options};
 use super::with_session;
 use crate::direct::{Options, parse_path};
-use crate::local::MemberOption;
 
 /// The output is written in pieces of about this size.
 const WRITE_BYTES: usize = 64 << 10;
@@ -66,9 +65,6 @@ pub struct Find {
 
     #[command(flatten)]
     options: Options,
-
-    #[command(flatten)]
-    member: MemberOption,
 
     #[command(flatten, next_help_heading = "Tests")]
     tests: Tests,
@@ -128,14 +124,14 @@ impl Find {
             // A usage error should not wait for a server. The plan checks again, with the chroot.
             Cleanup::check("/", &self.path, &filter)?;
 
-            let undo_options = undo_options(connection, &self.member);
-            return with_session(&self.member, connection, async |client| {
+            let undo_options = undo_options(connection);
+            return with_session(connection, async |client| {
                 let cleanup = Cleanup::plan(client, &self.path, &filter, &mut |_, _| {}).await?;
                 self.deleting.run(client, &cleanup, &self.options, &undo_options).await
             });
         }
 
-        let found = with_session(&self.member, connection, async |client| {
+        let found = with_session(connection, async |client| {
             find(client, &self.path, &filter, &mut |_, _| {}).await
         })?;
         print_paths(&found, self.options.json);

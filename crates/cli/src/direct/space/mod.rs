@@ -10,7 +10,6 @@ use tools::{ClosedOutput, CommandResult, on_closed_output};
 pub use self::find::translate_find_arguments;
 use super::{close_session, explain_session_error, open_session, report};
 use crate::connection::ConnectionOptions;
-use crate::local::MemberOption;
 
 /// The longest reply of a server.
 const REPLY_BYTES_MAX: u32 = 1 << 30;
@@ -58,7 +57,6 @@ impl SpaceCommand {
 
 /// Runs `work` with a session that keeps pinging while the output blocks.
 fn with_session<T>(
-    member: &MemberOption,
     connection: &ConnectionOptions,
     work: impl AsyncFnOnce(&Client) -> CommandResult<T>,
 ) -> CommandResult<T> {
@@ -67,7 +65,6 @@ fn with_session<T>(
     connection.settings.reply_bytes_max = Some(REPLY_BYTES_MAX);
 
     crate::run_to_end(crate::background_event_loop()?, async {
-        member.apply(&mut connection).await?;
         let client = open_session(&connection).await?;
 
         let result = work(&client).await.map_err(|error| explain_session_error(&client, error));

@@ -33,7 +33,7 @@ impl AdminServer {
             let bytes = read.map_err(|error| Refusal::internal(error.to_string()))?;
             return Ok(respond(StatusCode::OK, "application/octet-stream", bytes.into()));
         }
-        let (query, _) =
+        let query =
             Query::decode(parameters).map_err(|it| Refusal::new(StatusCode::BAD_REQUEST, it))?;
         let committed = Some(status.driver.shared.replica.read().tree.last_zxid());
         // Without a leader, the tree may hold transactions that were only logged.
