@@ -187,8 +187,10 @@ pub fn summarize(arguments: &[String]) -> CommandResult {
         return Err(CommandError::new(format!("znode {start} not found in {file}")));
     }
 
+    // Apache's toolkit also takes an empty path for the root, and prints it so.
+    let root = if start.is_empty() { "/" } else { start };
     let mut directories = Vec::new();
-    for_each_subtree(&tree, start, |usage| {
+    for_each_subtree(&tree, root, |usage| {
         if usage.children > 0 && (depth == 0 || usage.depth <= depth) {
             directories.push(usage);
         }
@@ -197,6 +199,7 @@ pub fn summarize(arguments: &[String]) -> CommandResult {
 
     let mut text = String::new();
     for Usage { path, depth, znodes, bytes, .. } in directories {
+        let path = if depth == 0 { start } else { &path };
         let dashes = "--".repeat(depth);
         let others = znodes - 1;
         let _ = writeln!(

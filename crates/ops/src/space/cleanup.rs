@@ -138,14 +138,15 @@ impl Cleanup {
 
         // The first node is the root. Applications expect their directory, even when it is empty.
         let mut order = Vec::new();
-        for (index, node) in (0..).zip(&matches.nodes).skip(1).filter(|(_, it)| it.is_match) {
-            if node.facts.is_ephemeral {
+        for (index, node) in (0..).zip(&matches.nodes).skip(1) {
+            let Some(facts) = node.facts else { continue };
+            if facts.is_ephemeral {
                 summary.kept_ephemeral += 1;
-            } else if node.facts.has_children {
+            } else if facts.has_children {
                 summary.kept_with_children += 1;
             } else {
-                summary.with_data += u64::from(node.facts.has_data);
-                summary.memory_bytes += u64::from(node.facts.memory_bytes);
+                summary.with_data += u64::from(facts.has_data);
+                summary.memory_bytes += u64::from(facts.memory_bytes);
                 order.push(index);
             }
         }
@@ -153,7 +154,7 @@ impl Cleanup {
         let samples = order.iter().step_by(order.len().div_ceil(SAMPLES_MAX).max(1));
         summary.samples = samples.map(|it| matches.path(*it)).collect();
         summary.planned = order.len();
-        order.sort_unstable_by_key(|it| (matches.node(*it).facts.last_change, *it));
+        order.sort_unstable_by_key(|it| (matches.last_change(*it), *it));
         Ok(Cleanup { summary, matches, order })
     }
 
@@ -204,7 +205,7 @@ impl Cleanup {
     fn next_batch(&self, indexes: &[u32]) -> Vec<Target> {
         let target = |index: &u32| Target {
             path: self.matches.path(*index),
-            last_change: self.matches.node(*index).facts.last_change,
+            last_change: self.matches.last_change(*index),
             version: 0,
         };
 

@@ -28,9 +28,18 @@ impl Range {
         Range::parse(text, 1, &[]).ok_or("expected +N for more, -N for fewer, or N")
     }
 
-    /// Parses a number of bytes.
+    /// Parses a size into bytes. As in find(1), a size is rounded up to the unit, so `-1k` takes
+    /// only empty data.
     pub fn parse_size(text: &str) -> Result<Range, &'static str> {
-        Range::parse(text, 1, &SIZE_UNITS).ok_or("expected a size such as +100k, -1M or 0")
+        let expected = "expected a size such as +100k, -500 or 0";
+        let range = Range::parse(text, 1, &SIZE_UNITS).ok_or(expected)?;
+        if text.starts_with('+') {
+            return Ok(range);
+        }
+
+        let unit = SIZE_UNITS.iter().find(|(name, _)| text.ends_with(*name)).map_or(1, |it| it.1);
+        let round = |bound: i64| bound - (unit - 1);
+        Ok(Range { from: range.from.map(round), below: range.below.map(round) })
     }
 
     /// Parses an age in days or with a unit, into milliseconds.

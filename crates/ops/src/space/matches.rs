@@ -10,8 +10,8 @@ pub(super) struct Node {
     parent: u32,
     /// Its name ends here in [`Matches::names`], and starts where the previous one ends.
     name_end: u32,
-    pub(super) is_match: bool,
-    pub(super) facts: Facts,
+    /// `None` if it is no match.
+    pub(super) facts: Option<Facts>,
 }
 
 /// What is kept of a match's stat.
@@ -76,13 +76,16 @@ impl Matches {
             return Err(too_many_names());
         }
 
-        let node = &mut self.nodes[index as usize];
-        node.is_match = true;
-        node.facts = facts;
+        self.nodes[index as usize].facts = Some(facts);
         Ok(())
     }
 
-    pub(super) fn node(&self, index: u32) -> &Node {
+    /// The zxid of a match's last change.
+    pub(super) fn last_change(&self, index: u32) -> Zxid {
+        self.node(index).facts.expect("the index is that of a match").last_change
+    }
+
+    fn node(&self, index: u32) -> &Node {
         &self.nodes[index as usize]
     }
 
@@ -116,7 +119,7 @@ impl Matches {
             unlisted.extend(children.iter().rev());
         }
 
-        listed.retain(|it| self.node(*it).is_match);
+        listed.retain(|it| self.node(*it).facts.is_some());
         listed
     }
 }

@@ -158,14 +158,18 @@ pub async fn find(
     // This erases the progress bar before the next walk draws one.
     drop(walk);
 
-    if matches.nodes.iter().any(|it| it.is_match && age.ages(&it.facts).contains(&Age::InDoubt)) {
+    let mut candidates = matches.nodes.iter().filter_map(|it| it.facts.as_ref());
+    if candidates.any(|it| age.ages(it).contains(&Age::InDoubt)) {
         age.observe_outside(client, root, scanned.max(OUTSIDE_ZNODES_MIN)).await?;
     }
 
     let mut in_doubt = 0;
-    for node in matches.nodes.iter_mut().filter(|it| it.is_match) {
-        let [at_older, at_younger] = age.ages(&node.facts);
-        node.is_match = at_older == Age::Old && at_younger != Age::Old;
+    for node in &mut matches.nodes {
+        let Some(facts) = &node.facts else { continue };
+        let [at_older, at_younger] = age.ages(facts);
+        if at_older != Age::Old || at_younger == Age::Old {
+            node.facts = None;
+        }
         in_doubt += u64::from(at_older == Age::InDoubt);
     }
 

@@ -51,7 +51,12 @@ fn files_give_the_sums_of_a_walk() {
     let du = "rookeeper du /app --depth 9 --limit 999 --json";
     let mut random = Prng::new(7);
     let mut session = open(&here);
-    create_all(&mut session, "/app");
+    // One multi creates both, so the parent's zxids do not show that it has a child.
+    here.write(
+        "app.json",
+        r#"[{"path":"","text":""},{"path":"/multi","text":""},{"path":"/multi/child","text":""}]"#,
+    );
+    here.stdout("rookeeper import app.json /app");
 
     for _ in 0..6 {
         std::mem::replace(&mut session, open(&here)).close().unwrap();
@@ -71,6 +76,9 @@ fn files_give_the_sums_of_a_walk() {
     let persistent = walked["znodes"].as_u64().unwrap() - walked["ephemerals"].as_u64().unwrap();
     let restored = here.json(&format!("{du} --snapshot new/version-2/snapshot.*"), 0);
     assert_eq!(restored["total"]["znodes"], persistent);
+
+    let summary = here.stdout("rookeeper snapshot-sum new/version-2/snapshot.* '' 1");
+    assert!(summary.starts_with(" \n   children: ") && summary.contains("-- /app\n"), "{summary}");
 
     here.expect(&format!("{du} --data-dir new"), 1, "--data-log-dir");
     here.expect(&format!("head -c 999 backup.tar.gz > cut; {du} --archive cut"), 1, "archive");
@@ -126,6 +134,8 @@ fn each_test_selects_its_znodes() {
         ("--childless --maxdepth 1", "/t/big /t/live /t/used"),
         ("--children +1 --children -3", "/t/dir"),
         ("-size +1k", "/t/big"),
+        ("-size 1k", "/t/live"),
+        ("-size -1k -type f", "/t/dir/a /t/dir/ab"),
         ("--type ephemeral", "/t/live"),
         ("-type d -mindepth 1", "/t/dir /t/used"),
         ("-mtime +1d", ""),

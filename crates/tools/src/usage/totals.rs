@@ -24,7 +24,7 @@ impl ZnodeSize {
         let footprint = Footprint {
             data_bytes: u32::try_from(stat.data_length).unwrap_or(0),
             was_set: stat.mzxid != stat.czxid,
-            had_children: stat.pzxid != stat.czxid,
+            had_children: stat.cversion != 0,
             has_owner: stat.ephemeral_owner != 0,
         };
         ZnodeSize { footprint, session: stat.ephemeral_owner, mtime: stat.mtime }
@@ -35,7 +35,7 @@ impl ZnodeSize {
         let footprint = Footprint {
             data_bytes: data_bytes(data),
             was_set: stat.mzxid != stat.czxid,
-            had_children: stat.pzxid != stat.czxid,
+            had_children: stat.cversion != 0,
             has_owner: stat.ephemeral_owner != 0,
         };
 

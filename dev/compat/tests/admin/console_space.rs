@@ -51,10 +51,12 @@ fn count_locks(tab: &Tab) -> Result<u64> {
 
 #[test]
 fn a_wide_directory_is_scanned_and_its_cleanup_can_be_canceled() -> Result<()> {
-    with_locks(200_000, |tab, other| {
+    // Even the smaller list is too long for a Java client.
+    let count = compat::workspace::by_tier(80_000, 200_000);
+    with_locks(count, |tab, other| {
         let job = tab.call("space-apply", &plan_all(tab)?)?;
         poll_until(tab, &job, |it| it["deleted"] != 0)?;
-        ensure!(count_locks(tab)? < 200_000);
+        ensure!(count_locks(tab)? < count as u64);
         ensure!(other.outcome("space-cancel", &job)? == "NoJob");
         let deleted = tab.call("space-cancel", &job)?["deleted"].as_u64().context("no count")?;
 
@@ -65,7 +67,10 @@ fn a_wide_directory_is_scanned_and_its_cleanup_can_be_canceled() -> Result<()> {
 
         // One batch may have been in flight.
         let left = count_locks(tab)?;
-        ensure!(left > 0 && left + deleted + 250 >= 200_000, "{left} are left after {deleted}");
+        ensure!(
+            left > 0 && left + deleted + 250 >= count as u64,
+            "{left} are left after {deleted}"
+        );
         ensure!(rows[1]["children"] == left, "{}", rows[1]);
         Ok(())
     })

@@ -50,10 +50,10 @@ impl DeleteOptions {
             let command = undo_command(&plan.path, before, undo_options)?;
             // This comes first, so that an interrupted cleanup has printed it too.
             let print = if options.json { eprint_line } else { tools::print_line };
-            print(&format!(
-                "To bring them back, run this on a member, and then add --yes:\n  {}",
-                escape_field(&command)
-            ));
+            print(
+                "To bring them back, run this on a member, beside its zoo.cfg, and then add --yes:",
+            );
+            print(&format!("  {command}"));
             undo = Some(command);
 
             applied = cleanup.apply(client, self.rate, &mut |it| outcome.clone_from(it)).await;
@@ -78,7 +78,8 @@ impl DeleteOptions {
             outln!("Nothing was changed. To apply it, add --yes. That takes about {seconds} s.");
         }
 
-        applied.map_err(|error| error.advise("the command can be repeated"))?;
+        applied
+            .map_err(|error| error.advise("a new run deletes the rest once that is corrected"))?;
         plan.unreadable.check()
     }
 }
@@ -105,6 +106,10 @@ fn print_plan(plan: &CleanupSummary) {
     ];
     for (count, reason) in kept.into_iter().filter(|(count, _)| *count > 0) {
         outln!("Keep {count} {reason}.");
+    }
+
+    if plan.kept_in_doubt > 0 {
+        outln!("To settle their age, create or set a znode in the subtree, and wait for that age.");
     }
 
     if plan.planned > 0 {

@@ -104,6 +104,11 @@ impl Du {
         if connection.has_server_option() {
             return Err(CommandError::usage("name either --server or files"));
         }
+        let settings = &connection.settings;
+        let has_security = settings.security.tls().is_some() || settings.security.sasl().is_some();
+        if connection.server.contains('/') || settings.auth.is_some() || has_security {
+            eprint_line("note: a chroot, credentials and TLS do not apply to files");
+        }
 
         let summary = files.measure(&self.path, each).map_err(CommandError::new)?;
         if let Some(zxid) = summary.zxid {

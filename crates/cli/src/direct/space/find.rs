@@ -76,7 +76,7 @@ pub struct Find {
 #[derive(clap::Args)]
 struct Tests {
     /// The whole name, with * and ? as wildcards.
-    #[arg(long, value_name = "GLOB")]
+    #[arg(long, value_name = "GLOB", value_parser = parse_glob)]
     name: Option<String>,
 
     /// The age, in s, m, h, d or w, such as +7d. Without a unit, in whole days. Can be repeated.
@@ -99,7 +99,7 @@ struct Tests {
     #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = Range::parse_count)]
     children: Vec<Range>,
 
-    /// The length of the data in bytes, k or M, such as +100k.
+    /// The length of the data in bytes, or rounded up to k or M, such as +100k.
     #[arg(long, allow_hyphen_values = true, value_parser = Range::parse_size)]
     size: Vec<Range>,
 
@@ -114,6 +114,14 @@ struct Tests {
     /// At most this many levels below PATH. Deeper levels are not read.
     #[arg(long, value_name = "LEVELS")]
     maxdepth: Option<u32>,
+}
+
+/// Refuses the character classes of find(1), which would silently match nothing here.
+fn parse_glob(text: &str) -> Result<String, &'static str> {
+    if text.contains('[') {
+        return Err("[...] is not supported; ? matches any character, also a bracket");
+    }
+    Ok(text.to_owned())
 }
 
 impl Find {
