@@ -23,8 +23,8 @@ pub struct MemberConfig {
     pub file: PathBuf,
     /// Its directories.
     pub dirs: DirectoryOptions,
-    /// False if it is standalone.
-    pub is_member: bool,
+    /// Its id and its list of members, unless it is standalone.
+    pub membership: Option<(i64, String)>,
     plain_address: SocketAddr,
     tls_address: SocketAddr,
 }
@@ -32,11 +32,17 @@ pub struct MemberConfig {
 impl MemberConfig {
     pub(crate) fn read(file: PathBuf) -> Result<MemberConfig, String> {
         let line = CommandLine::read(&[], jvm_variable).map_err(|error| error.to_string())?;
-        let config = read_member_config(&file, &line).map_err(|error| error.to_string())?;
+        let config = read_member_config(&file, &line).map_err(|error| {
+            let text = error.to_string();
+            let is_denied = text.contains("Permission denied");
+            if is_denied { text + "; use the server's user or root" } else { text }
+        })?;
+
+        let ensemble = config.ensemble.as_ref();
         Ok(MemberConfig {
             file,
             dirs: config.dirs.options(),
-            is_member: config.ensemble.is_some(),
+            membership: ensemble.map(|it| (it.my_id, it.membership.committed.to_text())),
             plain_address: listen_address(&config, false),
             tls_address: listen_address(&config, true),
         })
@@ -66,22 +72,21 @@ impl MemberConfig {
 /// Reads the configuration of an existing server, for a command other than `rookeeper server`.
 ///
 /// Relative paths in it start at the server's working directory, which no file records. So this
-/// takes the first place from which `dataDir` has data: the current directory, that of the file,
-/// or the one above its `conf` or `config`. Without any data, it takes the current one.
+/// takes the first place from which `dataDir` exists: the current directory, that of the file,
+/// or the one above its `conf` or `config`. Otherwise it takes the current one.
 ///
 /// # Errors
 /// Returns an error if the configuration is invalid from the current directory, and leads to no
-/// data from the others.
+/// `dataDir` from the others.
 pub fn read_member_config(file: &Path, line: &CommandLine) -> Result<ServerConfig, ConfigError> {
     let here = SystemEnv::current().map_err(|error| {
         ConfigError::Usage(format!("the working directory cannot be used: {error}"))
     })?;
 
-    // Data that this user may not see must not give way to that of another installation.
-    let has_data =
-        |it: &ServerConfig| it.dirs.data_dir.join("version-2").try_exists().unwrap_or(true);
+    // A directory that this user may not see must not give way to that of another installation.
+    let has_data_dir = |it: &ServerConfig| it.dirs.data_dir.try_exists().unwrap_or(true);
     let from_here = ServerConfig::from_file(file, line, &here);
-    if from_here.as_ref().is_ok_and(has_data) {
+    if from_here.as_ref().is_ok_and(has_data_dir) {
         return from_here;
     }
 
@@ -92,7 +97,7 @@ pub fn read_member_config(file: &Path, line: &CommandLine) -> Result<ServerConfi
     let beside = file.parent();
     let above = beside.filter(|it| it.ends_with("conf") || it.ends_with("config"));
     let places = beside.into_iter().chain(above.and_then(Path::parent));
-    places.filter_map(read_from).find(has_data).map_or(from_here, Ok)
+    places.filter_map(read_from).find(has_data_dir).map_or(from_here, Ok)
 }
 
 /// The client address of the server with this configuration, on its own machine.

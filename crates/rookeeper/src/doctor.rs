@@ -61,7 +61,9 @@ fn check(request: &Request) -> CommandResult<ExitCode> {
         && let Err(error) = configure_existing(&request.words)
     {
         outln!("\nconfiguration, as the owner of the data reads it");
-        outln!("  ! {}", escape_lines(&tools::secrets::hide(&error.text)));
+        outln!("  refused: {}", escape_lines(&tools::secrets::hide(&error.text)));
+        outln!("\nRookeeper would not start as the owner of the data. Nothing was changed.");
+        return Ok(ExitCode::from(error.exit_code));
     }
 
     Ok(check_start(request, &config, java))

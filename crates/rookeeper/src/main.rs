@@ -265,6 +265,8 @@ fn check_operator(command: &Command, matches: &ArgMatches) -> CommandResult {
     match command {
         // A benchmark measures the port that clients use.
         Command::Bench(_) => Ok(()),
+        // The health of the other members matters most while this one is down.
+        Command::Direct(cli::direct::Command::Status(_)) => Ok(()),
         // Other codes could be taken for those of the job.
         Command::Recipe(_) => {
             member.check_access().map_err(|it| it.with_exit_code(CommandError::UNAVAILABLE))

@@ -1,6 +1,6 @@
 //! `rookeeper purge`: takes the directories from a `zoo.cfg`, or as `zkCleanup.sh` does.
 
-use tools::{CommandError, CommandResult};
+use tools::{CommandError, CommandResult, retention_file};
 
 use crate::recover::take_config;
 use crate::serve::configure_existing;
@@ -19,13 +19,17 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> CommandResult {
     let mut words = arguments.words.clone();
     let Some(file) = take_config(arguments.config.as_deref(), &mut words)? else {
-        return tools::purge(&words);
+        return tools::purge(&words, None);
     };
     if !matches!(words.as_slice(), [option, _] if option == "-n") {
         return Err(CommandError::usage("with --config, pass -n COUNT and no directory"));
     }
 
-    let dirs = configure_existing(&[file])?.dirs.options();
+    let config = configure_existing(&[file])?;
+    let bytes_max = config.history.retention_bytes_max;
+    let retention = config.history.retention_ms.map(|it| retention_file::from_now(it, bytes_max));
+
+    let dirs = config.dirs.options();
     let dirs = [dirs.data_log_dir, dirs.data_dir].map(|dir| dir.display().to_string());
-    tools::purge(&[dirs.to_vec(), words].concat())
+    tools::purge(&[dirs.to_vec(), words].concat(), retention)
 }

@@ -39,6 +39,11 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(arguments: &Arguments) -> Result<()> {
     let (config, dirs) = arguments.location.resolve()?;
+    if let Some(config) = &config {
+        // A relative dataDir that does not exist is created in the current directory.
+        tools::eprint_line(&format!("target: {}", config.dirs.data_dir.display()));
+    }
+
     let point = arguments.zxid.map(RestorePoint::Zxid).or(arguments.time.map(RestorePoint::Time));
     tools::backup::restore(&Restore {
         archive: Some(arguments.archive.clone()).filter(|path| path.as_os_str() != "-"),

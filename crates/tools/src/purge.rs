@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
-use storage::{Layout, RealDisk};
+use storage::{HistoryRetention, Layout, RealDisk};
 
 use crate::error::{CommandError, CommandResult};
 use crate::owner::become_owner;
@@ -21,11 +21,12 @@ PurgeTxnLog dataLogDir [snapDir] -n count
 /// The minimum number of snapshots to keep.
 const COUNT_MIN: usize = 3;
 
-/// Purges old files. The arguments are `dataLogDir [snapDir] -n count`.
+/// Purges old files. The arguments are `dataLogDir [snapDir] -n count`. `configured` is the
+/// retention of a `zoo.cfg`, which the server records only at its next start.
 ///
 /// # Errors
 /// Returns an error if the arguments are invalid or the purge fails.
-pub fn purge(arguments: &[String]) -> CommandResult {
+pub fn purge(arguments: &[String], configured: Option<HistoryRetention>) -> CommandResult {
     let (log_dir, snap_dir, option, count) = match arguments {
         [dir, option, count] => (dir, dir, option, count),
         [log_dir, snap_dir, option, count] => (log_dir, snap_dir, option, count),
@@ -52,11 +53,18 @@ pub fn purge(arguments: &[String]) -> CommandResult {
         ));
     }
     on_closed_output(ClosedOutput::Continue);
-    remove_old_files(Path::new(snap_dir), Path::new(log_dir), count)
+    remove_old_files(Path::new(snap_dir), Path::new(log_dir), count, configured)
 }
 
-fn remove_old_files(data_dir: &Path, data_log_dir: &Path, count: usize) -> CommandResult {
-    let history = retention_file::read(data_dir).map_err(CommandError::new)?;
+fn remove_old_files(
+    data_dir: &Path,
+    data_log_dir: &Path,
+    count: usize,
+    configured: Option<HistoryRetention>,
+) -> CommandResult {
+    let recorded = retention_file::read(data_dir).map_err(CommandError::new)?;
+    let history = recorded.into_iter().chain(configured).min_by_key(|it| it.since_ms);
+
     // A purge creates no file, so it calls for no `chown`.
     become_owner(data_dir, data_log_dir).map_err(CommandError::new)?;
 
@@ -74,7 +82,11 @@ fn remove_old_files(data_dir: &Path, data_log_dir: &Path, count: usize) -> Comma
             .is_ok_and(|kept| kept.len() > count)
     };
     if history.is_some() && has_more_than_count() {
-        let advice = retention_file::override_advice(data_dir);
+        let mut advice = retention_file::override_advice(data_dir);
+        if configured.is_some() {
+            advice += ", and name the directories in place of --config";
+        }
+
         if removed.is_empty() {
             eprint_line(&format!(
                 "nothing was removed: rookeeper.historyRetention keeps all files; {advice}"

@@ -29,13 +29,19 @@ pub(crate) fn override_advice(data_dir: &Path) -> String {
     format!("remove {} to purge regardless", data_dir.join(NAME).display())
 }
 
+/// The retention of the period that ends now.
+#[must_use]
+pub fn from_now(period_ms: i64, bytes_max: u64) -> HistoryRetention {
+    let since_ms = jiff::Timestamp::now().as_millisecond().saturating_sub(period_ms);
+    HistoryRetention { since_ms, bytes_max }
+}
+
 /// What a purge must keep now.
 pub(crate) fn read(data_dir: &Path) -> Result<Option<HistoryRetention>, String> {
     let path = data_dir.join(NAME);
     let parse = |text: String| {
         let (ms, bytes) = text.trim().split_once(' ')?;
-        let since_ms = jiff::Timestamp::now().as_millisecond().saturating_sub(ms.parse().ok()?);
-        Some(HistoryRetention { since_ms, bytes_max: bytes.parse().ok()? })
+        Some(from_now(ms.parse().ok()?, bytes.parse().ok()?))
     };
     let advice = override_advice(data_dir);
     match fs::read_to_string(&path).and_then(|it| parse(it).ok_or(ErrorKind::InvalidData.into())) {

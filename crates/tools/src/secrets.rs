@@ -14,6 +14,11 @@ static KNOWN: Mutex<Vec<(String, String)>> = Mutex::new(Vec::new());
 /// Records the secrets in an argument, a variable or a word of the shell.
 pub fn remember(word: &str) {
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(Secret { value, .. }) = find_mistyped(word) {
+        // Read as an address, the word has a port, which an error quotes alone.
+        known.insert(0, (format!("{value:?}"), HIDDEN.to_owned()));
+    }
+
     for Secret { name, value } in find(word).into_iter().chain(find_mistyped(word)) {
         let quoted = format!("{value:?}");
         // A parser may quote the word, or split it at a comma or a slash.
@@ -34,6 +39,12 @@ fn find_mistyped(word: &str) -> Option<Secret<'_>> {
     let is_secret = ["password", "passwd", "secret"].iter().any(|end| key.ends_with(end));
     let name = word.strip_suffix(value)?;
     (is_secret && !value.is_empty() && !word.starts_with('/')).then_some(Secret { name, value })
+}
+
+/// True for a word such as `password:SECRET`, which lacks its `=`.
+#[must_use]
+pub fn is_mistyped_setting(word: &str) -> bool {
+    find_mistyped(word).is_some()
 }
 
 /// Returns a message without the recorded secrets. All output on stderr passes through this.

@@ -50,8 +50,23 @@ pub struct Status {
 impl Status {
     pub(super) async fn run(self) -> CommandResult<u8> {
         let connection = &self.options.connection;
-        let inspector = connection.inspector(TIMEOUT);
-        let members = inspector.discover(connection.servers()?).await;
+        let mut inspector = connection.inspector(TIMEOUT);
+
+        // The health needs no operator, so the client port can stand in for the local socket.
+        if let Some(local) = &inspector.settings.local
+            && local.connect().await.is_err()
+        {
+            inspector.settings.local = None;
+        }
+
+        // A member that does not serve names no others, but its configuration does.
+        let servers = connection.servers()?;
+        let mut members = inspector.discover(servers.clone()).await;
+        let membership = connection.member.as_ref().and_then(|it| it.membership.as_ref());
+        if let Some((id, list)) = membership.filter(|_| !members.is_complete) {
+            members = inspector.locate_listed(list, *id, &servers[0]).await;
+        }
+
         let mut rows = inspector.survey(&members).await;
         inspector.find_divergences(&rows, Probe::UnlessEqual).await.mark(&mut rows);
         inspector.find_history_starts(&mut rows).await;

@@ -247,6 +247,11 @@ fn reject_options(options: &[(&str, bool)], when: &str) -> Result<(), String> {
 fn setting(text: &str) -> Result<(String, String), String> {
     let parts = text.split_once('=').filter(|(key, _)| !key.is_empty());
     let (key, value) = parts.ok_or("expected key=value")?;
+
+    // The padding of a base64 password would pass for the separator, and put it into the key.
+    if value.bytes().all(|it| it == b'=') && tools::secrets::is_mistyped_setting(key) {
+        return Err("expected key=value, with = in place of the colon".to_owned());
+    }
     Ok((key.to_owned(), value.to_owned()))
 }
 

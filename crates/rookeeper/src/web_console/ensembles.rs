@@ -51,7 +51,7 @@ impl EnsembleOptions {
         };
 
         Some(Directory {
-            is_member: Some(member.is_member),
+            is_member: Some(member.membership.is_some()),
             sync: Some(sync_server(None, operator)),
             ..super::history_files(member.dirs.clone(), None)
         })

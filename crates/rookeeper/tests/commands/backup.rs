@@ -145,37 +145,16 @@ fn file_commands_take_config_anywhere_and_find_a_relative_data_dir() {
         ("purge --config ../relative.cfg data -n 3", 2, "no directory"),
         ("purge -n 3 --config", 2, "--config"),
     ] {
-        here.expect(&format!("cd away; rookeeper {words}"), code, message);
+        here.expect(&format!("cd away; unset ROOKEEPER_SERVER; rookeeper {words}"), code, message);
     }
+
+    // The server records a new retention only when it starts.
+    let unrecorded = "rm data/rookeeper.retention; rookeeper purge --config zoo.cfg -n 3";
+    here.expect(unrecorded, 0, "nothing was removed");
 
     // Here the count keeps everything, so the retention is not the reason.
     assert_eq!(here.stdout("rookeeper purge --config zoo.cfg -n 99 2>&1"), "");
-}
 
-#[test]
-fn root_writes_as_the_owner_of_the_directory_or_prints_the_chown() {
-    let here = stopped_with_history();
-    // Only a root that has other users can run the rest.
-    if here.stdout("mkdir new; chown 54321:54321 new || echo refused").contains("refused") {
-        return;
-    }
-    here.stdout("chmod 755 .; rookeeper backup --config zoo.cfg a.tar");
-
-    for dir in ["new/missing", "new"] {
-        let restore = format!("rm -rf new/*; rookeeper restore --data-dir {dir} a.tar");
-        assert_eq!(here.run(&restore, 0).stderr.contains("chown"), dir != "new");
-        assert_eq!(here.stdout("find new ! -uid 54321 -o ! -gid 54321"), "");
-    }
-
-    here.expect("rookeeper restore --data-dir roots a.tar", 0, "chown -R USER /");
-    here.stdout("mkdir -m 700 closed; mkdir closed/volume; chown 54321 closed/volume");
-    here.expect("rookeeper restore --data-dir closed/volume a.tar", 0, "chown -R 54321 /");
-
-    // The server has run as root on another user's volume.
-    let recover = "rookeeper recover accept-restored --config zoo.cfg";
-    here.expect(&format!("chown 54321 data data/version-2; {recover}"), 0, "chown -R 54321 /");
-
-    here.stdout(&format!("chown -R 54321 data; chmod 600 zoo.cfg; {recover}"));
-    here.stdout("rookeeper txnlog -r -y $(find data -path '*/version-2/log.*' -print -quit)");
-    assert_eq!(here.stdout("find data ! -uid 54321"), "");
+    here.stdout("mv data/version-2 old; cd away; rookeeper restore --config ../relative.cfg a.tar");
+    assert!(here.folder.path().join("data/version-2").exists());
 }

@@ -48,6 +48,25 @@ fn each_kind_of_command_reaches_the_configured_server_as_its_superuser() {
 }
 
 #[test]
+fn status_names_the_members_of_a_stopped_server() {
+    let here = Workspace::without_server();
+    let port = || compat::ports::free(1);
+    let member = |id| format!("server.{id}=127.0.0.1:{}:{};127.0.0.1:{}\n", port(), port(), port());
+    let members: String = (1..=3).map(member).collect();
+    here.write("zoo.cfg", format!("dataDir=.\ninitLimit=5\nsyncLimit=2\n{members}"));
+    here.write("myid", "1");
+
+    let report = here.run("rookeeper status --config zoo.cfg", 125).stdout;
+    assert!(report.contains("0 of 3 serving"), "{report}");
+}
+
+#[test]
+fn the_padding_of_a_password_is_not_taken_for_a_separator() {
+    let output = Workspace::without_server().run("rookeeper config set app password:c2/V0==", 2);
+    assert!(!output.stderr.contains("V0"), "{}", output.stderr);
+}
+
+#[test]
 fn a_relative_data_dir_is_found_from_the_directory_of_the_configuration() {
     let here = locked_member();
     here.stdout("mkdir conf; sed 's|^dataDir=.*|dataDir=data|' zoo.cfg > conf/zoo.cfg");

@@ -85,7 +85,7 @@ fn install(fixture: &Path, config: &str) -> Workspace {
 }
 
 fn assert_verdict_is_true(here: &Workspace, case: &str) {
-    let list_files = || here.stdout("find . -type f -exec cksum {} + -o -print | sort");
+    let list_files = || here.stdout("find . -type f -exec sha256sum {} + -o -print | sort");
     let before = list_files();
     let doctor = here.command("rookeeper doctor --config zoo.cfg").output().unwrap();
     let report = String::from_utf8_lossy(&doctor.stdout);

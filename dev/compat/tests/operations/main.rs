@@ -26,3 +26,4 @@ mod live_copy;
 mod past_states;
 mod snapshot_backup;
 mod support;
+mod under_root;
