@@ -62,14 +62,18 @@ fn a_server_outlives_the_removal_of_its_open_log(kind: &Kind) -> Result<()> {
 fn ensemble_keeps_its_data_through_restarts(kind: &Kind) -> Result<()> {
     let mut written = Written::default();
     let mut ensemble = Ensemble::of(&vec![kind.clone(); 3]).settings(settings).start()?;
+    let mut previous_leader = ensemble.leader()?;
     for _ in 1..ROUNDS {
         written.add(ensemble.addr(1), 10, 10)?;
+        previous_leader = ensemble.leader()?;
         ensemble.servers.values().try_for_each(keep_newest_three)?;
         ensemble.respawn_all()?;
         ensemble.wait_until_ready()?;
     }
-    written.check(&ensemble[ensemble.leader()?])?;
-    // A Java follower that is synchronized by DIFF writes no snapshot, so the job can harm it.
+
+    // A Java follower that is synchronized by DIFF writes no snapshot, so the job can harm it. It
+    // may then win the last election, so only the leader before that is sure to have all data.
+    written.check(&ensemble[previous_leader])?;
     for server in ensemble.servers.values().filter(|it| matches!(it.kind(), Kind::Rookeeper(_))) {
         written.check(server)?;
         ensure!(!server.log().contains("recovery failed"), "{}", server.log());
