@@ -249,7 +249,8 @@ fn setting(text: &str) -> Result<(String, String), String> {
     let (key, value) = parts.ok_or("expected key=value")?;
 
     // The padding of a base64 password would pass for the separator, and put it into the key.
-    if value.bytes().all(|it| it == b'=') && tools::secrets::is_mistyped_setting(key) {
+    // A single `=` proves nothing, since `Secret:Name=` sets an empty value.
+    if value == "=" && tools::secrets::is_mistyped_setting(key) {
         return Err("expected key=value, with = in place of the colon".to_owned());
     }
     Ok((key.to_owned(), value.to_owned()))
@@ -260,6 +261,12 @@ mod tests {
     use clap::Subcommand;
 
     use super::*;
+
+    #[test]
+    fn a_key_with_a_colon_may_have_an_empty_value() {
+        assert_eq!(setting("Secret:Name="), Ok(("Secret:Name".into(), String::new())));
+        assert!(setting("password:c2/V0==").is_err());
+    }
 
     fn root() -> clap::Command {
         Command::augment_subcommands(clap::Command::new("rookeeper"))

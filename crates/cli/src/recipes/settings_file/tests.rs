@@ -237,3 +237,8 @@ fn doubtful_separators_get_a_warning() {
     }
     assert!(read("a.yml", "server:\n  port:8080\n").1.contains("line 2 is the value of server"));
 }
+
+#[test]
+fn a_list_item_may_have_a_full_width_colon() {
+    assert_eq!(read("a.yaml", "tags:\n  - VIP：说明\n").0, ["tags[0]=VIP：说明"]);
+}

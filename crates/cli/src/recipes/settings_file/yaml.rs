@@ -146,7 +146,7 @@ impl Reader<'_> {
             match self.next()? {
                 Event::SequenceEnd => return Ok(Value::List(items)),
                 event => {
-                    self.check_syntax(&event)?;
+                    self.check_item(&event)?;
                     items.push(self.read_value(event, depth + 1)?);
                 }
             }
@@ -180,6 +180,19 @@ impl Reader<'_> {
             entries.extend(inherited.into_iter().filter(|(key, _)| keys.insert(key.clone())));
         }
         Ok(Value::Map(entries))
+    }
+
+    /// Checks a list item, unless it is prose in which a full-width colon is usual, as in Chinese.
+    fn check_item(&self, event: &Event) -> Result<(), String> {
+        let is_prose = |text: &str| {
+            text.contains(|it: char| it.is_alphabetic() && !it.is_ascii())
+                && !text.contains(is_odd_space)
+        };
+
+        match event {
+            Event::Scalar(text, ..) if is_prose(text) => Ok(()),
+            _ => self.check_syntax(event),
+        }
     }
 
     /// Refuses unquoted text that only looks like a setting or a list item. It would be stored
