@@ -136,6 +136,13 @@ start() {
     rm -f "$ready"
 }
 
+# Succeeds once process $pid has released its files and ports. It stays a zombie if its parent never
+# waits, like `tail -f` in a container. The first thread is a zombie before the others have exited.
+has_exited() {
+    kill -0 "$pid" 2> /dev/null || return 0
+    [ "$(grep -scE '^(State:[[:space:]]+Z|Threads:[[:space:]]+1$)' "/proc/$pid/status")" = 2 ]
+}
+
 stop() {
     printf 'Stopping zookeeper ... '
     if [ ! -f "$ZOOPIDFILE" ]; then
@@ -154,7 +161,7 @@ stop() {
     fi
     # It finishes its log and its snapshot first.
     for _ in $(seq 600); do
-        if ! kill -0 "$pid" 2> /dev/null; then
+        if has_exited; then
             rm "$ZOOPIDFILE"
             echo STOPPED
             return

@@ -164,3 +164,22 @@ fn scripts_around_the_server_find_what_they_look_for() -> Result<()> {
     let logged = r#"$(TZ=CST-8 date +%s -d "$(head -c 19 logs/*.out)")"#;
     installation.expect_output(&format!("test $((($(date +%s) - {logged}) / 3600)) = 0"), "")
 }
+
+#[test]
+fn stop_does_not_wait_for_a_zombie() -> Result<()> {
+    let installation = Installation::new()?;
+    installation.configure("conf/zoo.cfg", "")?;
+
+    // `cat` becomes the server's parent, and never waits for it.
+    let line = "mkdir data; bin/zkServer.sh start-foreground > log 2>&1 &
+        echo $! > data/zookeeper_server.pid; echo $!; exec cat";
+    let mut parent = ChildProcess::start(
+        Command::new("sh").args(["-c", line]).current_dir(installation.path()),
+    )?;
+    let pid = parent.wait_for_line("")?;
+    installation.wait_for_output("bin/zkServer.sh status", "Mode: standalone")?;
+
+    installation.expect_output("bin/zkServer.sh stop", "STOPPED")?;
+    installation.expect_output(&format!("cat /proc/{pid}/status"), "zombie")?;
+    installation.expect_output("bin/zkServer.sh start", "STARTED")
+}
