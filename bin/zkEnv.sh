@@ -1,10 +1,14 @@
 # Where everything is. The other scripts read this; so do conf/zookeeper-env.sh and conf/java.env, which may set any of it.
 
 ZOOBINDIR="${ZOOBINDIR:-$(cd "$(dirname "${BASH_SOURCE-$0}")" && pwd)}"
+# Apache's scripts set these and confdir before they read the two files, which may use them.
+ZOOBIN="${ZOOBIN:-$ZOOBINDIR}"
+ZOOKEEPER_PREFIX="${ZOOKEEPER_PREFIX:-$ZOOBINDIR/..}"
 
 # --config DIR names the directory of the configuration.
 if [ "$1" = --config ] && [ $# -gt 1 ]; then
-    ZOOCFGDIR="$2"
+    confdir="$2"
+    ZOOCFGDIR="$confdir"
     shift 2
 fi
 # Packages keep the configuration in etc/zookeeper.

@@ -183,3 +183,16 @@ fn stop_does_not_wait_for_a_zombie() -> Result<()> {
     installation.expect_output(&format!("cat /proc/{pid}/status"), "zombie")?;
     installation.expect_output("bin/zkServer.sh start", "STARTED")
 }
+
+#[test]
+fn environment_files_see_the_variables_of_apaches_scripts() -> Result<()> {
+    let installation = Installation::new()?;
+    let check = r#"[[ $ZOOKEEPER_PREFIX -ef . && $ZOOBIN -ef bin && $ZOOBINDIR -ef bin ]] &&
+        echo "$confdir $ZOOCFGDIR $ZOOCFG""#;
+    for file in ["conf/zookeeper-env.sh", "conf/java.env"] {
+        fs::write(installation.path().join(file), check)?;
+    }
+
+    let expected = "conf conf \nconf conf conf/zoo.cfg\n";
+    installation.expect_output("bin/zkServer.sh --config conf version", expected)
+}
