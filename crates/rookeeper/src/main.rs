@@ -298,6 +298,11 @@ fn run(command: Command, matches: &ArgMatches) -> ExitCode {
         return report("rookeeper: ", Err(error));
     }
 
+    // These run as a container's first process, and start no children of their own.
+    if matches!(command, Command::Server(_) | Command::Console(_)) {
+        platform::process::reap_adopted_children();
+    }
+
     match command {
         Command::Server(arguments) => serve::run(&arguments),
         Command::Ensemble(it) => report_failure("rookeeper ensemble: ", ensemble::run(&it)),

@@ -55,6 +55,22 @@ pub fn own_program() -> io::Result<PathBuf> {
     if cfg!(linux) { Ok("/proc/self/exe".into()) } else { std::env::current_exe() }
 }
 
+/// Keeps the children of this process from staying zombies: the orphans that it adopts as process 1,
+/// and the jobs of a script that it has replaced.
+///
+/// All exit statuses are discarded, so a process that starts children itself must not call this.
+#[cfg_attr(unix, allow(unsafe_code, reason = "rustix has no signal actions"))]
+pub fn reap_adopted_children() {
+    #[cfg(unix)]
+    {
+        // SAFETY: no handler is installed, and the call takes only numbers.
+        unsafe { libc::signal(libc::SIGCHLD, libc::SIG_IGN) };
+
+        // The kernel reaps only the children that exit from now on.
+        ProcessTree::reap_leftovers();
+    }
+}
+
 /// The limit on open files, if there is one.
 #[must_use]
 pub fn open_files_max() -> Option<u64> {

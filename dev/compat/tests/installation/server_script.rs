@@ -196,3 +196,18 @@ fn environment_files_see_the_variables_of_apaches_scripts() -> Result<()> {
     let expected = "conf conf \nconf conf conf/zoo.cfg\n";
     installation.expect_output("bin/zkServer.sh --config conf version", expected)
 }
+
+/// The server inherits a child through `exec`, which needs no namespace as process 1 would.
+#[test]
+fn the_server_reaps_children_that_it_did_not_start() -> Result<()> {
+    let installation = Installation::new()?;
+    let line = "sleep 60 & echo $!; exec bin/rookeeper server --temporary 2> log";
+    let mut shell = Command::new("sh");
+    shell.args(["-c", line]).current_dir(installation.path()).env("TMPDIR", installation.path());
+    let mut server = ChildProcess::start(&mut shell)?;
+    let child = server.wait_for_line("")?;
+    server.wait_for_line("127.0.0.1:")?;
+
+    installation.expect_output(&format!("kill {child}"), "")?;
+    installation.wait_for_output(&format!("test -e /proc/{child} || echo reaped"), "reaped")
+}
