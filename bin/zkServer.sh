@@ -41,9 +41,10 @@ prepare() {
     out="$ZOO_LOG_DIR/zookeeper-$USER-server-$HOSTNAME.out"
     # On macOS, ps does not show the working directory that a relative path depends on.
     [[ "$OSTYPE" != darwin* || "$ZOOCFG" = /* ]] || ZOOCFG="$PWD/$ZOOCFG"
-    # Scripts look for the main class in the output of ps.
-    main=org.apache.zookeeper.server.quorum.QuorumPeerMain
-    server=("$ROOKEEPER" server --log-file "$log" --log-console $autocreate $main "$ZOOCFG")
+    # Scripts look for "java" and the main class in the output of ps. The property also makes the
+    # server list itself in jps.
+    main=(-Dsun.java.command=QuorumPeerMain org.apache.zookeeper.server.quorum.QuorumPeerMain)
+    server=("$ROOKEEPER" server --log-file "$log" --log-console $autocreate "${main[@]}" "$ZOOCFG")
 }
 
 # Succeeds if process $pid is this server, on a system without /proc. Exits if ps cannot tell.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use platform::file::save;
+use platform::process::JpsEntry;
 use server::config::{CommandLine, ConfigError, LogFormat, ServerConfig, Severity, SystemEnv};
 use server::{ExitReason, Server, ServerError, Signals};
 use tools::{CommandError, CommandResult};
@@ -16,6 +17,10 @@ use crate::{logging, web_console};
 
 /// The data directory of a server that is started without a configuration.
 const DEFAULT_DATA_DIR: &str = "rookeeper-data";
+
+/// With this word, `zkServer.sh` asks for an entry in `jps`. It has the form of a JVM's property,
+/// so that earlier releases ignore it, and so that `ps ax | grep java` finds the server.
+const JPS_SWITCH: &str = "-Dsun.java.command=QuorumPeerMain";
 
 /// The JVM's exit codes after SIGHUP, SIGINT and SIGTERM, which existing scripts expect (C-007).
 const EXIT_SIGHUP: u8 = 129;
@@ -73,6 +78,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let mut take_switch = |name| words.extract_if(.., |word| word == name).count() > 0;
     let json = take_switch("--log-json") || arguments.log_json;
     let is_temporary = take_switch("--temporary") || arguments.temporary;
+    let is_listed_in_jps = take_switch(JPS_SWITCH);
 
     // The handlers come first, so that no signal leaves the folder behind.
     let mut signals = Signals::install().map_err(start_error);
@@ -84,6 +90,9 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+
+    // Like a JVM, the server runs without the entry where it cannot be written.
+    let _jps_entry = is_listed_in_jps.then(|| JpsEntry::create(&java_command(&words)));
 
     // The configuration chooses the log's format, so it is read first.
     let temporary_dir = folder.as_ref().map(|folder| folder.path().to_owned());
@@ -119,6 +128,12 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     }
     logging::finish();
     code
+}
+
+/// The main class and its arguments, which follow the JVM's flags.
+fn java_command(words: &[String]) -> String {
+    let flags = words.iter().take_while(|word| word.starts_with('-')).count();
+    words[flags..].join(" ")
 }
 
 fn start_error(error: impl Into<ServerError>) -> CommandError {

@@ -1,6 +1,7 @@
 //! This process, its children, and other processes.
 
 mod child;
+mod jps;
 mod other;
 #[cfg(linux)]
 mod paths;
@@ -20,6 +21,7 @@ pub use self::child::{
     Guard, JobSignal, JobSignals, ProcessTree, detach, exit_code, run_guarded, unread_output_bytes,
     was_killed,
 };
+pub use self::jps::JpsEntry;
 pub use self::other::Process;
 pub use self::priority::lower_thread_priority;
 pub use self::user::become_owner_of;

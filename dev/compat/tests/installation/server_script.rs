@@ -211,3 +211,20 @@ fn the_server_reaps_children_that_it_did_not_start() -> Result<()> {
     installation.expect_output(&format!("kill {child}"), "")?;
     installation.wait_for_output(&format!("test -e /proc/{child} || echo reaped"), "reaped")
 }
+
+#[test]
+fn jps_and_ps_show_the_server_as_javas() -> Result<()> {
+    let installation = Installation::new()?;
+    installation.configure("conf/zoo.cfg", "")?;
+    installation.expect_output("bin/zkServer.sh start", "STARTED")?;
+    let pid = fs::read_to_string(installation.path().join("data/zookeeper_server.pid"))?;
+
+    // Kafka's stop script uses this filter, and `pgrep` the name.
+    installation.expect_output(&format!("ps ww {pid} | grep java | grep -i QuorumPeerMain"), "")?;
+    installation.expect_output(&format!("cat /proc/{pid}/comm"), "rookeeper")?;
+    installation.expect_output("jps", &format!("{pid} QuorumPeerMain\n"))?;
+    installation.expect_failure(&format!("jstack {pid}"), &["does not support the attach"])?;
+
+    installation.expect_output("bin/zkServer.sh stop", "STOPPED")?;
+    installation.expect_output(&format!("! ls /tmp/hsperfdata_*/{pid}"), "")
+}
