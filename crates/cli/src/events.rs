@@ -77,17 +77,24 @@ impl EventPrinter {
     pub(crate) async fn print_session_events(self, client: Client) {
         let mut status = client.status_watch();
         drop(client);
+
+        // The session may connect before this task starts, and health checks look for that event.
+        self.print_state(status.current().state);
         while let Some(status) = status.changed().await {
-            let state = match status.state {
-                State::Connected => "SyncConnected",
-                State::ReadOnly => "ConnectedReadOnly",
-                State::Suspended => "Disconnected",
-                State::Expired => "Expired",
-                State::AuthFailed => "AuthFailed",
-                State::Closed if !self.hides_close.load(Ordering::Relaxed) => "Closed",
-                _ => continue,
-            };
-            self.print(state, "None", "null", -1);
+            self.print_state(status.state);
         }
+    }
+
+    fn print_state(&self, state: State) {
+        let state = match state {
+            State::Connected => "SyncConnected",
+            State::ReadOnly => "ConnectedReadOnly",
+            State::Suspended => "Disconnected",
+            State::Expired => "Expired",
+            State::AuthFailed => "AuthFailed",
+            State::Closed if !self.hides_close.load(Ordering::Relaxed) => "Closed",
+            _ => return,
+        };
+        self.print(state, "None", "null", -1);
     }
 }

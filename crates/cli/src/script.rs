@@ -3,7 +3,34 @@
 use std::collections::VecDeque;
 use std::io::{self, BufRead};
 
-use tools::{decode_text, is_utf16};
+use tools::{decode_text, eprint_line, is_utf16};
+
+use crate::connection::jvm_property;
+
+/// What the shell prints for each line of a script. In Apache's shell, `JLine` decides this.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Echo {
+    /// As without `JLine`.
+    Nothing,
+    /// As with `JLine` 3.
+    Prompt,
+    /// As with `JLine` 2 and earlier.
+    PromptAndLine,
+}
+
+impl Echo {
+    pub(crate) fn from_jvm_flags() -> Echo {
+        match jvm_property("rookeeper.jline").as_deref() {
+            None => Echo::Nothing,
+            Some("2") => Echo::PromptAndLine,
+            Some("3") => Echo::Prompt,
+            Some(_) => {
+                eprint_line("warning: -Drookeeper.jline has no effect; set it to 2 or 3");
+                Echo::Nothing
+            }
+        }
+    }
+}
 
 /// The lines of a script. UTF-8 is read line by line, so that another program can drive the shell
 /// interactively.

@@ -12,7 +12,7 @@ use rookeeper_client::{Client, ClientBuilder, RequestError, State, Watch};
 use tokio::runtime::Runtime;
 use tools::{
     ClosedOutput, Color, CommandError, CommandResult, eprint_colored, eprint_line,
-    on_closed_output, print_line,
+    on_closed_output, print_line, write_output,
 };
 
 use crate::commands;
@@ -21,7 +21,7 @@ use crate::editor::Editor;
 use crate::events::EventPrinter;
 use crate::invocation::Invocation;
 use crate::output::{CommandOutput, show_progress};
-use crate::script::Script;
+use crate::script::{Echo, Script};
 use crate::words;
 
 /// How long a command waits for a connection, unless `--wait-for-connection` is given.
@@ -324,16 +324,9 @@ impl Shell {
             Editor::new(self.client.clone(), self.runtime.handle().clone(), pending_input)
         });
         let Some(Ok(mut editor)) = editor else {
-            self.print_banner("JLine support is disabled");
             return self.run_script();
         };
-        self.print_banner("JLine support is enabled");
-        // Wait briefly, so that the first prompt does not show CONNECTING.
-        if let Some(client) = self.client.clone() {
-            let connected = async { client.status_watch().wait_for(|it| it.connections > 0).await };
-            let _ =
-                self.wait(async { tokio::time::timeout(FIRST_PROMPT_TIMEOUT, connected).await });
-        }
+        self.prepare_first_prompt();
         while !self.wants_to_quit {
             let Some(line) = editor.read(&self.prompt()) else { break };
             self.execute_line(&line);
@@ -342,11 +335,40 @@ impl Shell {
         self.close();
     }
 
+    /// Ends the banner and waits briefly, so that the first prompt does not show CONNECTING.
+    fn prepare_first_prompt(&self) {
+        self.print_banner("JLine support is enabled");
+        let Some(mut status) = self.client.as_ref().map(Client::status_watch) else { return };
+
+        let connected = self.runtime.spawn(async move {
+            let connected = status.wait_for(|it| it.connections > 0);
+            let _ = tokio::time::timeout(FIRST_PROMPT_TIMEOUT, connected).await;
+            // The event printer shares this thread, and its lines belong before the prompt.
+            tokio::task::yield_now().await;
+        });
+        let _ = self.wait(connected);
+    }
+
     fn run_script(&mut self) {
+        let echo = if self.prints_json() { Echo::Nothing } else { Echo::from_jvm_flags() };
+        if echo == Echo::Nothing {
+            self.print_banner("JLine support is disabled");
+        } else {
+            self.prepare_first_prompt();
+        }
+
         let mut script = Script::new(io::stdin().lock());
         while !self.wants_to_quit {
+            if echo != Echo::Nothing {
+                write_output(self.prompt().as_bytes());
+            }
             match script.next() {
-                Some(Ok(line)) => self.execute_line(&line),
+                Some(Ok(line)) => {
+                    if echo == Echo::PromptAndLine {
+                        print_line(&line);
+                    }
+                    self.execute_line(&line);
+                }
                 Some(Err(text)) => self.fail(&CommandError::new(text)),
                 // Apache's shell prints the `Closed` event after `quit`, but not at the end of
                 // input.

@@ -3,14 +3,11 @@
 use tools::options::ParsedArgs;
 use tools::{CommandError, CommandResult, print_line};
 
-use super::{Command, all, find, names};
+use super::{Command, all, find, names, old_syntax};
 use crate::shell::Shell;
 
 /// How similar a command's name must be to a mistyped one, as Jaro similarity.
 const SIMILARITY_MIN: f64 = 0.75;
-
-/// Commands of ZooKeeper 3.4 that 3.6 removed, and their replacements.
-const REMOVED: [(&str, &str); 2] = [("ls2", "ls -s"), ("rmr", "deleteall")];
 
 /// The name, summary and example of each command.
 #[rustfmt::skip]
@@ -88,8 +85,8 @@ pub(super) fn describe(command: &Command) {
 
 /// Returns a line of advice for an unknown command, with a leading newline, or an empty string.
 pub(super) fn hint(unknown: &str) -> String {
-    if let Some((_, replacement)) = REMOVED.iter().find(|(removed, _)| *removed == unknown) {
-        return format!("\n`{unknown}` is a command of ZooKeeper 3.4; use `{replacement}`");
+    if let Some((_, note)) = old_syntax::find_replacement(unknown) {
+        return format!("\n{note}");
     }
     if unknown.contains(char::is_whitespace) {
         return format!(

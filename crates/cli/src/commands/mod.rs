@@ -3,6 +3,7 @@
 mod copying;
 mod ensemble;
 mod help;
+mod old_syntax;
 mod quotas;
 mod reading;
 mod session;
@@ -154,6 +155,7 @@ pub(crate) fn options(name: &str) -> Vec<String> {
 
 /// Parses and executes one command line.
 pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
+    let words = &old_syntax::translate(words);
     let name = words.first().map_or("", String::as_str);
     let Some(command) = find(name) else {
         eprint_line("ZooKeeper -server host:port -client-configuration properties-file cmd args");

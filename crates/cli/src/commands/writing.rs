@@ -9,7 +9,7 @@ use rookeeper_client::{Acl, CreateError, ErrorCode, Perms};
 use serde_json::json;
 use tools::{CommandError, CommandResult, eprint_if_terminal, eprint_line};
 
-use super::{Command, parse_number};
+use super::{Command, old_syntax, parse_number};
 use crate::dump;
 use crate::output::CommandOutput;
 use crate::shell::Shell;
@@ -187,9 +187,7 @@ fn set(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
 fn delete(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     if args.words.len() > 2 {
-        eprint_line(
-            "'delete path [version]' has been deprecated. Please use 'delete [-v version] path' instead.",
-        );
+        eprint_line(old_syntax::DELETE_NOTE);
     }
     let (version, path) = (version(args)?, check_path(args.word(1))?);
     shell.wait(client.delete(path).version(version).into_future())?.for_path(path)

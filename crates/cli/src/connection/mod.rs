@@ -16,6 +16,7 @@ use rookeeper_client::{Client, Server};
 use tools::{CommandError, CommandResult, eprint_line};
 
 pub(crate) use diagnosis::{ConnectProblem, diagnose_connection, explain_oversized_reply};
+pub(crate) use properties::jvm_property;
 pub use properties::jvm_variable;
 use security::SecurityOptions;
 

@@ -87,13 +87,23 @@ pub fn jvm_variable(name: &str) -> Option<String> {
     env::var_os(name).map(|value| value.to_string_lossy().into_owned())
 }
 
-fn read_jvm_flags() -> Result<Sources, String> {
+/// Returns the value of a `-D` flag in the variables with JVM flags. [`load`] reports their errors.
+pub(crate) fn jvm_property(name: &str) -> Option<String> {
+    let line = parse_jvm_variables().ok()?;
+    line.properties.iter().find(|(key, _)| *key == name).map(|(_, it)| it.value.clone())
+}
+
+fn parse_jvm_variables() -> Result<CommandLine, String> {
     let sources = JvmSources {
         variable: &jvm_variable,
         read_file: &read_options_file,
         script_variables: &SCRIPT_VARIABLES,
     };
-    let line = CommandLine::read_from(&[], sources).map_err(|error| error.to_string())?;
+    CommandLine::read_from(&[], sources).map_err(|error| error.to_string())
+}
+
+fn read_jvm_flags() -> Result<Sources, String> {
+    let line = parse_jvm_variables()?;
     for warning in line.warnings() {
         eprint_line(&format!("warning: {}", escape_field(&warning.text)));
     }

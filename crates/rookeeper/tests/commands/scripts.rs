@@ -94,7 +94,52 @@ fn an_unknown_command_gets_a_hint() {
         127,
         "Command not found craete\nDid you mean `create`?",
     );
-    workspace.expect("rookeeper shell rmr /a", 127, "use `deleteall`");
+    workspace.expect("rookeeper shell help rmr", 1, "use `deleteall`");
+}
+
+#[test]
+fn the_syntax_of_3_4_works_and_names_its_replacement() {
+    let workspace = Workspace::new();
+    for (line, exit_code, stdout, stderr) in [
+        ("create /a -5", 0, "", "Created /a"),
+        ("create /a/b x", 0, "", "Created /a/b"),
+        ("ls2 /a", 0, "[b]\ncZxid", "use `ls -s`"),
+        ("ls2 /a watch", 0, "[b]\ncZxid", "'ls [-w] path'"),
+        ("set /a one 0", 0, "", "'set [-v version] path data'"),
+        ("set /a two -1", 0, "", "'set [-v version] path data'"),
+        ("set /a stale 0", 1, "", "version No is not valid"),
+        ("get /a watch", 0, "\ntwo\n", "'get [-s] [-w] path'"),
+        ("stat /a watch", 0, "dataVersion = 2", "'stat [-w] path'"),
+        ("delete /a/b 7", 1, "", "version No is not valid"),
+        ("delete /a/b 0", 0, "", "'delete [-v version] path'"),
+        ("create /a/b x", 0, "", "Created /a/b"),
+        ("rmr /a", 0, "", "use `deleteall`"),
+        ("ls / watch", 0, "[zookeeper]", "'ls [-w] path'"),
+    ] {
+        let output = workspace.run(&format!("rookeeper shell <<< '{line}'"), exit_code);
+        assert!(output.stdout.contains("state:SyncConnected"), "{line}: {}", output.stdout);
+        assert!(output.stdout.contains(stdout), "{line}: {}", output.stdout);
+        assert!(output.stderr.contains(stderr), "{line}: {}", output.stderr);
+    }
+}
+
+/// The expected text is that of Apache's shell with `JLine` 2.14.6 and 3.25.1.
+#[test]
+fn a_flag_prints_prompts_on_a_pipe() {
+    let workspace = Workspace::new();
+    let shell = |version: u8, option: &str| {
+        format!("CLIENT_JVMFLAGS=-Drookeeper.jline={version} rookeeper shell {option} <<< 'ls /'")
+    };
+
+    for (version, echo) in [(2, "ls /\n"), (3, "")] {
+        let output = workspace.stdout(&shell(version, "--wait-for-connection"));
+        let server = output.lines().next().unwrap().strip_prefix("Connecting to ").unwrap();
+        let prompt = format!("[zk: {server}(CONNECTED)");
+        let end = format!("\n{prompt} 0] {echo}[zookeeper]\n{prompt} 1] ");
+        assert!(output.ends_with(&end), "{output}");
+    }
+
+    assert_eq!(workspace.json(&shell(2, "--json"), 0)["children"][0], "zookeeper");
 }
 
 #[test]
