@@ -4,6 +4,7 @@ mod file;
 mod java_layout;
 mod queue;
 mod rate_limit;
+pub(crate) mod ready_lines;
 
 use std::fs::File;
 use std::io::{self, IsTerminal, Write};

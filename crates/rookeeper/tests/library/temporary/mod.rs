@@ -58,6 +58,7 @@ fn a_non_blocking_input_does_not_end_the_server() -> Result<()> {
 fn the_folder_is_removed_at_every_exit() -> Result<()> {
     for (arguments, signal, code) in [
         ("--temporary", None, 0),
+        ("-Dzookeeper.admin.enableServer=true -Dzookeeper.admin.serverPort=0 --temporary", None, 0),
         ("-Dzookeeper.forceSync=no --temporary", Some(Signal::TERM), 143),
         ("--temporary zoo.cfg", None, 2),
     ] {
@@ -67,8 +68,13 @@ fn the_folder_is_removed_at_every_exit() -> Result<()> {
         command.arg("server").args(arguments.split(' ')).env("TMPDIR", folder.path());
         let mut server = ChildProcess::start(command.current_dir(folder.path()))?;
 
+        if arguments.contains("admin") {
+            server.wait_for_line("Started AdminServer on address ")?;
+        }
         if code != 2 {
             server.wait_for_line("binding to port /127.0.0.1:")?;
+            server.wait_for_line("PrepRequestProcessor (sid:0) started")?;
+            server.wait_for_line("ZooKeeper audit is disabled.")?;
             expect("folders", &count_files()?, &1)?;
         }
         if let Some(signal) = signal {
