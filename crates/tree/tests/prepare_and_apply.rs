@@ -530,3 +530,54 @@ fn a_counter_is_raised_in_one_step_by_an_admin_and_never_overflows() {
         assert_eq!(cversion, counter.wrapping_mul(2), "{data}");
     }
 }
+
+/// Runs `request` beside an old member that reads `limit` bytes, and returns its log entry.
+fn entry_for_old_member(request: &WriteRequest<'_>, limit: usize) -> Vec<u8> {
+    let mut server = Server::new();
+    server.run(1, &create("/ephemeral", 1));
+    server.rules.entry_bytes_max = 2 * limit;
+    server.rules.old_entry_bytes_max = Some(limit);
+    server.rules.entry_bytes_max = server.rules.entry_bytes_max_with_old_member();
+
+    server.prepare(1, request);
+    let entry = server.log[0].clone();
+    server.apply();
+    entry
+}
+
+#[test]
+fn at_the_limit_of_an_old_member_a_write_loses_its_digest_and_then_fails() {
+    let acl = Some(vec![Acl::world(1)]);
+    for request in [
+        create("/sequential", 2),
+        create("/container", 4),
+        create("/ttl", 5),
+        set("/ephemeral", -1),
+        delete("/ephemeral"),
+        WriteRequest::SetAcl(SetAclRequest { path: "/ephemeral".into(), acl, version: -1 }),
+        WriteRequest::Multi(vec![create("/a", 2), create("/b", 2)]),
+        WriteRequest::Multi(vec![create("/a", 0), delete("/none")]),
+    ] {
+        let whole = entry_for_old_member(&request, 1000);
+        let record = &whole[..whole.len() - 12];
+        assert_eq!(entry_for_old_member(&request, whole.len()), whole);
+        assert_eq!(entry_for_old_member(&request, whole.len() - 1), record);
+        assert_eq!(entry_for_old_member(&request, record.len()), record);
+
+        let refused = entry_for_old_member(&request, record.len() - 1);
+        let refused = LogEntry::decode(&refused, Limits::default()).unwrap();
+        assert_eq!(refused.txn, Txn::Error(ErrorCode::BadArguments.code()));
+    }
+}
+
+#[test]
+fn at_the_limit_of_an_old_member_a_close_session_loses_its_paths() {
+    let close = |limit| entry_for_old_member(&WriteRequest::CloseSession, limit);
+    let whole = close(1000);
+    assert_eq!(close(whole.len()), whole);
+
+    let bare = close(whole.len() - 1);
+    let bare = LogEntry::decode(&bare, Limits::default()).unwrap();
+    // Java would take a digest for the paths.
+    assert_eq!((bare.txn, bare.digest), (Txn::CloseSession(None), None));
+}

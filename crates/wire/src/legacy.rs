@@ -1,7 +1,17 @@
 //! What ZooKeeper 3.4 knows of the protocol (C-221).
 
+use crate::jute::Limits;
 use crate::op::OpCode;
 use crate::request::{CreateRequest, WriteRequest};
+
+impl Limits {
+    /// The longest log entry or packet data that ZooKeeper before 3.5.7 reads, in bytes. It has no
+    /// setting for the extra size.
+    #[must_use]
+    pub fn old_field_bytes_max(self) -> usize {
+        Limits::new(self.frame_bytes_max, 1024).field_bytes_max as usize
+    }
+}
 
 impl OpCode {
     /// True for an operation of Apache ZooKeeper that came with 3.5 or later.

@@ -2,7 +2,7 @@
 //!
 //! One round prepares about [`ROUND_ZNODES`] deletions, and the next starts once those are applied.
 //! A session normally ends in one closeSession transaction. One with more than [`ATOMIC_MAX`]
-//! ephemerals, or [`ATOMIC_BYTES_MAX`] of their paths, ends in steps (C-051):
+//! ephemerals, or more paths than that transaction can list, ends in steps (C-051):
 //!
 //! 1. a createSession transaction sets its timeout to zero;
 //! 2. multi transactions delete its ephemerals;
@@ -34,11 +34,14 @@ const ZNODE_BYTES: usize = 1 << 10;
 /// A round takes no more sessions once it deletes this many znodes and sessions.
 const ROUND_ZNODES: usize = 2048;
 
-/// The most bytes of paths in one multi, unless `jute.maxbuffer` allows less.
+/// A batch takes no more paths once they have this many bytes.
 const BATCH_BYTES: usize = 256 << 10;
 
 /// An upper bound of the bytes that a deletion takes in a multi, apart from its path.
 const DELETION_BYTES: usize = 16;
+
+/// The bytes of a closeSession or multi apart from its items: the header, the count and the digest.
+const ENTRY_BYTES: usize = 48;
 
 /// Sessions whose closeSession transaction is not prepared yet. Each is marked as closing, and
 /// has one entry for its expiry or for each outstanding request to close it.
@@ -78,12 +81,19 @@ impl ClosingSessions {
 }
 
 /// The bytes of the paths of a session's ephemerals, if one transaction may delete them all.
-fn atomic_bytes(tree: &Tree, session: SessionId) -> Option<usize> {
-    if tree.ephemeral_count_of(session) > ATOMIC_MAX {
+fn atomic_bytes(tree: &Tree, rules: &Rules, session: SessionId) -> Option<usize> {
+    let count = tree.ephemeral_count_of(session);
+    if count > ATOMIC_MAX {
         return None;
     }
-    let mut paths = tree.ephemerals(session);
-    paths.try_fold(0, |sum, path| Some(sum + path.len()).filter(|sum| *sum <= ATOMIC_BYTES_MAX))
+    let bytes = tree
+        .ephemerals(session)
+        .try_fold(0, |sum, path| Some(sum + path.len()).filter(|sum| *sum <= ATOMIC_BYTES_MAX))?;
+
+    // An old server cannot read a long list. Without the list, a newer one that replays the close
+    // on a fuzzy snapshot keeps a stale pzxid (ZOOKEEPER-3145). Steps suit both.
+    let entry_bytes = ENTRY_BYTES + count * size_of::<i32>() + bytes;
+    (rules.close_session_without_paths || rules.fits_old_servers(entry_bytes)).then_some(bytes)
 }
 
 impl Preparer {
@@ -115,7 +125,7 @@ impl Preparer {
     }
 
     fn begin_closing(&mut self, tree: &Tree, now: Now, caller: Caller<'static>) {
-        if let Some(bytes) = atomic_bytes(tree, caller.session) {
+        if let Some(bytes) = atomic_bytes(tree, &self.rules, caller.session) {
             self.closing.round_znodes += bytes / ZNODE_BYTES;
             return self.finish_closing(tree, now, caller);
         }
@@ -129,15 +139,13 @@ impl Preparer {
         self.add_to_round(1 + tree.ephemeral_count_of(caller.session));
     }
 
-    /// Prepares a multi that deletes the next ephemerals. Returns false if none are left.
+    /// Prepares the deletion of the next ephemerals. Returns false if none are left.
     fn delete_batch(&mut self, tree: &Tree, now: Now, cursor: &mut EphemeralCursor) -> bool {
-        let bytes_max = match self.rules.entry_bytes_max {
-            0 => BATCH_BYTES,
-            entry_bytes_max => BATCH_BYTES.min(entry_bytes_max / 2),
-        };
-        let (mut parts, mut bytes) = (Vec::new(), 0);
+        let mut parts = Vec::new();
+        let mut bytes = 0;
         while parts.len() < ROUND_ZNODES
-            && bytes < bytes_max
+            && bytes < BATCH_BYTES
+            && self.rules.fits_old_servers(ENTRY_BYTES + bytes)
             && let Some(path) = cursor.next_path(tree)
         {
             // A pending change could make the multi fail, so closeSession deletes that znode.
@@ -149,12 +157,22 @@ impl Preparer {
         if parts.is_empty() {
             return false;
         }
+
+        // Only the last path can have exceeded the limit. It fits alone, because its create did.
+        if parts.len() > 1 && !self.rules.fits_old_servers(ENTRY_BYTES + bytes) {
+            let last = parts.split_off(parts.len() - 1);
+            self.prepare_deletions(tree, now, last);
+        }
+        self.prepare_deletions(tree, now, parts);
+        true
+    }
+
+    fn prepare_deletions(&mut self, tree: &Tree, now: Now, parts: Vec<WriteRequest<'_>>) {
         let origin = self.assign_zxid(now, Caller::server(SessionId::NONE));
         let rules = Rules { skip_acl: true, ..self.rules.clone() };
         let (overlay, multi) = (&mut self.overlay, WriteRequest::Multi(parts));
         self.batch.add(origin.zxid, |out| overlay.prepare(tree, &rules, &origin, &multi, out));
         self.add_to_round(ROUND_ZNODES);
-        true
     }
 
     fn add_to_round(&mut self, znodes: usize) {

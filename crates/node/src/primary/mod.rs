@@ -84,6 +84,14 @@ impl Preparer {
         if self.closing.is_due() { 0 } else { self.reaper.deadline() }
     }
 
+    /// Sets whether transactions that ZooKeeper 3.4 could not read are rejected as too long.
+    pub(crate) fn limit_entries(&mut self, configured: &Rules, has_member_on_3_4: bool) {
+        self.rules.entry_bytes_max = match has_member_on_3_4 {
+            true => configured.entry_bytes_max_with_old_member(),
+            false => configured.entry_bytes_max,
+        };
+    }
+
     /// Prepares a request. An undecodable one (`None`) becomes an error transaction.
     pub(crate) fn prepare_request(
         &mut self,

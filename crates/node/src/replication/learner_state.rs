@@ -40,8 +40,9 @@ pub(crate) struct LearnerState {
     pub(crate) relay: Relay,
 }
 
-/// The maximum number of sessions in one ping reply. Leaders reject larger packets.
-const TOUCHED_MAX: usize = 170_000;
+/// The maximum number of sessions in one ping reply. By default, a leader before ZooKeeper 3.5.7
+/// rejects larger packets.
+const TOUCHED_MAX: usize = 87_000;
 
 impl LearnerState {
     /// True if the next ping reply is full. Collecting more sessions is then postponed.
@@ -80,5 +81,24 @@ impl LearnerState {
         if let Some(revalidation) = open {
             revalidation.is_valid = Some(is_valid);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::{Limits, Record};
+
+    #[test]
+    fn a_full_ping_reply_fits_an_old_leader() {
+        let touch = SessionTouch { session: SessionId(1), timeout_ms: 4000 };
+        let touched = alloc::vec![touch; TOUCHED_MAX + 1];
+        let mut learner = LearnerState { touched, ..LearnerState::default() };
+
+        let mut data = Vec::new();
+        learner.take_touched().iter().for_each(|touch| touch.write(&mut data));
+
+        assert!(data.len() <= Limits::default().old_field_bytes_max());
+        assert_eq!(learner.take_touched().len(), 1);
     }
 }

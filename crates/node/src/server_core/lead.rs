@@ -62,6 +62,7 @@ impl ServerCore {
                         (!is_local).then_some(ErrorCode::SessionExpired)
                     }
                 };
+                preparer.limit_entries(&self.settings.rules, has_member_on_3_4);
                 match (rejection, write) {
                     (Some(code), _) => preparer.prepare_error(now, caller, code),
                     (None, Some(write)) if has_member_on_3_4 && write.is_after_3_4() => {

@@ -132,6 +132,15 @@ impl ServerCore {
                 learner.touched.push(SessionTouch { session, timeout_ms: tracked.timeout_ms });
             }
         }
+        self.send_full_ping_replies();
+    }
+
+    /// Reports the sessions that one ping reply cannot hold, so that none waits for a later ping.
+    pub(super) fn send_full_ping_replies(&mut self) {
+        while let Some(learner) = self.role.learner_mut().filter(|learner| learner.is_full()) {
+            let touched = learner.take_touched();
+            self.send_to_leader(PeerMessage::Pong(0, touched));
+        }
     }
 
     /// Reports active sessions without waiting for a ping. Under backpressure the leader's pings

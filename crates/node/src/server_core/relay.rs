@@ -102,10 +102,7 @@ impl ServerCore {
         if let Some(learner) = self.role.learner_mut() {
             learner.touched.extend(touches);
         }
-        while let Some(learner) = self.role.learner_mut().filter(|learner| learner.is_full()) {
-            let touched = learner.take_touched();
-            self.send_to_leader(PeerMessage::Pong(0, touched));
-        }
+        self.send_full_ping_replies();
     }
 
     /// Returns true if another reply may be awaited. Otherwise disconnects the observer.

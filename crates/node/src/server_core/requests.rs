@@ -184,14 +184,23 @@ impl ServerCore {
         }
         let may_have_create2 = matches!(request.meta.op, OpCode::Create2 | OpCode::Multi);
         let plain = write.filter(|_| may_have_create2).and_then(WriteRequest::without_create2);
-        if self.replication.has_member_on_3_4()
-            && plain.as_ref().or(write).is_some_and(WriteRequest::is_after_3_4)
-        {
+        let has_member_on_3_4 = self.replication.has_member_on_3_4();
+        if has_member_on_3_4 && plain.as_ref().or(write).is_some_and(WriteRequest::is_after_3_4) {
             self.report_rejected(cx, request);
             let rejected = PendingRequest::Rejected(request.meta, ErrorCode::Unimplemented);
             self.connections.enqueue(request.conn, rejected);
             return self.drain_requests(cx, request.conn);
         }
+
+        // Invalid UTF-8 grows when it is encoded again, and a leader disconnects a learner whose
+        // packet is too long.
+        let is_forwarded = self.role.preparer().is_none();
+        let replaced = plain.as_ref().filter(|_| is_forwarded).map(|it| request.replaced_by(it));
+        let bytes_max = request.body.len().max(self.settings.limits.frame_bytes_max as usize);
+        if replaced.as_ref().is_some_and(|it| it.body.len() > bytes_max) {
+            return self.refuse_write(cx, request, ErrorCode::BadArguments);
+        }
+
         let Some((connection, totals)) = self.connections.get_mut(request.conn) else { return };
         let (session, meta) = (connection.session, request.meta);
         if kept.is_none() {
@@ -214,9 +223,9 @@ impl ServerCore {
         let Some(preparer) = self.role.preparer_mut() else {
             let identities = identities.clone();
             connection.requests.push(PendingRequest::Forwarded(meta, kept), totals);
-            let plain = plain.map(|plain| request.replaced_by(&plain));
-            return self.forward(session, identities, plain.as_ref().unwrap_or(request));
+            return self.forward(session, identities, replaced.as_ref().unwrap_or(request));
         };
+        preparer.limit_entries(&self.settings.rules, has_member_on_3_4);
         if let Some(WriteRequest::Reconfig(reconfig)) = write {
             let identities = &identities.to_vec();
             connection.requests.push(PendingRequest::Write(meta, kept), totals);

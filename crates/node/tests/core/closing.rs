@@ -3,7 +3,7 @@
 use base::SessionId;
 use node::{Handshake, ServerCore};
 use tree::{ConnId, Options};
-use wire::{Acl, CreateMode, CreateRequest, OpCode, Perms};
+use wire::{Acl, CreateMode, CreateRequest, Limits, LogEntry, OpCode, Perms, Txn};
 
 use crate::world::{Harness, Request, settings};
 
@@ -124,5 +124,41 @@ fn a_close_session_is_answered_whatever_its_xid() {
         let replies = harness.client(ConnId(1)).sent();
         assert_eq!(replies.len(), 1, "xid {xid}");
         assert!(replies[0].starts_with(&xid.to_be_bytes()), "xid {xid}");
+    }
+}
+
+/// Every path is in the log (ZOOKEEPER-3145), in entries that an old server can read.
+#[test]
+fn a_session_ends_in_steps_once_an_old_server_could_not_read_its_paths() {
+    const LIMIT: usize = 1000;
+    // Two paths of 472 bytes fill a closeSession exactly.
+    for (lengths, expected) in [([472, 472], (2, 0)), ([472, 473], (0, 2)), ([100, 900], (0, 2))] {
+        let mut settings = settings();
+        settings.rules.old_entry_bytes_max = Some(LIMIT);
+        let mut harness = Harness::new(settings, Options::default());
+        connect(&mut harness, ConnId(1), SessionId::NONE);
+        for (letter, length) in ["a", "b"].into_iter().zip(lengths) {
+            let path = format!("/{}", letter.repeat(length - 1));
+            create(&mut harness, ConnId(1), OpCode::Create, &path, CreateMode::Ephemeral);
+        }
+        commit(&mut harness);
+
+        send(&mut harness, ConnId(1), OpCode::CloseSession, Vec::new());
+        let mut listed = 0;
+        let mut deleted = 0;
+        while harness.replica.tree.sessions().next().is_some() {
+            harness.tick();
+            for payload in harness.append().unwrap().payloads() {
+                assert!(payload.len() <= LIMIT, "{lengths:?}");
+                let txn = LogEntry::decode(payload, Limits::default()).unwrap().txn;
+                if let Txn::CloseSession(Some(closing)) = &txn {
+                    listed += closing.paths.len();
+                } else if let Txn::Multi(parts) = &txn {
+                    deleted += parts.len();
+                }
+            }
+            commit(&mut harness);
+        }
+        assert_eq!((listed, deleted), expected, "{lengths:?}");
     }
 }

@@ -66,6 +66,7 @@ fn core_settings(config: &ServerConfig) -> Settings {
             close_session_without_paths: !config.features.close_session_txn,
             reconfig_enabled: config.features.reconfig,
             entry_bytes_max: limits.field_bytes_max as usize,
+            old_entry_bytes_max: Some(limits.old_field_bytes_max()),
             multi_read_ops_max: config.limits.multi_read_ops_max,
             multi_read_bytes_max: config.limits.multi_read_bytes_max,
         },

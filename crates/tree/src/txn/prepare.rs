@@ -44,10 +44,29 @@ pub struct Rules {
     /// request that would exceed it is rejected (C-005). Java writes such an entry, and then fails
     /// to restart (ZOOKEEPER-4306) or loses its quorum (ZOOKEEPER-3496).
     pub entry_bytes_max: usize,
+    /// The longest log entry that ZooKeeper before 3.5.7 reads, in bytes. What such a server would
+    /// not write, a digest or the paths of a closeSession, never takes an entry beyond it (C-221).
+    pub old_entry_bytes_max: Option<usize>,
     /// `multiRead.maxOps`, if it is set.
     pub multi_read_ops_max: Option<u32>,
     /// `multiRead.maxResponseBytes`, if it is set.
     pub multi_read_bytes_max: Option<u64>,
+}
+
+impl Rules {
+    /// True if ZooKeeper before 3.5.7 can read a log entry of this length.
+    #[must_use]
+    pub fn fits_old_servers(&self, entry_bytes: usize) -> bool {
+        self.old_entry_bytes_max.is_none_or(|max| entry_bytes <= max)
+    }
+
+    /// The value of [`Rules::entry_bytes_max`] that rejects what an old member could not read.
+    #[must_use]
+    pub fn entry_bytes_max_with_old_member(&self) -> usize {
+        // That limit counts the digest, which the longest entries omit.
+        let old = self.old_entry_bytes_max.map_or(usize::MAX, |max| max + digest::LOGGED_LEN);
+        self.entry_bytes_max.min(old)
+    }
 }
 
 /// The sender of a request, and the zxid and time of its transaction.
@@ -111,15 +130,20 @@ impl Overlay {
         } else {
             preparer.single(self, request).map(|txn| txn.write(out))
         };
-        let entry_bytes = out.len() - start + digest::LOGGED_LEN;
+
+        let record_bytes = out.len() - start;
+        let entry_bytes = record_bytes + digest::LOGGED_LEN;
+        let fits_old = rules.fits_old_servers(entry_bytes);
         let too_long = rules.entry_bytes_max > 0 && entry_bytes > rules.entry_bytes_max;
         match prepared {
             // A closeSession cannot be rejected. Omit the paths: each server then finds the
             // ephemerals itself.
-            Ok(()) if too_long && matches!(request, WriteRequest::CloseSession) => {
+            Ok(()) if (too_long || !fits_old) && matches!(request, WriteRequest::CloseSession) => {
                 out.truncate(start);
                 context.header(OpCode::CloseSession).write(out);
             }
+            // An old server can read this entry only without the digest, which is optional.
+            Ok(()) if !too_long && !fits_old && rules.fits_old_servers(record_bytes) => {}
             Ok(()) if !too_long => self.write_digest(tree, out),
             refused => {
                 let code = refused.err().unwrap_or(ErrorCode::BadArguments);

@@ -1,7 +1,9 @@
 //! The commands and the server beside ZooKeeper 3.4 (C-221).
 
+use compat::client::{Session, create_body, multi_body};
 use compat::ensemble::Ensemble;
 use compat::{Kind, Release, Server, Settings, Workspace};
+use wire::{CreateMode, ErrorCode, OpCode};
 
 const OLD: Kind = Kind::Java(Release::V3_4);
 
@@ -31,12 +33,55 @@ fn an_old_member_gets_every_write_in_either_role() {
         here.stdout("rookeeper create /x y; rookeeper config set app a=1 b=2");
         here.stdout("rookeeper lock /locks/a -- true");
         here.expect("rookeeper create --container /c", 1, "ZooKeeper 3.5");
+
+        // Encoded again as a create, this invalid path would be too long for an old leader.
+        let mut body = create_body(&"/".repeat(400_000), None, CreateMode::Persistent);
+        body[5..400_004].fill(0xff);
+        let mut session = Session::open(ensemble.addr(ours), 30_000).unwrap();
+        let refused = session.call(OpCode::Create2, &body).unwrap();
+        assert_eq!(refused.header.err, ErrorCode::BadArguments.code());
+        session.close().unwrap();
+
         ensemble.assert_same_tree(&[1, 2]).unwrap();
         here.stdout("rookeeper status --timeout 30");
         let doctor = format!("rookeeper doctor {}/zoo.cfg", ensemble.folder(ours).display());
         let report = here.stdout(&doctor);
         assert!(report.contains("avoid container") && report.contains("diff / /"), "{report}");
     }
+}
+
+#[test]
+fn an_old_server_follows_and_replays_the_longest_transactions() {
+    let old = Kind::Java(Release::V3_4_14);
+    // Of two voters the second leads, and commits nothing that the first has not read.
+    let mut ensemble = Ensemble::of(&[old.clone(), Kind::rookeeper()]).start().unwrap();
+    assert_eq!(ensemble.leader().unwrap(), 2);
+    let mut session = Session::open(ensemble.addr(2), 30_000).unwrap();
+
+    // In the log, the multi takes 36 bytes and each create 60, apart from the data. The request
+    // lacks the sequence numbers, and so stays below `jute.maxbuffer`.
+    for (excess, code) in [(1, ErrorCode::BadArguments.code()), (0, 0)] {
+        let data = vec![0; 0xf_ffff + 1024 + excess - 36 - 200 * 60];
+        let parts = (0..200).map(|n| {
+            create_body("/n", (n == 0).then_some(&data[..]), CreateMode::EphemeralSequential)
+        });
+        let reply = session.call(OpCode::Multi, &multi_body(OpCode::Create, parts)).unwrap();
+        assert_eq!(reply.header.err, code);
+    }
+
+    // These paths have 1.2 MB.
+    for n in 0..24 {
+        session.create(&format!("/{n:050000}"), b"", CreateMode::Ephemeral).unwrap();
+    }
+    session.create("/kept", b"", CreateMode::Persistent).unwrap();
+    session.close().unwrap();
+    ensemble.assert_same_tree(&[1, 2]).unwrap();
+
+    // A clean stop could write a snapshot, which would hide the log.
+    ensemble.kill(&[2]).unwrap();
+    ensemble[2].restart_as(old).unwrap();
+    let mut session = ensemble.session(2).unwrap();
+    assert_eq!(session.children("/", false).unwrap(), ["kept", "zookeeper"]);
 }
 
 #[test]
