@@ -14,12 +14,23 @@ const OLD_MEMBER: &str = "! while a member runs ZooKeeper 3.4, or you may go bac
     container and TTL znodes and reconfig; a leader refuses them only once it has heard from such \
     a member (C-221)";
 
+const TOO_OLD: &str = "  error: ZooKeeper before 3.4.6 cannot hold an election with Rookeeper; \
+    first upgrade every member to 3.4.14, or stop all members and switch them together";
+
+/// True for a release that takes the protocol version in an election greeting for a server id.
+fn is_before_3_4_6(version: &str) -> bool {
+    let numbers = version.split(['.', '-', ',']).map_while(|it| it.parse().ok());
+    let numbers: Vec<u32> = numbers.collect();
+    numbers.first_chunk::<3>().is_some_and(|release| *release < [3, 4, 6])
+}
+
 /// The versions, the quorum and the trees of the members.
 #[derive(Default)]
 pub struct EnsembleCheck {
     /// The lines to print. They contain text from other servers.
     pub lines: Vec<String>,
-    /// True if trees differ, a member is low on memory, or the one that asks runs and is kept out.
+    /// True if trees differ, a member is too old or low on memory, or the one that asks runs and is
+    /// kept out.
     pub has_errors: bool,
     /// True if a member runs Apache ZooKeeper.
     pub has_java: bool,
@@ -94,6 +105,12 @@ impl EnsembleCheck {
         let mark = if is_error { "error:" } else { "!" };
         self.lines.extend(row.problems().map(|problem| format!("  {mark} {problem}")));
         self.has_errors |= is_error;
+
+        // Rookeeper replaces the server that asks, so that one's release does not matter.
+        if !is_own && row.srvr.version.as_deref().is_some_and(is_before_3_4_6) {
+            self.lines.push(TOO_OLD.into());
+            self.has_errors = true;
+        }
     }
 
     fn add_trees(&mut self, rows: &[Row], is_equal: impl Fn(&Row) -> bool) {
@@ -114,6 +131,34 @@ impl EnsembleCheck {
                      needed"
                 ),
             });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_member_before_3_4_6_is_an_error() {
+        let mut row = Row::default();
+        row.address = Some("zk2:2181".into());
+        row.srvr.mode = Mode::Leader;
+        for (version, is_too_old) in [
+            ("3.3.6-1366786, built on 07/29/2012 06:22 GMT", true),
+            ("3.4.5-cdh5.16.2--1, built on 06/03/2019 10:40 GMT", true),
+            ("3.4.6-1569965, built on 02/20/2014 09:09 GMT", false),
+            ("3.4.14", false),
+            ("3.10.0-SNAPSHOT", false),
+            ("unknown", false),
+        ] {
+            row.srvr.version = Some(version.into());
+            let mut check = EnsembleCheck::default();
+            check.add_member(&row, true);
+            assert!(!check.has_errors, "{version}");
+
+            check.add_member(&row, false);
+            assert_eq!(check.has_errors, is_too_old, "{version}");
         }
     }
 }
