@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 
 use node::zab::ClientAddress;
 
-use crate::members::{Member, role::read_server_lines};
+use crate::members::role::read_server_lines;
 use crate::settings::{Setting, Settings};
 use crate::topics::connections::{CLIENT_PORT, CLIENT_PORT_ADDRESS};
 use crate::topics::tls::{SECURE_PORT, SECURE_PORT_ADDRESS};
@@ -24,24 +24,22 @@ pub fn listen(
 ) -> Result<(Listen, Option<Ensemble>), ConfigError> {
     let by_keys = address_by_keys(settings, &CLIENT_PORT, &CLIENT_PORT_ADDRESS, env)?;
     let secure = address_by_keys(settings, &SECURE_PORT, &SECURE_PORT_ADDRESS, env)?;
+    let (mine, ensemble) = read_server_lines(settings, dirs, env)?;
+
+    let [plain_part, secure_part] = mine.as_ref().map_or([None; 2], |it| it.address.clients());
+    let line = mine.as_ref().map(|member| &member.setting);
+    let plain = merge(by_keys, plain_part.zip(line), CLIENT_PORT.name, env)?;
+    let secure = merge(secure, secure_part.zip(line), SECURE_PORT.name, env)?;
+    if plain.is_none() && secure.is_none() {
+        return Err(missing_port_error(settings));
+    }
+
     let secure = secure.map(|(ip, port)| {
         let (ip, scope_id) = ip.unzip();
         SecureAddress { ip, scope_id: scope_id.unwrap_or(0), port }
     });
-    let (mine, ensemble) = read_server_lines(settings, dirs, env)?;
-    let by_line = mine.and_then(|member| client_address(member, env).transpose()).transpose()?;
-    let has_plain_port = by_keys.is_some() || by_line.is_some();
-    let (ip, port) = match (by_keys, by_line) {
-        (Some(keys), Some((line, setting))) if !addresses_match(keys, line) => {
-            return Err(
-                setting.invalid("the client address differs from clientPort and clientPortAddress")
-            );
-        }
-        (Some(keys), None) => keys,
-        (_, Some((line, _))) => line,
-        (None, None) if secure.is_some() => (None, 0),
-        (None, None) => return Err(missing_port_error(settings)),
-    };
+    let has_plain_port = plain.is_some();
+    let (ip, port) = plain.unwrap_or((None, 0));
     let (ip, scope_id) = ip.map_or((None, 0), |(ip, scope_id)| (Some(ip), scope_id));
     Ok((Listen { scope_id, has_plain_port, secure, ..Listen::read(settings, ip, port) }, ensemble))
 }
@@ -112,13 +110,40 @@ fn resolve(setting: &Setting, host: &str, env: &impl HostEnv) -> Result<ScopedIp
     })
 }
 
-fn client_address(
-    member: Member,
+/// Returns the address of the port of `key`. If the server line has one too, both must agree.
+fn merge(
+    by_keys: Option<Address>,
+    by_line: Option<(&ClientAddress, &Setting)>,
+    key: &str,
     env: &impl HostEnv,
-) -> Result<Option<(Address, Setting)>, ConfigError> {
-    let Some(ClientAddress { host, port }) = member.address.client else {
-        return Ok(None);
-    };
-    let ip = Some(resolve(&member.setting, &host, env)?).filter(|(ip, _)| !ip.is_unspecified());
-    Ok(Some(((ip, port), member.setting)))
+) -> Result<Option<Address>, ConfigError> {
+    let Some((ClientAddress { host, port }, line)) = by_line else { return Ok(by_keys) };
+    let ip = Some(resolve(line, host, env)?).filter(|(ip, _)| !ip.is_unspecified());
+    if by_keys.is_some_and(|keys| !addresses_match(keys, (ip, *port))) {
+        return Err(line.invalid(format!("the client address differs from {key} and {key}Address")));
+    }
+    Ok(Some((ip, *port)))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_secure_port_comes_from_the_line_or_the_key() {
+        let read = |rest: &str| {
+            let head = "dataDir=/d\ninitLimit=1\nsyncLimit=1\nserver.2=b:1:2";
+            let stores = "ssl.keyStore.location=/k\nssl.clientAuth=none";
+            crate::fixtures::config(1, &format!("{head}\n{stores}\nserver.1=a:1:2{rest}"), "")
+        };
+
+        for (rest, has_plain_port) in [(";3;4", true), (";;4", false), (";;4\nclientPort=3", true)]
+        {
+            let listen = read(rest).unwrap().listen;
+            assert_eq!((listen.has_plain_port, listen.secure.unwrap().port), (has_plain_port, 4));
+        }
+        assert!(read(";;4\nsecureClientPort=5").unwrap_err().contains("from secureClientPort"));
+
+        // Members of 3.9 could not parse a line that had the key's port.
+        let ensemble = read(";3\nsecureClientPort=4").unwrap().ensemble.unwrap();
+        assert!(!ensemble.membership.committed.to_text().contains(":4"));
+    }
 }

@@ -1,4 +1,4 @@
-//! The addresses in a line `server.N=host:port:port[:role][|...][;[host:]port]`.
+//! The addresses in a line `server.N=host:port:port[:role][|...][;[client][;secure]]`.
 //!
 //! Hosts are returned without brackets. `is_host` is the caller's own rule for them.
 
@@ -32,6 +32,15 @@ pub fn parse_peer(text: &str, is_host: fn(&str) -> bool) -> Result<Peer<'_>, Err
         _ => return Err(Error::Form),
     };
     Ok((host, [parse_port(fields[0])?, parse_port(fields[1])?], is_observer))
+}
+
+/// Splits a line's value into the addresses for members, and those of the plaintext and the secure
+/// client port (ZOOKEEPER-4276). As in Java, an empty part is absent.
+pub fn split_parts(value: &str) -> Result<(&str, [Option<&str>; 2]), Error> {
+    let mut parts = value.trim().trim_end_matches(';').split(';');
+    let peers = parts.next().unwrap_or_default();
+    let clients = [parts.next(), parts.next()].map(|part| part.filter(|it| !it.is_empty()));
+    if parts.next().is_some() { Err(Error::Form) } else { Ok((peers, clients)) }
 }
 
 /// Splits `[host:]port`. The default host is `0.0.0.0`.

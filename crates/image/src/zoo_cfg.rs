@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use formats::properties::logical_lines;
-use formats::server_line::split_client;
+use formats::server_line::{split_client, split_parts};
 use formats::text::decode_latin1;
 
 use crate::host::Host;
@@ -36,17 +36,27 @@ impl ZooCfg {
 
     /// Returns `HOST:PORT` of the plaintext client port, for a client in the container.
     pub(crate) fn client_address(&self, host: &dyn Host) -> Option<String> {
+        self.find_address(host, "clientPort", 0, "127.0.0.1")
+    }
+
+    /// Returns `HOST:PORT` of the secure client port, for a client in the container.
+    pub(crate) fn secure_address(&self, host: &dyn Host) -> Option<String> {
+        self.find_address(host, "secureClientPort", 1, "localhost")
+    }
+
+    /// Reads a client `part` of this server's line, or else `key`. `local` replaces a wildcard.
+    fn find_address(&self, host: &dyn Host, key: &str, part: usize, local: &str) -> Option<String> {
         let dynamic = self.get("dynamicConfigFile").and_then(|path| ZooCfg::read(host, path));
         let id = self.get("dataDir").and_then(|dir| host.read_myid(dir)).unwrap_or_default();
         let line = dynamic.as_ref().unwrap_or(self).get(&format!("server.{id}"));
-        let address = self.get("clientPortAddress").unwrap_or_default();
-        let (address, port) = match line.and_then(|line| line.split_once(';')) {
-            Some((_, client)) if client.contains(':') => split_client(client, |_| true).ok()?,
-            Some((_, port)) => (address, port),
-            None => (address, self.get("clientPort")?),
+        let address = self.get(&format!("{key}Address")).unwrap_or_default();
+        let (address, port) = match line.and_then(|line| split_parts(line).ok()?.1[part]) {
+            Some(client) if client.contains(':') => split_client(client, |_| true).ok()?,
+            Some(port) => (address, port),
+            None => (address, self.get(key)?),
         };
         Some(match address.trim_matches(['[', ']']) {
-            "" | "0.0.0.0" | "::" | "0:0:0:0:0:0:0:0" => format!("127.0.0.1:{port}"),
+            "" | "0.0.0.0" | "::" | "0:0:0:0:0:0:0:0" => format!("{local}:{port}"),
             address if address.contains(':') => format!("[{address}]:{port}"),
             address => format!("{address}:{port}"),
         })

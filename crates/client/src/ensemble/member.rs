@@ -75,7 +75,23 @@ impl Member {
     /// Returns the address for clients. A wildcard host is replaced by the member's own host.
     #[must_use]
     pub fn client_address(&self) -> Option<Server> {
-        let bound = self.client_bind_address.as_ref()?;
+        self.replace_wildcard(self.client_bind_address.as_ref()?)
+    }
+
+    /// Returns the address that the TLS port is bound to, if the line ends in `;[CLIENT];SECURE`.
+    #[must_use]
+    pub fn secure_bind_address(&self) -> Option<Server> {
+        parse_client(self.extension.split(';').nth(1)?).ok()
+    }
+
+    /// Returns the address for TLS clients, if the line has one. A wildcard host is replaced by the
+    /// member's own host.
+    #[must_use]
+    pub fn secure_client_address(&self) -> Option<Server> {
+        self.replace_wildcard(&self.secure_bind_address()?)
+    }
+
+    fn replace_wildcard(&self, bound: &Server) -> Option<Server> {
         let peer_hosts = self.peer_addresses.iter().map(|peer| &peer.host);
         let host = [&bound.host].into_iter().chain(peer_hosts).find(|host| !is_wildcard(host))?;
         Some(Server { host: host.clone(), port: bound.port })

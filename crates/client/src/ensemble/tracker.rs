@@ -72,7 +72,11 @@ pub(crate) async fn run(client: Client, last: LastServers) {
 /// Adopts the members of `node` if they are usable. Returns false if a later attempt may succeed.
 async fn adopt(client: &Client, node: &Node, last: &LastServers) -> bool {
     let Ok(config) = EnsembleConfig::try_from(node) else { return true };
-    let Some(servers) = usable_servers(&config, &client.servers()) else { return true };
+    #[cfg(feature = "tls")]
+    let uses_tls = client.shared().security.tls().is_some();
+    #[cfg(not(feature = "tls"))]
+    let uses_tls = false;
+    let Some(servers) = usable_servers(&config, &client.servers(), uses_tls) else { return true };
     // The addresses may be private to the ensemble's network, or be plaintext ports while this
     // client uses TLS.
     let has_own_server = client.connected_server().is_some_and(|own| servers.contains(&own));
@@ -97,9 +101,15 @@ async fn is_any_serving(client: &Client, servers: &[Server]) -> bool {
 ///
 /// A partial list would put all clients on the few members that have an address. A loopback address
 /// names the wrong machine, unless the client already uses one.
-fn usable_servers(config: &EnsembleConfig, current: &[Server]) -> Option<Vec<Server>> {
-    let servers: Vec<Server> =
-        config.members.iter().map(Member::client_address).collect::<Option<_>>()?;
+fn usable_servers(
+    config: &EnsembleConfig,
+    current: &[Server],
+    uses_tls: bool,
+) -> Option<Vec<Server>> {
+    let address = |it: &Member| {
+        it.secure_client_address().filter(|_| uses_tls).or_else(|| it.client_address())
+    };
+    let servers: Vec<Server> = config.members.iter().map(address).collect::<Option<_>>()?;
     let is_misleading = servers.iter().any(is_loopback) && !current.iter().any(is_loopback);
     (!servers.is_empty() && !is_misleading).then_some(servers)
 }
@@ -125,8 +135,15 @@ mod tests {
             ("server.1=a:1:2;127.0.0.1:3", "localhost", Some("127.0.0.1:3")),
         ] {
             let servers = |text| address::parse(text).unwrap().0;
-            let usable = usable_servers(&config.parse().unwrap(), &servers(current));
+            let usable = usable_servers(&config.parse().unwrap(), &servers(current), false);
             assert_eq!(usable, expected.map(servers), "{config}");
         }
+    }
+
+    #[test]
+    fn only_a_tls_client_follows_secure_ports() {
+        let config = "server.1=a:1:2;3;4\nserver.2=b:1:2;;c:5".parse().unwrap();
+        assert_eq!(usable_servers(&config, &[], true), Some(address::parse("a:4,c:5").unwrap().0));
+        assert_eq!(usable_servers(&config, &[], false), None);
     }
 }

@@ -14,6 +14,7 @@ use crate::host_env::{HostEnv, read_file};
 use crate::settings::{Setting, Settings};
 use crate::topics::connections::{CLIENT_PORT, CLIENT_PORT_ADDRESS};
 use crate::topics::membership::{DYNAMIC_FILE, GROUPS, PEER_TYPE, RECONFIG, SERVERS, WEIGHTS};
+use crate::topics::tls::{SECURE_PORT, SECURE_PORT_ADDRESS};
 use crate::{ConfigError, SystemProperties};
 
 /// The names of the files that a member with `reconfigEnabled` writes.
@@ -143,7 +144,7 @@ pub fn format_dynamic(config: &QuorumConfig, has_version: bool) -> String {
     lines.join("\n")
 }
 
-/// What becomes of `clientPort` and `clientPortAddress` when `zoo.cfg` is rewritten.
+/// What becomes of the two keys of a client port when `zoo.cfg` is rewritten.
 #[derive(Clone, Copy)]
 pub enum ClientKeys<'a> {
     /// The keys stay as they are.
@@ -155,21 +156,28 @@ pub enum ClientKeys<'a> {
 }
 
 /// Returns `zoo.cfg` without its membership, and with `dynamic_file` named in the last line. All
-/// other lines keep their bytes, comments too (C-096).
+/// other lines keep their bytes, comments too (C-096). `client_keys` is for the plaintext and the
+/// secure port.
 pub fn rewrite_main(
     old: &[u8],
     dynamic_file: &str,
-    client_keys: ClientKeys<'_>,
+    client_keys: [ClientKeys<'_>; 2],
 ) -> Result<Vec<u8>, MalformedEscape> {
     let old = crate::windows_paths::prepare(old, |_, _| {});
+    let ports = [
+        ([CLIENT_PORT.name, CLIENT_PORT_ADDRESS.name], client_keys[0]),
+        ([SECURE_PORT.name, SECURE_PORT_ADDRESS.name], client_keys[1]),
+    ];
     let mut text = remove_entries(&old, |key| {
-        (key == CLIENT_PORT.name || key == CLIENT_PORT_ADDRESS.name)
-            && !matches!(client_keys, ClientKeys::Keep)
+        ports.iter().any(|(names, keys)| names.contains(&key) && !matches!(keys, ClientKeys::Keep))
             || is_membership_key(key)
             || [DYNAMIC_FILE.name, PEER_TYPE.name].contains(&key)
     })?;
-    if let ClientKeys::Set(ClientAddress { host, port }) = client_keys {
-        text.extend(format!("clientPort={port}\nclientPortAddress={}\n", escape(host)).bytes());
+
+    for ([port_key, host_key], keys) in ports {
+        if let ClientKeys::Set(ClientAddress { host, port }) = keys {
+            text.extend(format!("{port_key}={port}\n{host_key}={}\n", escape(host)).bytes());
+        }
     }
     text.extend(format!("{}={}\n", DYNAMIC_FILE.name, escape(dynamic_file)).bytes());
     Ok(text)
@@ -181,7 +189,7 @@ mod tests {
     use crate::Properties;
 
     fn rewrite(old: &str, client_keys: ClientKeys<'_>) -> String {
-        String::from_utf8(rewrite_main(old.as_bytes(), "/d", client_keys).unwrap()).unwrap()
+        String::from_utf8(rewrite_main(old.as_bytes(), "/d", [client_keys; 2]).unwrap()).unwrap()
     }
 
     /// C-096
@@ -201,7 +209,7 @@ mod tests {
     fn the_last_line_is_not_swallowed_or_misread() {
         let path = "/数 a\\b/zoo.cfg.dynamic.1";
         for old in ["a=1\\", "a=1\\\n", "a=1\\\r", "a=1\\\r\n", "a=1\n# b", "a=1\n\\"] {
-            let new = rewrite_main(old.as_bytes(), path, ClientKeys::Keep).unwrap();
+            let new = rewrite_main(old.as_bytes(), path, [ClientKeys::Keep; 2]).unwrap();
             let new = Properties::parse(&new).unwrap();
             let values: Vec<_> = new.entries().iter().map(|entry| &entry.value).collect();
             assert_eq!(values, ["1", path], "{old:?}");

@@ -16,7 +16,7 @@ use crate::ConfigError;
 use crate::settings::{Setting, Settings};
 use crate::topics::membership::{GROUPS, SERVERS, STANDALONE};
 
-/// A line `server.N=host:port:port[:role][|...][;[host:]port]`.
+/// A line `server.N=host:port:port[:role][|...][;[client][;secure]]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Member {
     /// The `N`.
@@ -107,8 +107,8 @@ fn describe_error(error: zab::ConfigError, value: &str) -> String {
     match error {
         zab::ConfigError::EqualPorts | zab::ConfigError::Role => error.to_string(),
         zab::ConfigError::Port => format!("{} is not a port; {FORM}", find_bad_port(value)),
-        _ if value.trim_end_matches(';').matches(';').count() > 1 => {
-            format!("there is more than one ';'; {FORM}")
+        _ if value.trim_end_matches(';').matches(';').count() > 2 => {
+            format!("there are more than two ';'; {FORM}")
         }
         _ => FORM.to_string(),
     }
@@ -116,7 +116,7 @@ fn describe_error(error: zab::ConfigError, value: &str) -> String {
 
 /// The first field of a line that is in the place of a port and is none.
 fn find_bad_port(value: &str) -> &str {
-    let fields = value.split(['|', ';']).flat_map(|address| {
+    let fields = value.split(['|', ';']).filter(|it| !it.is_empty()).flat_map(|address| {
         let address = address.rsplit(']').next().unwrap_or(address);
         address.split(':').skip(usize::from(address.contains(':'))).take(2)
     });
@@ -198,7 +198,8 @@ mod tests {
             ("[::1]:1:2:observer;[::]:y", ": y is not a port"),
             ("h:1:2;z", ": z is not a port"),
             ("h:1:2:king", "participant or observer"),
-            ("h:1:2;3;4", "more than one ';'"),
+            ("h:1:2;;z", ": z is not a port"),
+            ("h:1:2;3;4;5", "more than two ';'"),
             ("h:1:2|i:1:2", "multiAddress.enabled"),
             ("h:1:2;a:b:c", form),
             ("[::1:1:2", form),

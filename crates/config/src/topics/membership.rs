@@ -7,6 +7,7 @@ use super::prelude::*;
 topic! { "Ensemble membership";
     /// One line per member:
     /// `server.N=host:quorumPort:electionPort[:observer][;[clientHost:]clientPort]`.
+    /// A [secure port](../operations/tls.md#secure-ports-in-server-lines) may follow.
     SERVERS: Raw = file("server.*").raw("address", "none");
     /// File that has the `server`, `group` and `weight` lines in place of `zoo.cfg`.
     DYNAMIC_FILE: Raw = file("dynamicConfigFile").raw("path", "none");

@@ -318,6 +318,8 @@ fn probes_find_the_plaintext_port() {
         ("server.1=a:1:2;3\nserver.2=b:1:2;b:\\\n  4", Some("b:4")),
         ("dynamicConfigFile=/dynamic", Some("127.0.0.1:7")),
         ("secureClientPort=9", None),
+        ("server.2=b:1:2;3;b:4", Some("127.0.0.1:3")),
+        ("server.2=b:1:2;;4", None),
     ] {
         let file = ZooCfg::parse(format!("dataDir=/data\n{lines}").as_bytes());
         assert_eq!(file.client_address(&fake).as_deref(), expected, "{lines}");

@@ -70,8 +70,7 @@ pub(super) fn check(system: &System<'_>, level: Level) -> Result<String> {
         }
         (ask("srvr"), address)
     } else {
-        let host = config.get("secureClientPortAddress").unwrap_or("localhost");
-        let address = format!("{host}:{}", config.get("secureClientPort").unwrap_or_default());
+        let address = config.secure_address(system).ok_or("no client port is configured")?;
         if level <= Level::Loaded {
             return check_handshake(&address, seconds);
         }

@@ -74,7 +74,8 @@ impl Inspector {
         let is_down = matches!(self.srvr(own).await, Err(WordError::Unreachable(_)));
         let locate = async |member: &Member| {
             // A guess of another port on this host needs a port that is known to be a member's.
-            let needs_guess = member.id != id && member.client_address().is_none();
+            let needs_guess = member.id != id
+                && member.client_address().or(member.secure_client_address()).is_none();
             if is_down && needs_guess && host(member) == own_host {
                 return Target { id: Some(member.id), server: None, is_guess: true };
             }
@@ -94,11 +95,12 @@ impl Inspector {
         let id = Some(member.id);
         let seed = seeds.iter().find(|(_, it)| it.as_ref().is_some_and(|it| it.id == member.id));
         let known = identity.members.iter().find(|known| known.id == identity.id);
-        // The configuration names no TLS port, unless `clientPort` serves both.
+        // A TLS client can use the first client port of a line only if that serves both.
         let is_plain = self.settings.security.tls().is_none();
         let is_unified =
             known.and_then(Member::client_address).is_some_and(|it| it.port == source.port);
-        let listed = member.client_address().filter(|_| is_plain || is_unified);
+        let secure = member.secure_client_address().filter(|_| !is_plain);
+        let listed = secure.or(member.client_address().filter(|_| is_plain || is_unified));
         if let Some(server) = seed.map(|(seed, _)| seed.clone()).or(listed) {
             return Target { id, server: Some(server), is_guess: false };
         }

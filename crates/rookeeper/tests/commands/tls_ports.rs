@@ -125,3 +125,46 @@ fn a_member_without_a_quorum_exports_the_expiry_of_its_certificates() {
     let has_both = || Ok(workspace.command(&scrape).output()?.stdout == b"2\n");
     wait_until("both gauges are exported", Duration::from_secs(30), has_both).unwrap();
 }
+
+#[test]
+fn a_reconfiguration_moves_the_secure_port_and_closes_the_plain_one() {
+    let workspace = Workspace::without_server();
+    let [plain, old, new, a, b] = [(); 5].map(|()| ports::free(1));
+    let peer = format!("server.1=127.0.0.1:{a}:{b}");
+    let config = format!(
+        "dataDir=.\ninitLimit=5\nsyncLimit=2\nstandaloneEnabled=false\nreconfigEnabled=true\n\
+         skipACL=yes\n{peer};127.0.0.1:{plain};127.0.0.1:{old}\n"
+    );
+    workspace.write("zoo.cfg", config + &create_stores(&workspace));
+    workspace.write("myid", "1");
+    let mut command = workspace.command("exec rookeeper server zoo.cfg");
+    let mut server = ChildProcess::start(&mut command).unwrap();
+    server.wait_for_line("is server 1").unwrap();
+    let list = "rookeeper ls --trust-store certs/ca.pem --key-store certs/client-app.pem";
+    workspace.stdout(&format!("{list} --server 127.0.0.1:{old}"));
+
+    let change = format!("reconfig -add '{peer};;127.0.0.1:{new}'");
+    workspace.stdout(&format!("rookeeper shell --server 127.0.0.1:{plain} {change}"));
+    for port in [plain, old] {
+        let is_closed = || Ok(std::net::TcpStream::connect(("127.0.0.1", port)).is_err());
+        wait_until("the former port is closed", Duration::from_secs(60), is_closed).unwrap();
+    }
+    workspace.stdout(&format!("{list} --server 127.0.0.1:{new}"));
+}
+
+#[test]
+fn the_https_port_of_the_metrics_expects_tls() {
+    let workspace = Workspace::without_server();
+    let port = ports::free(1);
+    create_stores(&workspace);
+    let settings = Settings::new(workspace.folder.path()).line(format!(
+        "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider\n\
+         metricsProvider.httpHost=127.0.0.1\nmetricsProvider.httpsPort={port}\n\
+         metricsProvider.ssl.keyStore.location={0}/member-127.0.0.1.pem\n\
+         metricsProvider.ssl.trustStore.location={0}/client-ca.pem",
+        workspace.folder.path().join("certs").display()
+    ));
+    let _server = Server::start(Kind::rookeeper(), &settings).unwrap();
+
+    workspace.expect(&format!("rookeeper 4lw ruok --server 127.0.0.1:{port}"), 125, MESSAGE);
+}

@@ -52,6 +52,8 @@ pub(crate) struct StatusCollector {
     pub(crate) conf: ConfView,
     /// The plaintext client port that is open now; -1 if there is none.
     pub(crate) client_port: AtomicI32,
+    /// The secure client port that is open now; -1 if there is none.
+    pub(crate) secure_client_port: AtomicI32,
     /// `clientPortAddress`.
     pub(crate) client_ip: Option<IpAddr>,
     pub(crate) environment: Environment,
@@ -187,7 +189,14 @@ impl StatusCollector {
             quorum_conf(links.me, &links.view(), (start.init_limit, start.sync_limit))
         });
         let client_port = self.client_port.load(Ordering::Relaxed);
-        ConfView { client_port, sizes: self.sizes(), quorum, ..self.conf.clone() }
+        let secure_client_port = self.secure_client_port.load(Ordering::Relaxed);
+        ConfView {
+            client_port,
+            secure_client_port,
+            sizes: self.sizes(),
+            quorum,
+            ..self.conf.clone()
+        }
     }
 
     pub(super) fn sizes(&self) -> DirsView {

@@ -25,7 +25,7 @@ pub(crate) fn waiting_max() -> u64 {
 }
 
 /// The TLS settings of one client port.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct SecurePort {
     pub(crate) endpoint: Arc<TlsEndpoint>,
     /// True if the port also serves plaintext.

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use base::ServerId;
-use node::zab::{ClientAddress, Membership, QuorumConfig};
+use node::zab::{MemberAddress, Membership, QuorumConfig};
 use platform::file::{NewFile, parent, sync_dir};
 
 use crate::config::dynamic::{ClientKeys, format_dynamic, rewrite_main};
@@ -37,16 +37,17 @@ pub(crate) struct MembershipFiles {
     committed: Arc<QuorumConfig>,
     /// The pending configuration in the files.
     pending: Option<Arc<QuorumConfig>>,
-    /// The client address in this server's line, as last stored.
-    client: Option<ClientAddress>,
+    /// This server's line, as last stored.
+    own: MemberAddress,
 }
 
 impl MembershipFiles {
     /// Returns `None` without `reconfigEnabled`. Makes the backup of a static `zoo.cfg`.
     pub(crate) fn open(ensemble: &Ensemble) -> Option<MembershipFiles> {
         let Membership { committed, pending } = ensemble.membership.clone();
-        let (files, client) = (ensemble.files.clone()?, ensemble.address.client.clone());
-        let this = MembershipFiles { files, me: ensemble.me(), committed, pending, client };
+        let files = ensemble.files.clone()?;
+        let own = ensemble.address.clone();
+        let this = MembershipFiles { files, me: ensemble.me(), committed, pending, own };
         if let Err(Failure { path, error }) = this.prepare() {
             let path = path.display();
             tracing::error!(
@@ -89,20 +90,16 @@ impl MembershipFiles {
         }
         let (main, path) = (&self.files.main, self.files.committed(config.version));
         let invalid = |text: &str| failure_at(main)(io::Error::other(text));
-        let own = config.addresses.get(&self.me).map(|own| &own.client);
-        let client_keys = match (own, &self.client) {
-            (Some(Some(_)), _) => ClientKeys::Remove,
-            (Some(None), Some(client)) => ClientKeys::Set(client),
-            _ => ClientKeys::Keep,
-        };
+        let own = config.addresses.get(&self.me);
+        let client_keys = own.map_or([ClientKeys::Keep; 2], |own| plan_client_keys(&self.own, own));
         let name = path.to_str().ok_or_else(|| invalid("the path is not UTF-8"))?;
         // The file is read again, so that an operator's edits since the start are kept.
         let text = rewrite_main(&self.read_main()?, name, client_keys)
             .map_err(|bad| invalid(&format!("line {} has a malformed \\u escape", bad.line)))?;
         self.replace(&path, format_dynamic(config, false).as_bytes())?;
         self.replace(main, &text)?;
-        if let Some(client) = own {
-            self.client.clone_from(client);
+        if let Some(own) = own {
+            self.own.clone_from(own);
         }
         self.committed = config.clone();
         Ok(())
@@ -143,6 +140,16 @@ impl MembershipFiles {
         });
         written.map_err(failure_at(path))
     }
+}
+
+/// The keys take a port over only if the new line has no client port at all (C-096). A line that
+/// names only the other port closes this one.
+fn plan_client_keys<'a>(old: &'a MemberAddress, new: &MemberAddress) -> [ClientKeys<'a>; 2] {
+    std::array::from_fn(|port| match (old.clients()[port], new.clients()[port]) {
+        (None, None) => ClientKeys::Keep,
+        (Some(lost), None) if !new.has_client_port() => ClientKeys::Set(lost),
+        _ => ClientKeys::Remove,
+    })
 }
 
 /// Removes a file durably, if it exists.
@@ -297,5 +304,24 @@ mod tests {
         assert!(error.to_string().contains("My id 1 not in the peer list"), "{error}");
         files.save(&Membership { pending: Some(config(11, &[ONE, TWO])), ..active(10, &[TWO]) });
         assert_eq!(folder.start().unwrap().listen.port, 3);
+    }
+
+    #[test]
+    fn a_start_has_the_client_ports_of_the_last_line() {
+        let keys = "secureClientPort=4\nssl.keyStore.location=/k\nssl.clientAuth=none";
+        let folder = Folder::new(&format!("{keys}\n{ONE}"));
+        let mut files = folder.open();
+
+        for (version, ports, expected) in [
+            (10, ";3", (true, Some(4))),
+            (11, ";3;5", (true, Some(5))),
+            (12, ";3", (true, None)),
+            (13, ";;6", (false, Some(6))),
+            (14, "", (false, Some(6))),
+        ] {
+            files.save(&active(version, &[&format!("server.1=a:1:2{ports}")]));
+            let listen = folder.start().unwrap().listen;
+            assert_eq!((listen.has_plain_port, listen.secure.map(|it| it.port)), expected);
+        }
     }
 }

@@ -1,9 +1,11 @@
 //! Starts the tasks that accept connections, and moves those of a member to its new addresses.
 
 use std::mem;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use node::zab::MemberAddress;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, spawn_local};
@@ -22,6 +24,8 @@ use crate::runtime::{Stage, closing};
 /// What the acceptor of a client port needs.
 pub(super) struct ClientAcceptors {
     pub(super) listen: Listen,
+    /// `client.portUnification`.
+    pub(super) is_unified: bool,
     pub(super) limiter: Arc<ConnectionLimiter>,
     pub(super) context: Arc<ConnectionContext>,
     pub(super) workers: Vec<mpsc::Sender<Accepted>>,
@@ -36,54 +40,55 @@ impl ClientAcceptors {
 
     /// Serves all ports until the server closes. The plain client port, if any, is first in `ports`.
     pub(super) async fn run(self, ports: Vec<ClientPort>, member: Option<QuorumTasks>) {
-        let mut ports = ports.into_iter();
-        // The secure port is in no `server.N` line, so it never moves.
-        let plain =
-            if member.is_some() && self.listen.has_plain_port { ports.next() } else { None };
-        ports.for_each(|port| drop(self.spawn(port)));
-        if let Some(tasks) = member {
-            let mut stage = self.stage.clone();
-            tokio::select! {
-                () = self.run_member(tasks, plain) => {}
-                () = closing(&mut stage) => {}
-            }
+        let Some(tasks) = member else {
+            return ports.into_iter().for_each(|port| drop(self.spawn(port)));
+        };
+
+        let mut stage = self.stage.clone();
+        tokio::select! {
+            () = self.run_member(tasks, ports) => {}
+            () = closing(&mut stage) => {}
         }
     }
 
-    async fn run_member(self, tasks: QuorumTasks, mut plain: Option<ClientPort>) {
+    async fn run_member(self, tasks: QuorumTasks, mut ports: Vec<ClientPort>) {
         let (driver, limits) = (self.context.driver.clone(), self.context.settings.limits);
         let (tls, stage) = (self.context.services.tls.peers.clone(), self.stage.clone());
         let (peers, Ports { election, quorum }) = tasks.spawn(driver, tls, limits, stage);
         let (mut view, is_everywhere) = (peers.view(), peers.listens_everywhere);
-        let (secure, waiting) = plain.as_mut().map_or_else(Default::default, |port| {
-            (port.secure.clone(), mem::take(&mut port.waiting))
-        });
-        let Listen { ip, port, has_plain_port, .. } = self.listen;
+
+        let secure = ports.iter().find_map(|port| port.secure.clone());
+        let waiting = ports.iter_mut().flat_map(|port| mem::take(&mut port.waiting)).collect();
+        let has_tls = secure.is_some();
+        let mut clients = initial_bindings(&self.listen);
         let mut set = ListenerSet::new(MemberAcceptors { clients: self, secure, waiting, peers });
         for (kind, listeners) in [(PortKind::Election, election), (PortKind::Quorum, quorum)] {
             listeners.into_iter().for_each(|(address, it)| set.add((kind, address), it));
         }
-        let mut client = ip.map_or(ListenAddress::everywhere(port), |ip| {
-            ListenAddress::new(&ip.to_string(), port)
-        });
-        if let Some(plain) = plain {
-            set.add((PortKind::Client, client.clone()), plain.listener);
+        for (binding, port) in clients.iter().zip(ports) {
+            set.add(binding.clone(), port.listener);
         }
+
+        let mut previous = view.borrow().own.clone();
         loop {
             let own = view.borrow_and_update().own.clone();
             let [election, quorum] = peer_addresses(&own, is_everywhere);
             let election = election.into_iter().map(|it| (PortKind::Election, it));
             let quorum = quorum.into_iter().map(|it| (PortKind::Quorum, it));
             let mut wanted: Vec<Binding> = election.chain(quorum).collect();
-            match &own.client {
-                Some(new) if has_plain_port => client = ListenAddress::new(&new.host, new.port),
-                Some(new) => tracing::warn!(
+
+            follow_line(&mut clients, &previous, &own);
+            previous.clone_from(&own);
+            // The secure port is never opened without TLS.
+            wanted.extend(clients.iter().filter(|it| has_tls || it.0 == PortKind::Client).cloned());
+            if let Some(new) = own.secure_client.as_ref().filter(|_| !has_tls) {
+                tracing::warn!(
                     port = new.port,
-                    "this server's line has a plaintext client port; it opens at the next start"
-                ),
-                None => {}
+                    "this server's line has a secure client port, but the server started without \
+                     TLS; it serves only plaintext until a restart with ssl.keyStore.location"
+                );
             }
-            wanted.extend(has_plain_port.then(|| (PortKind::Client, client.clone())));
+
             let changed = async { view.wait_for(|view| view.own != own).await.is_ok() };
             if !set.keep_until(&wanted, changed).await {
                 return;
@@ -92,21 +97,61 @@ impl ClientAcceptors {
     }
 }
 
-/// The acceptors of the three ports in a `server.N` line.
+/// The client ports that the start has bound, with the plaintext one first.
+fn initial_bindings(listen: &Listen) -> Vec<Binding> {
+    let at = |ip: Option<IpAddr>, port| {
+        ip.map_or(ListenAddress::everywhere(port), |ip| ListenAddress::new(&ip.to_string(), port))
+    };
+    let plain = listen.has_plain_port.then(|| (PortKind::Client, at(listen.ip, listen.port)));
+    let secure = listen.secure.map(|it| (PortKind::SecureClient, at(it.ip, it.port)));
+    plain.into_iter().chain(secure).collect()
+}
+
+/// Applies a change of this server's line to its client ports. A port that neither line names is
+/// from `zoo.cfg`, and stays. So do both if the new line names none (C-096).
+fn follow_line(clients: &mut Vec<Binding>, old: &MemberAddress, new: &MemberAddress) {
+    if !new.has_client_port() {
+        return;
+    }
+
+    let changes = old.clients().into_iter().zip(new.clients());
+    for ((old, new), kind) in changes.zip([PortKind::Client, PortKind::SecureClient]) {
+        if old.or(new).is_some() {
+            clients.retain(|binding| binding.0 != kind);
+            clients.extend(new.map(|it| (kind, ListenAddress::new(&it.host, it.port))));
+        }
+    }
+}
+
+/// The acceptors of the ports in a `server.N` line.
 struct MemberAcceptors {
     clients: ClientAcceptors,
-    /// The TLS settings of the client port, if it serves TLS too.
+    /// The TLS settings of either client port, if one served TLS at the start.
     secure: Option<Arc<SecurePort>>,
     /// The connections that arrived during startup, for the first acceptor.
     waiting: Vec<Waiting>,
     peers: PeerAcceptors,
 }
 
+impl MemberAcceptors {
+    /// Sets the number of a client port in `conf`.
+    fn show_port(&self, kind: PortKind, port: i32) {
+        let status = &self.clients.context.status;
+        match kind {
+            PortKind::Client => status.client_port.store(port, Ordering::Relaxed),
+            PortKind::SecureClient => status.secure_client_port.store(port, Ordering::Relaxed),
+            PortKind::Election | PortKind::Quorum => {}
+        }
+    }
+}
+
 impl Acceptors for MemberAcceptors {
     fn backlog(&self, kind: PortKind) -> u32 {
         match kind {
             PortKind::Election | PortKind::Quorum => PEER_BACKLOG,
-            PortKind::Client => self.clients.listen.backlog.unwrap_or(CLIENT_BACKLOG),
+            PortKind::Client | PortKind::SecureClient => {
+                self.clients.listen.backlog.unwrap_or(CLIENT_BACKLOG)
+            }
         }
     }
 
@@ -114,14 +159,22 @@ impl Acceptors for MemberAcceptors {
         match kind {
             PortKind::Election => self.peers.spawn_election(listener),
             PortKind::Quorum => self.peers.spawn_quorum(listener),
-            PortKind::Client => {
+            PortKind::Client | PortKind::SecureClient => {
                 if let Ok(address) = listener.local_addr() {
-                    let shown = &self.clients.context.status.client_port;
-                    shown.store(address.port().into(), Ordering::Relaxed);
+                    self.show_port(kind, address.port().into());
                 }
-                let (waiting, secure) = (mem::take(&mut self.waiting), self.secure.clone());
+
+                let is_unified = kind == PortKind::Client;
+                let secure =
+                    self.secure.as_deref().filter(|_| self.clients.is_unified || !is_unified);
+                let secure = secure.map(|it| Arc::new(SecurePort { is_unified, ..it.clone() }));
+                let waiting = mem::take(&mut self.waiting);
                 self.clients.spawn(ClientPort { listener, waiting, secure })
             }
         }
+    }
+
+    fn handle_closed(&self, kind: PortKind) {
+        self.show_port(kind, -1);
     }
 }

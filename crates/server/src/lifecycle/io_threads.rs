@@ -52,6 +52,7 @@ pub(super) fn io_threads(
         receivers.push(receiver);
     }
     let limiter = ConnectionLimiter::new(config.limits.max_client_cnxns, config.limits.max_cnxns);
+    let is_unified = config.tls.client.as_ref().is_some_and(|client| client.is_unified);
     let Listeners { runtime, ports, members } = listeners;
     let bind = || runtime.block_on(async { operators::bind(&config.dirs.data_dir) });
     let local_socket = config.access.has_local_operators.then(bind).flatten();
@@ -81,7 +82,8 @@ pub(super) fn io_threads(
                 }
                 local.spawn_local(tick(connection_context.driver.clone(), stage.clone()));
                 let (context, stage) = (connection_context.clone(), stage.clone());
-                let acceptors = ClientAcceptors { listen, limiter, context, workers, stage };
+                let acceptors =
+                    ClientAcceptors { listen, is_unified, limiter, context, workers, stage };
                 local.spawn_local(acceptors.run(ports, members));
             }
             // Dropping the `LocalSet` closes the remaining connections.

@@ -26,14 +26,29 @@ pub(super) enum PortKind {
     Election,
     Quorum,
     Client,
+    SecureClient,
 }
 
 impl PortKind {
+    /// The port whose wanted addresses replace this port's. A client port that is no longer wanted
+    /// gives way to the other one.
+    fn successor(self, wanted: &[Binding]) -> PortKind {
+        let is_wanted = wanted.iter().any(|(kind, _)| *kind == self);
+        match self {
+            PortKind::Client if !is_wanted => PortKind::SecureClient,
+            PortKind::SecureClient if !is_wanted => PortKind::Client,
+            PortKind::Election | PortKind::Quorum | PortKind::Client | PortKind::SecureClient => {
+                self
+            }
+        }
+    }
+
     fn name(self) -> &'static str {
         match self {
             PortKind::Election => "election",
             PortKind::Quorum => "quorum",
             PortKind::Client => "client",
+            PortKind::SecureClient => "secure client",
         }
     }
 }
@@ -47,6 +62,9 @@ pub(super) trait Acceptors {
 
     /// Starts a task that owns the listener.
     fn spawn(&mut self, kind: PortKind, listener: TcpListener) -> JoinHandle<()>;
+
+    /// Reports that the last listener of a port is closed.
+    fn handle_closed(&self, _kind: PortKind) {}
 }
 
 struct Listener {
@@ -74,8 +92,8 @@ impl<A: Acceptors> ListenerSet<A> {
         self.open.push(Listener { binding, local, task });
     }
 
-    /// Moves to the wanted addresses, and retries with a backoff until all are bound. A port for
-    /// which none is wanted stays as it is. Once `changed` completes, returns its result.
+    /// Moves to the wanted addresses, and retries with a backoff until all are bound. A port
+    /// without a successor stays as it is. Once `changed` completes, returns its result.
     pub(super) async fn keep_until<T>(
         &mut self,
         wanted: &[Binding],
@@ -111,7 +129,9 @@ impl<A: Acceptors> ListenerSet<A> {
             }
         }
         let moved: Vec<_> = wanted.iter().filter(|it| self.is_open(it)).map(|it| it.0).collect();
-        let is_replaced = |it: &Listener| moved.contains(&it.binding.0) && is_obsolete(it, wanted);
+        let is_replaced = |it: &Listener| {
+            moved.contains(&it.binding.0.successor(wanted)) && is_obsolete(it, wanted)
+        };
         for ((kind, address), _) in self.close(is_replaced).await {
             tracing::info!(port = kind.name(), %address, "closed a former address of this server");
         }
@@ -163,6 +183,9 @@ impl<A: Acceptors> ListenerSet<A> {
             task.abort();
             // The task has dropped its socket, whatever its result.
             let _ = task.await;
+            if self.open.iter().all(|it| it.binding.0 != binding.0) {
+                self.acceptors.handle_closed(binding.0);
+            }
             closed.push((binding, local));
         }
         closed
@@ -170,7 +193,7 @@ impl<A: Acceptors> ListenerSet<A> {
 }
 
 fn is_obsolete(listener: &Listener, wanted: &[Binding]) -> bool {
-    wanted.iter().any(|(kind, _)| *kind == listener.binding.0)
+    wanted.iter().any(|(kind, _)| *kind == listener.binding.0.successor(wanted))
         && !wanted.contains(&listener.binding)
 }
 
@@ -240,6 +263,17 @@ mod tests {
     async fn two_ports_can_exchange_their_numbers() {
         let (mut set, ports) = open(&[Election, Quorum]).await;
         let wanted = [at(Election, "127.0.0.1", ports[1]), at(Quorum, "127.0.0.1", ports[0])];
+        assert_eq!(set.reconcile(&wanted).await, []);
+        assert_eq!(bindings(&set), wanted);
+    }
+
+    #[tokio::test]
+    async fn a_client_port_closes_only_in_favor_of_the_other() {
+        let (mut set, ports) = open(&[Client, PortKind::SecureClient]).await;
+        assert_eq!(set.reconcile(&[]).await, []);
+        assert_eq!(set.open.len(), 2);
+
+        let wanted = [at(PortKind::SecureClient, "127.0.0.1", ports[1])];
         assert_eq!(set.reconcile(&wanted).await, []);
         assert_eq!(bindings(&set), wanted);
     }

@@ -114,7 +114,7 @@ pub(super) fn recovery_options(config: &ServerConfig) -> RecoveryOptions {
         accepts_live_copy: false,
         is_member: config.ensemble.is_some(),
         is_running: false,
-        purge_retain: config.purge.interval_hours.map(|_| config.purge.snap_retain_count as usize),
+        purge_retain: config.purge.interval.map(|_| config.purge.snap_retain_count as usize),
         purge_history: config.history.retention_at(crate::clock::wall_ms()),
     }
 }
@@ -197,6 +197,7 @@ pub(super) fn connection_context(
             services,
             whitelist: config.whitelist,
             client_port: AtomicI32::new(conf.client_port),
+            secure_client_port: AtomicI32::new(conf.secure_client_port),
             conf,
             environment: Environment::of_process(full_version()),
             client_ip: config.listen.ip,

@@ -40,20 +40,18 @@ pub struct MemberAddress {
     pub peers: Vec<PeerAddress>,
     /// The address for clients, if the line has one.
     pub client: Option<ClientAddress>,
+    /// The address for TLS clients, if the line has one. ZooKeeper 3.9 cannot parse such a line, so
+    /// `secureClientPort` is never copied here.
+    pub secure_client: Option<ClientAddress>,
 }
 
 impl MemberAddress {
-    /// Parses `host:port:port[:role][|...][;[host:]port]`. The flag is true for an observer.
+    /// Parses `host:port:port[:role][|...][;[client][;secure]]`. The flag is true for an observer.
     ///
     /// # Errors
     /// Returns an error if the value is malformed.
     pub fn parse(value: &str) -> Result<(MemberAddress, bool), ConfigError> {
-        // Java's `split` drops trailing empty parts.
-        let mut halves = value.trim().trim_end_matches(';').split(';');
-        let (peers, client) = (halves.next().unwrap_or_default(), halves.next());
-        if halves.next().is_some() {
-            return Err(ConfigError::Address);
-        }
+        let (peers, [client, secure_client]) = server_line::split_parts(value)?;
         let peers = peers.split('|').map(parse_peer).collect::<Result<Vec<_>, _>>()?;
         let has_role = |role| peers.iter().any(|(_, is_observer)| *is_observer == Some(role));
         if has_role(true) && has_role(false) {
@@ -61,7 +59,22 @@ impl MemberAddress {
         }
         let is_observer = has_role(true);
         let peers = peers.into_iter().map(|(address, _)| address).collect();
-        Ok((MemberAddress { peers, client: client.map(parse_client).transpose()? }, is_observer))
+
+        let client = client.map(parse_client).transpose()?;
+        let secure_client = secure_client.map(parse_client).transpose()?;
+        Ok((MemberAddress { peers, client, secure_client }, is_observer))
+    }
+
+    /// The addresses of the plaintext and the secure client port.
+    #[must_use]
+    pub fn clients(&self) -> [Option<&ClientAddress>; 2] {
+        [self.client.as_ref(), self.secure_client.as_ref()]
+    }
+
+    /// True if the line names a client port of either kind.
+    #[must_use]
+    pub fn has_client_port(&self) -> bool {
+        self.client.is_some() || self.secure_client.is_some()
     }
 
     /// True if learners reach both members at the same addresses.
@@ -79,7 +92,7 @@ impl MemberAddress {
         let peers = self.peers.iter().flat_map(|peer| {
             [peer.quorum_port, peer.election_port].map(|port| (peer.host.as_str(), port))
         });
-        let client = self.client.iter().map(|client| (client.host.as_str(), client.port));
+        let client = self.clients().into_iter().flatten().map(|it| (it.host.as_str(), it.port));
         peers.chain(client).filter(|(host, _)| {
             let ip = host.trim_matches(['[', ']']).parse::<IpAddr>();
             *host != "localhost" && !ip.is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())

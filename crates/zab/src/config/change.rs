@@ -129,7 +129,7 @@ impl QuorumConfig {
                 line.split_once('=').ok_or(BadArguments("write server.N=ADDRESS"))?;
             let server = id(key.rsplit('.').next().unwrap_or(key))?;
             let (address, is_observer) = MemberAddress::parse(value)?;
-            if address.client.is_none() {
+            if !address.has_client_port() {
                 return Err(BadArguments("a joining server needs a client port"));
             }
             members.insert(server, (address, is_observer));

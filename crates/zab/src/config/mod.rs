@@ -73,12 +73,17 @@ impl QuorumConfig {
             return String::new();
         }
         let mut lines = Vec::new();
-        for (server, MemberAddress { peers, client }) in &self.addresses {
+        for (server, MemberAddress { peers, client, secure_client }) in &self.addresses {
             let mut peers: Vec<&PeerAddress> = peers.iter().collect();
             peers.sort_by_key(|peer| &peer.host);
             let peer = peers.iter().map(ToString::to_string).collect::<Vec<_>>().join("|");
             let role = if self.observers.contains(server) { "observer" } else { "participant" };
-            let client = client.as_ref().map_or_else(String::new, |client| format!(";{client}"));
+            let client = match (client, secure_client) {
+                (None, None) => String::new(),
+                (Some(client), None) => format!(";{client}"),
+                (None, Some(secure)) => format!(";;{secure}"),
+                (Some(client), Some(secure)) => format!(";{client};{secure}"),
+            };
             lines.push(format!("server.{}={peer}:{role}{client}", server.0));
         }
         if let Quorum::Hierarchical(voters) = &self.quorum {

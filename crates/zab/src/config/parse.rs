@@ -105,6 +105,13 @@ impl QuorumConfig {
         if config.quorum.is_met(|_| true) { Ok(config) } else { Err(ConfigError::NoWeight) }
     }
 
+    /// Returns the first line of `text` that is invalid whatever the other lines are.
+    #[must_use]
+    pub fn find_invalid_line(text: &str) -> Option<&str> {
+        use ConfigError::{Groups, NoVoters};
+        text.lines().find(|line| !matches!(Self::parse(line), Ok(_) | Err(Groups | NoVoters)))
+    }
+
     /// Assigns this configuration's voters to groups. `groups` has the value of each group line.
     fn hierarchy(
         &self,

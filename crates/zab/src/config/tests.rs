@@ -27,6 +27,8 @@ fn text_round_trips_with_groups_weights_and_a_hex_version() {
 fn addresses_are_spelled_as_in_java() {
     for (value, expected) in [
         ("h:1:2:;3", "h:1:2:participant;0.0.0.0:3"),
+        ("h:1:2;3;i:4", "h:1:2:participant;0.0.0.0:3;i:4"),
+        ("h:1:2;;4", "h:1:2:participant;;0.0.0.0:4"),
         ("[::1]:1:2;[::]:3", "[0:0:0:0:0:0:0:1]:1:2:participant;[0:0:0:0:0:0:0:0]:3"),
         ("z:1:2:PARTICIPANT|a:3:4;", "a:3:4|z:1:2:participant"),
     ] {
@@ -46,7 +48,7 @@ fn malformed_text_is_rejected_with_its_cause() {
         ("server.1=h:1:2\nversion=7fffffff00000000", ConfigError::Number),
         ("server.1=h:1", ConfigError::Address),
         ("server.1=h\\:1:2", ConfigError::Address),
-        ("server.1=h:1:2;3;4", ConfigError::Address),
+        ("server.1=h:1:2;3;4;5", ConfigError::Address),
         ("server.1=h:1:65536", ConfigError::PortRange),
         ("server.1=h:1:1", ConfigError::EqualPorts),
         ("server.1=h:1:2:king", ConfigError::Role),
@@ -74,6 +76,7 @@ fn invalid_changes_get_javas_errors() {
         ("server.4=d:1:70000;3", "", Undecodable("")),
         ("", "2,3", BadArguments("")),
         ("server.4=d:1:2", "", BadArguments("")),
+        ("server.4=d:1:2;;a:1", "", BadArguments("")),
         ("server.4=a:1:9;3", "", BadArguments("")),
         ("server.4=d:1:2|e:1:2;3", "", BadArguments("")),
         ("server.4=d\nserver.5=e:1:2;3", "", BadArguments("")),
@@ -96,4 +99,10 @@ fn bulk_change_overrides_the_incremental_fields() {
     let next = changed(ConfigChange { members, leaving: "x", ..ConfigChange::default() });
     let expected = "server.5=e:1:2:participant server.6=f:1:2:participant version=100000007";
     assert_eq!(next.as_deref(), Ok(expected));
+}
+
+#[test]
+fn a_joiner_may_have_only_a_secure_port() {
+    let next = incremental("server.4=d:1:2;;4", "").unwrap();
+    assert!(next.contains("server.4=d:1:2:participant;;0.0.0.0:4 "), "{next}");
 }

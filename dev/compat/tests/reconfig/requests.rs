@@ -42,7 +42,7 @@ const UNAUTHORIZED: &[Case] = &[
     ("+server.3=127.0.0.1:31:31;33", Some(BadArguments)),
     ("+server.3=127.0.0.1:31:x;33", Some(BadArguments)),
     ("+server.3=127.0.0.1:31:32;x", Some(BadArguments)),
-    ("+server.3=127.0.0.1:31:32;33;34", Some(BadArguments)),
+    ("+server.3=127.0.0.1:31:32;33;34;35", Some(BadArguments)),
     ("+server.3=127.0.0.1:31:32:witness;33", Some(BadArguments)),
     ("+server.3=127.0.0.1:31:32;33=4", Some(BadArguments)),
     ("+server.3=127.0.0.1:31:32|127.0.0.2:31:32;33", Some(BadArguments)),

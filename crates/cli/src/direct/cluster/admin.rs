@@ -227,7 +227,10 @@ impl Admin {
         let request = self.client.reconfigure().version(current.version);
         let node = match edit {
             // Servers accept a line without a client port only as part of a whole list.
-            Edit::Join(member) if member.client_bind_address.is_none() => {
+            Edit::Join(member)
+                if member.client_bind_address.is_none()
+                    && member.secure_bind_address().is_none() =>
+            {
                 let others = current.members.iter().filter(|other| other.id != member.id);
                 let lines: Vec<String> = others.chain([member]).map(Member::to_string).collect();
                 request.members(&lines.join(",")).await?

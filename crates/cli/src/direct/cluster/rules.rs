@@ -28,7 +28,8 @@ pub(super) fn has_same_addresses(a: &Member, b: &Member) -> bool {
         member.peer_addresses.iter().map(|peer| (normalize(&peer.host), port(peer))).collect()
     };
     let client = |member: &Member| {
-        member.client_bind_address.as_ref().map(|client| (normalize(&client.host), client.port))
+        [member.client_bind_address.clone(), member.secure_bind_address()]
+            .map(|client| client.map(|it| (normalize(&it.host), it.port)))
     };
     peers(a, |it| it.quorum_port) == peers(b, |it| it.quorum_port)
         && peers(a, |it| it.election_port) == peers(b, |it| it.election_port)

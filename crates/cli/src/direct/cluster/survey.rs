@@ -115,16 +115,24 @@ impl Surveyor {
         self.inspector.settings.security.tls().is_some()
     }
 
+    /// The address in the member's line. With TLS, the secure port is preferred.
+    fn listed_address(&self, member: &Member) -> Option<Server> {
+        let secure = member.secure_client_address().filter(|_| self.uses_tls());
+        secure.or_else(|| member.client_address())
+    }
+
     fn candidates(&self, source: Source, member: &Member, config: &EnsembleConfig) -> Vec<Server> {
         match source {
-            Source::Line => member.client_address().into_iter().collect(),
+            Source::Line => self.listed_address(member).into_iter().collect(),
             Source::Seeds => self.seeds.clone(),
             Source::Guess => self.guess(member, config).into_iter().collect(),
         }
     }
 
     fn guess(&self, member: &Member, config: &EnsembleConfig) -> Option<Server> {
-        if member.client_address().is_some() && !self.uses_tls() {
+        let certain =
+            if self.uses_tls() { member.secure_client_address() } else { member.client_address() };
+        if certain.is_some() {
             return None;
         }
         let mut known = self.found.iter();
@@ -152,7 +160,7 @@ impl Surveyor {
                 all.filter(|it| Some(low_byte(it.id)) == state.id_byte).collect();
             // Ids above 255 can share their low byte.
             if matching.iter().any(|member| member.id != matching[0].id) {
-                matching.retain(|it| it.client_address().as_ref() == Some(address));
+                matching.retain(|it| self.listed_address(it).as_ref() == Some(address));
             }
             if let Some(member) = matching.first() {
                 self.found.entry(member.id).or_insert_with(|| address.clone());
@@ -165,7 +173,7 @@ impl Surveyor {
         let guess = self.guess(member, config);
         let found = self.found.get(&member.id).cloned();
         let is_guess = found.is_none() && guess.as_ref().is_some_and(|it| !self.seeds.contains(it));
-        let address = found.or(guess).or_else(|| member.client_address());
+        let address = found.or(guess).or_else(|| self.listed_address(member));
         let response = responses.iter().find(|it| Some(&it.address) == address.as_ref());
         let advice = "add the member's client address to --server";
         let unknown = |cause: &str| Report {
