@@ -2,6 +2,7 @@
 
 use std::net::Ipv4Addr;
 use std::path::Path;
+use std::time::Duration;
 
 use crate::address::listen;
 use crate::host_env::{HostEnv, read_file};
@@ -14,7 +15,7 @@ use crate::topics::{directories::DATA_DIR, ensemble, prometheus};
 use crate::{CommandLine, ConfigError, Dirs, Notice, Origin, ServerConfig};
 
 /// Purge interval for a server without any configuration. With a `zoo.cfg`, purging is opt-in.
-const DEFAULT_PURGE_INTERVAL_HOURS: u32 = 24;
+const DEFAULT_PURGE_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 /// The defaults of a temporary server that differ from the usual ones.
 const TEMPORARY_PROPERTIES: [(&str, &str); 4] = [
@@ -79,7 +80,7 @@ impl ServerConfig {
         let settings = Settings::without_file(line.properties.clone());
         let data_dir = env.working_dir().join(data_dir);
         let mut config = Self::standalone(&settings, None, USUAL_PORT, data_dir, None)?;
-        config.purge.interval_hours = Some(DEFAULT_PURGE_INTERVAL_HOURS);
+        config.purge.interval = Some(DEFAULT_PURGE_INTERVAL);
         Ok(finish(config, settings, line))
     }
 
@@ -195,7 +196,10 @@ mod tests {
             (tick_time_ms, min_session_timeout_ms, max_session_timeout_ms),
             (1_000, 500, 20_000)
         );
-        assert_eq!(config.purge, Purge { snap_retain_count: 5, interval_hours: Some(24) });
+        assert_eq!(
+            config.purge,
+            Purge { snap_retain_count: 5, interval: Some(Duration::from_secs(24 * 3600)) }
+        );
         assert_eq!(config.notices, []);
     }
 
@@ -213,9 +217,9 @@ mod tests {
         let line = CommandLine::default();
         let config =
             ServerConfig::default_for(Path::new("data"), &line, &FakeEnv(&[])).expect("good");
-        assert_eq!(config.purge.interval_hours, Some(DEFAULT_PURGE_INTERVAL_HOURS));
+        assert_eq!(config.purge.interval, Some(DEFAULT_PURGE_INTERVAL));
         assert_eq!((config.listen.port, config.limits.max_client_cnxns), (2181, 60));
-        assert_eq!(read("dataDir=/data\nclientPort=2181").purge.interval_hours, None);
+        assert_eq!(read("dataDir=/data\nclientPort=2181").purge.interval, None);
     }
 
     #[test]

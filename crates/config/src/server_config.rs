@@ -101,6 +101,7 @@ impl ServerConfig {
         let (prometheus, console) =
             (prometheus::read(settings)?, console::read(settings, &listen)?);
         let tls = Tls::read(settings, &mut listen, ensemble.is_some(), admin.as_ref())?;
+        let tls = Tls { metrics: prometheus::read_tls(settings, prometheus.as_ref())?, ..tls };
         let access = Access::read(settings, tls.has_x509_scheme)?;
         let features = Features::read(settings);
         Ok(Self {
@@ -111,7 +112,7 @@ impl ServerConfig {
             limits_file: limits::limits_file(settings),
             txn_log,
             snapshots,
-            purge: Purge::read(settings),
+            purge: Purge::read(settings)?,
             history: History::read(settings)?,
             access,
             audit,

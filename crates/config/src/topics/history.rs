@@ -60,7 +60,7 @@ pub(crate) fn warn_if_unused(settings: &Settings, config: &ServerConfig) {
         if settings.get(&RETENTION_SIZE) != RETENTION_SIZE.default {
             settings.warn(&RETENTION_SIZE, "has no effect without rookeeper.historyRetention");
         }
-    } else if config.purge.interval_hours.is_none() {
+    } else if config.purge.interval.is_none() {
         let text = "sets no limit without autopurge.purgeInterval; the server removes no files";
         settings.warn(&RETENTION, text);
     }

@@ -33,6 +33,8 @@ pub const INACTIVE: &[Key] = by_reason! {
     Ignored("it tunes internals of the Java server") =>
         file("quorum.cnxn.threads.size").kind(Int), file("metricsProvider.numWorkerThreads"),
         file("metricsProvider.maxQueueSize"), file("metricsProvider.workerShutdownTimeoutMs"),
+        file("metricsProvider.httpVersion"),
+        file("metricsProvider.prometheusMetricsSummaryRotateIntervalSeconds"),
         property("intBufferStartingSizeBytes"), property("messageTracker.Enabled"),
         property("messageTracker.BufferSize"), property("nio.numWorkerThreads"),
         property("nio.directBufferBytes"), property("nio.shutdownTimeout"),
@@ -50,7 +52,7 @@ pub const INACTIVE: &[Key] = by_reason! {
         file("jvm.pause.monitor").kind(Bool), file("jvm.pause.sleep.time.ms").kind(Long),
         file("jvm.pause.info-threshold.ms").kind(Long),
         file("jvm.pause.warn-threshold.ms").kind(Long);
-    Unsupported("the Prometheus endpoint has only the keys of ZooKeeper 3.9, and no TLS") =>
+    Unsupported("the Prometheus endpoint has no such key") =>
         file("metricsProvider.*");
     Ignored("throttled requests resume as soon as others complete") =>
         property("request_throttle_stall_time");
@@ -89,5 +91,7 @@ pub const INACTIVE: &[Key] = by_reason! {
         property("sasl.client"), property("sasl.clientconfig"), property("sasl.client.username"),
         property("sasl.client.canonicalize.hostname"), property("server.principal"),
         property("server.realm"), property("clientCnxnSocket"), property("client.secure"),
-        property("disableAutoWatchReset"), property("request.timeout");
+        property("disableAutoWatchReset"), property("request.timeout"),
+        property("sasl.client.allowReverseDnsLookup"), property("shuffleDnsResponse"),
+        property("hostProvider.dnsSrvRefreshIntervalSeconds");
 };

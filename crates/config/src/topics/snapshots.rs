@@ -1,5 +1,7 @@
 //! When snapshots are written and purged.
 
+use std::time::Duration;
+
 use storage::Compression;
 
 use super::directories::DB_AUTOCREATE;
@@ -20,8 +22,8 @@ topic! { "Snapshots and purging";
     /// Write the last zxid at the end of a snapshot.
     SERIALIZE_LAST_ZXID: Flag = property("serializeLastProcessedZxid.enabled").flag(true);
     /// Interval between purges of old snapshots and logs; 0 disables purging. With `rookeeper
-    /// server` and no operands, it is 24.
-    PURGE_INTERVAL: Limit = file("autopurge.purgeInterval").limit("hours", 0);
+    /// server` and no operands, it is 24. The suffixes ms, s, m, h and d select a unit.
+    PURGE_INTERVAL: Raw = file("autopurge.purgeInterval").raw("hours", "`0`");
     /// Snapshots that a purge keeps, with the logs that they need; at least 3.
     RETAIN_COUNT: Number = file("autopurge.snapRetainCount").number("snapshots", 3).min(3);
 }
@@ -74,16 +76,50 @@ fn compression(settings: &Settings) -> Compression {
 pub struct Purge {
     pub snap_retain_count: u32,
     /// `None` disables purging.
-    pub interval_hours: Option<u32>,
+    pub interval: Option<Duration>,
 }
 
 impl Purge {
-    pub(crate) fn read(settings: &Settings) -> Self {
+    pub(crate) fn read(settings: &Settings) -> Result<Self, ConfigError> {
         let Typed { key, default, min, .. } = RETAIN_COUNT;
         let count = settings.unsigned(&key).unwrap_or(default);
         if count < min {
             settings.warn(&key, format!("{min} snapshots are kept, which is the minimum"));
         }
-        Self { snap_retain_count: count.max(min), interval_hours: settings.get(&PURGE_INTERVAL) }
+
+        let interval = settings.get(&PURGE_INTERVAL).map(|setting| {
+            let remedy = "write a whole number of hours, or one with ms, s, m, h or d";
+            parse_interval(&setting.value).ok_or_else(|| setting.invalid(remedy))
+        });
+        let interval = interval.transpose()?.filter(|it| !it.is_zero());
+        Ok(Self { snap_retain_count: count.max(min), interval })
+    }
+}
+
+/// A negative interval is zero.
+fn parse_interval(text: &str) -> Option<Duration> {
+    let number = text.trim_end_matches(|it: char| it.is_ascii_alphabetic());
+    let unit_ms = match text.strip_prefix(number)?.to_ascii_lowercase().as_str() {
+        "ms" => 1,
+        "s" => 1000,
+        "m" => 60_000,
+        "h" | "" => 3_600_000,
+        "d" => 86_400_000,
+        _ => return None,
+    };
+    Some(Duration::from_millis(unit_ms) * number.parse::<i32>().ok()?.max(0).unsigned_abs())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_purge_interval_may_have_a_unit() {
+        for text in ["24", "1D", "24h", "1440m", "86400s", "86400000MS"] {
+            assert_eq!(parse_interval(text), Some(Duration::from_secs(86_400)), "{text}");
+        }
+        assert_eq!(parse_interval("-1"), Some(Duration::ZERO));
+        assert_eq!(["", "h", "1w", "1.5h"].map(parse_interval), [None; 4]);
     }
 }

@@ -58,6 +58,8 @@ pub struct Tls {
     pub quorum: Option<QuorumTls>,
     /// HTTPS of the admin server; `None` if it is off.
     pub admin: Option<tls::Settings>,
+    /// HTTPS of the Prometheus endpoint; `None` if it is off.
+    pub metrics: Option<tls::Settings>,
     /// True if ACLs may use the `x509` scheme.
     pub has_x509_scheme: bool,
     /// `X509AuthenticationProvider.superUser`: the subject that passes every ACL check.
@@ -111,12 +113,31 @@ impl Tls {
             client,
             quorum: if is_member { reader.quorum_tls()? } else { None },
             admin: https.map(|admin| reader.admin_tls(admin)).transpose()?,
+            metrics: None,
             // An empty value would match every certificate that has only alternative names.
             x509_super_user: settings.value(&SUPER_USER).filter(|it| !it.is_empty()),
         };
         reader.report_unused(&tls);
         Ok(tls)
     }
+}
+
+/// Refuses a JVM property that would leave a port less restricted than in Java.
+pub(super) fn check_jvm_restrictions(
+    settings: &Settings,
+    prefix: &str,
+    is_set: impl Fn(&str) -> bool,
+) -> Result<(), ConfigError> {
+    for (property, key) in JVM_RESTRICTIONS {
+        let key = format!("{prefix}{key}");
+        if let Some(setting) = settings.property(property)
+            && !setting.value.trim().eq_ignore_ascii_case("false")
+            && !is_set(&key)
+        {
+            return Err(setting.invalid(format!("only a JVM reads this; set {key} instead")));
+        }
+    }
+    Ok(())
 }
 
 fn describe_key_store(setting: &Setting, config: &ServerConfig) -> Option<String> {
@@ -191,23 +212,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Refuses a JVM property that would leave a port less restricted than in Java.
-    fn check_jvm_restrictions(&self, purpose: Purpose) -> Result<(), ConfigError> {
-        let prefix = if matches!(purpose, Purpose::Quorum) { "ssl.quorum." } else { "ssl." };
-        for (property, key) in JVM_RESTRICTIONS {
-            let key = format!("{prefix}{key}");
-            if let Some(setting) = self.settings.property(property)
-                && !setting.value.trim().eq_ignore_ascii_case("false")
-                && self.get(&key).is_none()
-            {
-                return Err(setting.invalid(format!("only a JVM reads this; set {key} instead")));
-            }
-        }
-        Ok(())
-    }
-
     fn parse(&self, purpose: Purpose) -> Result<tls::Settings, ConfigError> {
-        self.check_jvm_restrictions(purpose)?;
+        check_jvm_restrictions(self.settings, purpose.prefix(), |key| self.get(key).is_some())?;
         let parsed = tls::Settings::parse(purpose, &|key| self.get(key)).map_err(|error| {
             let (tls::Error::Setting { key, problem } | tls::Error::File { key, problem, .. }) =
                 error;

@@ -25,8 +25,7 @@ pub(crate) fn spawn_purge(
     mut stage: watch::Receiver<Stage>,
     skip_first: bool,
 ) -> std::io::Result<()> {
-    let Some(hours) = config.purge.interval_hours else { return Ok(()) };
-    let interval = Duration::from_secs(u64::from(hours) * 3600);
+    let Some(interval) = config.purge.interval else { return Ok(()) };
     let mut purger = Purger {
         directory: directory.clone(),
         retain: config.purge.snap_retain_count as usize,

@@ -54,20 +54,22 @@ impl HttpThread {
         });
         let admin_address =
             admin.as_ref().and_then(|(listener, ..)| listener.as_ref()?.local_addr().ok());
-        let exporter = config.http.prometheus.as_ref().map(|prometheus| {
-            let port = metrics_port(prometheus);
+        let mut exporters = Vec::new();
+        if let Some(prometheus) = &config.http.prometheus {
             let handler = Exporter::new(prometheus, metrics.clone(), status.clone());
-            (runtime.block_on(port.open()), port, handler)
-        });
+            for port in metrics_ports(prometheus, tls, metrics) {
+                exporters.push((runtime.block_on(port.open()), port, handler.clone()));
+            }
+        }
         let metrics_address =
-            exporter.as_ref().and_then(|(listener, ..)| listener.as_ref()?.local_addr().ok());
+            exporters.first().and_then(|(listener, ..)| listener.as_ref()?.local_addr().ok());
         let (stop, stopped) = oneshot::channel();
         let thread = thread::Builder::new().name("http".into()).spawn(move || {
             let tasks = LocalSet::new();
             if let Some((listener, port, handler)) = admin {
                 tasks.spawn_local(port.serve(listener, handler));
             }
-            if let Some((listener, port, handler)) = exporter {
+            for (listener, port, handler) in exporters {
                 tasks.spawn_local(port.serve(listener, handler));
             }
             // Nothing is ever sent; the sender is dropped.
@@ -105,12 +107,19 @@ fn admin_port(admin: &Admin, tls: &ServerTls, metrics: &Metrics) -> Port {
     }
 }
 
-fn metrics_port(prometheus: &Prometheus) -> Port {
-    Port {
+fn metrics_ports(prometheus: &Prometheus, tls: &ServerTls, metrics: &Metrics) -> Vec<Port> {
+    let is_unified = prometheus.scheme == Scheme::Unified;
+    assert_eq!(tls.metrics.is_some(), prometheus.scheme != Scheme::Http, "HTTPS needs stores");
+    let secure = |endpoint| PortTls { endpoint, is_unified, metrics: metrics.clone() };
+    let at = |port, tls| Port {
         name: "Prometheus endpoint",
         path: "/metrics".into(),
-        address: ListenAddress::new(&prometheus.host, prometheus.port),
+        address: ListenAddress::new(&prometheus.host, port),
         idle_timeout: METRICS_IDLE_TIMEOUT,
-        tls: None,
-    }
+        tls,
+    };
+
+    let mut ports = vec![at(prometheus.port, tls.metrics.clone().map(secure))];
+    ports.extend(prometheus.plain_port.map(|port| at(port, None)));
+    ports
 }

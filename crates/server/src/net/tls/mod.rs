@@ -46,6 +46,8 @@ pub(crate) struct ServerTls {
     pub(crate) peers: PeerTls,
     /// HTTPS of the admin server.
     pub(crate) admin: Option<Arc<TlsEndpoint>>,
+    /// HTTPS of the Prometheus endpoint.
+    pub(crate) metrics: Option<Arc<TlsEndpoint>>,
     /// Handshakes with clients that are in progress.
     pub(crate) handshakes: AtomicU64,
     /// The failed handshakes with clients that were logged.
@@ -62,13 +64,17 @@ impl ServerTls {
             config.client.as_ref().map(|it| TlsEndpoint::load(&it.settings)).transpose()?;
         let peers = config.quorum.as_ref().map(PeerTls::load).transpose()?.unwrap_or_default();
         let admin = config.admin.as_ref().map(TlsEndpoint::load).transpose()?;
-        Ok(ServerTls { client, peers, admin, ..ServerTls::default() })
+        let mut metrics = config.metrics.as_ref().map(TlsEndpoint::load).transpose();
+        if let Err(tls::Error::Setting { key, .. } | tls::Error::File { key, .. }) = &mut metrics {
+            key.insert_str(0, "metricsProvider.");
+        }
+        Ok(ServerTls { client, peers, admin, metrics: metrics?, ..ServerTls::default() })
     }
 
     /// The endpoints whose stores are reloaded.
     pub(crate) fn reloaded(&self) -> impl Iterator<Item = &Arc<TlsEndpoint>> {
         let peers = self.peers.endpoint.iter().filter(|_| self.peers.reloads);
-        self.client.iter().chain(peers).chain(&self.admin)
+        self.client.iter().chain(peers).chain(&self.admin).chain(&self.metrics)
     }
 }
 
