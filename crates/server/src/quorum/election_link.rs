@@ -423,6 +423,8 @@ impl ElectionLink {
             match ElectionNotification::read(payload) {
                 Ok(message) => {
                     self.failure.0.take();
+                    let membership = message.config.as_deref().unwrap_or_default();
+                    super::invalid_membership::check_text(self.peer, membership);
                     self.context
                         .driver
                         .submit([PeerInput::Notified(self.peer, Box::new(message)).into()]);

@@ -5,6 +5,7 @@ mod auth;
 mod directory;
 mod election_link;
 mod election_port;
+mod invalid_membership;
 mod keepalive;
 mod loading;
 mod master_port;

@@ -274,6 +274,7 @@ async fn read(
         let mut is_snapshot_next = false;
         while !is_snapshot_next && let Some(packet) = packets.next_packet().map_err(decode_error)? {
             let message = role.message(&packet, inputs.last()).map_err(io::Error::other)?;
+            super::invalid_membership::check_packet(link.peer, &packet, &message);
             if packet.announces_extensions() {
                 link.enable_extensions();
             }
