@@ -196,6 +196,9 @@ find_client_port() {
             exit 1
         fi
         client="${client#*;}"
+        # A secure port may follow the plain one, or stand alone: ;2181;2281 or ;;2281
+        case "$client" in \;*) client="${client#;}" is_secure=true ;; esac
+        client="${client%%;*}"
         port="${client##*:}"
         [ "$client" = "$port" ] || address="${client%:*}"
     fi

@@ -1,7 +1,6 @@
 //! `rookeeper server`.
 
 use std::io::Write;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -19,7 +18,7 @@ use crate::{logging, web_console};
 const DEFAULT_DATA_DIR: &str = "rookeeper-data";
 
 /// With this word, `zkServer.sh` asks for an entry in `jps`. It has the form of a JVM's property,
-/// so that earlier releases ignore it, and so that `ps ax | grep java` finds the server.
+/// so that earlier releases ignore it, and `ps ax | grep java` finds the server (C-231).
 const JPS_SWITCH: &str = "-Dsun.java.command=QuorumPeerMain";
 
 /// The JVM's exit codes after SIGHUP, SIGINT and SIGTERM, which existing scripts expect (C-007).
@@ -269,7 +268,7 @@ fn start(config: &ServerConfig, before_serving: &dyn Fn()) -> CommandResult<(Ser
     let files = is_development.then(|| web_console::history_files(config.dirs.options(), None));
     let console = console.and_then(|it| web_console::start_in_server(it, address, admin, files));
     tracing::info!("Server environment:zookeeper.version={version}");
-    log_binding(address);
+    logging::ready_lines::log(config, address, server.admin_address());
     let ports = [
         ("client", config.listen.has_plain_port.then_some(address)),
         ("secureClient", server.secure_address()),
@@ -281,16 +280,4 @@ fn start(config: &ServerConfig, before_serving: &dyn Fn()) -> CommandResult<(Ser
         Some(format!("{name}={}\n", web_console::reachable((*address)?)))
     });
     Ok((server, lines.collect()))
-}
-
-/// Logs the line of Java that Testcontainers programs wait for, once the data is loaded (C-201).
-/// A member does not wait for a quorum, because those programs start one member after another.
-fn log_binding(address: SocketAddr) {
-    if address.ip().is_unspecified() {
-        // Java's spelling depends on the image and its version, and programs match either.
-        tracing::info!("binding to port /0.0.0.0:{}", address.port());
-        tracing::info!("binding to port 0.0.0.0/0.0.0.0:{}", address.port());
-    } else {
-        tracing::info!("binding to port /{address}");
-    }
 }

@@ -38,8 +38,7 @@ pub(super) fn start_server(system: &System<'_>, arguments: &[String]) -> Result<
     for action in &actions {
         entrypoint::apply(system, action, &mut command)?;
     }
-    // As PID 1 the server adopts orphans. With SIGCHLD ignored, the kernel reaps them.
-    command.args(["env", "--ignore-signal=CHLD"]).arg(system.program("rookeeper").get_program());
+    command.arg("env").arg(system.program("rookeeper").get_program());
     // The health check reads the file from another working directory.
     let path = std::path::absolute(path).map_err(|error| format!("{path}: {error}"))?;
     Ok(exec(command.arg("server").arg(path)))

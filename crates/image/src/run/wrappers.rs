@@ -40,12 +40,8 @@ fn run_script(system: &System<'_>, name: &str, arguments: &[OsString]) -> Result
     if let Some(config) = ZooCfg::read(system, &path) {
         add_login(system, &mut command, &dir, &config);
         let starts = arguments.first().is_some_and(|it| it == "start" || it == "start-foreground");
-        if name == "zkServer.sh" && starts {
-            if system.exists(&config.in_data_dir(ACLS_PENDING)) {
-                initial_acls::spawn(system, &path)?;
-            }
-            // As PID 1 the server adopts orphans. With SIGCHLD ignored, the kernel reaps them.
-            command.arg("--ignore-signal=CHLD");
+        if name == "zkServer.sh" && starts && system.exists(&config.in_data_dir(ACLS_PENDING)) {
+            initial_acls::spawn(system, &path)?;
         }
     }
     Ok(exec(command.arg(format!("{root}/opt/rookeeper/libexec/{name}")).args(arguments)))

@@ -176,7 +176,7 @@ pub fn read_ensemble_id(source: &Source) -> Option<EnsembleId> {
 }
 
 fn short_history(config: &ServerConfig) -> Option<String> {
-    (config.purge.interval_hours.is_some() && config.history.retention_ms.is_none()).then(|| {
+    (config.purge.interval.is_some() && config.history.retention_ms.is_none()).then(|| {
         format!(
             "autopurge keeps only {} snapshots, so a few restarts can erase what `rookeeper undo` \
              needs; set rookeeper.historyRetention=7d",
