@@ -97,9 +97,20 @@ impl Inspector {
         keys.iter().find_map(|key| field(&reply, key)).map(|it| escape_field(it).into_owned())
     }
 
+    /// How to reach a member that lists no port for this kind of client.
+    fn address_advice(&self) -> String {
+        let advice = "name all members with --server, and omit --config";
+        match self.settings.security.tls() {
+            Some(_) => advice.to_owned(),
+            None => format!("if it serves only TLS, add the TLS options; otherwise {advice}"),
+        }
+    }
+
     async fn query(&self, target: &Target) -> Result<Srvr, (Mode, String)> {
-        let advice = "the configuration has no client port for it; add its address to --server";
-        let server = target.server.as_ref().ok_or_else(|| (Mode::Unknown, advice.to_owned()))?;
+        let advice = self.address_advice();
+        let unknown = || (Mode::Unknown, format!("its client port is unknown; {advice}"));
+        let server = target.server.as_ref().ok_or_else(unknown)?;
+
         Err(match self.srvr(server).await {
             Ok(srvr) if srvr.mode != Mode::Unknown => return Ok(srvr),
             Ok(_) => (Mode::Unknown, "the response is not ZooKeeper's".to_owned()),
@@ -108,10 +119,9 @@ impl Inspector {
                 (Mode::NotServing, cause.unwrap_or_else(|| error.to_string()))
             }
             Err(error @ WordError::NotAllowed) => (Mode::Unknown, error.to_string()),
-            Err(error) if target.is_guess => (
-                Mode::Down,
-                format!("{error}; if this guessed port is wrong, add the address to --server"),
-            ),
+            Err(error) if target.is_guess => {
+                (Mode::Down, format!("{error}; this port is a guess; {advice}"))
+            }
             Err(error) => (Mode::Down, error.to_string()),
         })
     }
@@ -151,6 +161,14 @@ mod tests {
 
     fn row(mode: Mode, zxid: u64) -> Row {
         Row { srvr: Srvr { mode, ..Srvr::parse(&format!("Zxid: {zxid:#x}")) }, ..Row::default() }
+    }
+
+    #[test]
+    fn a_plain_client_is_told_that_a_member_may_need_tls() {
+        let inspector =
+            Inspector::new(&crate::ClientSettings::default(), std::time::Duration::ZERO);
+        let advice = inspector.address_advice();
+        assert!(advice.contains("TLS options") && advice.contains("omit --config"), "{advice}");
     }
 
     #[test]
