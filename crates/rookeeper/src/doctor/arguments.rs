@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use server::config::USAGE;
 use tools::{CommandError, CommandResult};
 
+use crate::recover::take_config;
 use crate::serve::read_command_line;
 
 #[derive(clap::Args)]
@@ -42,20 +43,15 @@ pub(super) struct Request {
 
 impl Request {
     pub(super) fn parse(arguments: &Arguments) -> CommandResult<Request> {
-        let mut words = Vec::from_iter(arguments.config.clone());
-        let mut needs_file = arguments.config.is_some();
-        let mut shows_all = arguments.all;
-
         // clap leaves the options after the first property or operand in `words`.
-        for word in &arguments.words {
-            let file = word.strip_prefix("--config=");
-            needs_file |= file.is_some();
-            match word.as_str() {
-                "--all" => shows_all = true,
-                "--config" => needs_file = true,
-                word => words.push(file.unwrap_or(word).to_owned()),
-            }
-        }
+        let mut words = arguments.words.clone();
+        let shows_all = arguments.all || words.iter().any(|it| it == "--all");
+        words.retain(|it| it != "--all");
+
+        let config = take_config(arguments.config.as_deref(), &mut words)
+            .map_err(|error| usage_error(&error.text))?;
+        let needs_file = config.is_some();
+        words.extend(config);
 
         let line = read_command_line(&words).map_err(|error| usage_error(&error.to_string()))?;
         let file = match &line.operands[..] {
