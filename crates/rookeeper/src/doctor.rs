@@ -6,6 +6,8 @@ mod members;
 mod security;
 mod tls_peers;
 
+use std::fs::File;
+use std::io::ErrorKind;
 use std::process::ExitCode;
 
 use server::config::{JavaComparison, LimitsPlace, ServerConfig, Severity, limits_file};
@@ -101,6 +103,7 @@ fn check_start(request: &Request, config: &ServerConfig, java: Option<JavaCompar
     let java = java.unwrap_or_default();
     java_server::check_charset(&request.words, java.charset, is_migration, &mut report);
     report.problems.extend(members::find_low_memory(config, &report));
+    report.notes.extend(find_unreadable_locks(config));
     outln!("{heading}");
     print_data_report(&report);
 
@@ -113,8 +116,36 @@ fn check_start(request: &Request, config: &ServerConfig, java: Option<JavaCompar
         (!has_valid_limits, ", but not use this limits file"),
     ];
     let reservation = reservations.into_iter().find_map(|(applies, text)| applies.then_some(text));
-    outln!("\nRookeeper would start{}. Nothing was changed.", reservation.unwrap_or_default());
+    let user = if is_root_in_foreign_directory(config) { " as root" } else { "" };
+    outln!(
+        "\nRookeeper would start{user}{}. Nothing was changed.",
+        reservation.unwrap_or_default()
+    );
     if reservation.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+}
+
+/// True if the checks had root's permissions, and so say nothing about the directory's owner.
+fn is_root_in_foreign_directory(config: &ServerConfig) -> bool {
+    !platform::IS_WINDOWS
+        && platform::host::effective_uid() == 0
+        && config.dirs.data_dir.metadata().is_ok_and(|it| platform::file::owner(&it) != 0)
+}
+
+/// A server starts without a lock file that it cannot open, such as one that root has left.
+fn find_unreadable_locks(config: &ServerConfig) -> Vec<String> {
+    let mut dirs = vec![&config.dirs.data_dir, &config.dirs.data_log_dir];
+    dirs.dedup();
+
+    dirs.into_iter()
+        .map(|dir| dir.join("version-2/rookeeper.lock"))
+        .filter(|path| File::open(path).is_err_and(|it| it.kind() == ErrorKind::PermissionDenied))
+        .map(|path| {
+            format!(
+                "cannot open {}, so a second server may not be refused; chown it to the server's user",
+                escape_field(&path.to_string_lossy())
+            )
+        })
+        .collect()
 }
 
 /// Names the settings whose effect has changed, if an earlier release may have run here.

@@ -30,6 +30,8 @@ fn root_writes_as_the_owner_of_the_directory_or_prints_the_chown() -> Result<()>
     // The server has run as root on another user's volume.
     let recover = "rookeeper recover accept-restored --config zoo.cfg";
     here.expect(&format!("chown 54321 data data/version-2; {recover}"), 0, "chown -R 54321 /");
+    let verdict = here.stdout("rookeeper doctor --config zoo.cfg");
+    assert!(verdict.contains("would start as root."), "{verdict}");
 
     here.stdout(&format!("chown -R 54321 data; chmod 600 zoo.cfg; {recover}"));
     here.stdout("rookeeper txnlog -r -y $(find data -path '*/version-2/log.*' -print -quit)");
@@ -37,5 +39,9 @@ fn root_writes_as_the_owner_of_the_directory_or_prints_the_chown() -> Result<()>
 
     let verdict = here.run("rookeeper doctor --config zoo.cfg", 2).stdout;
     assert!(verdict.contains("would not start as the owner"), "{verdict}");
+
+    here.stdout("chmod 644 zoo.cfg; chmod 0 data/version-2/rookeeper.lock");
+    let report = here.stdout("rookeeper doctor --config zoo.cfg");
+    assert!(report.contains("chown it to the server's user"), "{report}");
     Ok(())
 }
