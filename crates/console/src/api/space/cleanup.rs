@@ -16,6 +16,7 @@ use tokio::task::JoinSet;
 
 use super::jobs::{Progress, Reporter, report_walk};
 use super::run_walk;
+use crate::Ensemble;
 use crate::api::{Api, Arguments, Reply};
 use crate::error::ApiError;
 
@@ -160,7 +161,7 @@ impl Api {
         let before = cleanup.undo_point(client).await?.to_string();
 
         let undo = quote(&["rookeeper", "undo", &cleanup.summary.path, "--to", &before])?;
-        let source = quote(&["--config", "zoo.cfg", "--server", &self.ensemble.servers])?;
+        let source = undo_options(&self.ensemble)?;
         Ok(json!({ "undo": format!("{undo} --missing-only {source}") }))
     }
 
@@ -203,6 +204,15 @@ fn describe_plan(id: u64, summary: &CleanupSummary, command: &str) -> Value {
     })
 }
 
+/// The options with which `undo` finds the history and the servers.
+fn undo_options(ensemble: &Ensemble) -> Result<String, ApiError> {
+    // Files without `--config` are those of a developer's servers, which name them to `undo`.
+    if !ensemble.directories.is_empty() && ensemble.settings.local.is_none() {
+        return quote(&["--server", &ensemble.servers]);
+    }
+    quote(&["--config", "zoo.cfg", "--server", &ensemble.servers])
+}
+
 /// Joins words for a POSIX shell.
 fn quote(words: &[&str]) -> Result<String, ApiError> {
     shlex::try_join(words.iter().copied()).map_err(|error| ApiError::invalid(error.to_string()))
@@ -211,6 +221,24 @@ fn quote(words: &[&str]) -> Result<String, ApiError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_undo_of_a_developers_server_names_no_configuration() {
+        let mut ensemble = Ensemble { servers: "a".to_owned(), ..Ensemble::default() };
+        assert_eq!(undo_options(&ensemble).unwrap(), "--config zoo.cfg --server a");
+
+        ensemble.directories.push(tools::history::Directory {
+            dirs: tools::backup::DirectoryOptions {
+                data_dir: "data".into(),
+                data_log_dir: "data".into(),
+                autocreate: false,
+            },
+            is_member: Some(false),
+            is_log_dir_named: true,
+            sync: None,
+        });
+        assert_eq!(undo_options(&ensemble).unwrap(), "--server a");
+    }
 
     #[test]
     fn the_find_command_survives_a_shell() {
