@@ -201,3 +201,21 @@ fn print_paths(found: &Found, as_json: bool) {
     text += if as_json { "]\n" } else { "" };
     write_output(text.as_bytes());
 }
+
+#[cfg(test)]
+mod tests {
+    use clap::Args;
+
+    use super::Tests;
+
+    #[test]
+    fn a_name_with_a_character_class_is_refused() {
+        let command = Tests::augment_args(clap::Command::new("find"));
+        let parse = |glob| command.clone().try_get_matches_from(["find", "--name", glob]);
+
+        for glob in ["[", "lock-[0-9]*"] {
+            assert!(parse(glob).unwrap_err().to_string().contains("is not supported"));
+        }
+        assert!(parse("lock-?*").is_ok());
+    }
+}
