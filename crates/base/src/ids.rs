@@ -71,7 +71,8 @@ impl Zxid {
     /// starts at counter 1.
     #[must_use]
     pub fn follows(self, last: Zxid) -> bool {
-        let (mine, before) = (self.epoch(), last.epoch());
+        let mine = self.epoch();
+        let before = last.epoch();
         mine == before && self == last.next() || mine > before && self.counter() == 1
     }
 

@@ -39,7 +39,8 @@ impl Default for PendingInput {
 
 impl PendingInput {
     fn begin(&self, prompt: &str) {
-        let (before_cursor, after_cursor) = (String::new(), String::new());
+        let before_cursor = String::new();
+        let after_cursor = String::new();
         self.0.send_replace(Some(Line { prompt: prompt.to_owned(), before_cursor, after_cursor }));
     }
 

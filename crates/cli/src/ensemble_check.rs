@@ -86,7 +86,8 @@ impl EnsembleCheck {
     }
 
     fn add_member(&mut self, row: &Row, is_own: bool) {
-        let (id, mode) = (row.id.unwrap_or_default(), &row.srvr.mode);
+        let id = row.id.unwrap_or_default();
+        let mode = &row.srvr.mode;
         let Some(address) = &row.address else {
             return self
                 .lines

@@ -31,7 +31,8 @@ impl QuotaValues {
         let text = String::from_utf8_lossy(text);
         let pairs = text.split([',', ';']).filter_map(|pair| {
             let mut parts = pair.split('=');
-            let (key, value) = (parts.next()?, parts.next()?);
+            let key = parts.next()?;
+            let value = parts.next()?;
             Some((key.to_owned(), value.parse().unwrap_or(-1)))
         });
         QuotaValues(pairs.collect())

@@ -155,7 +155,8 @@ impl Shell {
         let _entered = self.runtime.enter();
         let servers = connect.servers().map_err(CommandError::new)?;
         let client = connect.start().map_err(CommandError::new)?;
-        let (watched, settings) = (client.clone(), self.invocation.connection.settings.clone());
+        let watched = client.clone();
+        let settings = self.invocation.connection.settings.clone();
         let pending_input = self.event_printer.pending_input.clone();
         self.runtime.spawn(async move {
             if let Some(problem) = diagnose_connection(&watched, &servers, &settings).await {

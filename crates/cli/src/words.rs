@@ -8,7 +8,8 @@ pub(crate) fn split(line: &str) -> Vec<String> {
 
 /// Like [`split`], and also returns true if an unclosed quote was dropped.
 pub(crate) fn split_checked(line: &str) -> (Vec<String>, bool) {
-    let (mut words, mut has_unclosed_quote) = (Vec::new(), false);
+    let mut words = Vec::new();
+    let mut has_unclosed_quote = false;
     let mut rest = line.trim_ascii();
     while let Some(first) = rest.chars().next() {
         let quoted = matches!(first, '"' | '\'').then(|| &rest[1..]);

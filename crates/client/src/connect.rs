@@ -233,7 +233,8 @@ impl ClientBuilder {
     }
 
     async fn connect(self) -> Result<Client, ConnectError> {
-        let (servers, patience) = (self.servers.clone(), self.connect_timeout);
+        let servers = self.servers.clone();
+        let patience = self.connect_timeout;
         let client = self.start()?;
         match client.wait_until_connected(patience).await {
             Ok(()) => Ok(client),

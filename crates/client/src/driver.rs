@@ -53,7 +53,9 @@ pub(crate) struct Driver {
 
 impl Driver {
     pub(crate) fn new(shared: Arc<Shared>) -> Driver {
-        let (output, input, commands) = (Vec::new(), vec![0; READ_BYTES_MIN], Vec::new());
+        let output = Vec::new();
+        let input = vec![0; READ_BYTES_MIN];
+        let commands = Vec::new();
         Driver {
             shared,
             link: Link::None,
@@ -208,7 +210,8 @@ impl Driver {
                 false
             }
             Poll::Ready(Ok(())) if !buffer.filled().is_empty() => {
-                let (received, was_full) = (buffer.filled().len(), buffer.remaining() == 0);
+                let received = buffer.filled().len();
+                let was_full = buffer.remaining() == 0;
                 self.shared.handle_input(Input::Received(&self.input[..received]));
                 self.continue_sasl();
                 if was_full && self.input.len() < READ_BYTES_MAX {

@@ -133,7 +133,8 @@ const ATTEMPT_DELAY: Duration = Duration::from_millis(200);
 /// Returns the first connection that succeeds (Happy Eyeballs, RFC 8305). The caller sets the
 /// deadline.
 async fn connect_to_any(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
-    let (mut untried, mut attempts) = (addresses.into_iter(), JoinSet::new());
+    let mut untried = addresses.into_iter();
+    let mut attempts = JoinSet::new();
     let mut error =
         io::Error::new(io::ErrorKind::NotFound, "the host name did not resolve to any address");
     loop {

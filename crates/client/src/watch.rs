@@ -173,7 +173,8 @@ pub(crate) struct Watchers {
 
 impl Watchers {
     fn add(&mut self, path: &str, kind: WatchKind) -> usize {
-        let (events, waker) = (VecDeque::new(), None);
+        let events = VecDeque::new();
+        let waker = None;
         let watcher =
             Watcher { path: path.to_owned(), kind, state: WatcherState::New, events, waker };
         let key = self.all.insert(watcher);

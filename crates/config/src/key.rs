@@ -105,7 +105,9 @@ pub(crate) fn takes_effect(effect: &str) -> String {
 
 impl Key {
     pub(crate) const fn new(name: &'static str, scope: Scope, support: Support) -> Key {
-        let (unit, meaning, default_text) = ("", "", "`{}`");
+        let unit = "";
+        let meaning = "";
+        let default_text = "`{}`";
         Key {
             name,
             scope,

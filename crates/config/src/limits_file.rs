@@ -36,7 +36,8 @@ const UNKNOWN_WORD: &str = "write identity=, address=, sessionId=, path=, per=, 
 /// Names the first bad line, and its remedy.
 pub fn parse(bytes: &[u8]) -> Result<Vec<LimitRule>, String> {
     let text = formats::text::decode_text(bytes)?.replace("\r\n", "\n");
-    let (mut rules, mut limits) = (Vec::<LimitRule>::new(), 0);
+    let mut rules = Vec::<LimitRule>::new();
+    let mut limits = 0;
     for (number, line) in (1..).zip(text.split(['\n', '\r'])) {
         let at_line = |error: String| format!("line {number}: {error}");
         let Some(rule) = parse_line(line).map_err(at_line)? else { continue };
@@ -69,7 +70,9 @@ pub fn parse_replacement(bytes: &[u8], previous: usize) -> Result<Vec<LimitRule>
 /// Returns an error if the result is invalid, or if there is no rule to remove.
 pub fn edit(bytes: &[u8], name: &str, words: Option<&[String]>) -> Result<String, String> {
     let mut rule = words.map(|words| join_words(name, words)).transpose()?;
-    let (old, mut new, mut is_found) = (formats::text::decode_text(bytes)?, String::new(), false);
+    let old = formats::text::decode_text(bytes)?;
+    let mut new = String::new();
+    let mut is_found = false;
     for line in old.replace("\r\n", "\n").split_terminator(['\n', '\r']) {
         // The line may be invalid, and is then replaced or removed all the same.
         let first =
@@ -171,7 +174,8 @@ fn parse_line(line: &str) -> Result<Option<LimitRule>, String> {
             show(name)
         ));
     }
-    let (mut rule, mut scope) = (LimitRule { name: name.clone(), ..LimitRule::default() }, None);
+    let mut rule = LimitRule { name: name.clone(), ..LimitRule::default() };
+    let mut scope = None;
     for word in words {
         parse_word(word, &mut rule, &mut scope)
             .map_err(|error| format!("{}: {error}", show(word)))?;
@@ -335,7 +339,8 @@ fn parse_scope(text: &str) -> Result<LimitScope, &'static str> {
 fn find_conflict(rule: &LimitRule, scope: Option<LimitScope>) -> Option<&'static str> {
     let selects_all =
         rule.identities.is_empty() && rule.addresses.is_empty() && rule.session_ids.is_empty();
-    let (limits, has_path) = (rule.kinds().count(), !rule.paths.is_empty());
+    let limits = rule.kinds().count();
+    let has_path = !rule.paths.is_empty();
     let is_shared =
         rule.requests_per_second.or(rule.bytes_per_second).is_some() || rule.sessions.is_some();
     let is_per_session = scope == Some(LimitScope::Session);

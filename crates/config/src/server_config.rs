@@ -77,7 +77,8 @@ impl ServerConfig {
         data_dir: PathBuf,
         tick: Option<(i32, Setting)>,
     ) -> Result<Self, ConfigError> {
-        let (dirs, sessions) = (Dirs::at(data_dir, settings), sessions::read(settings, tick)?);
+        let dirs = Dirs::at(data_dir, settings);
+        let sessions = sessions::read(settings, tick)?;
         Self::read(settings, dirs, sessions, Listen::read(settings, ip, port), None)
     }
 
@@ -98,8 +99,8 @@ impl ServerConfig {
         let snapshots = Snapshots::read(settings);
         let audit = Audit::read(settings)?;
         let admin = admin::is_on(settings).then(|| admin::read(settings, &listen)).transpose()?;
-        let (prometheus, console) =
-            (prometheus::read(settings)?, console::read(settings, &listen)?);
+        let prometheus = prometheus::read(settings)?;
+        let console = console::read(settings, &listen)?;
         let tls = Tls::read(settings, &mut listen, ensemble.is_some(), admin.as_ref())?;
         let tls = Tls { metrics: prometheus::read_tls(settings, prometheus.as_ref())?, ..tls };
         let access = Access::read(settings, tls.has_x509_scheme)?;

@@ -92,7 +92,9 @@ impl Settings {
             settings.add_notice(Notice::warning(format!("{}: {} {text}", at(old.line), old.key)));
         }
         for entry in file.entries() {
-            let (key, value, origin) = (&entry.key, &entry.value, at(entry.line));
+            let key = &entry.key;
+            let value = &entry.value;
+            let origin = at(entry.line);
             let setting = Setting { key: key.clone(), value: value.clone(), origin };
             match table::find(key).map(|key| key.scope) {
                 Some(Scope::File(kind)) => check_kind(kind, &setting)?,
@@ -223,7 +225,8 @@ impl Settings {
 
     /// Reads `yes` or `no`, and warns of `risk` if that is not the default.
     pub fn yes_or_no(&self, key: &Text, risk: &str) -> bool {
-        let (value, default) = (self.get(key), key.default);
+        let value = self.get(key);
+        let default = key.default;
         if value != "yes" && value != "no" {
             self.warn(key, format!("read as {default}, as ZooKeeper does; write yes or no"));
             return default == "yes";

@@ -155,7 +155,8 @@ impl Console {
             ensemble.settings.auth.clone_from(&relay);
         }
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let (https, guard) = (options.https.take(), Guard::new(&options));
+        let https = options.https.take();
+        let guard = Guard::new(&options);
         let serve = listener::serve(listener, https, options.limits(), App::new(options, guard));
         tokio::task::LocalSet::new().block_on(&runtime, serve)
     }

@@ -35,7 +35,8 @@ impl Socket {
 
 impl httpd::Connection for Socket {
     fn poll_read(&self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
-        let (state, mut buffer) = (&mut *self.0.borrow_mut(), ReadBuf::new(buffer));
+        let state = &mut *self.0.borrow_mut();
+        let mut buffer = ReadBuf::new(buffer);
         if let State::Handshaking(accept) = state {
             let accepted = ready!(accept.as_mut().poll(cx));
             *state = State::Open(Box::pin(accepted.inspect_err(|_| *state = State::Closed)?));

@@ -51,8 +51,8 @@ impl BusyDetector {
             self.since = sample;
             return !has_ticked;
         }
-        let (late_ms, cpu_ms) =
-            (sample.now_ms - self.since.now_ms, sample.cpu_ms - self.since.cpu_ms);
+        let late_ms = sample.now_ms - self.since.now_ms;
+        let cpu_ms = sample.cpu_ms - self.since.cpu_ms;
         late_ms <= self.limit_ms && (cpu_ms * BUSY_DIVISOR >= late_ms || is_runnable())
     }
 }

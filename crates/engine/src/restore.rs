@@ -27,8 +27,8 @@ impl Shared {
     ) -> Result<(Box<Tree>, Epoch), Error> {
         let options = tree::Options { hash_seed: seed, ..self.tree_options };
         let content = load_snapshot_within(disk, file, options, has_room)?;
-        let (mut tree, mut last) =
-            (Box::new(content.tree), content.last_zxid.unwrap_or(Zxid::ZERO));
+        let mut tree = Box::new(content.tree);
+        let mut last = content.last_zxid.unwrap_or(Zxid::ZERO);
         // A snapshot from Java may have no last zxid, or include transactions after it.
         let mut source = FrozenTree::new(&mut tree);
         while source.visit(&mut |node| {

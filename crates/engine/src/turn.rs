@@ -63,7 +63,8 @@ impl<E> Engine<E> {
         now: Now,
         shell: &mut impl Shell<Event = E>,
     ) -> Load {
-        let (core, shared) = (&mut self.core, &*self.shared);
+        let core = &mut self.core;
+        let shared = &*self.shared;
         let load = inbox.take(&mut self.messages);
         let replica = shared.replica.read();
         let mut rest = self.messages.drain(..);

@@ -101,7 +101,8 @@ impl LogicalLine {
     /// Splits the line and resolves its escapes. ZooKeeper then applies Java's `String.trim`.
     pub fn entry(&self) -> Result<Entry, MalformedEscape> {
         let (key, rest) = self.text.split_at(key_length(&self.text));
-        let (value, line) = (skip_separator(rest), self.number);
+        let value = skip_separator(rest);
+        let line = self.number;
         let text = |raw| {
             let units = unescape(raw, |_| {}).ok_or(MalformedEscape { line })?;
             Ok(String::from_utf16_lossy(&units).trim_matches(|c| c <= ' ').to_owned())
@@ -173,7 +174,8 @@ fn strip_line_end(line: &str) -> (&str, bool) {
 /// Joins continued lines, and drops comments and blank lines.
 #[must_use]
 pub fn logical_lines(text: &str) -> Vec<LogicalLine> {
-    let (mut lines, mut is_continued) = (Vec::<LogicalLine>::new(), false);
+    let mut lines = Vec::<LogicalLine>::new();
+    let mut is_continued = false;
     for (number, natural) in (1..).zip(natural_lines(text)) {
         let (text, continues) = strip_line_end(natural.trim_start_matches(BLANKS));
         match lines.last_mut().filter(|_| is_continued) {
@@ -216,7 +218,8 @@ pub fn find_unescaped(line: &str, wanted: &str) -> Option<usize> {
 /// Resolves escapes into UTF-16 units, and calls `on_literal` with each escaped character that
 /// stands for itself. Returns `None` if a `\u` lacks its four digits.
 pub fn unescape(text: &str, mut on_literal: impl FnMut(char)) -> Option<Vec<u16>> {
-    let (mut units, mut characters) = (Vec::with_capacity(text.len()), text.chars());
+    let mut units = Vec::with_capacity(text.len());
+    let mut characters = text.chars();
     while let Some(mut character) = characters.next() {
         if character == '\\' {
             character = match characters.next() {

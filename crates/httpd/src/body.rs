@@ -73,7 +73,9 @@ impl Body {
             Source::File { file, reading } => (file, reading),
         };
         let task = reading.get_or_insert_with(|| {
-            let (file, offset, mut chunk) = (file.clone(), self.sent, vec![0; len]);
+            let file = file.clone();
+            let offset = self.sent;
+            let mut chunk = vec![0; len];
             spawn_blocking(move || read_exact_at(&file, &mut chunk, offset).map(|()| chunk.into()))
         });
         let chunk = ready!(Pin::new(task).poll(cx));

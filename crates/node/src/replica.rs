@@ -30,7 +30,8 @@ impl SharedWatches {
     /// # Panics
     /// Panics if the lock does not run its argument.
     pub fn with<R>(&self, work: impl FnOnce(&mut Watches) -> R) -> R {
-        let (mut work, mut result) = (Some(work), None);
+        let mut work = Some(work);
+        let mut result = None;
         self.0.lock(&mut |watches| result = work.take().map(|work| work(watches)));
         result.expect("the lock runs its argument once")
     }

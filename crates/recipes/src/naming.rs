@@ -97,7 +97,8 @@ impl Names {
     /// # Errors
     /// Returns an error if the znode cannot be deleted.
     pub async fn unbind(&self, name: &str) -> Result<(), Error> {
-        let (session, path) = (self.sessions.current(), self.path(name));
+        let session = self.sessions.current();
+        let path = self.path(name);
         match session.remove(&path).await {
             // Names below this one stay bound.
             Err(error) if error.code() == Some(ErrorCode::NotEmpty) => {

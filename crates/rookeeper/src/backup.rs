@@ -168,7 +168,8 @@ pub(crate) fn admin_port<const HAS_AUTH: bool>(
     url: &AdminUrl,
     connection: &ConnectionOptions<HAS_AUTH>,
 ) -> Result<Server> {
-    let (security, host) = (connection.settings.security.clone(), url.host.clone());
+    let security = connection.settings.security.clone();
+    let host = url.host.clone();
     if url.is_https != security.tls().is_some() {
         return Err("an https URL needs --tls or --trust-store, and they need one".into());
     }

@@ -94,7 +94,8 @@ impl Servers {
             tls: settings.security.tls().map(|tls| (tls.context(), name.host.clone())),
             sasl: settings.security.sasl().map(|it| it.login_for(&name.host, Some(address.ip()))),
         });
-        let (security, timeout) = (security.collect(), timeout.expect("it has a default"));
+        let security = security.collect();
+        let timeout = timeout.expect("it has a default");
         benchmark(Target { servers, timeout, credentials, security }).map_err(|error| {
             let is_closed = matches!(error, BenchError::Io(_) | BenchError::Closed { .. });
             let tls_ports = is_closed.then(|| self.connection.explain_tls_ports()).flatten();

@@ -166,7 +166,8 @@ fn member_lines(name: &str, store: &Path, dir: &Path, has_addresses: bool) -> St
 ssl.quorum.clientHostnameVerification=false\n"
         }
     };
-    let (store, dir) = (property(store), property(dir));
+    let store = property(store);
+    let dir = property(dir);
     format!(
         "# zoo.cfg of {name}. Remove clientPort to serve no plaintext.
 secureClientPort=2281
@@ -182,7 +183,8 @@ ssl.quorum.trustStore.location={dir}/ca.pem
 
 /// Comments only, so that the output for one member can be appended to its zoo.cfg.
 fn client_lines(name: &str, store: &Path, dir: &Path) -> String {
-    let (shown_store, shown_dir) = (store.display(), dir.display());
+    let shown_store = store.display();
+    let shown_dir = dir.display();
     let lines = format!(
         "Client {name} has the ACL id x509:CN={name}. Connect with:
   rookeeper shell --server HOST:2281 --trust-store {shown_dir}/ca.pem --key-store {shown_store}

@@ -174,7 +174,8 @@ fn check_ports(arguments: &Arguments, id: u16) -> io::Result<()> {
 
 fn server_line(arguments: &Arguments, id: u16) -> String {
     let first = arguments.port + id - 1;
-    let (quorum, election) = (first + QUORUM_PORT_OFFSET, first + ELECTION_PORT_OFFSET);
+    let quorum = first + QUORUM_PORT_OFFSET;
+    let election = first + ELECTION_PORT_OFFSET;
     let role = if id > arguments.servers { ":observer" } else { "" };
     format!("server.{id}=127.0.0.1:{quorum}:{election}{role};{first}\n")
 }

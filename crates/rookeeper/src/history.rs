@@ -32,7 +32,8 @@ pub(crate) struct Arguments {
 pub(crate) fn run(
     Arguments { question, clients_from, source, connection }: &Arguments,
 ) -> CommandResult {
-    let (mut undo_options, (source, own)) = (source.words(), source.open(connection)?);
+    let mut undo_options = source.words();
+    let (source, own) = source.open(connection)?;
     let (servers, chroot) = connection.server.split_once('/').unwrap_or((&connection.server, ""));
     if connection.has_server_option() || !chroot.is_empty() {
         undo_options.extend(["--server".into(), servers.into()]);

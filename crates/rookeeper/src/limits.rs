@@ -110,7 +110,8 @@ pub(crate) fn run(Arguments { action, config }: &Arguments) -> CommandResult {
 /// Keeps two commands from losing each other's change. Any user can take this lock, so the command
 /// goes on without it after a while.
 fn wait_for_turn(config: &ServerConfig) -> Option<File> {
-    let (dir, end) = (File::open(&config.dirs.data_dir).ok()?, Instant::now() + LOAD_TIMEOUT);
+    let dir = File::open(&config.dirs.data_dir).ok()?;
+    let end = Instant::now() + LOAD_TIMEOUT;
     while matches!(dir.try_lock(), Err(TryLockError::WouldBlock)) && Instant::now() < end {
         std::thread::sleep(POLL_INTERVAL);
     }

@@ -240,7 +240,8 @@ fn command_line() -> Vec<OsString> {
 }
 
 fn parse_command_line() -> ArgMatches {
-    let (binary, line) = (Arguments::command(), command_line());
+    let binary = Arguments::command();
+    let line = command_line();
     secrets::remember(&line);
     // A subcommand never prints the main help, so it does not pay for rendering it.
     let has_subcommand = line.get(1).is_some_and(|name| binary.find_subcommand(name).is_some());

@@ -250,7 +250,8 @@ fn start(config: &ServerConfig, before_serving: &dyn Fn()) -> CommandResult<(Ser
     }
     server::set_memory_purge(purge);
     let server = Server::start(config, before_serving).map_err(start_error)?;
-    let (version, address) = (server::version::full_version(), server.address());
+    let version = server::version::full_version();
+    let address = server.address();
     let data_dir = config.dirs.data_dir.display();
     match &config.ensemble {
         None => tracing::info!(

@@ -52,7 +52,8 @@ pub(crate) fn verify(
     response: &[u8],
 ) -> Result<Verified> {
     let response = Directives::parse(response)?;
-    let (user, digest_uri) = (response.required("username")?, response.required("digest-uri")?);
+    let user = response.required("username")?;
+    let digest_uri = response.required("digest-uri")?;
     for (name, expected) in [("realm", realm(service)), ("nonce", nonce), ("nc", FIRST_USE)] {
         if response.required(name)? != expected {
             bail!("the DIGEST-MD5 response has the wrong {name}");
@@ -153,7 +154,8 @@ impl Inputs<'_> {
         for part in [*nonce, *cnonce].into_iter().chain(self.authzid) {
             a1.update(format!(":{part}"));
         }
-        let (a1, a2) = (hex(&a1.finalize()), hex(&Md5::digest(format!("{method}:{uri}"))));
+        let a1 = hex(&a1.finalize());
+        let a2 = hex(&Md5::digest(format!("{method}:{uri}")));
         hex(&Md5::digest(format!("{a1}:{nonce}:{FIRST_USE}:{cnonce}:auth:{a2}")))
     }
 }
@@ -207,7 +209,8 @@ impl Directives {
             let (value, rest) = text.split_once(',').unwrap_or((text, ""));
             return Some((value.trim_end().into(), rest));
         };
-        let (mut chars, mut value) = (quoted.chars(), String::new());
+        let mut chars = quoted.chars();
+        let mut value = String::new();
         loop {
             match chars.next()? {
                 '"' => return Some((value, chars.as_str())),

@@ -66,7 +66,8 @@ pub fn ticket_cache_examples() -> Vec<Vec<u8>> {
         return Vec::new();
     };
     let name = [vec![0; 4], encode_principal(&server, 4)].concat();
-    let (key, ticket) = (counted(key.bytes(), 4), counted(&encode::ticket(&ticket), 4));
+    let key = counted(key.bytes(), 4);
+    let ticket = counted(&encode::ticket(&ticket), 4);
     vec![
         [&[5, 4, 0, 0][..], &name, &name, &name, &[0, 18], &key, &[0; 29], &ticket, &[0; 4]]
             .concat(),
@@ -97,7 +98,8 @@ fn example_channel(credential: Credential) -> Channel {
 
 fn example_credential() -> Option<Credential> {
     let server = Principal::tgs("R", "R");
-    let (ticket, key) = (example_ticket(), example_keys().next()?);
+    let ticket = example_ticket();
+    let key = example_keys().next()?;
     Some(Credential {
         client: server.clone(),
         server,

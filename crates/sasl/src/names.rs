@@ -35,7 +35,8 @@ struct Edit {
 impl NameMapping {
     pub(crate) fn new(properties: Properties<'_>, default_realm: Option<&str>) -> Result<Self> {
         let text = properties(RULES).unwrap_or_else(|| "DEFAULT".into());
-        let (mut rest, mut rules) = (text.trim(), Vec::new());
+        let mut rest = text.trim();
+        let mut rules = Vec::new();
         while !rest.is_empty() {
             let (rule, after) = Rule::parse(rest)
                 .ok_or_else(|| Error::new(format!("{RULES} has an invalid rule: {rest}")))?;
@@ -93,7 +94,8 @@ impl Rule {
         }
         let (components, rest) = text.strip_prefix("RULE:[")?.split_once(':')?;
         let (format, mut rest) = rest.split_once(']')?;
-        let (mut filter, mut edit) = (None, None);
+        let mut filter = None;
+        let mut edit = None;
         if let Some(after) = rest.strip_prefix('(') {
             let pattern;
             (pattern, rest) = after.split_once(')')?;
@@ -167,7 +169,8 @@ fn substitute(format: &str, parts: &[&str]) -> Option<String> {
 
 /// Translates a replacement from Java's syntax, where `$1x` is group 1 and `\$` a dollar sign.
 fn replacement(java: &str) -> Option<String> {
-    let (mut chars, mut translated) = (java.chars(), String::new());
+    let mut chars = java.chars();
+    let mut translated = String::new();
     while let Some(c) = chars.next() {
         match c {
             '$' => translated += &format!("${{{}}}", chars.next()?.to_digit(10)?),

@@ -165,7 +165,8 @@ impl Stream<'_> {
             ends.push(ends.last().copied().unwrap_or(0) + chunk.bytes.len());
         }
         let mut messages = Vec::new();
-        let (mut start, mut pending_snapshot) = (0, None);
+        let mut start = 0;
+        let mut pending_snapshot = None;
         while let Some((body, length)) = self.next(&bytes[start..], start == 0, pending_snapshot) {
             let last = ends.partition_point(|end| *end < start + length);
             let Some((index, chunk)) = self.chunks.get(last) else { break };

@@ -125,7 +125,8 @@ impl OwnFiles {
     /// The numbers of the server's own files and of other logs and snapshots, if they are known.
     pub(crate) fn count(&self) -> Option<(usize, usize)> {
         let files = self.files();
-        let (files, found) = (files.as_ref()?, self.list()?);
+        let files = files.as_ref()?;
+        let found = self.list()?;
         let own = found
             .iter()
             .filter(|(name, it)| files.get(name).is_some_and(|own| !differ(**it, *own)));

@@ -66,7 +66,8 @@ impl HistoryRetention {
         let logs = list_logs(disk, &layout.log_dir)?;
         let (mut oldest, generations) = list_generations(disk, layout, &logs, last.zxid)?;
         let mut kept_bytes: u64 = generations.iter().flat_map(|it| it.bytes).sum();
-        let (mut shortage, mut limit) = (Self::shortage(space, newest.bytes), None);
+        let mut shortage = Self::shortage(space, newest.bytes);
+        let mut limit = None;
         let is_one_disk = layout.snap_dir == layout.log_dir || is_one_disk(space);
         for Generation { next, bytes } in generations {
             if time_after(disk, layout, &logs, next).is_none_or(|ms| ms > self.since_ms) {
@@ -105,7 +106,9 @@ fn list_generations(
     // Another process may be purging too.
     let size =
         |path: &Path| disk.open(path, Access::Read).and_then(|it| it.used_bytes()).unwrap_or(0);
-    let (mut generations, mut snapshot_bytes, end) = (Vec::new(), 0, next);
+    let mut generations = Vec::new();
+    let mut snapshot_bytes = 0;
+    let end = next;
     for snapshot in candidates(disk, &layout.snap_dir)?.iter().filter(|it| it.file.zxid < end) {
         snapshot_bytes += size(&snapshot.file.path);
         if snapshot.looks_valid {

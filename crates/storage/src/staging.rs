@@ -97,7 +97,8 @@ impl OldFiles {
             return remove_if_exists(disk, &path);
         }
         let prefix = if self == OldFiles::History { HISTORY_PREFIX } else { REPLACED_PREFIX };
-        let (mut kept, mut number) = (format!("{prefix}{name}"), 1);
+        let mut kept = format!("{prefix}{name}");
+        let mut number = 1;
         // Never overwrite a file that was kept earlier.
         while self == OldFiles::Kept && names.contains(&kept) {
             number += 1;
@@ -185,7 +186,8 @@ impl StagedSnapshot {
         state: &mut dyn SnapshotSource,
         options: SnapshotOptions,
     ) -> Result<StagedSnapshot, Error> {
-        let (disk, layout) = (directory.disk.clone(), directory.layout().clone());
+        let disk = directory.disk.clone();
+        let layout = directory.layout().clone();
         let replaced = [directory.logs.clone(), directory.snapshots.clone()];
         let SnapshotFile { zxid, compression, .. } = write_snapshot_with_prefix(
             &*disk,
@@ -196,7 +198,8 @@ impl StagedSnapshot {
             &mut Unthrottled,
         )?;
         let snapshot = FileName::Snapshot(zxid, compression);
-        let (last, newest) = (zxid, directory.newest_snapshot.clone());
+        let last = zxid;
+        let newest = directory.newest_snapshot.clone();
         let placement = directory.placement.clone();
         Ok(StagedSnapshot {
             disk,

@@ -239,7 +239,8 @@ impl Parser<'_> {
 
     /// Returns the policies of the dialing and the accepting side.
     fn name_policies(&self, fips_mode: bool) -> Result<(NamePolicy, NamePolicy), Error> {
-        let (any, clients) = ("hostnameVerification", "clientHostnameVerification");
+        let any = "hostnameVerification";
+        let clients = "clientHostnameVerification";
         let is_quorum = self.purpose == Purpose::Quorum;
         let checks_servers = self.flag(any, true)?;
         let checks_clients = self.flag(clients, is_quorum)? && checks_servers;

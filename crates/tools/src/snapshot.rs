@@ -89,7 +89,8 @@ pub fn show(arguments: &[String]) -> CommandResult {
     let (Some(file), None) = (files.next(), files.next()) else {
         return Err(CommandError::usage(USAGE));
     };
-    let (shows_data, is_json) = (is_given("-d"), is_given("-json"));
+    let shows_data = is_given("-d");
+    let is_json = is_given("-json");
     let (tree, zxid) = load(file)?;
     if shows_data && is_json {
         let text = "Cannot specify both data dump (-d) and json mode (-json) in same call";
@@ -153,7 +154,8 @@ fn as_json(tree: &Tree) -> String {
 fn node_as_json(tree: &Tree, path: &str, number: &mut usize, text: &mut String) {
     *number += 1;
     let name = if path == "/" { path } else { path.rsplit('/').next().unwrap_or_default() };
-    let (name, length) = (serde_json::Value::from(name), data_len(tree, path));
+    let name = serde_json::Value::from(name);
+    let length = data_len(tree, path);
     let children = children(tree, path);
     let open = if children.is_empty() { "" } else { "[" };
     let _ = write!(
@@ -292,7 +294,8 @@ impl Layers {
 
     /// Returns the children of a znode, or `None` if it does not exist.
     fn children_of(&self, path: &str) -> Option<impl Iterator<Item = (&String, &SubtreeSize)>> {
-        let (depth, parent) = (path.matches('/').count(), format!("{path}/"));
+        let depth = path.matches('/').count();
+        let parent = format!("{path}/");
         self.0.get(depth)?.get(path)?;
         Some(self.layer(depth + 1).filter(move |(child, _)| child.starts_with(&parent)))
     }
@@ -340,7 +343,8 @@ pub fn compare(arguments: &[String]) -> CommandResult {
     let right = Layers::load(args.value("r").unwrap_or_default())?;
     left.print_summary();
     right.print_summary();
-    let (is_debug, is_interactive) = (args.has("d"), args.has("i"));
+    let is_debug = args.has("d");
+    let is_interactive = args.has("i");
     let comparison = Comparison { limit, is_debug, shows_equal: is_debug || is_interactive };
     let depths = left.0.len().max(right.0.len());
     if is_interactive {
@@ -377,7 +381,8 @@ impl Comparison {
 
     /// Prints the depths and paths that the user selects, until the last depth or the end of input.
     fn run_interactive(&self, left: &Layers, right: &Layers, depths: usize) -> CommandResult {
-        let (mut depth, last) = (0, depths.saturating_sub(1));
+        let mut depth = 0;
+        let last = depths.saturating_sub(1);
         let mut lines = io::stdin().lines();
         while depth < depths {
             print_line(&format!("Current depth is {depth}\n{MENU}"));
@@ -427,7 +432,8 @@ impl Comparison {
         left: impl Iterator<Item = (&'w String, &'w SubtreeSize)>,
         right: impl Iterator<Item = (&'w String, &'w SubtreeSize)>,
     ) {
-        let (mut left, mut right) = (left.peekable(), right.peekable());
+        let mut left = left.peekable();
+        let mut right = right.peekable();
         loop {
             let order = match (left.peek(), right.peek()) {
                 (None, None) => return,
@@ -468,7 +474,8 @@ impl Comparison {
                         "Node {path} found in both trees. Delta: {bytes} bytes, {descendants} descendants"
                     ));
                 } else if self.shows_equal {
-                    let (left, right) = (left.bytes, right.bytes);
+                    let left = left.bytes;
+                    let right = right.bytes;
                     print_line(&format!(
                         "Filtered node {path} of left size {left}, right size {right}"
                     ));

@@ -184,7 +184,8 @@ impl LogReader {
     fn has_ended(&mut self) -> io::Result<bool> {
         loop {
             let chunk = self.input.fill_buf()?;
-            let (length, is_empty) = (chunk.len(), chunk.iter().all(|byte| *byte == 0));
+            let length = chunk.len();
+            let is_empty = chunk.iter().all(|byte| *byte == 0);
             if length == 0 || !is_empty {
                 return Ok(is_empty);
             }
@@ -225,7 +226,8 @@ fn dump(file: File, path: &Path, args: &ParsedArgs) -> CommandResult {
         return Err(CommandError::usage(format!("Invalid magic number for {name}")));
     }
     let [_, _, _, _, v0, v1, v2, v3, database @ ..] = header;
-    let (version, database) = (u32::from_be_bytes([v0, v1, v2, v3]), i64::from_be_bytes(database));
+    let version = u32::from_be_bytes([v0, v1, v2, v3]);
+    let database = i64::from_be_bytes(database);
     print_line(&format!(
         "ZooKeeper Transactional Log File with dbid {database} txnlog format version {version}"
     ));
@@ -323,7 +325,8 @@ impl RepairedLog {
     fn finish(mut self) -> CommandResult {
         let published = self.output.flush().and_then(|()| self.file.publish(false));
         published.map_err(CommandError::new)?;
-        let (path, count) = (self.path.display(), self.count);
+        let path = self.path.display();
+        let count = self.count;
         print_line(&format!(
             "Recovery file {path} has been written with {count} fixed CRC error(s)"
         ));

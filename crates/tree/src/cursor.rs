@@ -33,7 +33,8 @@ impl PathCursor {
         ids: impl Iterator<Item = u32>,
         path_of: impl Fn(u32) -> Option<String>,
     ) -> Vec<String> {
-        let (mut paths, mut work) = (Vec::new(), 0);
+        let mut paths = Vec::new();
+        let mut work = 0;
         for id in ids {
             if work >= SLICE_WORK {
                 self.next = id;

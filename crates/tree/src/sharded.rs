@@ -80,7 +80,8 @@ impl<K: Hash + Eq, V> ShardedMap<K, V> {
         if let Some(known) = self.get_mut(&key) {
             return Some(core::mem::replace(known, value));
         }
-        let (hash, hasher) = (self.hasher.hash_one(&key), &self.hasher);
+        let hash = self.hasher.hash_one(&key);
+        let hasher = &self.hasher;
         self.shards.of_mut(hash).insert_unique(hash, (key, value), |it| hasher.hash_one(&it.0));
         self.len += 1;
         None

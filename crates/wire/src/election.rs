@@ -137,7 +137,9 @@ impl ElectionNotification {
         if !(0..=4).contains(&state) {
             return Err(DecodeError::Unknown { what: "server state", value: state });
         }
-        let (leader, zxid, round) = (ServerId(input.read()?), input.read::<Zxid>()?, input.read()?);
+        let leader = ServerId(input.read()?);
+        let zxid = input.read::<Zxid>()?;
+        let round = input.read()?;
         let mut notification = ElectionNotification {
             state,
             leader,

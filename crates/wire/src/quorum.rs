@@ -248,7 +248,8 @@ impl LearnerInfo {
     pub fn read_any(data: &[u8]) -> Result<LearnerInfo, DecodeError> {
         let mut input = Reader::new(data, Limits::default());
         let server = input.read()?;
-        let (mut protocol, mut config_version) = (0, 0);
+        let mut protocol = 0;
+        let mut config_version = 0;
         if !input.rest().is_empty() {
             protocol = input.read()?;
         }

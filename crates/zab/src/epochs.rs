@@ -55,7 +55,8 @@ impl EpochState {
     /// still gives a lower bound.
     pub(crate) fn recover(stored: Epochs, logged: Epoch) -> EpochState {
         let current = stored.current.max(logged);
-        let (accepted, is_unused) = (stored.accepted.max(current), false);
+        let accepted = stored.accepted.max(current);
+        let is_unused = false;
         mutant!(ReuseSurvivesRestart, let is_unused = accepted > current);
         EpochState { accepted, current, is_unused, allows_reuse: false }
     }

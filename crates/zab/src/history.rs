@@ -168,7 +168,8 @@ impl<P: Clone> History<P> {
     pub fn persist(&mut self, position: LogPosition) -> bool {
         let is_mine = position.generation == self.generation;
         if is_mine {
-            let (zxid, last) = (position.zxid, self.last());
+            let zxid = position.zxid;
+            let last = self.last();
             assert!(zxid <= last, "{zxid} is durable, but the log ends at {last}");
             self.persisted = self.persisted.max(zxid);
         }

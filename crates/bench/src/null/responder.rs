@@ -92,7 +92,8 @@ impl Responder {
         watched: &mut WatchSlot,
     ) -> Result<Outcome, BenchError> {
         let mut body = Decoder::new(request, "request");
-        let (xid, opcode) = (body.int()?, body.int()?);
+        let xid = body.int()?;
+        let opcode = body.int()?;
         let effect = match opcode {
             opcode::GET | opcode::EXISTS | opcode::CHILDREN | opcode::CHILDREN2 => {
                 let path = body.buffer()?;

@@ -93,7 +93,8 @@ enum CloseState {
 impl<T> Connection<T, std::net::TcpStream> {
     /// Connects and opens a session, blocking for at most the target's timeout per step.
     pub(crate) fn open(target: &Target, index: usize) -> Result<Self, BenchError> {
-        let (server, timeout) = (target.server(index), target.timeout);
+        let server = target.server(index);
+        let timeout = target.timeout;
         let with_server =
             |error: io::Error| io::Error::new(error.kind(), format!("{server}: {error}"));
         let socket = std::net::TcpStream::connect_timeout(&server, timeout).map_err(with_server)?;
@@ -347,7 +348,8 @@ impl<T, S: Read + Write> Connection<T, S> {
             return Err(BenchError::ZxidDecreased { before: self.last_zxid, after: header.zxid });
         }
         self.last_zxid = header.zxid;
-        let (tag, since) = (request.tag, request.since);
+        let tag = request.tag;
+        let since = request.since;
         Ok(Some(Message::Reply(Reply { tag, since, code: header.code, body })))
     }
 

@@ -262,7 +262,8 @@ impl SessionTask for AwaitEvents<'_> {
         mut event: Decoder<'_>,
         now: Instant,
     ) -> Result<(), BenchError> {
-        let (kind, _state) = (event.int()?, event.int()?);
+        let kind = event.int()?;
+        let _state = event.int()?;
         let what = if kind != NODE_DATA_CHANGED || event.buffer()? != self.path.as_bytes() {
             "received an unexpected watch event"
         } else if std::mem::replace(&mut self.notified[index], true) {

@@ -165,7 +165,8 @@ impl Workload for CreateKeys<'_> {
     type Tag = ();
 
     fn queue_request(&mut self, _: usize, connection: &mut Connection<()>, since: Instant) -> bool {
-        let (tree, key) = (self.tree, self.next);
+        let tree = self.tree;
+        let key = self.next;
         if key >= tree.keys.count {
             return false;
         }

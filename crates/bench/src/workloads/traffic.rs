@@ -102,7 +102,8 @@ impl Traffic {
     }
 
     fn set(&mut self, connection: &mut Connection<RequestTag>, since: Instant) {
-        let (key, write) = (self.key(), self.tree.next_write_number());
+        let key = self.key();
+        let write = self.tree.next_write_number();
         let tree = &self.tree;
         let tag = RequestTag { operation: Operation::Set, number: key.into() };
         connection.request(opcode::SET, tag, since, |e| {
@@ -126,7 +127,8 @@ impl Traffic {
             Operation::CreateEphemeral => CreateMode::Ephemeral,
             _ => CreateMode::Persistent,
         };
-        let (directory, value_bytes) = (&self.options.new_directory, self.new_value_bytes(number));
+        let directory = &self.options.new_directory;
+        let value_bytes = self.new_value_bytes(number);
         connection.request(opcode::CREATE, RequestTag { operation: kind, number }, since, |e| {
             e.create(
                 |out| match mode {
@@ -161,7 +163,8 @@ impl Traffic {
         let first = self.created[index].next;
         self.created[index].next += pairs;
         let tag = RequestTag { operation: Operation::Multi, number: first };
-        let (directory, root) = (&self.options.new_directory, &self.tree.root);
+        let directory = &self.options.new_directory;
+        let root = &self.tree.root;
         connection.request(opcode::MULTI, tag, since, |e| {
             for number in first..first + pairs {
                 let name = Name { kind: Operation::Create, number };
@@ -208,7 +211,8 @@ impl Traffic {
     }
 
     fn keys_from(&self, first: u32, operation: Operation) -> impl Iterator<Item = u32> + use<> {
-        let (count, size) = (u64::from(self.tree.keys.count), self.options.multi_size);
+        let count = u64::from(self.tree.keys.count);
+        let size = self.options.multi_size;
         let size = if operation == Operation::Check { 1 } else { size };
         (0..u64::from(size)).map(move |step| {
             u32::try_from((u64::from(first) + step) % count).expect("below the number of keys")
@@ -256,7 +260,8 @@ impl Traffic {
         body: &mut Decoder<'_>,
     ) -> Result<(), BenchError> {
         let path = body.buffer()?;
-        let (kind, directory) = (tag.operation, &self.options.new_directory);
+        let kind = tag.operation;
+        let directory = &self.options.new_directory;
         self.scratch.clear();
         let number = if kind == Operation::CreateSequential {
             append_prefix(&mut self.scratch, directory, index, kind);

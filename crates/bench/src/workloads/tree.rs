@@ -31,7 +31,9 @@ impl Keys {
     pub(crate) fn read(text: &[u8]) -> Option<Self> {
         let text = std::str::from_utf8(text).ok()?;
         let mut words = text.strip_prefix(DESCRIPTION_PREFIX)?.split_whitespace();
-        let (shape, count, value_bytes) = (words.next()?, words.next()?, words.next()?);
+        let shape = words.next()?;
+        let count = words.next()?;
+        let value_bytes = words.next()?;
         let value_bytes = if value_bytes == "-" { None } else { Some(value_bytes.parse().ok()?) };
         Some(Self { count: count.parse().ok()?, shape: shape.parse().ok()?, value_bytes })
     }

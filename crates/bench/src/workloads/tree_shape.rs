@@ -201,7 +201,8 @@ pub(crate) fn value_bytes(shape: TreeShape, key: u32) -> usize {
 #[inline]
 pub(crate) fn append_digits<const N: usize>(out: &mut Vec<u8>, number: u64) {
     let mut digits = [b'0'; 20];
-    let (mut at, mut rest) = (20, number);
+    let mut at = 20;
+    let mut rest = number;
     while rest > 0 {
         at -= 1;
         digits[at] = b"0123456789"[index(u32::try_from(rest % 10).unwrap_or(0))];

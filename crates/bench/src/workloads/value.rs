@@ -41,7 +41,8 @@ pub(crate) fn check(
     };
     let (found, write) = header.split_at(HEADER_BYTES / 2);
     let number = |bytes: &[u8]| u64::from_be_bytes(bytes.try_into().expect("eight bytes"));
-    let (found, write) = (number(found), number(write));
+    let found = number(found);
+    let write = number(write);
     if found != key {
         return Err(BenchError::Value { key, fault: "belongs to another key" });
     }

@@ -175,7 +175,8 @@ struct RegisterTask {
 
 impl RegisterTask {
     fn new(watches: &Watches, tree: Tree) -> Self {
-        let (distribution, paths) = (watches.distribution, u64::from(watches.count));
+        let distribution = watches.distribution;
+        let paths = u64::from(watches.count);
         let sessions = u64::try_from(watches.sessions).unwrap_or(u64::MAX);
         let (step, total, next) = match distribution {
             WatchDistribution::Shared => {
@@ -201,7 +202,8 @@ impl SessionTask for RegisterTask {
             return false;
         }
         self.next[index] += self.step;
-        let (tree, key) = (&self.tree, u32::try_from(number).unwrap_or(u32::MAX));
+        let tree = &self.tree;
+        let key = u32::try_from(number).unwrap_or(u32::MAX);
         match self.distribution {
             WatchDistribution::Shared | WatchDistribution::Spread => {
                 connection.request(opcode::GET, number, since, |e| {

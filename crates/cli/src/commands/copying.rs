@@ -76,7 +76,8 @@ fn copy(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
 /// znodes that were skipped.
 fn copied(shell: &Shell, args: &ParsedArgs) -> CommandResult<(Znodes, usize)> {
     let client = shell.client()?;
-    let (source, target) = (check_path(args.word(1))?, check_path(args.word(2))?);
+    let source = check_path(args.word(1))?;
+    let target = check_path(args.word(2))?;
     check_target_outside(source, target)?;
     let (mut nodes, skipped) = shell.wait(read_subtree(&client, source, counters(args)?))??;
     let (count, root_differs) = write(shell, target, &mut nodes, args)?;
@@ -171,9 +172,11 @@ fn diff(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     }
     let [skipped, right_skipped] = compared??;
     let unreadable = skipped.unreadable + right_skipped.unreadable;
-    let (skipped, right_skipped) = (skipped.count, right_skipped.count);
+    let skipped = skipped.count;
+    let right_skipped = right_skipped.count;
     if skipped + right_skipped > 0 {
-        let (one, other) = (args.word(1), args.word(2));
+        let one = args.word(1);
+        let other = args.word(2);
         eprint_line(&format!(
             "not compared: {skipped} ephemeral or unreadable znodes under {one} and {right_skipped} under {other}"
         ));
@@ -200,9 +203,11 @@ fn difference_row(path: &str, how: &str, [one, other]: [u32; 2]) -> (String, Val
 }
 
 fn export(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
-    let (client, counters) = (shell.client()?, counters(args)?);
+    let client = shell.client()?;
+    let counters = counters(args)?;
     let file = args.words.get(2).filter(|file| *file != "-");
-    let (mut export, mut count) = (export_file::begin(file.map(Path::new), counters), 0_u64);
+    let mut export = export_file::begin(file.map(Path::new), counters);
+    let mut count = 0_u64;
     let skipped = shell.wait(async {
         let mut reader = SubtreeReader::open(&client, args.word(1), counters).await?;
         while let Some((path, node)) = reader.next().await? {
@@ -229,7 +234,8 @@ fn export(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
 }
 
 fn import(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
-    let (file, target) = (args.word(1), check_path(args.word(2))?);
+    let file = args.word(1);
+    let target = check_path(args.word(2))?;
     let mut znodes = export::parse(shell.open_file(file)?)
         .map_err(|reason| CommandError::new(format!("{file}: {reason}; nothing was imported")))?;
     if counters(args)? == Counters::All && lacks_counters(&znodes) {

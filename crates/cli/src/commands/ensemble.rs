@@ -82,7 +82,8 @@ fn reconfig(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         return fail("Can't use -file and -members together (conflicting non-incremental modes)");
     }
     let lower = |option| args.value(option).map(str::to_lowercase);
-    let (joining, leaving) = (lower("add"), lower("remove"));
+    let joining = lower("add");
+    let leaving = lower("remove");
     let members = match args.value("file") {
         Some(file) => Some(read_members_file(file)?),
         None => lower("members"),

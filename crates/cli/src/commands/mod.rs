@@ -47,7 +47,8 @@ impl Command {
         words_min: usize,
         run: Handler,
     ) -> Command {
-        let (options, words_max) = (Options::NONE, words_min);
+        let options = Options::NONE;
+        let words_max = words_min;
         Command {
             name,
             usage,

@@ -106,7 +106,8 @@ async fn set_limit(
     for (end, _) in quota_path.match_indices('/').skip(1).chain([(quota_path.len(), "")]) {
         create_if_absent(client, &quota_path[..end], None).await?;
     }
-    let (limits, stats) = (format!("{quota_path}/{LIMITS}"), format!("{quota_path}/{STATS}"));
+    let limits = format!("{quota_path}/{LIMITS}");
+    let stats = format!("{quota_path}/{STATS}");
     let mut quota_values = QuotaValues::default();
     let is_new = client.exists(&limits).await.for_path(&limits)?.is_none();
     if is_new {

@@ -123,7 +123,9 @@ fn get_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let path = check_path(args.word(1))?;
     let (acl, stat) = shell.wait(client.acl(path))?.for_path(path)?;
     let entries = acl.iter().map(|entry| {
-        let (scheme, id, perms) = (entry.id.scheme(), entry.id.name(), letters(entry.perms));
+        let scheme = entry.id.scheme();
+        let id = entry.id.name();
+        let perms = letters(entry.perms);
         let value = json!({ "scheme": scheme, "id": id, "perms": perms });
         (format!("'{},'{}\n: {perms}", escape_field(scheme), escape_field(id)), value)
     });

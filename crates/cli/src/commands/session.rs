@@ -33,7 +33,8 @@ const HISTORY_LINES: usize = 11;
 const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn authenticate(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
-    let (scheme, credentials) = (args.word(1), args.word(2));
+    let scheme = args.word(1);
+    let credentials = args.word(2);
     let client = shell.client()?;
     client.authenticate(scheme, credentials.as_bytes());
     shell.credentials.push((scheme.to_owned(), credentials.to_owned()));
@@ -131,7 +132,8 @@ fn who_am_i(shell: &mut Shell, _: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let ids = shell.wait(client.who_am_i())?.for_path("")?;
     let mut output = CommandOutput::rows(ids.iter().map(|id| {
-        let (scheme, name) = (id.scheme(), id.name());
+        let scheme = id.scheme();
+        let name = id.name();
         (format!("{scheme}: {name}"), json!({ "scheme": scheme, "id": name }))
     }));
     output.lines.insert(0, "Auth scheme: User".to_owned());

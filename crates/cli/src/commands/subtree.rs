@@ -56,7 +56,8 @@ fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
 
 /// Visits the path and the data of each znode in a subtree.
 fn visit_data(shell: &Shell, root: &str, mut visit: impl FnMut(&str, &[u8])) -> CommandResult {
-    let (root, client) = (check_path(root)?, shell.client()?);
+    let root = check_path(root)?;
+    let client = shell.client()?;
     shell.wait(async {
         let mut stream = stream_data(&client, root).await?;
         while let Some((path, data)) = stream.next().await? {
@@ -80,7 +81,8 @@ pub(super) fn list(shell: &Shell, path: &str, is_wanted: impl Fn(&str) -> bool) 
 
 fn tree(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let depth = args.value("L").map_or(Ok(usize::MAX), parse_number)?;
-    let (client, root) = (shell.client()?, check_path(args.word(1))?);
+    let client = shell.client()?;
+    let root = check_path(args.word(1))?;
     let subtree = shell.wait(Subtree::load_to_depth(&client, root, depth))??;
     let mut drawn = vec![(root.to_owned(), json!(root))];
     draw(&subtree, root, "", depth, &mut drawn)?;

@@ -189,7 +189,8 @@ fn delete(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     if args.words.len() > 2 {
         eprint_line(old_syntax::DELETE_NOTE);
     }
-    let (version, path) = (version(args)?, check_path(args.word(1))?);
+    let version = version(args)?;
+    let path = check_path(args.word(1))?;
     shell.wait(client.delete(path).version(version).into_future())?.for_path(path)
 }
 
@@ -199,12 +200,13 @@ fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     if acl.is_empty() {
         return Err(CommandError::new("Acl is not valid : null"));
     }
-    let (version, path) = (version(args)?, check_path(args.word(1))?);
+    let version = version(args)?;
+    let path = check_path(args.word(1))?;
     if args.has("R") {
         let paths = super::subtree::load(shell, path)?.paths()?;
         eprint_if_terminal(&format!("setting the ACL on {} znodes in subtree {path}", paths.len()));
-        let (mut progress, mut failures) =
-            (tools::Progress::items("setting ACLs", paths.len() as u64), 0);
+        let mut progress = tools::Progress::items("setting ACLs", paths.len() as u64);
+        let mut failures = 0;
         for path in paths {
             let set = shell.wait(client.set_acl(&path, &acl).version(version).into_future())?;
             if let Err(error) = set.for_path(&path) {

@@ -143,7 +143,8 @@ impl Operation for Watch {
                 ))
             };
             let Event { kind, path, zxid } = event.ok_or_else(lost)?;
-            let (kind, zxid) = (format!("{kind:?}"), zxid.map(|zxid| format!("0x{:x}", zxid.0)));
+            let kind = format!("{kind:?}");
+            let zxid = zxid.map(|zxid| format!("0x{:x}", zxid.0));
             let value = json!({ "kind": kind, "path": path, "zxid": zxid });
             CommandOutput::new(format!("{kind} {}", escape_field(&path)), value)
                 .print(options.json);

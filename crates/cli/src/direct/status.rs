@@ -98,7 +98,8 @@ fn cells(row: &Row) -> [String; 8] {
 }
 
 fn describe_history(row: &Row) -> Option<String> {
-    let (start, [_, address, ..]) = (row.history.as_ref()?, cells(row));
+    let start = row.history.as_ref()?;
+    let [_, address, ..] = cells(row);
     // The time is rounded up, so that the history covers it.
     let show = |ms: i64| format!("{}, ", tools::dates::plain(ms.saturating_add(999)));
     let time = start.time_ms.map(show).unwrap_or_default();

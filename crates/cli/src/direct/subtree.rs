@@ -107,7 +107,8 @@ fn define_option(option: &OptionSpec) -> Arg {
 
 /// Returns an option as the shell spells it, if it was given.
 fn shell_option(option: &OptionSpec, matches: &ArgMatches) -> Option<String> {
-    let (id, name) = (option_id(option), option.name);
+    let id = option_id(option);
+    let name = option.name;
     if option.takes_value {
         matches.get_one::<String>(id).map(|value| format!("-{name}={value}"))
     } else {

@@ -41,7 +41,8 @@ pub fn while_synced<T: Send>(
 async fn sync(client: &Client, options: &ConnectionOptions) -> CommandResult<Synced> {
     let failed = |error| CommandError::unavailable(format!("sync failed: {error}"));
     client.sync("/").await.map_err(|error| explain_session_error(client, failed(error)))?;
-    let (zxid, session) = (client.last_zxid(), client.status().session);
+    let zxid = client.last_zxid();
+    let session = client.status().session;
     let config = client.config().await.ok();
     let members = config.map(|node| Members::parse(&String::from_utf8_lossy(&node.data)));
     Ok(Synced { server: options.server.clone(), zxid, session, members })

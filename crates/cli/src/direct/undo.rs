@@ -124,7 +124,8 @@ impl Undo {
             (!allows_other_ensemble && is_up_to_date(&source)).then(|| client.last_zxid());
         let before = self.before.map(|zxid| Moment::Zxid(Zxid(zxid.0.saturating_sub(1).max(0))));
         let to = self.to.or(before).expect("clap requires one of them");
-        let (chroot, root) = (Chroot::of(&connection.server), self.path.clone());
+        let chroot = Chroot::of(&connection.server);
+        let root = self.path.clone();
         let read = move || Past::read(&source, chroot, &root, to, usize::MAX, &mut progress_bar());
         let past = tokio::task::spawn_blocking(read).await.map_err(CommandError::new)?;
         let past = past.map_err(CommandError::new)?;
@@ -232,7 +233,8 @@ fn is_up_to_date(source: &Source) -> bool {
 
 /// Returns false if no server names its ensemble.
 async fn check_ensemble_id(id: &str, connection: &ConnectionOptions) -> CommandResult<bool> {
-    let (inspector, servers) = (connection.inspector(ID_TIMEOUT), connection.servers()?);
+    let inspector = connection.inspector(ID_TIMEOUT);
+    let servers = connection.servers()?;
     let replies = join_all(servers.iter().map(|it| inspector.send(it, b"srvrdigest"))).await;
     let ids = replies
         .iter()

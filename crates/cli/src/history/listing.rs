@@ -100,7 +100,8 @@ impl Printer {
         if self.time.0 != change.time_ms {
             self.time = (change.time_ms, show_time(change.time_ms));
         }
-        let (client, session_member) = (self.clients.find(change), change.session_member());
+        let client = self.clients.find(change);
+        let session_member = change.session_member();
         self.lacks_member |= client.is_none() && session_member.is_some();
         if self.is_json {
             let row = JsonRow { time: &self.time.1, change, client, session_member };
@@ -117,7 +118,8 @@ impl Printer {
     }
 
     fn add_text(&mut self, change: &Change) {
-        let (zxid, session) = (change.zxid.to_string(), change.session.to_string());
+        let zxid = change.zxid.to_string();
+        let session = change.session.to_string();
         if self.count == 0 {
             self.widths[ZXID_COLUMN] = zxid.len().max(WIDTHS[ZXID_COLUMN]);
             write_row(HEADER, self.widths, &mut self.buffer);
@@ -128,9 +130,10 @@ impl Printer {
             Cause::SessionEnd => " (session end)",
             Cause::Cleanup => " (cleanup)",
         };
-        let (operation, client) =
-            ([change.operation.name(), cause].concat(), self.clients.describe(change));
-        let (path, client) = (escape_field(&change.path), escape_field(&client));
+        let operation = [change.operation.name(), cause].concat();
+        let client = self.clients.describe(change);
+        let path = escape_field(&change.path);
+        let client = escape_field(&client);
         let cells: [&str; 6] = [&self.time.1, &zxid, &operation, &path, &session, &client];
         write_row(cells, self.widths, &mut self.buffer);
         if !self.has_diffs {

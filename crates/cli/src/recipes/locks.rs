@@ -106,7 +106,8 @@ impl RecipeCommand for Lock {
         if self.revoke {
             return self.request_revocation(sessions).await;
         }
-        let (held, free) = (self.acquire(sessions), self.try_acquire(sessions));
+        let held = self.acquire(sessions);
+        let free = self.try_acquire(sessions);
         let notice = async {
             if let Some(holders) = self.describe_holders(sessions).await {
                 report(&format!("waiting: {holders}"));
@@ -145,7 +146,8 @@ impl RecipeCommand for Lock {
 impl Lock {
     /// Describes the holders of the first lock that another session holds.
     async fn describe_holders(&self, sessions: &Sessions) -> Option<String> {
-        let (client, leases) = (sessions.client(), self.kind.at_most.map_or(1, usize::from));
+        let client = sessions.client();
+        let leases = self.kind.at_most.map_or(1, usize::from);
         for path in [&self.path].into_iter().chain(&self.others) {
             let parent = match self.kind.at_most.is_some() && !self.partners.kazoo {
                 true => format!("{}/leases", path.trim_end_matches('/')),

@@ -91,7 +91,8 @@ impl RecipeCommand for Command {
         let names = Names::new(&context.sessions, root);
         let lines = match self {
             Command::Bind { addresses, alias, metadata, .. } => {
-                let (addresses, alias) = (addresses.clone(), alias.clone());
+                let addresses = addresses.clone();
+                let alias = alias.clone();
                 super::report_repeated_keys(metadata);
                 let metadata = metadata.iter().cloned().collect();
                 let target = Target { addresses, metadata, alias };
@@ -132,7 +133,8 @@ fn settings(target: &Target) -> Vec<String> {
 async fn watch(names: &Names, name: &str) -> Outcome {
     let cache = names.follow();
     cache.wait_until_complete().await.map_err(to_message)?;
-    let (mut changes, name) = (cache.changes(), name.trim_matches('/'));
+    let mut changes = cache.changes();
+    let name = name.trim_matches('/');
     let is_match = |other: &str| {
         let rest = other.strip_prefix(name);
         rest.is_some_and(|rest| name.is_empty() || rest.is_empty() || rest.starts_with('/'))

@@ -304,8 +304,8 @@ impl Take {
                 written.and_then(|()| out.flush()).map_err(to_message)?;
                 continue;
             }
-            let (child_io, fence) =
-                (ChildIo::with_input(item.clone()), fence_variable(taken.fencing_token()));
+            let child_io = ChildIo::with_input(item.clone());
+            let fence = fence_variable(taken.fencing_token());
             match self.work.run(context, &[fence], child_io, taken.lost().map(|()| LOST)).await? {
                 ChildExit::Exited(0) => {}
                 ChildExit::Exited(code) => return Ok(Iteration::from_exit_code(code)),

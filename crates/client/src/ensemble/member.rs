@@ -132,7 +132,8 @@ fn parse(line: &str) -> Result<Member, &'static str> {
     }
     let (peers, client) = value.split_once(';').unwrap_or((value, ""));
     let (client, extension) = client.split_at(client.find(';').unwrap_or(client.len()));
-    let (mut is_observer, mut peer_addresses) = (None, Vec::new());
+    let mut is_observer = None;
+    let mut peer_addresses = Vec::new();
     for peer in peers.split('|') {
         let (host, [quorum_port, election_port], named) =
             parse_peer(peer, |host| !host.is_empty()).map_err(describe)?;

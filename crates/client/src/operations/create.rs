@@ -64,7 +64,8 @@ impl<'a> Create<'a> {
 
 impl<'a, C> Create<'a, C> {
     fn with_client(client: C, path: &'a str, data: &'a [u8]) -> Create<'a, C> {
-        let (data, lifetime) = (Some(data), Lifetime::Persistent);
+        let data = Some(data);
+        let lifetime = Lifetime::Persistent;
         Create {
             client,
             path,
@@ -290,9 +291,11 @@ struct ProtectedPrefix {
 
 fn unique_prefix(client: &Client) -> String {
     let random = || client.shared().runtime.random();
-    let (high, low) = (random(), random());
+    let high = random();
+    let low = random();
     // A version 4 UUID.
-    let (third, fourth) = (high & 0xfff | 0x4000, low >> 48 & 0x3fff | 0x8000);
+    let third = high & 0xfff | 0x4000;
+    let fourth = low >> 48 & 0x3fff | 0x8000;
     let [first, second, fifth] = [high >> 32, high >> 16 & 0xffff, low & 0xffff_ffff_ffff];
     format!("_c_{first:08x}-{second:04x}-{third:04x}-{fourth:04x}-{fifth:012x}-")
 }
@@ -331,11 +334,9 @@ impl Drop for ProtectedPrefix {
         if self.prefix.is_empty() {
             return;
         }
-        let (client, parent, prefix) = (
-            self.client.clone(),
-            std::mem::take(&mut self.parent),
-            std::mem::take(&mut self.prefix),
-        );
+        let client = self.client.clone();
+        let parent = std::mem::take(&mut self.parent);
+        let prefix = std::mem::take(&mut self.prefix);
         let runtime = client.shared().runtime.clone();
         runtime.spawn(Box::pin(async move {
             let guard = ProtectedPrefix { client, parent, prefix };

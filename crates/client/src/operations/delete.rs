@@ -40,7 +40,8 @@ impl<'a, C> Delete<'a, C> {
     where
         'a: 'r,
     {
-        let (path, version) = (client.server_path(self.path)?, self.version);
+        let path = client.server_path(self.path)?;
+        let version = self.version;
         Ok(WriteRequest::Delete(DeleteRequest { path, version }))
     }
 }
@@ -74,7 +75,8 @@ impl Client {
     /// # }
     /// ```
     pub fn delete_guaranteed(&self, path: &str) {
-        let (client, path) = (self.clone(), path.to_owned());
+        let client = self.clone();
+        let path = path.to_owned();
         self.shared().runtime.spawn(Box::pin(async move {
             mutant!(DeletionTriedOnce, {
                 let _ = client.delete(&path).await;

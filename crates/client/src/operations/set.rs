@@ -46,7 +46,9 @@ impl<'a, C> Set<'a, C> {
     where
         'a: 'r,
     {
-        let (path, data, version) = (client.server_path(self.path)?, self.data, self.version);
+        let path = client.server_path(self.path)?;
+        let data = self.data;
+        let version = self.version;
         Ok(WriteRequest::SetData(SetDataRequest { path, data, version }))
     }
 }

@@ -132,7 +132,8 @@ impl Security {
             return Err(failure(cause));
         }
         let peer = peer.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
-        let (shared, host) = (context.clone(), host.to_owned());
+        let shared = context.clone();
+        let host = host.to_owned();
         let connection = unblock(move || {
             for error in shared.reload().into_iter().filter_map(Result::err) {
                 tracing::warn!(%error, "cannot reload a TLS store; its old content stays in use");

@@ -149,7 +149,8 @@ impl CommandLine {
         place: &Place,
         sources: JvmSources<'_>,
     ) -> Result<(), ConfigError> {
-        let (origin, mut ignored) = (&place.origin, IgnoredFlags::default());
+        let origin = &place.origin;
+        let mut ignored = IgnoredFlags::default();
         let mut words = words.iter().map(String::as_str);
         while let Some(word) = words.next() {
             if self.include_file(word, place, sources)? {
@@ -188,7 +189,8 @@ impl CommandLine {
         let Some(name) = argument_file.or_else(|| word.strip_prefix("-XX:VMOptionsFile=")) else {
             return Ok(false);
         };
-        let (origin, path) = (&place.origin, Path::new(name));
+        let origin = &place.origin;
+        let path = Path::new(name);
         if place.depth == FILE_DEPTH_MAX {
             return Err(ConfigError::Usage(format!("{origin}: files of options nest too deeply")));
         }

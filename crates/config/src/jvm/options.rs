@@ -28,7 +28,9 @@ pub fn read_options_file(path: &Path) -> io::Result<Vec<u8>> {
 
 /// Splits `text` at whitespace outside `quotes`, and removes those. The JVM has no escapes here.
 pub(crate) fn split_words(text: &str, quotes: &str) -> Vec<String> {
-    let (mut words, mut word, mut open) = (Vec::new(), String::new(), None);
+    let mut words = Vec::new();
+    let mut word = String::new();
+    let mut open = None;
     for c in text.chars() {
         match open {
             Some(quote) if c == quote => open = None,
@@ -44,7 +46,8 @@ pub(crate) fn split_words(text: &str, quotes: &str) -> Vec<String> {
 
 /// Splits an `@` file of the `java` launcher, which has comments, and escapes within quotes.
 pub(crate) fn split_argument_file(text: &str) -> Vec<String> {
-    let (mut words, mut word) = (Vec::new(), String::new());
+    let mut words = Vec::new();
+    let mut word = String::new();
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
         match c {

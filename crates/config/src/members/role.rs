@@ -27,7 +27,8 @@ pub fn read_server_lines(
     let listed = members(&lines.entries, multi_address)?;
     let my_id = read_myid(&dirs.data_dir, env, settings)?;
     let find_mine = |all: &[Member]| all.iter().find(|it| Some(it.id) == my_id).cloned();
-    let (mut mine, mut ensemble) = (find_mine(&listed), None);
+    let mut mine = find_mine(&listed);
+    let mut ensemble = None;
     if is_ensemble(&listed, settings)? {
         let my_id = my_id.ok_or_else(|| settings.missing("myid", MYID))?;
         let files = ConfigFiles::locate(settings, env);

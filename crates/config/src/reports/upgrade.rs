@@ -10,7 +10,8 @@ type Change = (String, Release);
 /// Returns one line for each such key that is set.
 pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> {
     let properties = settings.properties().iter().filter_map(|(name, setting)| {
-        let (setting, key) = (setting.clone(), table::find_property(name));
+        let setting = setting.clone();
+        let key = table::find_property(name);
         let change = if is_new_source(&setting.origin) && key.is_some() {
             ("is now read from here".to_owned(), Release::V0_1_0)
         } else if name.starts_with(admin::PREFIX) && config.http.admin.is_some() {

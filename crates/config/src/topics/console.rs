@@ -32,7 +32,8 @@ pub(crate) fn read(
     settings: &Settings,
     listen: &Listen,
 ) -> Result<Option<WebConsole>, ConfigError> {
-    let (is_read_only, hosts) = (settings.get(&READ_ONLY)?, settings.get(&ALLOW_HOSTS));
+    let is_read_only = settings.get(&READ_ONLY)?;
+    let hosts = settings.get(&ALLOW_HOSTS);
     let allowed_hosts = hosts.as_ref().map(host_names).transpose()?.unwrap_or_default();
     let port = match settings.find(&PORT) {
         Some(setting) if setting.value == "off" => None,

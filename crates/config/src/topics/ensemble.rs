@@ -111,7 +111,8 @@ impl Ensemble {
             )));
         }
         let limit = |key: &Int| {
-            let (setting, key) = (settings.get(key), key.name);
+            let setting = settings.get(key);
+            let key = key.name;
             let (ticks, setting) = setting.ok_or_else(|| {
                 settings.missing(key, &format!("members of an ensemble need it; write {key}=5"))
             })?;

@@ -63,7 +63,8 @@ impl Limits {
         settings: &Settings,
         ensemble: Option<&Ensemble>,
     ) -> Result<Self, ConfigError> {
-        let (max_cnxns, buffer_bytes) = (settings.get(&MAX_CNXNS), settings.get(&MAX_BUFFER));
+        let max_cnxns = settings.get(&MAX_CNXNS);
+        let buffer_bytes = settings.get(&MAX_BUFFER);
         if let Some(setting) = settings.find(&MAX_BUFFER).filter(|_| buffer_bytes == 0) {
             return Err(setting.invalid("write a number of bytes above 0"));
         }

@@ -43,7 +43,8 @@ pub(crate) fn read(
             })
             .ok_or_else(|| setting.invalid("write milliseconds from 1 to 107374182"))?,
     };
-    let (min, max) = (settings.get(&MIN_TIMEOUT), settings.get(&MAX_TIMEOUT));
+    let min = settings.get(&MIN_TIMEOUT);
+    let max = settings.get(&MAX_TIMEOUT);
     let or_ticks = |number: &Option<(i32, Setting)>, ticks: u32| match number {
         Some((value, _)) if *value != -1 => u32::try_from(*value).unwrap_or(0),
         _ => ticks * tick_time_ms,

@@ -43,7 +43,8 @@ pub struct Snapshots {
 
 impl Snapshots {
     pub(crate) fn read(settings: &Settings) -> Self {
-        let (count, min) = (settings.unsigned(&SNAP_COUNT), SNAP_COUNT.min);
+        let count = settings.unsigned(&SNAP_COUNT);
+        let min = SNAP_COUNT.min;
         if count.is_some_and(|count| count < min) {
             settings.warn(&SNAP_COUNT, format!("the minimum, {min}, is used"));
         }

@@ -196,7 +196,8 @@ impl Reader<'_> {
     fn admin_tls(&self, admin: &Admin) -> Result<tls::Settings, ConfigError> {
         let client_auth = if admin.needs_client_auth { ClientAuth::Need } else { ClientAuth::None };
         let settings = self.parse(Purpose::Quorum)?;
-        let (server_names, client_names) = (NamePolicy::Ignore, NamePolicy::Ignore);
+        let server_names = NamePolicy::Ignore;
+        let client_names = NamePolicy::Ignore;
         Ok(tls::Settings { client_auth, server_names, client_names, ..settings })
     }
 
@@ -238,7 +239,8 @@ impl Reader<'_> {
         };
         let (unknown, off): (Vec<_>, Vec<_>) = unused.partition(is_on);
         let list = |keys: Vec<&str>| (!keys.is_empty()).then(|| keys.join(", "));
-        let (unknown, off) = (list(unknown), list(off));
+        let unknown = list(unknown);
+        let off = list(off);
         if let Some(keys) = unknown {
             let text = format!("no effect: {keys}; check the spelling, and the store's location");
             self.settings.add_notice(Notice::warning(text));

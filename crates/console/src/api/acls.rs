@@ -30,7 +30,8 @@ struct Plan {
 }
 
 async fn plan(client: &Client, arguments: &Arguments, limits: &Limits) -> Result<Plan, ApiError> {
-    let (root, wanted) = (arguments.path("path")?, arguments.acl()?);
+    let root = arguments.path("path")?;
+    let wanted = arguments.acl()?;
     client.sync(root).await?;
     let extent = measure(client, root, limits).await?;
     if extent.unreadable > 0 {
@@ -41,7 +42,9 @@ async fn plan(client: &Client, arguments: &Arguments, limits: &Limits) -> Result
     // `/zookeeper` belongs to the ensemble, and the ACL of its `config` guards `reconfig`.
     paths.retain(|path| root != "/" || path.split('/').nth(1) != Some("zookeeper"));
     names::sort(&mut paths);
-    let (mut plan, mut hash, mut row_bytes) = (Plan::default(), Sha1::new(), 0);
+    let mut plan = Plan::default();
+    let mut hash = Sha1::new();
+    let mut row_bytes = 0;
     let reads = stream::iter(&paths).map(async |path| (path, client.acl(path).await));
     let mut reads = reads.buffered(limits.reads_in_flight);
     while let Some((path, read)) = reads.next().await {
@@ -75,14 +78,16 @@ pub(super) async fn preview(client: &Client, arguments: &Arguments, limits: &Lim
 /// remaining znodes can still be reached.
 pub(super) async fn apply(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
     let Plan { changes, fingerprint, .. } = plan(client, arguments, limits).await?;
-    let (root, acl) = (arguments.path("path")?, arguments.acl()?);
+    let root = arguments.path("path")?;
+    let acl = arguments.acl()?;
     if fingerprint != arguments.text("fingerprint")? {
         let message = format!("{root} changed after the preview; nothing was changed");
         return Err(ApiError::new("BadVersion", message));
     }
     let depth = |path: &str| path.trim_end_matches('/').matches('/').count();
     let levels = changes.chunk_by(|one, next| depth(&one.0) == depth(&next.0));
-    let (mut changed, mut failure) = (0, None);
+    let mut changed = 0;
+    let mut failure = None;
     for batch in levels.rev().flat_map(|level| level.chunks(WRITES_IN_FLIGHT)) {
         let write = async |(path, version): &(String, i32)| {
             client.set_acl(path, &acl).version(*version).await

@@ -73,7 +73,10 @@ impl Arguments {
 /// text. The parser checks the syntax.
 fn is_flat_object(body: &[u8]) -> bool {
     let Some(fields) = body.trim_ascii_start().strip_prefix(b"{") else { return false };
-    let (mut in_string, mut is_escaped, mut in_list, mut values) = (false, false, false, 1);
+    let mut in_string = false;
+    let mut is_escaped = false;
+    let mut in_list = false;
+    let mut values = 1;
     for byte in fields {
         match byte {
             _ if is_escaped => is_escaped = false,

@@ -11,7 +11,8 @@ static TURN: Semaphore = Semaphore::const_new(1);
 pub(super) async fn on_thread<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, ApiError> {
-    let (turn, (sender, receiver)) = (take_turn(&TURN).await?, oneshot::channel());
+    let turn = take_turn(&TURN).await?;
+    let (sender, receiver) = oneshot::channel();
     let spawned = std::thread::Builder::new().name("console-work".into()).spawn(move || {
         let _ = sender.send(work());
         drop(turn);

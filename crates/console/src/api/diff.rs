@@ -25,7 +25,8 @@ const CONTEXT_BYTES: usize = 80;
 /// of the first, and those of the range that replaces it. The page codes each line or word as one
 /// character, so a request is small and holds no data.
 pub(super) async fn compare(arguments: &Arguments) -> Reply {
-    let (before, after) = (arguments.list("before")?, arguments.list("after")?);
+    let before = arguments.list("before")?;
+    let after = arguments.list("after")?;
     let items: usize = before.iter().chain(&after).map(|it| it.chars().count()).sum();
     if items > ITEMS_MAX || before.len() != after.len() {
         return Err(ApiError::invalid(format!("a diff takes pairs of up to {ITEMS_MAX} items")));
@@ -33,7 +34,8 @@ pub(super) async fn compare(arguments: &Arguments) -> Reply {
     let pairs = before.into_iter().zip(after);
     let pairs: Vec<_> = pairs.map(|(old, new)| (old.to_owned(), new.to_owned())).collect();
     compute::on_thread(move || {
-        let (deadline, mut room) = (Instant::now() + SEARCH_TIMEOUT, CHANGES_MAX);
+        let deadline = Instant::now() + SEARCH_TIMEOUT;
+        let mut room = CHANGES_MAX;
         pairs.iter().map(|(old, new)| find_changes(old, new, deadline, &mut room)).collect()
     })
     .await
@@ -44,7 +46,9 @@ fn find_changes(old: &str, new: &str, deadline: Instant, room: &mut usize) -> Va
     let mut hook = Replace::new(Capture::new());
     let Ok(()) =
         myers::diff_deadline(&mut hook, &old, 0..old.len(), &new, 0..new.len(), Some(deadline));
-    let (mut changes, mut from, mut to) = (Vec::new(), 0, 0);
+    let mut changes = Vec::new();
+    let mut from = 0;
+    let mut to = 0;
     for (tag, removed, added) in hook.into_inner().into_ops().iter().map(DiffOp::as_tag_tuple) {
         if tag != DiffTag::Equal {
             if *room == 0 {
@@ -61,14 +65,16 @@ fn find_changes(old: &str, new: &str, deadline: Instant, room: &mut usize) -> Va
 
 /// Leaves out the long start and end that a line of a unified diff shares with its replacement.
 pub(super) fn abridge(diff: &str) -> String {
-    let (mut lines, mut text) = (diff.split_terminator('\n').peekable(), String::new());
+    let mut lines = diff.split_terminator('\n').peekable();
+    let mut text = String::new();
     while let Some(line) = lines.next() {
         let Some(added) = lines.next_if(|next| line.starts_with('-') && next.starts_with('+'))
         else {
             text.extend([line, "\n"]);
             continue;
         };
-        let (old, new) = (&line.as_bytes()[1..], &added.as_bytes()[1..]);
+        let old = &line.as_bytes()[1..];
+        let new = &added.as_bytes()[1..];
         let head = old.iter().zip(new).take_while(|(one, other)| one == other).count();
         let ends = old[head..].iter().rev().zip(new[head..].iter().rev());
         let tail = ends.take_while(|(one, other)| one == other).count();

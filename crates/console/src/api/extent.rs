@@ -39,8 +39,10 @@ pub(super) async fn measure_all(
     roots: &[&str],
     limits: &Limits,
 ) -> Result<Extent, ApiError> {
-    let (root, paths) = (subject(roots), roots.iter().map(|it| (*it).to_owned()).collect());
-    let (mut extent, mut next) = (Extent { paths, ..Extent::default() }, 0);
+    let root = subject(roots);
+    let paths = roots.iter().map(|it| (*it).to_owned()).collect();
+    let mut extent = Extent { paths, ..Extent::default() };
+    let mut next = 0;
     while next < extent.paths.len() {
         let batch = extent.paths[next..].iter().take(limits.reads_in_flight);
         for listed in join_all(batch.map(|path| client.children(path))).await {
@@ -55,7 +57,8 @@ pub(super) async fn measure_all(
                 }
                 listed => listed.for_path(&parent)?,
             };
-            let (names, parent) = (children.names.iter(), parent.trim_end_matches('/'));
+            let names = children.names.iter();
+            let parent = parent.trim_end_matches('/');
             extent.data_bytes += usize::try_from(children.stat.data_length).unwrap_or(0);
             extent.ephemerals += usize::from(children.stat.ephemeral_owner != 0);
             extent.path_bytes += names.clone().map(|it| parent.len() + 1 + it.len()).sum::<usize>();

@@ -11,7 +11,8 @@ use crate::error::ApiError;
 
 /// Returns the id of a `digest` ACL entry, for servers with the default algorithm.
 pub(super) fn digest(arguments: &Arguments) -> Reply {
-    let (user, password) = (arguments.text("user")?, arguments.text("password")?);
+    let user = arguments.text("user")?;
+    let password = arguments.text("password")?;
     let hash = BASE64.encode(Sha1::digest(format!("{user}:{password}")));
     Ok(json!({ "id": format!("{user}:{hash}") }))
 }

@@ -29,7 +29,8 @@ impl Api {
         let path = chroot.to_server(arguments.path("path")?);
         let since = arguments.has("since").then(|| moment(arguments, "since")).transpose()?;
         let selection = Selection { path, depth: Depth::Subtree };
-        let (listing, limits) = (Listing { selection, since, has_values: true }, self.limits());
+        let listing = Listing { selection, since, has_values: true };
+        let limits = self.limits();
         self.scan(tab, client, move |source, all, mut visibility| {
             let bytes_max = limits.subtree_data_bytes;
             let mut timeline = Timeline::new(&listing.selection.path, bytes_max);
@@ -64,8 +65,10 @@ impl Api {
         arguments: &Arguments,
         limits: &Limits,
     ) -> Reply {
-        let (path, to) = (arguments.path("path")?, moment(arguments, "to")?);
-        let (root, chroot) = (path.to_owned(), Chroot::of(&self.ensemble.servers));
+        let path = arguments.path("path")?;
+        let to = moment(arguments, "to")?;
+        let root = path.to_owned();
+        let chroot = Chroot::of(&self.ensemble.servers);
         let bytes_max = 2 * limits.subtree_data_bytes;
         let past = self.scan(tab, client, move |source, _, visibility| {
             let selection = Selection { path: chroot.to_server(&root), depth: Depth::Subtree };
@@ -185,7 +188,8 @@ fn describe(plan: &Plan) -> Value {
     written.iter().for_each(|it| hash.update(row(it).to_string()));
     let mut diffs = 0..DIFFS_MAX;
     let with_diff = |it: &Row| {
-        let (mut row, mut diff) = (row(it), String::new());
+        let mut row = row(it);
+        let mut diff = String::new();
         if let Some([now, then]) = it.values.as_deref().filter(|_| diffs.next().is_some()) {
             write_hunks(&to_utf8(now), &to_utf8(then), &mut diff);
         }

@@ -169,7 +169,8 @@ impl Api {
         client: &Client,
         arguments: &Arguments,
     ) -> Reply {
-        let (_turn, limits) = (take_turn(&self.subtree_turn).await?, &self.limits());
+        let _turn = take_turn(&self.subtree_turn).await?;
+        let limits = &self.limits();
         match operation {
             "count" => subtree::count(client, arguments, limits).await,
             "export" => subtree::export(client, arguments, limits).await,

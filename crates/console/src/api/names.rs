@@ -15,7 +15,8 @@ pub(super) fn decode(name: &str) -> Cow<'_, str> {
 
 /// Sorts in natural order. Names with equal keys, such as `01` and `1`, are in byte order.
 pub(super) fn sort(names: &mut [String]) {
-    let (mut keys, mut bounds) = (Vec::new(), vec![0]);
+    let mut keys = Vec::new();
+    let mut bounds = vec![0];
     for name in &*names {
         push_natural_key(&mut keys, name);
         bounds.push(keys.len());

@@ -35,7 +35,8 @@ pub(super) async fn open(api: &Api, arguments: &Arguments) -> Reply {
 }
 
 fn read_login(arguments: &Arguments) -> Result<Login, ApiError> {
-    let (user, password) = (arguments.text("user")?, arguments.text("password")?);
+    let user = arguments.text("user")?;
+    let password = arguments.text("password")?;
     match arguments.text("scheme")? {
         "digest" => Ok(Login::Auth(Credentials {
             scheme: "digest".into(),

@@ -82,7 +82,8 @@ impl Api {
     ) -> Reply {
         let only = arguments.has("id").then(|| session_id(arguments)).transpose()?;
         let order = Order::parse(arguments.text("sort")?).map_err(ApiError::invalid)?;
-        let (filter, also) = (arguments.text("filter")?, arguments.list("also")?);
+        let filter = arguments.text("filter")?;
+        let also = arguments.list("also")?;
         let mut also: Vec<SessionId> = also.into_iter().flat_map(parse_session_id).collect();
         let surveyor = self.surveyor(tab, client).await?;
         let Survey { mut sessions, mut paths, problems, .. } = surveyor.survey(only).await;
@@ -109,7 +110,8 @@ impl Api {
         client: &Client,
         arguments: &Arguments,
     ) -> Reply {
-        let (id, surveyor) = (session_id(arguments)?, self.surveyor(tab, client).await?);
+        let id = session_id(arguments)?;
+        let surveyor = self.surveyor(tab, client).await?;
         match surveyor.close(id).await {
             Err(error) if error.code == Some(ErrorCode::NoAuth) => {
                 Err(error.advise(&format!("sign in, or run: rookeeper sessions close {id}")).into())

@@ -84,8 +84,8 @@ pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limi
         subtree::check_removable(root).map_err(|error| ApiError::invalid(error.text))?;
     }
     client.sync(arguments.path("path")?).await?;
-    let (root, paths) =
-        (subject(&roots), measure_all(client, &roots, &limits.for_paths()).await?.paths);
+    let root = subject(&roots);
+    let paths = measure_all(client, &roots, &limits.for_paths()).await?.paths;
     if paths.len() > arguments.number("znodes")? {
         let message = format!("{root} now has {} znodes; nothing was deleted", paths.len());
         return Err(ApiError::new("BadVersion", message));
@@ -96,7 +96,8 @@ pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limi
 
 /// Copies a subtree. With `isMove`, then deletes the source.
 pub(super) async fn copy(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
-    let (source, target) = (arguments.path("path")?, arguments.path("target")?);
+    let source = arguments.path("path")?;
+    let target = arguments.path("target")?;
     let is_move = arguments.flag("isMove");
     subtree::check_target_outside(source, target)?;
     if is_move {
@@ -128,14 +129,16 @@ async fn write(
 ) -> Reply {
     let path_bytes = znodes.paths().map(|below| target.len() + below.len()).sum();
     check_size("the copy", znodes.len(), path_bytes, limits)?;
-    let (notices, omitted) = (RefCell::new(notices), Cell::new(0));
+    let notices = RefCell::new(notices);
+    let omitted = Cell::new(0);
     let notify = |notice: &str| match &mut *notices.borrow_mut() {
         notices if notices.len() < NOTICES_MAX => notices.push(notice.to_owned()),
         _ => omitted.set(omitted.get() + 1),
     };
     // The page gets no reply if this process is killed, so interim ACLs are named on stderr.
     let trace = |line: &str| tools::eprint_line(&format!("console: {}", line.escape_debug()));
-    let (overwrite, counters) = (arguments.flag("overwrite"), counters(arguments));
+    let overwrite = arguments.flag("overwrite");
+    let counters = counters(arguments);
     let options = WriteOptions { overwrite, counters, notify: &notify, trace: &trace };
     let written = subtree::write_subtree(client, target, znodes, options).await?;
     let mut notices = notices.into_inner();
@@ -150,10 +153,14 @@ async fn write(
 /// Exports subtrees as one file whose root is `path`. The file has the znodes that lead to them, so
 /// that it can be imported anywhere.
 pub(super) async fn export(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
-    let (roots, counters) = (roots(arguments)?, counters(arguments));
+    let roots = roots(arguments)?;
+    let counters = counters(arguments);
     let base = arguments.path("path")?.trim_end_matches('/');
     check_content(client, &roots, limits).await?;
-    let (mut znodes, mut skipped, mut notices, mut bytes) = (BTreeMap::new(), 0, Vec::new(), 0);
+    let mut znodes = BTreeMap::new();
+    let mut skipped = 0;
+    let mut notices = Vec::new();
+    let mut bytes = 0;
     for root in roots {
         let prefix = &root.trim_end_matches('/')[base.len()..];
         let mut reader = subtree::SubtreeReader::open(client, root, counters).await?;
@@ -238,7 +245,8 @@ pub(super) async fn preview_import(
     arguments: &Arguments,
     limits: &Limits,
 ) -> Reply {
-    let (path, file) = (arguments.path("path")?, parse_file(arguments, limits)?);
+    let path = arguments.path("path")?;
+    let file = parse_file(arguments, limits)?;
     let (existing, skipped) = read_target(client, path, limits).await?;
     let mut differences = subtree::differences(&existing, &file, false);
     differences.retain(|(_, how)| *how != "left");

@@ -48,7 +48,8 @@ impl Timeline {
         if change.path.ends_with(ops::undo::INTERIM_CHILD) {
             return;
         }
-        let (path, root_bytes) = (&change.path, self.root.len());
+        let path = &change.path;
+        let root_bytes = self.root.len();
         let Some(root) = path.get(..root_bytes) else { return };
         self.track_deletions(root, &change);
         if path != root {
@@ -95,7 +96,8 @@ impl Timeline {
 
     /// Keeps the entries whose paths are shown. Returns true if it has removed any.
     pub(super) fn restrict(&mut self, shows: impl Fn(&str) -> bool) -> bool {
-        let (changes, deleted) = (self.latest.len(), self.deleted.len());
+        let changes = self.latest.len();
+        let deleted = self.deleted.len();
         self.latest.retain(|change| shows(&change.path));
         self.deleted.retain(|(change, _)| shows(&change.path));
         self.total -= changes - self.latest.len();
@@ -117,7 +119,8 @@ impl Timeline {
             })
         };
         let changes = self.latest.iter().rev().map(|change| {
-            let (mut entry, mut decoded) = (entry(change, change.zxid), change.clone());
+            let mut entry = entry(change, change.zxid);
+            let mut decoded = change.clone();
             let values = decoded.before.iter_mut().chain(&mut decoded.after);
             for data in values.filter_map(|it| it.data.as_mut()?.0.as_mut()) {
                 *data = super::charset::to_utf8(data).into_owned();

@@ -42,7 +42,8 @@ async fn read_each<'a>(
     read: &dyn Fn(&'a str) -> Read<'a>,
 ) -> Reply {
     let mut reads = stream::iter(arguments.list("paths")?).map(read).buffered(in_flight);
-    let (mut results, mut bytes) = (Vec::new(), 0);
+    let mut results = Vec::new();
+    let mut bytes = 0;
     let deadline = arguments.flag("isRegex").then(|| Instant::now() + REGEX_STEP);
     while bytes < SCAN_BYTES_MAX
         && let Some(result) = reads.next().await
@@ -90,8 +91,8 @@ async fn list(client: &Client, path: &str, sort: fn(&mut [String]), limits: &Lim
 
 /// Lists each path. If the request has `name` or `value`, also tells whether the znode matches.
 pub(super) async fn scan(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
-    let (pattern, text) =
-        (&Matcher::parse(arguments, "name")?, &Matcher::parse(arguments, "value")?);
+    let pattern = &Matcher::parse(arguments, "name")?;
+    let text = &Matcher::parse(arguments, "value")?;
     // The recipes take the items of a queue in byte order, as its consumers do.
     let sort =
         if pattern.is_some() || text.is_some() { names::sort } else { <[String]>::sort_unstable };
@@ -127,7 +128,8 @@ pub(super) async fn sample_writes(client: &Client, limits: &Limits) -> Reply {
         tools::CommandError::request("/", error.code(), &error)
             .requiring("a recursive watch", "3.6")
     })?;
-    let (started, mut counts) = (tokio::time::Instant::now(), BTreeMap::<String, usize>::new());
+    let started = tokio::time::Instant::now();
+    let mut counts = BTreeMap::<String, usize>::new();
     let mut bytes = 0;
     for _ in 0..SAMPLE_EVENTS_MAX {
         match tokio::time::timeout_at(started + SAMPLE_DURATION, watch.next()).await {

@@ -32,7 +32,8 @@ pub(super) async fn get(client: &Client, arguments: &Arguments) -> Reply {
 }
 
 pub(super) async fn set(client: &Client, arguments: &Arguments) -> Reply {
-    let (path, data) = (arguments.path("path")?, arguments.bytes("data")?);
+    let path = arguments.path("path")?;
+    let data = arguments.bytes("data")?;
     check_same_znode(client, path, arguments).await?;
     let set = client.set(path, data.as_deref().unwrap_or_default());
     let set = if data.is_none() { set.without_data() } else { set };
@@ -40,7 +41,8 @@ pub(super) async fn set(client: &Client, arguments: &Arguments) -> Reply {
 }
 
 pub(super) async fn set_acl(client: &Client, arguments: &Arguments) -> Reply {
-    let (path, acl) = (arguments.path("path")?, arguments.acl()?);
+    let path = arguments.path("path")?;
+    let acl = arguments.acl()?;
     check_same_znode(client, path, arguments).await?;
     let stat = client.set_acl(path, &acl).version(arguments.number("version")?).await?;
     Ok(json!({ "stat": stat_json(&stat) }))
@@ -63,8 +65,11 @@ async fn check_same_znode(
 
 /// Creates a znode and its missing ancestors, which are persistent and have the same ACL.
 pub(super) async fn create(client: &Client, arguments: &Arguments) -> Reply {
-    let (path, data, acl) = (arguments.text("path")?, arguments.bytes("data")?, arguments.acl()?);
-    let (mode, is_sequential) = (arguments.text("mode")?, arguments.flag("isSequential"));
+    let path = arguments.text("path")?;
+    let data = arguments.bytes("data")?;
+    let acl = arguments.acl()?;
+    let mode = arguments.text("mode")?;
+    let is_sequential = arguments.flag("isSequential");
     let create = || {
         let create = client.create(path, data.as_deref().unwrap_or_default()).acl(&acl);
         let create = if data.is_none() { create.without_data() } else { create };

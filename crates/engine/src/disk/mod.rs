@@ -136,7 +136,8 @@ impl DiskWorker {
         since_snapshot: (u64, u64),
         seed: u64,
     ) -> DiskWorker {
-        let (durable, mut prng) = (shared.replica.read().tree.last_zxid(), Prng::new(seed));
+        let durable = shared.replica.read().tree.last_zxid();
+        let mut prng = Prng::new(seed);
         let mut worker = DiskWorker {
             log: shared.directory.log_writer(settings.log).with_last_zxid(durable),
             policy: SnapshotPolicy::new(settings.snap_count, settings.snap_bytes_max, &mut prng),
@@ -208,7 +209,8 @@ impl DiskWorker {
         self.frames.shrink_to(FRAMES_RETAINED_BYTES);
         let payloads = batches.iter().flat_map(|batch| batch.append.payloads());
         payloads.for_each(|payload| frame_entry(payload, &mut self.frames));
-        let (first, last) = (batches[0].append.entries[0].0, last_position(&batches).zxid);
+        let first = batches[0].append.entries[0].0;
+        let last = last_position(&batches).zxid;
         if !self.recovery.is_member && first.epoch() > Epoch::ZERO {
             self.mark_standalone_run(&batches)?;
         }

@@ -99,8 +99,8 @@ impl DiskWorker {
     /// Begins the snapshot of this start, if it is still missing and can be taken now.
     pub(super) fn begin_start_snapshot(&mut self, host: &mut impl DiskHost) {
         mutant!(StartSnapshotSkipped, return);
-        let (StartSnapshot { target, may_attempt }, directory) =
-            (self.start_snapshot, &self.shared.directory);
+        let StartSnapshot { target, may_attempt } = self.start_snapshot;
+        let directory = &self.shared.directory;
         if !may_attempt || !self.may_snapshot() || host.is_snapshot_running() {
             return;
         }
@@ -108,8 +108,8 @@ impl DiskWorker {
             self.start_snapshot.may_attempt = false;
             return;
         }
-        let ([space, _], bytes) =
-            (directory.space(), estimate_bytes(&self.shared.replica.read().tree));
+        let [space, _] = directory.space();
+        let bytes = estimate_bytes(&self.shared.replica.read().tree);
         if let Some(space) = space.filter(|space| space.free_bytes < bytes) {
             // It would fill the disk, and a write of the log would then stop the server.
             let free_bytes = space.free_bytes;

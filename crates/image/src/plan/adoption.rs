@@ -14,7 +14,8 @@ fn paths(data_dir: &str) -> [String; 2] {
 }
 
 pub(super) fn is_adopted(context: &Context<'_>, data_dir: &str) -> bool {
-    let (host, [record, guard]) = (context.host, paths(data_dir));
+    let host = context.host;
+    let [record, guard] = paths(data_dir);
     host.exists(&record)
         && (host.exists(&guard) || host.read(&record).is_none_or(|it| it.is_empty()))
 }

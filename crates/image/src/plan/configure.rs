@@ -98,8 +98,10 @@ fn translate(
 /// Returns the server's id, and writes `myid`. An existing file wins, unless it is provisional or
 /// the variable is Confluent's, whose image writes the file at every start.
 fn select_id(context: &Context<'_>, layout: &Layout, starts_server: bool) -> Result<String> {
-    let (image, data_dir) = (layout.defaults.image, &layout.data_dir);
-    let (names, path) = (["ZOO_MY_ID", "ZOO_SERVER_ID"], format!("{data_dir}/myid"));
+    let image = layout.defaults.image;
+    let data_dir = &layout.data_dir;
+    let names = ["ZOO_MY_ID", "ZOO_SERVER_ID"];
+    let path = format!("{data_dir}/myid");
     // With the members in the other image's form, either id may be the stray one.
     let variables = &context.variables;
     if variables.has("ZOO_SERVERS") && variables.has_bitnami_servers() != (image == Image::Bitnami)
@@ -141,7 +143,8 @@ fn report_overridden(
         }
     }
     for setting in settings.iter().filter(|it| !it.origin.is_empty() && !it.is_in(file)) {
-        let (name, key) = (&setting.origin, &setting.key);
+        let name = &setting.origin;
+        let key = &setting.key;
         let is_required = confluent::is_security(name)
             || name == confluent::SERVERS && file.get("dynamicConfigFile").is_none();
         if image == Image::Confluent && is_required && file.get(key).is_none() {

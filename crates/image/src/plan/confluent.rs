@@ -65,7 +65,8 @@ pub(super) fn is_security(name: &str) -> bool {
 }
 
 pub(super) fn has_security(context: &Context<'_>) -> bool {
-    let (flags, jaas) = (context.variables.join(&FLAG_VARIABLES), format!("-D{}=", Jaas::PROPERTY));
+    let flags = context.variables.join(&FLAG_VARIABLES);
+    let jaas = format!("-D{}=", Jaas::PROPERTY);
     // A JAAS file that is not in this container is that of a broker with the same variables.
     let is_foreign = |flag: &str| {
         flag.contains("jmxremote")

@@ -56,7 +56,8 @@ impl Context<'_> {
     }
 
     pub(super) fn note(&self, text: impl Display) {
-        let (mut messages, text) = (self.messages.borrow_mut(), text.to_string());
+        let mut messages = self.messages.borrow_mut();
+        let text = text.to_string();
         if !messages.contains(&text) {
             messages.push(text);
         }

@@ -27,7 +27,8 @@ pub(super) struct Logins {
 
 impl Logins {
     pub(super) fn read(context: &Context<'_>, conf_dir: &str) -> Result<Logins> {
-        let (variables, mut logins) = (&context.variables, Logins::default());
+        let variables = &context.variables;
+        let mut logins = Logins::default();
         let [for_clients, for_quorum] =
             [CLIENT_SWITCH, QUORUM_SWITCH].map(|it| variables.is_on(it));
         let path = format!("{conf_dir}/{JAAS_FILE}");
@@ -207,7 +208,8 @@ fn read_accounts<'a>(
         passwords if passwords.len() == users.len() => passwords,
         _ => list.split_terminator(',').collect(),
     };
-    let (count, found) = (users.len(), passwords.len());
+    let count = users.len();
+    let found = passwords.len();
     if count == 0 || count != found {
         return Err(format!(
             "{prefix}_USERS has {count} users, but {prefix}_PASSWORDS has {found} passwords"

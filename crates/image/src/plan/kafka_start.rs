@@ -9,7 +9,8 @@ use crate::host::User;
 use crate::zoo_cfg::ZooCfg;
 
 pub(super) fn decide(context: &Context<'_>, path: &str) -> Result {
-    let (host, user) = (context.host, User::ZOOKEEPER);
+    let host = context.host;
+    let user = User::ZOOKEEPER;
     let file = ZooCfg::read(host, path).ok_or_else(|| {
         let remedy = "mount it, or run /etc/confluent/docker/run to use the variables";
         format!("{}; {remedy}", context.unreadable(path))

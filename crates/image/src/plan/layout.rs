@@ -40,7 +40,8 @@ pub(super) fn select(
     let mut existing = read_config(context, &conf_dir)?;
     let earlier = find_earlier_data(context, existing.as_ref());
     let had = |prefix| earlier.as_ref().is_some_and(|dir| context.host.has_files(dir, prefix));
-    let (was_ours, was_member) = (had("rookeeper."), had("currentEpoch"));
+    let was_ours = had("rookeeper.");
+    let was_member = had("currentEpoch");
     let may_be_standalone = was_ours || earlier.is_some() && !was_member;
 
     let confluent = defaults::find_confluent(context, &defaults);
@@ -186,7 +187,8 @@ fn select_log_dir(
     let official = context.path(OFFICIAL_LOG);
     let is_bitnami = image == Image::Bitnami || is_within(data_dir, &context.path(BITNAMI_VOLUME));
     let is_confluent = data_dir == context.path(CONFLUENT_DATA);
-    let (host, confluent) = (context.host, context.path(CONFLUENT_LOG));
+    let host = context.host;
+    let confluent = context.path(CONFLUENT_LOG);
     let has_confluent_log = is_secondary && context.is_provided(CONFLUENT_LOG)
         || host.has_logs(&confluent) && !host.has_logs(&official);
     if host.has_logs(data_dir) {
@@ -211,7 +213,8 @@ impl Layout {
     /// Names the data, volumes and files that look meant for ZooKeeper, and are not used.
     pub(super) fn report_unused(&self, context: &Context<'_>) {
         let Layout { data_dir, log_dir, conf_dir, .. } = self;
-        let (host, volumes) = (context.host, context.volumes());
+        let host = context.host;
+        let volumes = context.volumes();
         let is_used = |dir: &str| host.is_same(dir, data_dir) || host.is_same(dir, log_dir);
         let mut dirs = [context.primary_dirs(), context.secondary_dirs()].concat();
         for volume in &volumes {

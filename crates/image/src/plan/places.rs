@@ -43,7 +43,8 @@ impl Context<'_> {
 
     /// The mount points below the root.
     pub(super) fn volumes(&self) -> Vec<String> {
-        let (root, mut mounts) = (self.path("/"), self.host.mount_points());
+        let root = self.path("/");
+        let mut mounts = self.host.mount_points();
         mounts.retain(|mount| is_within(mount, &root) && !is_within(&root, mount));
         mounts
     }

@@ -38,7 +38,9 @@ pub(super) fn write(
 
 /// True if the file is marked and unchanged, and no server has written since.
 pub(super) fn is_provisional(context: &Context<'_>, path: &str, data_dir: &str) -> bool {
-    let (host, record, dir) = (context.host, record_of(path), format!("{data_dir}/version-2"));
+    let host = context.host;
+    let record = record_of(path);
+    let dir = format!("{data_dir}/version-2");
     let Some((bytes, marked)) = host.read(path).zip(host.metadata(&record)) else { return false };
     let is_newer = |name: &String| {
         host.metadata(&format!("{dir}/{name}")).is_none_or(|it| it.modified > marked.modified)

@@ -62,7 +62,8 @@ impl Translator<'_> {
         } else {
             self.map("fips-mode", "ZOO_FIPS_MODE", "");
         }
-        let (flags, flag) = (self.jvm_flags(), format!("-D{}=", Jaas::PROPERTY));
+        let flags = self.jvm_flags();
+        let flag = format!("-D{}=", Jaas::PROPERTY);
         let mut files = flags.split_whitespace().filter_map(|word| word.strip_prefix(&flag));
         let own = logins.mounted.as_deref();
         if !logins.is_empty() && files.any(|file| Some(file) != own) {

@@ -95,7 +95,8 @@ impl Translator<'_> {
     }
 
     pub(super) fn translate_http(&mut self) {
-        let (variables, image) = (&self.context.variables, self.image());
+        let variables = &self.context.variables;
+        let image = self.image();
         let [address, port] = ["ZOO_ADMIN_SERVER_ADDRESS", "ZOO_ADMIN_SERVER_PORT_NUMBER"];
         // Bitnami's older charts set only the port.
         let default = match variables.first(&[address, port]) {

@@ -41,7 +41,8 @@ pub(super) fn drop_root(context: &Context<'_>, layout: &Layout) -> bool {
 
 /// Returns what the user gets of the configuration directory. Mounted files keep their owner.
 fn config_files(context: &Context<'_>, dir: &str) -> Vec<String> {
-    let (host, volumes) = (context.host, context.volumes());
+    let host = context.host;
+    let volumes = context.volumes();
     if !volumes.iter().any(|volume| is_within(volume, dir)) {
         return vec![dir.into()];
     }

@@ -40,7 +40,8 @@ impl<'a> Variables<'a> {
             .filter(|(name, value)| catalog::is_key(name) && !value.is_empty())
             .filter(|(name, value)| !is_service_link(name, value))
             .collect();
-        let (mut given, mut invalid) = (BTreeMap::new(), Vec::new());
+        let mut given = BTreeMap::new();
+        let mut invalid = Vec::new();
         for (&variable, &value) in &raw {
             let Some((name, kind)) = resolve(variable) else { continue };
             let value = match name == variable {

@@ -47,7 +47,8 @@ pub(super) fn start_server(system: &System<'_>, arguments: &[String]) -> Result<
 pub(super) fn run_shell(system: &System<'_>, arguments: &[OsString]) -> Result<ExitCode> {
     let usage = "usage: zookeeper-shell HOST:PORT[/PATH] [-zk-tls-config-file FILE] [COMMAND]";
     let flags = ["KAFKA_OPTS", "CLIENT_JVMFLAGS"].map(|it| variable(it).unwrap_or_default());
-    let (mut shell, mut arguments) = (system.program("rookeeper"), arguments.to_vec());
+    let mut shell = system.program("rookeeper");
+    let mut arguments = arguments.to_vec();
     shell.env("CLIENT_JVMFLAGS", flags.join(" ")).arg("shell");
     let is_option = |it: &OsString| it == "-zk-tls-config-file" || it == "--zk-tls-config-file";
     if let Some(index) = arguments.iter().position(is_option) {

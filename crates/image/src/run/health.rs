@@ -115,7 +115,8 @@ pub(super) fn request(word: &str, address: &str, timeout: Duration) -> Option<St
     let mut addresses = address.to_socket_addrs().ok()?;
     let mut stream = addresses.find_map(|it| TcpStream::connect_timeout(&it, left()).ok())?;
     stream.write_all(word.as_bytes()).ok()?;
-    let (mut reply, mut buffer) = (Vec::new(), [0; 4096]);
+    let mut reply = Vec::new();
+    let mut buffer = [0; 4096];
     while reply.len() < REPLY_BYTES_MAX
         && stream.set_read_timeout(Some(left())).is_ok()
         && let Ok(count @ 1..) = stream.read(&mut buffer)

@@ -21,7 +21,8 @@ pub(super) fn run(words: &[String]) -> ExitCode {
 
 fn convert(words: &[String]) -> Result {
     let mut words = words.iter().map(String::as_str);
-    let (command, mut options) = (words.next(), BTreeMap::new());
+    let command = words.next();
+    let mut options = BTreeMap::new();
     while let Some(name) = words.next() {
         if OPTIONS.split(' ').any(|it| it == name) {
             options.insert(name, words.next().ok_or_else(|| format!("{name} needs a value"))?);
@@ -32,8 +33,8 @@ fn convert(words: &[String]) -> Result {
     let get = |name: &str| options.get(name).copied().ok_or_else(|| format!("give {name}"));
     let (target, content) = match command {
         Some("-importkeystore") => {
-            let (source, password) =
-                (get("-srckeystore")?, get("-srcstorepass").unwrap_or_default());
+            let source = get("-srckeystore")?;
+            let password = get("-srcstorepass").unwrap_or_default();
             if password != get("-deststorepass").unwrap_or_default() {
                 return Err("both stores must have the same password".into());
             }
@@ -42,7 +43,8 @@ fn convert(words: &[String]) -> Result {
             (get("-destkeystore")?, store.ok_or_else(|| format!("cannot read {source} as PKCS12"))?)
         }
         Some("-import" | "-importcert") => {
-            let (source, target) = (get("-file")?, get("-keystore")?);
+            let source = get("-file")?;
+            let target = get("-keystore")?;
             let store = fs::read(target).unwrap_or_default();
             if !store.is_empty() && !String::from_utf8_lossy(&store).contains("-BEGIN CERTIFICATE")
             {

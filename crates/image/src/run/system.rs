@@ -68,7 +68,8 @@ impl Host for System<'_> {
     }
 
     fn read(&self, path: &str) -> Option<Vec<u8>> {
-        let (mut file, mut bytes) = (File::open(path).ok()?.take(FILE_BYTES_MAX), Vec::new());
+        let mut file = File::open(path).ok()?.take(FILE_BYTES_MAX);
+        let mut bytes = Vec::new();
         file.read_to_end(&mut bytes).ok()?;
         (file.limit() > 0).then_some(bytes)
     }

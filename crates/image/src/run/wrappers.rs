@@ -23,7 +23,8 @@ pub(super) fn run(system: &System<'_>, words: &[OsString]) -> Result<ExitCode> {
 }
 
 fn run_script(system: &System<'_>, name: &str, arguments: &[OsString]) -> Result<ExitCode> {
-    let (root, server) = (system.root, Server::find(system));
+    let root = system.root;
+    let server = Server::find(system);
     if let Some(mut again) = server.as_ref().and_then(|it| it.restart_as_owner(system)) {
         return Ok(exec(&mut again));
     }

@@ -32,7 +32,8 @@ pub(crate) fn describe_orphans(
 ) -> Option<String> {
     let voters = Vec::from_iter(server_ids(lines).into_iter().filter_map(|it| it.try_into().ok()));
     let orphans = voters.iter().filter(|id: &&u8| **id > count && !is_running(**id)).count();
-    let (all, highest) = (voters.len(), voters.last()?);
+    let all = voters.len();
+    let highest = voters.last()?;
     let remove = format!("run `/chart/scale.sh before {count} 240` in this pod");
     let remedy = match orphans {
         0 => return None,

@@ -128,7 +128,8 @@ impl Backpressure {
 
     /// True if connections that already have requests in flight may not be read.
     pub(crate) fn is_over_soft_limit(&self) -> bool {
-        let (load, soft) = (self.load(), self.limits.soft);
+        let load = self.load();
+        let soft = self.limits.soft;
         load.requests > soft.requests || load.bytes > soft.bytes
     }
 

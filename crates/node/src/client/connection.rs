@@ -384,7 +384,8 @@ impl ClientConnection {
         host: &mut impl ConnectionHost,
     ) {
         if host.admit_handshake(&handshake) {
-            let (state, identities) = (self.state.clone(), self.identities.clone());
+            let state = self.state.clone();
+            let identities = self.identities.clone();
             self.submit(ClientInput::Connected { state, identities, handshake }, host);
         } else {
             self.close(None, host);
@@ -438,7 +439,8 @@ impl ClientConnection {
         if !may_request || !self.state.gate.is_open() {
             return false;
         }
-        let (state, mut spent) = (&self.state, 0);
+        let state = &self.state;
+        let mut spent = 0;
         let context = ReadContext::new(&self.settings, state, state.session(), &self.identities);
         let strict_budget = self.is_short_turn.then_some(self.budget.into());
         let Some(reads) =

@@ -76,7 +76,8 @@ impl<'c, 'b> DirectReads<'c, 'b> {
         replica: &Replica,
         out: &mut Vec<u8>,
     ) -> Option<(Completion, &'b [u8], Option<usize>)> {
-        let ((xid, op, body), context) = (self.next.take()?, &self.context);
+        let (xid, op, body) = self.next.take()?;
+        let context = &self.context;
         if self.served.is_multiple_of(Tree::PREFETCH_MAX) {
             if self.served == 0
                 && let Some(rewind) = &self.rewind
@@ -87,7 +88,8 @@ impl<'c, 'b> DirectReads<'c, 'b> {
                     return None;
                 }
             }
-            let (mut ahead, is_short) = (self.frames.clone(), self.rewind.is_some());
+            let mut ahead = self.frames.clone();
+            let is_short = self.rewind.is_some();
             let later = iter::from_fn(|| Some(take_read(&mut ahead, context, is_short)?.2));
             let bodies = iter::once(body).chain(later).take(Tree::PREFETCH_MAX);
             replica.tree.prefetch(bodies.filter_map(path::leading));
@@ -108,7 +110,9 @@ impl<'c, 'b> DirectReads<'c, 'b> {
             // Only the first read is estimated, so any that may be costly starts another batch.
             self.next = take_read(self.frames, context, self.rewind.is_some());
         }
-        let (zxid, bytes, received_ms) = (replica.tree.last_zxid(), body.len(), self.received_ms);
+        let zxid = replica.tree.last_zxid();
+        let bytes = body.len();
+        let received_ms = self.received_ms;
         Some((Completion { xid, op, zxid, err: 0, bytes, received_ms }, body, bytes_read))
     }
 }

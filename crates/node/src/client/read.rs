@@ -72,7 +72,8 @@ impl<'a> ReadContext<'a> {
         session: SessionId,
         identities: &'a [Id<'static>],
     ) -> ReadContext<'a> {
-        let (limits, list_bytes_max) = (settings.limits, settings.list_bytes_max);
+        let limits = settings.limits;
+        let list_bytes_max = settings.list_bytes_max;
         ReadContext {
             conn,
             session,
@@ -119,7 +120,9 @@ impl<'a> ReadContext<'a> {
     }
 
     pub(super) fn check_acl(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {
-        let (schemes, acl, identities) = (&self.rules.schemes, node.acl(), self.identities);
+        let schemes = &self.rules.schemes;
+        let acl = node.acl();
+        let identities = self.identities;
         let permitted = self.rules.skip_acl
             || match self.acl_cache {
                 Some(acl_cache) => acl_cache.permits(schemes, acl, perms, identities),
@@ -427,7 +430,8 @@ fn ephemerals(
     prefix: Option<&str>,
     out: &mut Vec<u8>,
 ) -> Result<(), ErrorCode> {
-    let (start, mut count) = (out.len(), 0i32);
+    let start = out.len();
+    let mut count = 0i32;
     count.write(out);
     for path in ephemeral_paths(tree, context.session, prefix) {
         Text::Owned(path).write(out);
@@ -449,7 +453,8 @@ fn multi_read(
     let bytes_max =
         if context.is_reserved { MULTI_READ_BYTES_MAX } else { MULTI_READ_UNMEASURED_BYTES };
     let end = out.len() + bytes_max.min(context.list_bytes());
-    let (acl_cache, mut lists) = (AclCache::default(), BTreeMap::new());
+    let acl_cache = AclCache::default();
+    let mut lists = BTreeMap::new();
     let context = context.with_acl_cache(&acl_cache);
     check_multi_read(tree, &context, parts)?;
 
@@ -566,7 +571,8 @@ fn set_watches(
     set: &SetWatchesRequest<'_>,
     out: &mut Vec<u8>,
 ) {
-    let (tree, conn) = (&replica.tree, context.conn.id);
+    let tree = &replica.tree;
+    let conn = context.conn.id;
     let acl_cache = AclCache::default();
     let context = context.with_acl_cache(&acl_cache);
     let mut notify = |event: EventType, path: &str| {

@@ -39,9 +39,11 @@ impl SlowRequest<'_> {
         settings: &Settings,
         now: Now,
     ) -> Option<SlowRequest<'static>> {
-        let (limit_ms, now_ms) = (settings.throttle.slow_request_ms, now.mono_ms);
+        let limit_ms = settings.throttle.slow_request_ms;
+        let now_ms = now.mono_ms;
         let RequestMeta { op, received_ms, .. } = *meta;
-        let (bytes, slow_at_ms) = (meta.bytes + reply_bytes, received_ms + i64::from(limit_ms));
+        let bytes = meta.bytes + reply_bytes;
+        let slow_at_ms = received_ms + i64::from(limit_ms);
         let may_be_slow = now_ms >= slow_at_ms || bytes >= LARGE_REQUEST_BYTES;
         (may_be_slow && limit_ms > 0 && !matches!(op, OpCode::Ping | OpCode::CreateSession)).then(
             || {

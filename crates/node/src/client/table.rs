@@ -166,7 +166,9 @@ impl Connections {
         identities: Arc<[Id<'static>]>,
         read_only: Option<bool>,
     ) {
-        let (conn, session, requests) = (state.id, SessionId::NONE, RequestQueue::default());
+        let conn = state.id;
+        let session = SessionId::NONE;
+        let requests = RequestQueue::default();
         let connection = Connection {
             state,
             session,

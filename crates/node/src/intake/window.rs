@@ -94,7 +94,9 @@ impl Window {
 
     /// Records a request that is now in flight.
     pub(super) fn record_started(&mut self, cost: usize, now_ms: i64) {
-        let (cost, started, completed) = (cost as u64, self.started, self.completed);
+        let cost = cost as u64;
+        let started = self.started;
+        let completed = self.completed;
         self.probe = match self.probe {
             Probe::Waiting(due_ms) if due_ms <= now_ms && self.in_flight() + cost >= self.size => {
                 Probe::Draining
@@ -126,8 +128,8 @@ impl Window {
             self.round_trip_ms = sample_ms;
         }
         self.round_trip_ms = self.round_trip_ms.min(sample_ms);
-        let (completed, target_ms) =
-            (self.completed - timed.completed, 2 * self.round_trip_ms + QUEUE_MS);
+        let completed = self.completed - timed.completed;
+        let target_ms = 2 * self.round_trip_ms + QUEUE_MS;
         let size = completed * target_ms.min(2 * latency_ms) / latency_ms;
         // Without a queue, little may have completed only because little was asked.
         self.size = size.max(if latency_ms > target_ms { self.min } else { self.size });

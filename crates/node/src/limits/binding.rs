@@ -157,7 +157,8 @@ impl Binding {
 
     /// Pays toward both rates. Returns when to call again, or `None` if all is paid.
     pub(crate) fn pay(&mut self, now_ms: i64) -> Option<i64> {
-        let (is_enforced, is_covered) = (self.is_enforced(), self.covers_request());
+        let is_enforced = self.is_enforced();
+        let is_covered = self.covers_request();
         let pay = |meter: &mut Option<Meter>| match meter {
             Some(meter) if is_enforced => meter.pay(now_ms),
             Some(meter) if is_covered => meter.write_off(now_ms).then_some(now_ms),
@@ -179,7 +180,8 @@ impl Binding {
     }
 
     fn exceeded_count(&self) -> Option<LimitKind> {
-        let (rule, demand) = (self.rule(), self.demand());
+        let rule = self.rule();
+        let demand = self.demand();
         if exceeds(self.watches, demand.watches, rule.watches) {
             return Some(LimitKind::Watches);
         }
@@ -202,7 +204,8 @@ impl Binding {
         now_ms: i64,
     ) {
         let Some(charged) = &mut self.charged else { return };
-        let (rule, tree) = (&self.active.rule, &replica.tree);
+        let rule = &self.active.rule;
+        let tree = &replica.tree;
         let mut count_covered = |total: usize, paths: &mut dyn Iterator<Item = String>| {
             if rule.paths.is_empty() || total > SCAN_PATHS_MAX {
                 return total;

@@ -102,7 +102,8 @@ impl Meter {
 
     /// Pays what the bucket has saved up, and cancels the rest. Returns true if there was a rest.
     pub(super) fn write_off(&mut self, now_ms: i64) -> bool {
-        let (now_ns, balance_ns) = (now_ms * NS_PER_MS, core::mem::take(&mut self.balance_ns));
+        let now_ns = now_ms * NS_PER_MS;
+        let balance_ns = core::mem::take(&mut self.balance_ns);
         let paid_ns = |start_ns: i64| start_ns.saturating_sub(balance_ns);
         let (start_ns, _) = self.bucket.reserve(now_ns, |start_ns| paid_ns(start_ns).min(now_ns));
         paid_ns(start_ns) > now_ns

@@ -170,7 +170,8 @@ impl Preparer {
     fn prepare_deletions(&mut self, tree: &Tree, now: Now, parts: Vec<WriteRequest<'_>>) {
         let origin = self.assign_zxid(now, Caller::server(SessionId::NONE));
         let rules = Rules { skip_acl: true, ..self.rules.clone() };
-        let (overlay, multi) = (&mut self.overlay, WriteRequest::Multi(parts));
+        let overlay = &mut self.overlay;
+        let multi = WriteRequest::Multi(parts);
         self.batch.add(origin.zxid, |out| overlay.prepare(tree, &rules, &origin, &multi, out));
         self.add_to_round(ROUND_ZNODES);
     }

@@ -144,7 +144,8 @@ impl Preparer {
         caller: Caller<'_>,
         text: &str,
     ) -> bool {
-        let (origin, mut is_accepted) = (self.assign_zxid(now, caller), false);
+        let origin = self.assign_zxid(now, caller);
+        let mut is_accepted = false;
         self.batch.add(origin.zxid, |out| {
             is_accepted = self.overlay.prepare_reconfig(tree, &self.rules, &origin, text, out);
         });

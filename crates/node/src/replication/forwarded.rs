@@ -65,7 +65,8 @@ impl ForwardedRequest {
     /// an error transaction, which the observer needs to finish the request: it deletes the empty
     /// path. A Java leader's error is BADARGUMENTS (C-101).
     pub(crate) fn moved(session: SessionId, cxid: i32) -> ForwardedRequest {
-        let (op, body) = (OpCode::Delete.code(), Bytes::from_static(&[0; 8]));
+        let op = OpCode::Delete.code();
+        let body = Bytes::from_static(&[0; 8]);
         let identities = Arc::from([Id::new(MOVED_SCHEME, "")]);
         ForwardedRequest { session, cxid, op, body, identities }
     }

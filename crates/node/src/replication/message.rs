@@ -388,7 +388,8 @@ fn write_packet(packet: &Packet<Entry>, me: ServerId, out: &mut Vec<u8>) {
 }
 
 fn write_learner_info(info: &zab::LearnerInfo, me: ServerId, out: &mut Vec<u8>) {
-    let (protocol, config_version) = (LearnerInfo::PROTOCOL, info.config_version.0);
+    let protocol = LearnerInfo::PROTOCOL;
+    let config_version = info.config_version.0;
     let mut data = Vec::new();
     LearnerInfo { server: me, protocol, config_version }.write(&mut data);
     data.extend_from_slice(EXTENSIONS);

@@ -37,7 +37,8 @@ impl ServerCore {
         request: &ClientRequest,
     ) -> Result<Vec<u8>, ErrorCode> {
         let connection = self.connections.get(request.conn).ok_or(ErrorCode::ConnectionLoss)?;
-        let (session, identities) = (connection.session, &connection.identities.clone());
+        let session = connection.session;
+        let identities = &connection.identities.clone();
         let access = self.settings.auth_policy.session_access(identities);
         let target = match Reader::new(&request.body, self.settings.limits).read() {
             Ok(AdminRequest::CloseSession { session }) => session,

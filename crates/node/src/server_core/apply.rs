@@ -35,7 +35,8 @@ impl Notifier<'_> {
         if watches.is_empty() {
             return 0;
         }
-        let (rules, mut events) = (self.rules, 0);
+        let rules = self.rules;
+        let mut events = 0;
         watches.fire(change, |watchers, event: EventType, path, acl| {
             if watchers.is_empty() {
                 return;
@@ -135,8 +136,11 @@ impl ServerCore {
         if self.is_holding_clients() {
             self.complete_syncs_before(&mut cx.shared(), &entry.header);
         }
-        let (Replica { tree, watches }, sink) = (&mut *cx.replica, &mut *cx.sink);
-        let (header, zxid, watches) = (entry.header, entry.header.zxid, watches.0.get_mut());
+        let Replica { tree, watches } = &mut *cx.replica;
+        let sink = &mut *cx.sink;
+        let header = entry.header;
+        let zxid = entry.header.zxid;
+        let watches = watches.0.get_mut();
         assert!(zxid > tree.last_zxid(), "{zxid} is applied after {}", tree.last_zxid());
         sink.on_commit(&header);
         sink.on_applying(&entry, tree);
@@ -170,7 +174,8 @@ impl ServerCore {
         {
             member.publish_config(tree, cx.now);
         }
-        let (cx, waiter) = (&mut cx.shared(), self.connections.find_waiter(&header));
+        let cx = &mut cx.shared();
+        let waiter = self.connections.find_waiter(&header);
         if header.op == OpCode::CloseSession.code() {
             self.intake.remove_session(header.session);
             self.handle_session_closed(cx, header.session, waiter);
@@ -190,7 +195,8 @@ impl ServerCore {
         outcome: &mut Outcome<'_>,
         events: usize,
     ) {
-        let (zxid, err) = (entry.header.zxid, error_of(outcome));
+        let zxid = entry.header.zxid;
+        let err = error_of(outcome);
         if err == ErrorCode::SessionMoved.code() {
             // The session has moved since. The xid alone does not tell which of its connections
             // sent this request, so close the connection instead of replying.
@@ -217,7 +223,8 @@ impl ServerCore {
             return self.establish(cx, conn);
         }
         if let Some(slow) = SlowRequest::check(&meta, 0, &self.settings, cx.now) {
-            let (path, zxid) = (first_path(&entry.txn), Some(zxid));
+            let path = first_path(&entry.txn);
+            let zxid = Some(zxid);
             cx.sink.on_slow_request(conn, &SlowRequest { path, zxid, ..slow });
         }
         if meta.op == OpCode::CloseSession {

@@ -21,7 +21,8 @@ impl ServerCore {
         if let Some(learner) = from.link.filter(|_| leader.has_too_many_replies()) {
             return self.drop_overloading_learner(cx.now, learner);
         }
-        let (sessions, now_ms) = (&mut self.sessions, cx.now.mono_ms);
+        let sessions = &mut self.sessions;
+        let now_ms = cx.now.mono_ms;
         match request {
             LeaseRequest::Renew { resumed, adopted, stale_leader_ms } => {
                 leader.owners.renew(from.lease, stale_leader_ms, now_ms);
@@ -55,8 +56,8 @@ impl ServerCore {
             }
             LeaseRequest::Deadlines { owner, sessions: deadlines } => {
                 for SessionDeadline { session, remaining_ms } in deadlines {
-                    let (timeout_ms, at_ms) =
-                        (sessions.timeout_ms(session), now_ms + i64::from(remaining_ms));
+                    let timeout_ms = sessions.timeout_ms(session);
+                    let at_ms = now_ms + i64::from(remaining_ms);
                     if sessions.can_move(session)
                         && let Some(at_ms) =
                             leader.owners.inherit(session, timeout_ms, owner, at_ms)
@@ -109,7 +110,8 @@ impl ServerCore {
             self.log_move(cx, session, None, link);
         }
         let Some(leader) = self.role.leader_mut() else { return false };
-        let (old_timeout_ms, now_ms) = (self.sessions.timeout_ms(session), cx.now.mono_ms);
+        let old_timeout_ms = self.sessions.timeout_ms(session);
+        let now_ms = cx.now.mono_ms;
         leader.owners.assign(session, Some(old_timeout_ms), (link, lease), now_ms);
         mutant!(MovedSessionUnowned, leader.owners.remove(session));
         self.sessions.track(session, timeout_ms, now_ms);

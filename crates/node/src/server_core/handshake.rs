@@ -119,8 +119,8 @@ impl ServerCore {
         if let Some((learner, member)) = self.role.learner_mut().zip(self.replication.member()) {
             learner.relay.record_reconnect(session, member.peer.id());
         }
-        let (touch, is_local) =
-            (SessionTouch { session, timeout_ms }, self.sessions.is_local(session));
+        let touch = SessionTouch { session, timeout_ms };
+        let is_local = self.sessions.is_local(session);
         if self.failover.lease_id().is_some() && !is_local {
             let request = LeaseRequest::Attach { touch, conn: conn.0.cast_signed() };
             return self.lease_connection(

@@ -22,7 +22,8 @@ impl ServerCore {
         let may_be_local = self.may_be_local_elsewhere(session);
         let has_member_on_3_4 = self.replication.has_member_on_3_4();
         let Role::Leading(preparer, leader) = &mut self.role else { return };
-        let (tree, now) = (&cx.replica.tree, cx.now);
+        let tree = &cx.replica.tree;
+        let now = cx.now;
         let caller = Caller { session, cxid, identities: &request.identities };
         match OpCode::from_code(request.op) {
             Some(OpCode::Sync) => {

@@ -50,7 +50,8 @@ impl ServerCore {
             }
             Role::Learning(learner) => {
                 learner.syncs.push_back(LearnerSyncWaiter::Client(conn));
-                let (session, identities) = (connection.session, connection.identities.clone());
+                let session = connection.session;
+                let identities = connection.identities.clone();
                 self.forward(session, identities, &request);
             }
             Role::Looking { .. } | Role::ReadOnly => return,

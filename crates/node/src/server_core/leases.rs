@@ -58,7 +58,9 @@ impl ServerCore {
                 && connection.state.is_established()
                 && !self.sessions.is_local(connection.session)
         };
-        let (mut claimed, mut resumed, mut adopted) = (Vec::new(), Vec::new(), Vec::new());
+        let mut claimed = Vec::new();
+        let mut resumed = Vec::new();
+        let mut adopted = Vec::new();
         let claims_max = if self.failover.may_claim() { MESSAGE_SESSIONS_MAX } else { 0 };
         for connection in self.connections.iter().filter(needs_claim).take(claims_max) {
             claimed.push(connection.state.id);
@@ -80,8 +82,8 @@ impl ServerCore {
         request: LeaseRequest,
     ) {
         let Some((connection, _)) = self.connections.get_mut(conn) else { return };
-        let (SessionTouch { session, timeout_ms }, now_ms) =
-            (connection.session_touch(), cx.now.mono_ms);
+        let SessionTouch { session, timeout_ms } = connection.session_touch();
+        let now_ms = cx.now.mono_ms;
         connection.state.touch(now_ms);
         connection.enter(state);
         connection.extend_lease(cx.sink, now_ms + self.failover.terms().duration_ms(timeout_ms));

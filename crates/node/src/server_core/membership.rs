@@ -128,10 +128,11 @@ impl ServerCore {
         };
         let Some(preceding) = member.peer.preceding_epoch() else { return };
         member.push_effect(Effect::StartServing(mode, epoch));
-        let (next_zxid, has_failover) =
-            (member.peer.next_zxid(), member.peer.failover_timeout_ms().is_some());
+        let next_zxid = member.peer.next_zxid();
+        let has_failover = member.peer.failover_timeout_ms().is_some();
         let terms = member.supports_failover.then(|| self.failover.terms());
-        let (cx, serves) = (&mut cx.shared(), next_zxid.is_none() || member.leader_serves);
+        let cx = &mut cx.shared();
+        let serves = next_zxid.is_none() || member.leader_serves;
         if self.is_holding_clients() && !(has_failover && serves) {
             self.disconnect_clients(cx);
         }

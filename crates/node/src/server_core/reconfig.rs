@@ -18,7 +18,9 @@ impl ServerCore {
         caller: Caller<'_>,
         request: &ReconfigRequest<'_>,
     ) {
-        let (tree, now, Caller { session, identities, .. }) = (&cx.replica.tree, cx.now, caller);
+        let tree = &cx.replica.tree;
+        let now = cx.now;
+        let Caller { session, identities, .. } = caller;
         let mut report = |reason| {
             cx.sink.on_reconfig_rejected(&RejectedReconfig {
                 session,

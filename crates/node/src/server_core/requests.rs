@@ -101,7 +101,9 @@ impl ServerCore {
         request: ClientRequest,
         refusal: Option<Refusal>,
     ) {
-        let (conn, meta, op) = (request.conn, request.meta, request.meta.op);
+        let conn = request.conn;
+        let meta = request.meta;
+        let op = request.meta.op;
         let Some(connection) = self.connections.get(conn) else { return };
         let session = connection.session;
         // A closing session's requests are dropped, and its gate stays closed. No later request is
@@ -161,7 +163,8 @@ impl ServerCore {
 
     fn report_rejected(&self, cx: &mut Context<'_>, request: &ClientRequest) {
         let Some(connection) = self.connections.get(request.conn) else { return };
-        let (session, identities) = (connection.session, &connection.identities);
+        let session = connection.session;
+        let identities = &connection.identities;
         let RequestMeta { xid, op, .. } = request.meta;
         let write = WriteRequest::decode(op, &request.body, self.settings.limits).ok();
         let request = write.as_ref();
@@ -202,9 +205,12 @@ impl ServerCore {
         }
 
         let Some((connection, totals)) = self.connections.get_mut(request.conn) else { return };
-        let (session, meta) = (connection.session, request.meta);
+        let session = connection.session;
+        let meta = request.meta;
         if kept.is_none() {
-            let (identities, xid, op) = (&connection.identities, meta.xid, meta.op);
+            let identities = &connection.identities;
+            let xid = meta.xid;
+            let op = meta.op;
             cx.sink.on_write_started(&ClientWrite { session, identities, xid, op, request: write });
             let has_create2 = plain.is_some() && op == OpCode::Multi;
             kept = (!self.failover.is_off() || is_keeper || has_create2).then(|| KeptWrite {

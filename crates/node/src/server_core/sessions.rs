@@ -46,7 +46,8 @@ impl ServerCore {
     }
 
     fn expire_sessions(&mut self, cx: &mut Context<'_>) {
-        let (tree, now) = (&cx.replica.tree, cx.now);
+        let tree = &cx.replica.tree;
+        let now = cx.now;
         // A leader that hears no quorum could commit no expiry, and may yet hear of activity.
         if let Some(leader) = self.role.leader_mut()
             && (leader.check_pause(now.mono_ms) || self.failover.is_unanswered(now.mono_ms))

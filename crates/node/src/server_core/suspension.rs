@@ -47,7 +47,8 @@ impl ServerCore {
         {
             return self.stop_serving(cx);
         }
-        let (since_ms, epoch) = (cx.now.mono_ms, member.epoch_start.epoch());
+        let since_ms = cx.now.mono_ms;
+        let epoch = member.epoch_start.epoch();
         let deadlines = self.session_deadlines(since_ms);
         self.role.enter(Role::Looking { since_ms });
         if !self.is_holding_clients() {

@@ -147,7 +147,8 @@ impl World {
             Fault::Reconnect(index) => {
                 self.close(index);
                 let lease_until_ms = self.member_ms() + TERMS.duration_ms(TIMEOUT_MS);
-                let (member, id) = (&mut self.members[index], self.faults_left.into());
+                let member = &mut self.members[index];
+                let id = self.faults_left.into();
                 member.connection =
                     Some(Connection { id, since: None, is_held: false, lease_until_ms });
                 member.failover.releases().unwrap().cancel(SESSION);
@@ -161,7 +162,8 @@ impl World {
     fn lag(&mut self) {
         for _ in 0..4 {
             self.now_ms += 1000;
-            let (now_ms, member) = (self.member_ms(), &mut self.members[0]);
+            let now_ms = self.member_ms();
+            let member = &mut self.members[0];
             if member.failover.take_scan(now_ms) {
                 member.failover.observe_leader(Some(now_ms));
                 member.extend_service();
@@ -170,7 +172,8 @@ impl World {
     }
 
     fn close(&mut self, index: usize) {
-        let (now_ms, member) = (self.member_ms(), &mut self.members[index]);
+        let now_ms = self.member_ms();
+        let member = &mut self.members[index];
         if member.connection.take().is_some() {
             member.requests.extend(member.failover.releases().unwrap().add(SESSION, 0, now_ms));
         }
@@ -188,7 +191,8 @@ impl World {
         }
         self.owners.forget_link(self.lease(index).server);
         self.moves.forget_link(self.lease(index).server);
-        let (since_ms, member) = (self.member_ms(), &mut self.members[index]);
+        let since_ms = self.member_ms();
+        let member = &mut self.members[index];
         member.failover.suspend(Suspension {
             epoch: Epoch(epoch),
             since_ms,
@@ -203,7 +207,8 @@ impl World {
     }
 
     fn renew(&mut self, index: usize) {
-        let (now_ms, member) = (self.member_ms(), &mut self.members[index]);
+        let now_ms = self.member_ms();
+        let member = &mut self.members[index];
         if let Some(connection) = member.connection
             && member.failover.is_renewal_due(now_ms)
         {
@@ -219,8 +224,10 @@ impl World {
     }
 
     fn deliver_request(&mut self, index: usize) {
-        let (lease, now_ms) = (self.lease(index), self.leader_ms());
-        let (from, member) = (Holder { lease, link: Some(lease.server) }, &mut self.members[index]);
+        let lease = self.lease(index);
+        let now_ms = self.leader_ms();
+        let from = Holder { lease, link: Some(lease.server) };
+        let member = &mut self.members[index];
         match member.requests.pop_front_if(|_| member.epoch == self.epoch) {
             Some(LeaseRequest::Renew { resumed, .. }) => {
                 self.owners.renew(lease, 0, now_ms);
@@ -266,7 +273,8 @@ impl World {
     }
 
     fn deliver_reply(&mut self, index: usize) {
-        let (now_ms, member) = (self.member_ms(), &mut self.members[index]);
+        let now_ms = self.member_ms();
+        let member = &mut self.members[index];
         match (member.replies.pop_front(), &mut member.connection) {
             (Some(LeaseReply::Granted { accepted }), connection) => {
                 member.failover.handle_granted(now_ms).unwrap();
@@ -316,7 +324,8 @@ impl World {
 
     /// Returns the number of states, or the first violation.
     fn explore(self) -> Result<usize, &'static str> {
-        let (mut seen, mut stack) = (HashSet::new(), Vec::from([(self, Vec::new())]));
+        let mut seen = HashSet::new();
+        let mut stack = Vec::from([(self, Vec::new())]);
         while let Some((world, faults)) = stack.pop() {
             world.check().inspect_err(|_| std::println!("after {faults:?}"))?;
             let mut step = |fault: Option<Fault>, action: &dyn Fn(&mut World)| {

@@ -174,7 +174,8 @@ fn parse(text: &str) -> Vec<Member> {
 /// Members on different hosts usually share a client port. Members on one host usually number
 /// their client ports as they number their quorum ports.
 pub fn guess_client(member: &Member, known: &Member, client_port: u16) -> Option<Server> {
-    let (peer, known) = (member.peer_addresses.first()?, known.peer_addresses.first()?);
+    let peer = member.peer_addresses.first()?;
+    let known = known.peer_addresses.first()?;
     let mut port = i32::from(client_port);
     if peer.host == known.host {
         port += i32::from(peer.quorum_port) - i32::from(known.quorum_port);

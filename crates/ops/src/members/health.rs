@@ -61,7 +61,8 @@ impl Inspector {
     }
 
     async fn inspect(&self, target: &Target) -> Row {
-        let (id, server) = (target.id, target.server.clone());
+        let id = target.id;
+        let server = target.server.clone();
         let address = server.as_ref().map(Server::to_string);
         let (srvr, error) = match self.query(target).await {
             Ok(srvr) => (srvr, None),

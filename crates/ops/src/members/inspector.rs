@@ -92,7 +92,8 @@ impl Inspector {
 
     /// Sends a four-letter word and returns the whole response.
     pub async fn send(&self, server: &Server, request: &[u8]) -> Result<String, WordError> {
-        let (security, timeout) = (&self.settings.security, self.timeout);
+        let security = &self.settings.security;
+        let timeout = self.timeout;
         let bytes_max = self.response_bytes_max;
         let local = self.settings.local_member(std::slice::from_ref(server));
         let exchange = async {

@@ -32,7 +32,8 @@ impl Surveyor {
     /// Closes a session, and waits until its ephemerals are gone. Returns what it was before.
     pub async fn close(&self, session: SessionId) -> CommandResult<SessionRow> {
         let rows = self.inspector.survey(&*self.members().await).await;
-        let (mut candidates, mut errors) = (Vec::new(), Vec::new());
+        let mut candidates = Vec::new();
+        let mut errors = Vec::new();
         let found = join_all(rows.iter().map(|member| self.locate(member, session))).await;
         for (member, result) in rows.iter().zip(found) {
             match result {

@@ -97,8 +97,8 @@ impl SessionRow {
     }
 
     pub(super) fn from_info(info: SessionInfo<'_>) -> SessionRow {
-        let (address, traffic) =
-            (info.address.map(String::from), info.is_connected.then_some(info.traffic));
+        let address = info.address.map(String::from);
+        let traffic = info.is_connected.then_some(info.traffic);
         let identities = info.identities.into_iter().map(String::from);
         SessionRow {
             ip: address.as_deref().and_then(|it| {

@@ -69,7 +69,8 @@ pub struct Problem {
 
 impl Problem {
     pub(super) fn new(member: &Row, error: &LinkError) -> Problem {
-        let (address, denied) = (member.address.clone(), *error == LinkError::Denied);
+        let address = member.address.clone();
+        let denied = *error == LinkError::Denied;
         Problem { member: member.id, address, error: error.to_string(), denied }
     }
 }
@@ -132,7 +133,8 @@ impl Surveyor {
     /// Lists all sessions, or `only` one with its paths. Rates cover the time since the last call.
     pub async fn survey(&self, only: Option<SessionId>) -> Survey {
         let members = &*self.members().await;
-        let (rows, findings) = (self.inspector.survey(members).await, RefCell::default());
+        let rows = self.inspector.survey(members).await;
+        let findings = RefCell::default();
         let own = join_all(rows.iter().map(|row| self.visit(row, only, &findings))).await;
         let Findings { mut survey, mut sessions, paths, hosts } = findings.into_inner();
         survey.problems.sort_by_key(|problem| problem.member);
@@ -175,7 +177,8 @@ impl Surveyor {
         if !member.srvr.version.as_ref().is_some_and(|version| version.contains("rookeeper")) {
             return Err(LinkError::Java);
         }
-        let (mut links, timeout) = (self.links.borrow_mut(), self.inspector.timeout);
+        let mut links = self.links.borrow_mut();
+        let timeout = self.inspector.timeout;
         if let Some(link) = links.get(address).filter(|it| !it.client.status().state.is_terminal())
         {
             return Ok(link.clone());
@@ -262,8 +265,8 @@ impl Surveyor {
         if let Some(session) = only {
             return link.describe(session).await.map(|row| findings.borrow_mut().add(row));
         }
-        let (mut first, sessions_max) =
-            (SessionId(i64::MIN), self.inspector.response_bytes_max / SESSION_BYTES);
+        let mut first = SessionId(i64::MIN);
+        let sessions_max = self.inspector.response_bytes_max / SESSION_BYTES;
         while findings.borrow().sessions.len() as u64 <= sessions_max {
             let reply = link.ask(AdminRequest::ListSessions { first }).await?;
             let SessionPage { sessions, next } = reply.read()?;

@@ -190,7 +190,8 @@ pub(crate) async fn choose_jumps(client: &Client, mut all: Vec<&mut Raise>) -> C
 
 /// Returns the error that a jump would get. Two contradictory checks roll it back.
 async fn try_jump(client: &Client, parent: &str, to: u32) -> CommandResult<Option<ErrorCode>> {
-    let (child, data) = (interim_child(parent), request_data(to));
+    let child = interim_child(parent);
+    let data = request_data(to);
     match client.multi().create(jump(&child, &data)).check(parent, 0).check(parent, 1).await {
         Err(MultiError::Part { part, code }) => Ok((part == 0).then_some(code)),
         tried => tried.for_path(parent).map(|_| None),
@@ -209,7 +210,8 @@ pub(crate) async fn raise(client: &Client, all: Vec<Raise>) -> CommandResult {
     let jumped = for_each(&mut progress, jumping, error_of, |raise| {
         let client = client.clone();
         async move {
-            let (child, data) = (interim_child(&raise.parent), request_data(raise.to()));
+            let child = interim_child(&raise.parent);
+            let data = request_data(raise.to());
             let multi = client.multi().create(jump(&child, &data)).delete(Delete::new(&child));
             multi.await.for_path(&child).map(drop).map_err(explain)
         }

@@ -42,7 +42,9 @@ pub struct Export<S: Write> {
 impl<S: Read + Write + Seek> Export<S> {
     /// Starts an export in an empty spool.
     pub fn new(spool: S, counters: Counters) -> Export<S> {
-        let (spool, open, stated) = (BufWriter::new(spool), Vec::new(), Vec::new());
+        let spool = BufWriter::new(spool);
+        let open = Vec::new();
+        let stated = Vec::new();
         Export { spool, spool_bytes: 0, counters, open, stated, steps: 0 }
     }
 
@@ -106,7 +108,8 @@ impl<S: Read + Write + Seek> Export<S> {
     /// Writes the finished file, with its final line break.
     pub fn write_to(&mut self, out: &mut dyn Write) -> io::Result<()> {
         self.spool.rewind()?;
-        let (mut spool, mut copied) = (BufReader::new(self.spool.get_mut()), 0);
+        let mut spool = BufReader::new(self.spool.get_mut());
+        let mut copied = 0;
         let out: &mut dyn Write = &mut BufWriter::new(out);
         out.write_all(b"[")?;
         for (offset, counter) in &self.stated {
@@ -125,7 +128,8 @@ fn spool_error(error: &io::Error) -> CommandError {
 
 /// Formats znodes. Also returns the notice of [`Export::finish`].
 pub fn format(znodes: &Znodes, counters: Counters) -> CommandResult<(String, Option<String>)> {
-    let (mut export, mut text) = (Export::new(Cursor::new(Vec::new()), counters), Vec::new());
+    let mut export = Export::new(Cursor::new(Vec::new()), counters);
+    let mut text = Vec::new();
     znodes.iter().try_for_each(|(path, node)| export.push(path, node))?;
     let notice = export.finish()?;
     export.write_to(&mut text).map_err(CommandError::new)?;

@@ -11,7 +11,9 @@ pub(crate) fn matches_glob(name: &str, pattern: &str) -> bool {
     let (name, pattern): (Vec<char>, Vec<char>) =
         (name.chars().collect(), pattern.chars().collect());
     // `star` is the backtracking point: the last `*`, and the end of the text that it has matched.
-    let (mut n, mut p, mut star) = (0, 0, None);
+    let mut n = 0;
+    let mut p = 0;
+    let mut star = None;
     while n < name.len() {
         match (pattern.get(p), star) {
             (Some('*'), _) => {

@@ -91,7 +91,8 @@ async fn find(
     let Some((mut copy, has_children)) = read_znode(client, path).await? else {
         return Ok((Found::Nothing, Vec::new()));
     };
-    let (mut counter, mut names) = (copy.counter.unwrap_or(0), Vec::new());
+    let mut counter = copy.counter.unwrap_or(0);
+    let mut names = Vec::new();
     if has_children {
         let children = match client.children(path).await {
             Err(ReadError::NoNode) => return Ok((Found::Nothing, names)),

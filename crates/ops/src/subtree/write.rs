@@ -159,7 +159,8 @@ impl Writer<'_> {
     async fn set_final_acls(&mut self, paths: Vec<String>) -> CommandResult {
         let mut progress = Progress::new("setting ACLs", paths.len());
         let set = |path: String| {
-            let (client, acl) = (self.client.clone(), self.interim[&path].clone());
+            let client = self.client.clone();
+            let acl = self.interim[&path].clone();
             async move { client.set_acl(&path, &acl).await.for_path(&path).map(|_| path) }
         };
         let outcomes = for_each(&mut progress, paths, error_of, set).await;
@@ -228,7 +229,8 @@ pub(crate) async fn try_writes(
 ) -> CommandResult<bool> {
     let child = counters::interim_child(path);
     let counter = wire::counter::request_data(0);
-    let (mut multi, mut writes) = (client.multi(), 0);
+    let mut multi = client.multi();
+    let mut writes = 0;
     if let Some(acl) = new_acl {
         (multi, writes) = (multi.create(Create::new(path, b"").acl(acl)), writes + 1);
     }

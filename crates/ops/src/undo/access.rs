@@ -48,7 +48,8 @@ impl Plan {
         let created = self.writes.iter_mut().filter_map(|Write { path, kind }| {
             if let Kind::Create { acl, .. } = kind { Some((&*path, acl, 0)) } else { None }
         });
-        let (own, mut verdicts) = (OnceCell::new(), HashMap::new());
+        let own = OnceCell::new();
+        let mut verdicts = HashMap::new();
         for (path, acl, version) in set.chain(created) {
             let perms = needs.get(&**path).copied().unwrap_or(0);
             let is_open = |it: &Acl<'_>| *it == Acl::world(it.perms) && it.perms & perms == perms;

@@ -17,7 +17,8 @@ const IN_FLIGHT_MAX: usize = 64;
 impl Plan {
     /// Applies the plan. It stops at the first write that fails, and names the znode.
     pub async fn apply(&self, client: &Client) -> CommandResult {
-        let (total, mut done) = (self.requests(), 0);
+        let total = self.requests();
+        let mut done = 0;
         let mut progress = Progress::new("writing", total);
         let mut count = || {
             done += 1;

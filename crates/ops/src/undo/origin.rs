@@ -46,7 +46,8 @@ impl Past {
             return Some(format!("the servers are only at {zxid}, and have not reached {end}"));
         }
         let complete_to = if self.gaps.is_empty() { end } else { self.at };
-        let (mut has_match, mut doubt) = (options.has_same_id, None);
+        let mut has_match = options.has_same_id;
+        let mut doubt = None;
         for (path, now) in present.znodes.iter().filter(|(_, it)| it.stat.czxid != Zxid::ZERO) {
             let then = self
                 .znodes

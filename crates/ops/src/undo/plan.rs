@@ -250,7 +250,8 @@ impl Plan {
             Some(false) => {
                 let detail = format!("{} -> {}", acl_text(&now.acl), acl_text(&then.acl));
                 self.list(Action::SetAcl, path, &detail, seen);
-                let (acl, version) = (then.acl.clone(), now.stat.aversion);
+                let acl = then.acl.clone();
+                let version = now.stat.aversion;
                 self.first_acls.push(AclWrite { path: Arc::clone(path), acl, version });
             }
             None => {

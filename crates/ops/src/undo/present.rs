@@ -91,7 +91,8 @@ impl Present {
         past: &Past,
         keeps_values: bool,
     ) -> CommandResult<Present> {
-        let (root, mut present) = (&past.root, Present::default());
+        let root = &past.root;
+        let mut present = Present::default();
         if client.exists(root).await.for_path(root)?.is_none() {
             return check_creatable(client, past).await.map(|()| present);
         }

@@ -139,7 +139,8 @@ impl Capacity {
         let mut rest = writes.iter().flat_map(|it| repeat_n(it, it.repetitions())).peekable();
         from_fn(move || {
             let first = rest.next()?;
-            let (mut batch, mut bytes) = (vec![first], self.size_of(first));
+            let mut batch = vec![first];
+            let mut bytes = self.size_of(first);
             while let Some(next) = rest.next_if(|next| bytes + self.size_of(next) <= self.bytes) {
                 bytes += self.size_of(next);
                 batch.push(next);

@@ -85,7 +85,8 @@ pub fn change_stamp(metadata: &Metadata) -> (u64, i64, i64) {
 pub fn is_in_lock_table(path: &Path) -> bool {
     #[cfg(linux)]
     if let (Ok(file), Ok(table)) = (FileId::at(path), std::fs::read_to_string("/proc/locks")) {
-        let (major, minor) = (libc::major(file.device), libc::minor(file.device));
+        let major = libc::major(file.device);
+        let minor = libc::minor(file.device);
         return table.contains(&format!(" {major:02x}:{minor:02x}:{} ", file.inode));
     }
     false

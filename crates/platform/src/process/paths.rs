@@ -43,7 +43,9 @@ fn open_in_root(root: &Path, path: &Path) -> io::Result<File> {
 fn locate<'t>(table: &'t str, path: &Path) -> Option<(&'t str, PathBuf)> {
     let mounts = table.lines().filter_map(|line| {
         let mut fields = line.split(' ').skip(2);
-        let (device, root, point) = (fields.next()?, fields.next()?, fields.next()?);
+        let device = fields.next()?;
+        let root = fields.next()?;
+        let point = fields.next()?;
         let [root, point] = [root, point].map(|it| PathBuf::from(it.replace("\\040", " ")));
         let place = root.join(path.strip_prefix(&point).ok()?);
         Some((point.components().count(), device, place))

@@ -223,7 +223,8 @@ impl Cache {
 
     /// Returns a listener that reports only future changes.
     pub(crate) fn later_changes(&self) -> Changes {
-        let (shared, later) = (self.shared.clone(), self.shared.subscribe());
+        let shared = self.shared.clone();
+        let later = self.shared.subscribe();
         Changes { items: Sequence::new(Listener { shared, first: VecDeque::new(), later }) }
     }
 
@@ -255,7 +256,8 @@ impl CacheTask {
 
     /// Keeps the cache current for the duration of one session.
     async fn track_changes(self: Arc<CacheTask>, session: SessionHandle) -> Result<(), Error> {
-        let (client, updater) = (session.client.clone(), self.clone());
+        let client = session.client.clone();
+        let updater = self.clone();
         let (reader, events) = Reader::begin(session, &self.shared.root, self.depth).await?;
         let is_wanted = move |path: &str| updater.depth.includes(updater.levels(path));
         let backlog = Backlog::collect(&client, events, is_wanted);

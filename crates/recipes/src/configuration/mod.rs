@@ -195,7 +195,8 @@ impl Configuration {
         after.extend(settings.iter().map(|(key, value)| (key.replace('/', "."), (*value).into())));
         let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
         let compare = |key: &String| {
-            let (old, new) = (before.get(key).cloned(), after.get(key).cloned());
+            let old = before.get(key).cloned();
+            let new = after.get(key).cloned();
             (old != new).then(|| SettingChange { key: key.clone(), old, new })
         };
         Ok(keys.into_iter().filter_map(compare).collect())

@@ -148,7 +148,8 @@ impl ServiceInstance {
         if self.payload.is_some() && self.spring_payload().is_none() {
             return;
         }
-        let (class, name) = (SPRING_CLASS.to_owned(), self.name.clone());
+        let class = SPRING_CLASS.to_owned();
+        let name = self.name.clone();
         let payload = match self.spring_payload() {
             Some(payload) => SpringPayload { metadata, ..payload },
             // Spring's default id of the application context.

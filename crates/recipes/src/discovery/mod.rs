@@ -125,7 +125,8 @@ impl Services {
         id: &str,
         change: impl Fn(ServiceInstance) -> ServiceInstance,
     ) -> Result<bool, Error> {
-        let (session, name) = (self.sessions.current(), to_node_name(id));
+        let session = self.sessions.current();
+        let name = to_node_name(id);
         let mut exists = false;
         for child in session.children(&self.path(service)).await? {
             let is_match = match child.strip_prefix(&*name) {

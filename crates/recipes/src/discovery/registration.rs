@@ -90,7 +90,8 @@ impl Registration {
     /// Returns an error if the deletion cannot be confirmed. A dynamic instance is still removed,
     /// at the latest when the session ends.
     pub async fn unregister(self) -> Result<(), Error> {
-        let (session, is_ephemeral) = (self.sessions.current(), self.node.is_some());
+        let session = self.sessions.current();
+        let is_ephemeral = self.node.is_some();
         drop(self.node);
         let node = session.sync_and_get(&self.path).await?;
         let is_own = |node: Node| Some(node.stat.ephemeral_owner) == session.session_id();

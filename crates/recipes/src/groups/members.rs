@@ -70,7 +70,8 @@ impl Member {
     }
 
     fn join_as(sessions: &Sessions, path: &str, id: &str, node: PersistentNode) -> Member {
-        let (others, id) = (Cache::children(sessions, path), id.to_owned());
+        let others = Cache::children(sessions, path);
+        let id = id.to_owned();
         Member { sessions: sessions.clone(), id, node: node.into(), others, _heartbeat: None }
     }
 
@@ -79,7 +80,8 @@ impl Member {
     /// Servers detect a dead session on their own. Heartbeats also show that the process is making
     /// progress.
     pub fn heartbeat(mut self, interval: Duration) -> Member {
-        let (sessions, node) = (self.sessions.clone(), Arc::downgrade(&self.node));
+        let sessions = self.sessions.clone();
+        let node = Arc::downgrade(&self.node);
         self._heartbeat = Some(Task::spawn(&self.sessions, async move {
             while let Some(node) = node.upgrade() {
                 node.touch();

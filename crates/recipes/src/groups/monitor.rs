@@ -146,7 +146,8 @@ impl Detector {
 
     /// Handles an added or updated member znode. A new `mzxid` counts as a heartbeat.
     fn handle_entry(&mut self, entry: Arc<Entry>, now: Duration) {
-        let (id, data) = (name_of(&entry.path).to_owned(), entry.data.clone());
+        let id = name_of(&entry.path).to_owned();
+        let data = entry.data.clone();
         let Some(member) = self.members.get_mut(&id) else {
             let member = MemberState { entry, at: now, is_suspected: false, is_present: true };
             self.members.insert(id.clone(), member);

@@ -112,7 +112,8 @@ impl Ownership {
 
 impl Drop for NamedEphemeral {
     fn drop(&mut self) {
-        let (own, OwnedNode { session, path }) = (self.own, &self.owned);
+        let own = self.own;
+        let OwnedNode { session, path } = &self.owned;
         if own != Ownership::None {
             let owner = session.clone();
             session.delete_in_background(path, move |node| own.matches(&owner, node));

@@ -35,7 +35,9 @@ pub struct Candidate {
 
 impl Election {
     pub(super) fn new(sessions: &Sessions, path: &str, id: &str, marker: &'static str) -> Election {
-        let (sessions, dir, id) = (sessions.clone(), path.to_owned(), id.to_owned());
+        let sessions = sessions.clone();
+        let dir = path.to_owned();
+        let id = id.to_owned();
         Election { sessions, dir, marker, id, priority: 0 }
     }
 

@@ -207,7 +207,8 @@ impl LockGuard {
     /// # Errors
     /// Returns [`Error::Lost`] if the lock was lost before `work` finished.
     pub async fn run<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
-        let (mut work, mut lost) = (pin!(work), pin!(self.lost()));
+        let mut work = pin!(work);
+        let mut lost = pin!(self.lost());
         let mut status = self.0.owned.session.client.status_watch();
         let is_connected = |status: Status| status.state == State::Connected;
         loop {

@@ -31,7 +31,8 @@ impl ReadWriteLock {
     /// Returns a handle to the lock at `path`. Do not use the path for anything else.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> ReadWriteLock {
-        let (sessions, dir) = (sessions.clone(), path.to_owned());
+        let sessions = sessions.clone();
+        let dir = path.to_owned();
         ReadWriteLock { sessions, dir, layout: Layout::default() }
     }
 

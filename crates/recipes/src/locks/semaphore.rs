@@ -38,7 +38,8 @@ impl Semaphore {
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, leases_max: usize) -> Semaphore {
         let turn = Mutex::new(sessions, &join(path, "locks"));
-        let (sessions, path) = (sessions.clone(), path.to_owned());
+        let sessions = sessions.clone();
+        let path = path.to_owned();
         Semaphore { sessions, turn, leases: join(&path, "leases"), path, leases_max }
     }
 
@@ -50,7 +51,8 @@ impl Semaphore {
             Layout::Curator => Semaphore::new(&sessions, &path, leases_max),
             Layout::Kazoo => {
                 let turn = Mutex::new(&sessions, &format!("{path}-__lock__")).layout(layout);
-                let (sessions, leases) = (layout.sessions(sessions), path.clone());
+                let sessions = layout.sessions(sessions);
+                let leases = path.clone();
                 Semaphore { sessions, path, turn, leases, leases_max }
             }
         }

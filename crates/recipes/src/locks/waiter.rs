@@ -103,7 +103,8 @@ impl WaiterNode {
         dir: &str,
         marker: &str,
     ) -> Result<WaiterNode, Error> {
-        let (session, number) = (&before.owned.session, before.number);
+        let session = &before.owned.session;
+        let number = before.number;
         let wanted = join(dir, &format!("{marker}{number:010}"));
         let create = session.create(&wanted, session.name.as_bytes()).ephemeral().protected();
         let created = create.await.at(&wanted)?;

@@ -73,16 +73,18 @@ impl PersistentNode {
     ) -> PersistentNode {
         let (data, desired) = watch::channel(data.to_owned());
         let data = Arc::new(data);
-        let (current, initial) = (data.clone(), data.borrow().clone());
+        let current = data.clone();
+        let initial = data.borrow().clone();
         let (exists_tx, exists) = watch::channel(first.is_some());
-        let (node_path, was_created) =
-            (path.to_owned(), Arc::new(AtomicBool::new(first.is_some())));
+        let node_path = path.to_owned();
+        let was_created = Arc::new(AtomicBool::new(first.is_some()));
         let failures = Failures::default();
         let task = Task::with_each_session(sessions, &failures, move |session| {
             let node = first.take().filter(|node| node.belongs_to(&session));
             let node = node.map(|node| (node, initial.clone()));
-            let (path, exists_tx, was_created) =
-                (node_path.clone(), exists_tx.clone(), was_created.clone());
+            let path = node_path.clone();
+            let exists_tx = exists_tx.clone();
+            let was_created = was_created.clone();
             let node_task =
                 NodeTask { session, path, exists_tx, was_created, current: current.clone() };
             node_task.run(node, desired.clone())

@@ -82,8 +82,9 @@ impl QueueItem {
     /// or the item was deleted.
     pub fn lost(&self) -> impl Future<Output = ()> + Send + use<> {
         let owned = |path: &String| OwnedNode { session: self.session.clone(), path: path.clone() };
-        let (claim, item, claim_id) =
-            (owned(&self.claim.0), owned(&self.item), self.claim.1.clone());
+        let claim = owned(&self.claim.0);
+        let item = owned(&self.item);
+        let claim_id = self.claim.1.clone();
         async move {
             tokio::select! {
                 biased;
@@ -111,7 +112,8 @@ impl QueueItem {
         sets: &[Set<'_>],
         creates: &[Create<'_>],
     ) -> Result<(), Error> {
-        let (client, claim) = (&self.session.client, &self.claim.0);
+        let client = &self.session.client;
+        let claim = &self.claim.0;
         let delete = Delete::new(&self.item).version(self.version);
         let mut may_be_done = false;
         let runtime = client.runtime();

@@ -148,15 +148,18 @@ impl Jobs {
             self.queue.dead_letter(taken, "it is not a job").await?;
             return Ok(None);
         };
-        let (id, work) = (String::from_utf8_lossy(id).into_owned(), work.clone());
+        let id = String::from_utf8_lossy(id).into_owned();
+        let work = work.clone();
         let path = self.report(&id);
         let before = taken.session().get(&path).await?;
         let before: JobStatus =
             before.and_then(|node| serde_json::from_slice(&node.data).ok()).unwrap_or_default();
         let worker = self.sessions.current().name.to_string();
-        let (state, attempts) = (JobState::Running, before.attempts.saturating_add(1));
+        let state = JobState::Running;
+        let attempts = before.attempts.saturating_add(1);
         let report = JobStatus { state, worker, attempts, ..JobStatus::default() };
-        let (written, queue) = (Duration::ZERO, self.queue.clone());
+        let written = Duration::ZERO;
+        let queue = self.queue.clone();
         let mut job = Job { id, work, taken, report, path, written, queue };
         match job.write().await {
             // Another worker has the job, or its status znode was deleted. Recreate that, or the

@@ -156,7 +156,8 @@ impl<O: Order> Queue<O> {
     }
 
     async fn wait_for_capacity(&self, session: &SessionHandle) -> Result<(), Error> {
-        let (client, dir) = (&session.client, &self.dir);
+        let client = &session.client;
+        let dir = &self.dir;
         if self.items_max == i32::MAX {
             return Ok(());
         }

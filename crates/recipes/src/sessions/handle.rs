@@ -124,7 +124,8 @@ impl SessionHandle {
         path: &str,
         is_own: impl Fn(&Node) -> bool + Send + 'static,
     ) {
-        let (session, path) = (self.clone(), path.to_owned());
+        let session = self.clone();
+        let path = path.to_owned();
         let cleanups = Cleanup::begin(&self.cleanups, &path);
         self.client.runtime().clone().spawn(Box::pin(async move {
             let _cleanup = cleanups;

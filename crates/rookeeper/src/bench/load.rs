@@ -117,7 +117,8 @@ pub(super) fn load(
     target: Target,
     progress: &mut Progress,
 ) -> Result<(), BenchError> {
-    let (json, kept) = (arguments.json, arguments.keep || arguments.at.is_some());
+    let json = arguments.json;
+    let kept = arguments.keep || arguments.at.is_some();
     let load = arguments.into_load(target);
     let report = bench::run_with_progress(&load, &mut |sample| progress.update(sample))?;
     progress.end();

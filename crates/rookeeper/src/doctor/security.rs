@@ -53,7 +53,8 @@ impl SecurityReport {
     fn check_tls(&mut self, title: &str, settings: &Settings, hosts: &[&str]) {
         let Ok(context) = Context::load(settings.clone()) else { return };
         let now = crate::certs::now_secs().cast_signed();
-        let (chains, trusted) = (context.key_chains(), context.trusted_certificates());
+        let chains = context.key_chains();
+        let trusted = context.trusted_certificates();
         self.lines.push(format!("{title}; trusted certificates: {}", trusted.len()));
         let is_valid = |certificate: &CertificateInfo| certificate.is_valid_at(now);
         let has_valid_key = chains.iter().any(|chain| chain.iter().all(is_valid));
@@ -61,7 +62,8 @@ impl SecurityReport {
         for leaf in &leaves {
             let addresses = leaf.addresses.iter().map(ToString::to_string);
             let names: Vec<_> = leaf.dns_names.iter().cloned().chain(addresses).collect();
-            let (subject, days) = (&leaf.subject, (leaf.not_after - now).max(0) / DAY_SECS);
+            let subject = &leaf.subject;
+            let days = (leaf.not_after - now).max(0) / DAY_SECS;
             self.lines.push(format!("  {subject}, names [{}], {days} days left", names.join(", ")));
         }
         for certificate in chains.iter().flatten() {
@@ -90,7 +92,8 @@ impl SecurityReport {
     }
 
     fn check_dates(&mut self, certificate: &CertificateInfo, now: i64, is_needed: bool) {
-        let (subject, days) = (&certificate.subject, (certificate.not_after - now) / DAY_SECS);
+        let subject = &certificate.subject;
+        let days = (certificate.not_after - now) / DAY_SECS;
         if now < certificate.not_before {
             self.add(is_needed, &format!("{subject} is not valid yet; check the clock"));
         } else if now > certificate.not_after {

@@ -12,10 +12,12 @@ type Finding = (bool, String);
 
 /// `hosts` are those of this member's `server.N` line.
 pub(super) fn predict(context: &Context, hosts: &[&str]) -> Vec<Finding> {
-    let (settings, chains) = (context.settings(), context.key_chains());
+    let settings = context.settings();
+    let chains = context.key_chains();
     let leaves: Vec<_> = chains.iter().filter_map(|chain| chain.first()).collect();
     let is_quorum = settings.purpose == Purpose::Quorum;
-    let (mut findings, mut warnings) = (Vec::new(), Vec::new());
+    let mut findings = Vec::new();
+    let mut warnings = Vec::new();
     let is_wildcard = |host: &str| host.parse().is_ok_and(|it: IpAddr| it.is_unspecified());
     for host in hosts.iter().filter(|host| !is_wildcard(host)) {
         if is_quorum {

@@ -73,7 +73,8 @@ impl Member {
         let spawned = self.command.stdout(input.try_clone()?).stderr(input).spawn();
         // The pipe reaches its end only when no copy of the write end is left here.
         self.command.stdout(Stdio::null()).stderr(Stdio::null());
-        let (child, id) = (spawned?, self.id);
+        let child = spawned?;
+        let id = self.id;
         let guard = Guard::new(child.id())?;
         outln!("server {id} is process {}", child.id());
         let (open, output_end) = mpsc::sync_channel(0);

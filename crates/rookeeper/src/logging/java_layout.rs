@@ -35,7 +35,8 @@ where
         mut out: Writer<'_>,
         event: &Event<'_>,
     ) -> fmt::Result {
-        let (statement, thread) = (event.metadata(), std::thread::current());
+        let statement = event.metadata();
+        let thread = std::thread::current();
         write!(
             out,
             "{} [myid:{}] - {:<5} [{}:{}@{}] - ",

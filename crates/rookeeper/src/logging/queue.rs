@@ -49,8 +49,8 @@ impl LogQueue {
     pub(super) fn write_batch(&self, out: &mut impl Write) -> u64 {
         let waited = self.changed.wait_while(self.lock(), |state| state.bytes.is_empty());
         let mut state = waited.unwrap_or_else(PoisonError::into_inner);
-        let (bytes, dropped) =
-            (std::mem::take(&mut state.bytes), std::mem::take(&mut state.dropped));
+        let bytes = std::mem::take(&mut state.bytes);
+        let dropped = std::mem::take(&mut state.dropped);
         state.is_writing = true;
         drop(state);
         // There is nowhere to report a failure.

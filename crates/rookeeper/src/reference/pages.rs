@@ -63,7 +63,8 @@ fn key_row(key: &Key) -> String {
         Scope::Property => "both",
         Scope::Define => "`-D`",
     };
-    let (Key { unit, meaning, .. }, default) = (key, key.describe_default());
+    let Key { unit, meaning, .. } = key;
+    let default = key.describe_default();
     format!("| `{}` | {scope} | {unit} | {default} | {meaning}{audience} |\n", key.name)
 }
 
@@ -71,7 +72,8 @@ fn keys_by_reason(reason_of: fn(Support) -> Option<&'static str>) -> String {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for (reason, key) in table::all().filter_map(|key| Some((reason_of(key.support)?, key))) {
         let prefix = if key.scope == Scope::Define { "-D" } else { "" };
-        let (names, name) = (groups.entry(reason).or_default(), format!("`{prefix}{}`", key.name));
+        let names = groups.entry(reason).or_default();
+        let name = format!("`{prefix}{}`", key.name);
         if !names.contains(&name) {
             names.push(name);
         }
@@ -86,7 +88,8 @@ fn keys_by_reason(reason_of: fn(Support) -> Option<&'static str>) -> String {
 fn the_metrics_page_is_current() {
     let code = product_code(&root().join("crates"));
     let header = "| metric | kind | meaning |\n|---|---|---|\n";
-    let (mut recorded, mut zero) = (Vec::new(), Vec::new());
+    let mut recorded = Vec::new();
+    let mut zero = Vec::new();
     let mut add = |set: &str, variant: &dyn Debug, name: &str, kind: &str, meaning: &str| {
         let path = format!("{set}::{variant:?}");
         let is_named =

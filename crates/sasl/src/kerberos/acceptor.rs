@@ -64,8 +64,10 @@ impl Verifier {
     /// As in Java, the key alone decides. The service name in a ticket is not authenticated, and an
     /// account of Active Directory has one key for all its names.
     fn decrypt_ticket(&self, ticket: &Ticket) -> Result<EncTicketPart> {
-        let (enctype, version) = (ticket.enc_part.etype, ticket.enc_part.kvno.unwrap_or(0));
-        let (server, own) = (Principal::new(&ticket.sname, &ticket.realm), &self.keytab.principal);
+        let enctype = ticket.enc_part.etype;
+        let version = ticket.enc_part.kvno.unwrap_or(0);
+        let server = Principal::new(&ticket.sname, &ticket.realm);
+        let own = &self.keytab.principal;
         check_enctype(enctype, &self.permitted)
             .map_err(|error| error.context(format_args!("ticket for {server}")))?;
         let entries = self.keytab.entries();
@@ -130,7 +132,8 @@ impl Verifier {
         ticket: &EncTicketPart,
         authenticator: &Authenticator,
     ) -> Result<()> {
-        let (now, skew) = (now().as_secs(), self.skew_seconds);
+        let now = now().as_secs();
+        let skew = self.skew_seconds;
         let sent = parse_time(&authenticator.ctime)?;
         if sent.abs_diff(now) > skew {
             bail!("the clocks differ by {} s; clockskew is {skew} s", sent.abs_diff(now));

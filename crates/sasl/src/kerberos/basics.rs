@@ -141,7 +141,8 @@ pub(crate) fn parse_time(text: &str) -> Result<u64> {
         let field = |start, end| text.get(start..end)?.parse::<u64>().ok();
         // Years are counted from March, so that a leap day comes last.
         let months = (field(0, 4)? * 12 + field(4, 6)?).checked_sub(3)?;
-        let (year, month) = (months / 12, months % 12);
+        let year = months / 12;
+        let month = months % 12;
         let days = year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5;
         let days = (days + field(6, 8)?).checked_sub(719_469)?;
         Some(days * 86_400 + field(8, 10)? * 3600 + field(10, 12)? * 60 + field(12, 14)?)

@@ -46,8 +46,8 @@ impl Config {
     /// Reads the file that `java.security.krb5.conf` names, or else the system's, if it exists.
     pub(crate) fn load(properties: Properties<'_>) -> Result<Self> {
         let mut config = Self::default();
-        let (realm, kdcs) =
-            (properties("java.security.krb5.realm"), properties("java.security.krb5.kdc"));
+        let realm = properties("java.security.krb5.realm");
+        let kdcs = properties("java.security.krb5.kdc");
         match (realm, kdcs) {
             (Some(realm), Some(kdcs)) => {
                 config.push(Section::Defaults, "default_realm", &realm);
@@ -90,7 +90,8 @@ impl Config {
         text: &str,
         include: fn(&mut Self, Include<'_>) -> Result<()>,
     ) -> Result<()> {
-        let (mut section, mut depth) = (Section::Other, 0_usize);
+        let mut section = Section::Other;
+        let mut depth = 0_usize;
         let text = text.trim_start_matches('\u{feff}');
         let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty()).peekable();
         while let Some(line) = lines.next() {
@@ -109,7 +110,8 @@ impl Config {
                     section = Section::Realms;
                 }
             } else if let Some((key, value)) = line.split_once('=') {
-                let (key, value) = (key.trim(), value.trim());
+                let key = key.trim();
+                let value = value.trim();
                 if value == "{" || (value.is_empty() && lines.next_if_eq(&"{").is_some()) {
                     depth += 1;
                     section = self.open_block(section, key);

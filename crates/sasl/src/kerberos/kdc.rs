@@ -28,7 +28,8 @@ pub(crate) struct Kdc<'a> {
 impl Kdc<'_> {
     /// Gets a ticket-granting ticket with a long-term key.
     pub(crate) fn log_in(&self, keytab: &Keytab) -> Result<Credential> {
-        let (client, entries) = (&keytab.principal, keytab.entries());
+        let client = &keytab.principal;
+        let entries = keytab.entries();
         let key_of = |enctype: i32| {
             entries.iter().map(|entry| &entry.key).find(|key| key.enctype() == enctype)
         };

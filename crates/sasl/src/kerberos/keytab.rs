@@ -69,7 +69,8 @@ impl Keytab {
         let keytab = Self { principal, path: file_path(name), loaded };
         let entries = keytab.read()?;
         if entries.is_empty() {
-            let (path, principal) = (keytab.path.display(), &keytab.principal);
+            let path = keytab.path.display();
+            let principal = &keytab.principal;
             bail!(
                 "keytab {path} has no AES key for {principal}; check the name with klist -ke, or {}",
                 Key::REMEDY
@@ -114,7 +115,8 @@ pub(crate) fn parse(bytes: &[u8], principal: &Principal) -> Option<Vec<Entry>> {
         }
         let owner = record.principal(2)?;
         let _name_type_and_time = record.take(8)?;
-        let (short_version, enctype) = (record.number(1)?, record.number(2)?.cast_signed());
+        let short_version = record.number(1)?;
+        let enctype = record.number(2)?.cast_signed();
         let bytes = record.counted(2)?;
         let version = record.number(4).filter(|&version| version != 0).unwrap_or(short_version);
         if owner.matches(principal) {

@@ -49,14 +49,18 @@ fn principal(file: &mut Reader<'_>) -> Option<Principal> {
 
 /// Reads one entry. The inner value is `None` for a setting or an unsupported key.
 fn entry(file: &mut Reader<'_>, version: u32) -> Option<Option<Credential>> {
-    let (client, server) = (principal(file)?, principal(file)?);
+    let client = principal(file)?;
+    let server = principal(file)?;
     let enctype = file.number(2)?.cast_signed();
     if version == 0x503 {
         let _enctype_again = file.take(2)?;
     }
     let key = Key::new(enctype, file.counted(4)?, &ENCTYPES);
     let mut time = || file.number(4).map(u64::from);
-    let (authenticated, start, end, renew_until) = (time()?, time()?, time()?, time()?);
+    let authenticated = time()?;
+    let start = time()?;
+    let end = time()?;
+    let renew_until = time()?;
     let _flags = file.take(5)?;
     // Addresses, then authorization data.
     for _ in 0..2 {
@@ -64,7 +68,8 @@ fn entry(file: &mut Reader<'_>, version: u32) -> Option<Option<Credential>> {
             let _type_and_data = (file.take(2)?, file.counted(4)?);
         }
     }
-    let (ticket, _second_ticket) = (decode::ticket(file.counted(4)?), file.counted(4)?);
+    let ticket = decode::ticket(file.counted(4)?);
+    let _second_ticket = file.counted(4)?;
     let start = start.max(authenticated);
     let usable = key.ok().zip(ticket.ok());
     Some(usable.map(|(key, ticket)| Credential {

@@ -25,7 +25,8 @@ pub(crate) struct Exporter {
 
 impl Exporter {
     pub(crate) fn new(config: &Prometheus, metrics: Metrics, status: Arc<StatusSlot>) -> Exporter {
-        let (clock, window) = (Clock::start(), Arc::default());
+        let clock = Clock::start();
+        let window = Arc::default();
         let started_ms = u64::try_from(clock.now().wall_ms).unwrap_or(0);
         let exports_process = config.exports_process;
         Exporter { metrics, status, exports_process, clock, started_ms, window }
@@ -33,7 +34,8 @@ impl Exporter {
 
     /// Reads the registry that `mntr` reads and `srst` resets (C-111).
     fn collect(&self) -> Vec<Family> {
-        let (snapshot, total) = (self.metrics.snapshot(), self.metrics.distributions());
+        let snapshot = self.metrics.snapshot();
+        let total = self.metrics.distributions();
         let recent = self.window.lock().advance(total, self.clock.mono_ms());
         let mut families = snapshot.families(&recent);
         families.extend(self.metrics.own_families());

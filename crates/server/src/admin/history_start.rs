@@ -20,7 +20,8 @@ pub(crate) struct HistoryStartCache(Mutex<Option<(Start, Instant)>>);
 impl HistoryStartCache {
     /// May block on the disk.
     pub(super) fn get(&self, layout: &Layout) -> Start {
-        let (mut cached, began) = (self.0.lock(), Instant::now());
+        let mut cached = self.0.lock();
+        let began = Instant::now();
         if let Some((start, _)) = cached.filter(|(_, expires)| began < *expires) {
             return start;
         }

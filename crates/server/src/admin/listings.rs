@@ -31,7 +31,8 @@ impl StatusCollector {
         let mut ids: Vec<ConnId> = driver.lock().clients.keys().copied().collect();
         ids.sort_unstable();
         (0..ids.len()).step_by(SLICE_LEN).flat_map(move |start| {
-            let (state, slice) = (driver.lock(), ids[start..].iter().take(SLICE_LEN));
+            let state = driver.lock();
+            let slice = ids[start..].iter().take(SLICE_LEN);
             slice.filter_map(|id| state.clients.get(id).cloned()).collect::<Vec<_>>()
         })
     }
@@ -101,7 +102,8 @@ impl StatusCollector {
         &self,
         read: impl Fn(&Replica, &mut PathCursor) -> Vec<String>,
     ) -> impl Iterator<Item = String> {
-        let (replica, mut cursor) = (&self.driver.shared.replica, PathCursor::default());
+        let replica = &self.driver.shared.replica;
+        let mut cursor = PathCursor::default();
         iter::from_fn(move || (!cursor.is_done()).then(|| read(&replica.read(), &mut cursor)))
             .flatten()
     }
@@ -110,7 +112,8 @@ impl StatusCollector {
         &self,
         read: impl Fn(&Tree, Bound<SessionId>) -> Vec<(SessionId, T)>,
     ) -> Vec<(SessionId, T)> {
-        let (mut all, mut start) = (Vec::new(), Bound::Unbounded);
+        let mut all = Vec::new();
+        let mut start = Bound::Unbounded;
         loop {
             let slice = read(&self.driver.shared.replica.read().tree, start);
             let Some((last, _)) = slice.last() else { return all };

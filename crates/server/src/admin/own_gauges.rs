@@ -52,7 +52,8 @@ fn by_kind(all: &[(impl ToString, Rates)]) -> impl Iterator<Item = ([String; 2],
 fn replication(driver: &Driver) -> [Family; 4] {
     let links = driver.links.as_ref().map(|it| it.admitted()).unwrap_or_default();
     let state = driver.lock();
-    let (core, now_ms) = (&state.engine.core, driver.clock.mono_ms());
+    let core = &state.engine.core;
+    let now_ms = driver.clock.mono_ms();
     let epoch = core.visible_zxid(&driver.shared.replica.read().tree).epoch();
     let is_follower = |server: &ServerId| {
         core.mode() == ServerMode::Leading && core.synced_observers().all(|it| it != *server)
@@ -90,7 +91,8 @@ fn disk_space(driver: &Driver) -> [Family; 2] {
 }
 
 fn memory(driver: &Driver) -> [Family; 4] {
-    let (memory, shared) = (&driver.memory, &driver.shared);
+    let memory = &driver.memory;
+    let shared = &driver.shared;
     let links = driver.links.iter().flat_map(|it| it.admitted());
     // One statement for each lock, so that none is held while the next is taken.
     let history = driver.lock().engine.core.history_bytes();
@@ -103,7 +105,8 @@ fn memory(driver: &Driver) -> [Family; 4] {
         ("client_output", memory.output.bytes()),
         ("peer_output", links.map(|link| link.unsent_bytes()).sum()),
     ];
-    let (used, known) = (memory.used_bytes(), uses.iter().map(|(_, bytes)| bytes).sum());
+    let used = memory.used_bytes();
+    let known = uses.iter().map(|(_, bytes)| bytes).sum();
     let uses = uses.into_iter().chain(used.map(|used| ("other", used.saturating_sub(known))));
     [
         OwnMetric::MemoryBytes.family(uses.map(|(name, bytes)| ([name.to_owned()], gauge(bytes)))),

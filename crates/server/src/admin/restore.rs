@@ -90,7 +90,8 @@ pub(crate) fn restore(driver: &Driver, snapshot: &Path) -> Result<Zxid, RestoreE
     let (mut tree, epoch) = load_within_limit(driver, &file)?;
     let zxid = driver.lock().engine.core.restore_zxid(epoch).ok_or(RestoreError::EpochTooHigh)?;
     let staged = driver.shared.stage_restore(&mut tree, zxid, *attempts);
-    let (staged, nodes) = (staged.map_err(RestoreError::Storage)?, tree.node_count());
+    let staged = staged.map_err(RestoreError::Storage)?;
+    let nodes = tree.node_count();
     tracing::warn!(%zxid, nodes, "restoring a snapshot; all sessions end, and the old files are kept as `replaced.*`");
     let (sender, outcome) = sync::mpsc::sync_channel(1);
     *driver.restore.waiter.lock() = Some(sender);
@@ -145,7 +146,8 @@ pub(crate) fn check_server(driver: &Driver) -> Result<(), RestoreError> {
 
 /// Describes a snapshot whose name says nothing about it. Its first byte shows the compression.
 fn snapshot_file(path: &Path) -> io::Result<SnapshotFile> {
-    let (mut file, mut first) = (File::open(path)?, [0]);
+    let mut file = File::open(path)?;
+    let mut first = [0];
     let compression = match (file.read(&mut first)?, first) {
         (1, [0x1f]) => Compression::Gzip,
         (1, [0x82]) => Compression::Snappy,

@@ -130,7 +130,8 @@ impl StatusCollector {
 
     pub(super) fn response_sizes(&self) -> BufferSizes {
         let stats = self.driver.metrics.snapshot().server().clone();
-        let (min, max) = (stats.response_bytes.min, stats.response_bytes.max);
+        let min = stats.response_bytes.min;
+        let max = stats.response_bytes.max;
         let sizes = stats.last_response_bytes.map(|last| [last, min, max].map(u64::cast_signed));
         let [last, min, max] = sizes.unwrap_or([-1; 3]);
         BufferSizes { last, min, max }
@@ -237,9 +238,11 @@ impl StatusCollector {
     }
 
     pub(super) fn gauges(&self) -> GaugeValues {
-        let (driver, tls) = (&*self.driver, &self.services.tls);
+        let driver = &*self.driver;
+        let tls = &self.services.tls;
         // These two are slow, so read them before taking the locks.
-        let (files, quotas) = (FileDescriptors::of_process(), quota_gauges(self));
+        let files = FileDescriptors::of_process();
+        let quotas = quota_gauges(self);
         let state = driver.lock();
         let replica = driver.shared.replica.read();
         let tree = &replica.tree;
@@ -376,7 +379,8 @@ pub(crate) fn quorum_conf(
     view: &MembershipView,
     (init_limit, sync_limit): (u32, u32),
 ) -> Option<QuorumConf> {
-    let (own, committed) = (view.own.peers.first()?, &view.membership.committed);
+    let own = view.own.peers.first()?;
+    let committed = &view.membership.committed;
     Some(QuorumConf {
         init_limit,
         sync_limit,
@@ -436,7 +440,8 @@ fn connection(client: &ConnectionHandle, is_requester: bool) -> ConnectionView {
         (outbox.packets, outbox.unsent_bytes() > 0, outbox.is_full())
     };
     let stats = client.stats.lock();
-    let (latency, last) = (stats.latency, stats.last);
+    let latency = stats.latency;
+    let last = stats.last;
     let session = (client.state.session() != SessionId::NONE).then(|| SessionView {
         id: client.state.session(),
         last_operation: last.op,

@@ -45,7 +45,8 @@ impl AuditLog {
     pub(crate) fn start(config: &Audit, server_user: String) -> io::Result<AuditLog> {
         let bytes_max = MemoryBudget::AUDIT.bytes();
         let queue = Arc::new(RecordQueue::new(bytes_max));
-        let (output, records) = (Output::open(config.file.as_deref(), server_user)?, queue.clone());
+        let output = Output::open(config.file.as_deref(), server_user)?;
+        let records = queue.clone();
         std::thread::Builder::new().name("audit".into()).spawn(move || output.run(&records))?;
         let tracker = Arc::new(Mutex::new(Tracker::new(queue.clone(), bytes_max)));
         Ok(AuditLog { queue, tracker })

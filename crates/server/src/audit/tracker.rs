@@ -57,8 +57,8 @@ impl PendingWrite {
             _ => Vec::new(),
         };
         let bytes = parts.iter().map(|part| part.as_ref().unwrap_or(&event).bytes()).sum::<usize>();
-        let (bytes, actor) =
-            (bytes + event.bytes(), Actor::Client(write.session, write.identities.clone()));
+        let bytes = bytes + event.bytes();
+        let actor = Actor::Client(write.session, write.identities.clone());
         Some(PendingWrite {
             xid: write.xid,
             is_keeper: write.op.is_keeper(),

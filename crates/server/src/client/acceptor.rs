@@ -145,9 +145,11 @@ pub(crate) async fn accept(
     workers: Vec<mpsc::Sender<Accepted>>,
     mut stage: watch::Receiver<Stage>,
 ) {
-    let (mut next, mut waiting) = (workers.iter().cycle(), waiting.into_iter());
+    let mut next = workers.iter().cycle();
+    let mut waiting = waiting.into_iter();
     let metrics = context.driver.metrics.clone();
-    let (mut failure, mut full) = (LogLimiter::default(), LogLimiter::default());
+    let mut failure = LogLimiter::default();
+    let mut full = LogLimiter::default();
     loop {
         let accepted = match waiting.next() {
             Some(waiting) => Ok(waiting),
@@ -209,7 +211,8 @@ pub(crate) async fn serve_clients(
     mut incoming: mpsc::Receiver<Accepted>,
 ) {
     let worker = Rc::new(RefCell::new(WorkerContext::new(context.driver.metrics.recorder())));
-    let (flush_worker, driver) = (worker.clone(), context.driver.clone());
+    let flush_worker = worker.clone();
+    let driver = context.driver.clone();
     tokio::task::spawn_local(poll_fn(move |cx| {
         flush_worker.borrow_mut().poll_flush_task(cx, &driver);
         Poll::<()>::Pending
@@ -218,7 +221,8 @@ pub(crate) async fn serve_clients(
     // One pool per thread, so that the hot path does not move cache lines between cores.
     let buffers = BufferPool::default();
     let handshake_timeout = Duration::from_millis(listen.sessionless_cnxn_timeout_ms.into());
-    let (services, metrics) = (context.services.clone(), context.driver.metrics.clone());
+    let services = context.services.clone();
+    let metrics = context.driver.metrics.clone();
     let start = Rc::new(move |transport, peer, permit, operator| {
         let conn = ConnId(ids.0.fetch_add(1, Ordering::Relaxed));
         if let Some(connection) =
@@ -241,7 +245,9 @@ pub(crate) async fn serve_clients(
             (Ok(socket), None) => start(Transport::Plain(socket), peer, permit, operator),
             (Ok(socket), Some(port)) => {
                 // A task of its own, so that the connection's task keeps no space for a handshake.
-                let (start, services, metrics) = (start.clone(), services.clone(), metrics.clone());
+                let start = start.clone();
+                let services = services.clone();
+                let metrics = metrics.clone();
                 tokio::task::spawn_local(async move {
                     if let Some(transport) = port.establish(socket, peer, &services, &metrics).await
                     {
@@ -272,7 +278,9 @@ fn init_connection(
     operator: Option<String>,
     buffers: &BufferPool,
 ) -> Option<Connection> {
-    let (transport, driver, tls) = (Arc::new(transport), &context.driver, &context.services.tls);
+    let transport = Arc::new(transport);
+    let driver = &context.driver;
+    let tls = &context.services.tls;
     if tls.client.is_some() && transport.tls().is_none() && operator.is_none() {
         let is_local = peer.ip().is_loopback();
         let count = if is_local { &tls.plain_local } else { &tls.plain_remote };

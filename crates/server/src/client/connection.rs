@@ -226,7 +226,8 @@ impl Connection {
 
     /// Flushes the outbox. Pending while the socket is full and the connection can do nothing else.
     fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<Flushed> {
-        let (mut outbox, clock) = (self.client.outbox.lock(), self.context.driver.clock);
+        let mut outbox = self.client.outbox.lock();
+        let clock = self.context.driver.clock;
         if self.is_blocked && self.transport.poll_write_ready(cx).is_ready() {
             // The client has read. That must renew its lease, or nothing more could be sent.
             self.is_blocked = false;
@@ -339,7 +340,8 @@ impl Connection {
         let Some(permit) = &mut self.permit else { return Poll::Pending };
         let input_budget = &self.context.driver.memory.input;
         ready!(permit.poll_stalled(cx, self.protocol.buffered_bytes(), input_budget));
-        let (peer, session) = (self.client.peer, self.client.state.session());
+        let peer = self.client.peer;
+        let session = self.client.state.session();
         let error = "large request stalled while others wait for buffer space";
         tracing::warn!(%peer, %session, %error, "closing the connection");
         self.context.driver.metrics.refused(Refusal::LargeRequest);

@@ -39,7 +39,8 @@ pub(crate) struct Host<'c> {
 /// Counts a sampled request for its path and its client.
 #[cold]
 fn attribute(cx: &ConnectionContext, by: &ConnectionHandle, op: OpCode, body: &[u8], weight: u64) {
-    let (client, session) = (by.peer.ip(), by.state.session());
+    let client = by.peer.ip();
+    let session = by.state.session();
     let request = SampledRequest { op, body, client, session, weight };
     cx.services.busiest.lock().record(&request, cx.driver.clock.mono_ms());
 }
@@ -47,8 +48,8 @@ fn attribute(cx: &ConnectionContext, by: &ConnectionHandle, op: OpCode, body: &[
 impl Host<'_> {
     #[cold]
     fn log_if_slow(&self, subject: &Subject<'_>, received_ms: i64, started_ms: i64) {
-        let (driver, limit_ms) =
-            (&self.context.driver, self.context.settings.throttle.slow_request_ms);
+        let driver = &self.context.driver;
+        let limit_ms = self.context.settings.throttle.slow_request_ms;
         let answered_ms = driver.clock.mono_ms();
         if (1..=answered_ms - received_ms).contains(&limit_ms.into())
             && driver.slow_log.should_log(answered_ms)
@@ -92,7 +93,8 @@ impl ConnectionHost for Host<'_> {
 
     fn serve_reads(&mut self, mut reads: DirectReads<'_, '_>) {
         let driver = &*self.context.driver;
-        let (mut locked_ms, mut suspect) = (None, None);
+        let mut locked_ms = None;
+        let mut suspect = None;
         let replica = driver.shared.replica.try_read().unwrap_or_else(|| {
             let replica = driver.shared.replica.read();
             locked_ms = Some(driver.clock.mono_ms());
@@ -100,9 +102,10 @@ impl ConnectionHost for Host<'_> {
         });
         // Only a read that has waited for the lock, or is large, is worth a look at the clock.
         let mut suspect_bytes = if locked_ms.is_some() { 0 } else { LARGE_REQUEST_BYTES };
-        let (mut outbox, mut stats) = (self.client.outbox.lock(), self.client.stats.lock());
-        let (WorkerContext { recorder, sampler, received, reply_bytes, .. }, mut count) =
-            (&mut *self.worker, 0);
+        let mut outbox = self.client.outbox.lock();
+        let mut stats = self.client.stats.lock();
+        let WorkerContext { recorder, sampler, received, reply_bytes, .. } = &mut *self.worker;
+        let mut count = 0;
         let unsent_before = outbox.unsent_bytes();
         outbox.append(recorder, |out| {
             out.reserve(BATCH_BYTES);
@@ -156,7 +159,8 @@ impl ConnectionHost for Host<'_> {
     fn close(&mut self, error: Option<ClientError<'_>>) {
         self.client.outbox.lock().close();
         let Some(error) = error else { return };
-        let (peer, session) = (self.client.peer, self.client.state.session());
+        let peer = self.client.peer;
+        let session = self.client.state.session();
         self.worker.recorder.refused(refusal_of(&error));
         match &error {
             ClientError::AuthFailed(scheme, _) | ClientError::TooManyIdentities(scheme) => {
@@ -221,12 +225,14 @@ impl ConnectionHost for Host<'_> {
             tracing::info!(user = operator.name(), "opening a session for a local operator");
         }
         let limits = &self.context.services.limits;
-        let (address, now_ms) = (self.client.peer.ip(), self.now_ms());
+        let address = self.client.peer.ip();
+        let now_ms = self.now_ms();
         Some(limits.table.lock().schedule_session(address, identities, now_ms)? - now_ms)
     }
 
     fn admit_handshake(&mut self, handshake: &Handshake) -> bool {
-        let (driver, recorder) = (&self.context.driver, &self.worker.recorder);
+        let driver = &self.context.driver;
+        let recorder = &self.worker.recorder;
         let is_new = handshake.session == SessionId::NONE;
         let random = f64::from((random_seed() >> 32) as u32) / 2f64.powi(32);
         let mut throttle = self.context.services.throttle.lock();

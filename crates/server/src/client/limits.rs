@@ -36,7 +36,8 @@ impl LimitHost for Host<'_> {
             }
             LimitEvent::Overflowed => self.worker.recorder.refused(Refusal::LimitQueue),
             LimitEvent::SessionClosed(rule) => {
-                let (peer, session) = (self.client.peer, self.client.state.session());
+                let peer = self.client.peer;
+                let session = self.client.state.session();
                 tracing::warn!(%peer, %session, rule = %rule.name, "closing the session of a limited client");
             }
         }

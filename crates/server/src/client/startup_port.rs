@@ -47,8 +47,10 @@ impl StartupPort {
         listener: &TcpListener,
         start: impl Future<Output = T>,
     ) -> (T, Vec<Waiting>) {
-        let (mut start, (stop, stopped)) = (std::pin::pin!(start), watch::channel(()));
-        let (mut unclassified, mut waiting) = (JoinSet::new(), Vec::new());
+        let mut start = std::pin::pin!(start);
+        let (stop, stopped) = watch::channel(());
+        let mut unclassified = JoinSet::new();
+        let mut waiting = Vec::new();
         let result = loop {
             tokio::select! {
                 biased;

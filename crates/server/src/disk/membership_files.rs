@@ -75,7 +75,8 @@ impl MembershipFiles {
         if let Err(Failure { path, error }) =
             saved.and_then(|()| self.save_pending(membership.pending.as_ref()))
         {
-            let (path, stored_version) = (path.display(), self.committed.version);
+            let path = path.display();
+            let stored_version = self.committed.version;
             tracing::error!(
                 %path, %error, %stored_version,
                 "cannot store the configuration; a restart would begin with outdated members, so \
@@ -88,7 +89,8 @@ impl MembershipFiles {
         if *config == self.committed {
             return Ok(());
         }
-        let (main, path) = (&self.files.main, self.files.committed(config.version));
+        let main = &self.files.main;
+        let path = self.files.committed(config.version);
         let invalid = |text: &str| failure_at(main)(io::Error::other(text));
         let own = config.addresses.get(&self.me);
         let client_keys = own.map_or([ClientKeys::Keep; 2], |own| plan_client_keys(&self.own, own));

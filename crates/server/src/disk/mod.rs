@@ -158,7 +158,9 @@ impl DiskThread {
         let fsync_us = u64::try_from(fsync.as_micros()).unwrap_or(u64::MAX);
         self.logged.last_fsync_us.store(fsync_us, Ordering::Relaxed);
         self.logged.bytes.fetch_add(synced.bytes as u64, Ordering::Release);
-        let (now_ms, total_ms, took_ms) = (self.now_ms(), whole_ms(total), whole_ms(fsync));
+        let now_ms = self.now_ms();
+        let total_ms = whole_ms(total);
+        let took_ms = whole_ms(fsync);
         if fsync > self.fsync_warning {
             self.driver.log.slow_fsyncs.fetch_add(1, Ordering::Relaxed);
             tracing::warn!(
@@ -207,7 +209,8 @@ impl DiskHost for DiskThread {
     }
 
     fn spawn_snapshot(&mut self, snapshot: LiveSnapshot) {
-        let (driver, logged) = (self.driver.clone(), self.logged.clone());
+        let driver = self.driver.clone();
+        let logged = self.logged.clone();
         let requester = self.requester.take();
         let write = move || {
             let file = write_snapshot(snapshot, &driver, &logged)?;
@@ -255,7 +258,8 @@ fn write_snapshot(
             let took = started.elapsed();
             driver.metrics.sample_time(Summary::SnapshotTime, took);
             let took_ms = whole_ms(took);
-            let (path, bytes) = (file.path.display().to_string(), file.bytes);
+            let path = file.path.display().to_string();
+            let bytes = file.bytes;
             tracing::info!(path, bytes, took_ms, myid = driver.myid(), "snapshot written");
         }
         Err(_) if driver.log.is_closed() => tracing::info!("snapshot canceled by shutdown"),

@@ -40,7 +40,8 @@ struct SpaceMonitor {
 
 impl SpaceMonitor {
     fn update(&mut self, space: DiskSpace) -> Option<Change> {
-        let (free, low) = (space.free_bytes, low_bytes(space));
+        let free = space.free_bytes;
+        let low = low_bytes(space);
         if free < self.warned_at_bytes.map_or(low, |warned| warned / 2) {
             self.warned_at_bytes = Some(free);
             return Some(Change::Low);
@@ -53,7 +54,8 @@ impl SpaceMonitor {
 /// Checks the free space periodically, until the directory is dropped. This has a thread of its own,
 /// because the call can block on a network file system.
 pub(crate) fn spawn_space_monitor(directory: &Arc<DataDirectory>) -> std::io::Result<()> {
-    let (layout, directory) = (directory.layout().clone(), Arc::downgrade(directory));
+    let layout = directory.layout().clone();
+    let directory = Arc::downgrade(directory);
     let mut dirs = vec![layout.snap_dir, layout.log_dir];
     dirs.dedup();
     let watch = move || {
@@ -68,7 +70,8 @@ pub(crate) fn spawn_space_monitor(directory: &Arc<DataDirectory>) -> std::io::Re
 
 fn check(dir: &Path, monitor: &mut SpaceMonitor) {
     let Some(space) = RealDisk.space(dir) else { return };
-    let (path, DiskSpace { free_bytes, total_bytes }) = (dir.display(), space);
+    let path = dir.display();
+    let DiskSpace { free_bytes, total_bytes } = space;
     match monitor.update(space) {
         Some(Change::Low) => tracing::warn!(
             %path, free_bytes, total_bytes,

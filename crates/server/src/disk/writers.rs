@@ -40,7 +40,8 @@ impl WritersThread {
         let queue = config.history.records_writers.then(Arc::<WriterQueue>::default);
         let tracker = WriterTracker::new(queue.clone(), member, recovered);
         let Some(queue) = queue else { return Ok((tracker, None)) };
-        let (file, entries) = (WritersFile::new(directory, recovered), queue.clone());
+        let file = WritersFile::new(directory, recovered);
+        let entries = queue.clone();
         let (running, exited) = mpsc::channel();
         thread::Builder::new().name("writers".into()).spawn(move || {
             run(file, &entries);
@@ -59,7 +60,8 @@ impl Drop for WritersThread {
 }
 
 fn run(mut file: WritersFile, queue: &WriterQueue) {
-    let (mut check_at, mut warn_at) = (Instant::now(), Instant::now());
+    let mut check_at = Instant::now();
+    let mut warn_at = Instant::now();
     let mut warn = |reason: &str| {
         if Instant::now() >= warn_at {
             warn_at = Instant::now() + WARNING_INTERVAL;

@@ -66,7 +66,8 @@ impl Driver {
     /// that have lagged longest; a client that reads its replies has caught up more recently. No
     /// lock may be held.
     pub(crate) fn enforce_output_limit(&self) {
-        let (output, bytes) = (&self.memory.output, self.memory.output.bytes());
+        let output = &self.memory.output;
+        let bytes = self.memory.output.bytes();
         if bytes <= MemoryBudget::OUTPUT_UNDER_PRESSURE.bytes() {
             return;
         }

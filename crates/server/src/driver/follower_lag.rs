@@ -49,7 +49,8 @@ impl FollowerLag {
 
     /// Starts to track a server whose next acknowledgment covers all proposals so far.
     pub(crate) fn track(&mut self, server: ServerId) {
-        let (key, acked) = (server.0.to_string(), self.last());
+        let key = server.0.to_string();
+        let acked = self.last();
         self.servers.insert(server, Progress { key, acked, is_synced: false, next_sample_ms: 0 });
     }
 

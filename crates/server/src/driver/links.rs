@@ -248,8 +248,8 @@ impl PeerLinks {
     /// Waits until the links of the last hand-over have closed, or the timeout passes. Their
     /// packets may be the only word of a change that has removed this server.
     pub(crate) fn wait_for_lingering(&self, timeout: Duration) {
-        let (links, deadline) =
-            (std::mem::take(&mut *self.lingering.lock()), Instant::now() + timeout);
+        let links = std::mem::take(&mut *self.lingering.lock());
+        let deadline = Instant::now() + timeout;
         links.iter().filter_map(Weak::upgrade).for_each(|link| link.wait_until_closed(deadline));
     }
 

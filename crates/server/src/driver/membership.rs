@@ -31,7 +31,8 @@ impl MembershipView {
         let old = std::mem::replace(&mut self.membership, new);
         let Membership { committed, pending } = &self.membership;
         if *committed != old.committed {
-            let (version, members) = (committed.version, describe_members(committed));
+            let version = committed.version;
+            let members = describe_members(committed);
             tracing::info!(myid = me.0, %version, members, "configuration activated");
             match committed.addresses.get(&me) {
                 Some(own) => self.own = own.clone(),
@@ -49,7 +50,8 @@ impl MembershipView {
 }
 
 pub(super) fn log_pending(me: ServerId, config: &QuorumConfig) {
-    let (version, members) = (config.version, describe_members(config));
+    let version = config.version;
+    let members = describe_members(config);
     tracing::info!(myid = me.0, %version, members, "configuration pending");
 }
 

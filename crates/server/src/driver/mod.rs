@@ -291,7 +291,8 @@ impl Driver {
         dirty: &mut Vec<Arc<ConnectionHandle>>,
     ) {
         let DriverState { engine, clients, recorder, quorum_metrics, state_log, audit, .. } = state;
-        let (now, recorder) = (self.clock.now_at(started), &*recorder);
+        let now = self.clock.now_at(started);
+        let recorder = &*recorder;
         let shell = &mut DriverShell {
             driver: self,
             now,

@@ -57,7 +57,8 @@ impl Monitor for DriverShell<'_> {
     }
 
     fn on_admission(&mut self, admission: Admission, waited_ms: i64) {
-        let (recorder, waited_ms) = (self.recorder, u64::try_from(waited_ms).unwrap_or(0));
+        let recorder = self.recorder;
+        let waited_ms = u64::try_from(waited_ms).unwrap_or(0);
         match admission {
             Admission::Waiting => return recorder.add(Counter::RequestThrottleWaitCount, 1),
             Admission::Dropped => {

@@ -99,7 +99,8 @@ impl Shell for DriverShell<'_> {
         }
         self.used_links.clear();
 
-        let (driver, now_ms) = (self.driver, self.now.mono_ms);
+        let driver = self.driver;
+        let now_ms = self.now.mono_ms;
         if let Some(links) = &driver.links {
             if matches!(effect, Effect::StartElection(_) | Effect::StartServing(..)) {
                 driver.mode.send_replace(core.mode());
@@ -165,7 +166,8 @@ impl Sink for DriverShell<'_> {
 
     fn on_established(&mut self, conn: ConnId) {
         if let Some(client) = self.clients.get(&conn) {
-            let (session, timeout_ms) = (client.state.session(), client.state.timeout_ms());
+            let session = client.state.session();
+            let timeout_ms = client.state.timeout_ms();
             tracing::debug!(peer = %client.peer, %session, timeout_ms, "session established");
             self.sessions.handle_established(client);
             client.waker.wake();

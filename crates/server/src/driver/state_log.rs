@@ -41,7 +41,8 @@ impl StateLog {
                 let (from, after_ms) = self.enter(state, now_ms);
                 let leader = if *mode == ServerMode::Leading { Some(me) } else { core.leader() };
                 (self.epoch, self.leader) = (Some(epoch.0), leader.map(|leader| leader.0));
-                let (myid, zxid) = (me.0, core.last_logged_zxid());
+                let myid = me.0;
+                let zxid = core.last_logged_zxid();
                 tracing::info!(
                     myid, %from, after_ms, leader = self.leader, epoch = epoch.0, %zxid,
                     failover_timeout_ms = core.failover_timeout_ms(),
@@ -94,9 +95,11 @@ impl StateLog {
         now_ms: i64,
     ) {
         let (from, after_ms) = self.enter("LOOKING", now_ms);
-        let (myid, zxid) = (me.0, core.last_logged_zxid());
+        let myid = me.0;
+        let zxid = core.last_logged_zxid();
         let zxid = if zxid == Zxid::NONE { "none".to_owned() } else { zxid.to_string() };
-        let (epoch, leader) = (self.epoch.take(), self.leader.take());
+        let epoch = self.epoch.take();
+        let leader = self.leader.take();
         match cause {
             None => tracing::info!(
                 myid, %from, after_ms, %zxid,
@@ -137,8 +140,10 @@ impl StateLog {
 
 fn log_foreign_server(me: ServerId, conflict: &ForeignServer) {
     let describe = |id: Option<EnsembleId>| id.map_or_else(|| "none".into(), |id| id.to_string());
-    let (myid, server) = (me.0, conflict.server.0);
-    let (own_id, other_id) = (describe(conflict.ours), describe(conflict.theirs));
+    let myid = me.0;
+    let server = conflict.server.0;
+    let own_id = describe(conflict.ours);
+    let other_id = describe(conflict.theirs);
     if conflict.is_excluded && conflict.is_blank {
         tracing::error!(
             myid, server, %own_id, %other_id,

@@ -131,8 +131,8 @@ impl<'r> TurnMetrics<'r> {
     /// Ends the first phase, which has taken this many requests of this server's clients.
     pub(crate) fn end_inbox(&mut self, requests: u64, core: &ServerCore) {
         self.end_close();
-        let (recorder, Taken { writes, forwarded, has_proposals, .. }) =
-            (self.recorder, self.taken);
+        let recorder = self.recorder;
+        let Taken { writes, forwarded, has_proposals, .. } = self.taken;
         let is_master = has_proposals && core.served_observers().is_some();
         let will_apply = self.is_member() && core.has_committed();
         if requests + forwarded == 0 && !is_master && !will_apply {
@@ -226,7 +226,8 @@ impl<'r> TurnMetrics<'r> {
 
         let Some((handled, locked)) = self.handled.zip(self.locked) else { return };
         self.flush_reads_after_write();
-        let (recorder, now) = (self.recorder, Instant::now());
+        let recorder = self.recorder;
+        let now = Instant::now();
         let Applied { txns, own_writes, reads, emptied_queues, .. } = self.applied;
         recorder.sample_time(Summary::CommitProcessTime, now - handled);
         let waited = locked - handled;
@@ -234,7 +235,8 @@ impl<'r> TurnMetrics<'r> {
         recorder.sample_time(Summary::WriteBatchTimeInCommitProcessor, now - locked);
         let each = (now - locked) / u32::try_from(txns).unwrap_or(u32::MAX);
         recorder.sample_times(Summary::WriteFinalProcTimeMs, each, txns);
-        let (waited, others) = (locked - self.started, txns.saturating_sub(own_writes));
+        let waited = locked - self.started;
+        let others = txns.saturating_sub(own_writes);
         recorder.sample_times(Summary::LocalWriteCommittedTimeMs, waited, own_writes);
         recorder.sample_times(Summary::ServerWriteCommittedTimeMs, waited, others);
         recorder.sample(Summary::CommitCommitProcReqQueued, txns);

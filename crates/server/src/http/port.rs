@@ -48,7 +48,8 @@ impl Port {
     /// The first attempt to bind. A failure is logged, and does not stop the server (C-107).
     pub(crate) async fn open(&self) -> Option<TcpListener> {
         let warn = |error: &io::Error| {
-            let (name, address) = (self.name, &self.address);
+            let name = self.name;
+            let address = &self.address;
             tracing::warn!(%address, %error, "cannot open the port of the {name}; retrying");
         };
         self.bind().await.inspect_err(warn).ok()
@@ -57,7 +58,9 @@ impl Port {
     async fn bind(&self) -> io::Result<TcpListener> {
         let listener = self.address.resolve().await?.bind(BACKLOG)?;
         let scheme = if self.tls.is_some() { "https" } else { "http" };
-        let (name, address, path) = (self.name, listener.local_addr()?, &self.path);
+        let name = self.name;
+        let address = listener.local_addr()?;
+        let path = &self.path;
         tracing::info!("{name} is at {scheme}://{address}{path}");
         Ok(listener)
     }
@@ -74,7 +77,8 @@ impl Port {
         let service = Service::new(handler, self.idle_timeout, MemoryBudget::ANSWER.bytes());
         let name = self.name;
         let shared = Rc::new((self, service, HandshakeFailures::default()));
-        let (mut tasks, mut flood) = (ConnectionTasks::default(), LogLimiter::default());
+        let mut tasks = ConnectionTasks::default();
+        let mut flood = LogLimiter::default();
         loop {
             let Ok((socket, peer)) = listener.accept().await else {
                 sleep(ACCEPT_RETRY).await;

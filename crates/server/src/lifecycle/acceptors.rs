@@ -34,7 +34,8 @@ pub(super) struct ClientAcceptors {
 
 impl ClientAcceptors {
     fn spawn(&self, port: ClientPort) -> JoinHandle<()> {
-        let (limiter, context) = (self.limiter.clone(), self.context.clone());
+        let limiter = self.limiter.clone();
+        let context = self.context.clone();
         spawn_local(accept(port, limiter, context, self.workers.clone(), self.stage.clone()))
     }
 
@@ -52,10 +53,13 @@ impl ClientAcceptors {
     }
 
     async fn run_member(self, tasks: QuorumTasks, mut ports: Vec<ClientPort>) {
-        let (driver, limits) = (self.context.driver.clone(), self.context.settings.limits);
-        let (tls, stage) = (self.context.services.tls.peers.clone(), self.stage.clone());
+        let driver = self.context.driver.clone();
+        let limits = self.context.settings.limits;
+        let tls = self.context.services.tls.peers.clone();
+        let stage = self.stage.clone();
         let (peers, Ports { election, quorum }) = tasks.spawn(driver, tls, limits, stage);
-        let (mut view, is_everywhere) = (peers.view(), peers.listens_everywhere);
+        let mut view = peers.view();
+        let is_everywhere = peers.listens_everywhere;
 
         let secure = ports.iter().find_map(|port| port.secure.clone());
         let waiting = ports.iter_mut().flat_map(|port| mem::take(&mut port.waiting)).collect();

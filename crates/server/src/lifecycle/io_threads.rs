@@ -61,9 +61,11 @@ pub(super) fn io_threads(
     let others = (1..receivers.len()).map(|_| single_threaded());
     let runtimes = std::iter::once(Ok(runtime)).chain(others).collect::<Result<Vec<_>, _>>()?;
     for (number, (receiver, runtime)) in receivers.into_iter().zip(runtimes).enumerate() {
-        let (ids, listen) = (ids.clone(), config.listen.clone());
-        let (connection_context, limiter, mut stage) =
-            (connection_context.clone(), limiter.clone(), stage.clone());
+        let ids = ids.clone();
+        let listen = config.listen.clone();
+        let connection_context = connection_context.clone();
+        let limiter = limiter.clone();
+        let mut stage = stage.clone();
         let listeners = first.take();
         let probes = probe.add_thread(connection_context.driver.clone());
         let name = format!("io-{number}");
@@ -81,7 +83,8 @@ pub(super) fn io_threads(
                     local.spawn_local(endpoint.clone().reload_forever());
                 }
                 local.spawn_local(tick(connection_context.driver.clone(), stage.clone()));
-                let (context, stage) = (connection_context.clone(), stage.clone());
+                let context = connection_context.clone();
+                let stage = stage.clone();
                 let acceptors =
                     ClientAcceptors { listen, is_unified, limiter, context, workers, stage };
                 local.spawn_local(acceptors.run(ports, members));

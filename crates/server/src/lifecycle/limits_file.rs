@@ -33,7 +33,8 @@ pub(super) struct LimitsFile {
 impl LimitsFile {
     pub(super) fn load(config: &ServerConfig) -> LimitsFile {
         let place = LimitsPlace::new(config, platform::host::effective_uid());
-        let (content, limits) = (place.read(), Arc::new(ClientLimits::new(place.saved_rules())));
+        let content = place.read();
+        let limits = Arc::new(ClientLimits::new(place.saved_rules()));
         let file = LimitsFile { limits, place, last_read: content.clone(), handled: content };
         if file.apply() && file.handled != Ok(None) {
             file.log_loaded();
@@ -52,7 +53,8 @@ impl LimitsFile {
         mut stage: watch::Receiver<Stage>,
     ) -> io::Result<()> {
         // A strong reference would keep the data directory locked after the server has stopped.
-        let (runtime, driver) = (single_threaded()?, Arc::downgrade(driver));
+        let runtime = single_threaded()?;
+        let driver = Arc::downgrade(driver);
         let reloading = async move {
             while tokio::time::timeout(POLL_INTERVAL, closing(&mut stage)).await.is_err() {
                 if self.reload()

@@ -99,7 +99,8 @@ impl<A: Acceptors> ListenerSet<A> {
         wanted: &[Binding],
         changed: impl Future<Output = T>,
     ) -> T {
-        let (mut changed, mut backoff) = (std::pin::pin!(changed), BACKOFF_MIN);
+        let mut changed = std::pin::pin!(changed);
+        let mut backoff = BACKOFF_MIN;
         let mut logged = Vec::new();
         loop {
             let failures = self.reconcile(wanted).await;

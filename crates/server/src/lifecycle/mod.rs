@@ -215,7 +215,8 @@ impl Server {
         let (engine, worker) =
             engine::boot(directory.clone(), &settings, recovered, clock.now(), random_seed())?;
         let tasks = config.ensemble.as_ref().zip(ports);
-        let (tick_ms, shared) = (settings.core.tick_ms, engine.shared().clone());
+        let tick_ms = settings.core.tick_ms;
+        let shared = engine.shared().clone();
         let (links, tasks) =
             tasks.map(|(it, ports)| QuorumTasks::new(it, tick_ms, ports, shared)).unzip();
         let tracker = audit.map(|audit| audit.tracker.clone());
@@ -357,7 +358,9 @@ async fn load(
     metrics: &Metrics,
     systemd: Option<Arc<ServiceManager>>,
 ) -> Result<(Arc<DataDirectory>, Recovered), ServerError> {
-    let (owned, settings, metrics) = (config.clone(), settings.clone(), metrics.clone());
+    let owned = config.clone();
+    let settings = settings.clone();
+    let metrics = metrics.clone();
     let recovering = tokio::task::spawn_blocking(move || {
         let directory = Arc::new(DataDirectory::open(&owned.dirs.options())?);
         if !directory.is_locked() {

@@ -41,7 +41,8 @@ pub(super) async fn bind_ports_during<T>(
         load.await
     };
     let loaded = serve_during(startup, plain.as_ref(), &mut waiting, load).await?;
-    let (startup, bind) = (StartupPort { is_loaded: true, ..startup }, bind_peer_ports(config));
+    let startup = StartupPort { is_loaded: true, ..startup };
+    let bind = bind_peer_ports(config);
     let peer_ports = serve_during(startup, plain.as_ref(), &mut waiting, bind).await?;
     let secure = if is_member { bind_secure_port(config)? } else { secure };
     let handshakes_max = config.tls.client.as_ref().map_or(0, |it| it.handshakes_max);
@@ -50,7 +51,8 @@ pub(super) async fn bind_ports_during<T>(
         let (client, endpoint) = config.tls.client.as_ref().zip(tls.client.clone())?;
         let timeout = Duration::from_millis(config.listen.sessionless_cnxn_timeout_ms.into());
         let waiting = if client.is_handshake_limit_set { 0 } else { waiting_max() };
-        let (handshakes, pending_max) = (handshakes.clone(), u64::from(handshakes_max) + waiting);
+        let handshakes = handshakes.clone();
+        let pending_max = u64::from(handshakes_max) + waiting;
         let port = SecurePort { endpoint, is_unified, handshakes, pending_max, timeout };
         (client.is_unified || !is_unified).then(|| Arc::new(port))
     };
@@ -164,7 +166,8 @@ async fn try_bind_peer_ports(config: &ServerConfig) -> Result<Option<Ports>, Ser
     let Some(ensemble) = &config.ensemble else { return Ok(None) };
     let opened = open_ports(ensemble).await;
     opened.map(Some).map_err(|(address, source)| {
-        let (me, is_taken) = (ensemble.my_id, source.kind() == ErrorKind::AddrInUse);
+        let me = ensemble.my_id;
+        let is_taken = source.kind() == ErrorKind::AddrInUse;
         let hint = match is_taken {
             true => format!("; another process listens there: stop it, or change line server.{me}"),
             false => format!(

@@ -16,7 +16,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// # Errors
 /// Returns an error if no runtime can be created.
 pub fn find_running_members(ensemble: &Ensemble) -> std::io::Result<Vec<String>> {
-    let (runtime, mut probes) = (single_threaded()?, JoinSet::new());
+    let runtime = single_threaded()?;
+    let mut probes = JoinSet::new();
     let membership = &ensemble.membership;
     let configs = std::iter::once(&membership.committed).chain(&membership.pending);
     let others = configs.flat_map(|it| &it.addresses).filter(|(id, _)| **id != ensemble.me());

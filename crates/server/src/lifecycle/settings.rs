@@ -120,7 +120,9 @@ pub(super) fn recovery_options(config: &ServerConfig) -> RecoveryOptions {
 }
 
 pub(super) fn engine_settings(config: &ServerConfig) -> EngineSettings {
-    let (log, limits, bytes) = (&config.txn_log, &config.limits, |kb: u64| kb.saturating_mul(1024));
+    let log = &config.txn_log;
+    let limits = &config.limits;
+    let bytes = |kb: u64| kb.saturating_mul(1024);
     EngineSettings {
         core: core_settings(config),
         quorum: config.ensemble.as_ref().map(|ensemble| quorum_settings(ensemble, config)),
@@ -174,7 +176,8 @@ pub(super) fn connection_context(
         ),
     };
     let throttle = ConnectionThrottle::new(config.connection_throttle, driver.clock.mono_ms());
-    let (throttle, busiest) = (throttle.into(), driver.busiest.clone());
+    let throttle = throttle.into();
+    let busiest = driver.busiest.clone();
     let services = Arc::new(Services {
         tls,
         limits,

@@ -59,7 +59,8 @@ impl Survivor {
             return refusal(format!("this member is quarantined: {reason}"), remedy);
         }
         let recovered = directory.recover(&recovery_options(config), progress)?;
-        let (tree, zxid) = (&recovered.tree, recovered.tree.last_zxid());
+        let tree = &recovered.tree;
+        let zxid = recovered.tree.last_zxid();
         if zxid <= Zxid::ZERO {
             let remedy = "use another member, or restore a backup";
             return refusal("this member has no transactions".to_owned(), remedy);
@@ -101,7 +102,8 @@ impl Survivor {
         let staged =
             directory.stage_snapshot(1, &mut FrozenTree::new(&mut tree), options.snapshot)?;
         // The id comes first: with the old id and the new epoch, it would overwrite the old members.
-        let (id, epoch) = (EnsembleId(random_seed()), self.new_epoch.into());
+        let id = EnsembleId(random_seed());
+        let epoch = self.new_epoch.into();
         engine::set_ensemble_id(directory, id)?;
         directory.save_epoch(EpochFile::Accepted, epoch)?;
         staged.install(epoch, OldFiles::Kept)?;

@@ -52,7 +52,8 @@ impl ServiceManager {
 
     fn open(name: &OsStr) -> io::Result<ServiceManager> {
         let socket = DatagramSender::open(name)?;
-        let (watchdog_timeout, is_failing) = (watchdog_timeout(), AtomicBool::new(false));
+        let watchdog_timeout = watchdog_timeout();
+        let is_failing = AtomicBool::new(false);
         Ok(ServiceManager { socket, watchdog_timeout, is_failing })
     }
 

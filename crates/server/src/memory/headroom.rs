@@ -67,7 +67,8 @@ pub(crate) fn answer_bytes_max() -> usize {
 /// Makes room for `bytes` more in `out`. Returns false if they do not fit under the limit.
 pub(crate) fn reserve_reply(out: &mut Vec<u8>, bytes: usize) -> bool {
     static RESERVING: Mutex<()> = Mutex::new(());
-    let (_turn, len) = (RESERVING.lock(), out.len());
+    let _turn = RESERVING.lock();
+    let len = out.len();
     let must_move = out.capacity() - len <= bytes;
     let needed = if must_move { len + bytes } else { bytes };
     let free = free_bytes(ADMISSION_PERCENT, needed);

@@ -152,7 +152,8 @@ impl Memory {
         if is_short == was_short || self.backpressure.set_memory_short(is_short) == is_short {
             return;
         }
-        let (used, limit) = (used_bytes / MIB, self.limit_bytes / MIB);
+        let used = used_bytes / MIB;
+        let limit = self.limit_bytes / MIB;
         match is_short {
             true => tracing::error!(
                 "memory low, {used} of {limit} MiB used; writes that add to the tree are refused. \

@@ -92,7 +92,8 @@ impl OutputUsage {
 
     /// Updates the client's unsent bytes.
     pub(crate) fn set(&mut self, bytes: usize) {
-        let (old, new) = (self.bytes, beyond(UNCOUNTED_BYTES, bytes));
+        let old = self.bytes;
+        let new = beyond(UNCOUNTED_BYTES, bytes);
         if new == old {
             return;
         }

@@ -123,7 +123,8 @@ fn counter(all: &[&OwnCells], cell: impl Fn(&OwnCells) -> &AtomicU64) -> Sample 
 }
 
 fn histogram(all: &[&OwnCells], of: impl Fn(&OwnCells) -> &Buckets) -> Sample {
-    let (mut buckets, mut count) = (Vec::new(), 0_u64);
+    let mut buckets = Vec::new();
+    let mut count = 0_u64;
     for index in 0..=BOUNDS_US.len() {
         count = count.wrapping_add(total(all, |it| &of(it).counts[index]));
         buckets.extend(BOUNDS_US.get(index).map(|bound| (approximate(*bound) / 1e6, count)));

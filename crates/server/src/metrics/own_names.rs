@@ -97,7 +97,8 @@ impl OwnMetric {
         self,
         series: impl IntoIterator<Item = ([String; N], Sample)>,
     ) -> Family {
-        let (mut family, (_, names)) = (Family::new(self.name(), self.meaning()), self.shape());
+        let mut family = Family::new(self.name(), self.meaning());
+        let (_, names) = self.shape();
         assert_eq!(names.len(), N, "{} has other labels", self.name());
         for (values, sample) in series {
             let labels = names.iter().copied().zip(values.iter().map(String::as_str));

@@ -123,7 +123,8 @@ impl Metrics {
     /// reset.
     #[must_use]
     pub fn own_families(&self) -> Vec<Family> {
-        let (shards, generation) = (self.0.shards().all.clone(), self.0.generation());
+        let shards = self.0.shards().all.clone();
+        let generation = self.0.generation();
         let live = shards.iter().filter(|shard| shard.has_generation(generation));
         OwnCells::families(&live.map(|shard| &shard.own).collect::<Vec<_>>())
     }

@@ -162,7 +162,8 @@ impl Sampled {
     }
 
     fn merge(&mut self, cells: &Cells) {
-        let (count, min) = (read(&cells.count), read(&cells.min));
+        let count = read(&cells.count);
+        let min = read(&cells.min);
         // A first sample may be half written.
         if count == 0 || min == u64::MAX {
             return;

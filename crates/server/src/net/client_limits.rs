@@ -72,15 +72,18 @@ impl ClientLimits {
         now_ms: i64,
     ) {
         if self.list(rule, client.peer.ip(), now_ms) {
-            let (peer, session) = (client.peer, client.state.session());
-            let (limit, mode) = (kind.name(), mode(rule));
+            let peer = client.peer;
+            let session = client.state.session();
+            let limit = kind.name();
+            let mode = mode(rule);
             tracing::warn!(%peer, %session, rule = %rule.name, %limit, %mode, "client exceeds a limit");
         }
     }
 
     /// Returns true if the client is new to the list, and has room in it.
     fn list(&self, rule: &LimitRule, address: IpAddr, now_ms: i64) -> bool {
-        let (mut listed, key) = (self.listed.lock(), (rule.name.clone(), mode(rule), address));
+        let mut listed = self.listed.lock();
+        let key = (rule.name.clone(), mode(rule), address);
         listed.retain(|_, last_ms| now_ms - *last_ms < LISTED_MS);
         let of_rule = listed.keys().filter(|it| it.0 == rule.name).count();
         let has_room = listed.len() < LISTED_MAX && of_rule < LISTED_PER_RULE_MAX;

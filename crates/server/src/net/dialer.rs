@@ -186,7 +186,8 @@ async fn connect_to_any(
 async fn first_success<T, F: Future<Output = io::Result<T>>>(
     mut untried: impl ExactSizeIterator<Item = F>,
 ) -> io::Result<T> {
-    let (mut attempts, mut first_error) = (Vec::new(), None);
+    let mut attempts = Vec::new();
+    let mut first_error = None;
     loop {
         attempts.extend(untried.next().map(Box::pin));
         if attempts.is_empty() {

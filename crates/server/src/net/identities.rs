@@ -12,7 +12,9 @@ pub(crate) struct Identities(Box<[String]>);
 
 impl Identities {
     pub(crate) fn new(schemes: &Authenticator, identities: &[Id<'_>]) -> Identities {
-        let (mut names, mut free_bytes, mut is_complete) = (Vec::new(), BYTES_MAX, true);
+        let mut names = Vec::new();
+        let mut free_bytes = BYTES_MAX;
+        let mut is_complete = true;
         for id in identities.iter().filter(|id| !matches!(id.scheme(), "ip" | "super")) {
             let Some(rest) = free_bytes.checked_sub(id.scheme().len() + id.name().len()) else {
                 is_complete = false;

@@ -81,7 +81,8 @@ impl Connection {
     /// Flushes, and returns true if the task must wait, as `Connection::poll` does.
     fn poll_paused(&self) -> bool {
         while self.flush() == Flushed::Blocked {}
-        let (can_read, first) = (|| self.gate.in_flight() < self.in_flight_max, OnceCell::new());
+        let can_read = || self.gate.in_flight() < self.in_flight_max;
+        let first = OnceCell::new();
         match self.bug {
             Some(Bug::PauseWithoutSecondCheck) => {
                 self.gate.pause_unless(|| *first.get_or_init(can_read))
@@ -130,9 +131,11 @@ impl Connection {
 fn run(bug: Option<Bug>, in_flight_max: usize, full_at: usize) {
     let socket = Arc::new(FakeSocket { full_at: Some(full_at).into(), ..FakeSocket::default() });
     let outbox = Outbox::new(socket.clone(), &OutputBudget::new(0), &BufferPool::default());
-    let (gate, outbox) = (ReadGate::default(), Mutex::new(outbox));
+    let gate = ReadGate::default();
+    let outbox = Mutex::new(outbox);
     let connection = Arc::new(Connection { gate, outbox, in_flight_max, bug });
-    let ((core, inbox), (waker, wakes)) = (channel(), channel());
+    let (core, inbox) = channel();
+    let (waker, wakes) = channel();
     let shared = connection.clone();
     thread::spawn(move || shared.run_core(&inbox, &waker));
     connection.run_task(core, &wakes);

@@ -46,8 +46,10 @@ pub(crate) async fn accept_peers<F: Future<Output = io::Result<()>> + 'static>(
     tls: PeerTls,
     handshake: impl Fn(Transport) -> F + 'static,
 ) {
-    let (handshake, failures) = (Rc::new(handshake), Rc::new(HandshakeFailures::default()));
-    let (mut pending, mut flood) = (ConnectionTasks::default(), LogLimiter::default());
+    let handshake = Rc::new(handshake);
+    let failures = Rc::new(HandshakeFailures::default());
+    let mut pending = ConnectionTasks::default();
+    let mut flood = LogLimiter::default();
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -58,7 +60,9 @@ pub(crate) async fn accept_peers<F: Future<Output = io::Result<()>> + 'static>(
             continue;
         };
         let from = SocketAddr::new(from.ip().to_canonical(), from.port());
-        let (tls, handshake, failures) = (tls.clone(), handshake.clone(), failures.clone());
+        let tls = tls.clone();
+        let handshake = handshake.clone();
+        let failures = failures.clone();
         let admit = async move {
             let transport = tls.accept(super::socket::for_peer(socket)?).await?;
             let result = timeout(HANDSHAKE_TIMEOUT, handshake(transport)).await;

@@ -41,7 +41,8 @@ impl Directory {
 
     /// Forgets the hosts that have left, and starts a lookup of each new one.
     pub(super) fn update_hosts(&self) {
-        let (view, mut old) = (self.view.borrow().clone(), self.hosts.take());
+        let view = self.view.borrow().clone();
+        let mut old = self.hosts.take();
         let mut hosts = self.hosts.borrow_mut();
         for name in view.members().flat_map(|(_, it)| &it.peers).map(|peer| &peer.host) {
             hosts.entry(name.clone()).or_insert_with(|| {
@@ -66,7 +67,8 @@ impl Directory {
         server: ServerId,
         port: impl Fn(&PeerAddress) -> u16,
     ) -> Vec<Endpoint> {
-        let (view, mut endpoints) = (self.view.borrow(), Vec::new());
+        let view = self.view.borrow();
+        let mut endpoints = Vec::new();
         for peer in view.members().filter(|(id, _)| *id == server).flat_map(|(_, it)| &it.peers) {
             let endpoint = self.endpoint(&peer.host, port(peer));
             if !endpoints.contains(&endpoint) {

@@ -137,7 +137,8 @@ pub(super) async fn dial_and_greet(
 ) -> io::Result<Connection> {
     let (transport, endpoint) = directory.dial(endpoints).await?;
     let addresses = directory.view.borrow().own.peers.iter().map(election_address).collect();
-    let (greeting, mut bytes) = (ElectionGreeting { server: me, addresses }, Vec::new());
+    let greeting = ElectionGreeting { server: me, addresses };
+    let mut bytes = Vec::new();
     match multi_address.is_enabled {
         true => greeting.write_v2(&mut bytes),
         false => greeting.write(&mut bytes),
@@ -166,7 +167,8 @@ impl ElectionLink {
         vote: Votes,
         inbound: mpsc::Receiver<Inbound>,
     ) -> ElectionLink {
-        let (view, claimed) = (context.directory.view.clone(), Vec::new());
+        let view = context.directory.view.clone();
+        let claimed = Vec::new();
         let (unreachable, failure, backoff, caller, rival) = Default::default();
         ElectionLink {
             context,

@@ -43,7 +43,8 @@ pub(super) struct ElectionPort {
 impl ElectionPort {
     /// Starts a task for each member, now and after each change of the membership.
     pub(super) fn start(self: &Rc<Self>) {
-        let (port, mut view) = (self.clone(), self.context.directory.view.clone());
+        let port = self.clone();
+        let mut view = self.context.directory.view.clone();
         view.mark_unchanged();
         port.update_members();
         spawn_local(async move {
@@ -70,7 +71,8 @@ impl ElectionPort {
         let Some(links) = &self.context.driver.links else { return };
         let (sender, inbound) = mpsc::channel(INBOUND_MAX);
         self.peers.borrow_mut().insert(peer, sender);
-        let (port, mut stage) = (self.clone(), self.stage.clone());
+        let port = self.clone();
+        let mut stage = self.stage.clone();
         let mut link =
             ElectionLink::new(self.context.clone(), peer, links.subscribe_votes(peer), inbound);
         spawn_local(async move {

@@ -55,8 +55,10 @@ pub(crate) async fn announce_loading(ensemble: Option<&Ensemble>, tls: &PeerTls)
 
 impl Announcer {
     fn start(ensemble: &Ensemble, tls: &PeerTls, ports: Ports, stage: &watch::Receiver<Stage>) {
-        let (membership, own) = (ensemble.membership.clone(), ensemble.address.clone());
-        let (view, auth) = (MembershipView { membership, own }, PeerAuth::new(ensemble));
+        let membership = ensemble.membership.clone();
+        let own = ensemble.address.clone();
+        let view = MembershipView { membership, own };
+        let auth = PeerAuth::new(ensemble);
         auth.set_members(ensemble.me(), &view);
         let (_, views) = watch::channel(view.clone());
         let directory = Directory::new(views, ensemble.connect_timeout(), tls.clone());
@@ -92,7 +94,8 @@ impl Announcer {
     /// Sends the notification, and discards the member's until it disconnects.
     async fn notify(self: Rc<Self>, peer: ServerId, inbound: Option<Transport>) -> io::Result<()> {
         let Announcer { ensemble, directory, auth, .. } = &*self;
-        let (me, endpoints) = (ensemble.me(), directory.endpoints(peer, |it| it.election_port));
+        let me = ensemble.me();
+        let endpoints = directory.endpoints(peer, |it| it.election_port);
         let is_kept = inbound.is_some() || me > peer;
         let transport = match inbound {
             Some(transport) => transport,

@@ -31,7 +31,8 @@ impl MasterPort {
     /// Opens and closes the port as this server's role and hosts change, until shutdown.
     pub(super) async fn run(self: Rc<MasterPort>) {
         let Some(links) = &self.quorum.driver.links else { return };
-        let (mut followed, mut stage) = (links.followed.subscribe(), self.stage.clone());
+        let mut followed = links.followed.subscribe();
+        let mut stage = self.stage.clone();
         let mut view = self.quorum.directory.view.clone();
         loop {
             let addresses = self.addresses(&view.borrow());
@@ -65,7 +66,8 @@ impl MasterPort {
     }
 
     async fn listen(self: Rc<MasterPort>, address: ListenAddress) {
-        let (listener, quorum) = (bind(&address).await, self.quorum.clone());
+        let listener = bind(&address).await;
+        let quorum = self.quorum.clone();
         tracing::info!(%address, "serving observers on observerMasterPort");
         let tls = quorum.directory.tls.clone();
         let admit = move |transport| admit_learner(quorum.clone(), transport, PeerRole::Observer);

@@ -44,7 +44,8 @@ fn read_answer(path: &Path) -> Answer {
 /// Starts polling the file, on the current thread's `LocalSet`.
 pub(super) fn spawn(driver: Arc<Driver>, path: PathBuf) {
     let (sender, answers) = mpsc::channel(1);
-    let (clock, file) = (driver.clock, path.clone());
+    let clock = driver.clock;
+    let file = path.clone();
     let spawned = thread::Builder::new().name("oracle".into()).spawn(move || {
         while sender.blocking_send((clock.mono_ms(), read_answer(&file))).is_ok() {
             thread::sleep(POLL_INTERVAL);

@@ -368,7 +368,8 @@ pub(crate) async fn run_jobs(quorum: Rc<QuorumContext>, mut jobs: mpsc::Receiver
 }
 
 fn spawn_transfer(quorum: &QuorumContext, run: impl FnOnce(SyncSource<'_>) + Send + 'static) {
-    let (driver, log_share) = (quorum.driver.clone(), quorum.log_share);
+    let driver = quorum.driver.clone();
+    let log_share = quorum.log_share;
     let run = move || run(SyncSource { driver: &driver, log_share });
     if let Err(error) = std::thread::Builder::new().name("state".into()).spawn(run) {
         tracing::error!(%error, "failed to spawn snapshot transfer thread");
@@ -425,7 +426,8 @@ async fn learn(
     attempt: Attempt,
     (transport, received): (Transport, BytesMut),
 ) {
-    let (driver, link) = (&quorum.driver, Link::new(from, transport));
+    let driver = &quorum.driver;
+    let link = Link::new(from, transport);
     if driver.links.as_ref().is_some_and(|it| it.on_connected(&link, attempt, &driver.inbox)) {
         driver.drive();
         quorum.leader_links.send_modify(|count| *count += 1);

@@ -66,7 +66,8 @@ pub(crate) fn peer_addresses(own: &MemberAddress, is_everywhere: bool) -> [Vec<L
 /// Opens both ports, each on at least one of its addresses. An error names the address.
 pub(crate) async fn open_ports(ensemble: &Ensemble) -> Result<Ports, (String, io::Error)> {
     let open = async |addresses: Vec<ListenAddress>| {
-        let (mut listeners, mut failure) = (Vec::new(), None);
+        let mut listeners = Vec::new();
+        let mut failure = None;
         for address in addresses {
             match address.resolve().await.and_then(|it| it.bind(PEER_BACKLOG)) {
                 Ok(listener) => listeners.push((address, listener)),
@@ -147,7 +148,8 @@ impl QuorumTasks {
         ports: Ports,
         shared: Arc<Shared>,
     ) -> (PeerLinks, QuorumTasks) {
-        let (membership, own) = (ensemble.membership.clone(), ensemble.address.clone());
+        let membership = ensemble.membership.clone();
+        let own = ensemble.address.clone();
         let (views, view) = watch::channel(MembershipView { membership, own });
         let (sender, jobs) = JobQueue::new(shared);
         let links = PeerLinks::new(ensemble.me(), views, sender);
@@ -177,7 +179,8 @@ impl QuorumTasks {
             is_dynamic: ensemble.files.is_some(),
             multi_address: ensemble.multi_address,
         });
-        let (is_strict, peers) = (ensemble.strict_membership, RefCell::default());
+        let is_strict = ensemble.strict_membership;
+        let peers = RefCell::default();
         let election = Rc::new(ElectionPort { context, is_strict, stage, peers });
         election.start();
         let quorum = Rc::new(QuorumContext {
@@ -194,7 +197,8 @@ impl QuorumTasks {
         spawn_local(run_jobs(quorum.clone(), jobs));
         let listens_everywhere = ensemble.listen_on_all_ips;
         if let Some(port) = ensemble.observer_master_port {
-            let (quorum, stage) = (quorum.clone(), election.stage.clone());
+            let quorum = quorum.clone();
+            let stage = election.stage.clone();
             spawn_local(Rc::new(MasterPort { quorum, port, listens_everywhere, stage }).run());
         }
         if let Some(path) = ensemble.oracle_path {
@@ -225,14 +229,16 @@ impl PeerAcceptors {
 
     pub(crate) fn spawn_election(&self, listener: TcpListener) -> JoinHandle<()> {
         let port = self.election.clone();
-        let (stage, tls) = (port.stage.clone(), port.context.directory.tls.clone());
+        let stage = port.stage.clone();
+        let tls = port.context.directory.tls.clone();
         let admit = move |transport| port.clone().admit(transport);
         spawn_local(accept_peers(listener, "election", stage, tls, admit))
     }
 
     pub(crate) fn spawn_quorum(&self, listener: TcpListener) -> JoinHandle<()> {
         let quorum = self.quorum.clone();
-        let (stage, tls) = (self.election.stage.clone(), quorum.directory.tls.clone());
+        let stage = self.election.stage.clone();
+        let tls = quorum.directory.tls.clone();
         let admit = move |transport| admit_learner(quorum.clone(), transport, PeerRole::Learner);
         spawn_local(accept_peers(listener, "quorum", stage, tls, admit))
     }

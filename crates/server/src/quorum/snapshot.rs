@@ -72,7 +72,8 @@ impl SnapshotReceiver {
         let is_starved = Arc::new(AtomicBool::new(false));
         let into = ChunkReader { first: prefix, rest, is_starved: is_starved.clone() };
         let mut taken = pin!(self.clone().spawn_exclusive(link.clone(), position, into));
-        let (mut chunk, mut has_progress) = (vec![0; 64 << 10], false);
+        let mut chunk = vec![0; 64 << 10];
+        let mut has_progress = false;
         let mut time = tokio::time::interval(REPORT_INTERVAL);
         loop {
             let readable = async {
@@ -141,7 +142,8 @@ impl SnapshotReceiver {
         chunks: &mut ChunkReader,
     ) -> Result<Vec<u8>, Error> {
         *number += 1;
-        let (shared, ids) = (&self.driver.shared, (*number, random_seed()));
+        let shared = &self.driver.shared;
+        let ids = (*number, random_seed());
         let (tree, remainder) =
             shared.stage_snapshot(chunks, position, ids, &|| link.is_closed())?;
         tracing::info!(

@@ -67,7 +67,8 @@ impl SyncSource<'_> {
     /// Sends a learner what was logged during its last transfer, which ended at `since`.
     pub(super) fn send_backlog(&self, since: Zxid, upto: Zxid, writer: SyncWriter) {
         self.driver.log.wait_until_written(BACKLOG_WRITE_TIMEOUT);
-        let (server, started) = (writer.link().peer.0, Instant::now());
+        let server = writer.link().peer.0;
+        let started = Instant::now();
         let cursor = writer.link().log_cursor.lock().unwrap_or(LogCursor::after(since));
         self.transfer(writer, |writer| {
             let transactions = self.send_log(cursor, upto, writer)?;
@@ -88,7 +89,8 @@ impl SyncSource<'_> {
         writer: SyncWriter,
         send: impl FnOnce(&mut ProgressWriter) -> io::Result<()>,
     ) {
-        let (driver, link) = (self.driver, writer.link().clone());
+        let driver = self.driver;
+        let link = writer.link().clone();
         let Some(links) = &driver.links else { return };
         let mut writer = ProgressWriter { driver, me: links.me, writer, reported: Instant::now() };
         match send(&mut writer) {
@@ -109,7 +111,8 @@ impl SyncSource<'_> {
         upto: Zxid,
         is_in_epoch: bool,
     ) -> Option<LogCursor> {
-        let (share, started) = (u64::from(self.log_share?), Instant::now());
+        let share = u64::from(self.log_share?);
+        let started = Instant::now();
         self.driver.log.wait_until_written(LOG_WRITE_TIMEOUT);
         // The newest snapshot file may be compressed, or much older than the tree.
         let snapshot = tree_bytes(&self.driver.shared.replica.read().tree) as u64;
@@ -153,7 +156,8 @@ impl SyncSource<'_> {
         writer: &mut ProgressWriter,
     ) -> io::Result<u64> {
         *writer.writer.link().log_cursor.lock() = Some(cursor);
-        let (mut chunk, mut count) = (Vec::with_capacity(2 * CHUNK_BYTES), 0);
+        let mut chunk = Vec::with_capacity(2 * CHUNK_BYTES);
+        let mut count = 0;
         let end = self.driver.shared.send_log(cursor, upto, &mut |packet| {
             count += u64::from(matches!(packet, Packet::Commit(_)));
             PeerMessage::Zab(packet).write(writer.me, &mut chunk);

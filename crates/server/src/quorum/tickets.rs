@@ -102,7 +102,8 @@ struct Renewer {
 
 impl Renewer {
     fn run(mut self, requests: &Receiver<Request>) {
-        let (mut due, mut renewed) = (Instant::now(), Instant::now());
+        let mut due = Instant::now();
+        let mut renewed = Instant::now();
         loop {
             if Instant::now() >= due {
                 let pause = self.renew_all();
@@ -125,7 +126,8 @@ impl Renewer {
 
     /// Renews the tickets that are due, and returns the time until the next round.
     fn renew_all(&mut self) -> Duration {
-        let (mut pause, mut failure) = (SLEEP_MAX, None);
+        let mut pause = SLEEP_MAX;
+        let mut failure = None;
         let principals = self.principals.lock().clone();
         for principal in &principals {
             match self.login.renew(Some(principal)) {

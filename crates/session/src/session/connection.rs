@@ -156,7 +156,8 @@ impl Session {
                 // Requests that a move held back precede the close.
                 self.conn.move_by_ms = None;
                 self.send_waiting(now_ms);
-                let (op, watching) = (OpCode::CloseSession, Watching::Unchanged);
+                let op = OpCode::CloseSession;
+                let watching = Watching::Unchanged;
                 self.send_request(now_ms, None, Request { op, body: Vec::new(), watching });
             }
             Link::Finished => {}

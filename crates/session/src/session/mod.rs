@@ -277,7 +277,8 @@ impl Session {
         if token.is_none() {
             return self.establish(now_ms, is_read_only);
         }
-        let (xid, mut body) = (self.requests.next_xid(), Vec::new());
+        let xid = self.requests.next_xid();
+        let mut body = Vec::new();
         token.write(&mut body);
         self.send(now_ms, xid, OpCode::Sasl, &body);
         self.conn.link = Link::Authenticating { until_ms, xid: Some(xid), is_read_only };

@@ -69,7 +69,8 @@ impl Session {
             let request: PathRequest<'_> = Reader::new(&body, Limits::default()).read().ok()?;
             Some(request.path.into_owned())
         });
-        let (bytes, bytes_max) = (length.unsigned_abs(), self.settings.limits.frame_bytes_max);
+        let bytes = length.unsigned_abs();
+        let bytes_max = self.settings.limits.frame_bytes_max;
         self.requests.oversized_reply = Some(OversizedReply { path, bytes, bytes_max });
         self.effects.push_back(Effect::Done(request_id, Outcome::TooLong));
     }

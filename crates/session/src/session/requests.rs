@@ -38,7 +38,8 @@ impl Requests {
 
     /// Records the request that was sent with the last xid.
     pub(super) fn record_sent(&mut self, now_ms: i64, id: Option<RequestId>, request: Request) {
-        let (xid, Request { op, body, watching }) = (self.last_xid, request);
+        let xid = self.last_xid;
+        let Request { op, body, watching } = request;
         let read_body = matches!(op, GetData | GetChildren | GetChildren2 | GetAcl).then_some(body);
         self.sent.push_back(Sent { xid, op, request_id: id, watching, sent_ms: now_ms, read_body });
     }

@@ -55,7 +55,9 @@ impl Rebuild {
         let mut loaded = load_snapshot_stream(input, &origin, tree::Options::default())?;
         let mut exact_from = zxid.max(loaded.digest.map_or(zxid, |(at, _)| at));
         // The last change of any kind that has a zxid, and the last one that also has a time.
-        let (mut changed, mut timed, mut has_set_acl) = (Zxid::ZERO, (Zxid::ZERO, 0), false);
+        let mut changed = Zxid::ZERO;
+        let mut timed = (Zxid::ZERO, 0);
+        let mut has_set_acl = false;
         let mut view = loaded.tree.view();
         view.visit(&loaded.tree, |node| {
             // The configuration node carries a version that need not be a zxid of this log.

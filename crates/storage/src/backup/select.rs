@@ -323,9 +323,12 @@ impl LogScan {
         progress: &mut dyn FnMut(u64),
     ) -> Result<LogScan, Error> {
         let name = FileName::Snapshot(snapshot.zxid, snapshot.compression);
-        let (header, unread) = (io::Cursor::default(), 0..snapshot.bytes);
+        let header = io::Cursor::default();
+        let unread = 0..snapshot.bytes;
         let mut base = BackupFile { name, header, file, unread: unread.clone() };
-        let (mut reported, mut has_session, mut config) = (0, false, String::new());
+        let mut reported = 0;
+        let mut has_session = false;
+        let mut config = String::new();
         let mut report = |read| progress(read - std::mem::replace(&mut reported, read));
         let first =
             verify_snapshot_stream(&mut base, snapshot, &mut report, &mut |seen| match seen {
@@ -350,7 +353,8 @@ impl LogScan {
 
     /// `stored` is the highest epoch in the epoch files.
     fn finish(self, stored: Option<Epoch>, log: LogLocation) -> BackupFiles {
-        let (first, last) = (self.first, self.sequence.last());
+        let first = self.first;
+        let last = self.sequence.last();
         BackupFiles {
             files: self.files,
             range: BackupRange { first, last, times_ms: self.times_ms },
@@ -364,8 +368,9 @@ impl LogScan {
 
     fn read(&mut self, log: OpenLog, progress: &mut dyn FnMut(u64)) -> Result<(), Error> {
         let OpenLog { name, mut reader, torn_from } = log;
-        let (path, last, before) =
-            (reader.path().to_owned(), self.sequence.last(), reader.prev_zxid());
+        let path = reader.path().to_owned();
+        let last = self.sequence.last();
+        let before = reader.prev_zxid();
         if self.sequence.has_gap_before(name, before) {
             let detail = format!("the log before this file ends at {last}");
             return Err(refusal(Case::LogGap, &path, None, detail));
@@ -385,7 +390,8 @@ impl LogScan {
             let accepted = self.sequence.accept(entry);
             let refuse = |(case, detail)| refusal(case, &path, Some(entry.offset), detail);
             let (decoded, is_new) = accepted.map_err(refuse)?;
-            let (zxid, time_ms) = (decoded.header.zxid, decoded.header.time_ms);
+            let zxid = decoded.header.zxid;
+            let time_ms = decoded.header.time_ms;
             if zxid >= self.first {
                 self.times_ms.get_or_insert((time_ms, time_ms)).1 = time_ms;
             }

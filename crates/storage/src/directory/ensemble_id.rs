@@ -68,7 +68,8 @@ impl DataDirectory {
     /// If the disk fails.
     pub fn save_ensemble_file(&self, text: Option<&str>) -> Result<(), Error> {
         self.recreate_if_moved()?;
-        let (dir, path) = (&self.layout.snap_dir, self.ensemble_path());
+        let dir = &self.layout.snap_dir;
+        let path = self.ensemble_path();
         let Some(text) = text else {
             remove_if_exists(&*self.disk, &path)?;
             return self.disk.sync_dir(dir).map_err(Error::io("sync", dir));

@@ -124,7 +124,8 @@ impl DataDirectory {
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         }
         self.layout.remove_watermarks(&*self.disk)?;
-        let (dir, all) = (&self.layout.snap_dir, names(&*self.disk, &self.layout.snap_dir)?);
+        let dir = &self.layout.snap_dir;
+        let all = names(&*self.disk, &self.layout.snap_dir)?;
         OldFiles::Kept.dispose(&*self.disk, dir, ENSEMBLE_FILE, &all)?;
         self.forget_standalone_writes()?;
         self.lift_quarantine()?;

@@ -76,7 +76,8 @@ impl Content {
             Change::FaultyWrite { offset, bytes, kind: lie } => {
                 self.intact.get_or_insert_with(|| self.durable.clone());
                 if let SilentFault::Misdirected(by) = lie {
-                    let (offset, bytes) = (offset + by, bytes.clone());
+                    let offset = offset + by;
+                    let bytes = bytes.clone();
                     Change::Write { offset, bytes }.apply(&mut self.durable);
                 }
             }
@@ -100,7 +101,8 @@ impl Content {
             // Up to the next sector boundary.
             let upto = bytes.len().min(from + SECTOR - (offset + from) % SECTOR);
             if prng.one_in(2) {
-                let (offset, bytes) = (offset + from, bytes[from..upto].to_vec());
+                let offset = offset + from;
+                let bytes = bytes[from..upto].to_vec();
                 self.make_durable(&Change::Write { offset, bytes });
             }
             from = upto;

@@ -57,7 +57,8 @@ pub(crate) struct EntriesEnd {
 
 /// Reads a log file up to its last intact entry.
 pub(crate) fn find_end(disk: &dyn Disk, path: &Path) -> Result<EntriesEnd, Error> {
-    let (mut reader, mut last) = (LogReader::open(disk, path)?, None);
+    let mut reader = LogReader::open(disk, path)?;
+    let mut last = None;
     loop {
         match reader.step()? {
             LogStep::Entry(entry) => last = entry.zxid(),

@@ -160,7 +160,8 @@ impl LogReader {
             let end = LogEnd::NoEndMarker;
             return Ok(LogStep::End { offset, end });
         }
-        let (written, payload) = (&bytes[..8], &bytes[PREFIX_LEN..]);
+        let written = &bytes[..8];
+        let payload = &bytes[PREFIX_LEN..];
         let sum = checksum(payload);
         if written != sum.to_be_bytes() {
             let zeros = written.iter().take_while(|byte| **byte == 0).count();
@@ -226,7 +227,8 @@ impl LogReader {
         }
         self.load(0, HEADER_LEN)?;
         let header = self.loaded(0, HEADER_LEN);
-        let (magic, version) = (header[..4] == MAGIC, header[4..8] == VERSION);
+        let magic = header[..4] == MAGIC;
+        let version = header[4..8] == VERSION;
         let before = header.last_chunk().map_or(0, |bytes| i64::from_be_bytes(*bytes));
         if !magic {
             return Err(self.bad_magic_error()?);

@@ -288,7 +288,8 @@ impl WatermarkFile {
     fn write(&mut self, synced: Watermark) -> Result<(), Error> {
         (self.watermark, self.is_synced) = (synced, false);
         let number = self.durable_seq + 1;
-        let (record, offset) = (synced.to_slot(number), number % 2 * SLOT_BYTES as u64);
+        let record = synced.to_slot(number);
+        let offset = number % 2 * SLOT_BYTES as u64;
         let written = match self.identity {
             Some(identity) => self.file.write_at(&with_identity(record, identity), offset),
             None => self.file.write_at(&record, offset),

@@ -164,7 +164,8 @@ impl LogWriter {
         if entries.is_empty() {
             return Ok(());
         }
-        let (first, last) = (*zxids.start(), *zxids.end());
+        let first = *zxids.start();
+        let last = *zxids.end();
         assert!(order(first) <= order(last), "batch runs backward from {first} to {last}");
         assert_appendable(self.last, first, entries);
         self.is_unchecked = true;
@@ -258,7 +259,8 @@ impl LogWriter {
         self.sync()?;
         self.sync_watermark()?;
         if let (Some(log), Some(watermark)) = (self.open.take(), &self.watermark) {
-            let (covered, written) = (watermark.durable_bytes(), Some(log.position));
+            let covered = watermark.durable_bytes();
+            let written = Some(log.position);
             assert_eq!(covered, written, "log closed without a durable watermark at its end");
         }
         Ok(())
@@ -373,7 +375,8 @@ impl LogWriter {
             };
             log.sync_header(&*self.disk, &self.dir)?;
             let fingerprint = read_fingerprint(&*log.file).map_err(Error::io("read", &log.path))?;
-            let (bytes, last) = (log.position, log.last);
+            let bytes = log.position;
+            let last = log.last;
             watermark.continue_log(Watermark { log: name, bytes, last, fingerprint })?;
         }
         Ok(log)
@@ -437,7 +440,11 @@ impl OpenLog {
         step: u64,
     ) -> Result<OpenLog, Error> {
         let file = disk.create(&path).map_err(Error::io("create", &path))?;
-        let (position, allocated, zeroed, unsynced, last) = (0, 0, 0, 0, Zxid::ZERO);
+        let position = 0;
+        let allocated = 0;
+        let zeroed = 0;
+        let unsynced = 0;
+        let last = Zxid::ZERO;
         let mut log = OpenLog { file, path, position, allocated, zeroed, unsynced, last, _claim };
         log.write(&header_after(before))?;
         log.preallocate(0, step)?;
@@ -452,9 +459,11 @@ impl OpenLog {
         _claim: Claim,
         end: EntriesEnd,
     ) -> Result<OpenLog, Error> {
-        let (position, last) = (end.offset, end.last.unwrap_or(Zxid::ZERO));
+        let position = end.offset;
+        let last = end.last.unwrap_or(Zxid::ZERO);
         file.set_len(position).map_err(Error::io("truncate", &path))?;
-        let (allocated, zeroed) = (position, position);
+        let allocated = position;
+        let zeroed = position;
         Ok(OpenLog { file, path, position, allocated, zeroed, unsynced: 0, last, _claim })
     }
 
@@ -472,7 +481,8 @@ impl OpenLog {
         let name = self.path.file_name().unwrap_or_default().to_string_lossy();
         let unfinished = dir.join(format!("{UNFINISHED_PREFIX}{name}"));
         let file = disk.create(&unfinished).map_err(Error::io("create", &unfinished))?;
-        let (mut buffer, mut copied) = (vec![0; UNSYNCED_BYTES_MAX], 0);
+        let mut buffer = vec![0; UNSYNCED_BYTES_MAX];
+        let mut copied = 0;
         while copied < self.position {
             let read = self.file.read_at(&mut buffer, copied);
             let read = read.map_err(Error::io("read", &self.path))?;

@@ -255,7 +255,8 @@ pub fn recover(
     // Prefer the I/O error: the missing transactions may be in the snapshot that could not be read.
     replayed.map_err(|error| recovery.io_error.take().unwrap_or(error))?;
     if let Some(absent) = absent_log.filter(|_| !recovery.is_short_copy()) {
-        let (zxid, detail) = (Some(replay.last()), "this log was not copied".to_owned());
+        let zxid = Some(replay.last());
+        let detail = "this log was not copied".to_owned();
         recovery.findings.push(Finding { case: Case::LiveCopy, zxid, detail, ..*absent });
     }
     recovery.finish(&survey, replay, origin)
@@ -330,7 +331,8 @@ impl Recovery<'_> {
         replay: &mut Replay,
         progress: &mut dyn FnMut(Progress),
     ) -> Result<(), Error> {
-        let (disk, layout) = (self.disk, self.layout);
+        let disk = self.disk;
+        let layout = self.layout;
         for log in survey.logs_from(replay.last()) {
             replay.files.push(*log);
             let path = layout.log(*log);
@@ -639,7 +641,8 @@ fn restore_missing_sessions(tree: &mut Tree) {
     let is_unknown = |owner: &SessionId| !tree.has_session(*owner) && !tree::is_ttl_owner(*owner);
     let unknown: Vec<SessionId> = tree.ephemeral_owners().filter(is_unknown).collect();
     for session in unknown {
-        let (zxid, op) = (tree.last_zxid(), OpCode::CreateSession.code());
+        let zxid = tree.last_zxid();
+        let op = OpCode::CreateSession.code();
         let header = TxnHeader { session, cxid: 0, zxid, time_ms: 0, op };
         tree.apply(&header, &Txn::CreateSession(UNKNOWN_TIMEOUT_MS), &mut |_| {});
     }

@@ -298,7 +298,8 @@ impl Replay {
             }
             self.replay_entry(entry, path)?;
             if self.txns % REPORT_EVERY == 1 {
-                let (txns, zxid) = (self.txns, self.last);
+                let txns = self.txns;
+                let zxid = self.last;
                 progress(Progress::Log { txns, zxid });
             }
         }

@@ -94,8 +94,8 @@ impl NodeBatch {
     const PATHS_BYTES: usize = 64 << 10;
 
     pub(super) fn new() -> NodeBatch {
-        let (data, nodes) =
-            (Vec::with_capacity(Self::BYTES_MAX), Vec::with_capacity(Self::LEN_MAX));
+        let data = Vec::with_capacity(Self::BYTES_MAX);
+        let nodes = Vec::with_capacity(Self::LEN_MAX);
         NodeBatch { paths: String::with_capacity(Self::PATHS_BYTES), data, nodes }
     }
 
@@ -105,7 +105,8 @@ impl NodeBatch {
 
     /// Reads one node. Returns false at the end of the nodes.
     pub(super) fn read<R: Read>(&mut self, source: &mut FieldReader<R>) -> Result<bool, ReadError> {
-        let (path_at, data_at) = (self.paths.len(), self.data.len());
+        let path_at = self.paths.len();
+        let data_at = self.data.len();
         match source.text()?.as_deref() {
             Some(END) => return Ok(false),
             Some(path) => self.paths.push_str(path),
@@ -115,7 +116,8 @@ impl NodeBatch {
             self.data.extend_from_slice(bytes);
             bytes.len()
         });
-        let (acl_id, stat) = (source.long()?, read_stat(source)?);
+        let acl_id = source.long()?;
+        let stat = read_stat(source)?;
         let path = &self.paths[path_at..];
         let digest = NodeDigest::of(path, data_len.map(|_| &self.data[data_at..]), &stat);
         self.nodes.push(ReadNode { path_len: path.len(), data_len, acl_id, stat, digest });
@@ -123,7 +125,8 @@ impl NodeBatch {
     }
 
     fn iter(&self) -> impl Iterator<Item = (&str, Option<&[u8]>, &ReadNode)> {
-        let (mut paths, mut data) = (self.paths.as_str(), self.data.as_slice());
+        let mut paths = self.paths.as_str();
+        let mut data = self.data.as_slice();
         self.nodes.iter().map(move |node| {
             let (path, node_data);
             (path, paths) = paths.split_at(node.path_len);

@@ -276,11 +276,13 @@ fn read_body<R: Read>(
     ahead: &ReadAhead<PartAt>,
 ) -> Result<(), ReadError> {
     for _ in 0..source.int()? {
-        let (session, timeout_ms) = (SessionId(source.long()?), source.int()?);
+        let session = SessionId(source.long()?);
+        let timeout_ms = source.int()?;
         send_part(ahead, source, Part::Session(session, timeout_ms))?;
     }
     for _ in 0..source.int()? {
-        let (id, list) = (source.long()?, read_acl(source)?);
+        let id = source.long()?;
+        let list = read_acl(source)?;
         send_part(ahead, source, Part::Acl(id, list))?;
     }
     let mut has_more = true;

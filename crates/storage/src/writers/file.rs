@@ -128,7 +128,8 @@ impl WritersFile {
     }
 
     fn rewrite(&mut self) -> Result<(), Error> {
-        let (existing, oldest_log) = (self.open_existing()?, self.find_oldest_log()?);
+        let existing = self.open_existing()?;
+        let oldest_log = self.find_oldest_log()?;
         // Of a deleted file only the open connections return, because they may write again.
         let (old, floor) = match &existing {
             Some(file) => (Some(&**file), oldest_log.unwrap_or(Zxid::NONE)),
@@ -159,7 +160,8 @@ impl WritersFile {
 
     /// Appends the selected writers of `old` to `new`, except those that have ended before `floor`.
     fn copy_lines(&self, old: &dyn DiskFile, new: &dyn DiskFile, floor: Zxid) -> io::Result<()> {
-        let (mut selection, mut text) = (Selection::new(self.bytes_max), String::new());
+        let mut selection = Selection::new(self.bytes_max);
+        let mut text = String::new();
         for_each_writer(old, &mut |writer, bytes| {
             selection.count(&writer, bytes);
             Ok(())
@@ -191,7 +193,8 @@ fn for_each_writer(
     file: &dyn DiskFile,
     visit: &mut dyn FnMut(Writer, usize) -> io::Result<()>,
 ) -> io::Result<()> {
-    let (mut chunk, mut offset) = (vec![0; CHUNK_BYTES], 0);
+    let mut chunk = vec![0; CHUNK_BYTES];
+    let mut offset = 0;
     while offset < WRITERS_BYTES_MAX {
         let read = file.read_at(&mut chunk, offset as u64)?;
         if read == 0 {

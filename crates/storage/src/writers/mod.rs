@@ -143,7 +143,8 @@ impl Writers {
 /// # Errors
 /// Returns an error if the file cannot be read.
 pub fn read_writers(disk: &dyn Disk, layout: &Layout) -> Result<Vec<u8>, Error> {
-    let (path, mut bytes) = (layout.snap_dir.join(WRITERS_FILE), Vec::new());
+    let path = layout.snap_dir.join(WRITERS_FILE);
+    let mut bytes = Vec::new();
     let file = match disk.open(&path, Access::Read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(bytes),
         opened => opened.map_err(Error::io("open", &path))?,

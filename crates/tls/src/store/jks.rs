@@ -30,13 +30,17 @@ pub(super) fn parse(bytes: &[u8], password: &str) -> Result<Entries, String> {
 /// Parses the file without its checksum. `password` is in UTF-16BE.
 pub(crate) fn parse_entries(body: &[u8], password: &[u8]) -> Option<Entries> {
     let mut reader = Reader(body);
-    let (_magic, version, count) = (reader.int()?, reader.int()?, reader.int()?);
+    let _magic = reader.int()?;
+    let version = reader.int()?;
+    let count = reader.int()?;
     if !matches!(version, 1 | 2) {
         return None;
     }
     let mut entries = Entries::default();
     for _ in 0..count {
-        let (tag, _alias, _time) = (reader.int()?, reader.text()?, reader.take(8)?);
+        let tag = reader.int()?;
+        let _alias = reader.text()?;
+        let _time = reader.take(8)?;
         match tag {
             KEY_ENTRY => {
                 let protected = reader.bytes()?;

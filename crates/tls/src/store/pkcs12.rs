@@ -87,7 +87,8 @@ fn read_content(info: Element<'_>, secret: &Secret<'_>) -> Result<Vec<u8>, Unrea
 fn parse_bag(bag: Element<'_>) -> Option<Bag> {
     let fields = bag.fields()?;
     let [kind, value, ref attributes @ ..] = fields[..] else { return None };
-    let (kind, value) = (kind.oid()?, value.inner()?);
+    let kind = kind.oid()?;
+    let value = value.inner()?;
     let value = match kind.as_str() {
         CERTIFICATE_BAG => value.typed_value()?.1.inner()?.octets()?,
         _ => value.raw.to_vec(),

@@ -68,7 +68,9 @@ impl CrlCache {
         if let Some(entry) = entries.iter().find(|it| it.url == url && it.issuer == issuer) {
             return entry.clone();
         }
-        let (url, issuer, created) = (url.into(), issuer.into(), Instant::now());
+        let url = url.into();
+        let issuer = issuer.into();
+        let created = Instant::now();
         let entry = Arc::new(Entry { url, issuer, version, created, crl: OnceLock::new() });
         entries.push_front(entry.clone());
         entries.truncate(ENTRIES_MAX);

@@ -46,7 +46,8 @@ impl Download {
         deadline: Instant,
         mut read: impl FnMut(&mut [u8]) -> io::Result<usize>,
     ) -> io::Result<Self> {
-        let (mut download, mut chunk) = (Self::default(), [0; 16 << 10]);
+        let mut download = Self::default();
+        let mut chunk = [0; 16 << 10];
         loop {
             let length = match read(&mut chunk) {
                 Ok(0) => return Ok(download),

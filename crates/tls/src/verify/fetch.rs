@@ -36,7 +36,8 @@ pub(super) fn run_until<T: Send + 'static>(
     deadline: Instant,
     call: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    let (running, slot) = (LOOKUPS.fetch_add(1, Ordering::Relaxed), LookupSlot);
+    let running = LOOKUPS.fetch_add(1, Ordering::Relaxed);
+    let slot = LookupSlot;
     if running >= LOOKUPS_MAX {
         return Err(io::Error::other("too many lookups are pending"));
     }
@@ -90,7 +91,9 @@ impl Resolver for LimitedResolver {
         config: &Config,
         _: NextTimeout,
     ) -> Result<ResolvedSocketAddrs, Error> {
-        let (uri, config, never) = (uri.clone(), config.clone(), NextTimeout::default());
+        let uri = uri.clone();
+        let config = config.clone();
+        let never = NextTimeout::default();
         run_until(self.0, move || Ok(DefaultResolver::default().resolve(&uri, &config, never)))?
     }
 }

@@ -128,7 +128,8 @@ fn matches_https(info: &CertificateInfo, host: &str) -> bool {
 /// Case is ignored, and one `*` in a label stands for any text without a dot.
 pub(super) fn matches_pattern(pattern: &str, host: &str) -> bool {
     let normalize = |name: &str| name.trim_end_matches('.').to_ascii_lowercase();
-    let (pattern, host) = (normalize(pattern), normalize(host));
+    let pattern = normalize(pattern);
+    let host = normalize(host);
     let matches_label = |(pattern, label): (&str, &str)| match pattern.split_once('*') {
         Some((start, end)) => label.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
         None => pattern == label,

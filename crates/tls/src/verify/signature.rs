@@ -69,7 +69,8 @@ fn algorithms(
 
 pub(crate) fn is_signed_by(subject: &X509Certificate<'_>, issuer: &X509Certificate<'_>) -> bool {
     let oid = &subject.signature_algorithm.algorithm;
-    let (message, signature) = (subject.tbs_certificate.as_ref(), &subject.signature_value.data);
+    let message = subject.tbs_certificate.as_ref();
+    let signature = &subject.signature_value.data;
     *oid == subject.tbs_certificate.signature.algorithm
         && is_valid(issuer.public_key(), &oid_text(oid), message, signature)
 }
@@ -79,7 +80,8 @@ pub(super) fn describe_mismatch(
     subject: &X509Certificate<'_>,
     issuer: &X509Certificate<'_>,
 ) -> String {
-    let (key, oid) = (issuer.public_key(), oid_text(&subject.signature_algorithm.algorithm));
+    let key = issuer.public_key();
+    let oid = oid_text(&subject.signature_algorithm.algorithm);
     let is_small = matches!(key.parsed(), Ok(PublicKey::RSA(rsa)) if rsa.modulus.len() < 256);
     if is_small || algorithms(key, &oid).next().is_none() {
         format!(

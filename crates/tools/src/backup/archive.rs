@@ -138,7 +138,8 @@ impl<R: Read + Send> ArchiveReader<R> {
                 (name, bytes) => self.content(&name, bytes, |input| consume(&name, input))?,
             };
         };
-        let (computed, mut stored) = (self.checksums.clone(), Vec::new());
+        let computed = self.checksums.clone();
+        let mut stored = Vec::new();
         self.content(CHECKSUMS, bytes, |input| {
             input.take(computed.len() as u64 + 1).read_to_end(&mut stored).map_err(read_error)
         })?;

@@ -149,7 +149,8 @@ fn write_archive(out: impl Write, manifest: &Manifest, selected: BackupFiles) ->
     let out = BufWriter::with_capacity(BUFFER_BYTES, out);
     let mut writer = ArchiveWriter::new(out, manifest, progress)?;
     for file in selected.files {
-        let (name, bytes) = (format!("{DATA_PREFIX}{}", file.name), file.bytes());
+        let name = format!("{DATA_PREFIX}{}", file.name);
+        let bytes = file.bytes();
         writer.append(&name, bytes, BufReader::with_capacity(BUFFER_BYTES, file))?;
     }
     writer.finish()

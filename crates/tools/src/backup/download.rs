@@ -51,8 +51,9 @@ impl FromStr for AdminUrl {
         else {
             return Err(invalid());
         };
-        let (is_https, host, authority) =
-            (scheme == "https", authority.host(), authority.to_string());
+        let is_https = scheme == "https";
+        let host = authority.host();
+        let authority = authority.to_string();
         let default_port = (authority == host).then_some(if is_https { 443 } else { 80 });
         let port = uri.port_u16().or(default_port).ok_or_else(invalid)?;
         let host = host.trim_matches(['[', ']']).to_owned();
@@ -107,7 +108,8 @@ impl Download<'_> {
         let path = FileName::Snapshot(zxid, compression).to_string().into();
         let expected = header("snapshot_size").and_then(|size| size.parse().ok());
         let mut progress = Progress::bytes("downloading", expected.unwrap_or(0));
-        let (mut body, mut received) = (magic.chain(body), 0);
+        let mut body = magic.chain(body);
+        let mut received = 0;
         loop {
             let mut step = body.by_ref().take(STEP_BYTES);
             let copied = io::copy(&mut step, file);

@@ -68,7 +68,8 @@ impl Manifest {
 
     /// The points that can be restored, for messages.
     pub(crate) fn coverage(&self) -> String {
-        let (first, last) = (self.first_zxid.0, self.last_zxid.0);
+        let first = self.first_zxid.0;
+        let last = self.last_zxid.0;
         let zxids = match first < last {
             true => format!("zxids {first} to {last}"),
             false => format!("zxid {last}"),

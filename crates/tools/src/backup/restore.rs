@@ -81,7 +81,8 @@ fn load(restore: &Restore, input: RawInput) -> Result<(Tree, Option<String>, Str
     let (reader, manifest) = ArchiveReader::open(BufReader::new(input), progress)?;
     check_coverage(&manifest, restore.point)?;
     let epoch = choose_epoch(manifest.epoch, restore.epoch)?;
-    let (created, coverage) = (show_time(manifest.created_ms), manifest.coverage());
+    let created = show_time(manifest.created_ms);
+    let coverage = manifest.coverage();
     eprint_line(&format!("reading the backup of {created}: {coverage}"));
     let mut rebuild = rebuild(reader, &manifest, restore.point)?;
     report_source(restore, &manifest, &rebuild.tree);
@@ -99,8 +100,10 @@ fn load(restore: &Restore, input: RawInput) -> Result<(Tree, Option<String>, Str
         let path = escape_field(path);
         eprint_line(&format!("warning: the ACL of {path} is lost; only the super user has access"));
     }
-    let (tree, start) = (&mut rebuild.tree, epoch.start_zxid());
-    let (sessions, nodes) = (tree.sessions().count(), tree.node_count());
+    let tree = &mut rebuild.tree;
+    let start = epoch.start_zxid();
+    let sessions = tree.sessions().count();
+    let nodes = tree.node_count();
     tree.restart_without_sessions(start);
     // A standalone server would keep this list, and send its clients to the backed-up ensemble.
     tree.set_config_node("", Zxid::ZERO, 0);
@@ -141,7 +144,8 @@ fn report_source(restore: &Restore, manifest: &Manifest, tree: &Tree) {
     let config = tree.node("/zookeeper/config").and_then(|node| node.data());
     let listed = Members::parse(&String::from_utf8_lossy(config.unwrap_or_default()));
     let members = manifest.members.clone().or(Some(listed).filter(|it| !it.is_standalone()));
-    let (host, place) = (manifest.host.clone(), manifest.source.clone());
+    let host = manifest.host.clone();
+    let place = manifest.source.clone();
     let source = Installation { host, place, members };
     eprint_line(&format!("source: {source}"));
     let Some(dirs) = &restore.dirs else { return };

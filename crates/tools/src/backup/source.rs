@@ -92,7 +92,9 @@ fn listed_members(selected: &BackupFiles) -> Option<Members> {
 }
 
 fn with_progress<T>(verify: impl FnOnce(&mut dyn FnMut(u64)) -> T) -> T {
-    let (mut progress, mut read, mut shown) = (Progress::message(), 0, None);
+    let mut progress = Progress::message();
+    let mut read = 0;
+    let mut shown = None;
     verify(&mut |bytes| {
         read += bytes;
         if shown.replace(read >> 20) != Some(read >> 20) {
@@ -141,7 +143,8 @@ impl Directory {
         selected: &BackupFiles,
         synced: Option<&Synced>,
     ) -> Result<()> {
-        let (dir, last) = (layout.log_dir.display(), selected.range.last);
+        let dir = layout.log_dir.display();
+        let last = selected.range.last;
         let is_trusted = match selected.log {
             LogLocation::Found => return Ok(()),
             LogLocation::Elsewhere => {

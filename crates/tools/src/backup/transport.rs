@@ -57,7 +57,8 @@ impl transport::Transport for Transport {
     }
 
     fn transmit_output(&mut self, amount: usize, _: NextTimeout) -> Result<(), Error> {
-        let (output, header) = (&self.buffers.output()[..amount], std::mem::take(&mut self.header));
+        let output = &self.buffers.output()[..amount];
+        let header = std::mem::take(&mut self.header);
         let at = output.iter().position(|byte| *byte == b'\n').map_or(0, |end| end + 1);
         self.stream.write_all(&[&output[..at], header.as_bytes(), &output[at..]].concat())?;
         Ok(self.stream.flush()?)

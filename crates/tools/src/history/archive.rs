@@ -35,7 +35,8 @@ pub(super) fn scan(
     bytes_max: usize,
     emit: Emit<'_>,
 ) -> Result<Summary> {
-    let (read_bytes, mut reported) = (&AtomicU64::new(0), 0);
+    let read_bytes = &AtomicU64::new(0);
+    let mut reported = 0;
     let mut poll_progress = || {
         let done = read_bytes.load(Ordering::Relaxed);
         let is_due = std::mem::replace(&mut reported, done / PROGRESS_BYTES) != reported;
@@ -47,7 +48,8 @@ pub(super) fn scan(
     let committed = manifest.committed_zxid.map(|it| it.0.max(manifest.first_zxid.0));
     let bounds =
         Bounds { committed, current_ms: committed.map(|_| manifest.created_ms), bytes_max };
-    let (mut started, mut flow) = (None, Ok(ControlFlow::Continue(())));
+    let mut started = None;
+    let mut flow = Ok(ControlFlow::Continue(()));
     reader.read_files(|name, input| {
         match (name.strip_prefix(DATA_PREFIX).and_then(FileName::parse), &mut started) {
             (Some(FileName::Snapshot(zxid, compression)), None) => {
@@ -79,7 +81,8 @@ pub(super) fn scan(
         return Err(damaged(format_args!("its log ends at {}", log.last())));
     }
     if let Some(shortfall) = scan.find_shortfall() {
-        let (earliest, coverage) = (scan.start.exact_from, manifest.coverage());
+        let earliest = scan.start.exact_from;
+        let coverage = manifest.coverage();
         return Err(format!(
             "{shortfall}; the earliest moment is {earliest}, and the archive has {coverage}"
         ));

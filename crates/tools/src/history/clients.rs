@@ -42,7 +42,8 @@ impl Clients {
         if sources.iter().any(Source::is_running) {
             std::thread::sleep(RECORD_DELAY);
         }
-        let (mut writers, mut errors) = (Writers::default(), Vec::new());
+        let mut writers = Writers::default();
+        let mut errors = Vec::new();
         for source in sources {
             let bytes = match source {
                 Source::Directory(it) => {

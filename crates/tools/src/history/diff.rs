@@ -58,7 +58,8 @@ pub fn write_hunks(old: &[u8], new: &[u8], text: &mut String) {
         let lines = data.split_inclusive(|byte| *byte == b'\n');
         lines.map(|line| line.strip_suffix(b"\n").unwrap_or(line)).collect::<Vec<_>>()
     });
-    let (mut hook, deadline) = (Replace::new(Capture::new()), Instant::now() + SEARCH_TIMEOUT);
+    let mut hook = Replace::new(Capture::new());
+    let deadline = Instant::now() + SEARCH_TIMEOUT;
     let Ok(()) =
         myers::diff_deadline(&mut hook, &old, 0..old.len(), &new, 0..new.len(), Some(deadline));
     for hunk in group_diff_ops(hook.into_inner().into_ops(), CONTEXT_LINES) {

@@ -57,7 +57,8 @@ impl Directory {
         if !layout.snap_dir.exists() && self.dirs.data_dir.ends_with("version-2") {
             return Err("name the directory that contains version-2, as dataDir does".to_owned());
         }
-        let (files, is_running) = (list(&layout)?, DataDirectory::is_in_use(&self.dirs));
+        let files = list(&layout)?;
+        let is_running = DataDirectory::is_in_use(&self.dirs);
         let mut notes = Vec::new();
         if files.logs.is_empty() {
             let problem = format!("{} has no transaction log", layout.log_dir.display());
@@ -290,7 +291,8 @@ impl Reader<'_> {
 
     /// Feeds the scan until it needs no more, or the history ends.
     fn follow<'q>(&mut self, query: &'q Query, scan: &mut Scan<'q>) -> Result<()> {
-        let (mut attempts, mut waited) = (1, None);
+        let mut attempts = 1;
+        let mut waited = None;
         loop {
             let stop = self.read_log(scan)?;
             // The start of an epoch names no transaction.
@@ -345,7 +347,8 @@ impl Reader<'_> {
     /// A member that gets a snapshot in a later epoch keeps the uncommitted end of its old log.
     /// That snapshot proves a transaction only by showing it, or a later one of the same epoch.
     fn check_committed(&mut self, zxid: Zxid) -> Result<()> {
-        let (Reader { files, meter, .. }, epoch) = (self, zxid.epoch());
+        let Reader { files, meter, .. } = self;
+        let epoch = zxid.epoch();
         let next = files.snapshots.iter().find(|it| it.zxid >= zxid);
         let Some(next) = next.filter(|it| epoch.0 > 0 && it.zxid.epoch() > epoch) else {
             return Ok(());
@@ -381,7 +384,8 @@ impl Reader<'_> {
         let selection = query.selection().clone();
         let query = Query::Changes(Listing { selection, since: None, has_values: false });
         let (Start { point, exact_from, .. }, _) = self.load_before(&query, Zxid::ZERO)?;
-        let (mut after, mut time_ms) = (point.zxid, None);
+        let mut after = point.zxid;
+        let mut time_ms = None;
         while let Ok(LogStop::Gap(next)) = self.files.read_log(after, &mut |entry, position| {
             time_ms = (entry.header.zxid >= exact_from.max(after)).then_some(entry.header.time_ms);
             let is_done = time_ms.is_some() || self.meter.advance_to(position).is_err();

@@ -75,7 +75,8 @@ fn parse_absolute(text: &str, local: &TimeZone) -> Option<Timestamp> {
 /// Parses a time with an offset, unless a zone in brackets or the zone's `name` contradicts the
 /// offset. A name whose offset is not known here is ignored.
 fn parse_with_offset(text: &str, name: Option<&str>, local: &TimeZone) -> Option<Timestamp> {
-    let (time, pieces) = (text.parse().ok()?, Pieces::parse(text).ok()?);
+    let time = text.parse().ok()?;
+    let pieces = Pieces::parse(text).ok()?;
     let zone = match name {
         None => pieces.to_time_zone().ok().flatten(),
         Some("UTC" | "GMT") => Some(TimeZone::UTC),

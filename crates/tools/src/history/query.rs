@@ -114,7 +114,10 @@ impl Query {
     /// # Errors
     /// Returns an error if a parameter is unknown, invalid or missing.
     pub fn decode(text: &str) -> Result<Query> {
-        let (mut path, mut depth, mut at, mut since) = (None, Depth::Node, None, None);
+        let mut path = None;
+        let mut depth = Depth::Node;
+        let mut at = None;
+        let mut since = None;
         let mut has_values = None;
         for (key, value) in form_urlencoded::parse(text.as_bytes()) {
             let flag = || value.parse().map_err(|_| format!("{key} must be true or false"));

@@ -81,7 +81,8 @@ impl<'q> Scan<'q> {
     ) -> Result<()> {
         self.subtree = Subtree::new(self.query.selection(), false);
         (self.start, self.subtree) = load()?;
-        let (start, last) = (self.start, self.at);
+        let start = self.start;
+        let last = self.at;
         // Java names a snapshot after the start of an epoch, which is no transaction.
         let is_equal = start.is_initial() && last.zxid.counter() == 0
             || start.digest.is_some() && start.digest == self.digest;
@@ -157,8 +158,10 @@ impl<'q> Scan<'q> {
             self.gaps.retain(|_| order.is_none_or(|it| it.is_lt()));
             self.from = order.is_none_or(|it| it.is_le()).then_some(point);
         }
-        let (selection, has_values) = (self.query.selection(), self.query.needs_values());
-        let (is_listed, is_fuzzy) = (self.from.is_some(), point.zxid <= self.start.exact_from);
+        let selection = self.query.selection();
+        let has_values = self.query.needs_values();
+        let is_listed = self.from.is_some();
+        let is_fuzzy = point.zxid <= self.start.exact_from;
         self.subtree.for_each_edit(entry, &mut |subtree, edit| {
             if !is_listed || !selection.contains(edit.path) {
                 subtree.apply(header, edit);

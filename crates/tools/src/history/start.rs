@@ -45,8 +45,10 @@ impl Start {
         progress: &mut dyn FnMut(u64),
     ) -> Result<(Start, Subtree<'q>)> {
         let mut subtree = Subtree::new(query.selection(), query.needs_values());
-        let (mut acls, lost) = (HashMap::new(), tree::deny_all_acl());
-        let (mut changed, mut timed) = (Zxid::ZERO, (Zxid::ZERO, 0));
+        let mut acls = HashMap::new();
+        let lost = tree::deny_all_acl();
+        let mut changed = Zxid::ZERO;
+        let mut timed = (Zxid::ZERO, 0);
         let end = storage::verify_snapshot_stream(input, file, progress, &mut |seen| match seen {
             _ if subtree.bytes > bytes_max => {}
             Seen::Acl(id, list) if query.needs_values() => {

@@ -63,7 +63,8 @@ pub fn permits(
     identities: &[Id<'_>],
 ) -> bool {
     let grants = |entry: &Acl<'_>| {
-        let (scheme, name) = (entry.id.scheme(), entry.id.name());
+        let scheme = entry.id.scheme();
+        let name = entry.id.name();
         let matches_id =
             |id: &Id<'_>| id.scheme() == scheme && schemes.matches(scheme, id.name(), name);
         entry.perms & required != 0

@@ -73,7 +73,8 @@ impl Limits {
     /// Adds to the usage. Clients can write any number to a stats node, so the sum wraps, as in
     /// Java: an overflow must neither crash a server nor break log replay.
     pub(crate) fn plus(self, count: i64, bytes: i64) -> Limits {
-        let (count, bytes) = (self.count.wrapping_add(count), self.bytes.wrapping_add(bytes));
+        let count = self.count.wrapping_add(count);
+        let bytes = self.bytes.wrapping_add(bytes);
         Limits { count, bytes, ..self }
     }
 
@@ -124,7 +125,8 @@ impl fmt::Display for Limits {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "count={},bytes={}", self.count, self.bytes)?;
         if self.count_hard >= 0 || self.bytes_hard >= 0 {
-            let (bytes, count) = (self.bytes_hard, self.count_hard);
+            let bytes = self.bytes_hard;
+            let count = self.count_hard;
             write!(f, "=;byteHardLimit={bytes};countHardLimit={count}")?;
         }
         Ok(())

@@ -335,7 +335,8 @@ impl Tree {
         stat: StatPersisted,
     ) -> NodeId {
         let lookup = self.store.lookup(path);
-        let (name, data) = (path.rsplit_once('/').map_or(path, |(_, name)| name), Some(&b""[..]));
+        let name = path.rsplit_once('/').map_or(path, |(_, name)| name);
+        let data = Some(&b""[..]);
         let digest = self.digest_of(path, self.digest_prefix(path, data), &stat);
         self.insert_node(parent, lookup, &NewNode { path, name, data, acl, stat, digest })
     }
@@ -380,7 +381,9 @@ impl Tree {
     /// in bytes.
     pub(crate) fn remove_node(&mut self, id: NodeId, path: &str) -> usize {
         let node = self.store.node(id);
-        let (stat, data_len, acl) = (node.stat(), node.data_len(), node.acl());
+        let stat = node.stat();
+        let data_len = node.data_len();
+        let acl = node.acl();
         if self.is_in_digest(path) {
             let removed = digest::contribution(node.digest_prefix(), &stat);
             self.digest = self.digest.wrapping_sub(removed);
@@ -417,7 +420,8 @@ impl Tree {
         f: impl FnOnce(&mut StatPersisted),
     ) {
         let node = self.store.node(id);
-        let (before, prefix) = (node.stat(), node.digest_prefix());
+        let before = node.stat();
+        let prefix = node.digest_prefix();
         let mut after = before;
         f(&mut after);
         self.store.set_stat(id, &after);
@@ -447,7 +451,9 @@ impl Tree {
     ) -> usize {
         debug_assert_eq!(prefix, self.digest_prefix(path, data), "wrong CRC for {path}");
         let node = self.store.node(id);
-        let (before, old_prefix, old_len) = (node.stat(), node.digest_prefix(), node.data_len());
+        let before = node.stat();
+        let old_prefix = node.digest_prefix();
+        let old_len = node.data_len();
         let mut after = before;
         f(&mut after);
         self.store.set(id, data, &after, prefix);
@@ -607,7 +613,8 @@ impl<'t> NodeRef<'t> {
         cache_bytes_max: usize,
     ) -> Option<usize> {
         const LENGTH_BYTES: usize = size_of::<i32>();
-        let (store, begin) = (&self.tree.store, out.len());
+        let store = &self.tree.store;
+        let begin = out.len();
         let count = self.node.links().children as usize;
         self.child_count().write(out);
         if let Some(pieces) = store.child_lists.find(self.id) {
@@ -624,7 +631,8 @@ impl<'t> NodeRef<'t> {
                 Some(name).write(out);
                 (out.len() - begin <= bytes_max).then_some(())
             })?;
-            let (names, ids) = (&out[begin + LENGTH_BYTES..], store.child_ids(self.id));
+            let names = &out[begin + LENGTH_BYTES..];
+            let ids = store.child_ids(self.id);
             store.child_lists.insert(self.id, names, count, ids, cache_bytes_max);
         }
         Some(out.len() - begin - LENGTH_BYTES * (1 + count))

@@ -62,7 +62,8 @@ fn lineage(store: &Store, id: NodeId) -> impl Iterator<Item = NodeId> {
 
 impl SubtreeTotals {
     pub(crate) fn new(seed: u64) -> SubtreeTotals {
-        let (stored, pending) = (ShardedMap::new(seed), (NodeId::ROOT, Usage::default()));
+        let stored = ShardedMap::new(seed);
+        let pending = (NodeId::ROOT, Usage::default());
         SubtreeTotals { stored, pending, until_sample: 0, random: Prng::new(seed) }
     }
 
@@ -115,7 +116,8 @@ impl SubtreeTotals {
     fn sample(&mut self, store: &Store, parent: NodeId) {
         self.until_sample = self.random.below(SAMPLE_GAP_MAX);
         self.flush(store);
-        let (mut counted, mut usage) = (NodeId::NONE, Usage::default());
+        let mut counted = NodeId::NONE;
+        let mut usage = Usage::default();
         for id in lineage(store, parent) {
             if self.stored.get(&id).is_some() {
                 return;

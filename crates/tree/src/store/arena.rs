@@ -77,7 +77,8 @@ impl Arena {
 
     /// Takes a slot for a child of the node `parent` with these links. The caller must fill it.
     pub(super) fn place(&mut self, parent: NodeId, links: Links) -> Placement {
-        let (children, first) = (links.children as usize, links.first_child);
+        let children = links.children as usize;
+        let first = links.first_child;
         if children < SHARED_CHILDREN {
             return Placement { id: self.take_shared_slot(), next: first, ahead: CHUNK };
         }
@@ -105,7 +106,8 @@ impl Arena {
 
     /// Takes back the slot of a node that has been removed from its chunk.
     pub(super) fn release(&mut self, id: NodeId) {
-        let (owner, chunk) = (self.owners[id.chunk()], &mut self.chunks[id.chunk()]);
+        let owner = self.owners[id.chunk()];
+        let chunk = &mut self.chunks[id.chunk()];
         if owner == NodeId::NONE {
             self.shared_slots.push(id);
         } else if chunk.is_empty() {

@@ -147,7 +147,8 @@ pub(super) struct Changes {
 impl Changes {
     /// Adds the newest child. Returns false if the list must be dropped.
     pub(super) fn insert(&mut self, original: &Names, child: NodeId, name: &[u8]) -> bool {
-        let (allowance, length) = (original.allowance(), to_offset(name.len()));
+        let allowance = original.allowance();
+        let length = to_offset(name.len());
         if self.added.len() >= allowance.added_names {
             return false;
         }

@@ -296,7 +296,9 @@ impl Chunk {
             return self.set_stat(slot, stat);
         }
         let node = self.node(slot);
-        let (links, acl, name) = (node.links(), node.acl(), node.name().to_owned());
+        let links = node.links();
+        let acl = node.acl();
+        let name = node.name().to_owned();
         self.free_large(slot);
         let content = Content { name: &name, data, stat: *stat, acl, digest_prefix };
         let mut packed = Vec::with_capacity(record::RECORD_MAX);
@@ -334,7 +336,8 @@ impl Chunk {
     fn put(&mut self, slot: usize, record: &[u8]) {
         let old = self.record(slot).map_or(0, <[u8]>::len);
         let offset = usize::from(self.offsets[slot]);
-        let (end, tail) = (self.heap.len(), offset + old);
+        let end = self.heap.len();
+        let tail = offset + old;
         if record.len() > old {
             self.reserve(record.len() - old);
             self.heap.resize(end + record.len() - old, 0);
@@ -374,12 +377,13 @@ impl Large {
 /// Appends a node's record to `out`. A name or data too long for a record goes to `large`.
 fn pack(content: &Content<'_>, links: Links, large: &mut Option<Box<Large>>, out: &mut Vec<u8>) {
     let Content { name, data, stat, acl, digest_prefix } = content;
-    let (name, head) =
-        (name.as_bytes(), Header { links, acl: *acl, digest_prefix: *digest_prefix });
+    let name = name.as_bytes();
+    let head = Header { links, acl: *acl, digest_prefix: *digest_prefix };
     if record::is_small(name, *data) {
         return record::put_small(&head, name, *data, stat, out);
     }
-    let ((inline_name, long_name), value) = (record::split_name(name), data.unwrap_or_default());
+    let (inline_name, long_name) = record::split_name(name);
+    let value = data.unwrap_or_default();
     let bytes =
         if long_name.is_empty() { value.into() } else { [long_name, value].concat().into() };
     let overflow = OverflowRef {

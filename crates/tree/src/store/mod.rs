@@ -377,7 +377,8 @@ impl Store {
     fn children(&self, id: NodeId) -> impl Iterator<Item = (NodeId, Record<'_>)> {
         let links = self.links(id);
         self.prefetch_chunks(id, links.children);
-        let (mut next, mut current) = (links.first_child, (0, &self.chunks[0]));
+        let mut next = links.first_child;
+        let mut current = (0, &self.chunks[0]);
         core::iter::from_fn(move || {
             let child = Some(next).filter(|id| *id != NodeId::NONE)?;
             if current.0 != child.chunk() {

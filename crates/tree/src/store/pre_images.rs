@@ -70,7 +70,8 @@ impl PreImages {
     /// Sets the slot's bit. Returns false if the view needed nothing from the slot anymore.
     fn settle(&self, id: NodeId) -> bool {
         let Some(word) = self.settled.get(id.0 as usize / 64) else { return false };
-        let (bits, mask) = (word.load(Relaxed), 1 << (id.0 % 64));
+        let bits = word.load(Relaxed);
+        let mask = 1 << (id.0 % 64);
         word.store(bits | mask, Relaxed);
         bits & mask == 0
     }

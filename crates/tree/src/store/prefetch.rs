@@ -28,7 +28,8 @@ impl Store {
         let mut hashes = [0; PREFETCH_MAX];
         let hashes = fill_from(&mut hashes, paths.iter().map(|path| self.hash_bytes(path)));
         black_box(hashes.iter().fold(0, |all, hash| all ^ self.index.prefetch(*hash)));
-        let (mut ids, mut records) = ([NodeId::ROOT; PREFETCH_MAX], [&[][..]; PREFETCH_MAX]);
+        let mut ids = [NodeId::ROOT; PREFETCH_MAX];
+        let mut records = [&[][..]; PREFETCH_MAX];
         let found = hashes.iter().filter_map(|hash| self.index.find(*hash, |_| true));
         let mut level = fill_from(&mut ids, found);
         // A lookup compares names up to the root. For ancestors the first two cache lines suffice,
@@ -56,8 +57,8 @@ impl Store {
         if !PREFETCHED_CHILDREN.contains(&children) {
             return;
         }
-        let (mut owned, mut chunks) =
-            (self.chunks.owned_by(parent), [&self.chunks[0]; PREFETCH_MAX]);
+        let mut owned = self.chunks.owned_by(parent);
+        let mut chunks = [&self.chunks[0]; PREFETCH_MAX];
         let mut heaps = [&[][..]; PREFETCH_MAX];
         while let batch @ [_, ..] = fill_from(&mut chunks, &mut owned) {
             let heaps = fill_from(&mut heaps, batch.iter().map(|chunk| chunk.heap()));
@@ -76,7 +77,8 @@ impl Store {
         let chunk = &self.chunks[id.chunk()];
         chunk.prefetch_nodes();
         let is_node = |id: &NodeId| *id != NodeId::NONE;
-        let (mut ids, mut records) = ([NodeId::ROOT; PREFETCH_MAX], [&[][..]; PREFETCH_MAX]);
+        let mut ids = [NodeId::ROOT; PREFETCH_MAX];
+        let mut records = [&[][..]; PREFETCH_MAX];
         let children =
             chunk.used_slots().map(|slot| Record(chunk.heap_from(slot)).links().first_child);
         let mut level = fill_from(&mut ids, children.filter(is_node));

@@ -283,9 +283,12 @@ impl<'a> Record<'a> {
             true => i64::from_le_bytes(take(&mut rest)),
             false => otherwise,
         };
-        let (czxid, ctime) = (long(0, 0), long(0, 0));
-        let (mzxid, mtime) = (long(CHANGED, czxid), long(CHANGED, ctime));
-        let (pzxid, ephemeral_owner) = (long(PARENT, czxid), long(OWNED, 0));
+        let czxid = long(0, 0);
+        let ctime = long(0, 0);
+        let mzxid = long(CHANGED, czxid);
+        let mtime = long(CHANGED, ctime);
+        let pzxid = long(PARENT, czxid);
+        let ephemeral_owner = long(OWNED, 0);
         let mut count = || match flags & VERSIONED == VERSIONED {
             true => i32::from_le_bytes(take(&mut rest)),
             false => 0,

@@ -154,10 +154,13 @@ impl Preparer<'_> {
         remove: &SubtreeRequest<'_>,
         removals: &mut Removals,
     ) -> Result<Vec<String>, ErrorCode> {
-        let (tree, prefix) = (self.tree, format!("{}/", remove.path));
-        let (mut paths, mut expected) = (Vec::from([String::from(&*remove.path)]), 1);
+        let tree = self.tree;
+        let prefix = format!("{}/", remove.path);
+        let mut paths = Vec::from([String::from(&*remove.path)]);
+        let mut expected = 1;
         // The size is judged first, so that the error does not depend on the order of the children.
-        let (mut visited, mut permission) = (0, Ok(()));
+        let mut visited = 0;
+        let mut permission = Ok(());
         while let Some(path) = paths.get(visited).cloned() {
             let node = overlay.node(tree, &path)?;
             permission = permission.and_then(|()| self.check_permission(Perms::DELETE, &node.acl));

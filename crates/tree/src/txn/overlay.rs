@@ -44,7 +44,8 @@ pub(crate) struct PendingNode {
 
 impl PendingNode {
     fn of(node: NodeRef<'_>, in_digest: bool) -> PendingNode {
-        let (prefix, stat) = (node.digest_prefix(), node.stat_persisted());
+        let prefix = node.digest_prefix();
+        let stat = node.stat_persisted();
         PendingNode {
             zxid: Zxid::ZERO,
             id: Some(node.id()),
@@ -246,7 +247,8 @@ impl Overlay {
         self.digest = self.digest.wrapping_sub(node.digest_contribution).wrapping_add(added);
         let node = PendingNode { zxid, digest_contribution: added, ..node };
         self.changes.updates += 1;
-        let (changes, hash) = (&mut self.changes, self.hasher.hash_one(path));
+        let changes = &mut self.changes;
+        let hash = self.hasher.hash_one(path);
         let is_match = |number: &usize| *changes.get(*number).path == *path;
         let replaced = match self.index.entry(hash, is_match, |number| changes.get(*number).hash) {
             Entry::Occupied(mut entry) => {
@@ -277,7 +279,8 @@ impl Overlay {
     /// Starts a request, whose changes can be rolled back until the next one starts or any change
     /// is pruned.
     pub(crate) fn begin(&mut self) {
-        let (changes, hints) = (self.changes.queue.len(), self.hints.queue.len());
+        let changes = self.changes.queue.len();
+        let hints = self.hints.queue.len();
         self.savepoint = Savepoint { changes, hints, digest: self.digest };
     }
 

@@ -219,7 +219,9 @@ impl Overlay {
         if recounted.count() > RECOUNTS_MAX {
             return Err(ErrorCode::BadArguments);
         }
-        let (mut has_failed, begin, mut removals) = (false, out.len(), None);
+        let mut has_failed = false;
+        let begin = out.len();
+        let mut removals = None;
         0i32.write(out);
         for (index, part) in parts.iter().enumerate() {
             if index % PREFETCH_MAX == 0 {
@@ -290,7 +292,8 @@ impl Preparer<'_> {
         let mode = self.create_mode(create)?;
         let parent_path = parent_of(&create.path)?;
         let counter = wire::counter::requested(create)?;
-        let (schemes, identities) = (&self.rules.schemes, self.context.identities);
+        let schemes = &self.rules.schemes;
+        let identities = self.context.identities;
         let acl = match counter {
             // No watcher may read the interim child, so none is told of it.
             Some(_) => Vec::from([Acl::world(Perms::DELETE)]),
@@ -334,7 +337,8 @@ impl Preparer<'_> {
         overlay.change(self.tree, parent_path, zxid, parent);
         overlay.change(self.tree, &path, zxid, node);
 
-        let (data, acl) = (create.data, Some(acl));
+        let data = create.data;
+        let acl = Some(acl);
         let ephemeral = matches!(owner, Owner::Session(_));
         Ok(match (create.op, owner) {
             (_, Owner::Container) => {
@@ -389,7 +393,8 @@ impl Preparer<'_> {
     }
 
     fn new_stat(&self, owner: Owner) -> StatPersisted {
-        let (zxid, time) = (self.context.zxid, self.context.wall_ms);
+        let zxid = self.context.zxid;
+        let time = self.context.wall_ms;
         StatPersisted {
             czxid: zxid,
             mzxid: zxid,
@@ -546,7 +551,8 @@ impl Preparer<'_> {
     }
 
     pub(super) fn check_permission(&self, perms: i32, acl: &AclList) -> Result<(), ErrorCode> {
-        let (schemes, identities) = (&self.rules.schemes, self.context.identities);
+        let schemes = &self.rules.schemes;
+        let identities = self.context.identities;
         let permitted =
             self.rules.skip_acl || self.acl_cache.permits(schemes, acl, perms, identities);
         permitted.then_some(()).ok_or(ErrorCode::NoAuth)

@@ -51,7 +51,8 @@ impl Watches {
             cursor.targets.extend(self.data.targets_in(cursor.next_shard));
             cursor.next_shard += 1;
         }
-        let (mut slice, mut work) = (Vec::new(), 0);
+        let mut slice = Vec::new();
+        let mut work = 0;
         while let Some(target) = cursor.targets.pop_if(|_| work < SLICE_WORK) {
             let watchers = self.data.watchers(target);
             let conns: Vec<ConnId> = watchers.iter().filter_map(|it| self.conn(it.0)).collect();

@@ -98,7 +98,8 @@ const COMPACTION_INTERVAL_MIN: usize = 32;
 
 impl ConnWatches {
     fn new(conn: ConnId) -> ConnWatches {
-        let (data, child) = (RoaringBitmap::new(), RoaringBitmap::new());
+        let data = RoaringBitmap::new();
+        let child = RoaringBitmap::new();
         ConnWatches {
             conn,
             data,
@@ -184,7 +185,8 @@ impl Watches {
 
     /// Adds a persistent watch, recursive or not.
     pub fn watch_persistent(&mut self, tree: &Tree, conn: ConnId, path: &str, mode: AddWatchMode) {
-        let (node, persistent) = (tree.node(path), WatchKinds::PERSISTENT);
+        let node = tree.node(path);
+        let persistent = WatchKinds::PERSISTENT;
         match mode {
             AddWatchMode::Persistent => {
                 let both = [(TableKind::Data, persistent), (TableKind::Child, persistent)];

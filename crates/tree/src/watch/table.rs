@@ -269,7 +269,8 @@ impl Table {
         out: &mut Vec<(Watcher, WatchKinds)>,
     ) {
         let Some(&Entry { watchers, .. }) = self.entry(target) else { return };
-        let (kind, single) = (WatchKinds::RECURSIVE, [Pair(watchers)]);
+        let kind = WatchKinds::RECURSIVE;
+        let single = [Pair(watchers)];
         let pairs = match (watchers & IS_GROUP != 0).then(|| self.group(watchers)) {
             None => &single[..],
             Some(Group::Few(pairs)) => pairs,
@@ -313,7 +314,8 @@ impl Table {
                 usize::from(kinds.has_any(WatchKinds::RECURSIVE)),
             )
         };
-        let (removed, added) = (counts(old), counts(new));
+        let removed = counts(old);
+        let added = counts(new);
         self.count = self.count + added.0 - removed.0;
         self.recursive = self.recursive + added.1 - removed.1;
         let found = self.entry(target);

@@ -79,12 +79,15 @@ impl QuorumConfig {
         if text.len() > TEXT_BYTES_MAX {
             return Err(ConfigError::TooLong);
         }
-        let (mut members, mut version) = (BTreeMap::new(), Zxid::ZERO);
-        let (mut groups, mut weights) = (BTreeMap::new(), BTreeMap::new());
+        let mut members = BTreeMap::new();
+        let mut version = Zxid::ZERO;
+        let mut groups = BTreeMap::new();
+        let mut weights = BTreeMap::new();
         let lines = text.lines().map(str::trim);
         for line in lines.filter(|line| !line.is_empty() && !line.starts_with(['#', '!'])) {
             let (key, value) = line.split_once('=').ok_or(ConfigError::Key)?;
-            let (key, value) = (key.trim(), value.trim());
+            let key = key.trim();
+            let value = value.trim();
             match key.split_once('.') {
                 Some(("server", id)) => {
                     members.insert(ServerId(number(id)?), MemberAddress::parse(value)?);

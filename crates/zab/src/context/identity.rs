@@ -89,7 +89,8 @@ impl<P> Context<'_, P> {
         let Some(state) = self.identity else { return };
         let is_own = |voter| voter != server && !state.conflicts.contains_key(&voter);
         let is_excluded = has_leader && !self.config.is_election_quorum(is_own);
-        let (theirs, ours) = (report.and_then(IdentityReport::id), state.id());
+        let theirs = report.and_then(IdentityReport::id);
+        let ours = state.id();
         let is_blank = report.is_some_and(|it| it.is_blank) && !state.is_blank;
         let conflict = ForeignServer { server, theirs, ours, is_blank, is_excluded };
 

@@ -96,7 +96,8 @@ impl PreVotes {
         let Some(since_ms) = self.suspects_since_ms else { return now_ms };
         let last = self.reports.get(&voter).filter(|last| last.at_ms >= since_ms);
         let gap_ms = now_ms - last.map_or(since_ms, |last| last.at_ms);
-        let (outage_ms, margin_ms) = (timeout_ms + gap_ms, timing.failover_ms.unwrap_or(0));
+        let outage_ms = timeout_ms + gap_ms;
+        let margin_ms = timing.failover_ms.unwrap_or(0);
         let delay_ms = if gap_ms > timeout_ms / 2 { outage_ms + margin_ms } else { 0 };
         (now_ms + delay_ms).max(last.map_or(now_ms, |last| last.counts_from_ms))
     }

@@ -368,7 +368,8 @@ impl Election {
             }
             let has_refused = search.vote == Vote::NONE
                 && search.tally.votes().any(|other| other.leader != Vote::NONE.leader);
-            let (vote, reserve) = (search.vote, search.reserve.filter(|_| has_refused));
+            let vote = search.vote;
+            let reserve = search.reserve.filter(|_| has_refused);
             let Some(own) = reserve else { return self.broadcast(vote, ctx) };
             let mut search = Search { own, ..search.clone() };
             self.propose(&mut search, own, ctx);
@@ -427,7 +428,8 @@ impl Election {
             self.effects.push_back(Effect::Notify(from, found.notification));
         }
         let Some(defectors) = &mut found.defectors else { return };
-        let (own, other) = (found.notification.vote, notification.vote);
+        let own = found.notification.vote;
+        let other = notification.vote;
         let has_other_leader = !is_looking && other.leader != own.leader;
         let has_moved_on = match notification.round.cmp(&found.notification.round) {
             Ordering::Less => is_looking,

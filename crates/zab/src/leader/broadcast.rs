@@ -37,7 +37,8 @@ impl Leader {
         ctx: &mut Context<'_, P>,
     ) -> Option<Zxid> {
         assert!(self.is_leading(), "a leader cannot propose in {:?}", self.phase);
-        let (last, txns_max) = (self.end(history), ctx.timing.epoch_txns_max);
+        let last = self.end(history);
+        let txns_max = ctx.timing.epoch_txns_max;
         mutant!(
             ZxidCounterOverflows,
             let last = if last.counter() < txns_max { last } else { self.epoch.next().start_zxid() }

@@ -52,7 +52,8 @@ impl<P: Clone> Peer<P> {
         }
         let last = self.history.last();
         let own = self.identity.as_ref()?.own().filter(|it| it.is_committed && last > Zxid::ZERO);
-        let (ensemble, epoch) = (own.map(|own| own.id.0), self.epochs.current());
+        let ensemble = own.map(|own| own.id.0);
+        let epoch = self.epochs.current();
         // A live copy that has been loaded still stands for the watermarks of the other copies.
         let durable = self.evidence.map_or(last, |it| it.durable.max(last));
         let intact = Evidence { ensemble, epoch, last, durable, remaining: last, is_intact: true };

@@ -99,7 +99,8 @@ impl<P: Clone> Peer<P> {
         let yields = vote.leader == self.me || state == State::Looking && !is_newer;
         let is_new = self.config.record_list(from, report.committed.clone(), yields, now_ms);
         if is_new && self.role.epoch().is_none() {
-            let (config, reported_by) = (report.committed, Some(from));
+            let config = report.committed;
+            let reported_by = Some(from);
             self.effects.push_back(Effect::AwaitingQuorum { config, reported_by });
             if matches!(self.role, Role::Looking) {
                 // The candidate so far may be unknown to the servers with that list.
@@ -115,8 +116,8 @@ impl<P: Clone> Peer<P> {
     /// - This server has logged the change, but has restarted with files that lack it.
     fn adopt_membership(&mut self, notification: Notification, report: &Membership) -> bool {
         let is_activated = self.config.activate(report.committed.clone());
-        let (Vote { epoch, zxid, leader: candidate }, last) =
-            (notification.vote, self.history.last());
+        let Vote { epoch, zxid, leader: candidate } = notification.vote;
+        let last = self.history.last();
         let may_adopt = notification.state == State::Looking
             && report.committed.version == self.config().version
             && self.config.pending().is_none();

@@ -73,7 +73,8 @@ impl ClickHouse {
 
 impl Model for ClickHouse {
     fn build_initial(&self, number: u32, request: &mut Request) -> bool {
-        let (table, part) = (Table((number / self.parts) as usize), number % self.parts);
+        let table = Table((number / self.parts) as usize);
+        let part = number % self.parts;
         if table.0 >= self.tables.len() {
             return false;
         }
@@ -89,7 +90,8 @@ impl Model for ClickHouse {
     }
 
     fn build_next(&mut self, connection: usize, request: &mut Request) -> Expectation {
-        let (table, (inserts, step)) = (Table(connection), self.tables[connection]);
+        let table = Table(connection);
+        let (inserts, step) = self.tables[connection];
         // Sequence numbers count the creates in a directory. Only the log has initial children.
         let part = self.parts + inserts;
         let (operation, number, next) = match step {
@@ -198,7 +200,8 @@ impl fmt::Display for Block {
 
 impl fmt::Display for Entry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (block, part) = (Block(self.0), Part(self.0));
+        let block = Block(self.0);
+        let part = Part(self.0);
         write!(
             f,
             "format version: 4\ncreate_time: 2026-01-01 00:00:00\nsource replica: 1\nblock_id: {block}\nget\n{part}\n"

@@ -60,7 +60,8 @@ impl Kafka {
 
     /// A read has a `number` if it sets the watch.
     fn check_read(&mut self, expected: Expectation, results: &Results<'_>) -> Verdict {
-        let (version, partition) = (results.version, &mut self.partitions[expected.item as usize]);
+        let version = results.version;
+        let partition = &mut self.partitions[expected.item as usize];
         let state = State(expected.item, version);
         let is_written =
             version <= partition.sent && is_text(results.value, format_args!("{state}"));
@@ -112,7 +113,8 @@ impl Model for Kafka {
         }
         let item = self.pick((connection + 1) % self.unwatched.len());
         let sent = &mut self.partitions[item as usize].sent;
-        let (path, state) = (PartitionPath(item), State(item, *sent + 1));
+        let path = PartitionPath(item);
+        let state = State(item, *sent + 1);
         request.set(format_args!("{path}/state"), format_args!("{state}"), *sent);
         *sent += 1;
         Expectation { operation, item, number: Some(*sent) }
@@ -152,7 +154,8 @@ fn parse_state_path(path: &[u8]) -> Option<u32> {
 
 impl fmt::Display for PartitionPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (topic, partition) = (self.0 / PARTITIONS_PER_TOPIC, self.0 % PARTITIONS_PER_TOPIC);
+        let topic = self.0 / PARTITIONS_PER_TOPIC;
+        let partition = self.0 % PARTITIONS_PER_TOPIC;
         write!(f, "{TOPICS}{topic}/partitions/{partition}")
     }
 }

@@ -157,7 +157,9 @@ impl Workload for ModelWorkload {
     }
 
     fn handle_event(&mut self, index: usize, mut event: Decoder<'_>) -> Result<(), BenchError> {
-        let (kind, _state, path) = (event.int()?, event.int()?, event.buffer()?);
+        let kind = event.int()?;
+        let _state = event.int()?;
+        let path = event.buffer()?;
         let verdict = match self.request.relative(path) {
             Some(path) if kind == DATA_CHANGED => self.model.handle_event(index, path),
             _ => Err(UNEXPECTED_EVENT),

@@ -127,7 +127,8 @@ impl Opcodes {
         mut body: Decoder<'a>,
         name: &'static str,
     ) -> Result<Results<'a>, BenchError> {
-        let (mut results, is_multi) = (Results::default(), self.count > 1);
+        let mut results = Results::default();
+        let is_multi = self.count > 1;
         for &opcode in &self.all[..self.count] {
             if is_multi {
                 body.expect_multi_result(opcode, name)?;

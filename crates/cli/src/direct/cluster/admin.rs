@@ -161,7 +161,8 @@ impl Admin {
         current: &EnsembleConfig,
         limit: Duration,
     ) -> CommandResult<EnsembleConfig> {
-        let (version, deadline) = (current.version, Instant::now() + limit);
+        let version = current.version;
+        let deadline = Instant::now() + limit;
         let unknown = |error: CommandError| {
             error.advise("the change may still be committed, so check rookeeper cluster list")
         };

@@ -64,7 +64,8 @@ impl<'a> Change<'a> {
     }
 
     pub(super) async fn add(mut self, member: &Member, via_observer: bool) -> CommandResult {
-        let (id, role) = (member.id, role_name(member.role));
+        let id = member.id;
+        let role = role_name(member.role);
         if let Some(existing) = self.config.member(id) {
             if rules::has_member(&self.config, member) {
                 return self.finish(&format!("server {id} is already {role}"));
@@ -164,7 +165,8 @@ impl<'a> Change<'a> {
     /// Adds a server that cannot catch up before it is a member. As an observer it is in no quorum,
     /// so the ensemble does not depend on it meanwhile.
     async fn join_via_observer(&mut self, member: &Member) -> CommandResult {
-        let (id, mut voters) = (member.id, rules::voters(&self.config));
+        let id = member.id;
+        let mut voters = rules::voters(&self.config);
         voters.insert(id);
         let is_voter = member.role == Role::Participant;
         if is_voter
@@ -195,7 +197,8 @@ impl<'a> Change<'a> {
 
     /// Commits a member's line, and waits until the server has taken that role.
     async fn commit_member(&mut self, member: &Member) -> CommandResult {
-        let (id, role) = (member.id, role_name(member.role));
+        let id = member.id;
+        let role = role_name(member.role);
         self.commit(Edit::Join(member), &format!("make server {id} {role}: {member}")).await?;
         if self.options.dry_run {
             return Ok(());
@@ -215,7 +218,8 @@ impl<'a> Change<'a> {
                  whole list, with groups and weights, to the shell's reconfig -file",
             ));
         }
-        let (version, voters) = (self.config.version, list(&rules::voters(&self.config)));
+        let version = self.config.version;
+        let voters = list(&rules::voters(&self.config));
         self.step(format!("configuration version {version:x}: voters {voters}"));
         Ok(())
     }

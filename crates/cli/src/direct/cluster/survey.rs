@@ -226,7 +226,8 @@ impl Surveyor {
                     format!("version {:x}, members: {}", served.version, served.members.len());
                 return Err(format!("it has another configuration: {other}").into());
             }
-            let (id_byte, zxid) = (server_id_byte(client), Some(client.last_zxid()));
+            let id_byte = server_id_byte(client);
+            let zxid = Some(client.last_zxid());
             Ok(State { id_byte, zxid, ..State::default() })
         };
         let timeout = self.inspector.timeout;

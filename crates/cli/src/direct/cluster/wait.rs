@@ -42,7 +42,8 @@ impl Wait {
             None => cause,
         };
         if elapsed >= self.limit {
-            let (seconds, action) = (self.limit.as_secs(), &self.action);
+            let seconds = self.limit.as_secs();
+            let action = &self.action;
             return Err(CommandError::new(format!(
                 "waited {seconds} s for {action}, but {obstacle}"
             )));

@@ -49,8 +49,8 @@ struct Live {
 impl Top {
     pub(in crate::direct) async fn run(mut self) -> CommandResult<u8> {
         let listen = |signal| Listener::new(signal).map_err(CommandError::unavailable);
-        let (mut interrupt, mut terminate) =
-            (listen(Signal::Interrupt)?, listen(Signal::Terminate)?);
+        let mut interrupt = listen(Signal::Interrupt)?;
+        let mut terminate = listen(Signal::Terminate)?;
         let (keys, pressed) = mpsc::channel(1);
         let live = Live {
             surveyor: new_surveyor(&self.options.connection)?,
@@ -122,7 +122,8 @@ fn draw(screen: &Screen, mut survey: Survey, live: &Live) {
 }
 
 fn print(mut survey: Survey, live: &Live, as_json: bool) {
-    let (summary, total) = (summary(&survey, live), survey.sessions.len());
+    let summary = summary(&survey, live);
+    let total = survey.sessions.len();
     survey.hosts.truncate(HOSTS);
     survey.paths.truncate(PATHS);
     survey.sessions.truncate(live.limit.unwrap_or(SESSIONS));
@@ -140,7 +141,8 @@ fn print(mut survey: Survey, live: &Live, as_json: bool) {
 fn tables(survey: &Survey) -> Vec<String> {
     let gap = || vec![String::new()];
     let own_paths = survey.sessions.iter().flat_map(table::paths_of).collect();
-    let (hosts, sessions) = (table::hosts(&survey.hosts), table::sessions(&survey.sessions));
+    let hosts = table::hosts(&survey.hosts);
+    let sessions = table::sessions(&survey.sessions);
     [gap(), hosts, gap(), sessions, gap(), table::paths(&survey.paths), own_paths].concat()
 }
 

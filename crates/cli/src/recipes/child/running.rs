@@ -78,7 +78,9 @@ async fn forward_output(
     mut stop: oneshot::Receiver<()>,
 ) {
     let mut stdout = stdout.take(u64::MAX);
-    let (mut out, mut bytes, mut line) = (tokio::io::stdout(), vec![0; 8192], Vec::new());
+    let mut out = tokio::io::stdout();
+    let mut bytes = vec![0; 8192];
+    let mut line = Vec::new();
     let mut emit_line = |line: &mut Vec<u8>| {
         on_line(String::from_utf8_lossy(line).into_owned());
         line.clear();

@@ -49,7 +49,8 @@ pub(super) fn parse(text: &str, file: &mut SettingsFile) -> Result<(), String> {
 fn logical_lines(text: &str, warnings: &mut Vec<String>) -> Vec<LogicalLine> {
     // With the added empty line, a backslash at the very end continues too.
     let text = format!("{text}\n\n");
-    let (natural, mut lines) = (Vec::from_iter(text.lines()), properties::logical_lines(&text));
+    let natural = Vec::from_iter(text.lines());
+    let mut lines = properties::logical_lines(&text);
     lines.retain(|line| !natural[line.number - 1].trim().is_empty());
     for number in lines.iter().flat_map(|line| line.number..line.last_number) {
         // `dir=C:\\data\` takes in the next setting, or loses its last character.
@@ -86,7 +87,8 @@ fn parse_line(
         }
         None => end,
     };
-    let (key, rest) = (&line[..end], line[end..].trim_start_matches(BLANKS));
+    let key = &line[..end];
+    let rest = line[end..].trim_start_matches(BLANKS);
     if key.is_empty() || rest.is_empty() {
         return Err("expected key=value; for an empty value, write key=".to_owned());
     }

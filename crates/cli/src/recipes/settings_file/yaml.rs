@@ -154,7 +154,9 @@ impl Reader<'_> {
     }
 
     fn read_map(&mut self, depth: usize) -> Result<Value, String> {
-        let (mut entries, mut merged, mut keys) = (Vec::new(), Vec::new(), HashSet::new());
+        let mut entries = Vec::new();
+        let mut merged = Vec::new();
+        let mut keys = HashSet::new();
         loop {
             let key = match self.next()? {
                 Event::MappingEnd => break,
@@ -163,7 +165,8 @@ impl Reader<'_> {
             if key != "<<" && !keys.insert(key.clone()) {
                 return Err(self.error(&format!("{key} is set twice")));
             }
-            let (key_line, event) = (self.line, self.next()?);
+            let key_line = self.line;
+            let event = self.next()?;
             // Text on the line of its key is a value, whatever it looks like.
             if self.line > key_line {
                 self.check_syntax(&event)?;

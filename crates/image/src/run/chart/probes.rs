@@ -34,7 +34,8 @@ pub(super) fn ready(system: &System<'_>, cache_seconds: u32) -> Result<ExitCode>
 fn find_dns_expiry_us(now_us: i64, cache_seconds: u32) -> Result<i64> {
     let addresses = pod::require("POD_IPS")?;
     let path = format!("/tmp/dns-expiry-{addresses}");
-    let (id, stored) = (pod::server_id()?, pod::read(&path).ok());
+    let id = pod::server_id()?;
+    let stored = pod::read(&path).ok();
     let stored = stored.and_then(|it| it.trim().parse::<i64>().ok());
     let has_reached = |other| beacon::last_reached_by(other).is_some();
     if stored.is_none_or(|it| now_us < it)

@@ -56,7 +56,8 @@ pub(super) fn run(system: &System<'_>, restore_options: &[String]) -> Result<Exi
 
 /// Returns the membership part of `zoo.cfg`, unless the pod has to wait.
 fn select_membership(system: &System<'_>, id: u8) -> Result<Option<String>> {
-    let (release, volume) = (pod::release()?, volume::read()?);
+    let release = pod::release()?;
+    let volume = volume::read()?;
     let read_members = || log_failure(admin::read_members(system, &release));
     let decision = match pod::read(STOPPED) {
         Ok(reason) => Decision::Hold(reason),

@@ -54,9 +54,11 @@ pub(super) fn update_shrinks(
 /// Whenever the server serves, asks for its vote until it has one, and ends the shrinks whose
 /// pods are gone. Runs until the container ends.
 pub(super) fn run(system: &System<'_>, id: u8) {
-    let (mut handled_count, mut logged) = (None, None);
+    let mut handled_count = None;
+    let mut logged = None;
     let mut step = || {
-        let (release, is_new) = (pod::release()?, !Path::new(HAS_FINISHED).exists());
+        let release = pod::release()?;
+        let is_new = !Path::new(HAS_FINISHED).exists();
         let count = beacon::count_pods(&release);
         if !is_new && handled_count == Some(count) || !beacon::own_report(true)?.is_serving {
             return Ok(());

@@ -16,7 +16,8 @@ const INTERVAL: Duration = Duration::from_secs(5);
 const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) fn run(system: &System<'_>) -> Result<ExitCode> {
-    let (id, mut orphans) = (pod::server_id()?, None);
+    let id = pod::server_id()?;
+    let mut orphans = None;
     beacon::serve(true);
     thread::scope(|scope| {
         scope.spawn(|| votes::run(system, id));
@@ -34,7 +35,9 @@ pub(super) fn run(system: &System<'_>) -> Result<ExitCode> {
 /// Takes the pod out of the Service while another one serves a different ensemble: pods that start
 /// together may not have seen each other. Returns true if all pods answer, and this one serves.
 fn compare(id: u8, logged_orphans: &mut Option<String>) -> Result<bool> {
-    let (release, lines, own) = (pod::release()?, volume::read()?.lines, beacon::own_report(true)?);
+    let release = pod::release()?;
+    let lines = volume::read()?.lines;
+    let own = beacon::own_report(true)?;
     // The file with replicaCount can be a minute old.
     let highest = server_ids(&lines).last().and_then(|it| u8::try_from(*it).ok()).unwrap_or(0);
     let pods = Release { count: release.count.max(highest), ..pod::release()? };

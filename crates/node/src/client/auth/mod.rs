@@ -192,7 +192,8 @@ impl ClientConnection {
     /// Sets the identities here and in the core, which forwards them to the leader with each write.
     fn publish_identities(&mut self, identities: Vec<Id<'static>>, host: &mut impl ConnectionHost) {
         self.set_identities(identities);
-        let (conn, identities) = (self.state.id, self.identities.clone());
+        let conn = self.state.id;
+        let identities = self.identities.clone();
         self.submit(ClientInput::Authenticated { conn, identities }, host);
     }
 }

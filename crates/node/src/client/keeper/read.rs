@@ -61,12 +61,15 @@ pub(in crate::client) fn read(
     body: &[u8],
     out: &mut Vec<u8>,
 ) -> Result<(), ErrorCode> {
-    let (tree, acl_cache, start) = (&replica.tree, AclCache::default(), out.len());
+    let tree = &replica.tree;
+    let acl_cache = AclCache::default();
+    let start = out.len();
     let context = &context.with_acl_cache(&acl_cache);
     let run = |out: &mut Vec<u8>, bytes_max, is_measuring| {
         out.truncate(start);
         let out = Output { out, start, measured: 0, bytes_max, is_measuring };
-        let (children, descendants) = (tree.node_count() + VISITS_MAX, VISITS_MAX);
+        let children = tree.node_count() + VISITS_MAX;
+        let descendants = VISITS_MAX;
         let largest = LargestList::default();
         let mut pass = Pass { tree, context, out, children, descendants, largest };
         pass.write_request(op, body).map(|watched| (watched, pass.out.len(), pass.largest))
@@ -177,7 +180,8 @@ impl<'p> Pass<'p> {
         op: OpCode,
         body: &'b [u8],
     ) -> Result<Vec<KeeperRead<'b>>, ErrorCode> {
-        let (is_multi, mut watched) = (op == OpCode::KeeperMultiRead, Vec::new());
+        let is_multi = op == OpCode::KeeperMultiRead;
+        let mut watched = Vec::new();
         for part in KeeperRead::parts(op, body, self.context.limits) {
             let part = part.map_err(|_| ErrorCode::MarshallingError)?;
             let found = self.find(&part);

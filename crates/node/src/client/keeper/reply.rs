@@ -30,7 +30,8 @@ impl Connection {
         let body =
             write.as_ref().and_then(PendingRequest::kept_body).expect("Keeper's writes are kept");
         let request = WriteRequest::decode(meta.op, body, Limits::new(u32::MAX, 0));
-        let (request, mut err) = (request.expect("the write was decoded before it started"), 0);
+        let request = request.expect("the write was decoded before it started");
+        let mut err = 0;
         self.append_reply(sink, &mut |out| {
             err = write_outcome(out, meta.xid, zxid, &request, outcome)
         });

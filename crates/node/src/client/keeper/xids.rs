@@ -35,7 +35,8 @@ pub(in crate::client) struct WideRequests {
 impl WideRequests {
     /// Returns the next bytes with 32-bit xids, and the xids that their replies must have.
     pub(in crate::client) fn narrow(&mut self, mut bytes: &[u8]) -> (Vec<u8>, Vec<i64>) {
-        let (mut out, mut xids) = (Vec::with_capacity(bytes.len() + HEAD_BYTES), Vec::new());
+        let mut out = Vec::with_capacity(bytes.len() + HEAD_BYTES);
+        let mut xids = Vec::new();
         while !bytes.is_empty() {
             let (body, rest) = bytes.split_at(self.missing.min(bytes.len()));
             out.extend_from_slice(body);
@@ -86,7 +87,8 @@ impl WideReplies {
     /// Gives 64-bit xids to the whole replies and events from `start` on. It works in place,
     /// because a reply can take a large share of the memory.
     pub fn widen(&mut self, out: &mut Vec<u8>, start: usize) {
-        let (mut frames, mut end) = (Vec::new(), start);
+        let mut frames = Vec::new();
+        let mut end = start;
         while let mut input = Reader::new(&out[end..], Limits::default())
             && let (Ok(length), Ok(xid)) = (input.read::<u32>(), input.read())
         {

@@ -28,7 +28,8 @@ impl ClientConnection {
         let since_ms = limiter.excluded_since_ms.take().unwrap_or(now_ms);
         let exclusions = limiter.bindings.iter_mut().filter_map(|it| Some((it.exclusion()?, it)));
         let (kind, binding) = exclusions.max_by_key(|(kind, _)| *kind == LimitKind::Deny)?;
-        let (timeout_ms, is_denied) = (i64::from(self.state.timeout_ms()), kind == LimitKind::Deny);
+        let timeout_ms = i64::from(self.state.timeout_ms());
+        let is_denied = kind == LimitKind::Deny;
         let until_ms =
             since_ms + if is_denied { timeout_ms } else { COUNT_WAIT_MS_MAX.min(timeout_ms / 2) };
         if now_ms < until_ms {

@@ -162,7 +162,8 @@ impl Limiter {
     /// replies arrive. Only a full socket tells a frozen client from them, so it is sent ping
     /// replies in bulk. Returns when to call again.
     fn probe(&mut self, state: &ConnectionState, now_ms: i64, host: &mut impl LimitHost) -> i64 {
-        let (timeout_ms, seen_ms) = (i64::from(state.timeout_ms()), state.last_seen_ms());
+        let timeout_ms = i64::from(state.timeout_ms());
+        let seen_ms = state.last_seen_ms();
         let interval_ms = timeout_ms / PROBES_PER_TIMEOUT + 1;
         let due_ms =
             seen_ms + if self.probed_ms == Some(seen_ms) { interval_ms } else { timeout_ms / 2 };
@@ -251,7 +252,8 @@ impl ClientConnection {
 
     #[cold]
     fn select_rules(&mut self, host: &mut impl LimitHost) {
-        let (now_ms, session) = (host.now_ms(), self.state.session());
+        let now_ms = host.now_ms();
+        let session = self.state.session();
         let client = Client { address: self.peer, session, identities: &self.identities };
         let is_reload = matches!(self.selection, Selection::Version(_));
         // Without a place, a session could not release its locks.
@@ -283,7 +285,8 @@ impl ClientConnection {
     }
 
     fn run_limiter(&mut self, limiter: &mut Limiter, host: &mut impl LimitHost) -> Polled {
-        let (now_ms, timeout_ms) = (host.now_ms(), self.state.timeout_ms().into());
+        let now_ms = host.now_ms();
+        let timeout_ms = self.state.timeout_ms().into();
         let excluded_until_ms = self.check_exclusion(limiter, now_ms, host);
         let blocked = self.release_requests(limiter, now_ms, host).err();
         let retry_ms = if let Some(Blocked::Until(at_ms)) = blocked { Some(at_ms) } else { None };

@@ -184,7 +184,8 @@ impl ClientConnection {
                 (false, true) => continue,
                 (false, false) => {}
             }
-            let (request, owner) = (&*request, (self.state.id, self.state.session()));
+            let request = &*request;
+            let owner = (self.state.id, self.state.session());
             host.with_replica(|replica| binding.recount(request, replica, owner, now_ms));
         }
         let retry_ms = bindings.iter_mut().filter_map(|it| it.check_wait(now_ms)).max();

@@ -30,7 +30,8 @@ fn rewrite(value: &[u8], path: &[u8], convert: fn(i64) -> Option<i64>) -> Option
     if outer != TAG_SEQUENCE {
         content = Der::new(content).expect(TAG_SEQUENCE).ok()?;
     }
-    let (mut fields, mut rewritten) = (Der::new(content), Vec::new());
+    let mut fields = Der::new(content);
+    let mut rewritten = Vec::new();
     while !fields.is_empty() {
         let (tag, field) = fields.read_tlv().ok()?;
         rewritten.extend(match tag == context_tag(number) {

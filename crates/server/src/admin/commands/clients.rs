@@ -107,7 +107,8 @@ pub(super) fn dump(view: DumpView, ephemerals: PathsBySession<'_>) -> impl Seria
 /// Refuses a list of watches that cannot fit, without rendering its start.
 pub(super) fn check_watch_count(status: &StatusCollector) -> Result<(), Refusal> {
     const WATCH_BYTES_MIN: usize = r#" "/a","#.len();
-    let (watches, bytes_max) = (status.watch_summary().watches, MemoryBudget::ANSWER.bytes());
+    let watches = status.watch_summary().watches;
+    let bytes_max = MemoryBudget::ANSWER.bytes();
     if watches > (bytes_max / WATCH_BYTES_MIN) as u64 {
         return Err(Refusal::internal(format!(
             "the response exceeds {bytes_max} bytes with {watches} watches; use watch_summary"

@@ -73,7 +73,8 @@ pub(super) fn zab_state(status: &StatusCollector, mode: Option<Mode>) -> Value {
     let Some((mode, member)) = mode.and_then(|mode| Some((mode, status.member(mode)?))) else {
         return json!({"voting": false, "zabstate": ""});
     };
-    let (own, zxid) = (&member.view.own, status.server(mode).zxid);
+    let own = &member.view.own;
+    let zxid = status.server(mode).zxid;
     json!({
         "myid": member.id.0,
         "is_leader": mode == Mode::Leader,

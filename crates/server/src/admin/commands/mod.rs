@@ -69,7 +69,8 @@ impl AdminServer {
     pub(crate) fn new(config: Admin, authorizer: Authorizer, status: Arc<StatusSlot>) -> Self {
         let interval = Duration::from_millis(config.rate_limit_ms.into());
         // Java's `snapshot` reads the interval as microseconds, and backups rely on that (C-109).
-        let (snapshots, restores) = (RateLimiter::new(interval / 1000), RateLimiter::new(interval));
+        let snapshots = RateLimiter::new(interval / 1000);
+        let restores = RateLimiter::new(interval);
         AdminServer { config, authorizer, status, snapshots, restores }
     }
 

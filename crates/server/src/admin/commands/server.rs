@@ -31,7 +31,9 @@ pub(super) fn stats(
     mode: Mode,
     connections: Option<Connections>,
 ) -> Stats {
-    let (server, sizes, gauges) = (status.server(mode), status.sizes(), status.gauges());
+    let server = status.server(mode);
+    let sizes = status.sizes();
+    let gauges = status.gauges();
     let client_response = status.response_sizes();
     let server_stats = json!({
         "packets_sent": server.sent,

@@ -85,7 +85,8 @@ pub(crate) struct Directory {
 
 impl Directory {
     pub(crate) fn new(schemes: Authenticator) -> Directory {
-        let (entries, sweep_from) = (BTreeMap::new(), SessionId(i64::MIN));
+        let entries = BTreeMap::new();
+        let sweep_from = SessionId(i64::MIN);
         Directory { entries, absent_bytes: 0, sweep_from, schemes }
     }
 
@@ -176,7 +177,8 @@ impl Directory {
                 if let Some(Entry::Absent(seen)) = self.get(session)
                     && (seen.ip.is_none() || seen.identities.is_empty() && identities.len() > 1)
                 {
-                    let (ip, identities) = (address_of(identities), self.describe(identities));
+                    let ip = address_of(identities);
+                    let identities = self.describe(identities);
                     self.remember(session, LastSeen { ip, identities, ..(**seen).clone() });
                 }
             }

@@ -33,7 +33,8 @@ impl DriverShell<'_> {
         replica: &Replica,
         local: &SessionTracker,
     ) -> Result<Vec<u8>, ErrorCode> {
-        let (listing, mut out) = (Listing { shell: self, replica, local }, Vec::new());
+        let listing = Listing { shell: self, replica, local };
+        let mut out = Vec::new();
         match *query {
             AdminRequest::ListSessions { first } => listing.page(first).write(&mut out),
             AdminRequest::DescribeSession { session } => {
@@ -68,7 +69,8 @@ impl Listing<'_> {
     }
 
     fn detail(&self, session: SessionId) -> Option<SessionDetail<'static>> {
-        let (info, Replica { tree, watches }) = (self.info(session)?, self.replica);
+        let info = self.info(session)?;
+        let Replica { tree, watches } = self.replica;
         let client = self.shell.sessions.get(session).and_then(Entry::connection);
         let watched = |conn| watches.with(|it| first_paths(it.paths_of(tree, conn)));
         let watches = client.map(|it| watched(it.state.id)).unwrap_or_default();
@@ -78,13 +80,15 @@ impl Listing<'_> {
 
     /// Returns `None` unless the session is alive.
     fn info(&self, session: SessionId) -> Option<SessionInfo<'static>> {
-        let (tree, now_ms) = (&self.replica.tree, self.shell.now.mono_ms);
+        let tree = &self.replica.tree;
+        let now_ms = self.shell.now.mono_ms;
         let local = self.local.session(session).map(|tracked| (session, tracked.timeout_ms));
         let global =
             || tree.sessions_from(Included(session)).next().filter(|(id, _)| *id == session);
         let (_, timeout_ms) = local.or_else(global)?;
         let entry = self.shell.sessions.get(session);
-        let (client, seen) = (entry.and_then(Entry::connection), entry.map(|it| it.last_seen()));
+        let client = entry.and_then(Entry::connection);
+        let seen = entry.map(|it| it.last_seen());
         let seen = seen.as_ref();
         let identities = seen.into_iter().flat_map(|seen| seen.identities.iter());
         Some(SessionInfo {

@@ -88,20 +88,24 @@ impl DriverShell<'_> {
     fn log_session_end(&mut self, session: SessionId, cxid: i32) {
         let Some(entry) = self.sessions.remove(session) else { return };
         let seen = entry.last_seen();
-        let (idle_ms, timeout_ms) = (self.now.mono_ms - seen.at_ms, i64::from(seen.timeout_ms));
+        let idle_ms = self.now.mono_ms - seen.at_ms;
+        let timeout_ms = i64::from(seen.timeout_ms);
         let event = match cxid {
             _ if seen.member.is_some() || idle_ms > timeout_ms + MOVED_AFTER_MS => return,
             OPERATOR_CXID => "session closed by an operator",
             0 => "session expired; its client was on this member",
             _ => return,
         };
-        let (peer, identity) = (seen.address().map(display), seen.identities.joined());
-        let (member, idle_ms) = (self.driver.myid(), idle_ms.max(0));
+        let peer = seen.address().map(display);
+        let identity = seen.identities.joined();
+        let member = self.driver.myid();
+        let idle_ms = idle_ms.max(0);
         tracing::info!(%session, timeout_ms, peer, identity, member, idle_ms, "{event}");
     }
 
     pub(crate) fn log_forced_close(&mut self, conn: ConnId, close: &ForcedClose<'_>) {
-        let (session, by) = (close.target, self.clients.get(&conn).map(|it| display(it.peer)));
+        let session = close.target;
+        let by = self.clients.get(&conn).map(|it| display(it.peer));
         let identity = self.sessions.describe(close.identities).joined();
         // Two statements have two rate limits, so refusals cannot push a close out of the log.
         if let Err(error) = close.result {

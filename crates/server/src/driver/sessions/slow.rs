@@ -46,7 +46,8 @@ pub(crate) struct LogTimes {
 impl DriverShell<'_> {
     pub(crate) fn log_if_slow(&self, conn: ConnId, request: &SlowRequest<'_>) {
         let SlowRequest { op, path, bytes, zxid, received_ms, started_ms, slow_at_ms } = *request;
-        let (turn_ms, answered_ms) = (self.now.mono_ms, self.driver.clock.mono_ms());
+        let turn_ms = self.now.mono_ms;
+        let answered_ms = self.driver.clock.mono_ms();
         if answered_ms < slow_at_ms || !self.driver.slow_log.should_log(answered_ms) {
             return;
         }

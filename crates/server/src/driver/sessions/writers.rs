@@ -39,7 +39,8 @@ pub(crate) struct WriterQueue {
 impl WriterQueue {
     fn push(&self, writer: Writer) {
         let names = writer.identities.iter().map(|name| size_of::<String>() + name.len());
-        let (bytes, mut batch) = (size_of::<Writer>() + names.sum::<usize>(), self.batch.lock());
+        let bytes = size_of::<Writer>() + names.sum::<usize>();
+        let mut batch = self.batch.lock();
         if batch.bytes + bytes > QUEUE_BYTES_MAX {
             batch.dropped += 1;
         } else {

@@ -104,7 +104,8 @@ impl TlsEndpoint {
 
     /// Seconds until the first chain in use expires; negative once all have expired.
     pub(crate) fn expiry_seconds(&self) -> i64 {
-        let (chains, now) = (self.context.key_chains(), jiff::Timestamp::now().as_second());
+        let chains = self.context.key_chains();
+        let now = jiff::Timestamp::now().as_second();
         let left =
             chains.iter().filter_map(|chain| chain.iter().map(|it| it.not_after - now).min());
         left.clone().filter(|left| *left >= 0).min().or_else(|| left.max()).unwrap_or(0)
@@ -155,7 +156,8 @@ impl TlsEndpoint {
         connection: Connection,
     ) -> io::Result<Box<TlsStream>> {
         let mut connection = Box::new(connection);
-        let (mut received_bytes, mut large_permit) = (0, None);
+        let mut received_bytes = 0;
+        let mut large_permit = None;
         loop {
             while !stream::write_records(&mut connection, &socket)? {
                 socket.writable().await?;

@@ -65,7 +65,8 @@ impl PeerTls {
         let Some(endpoint) = self.endpoint.as_ref().filter(|_| self.dials_tls) else {
             return Ok(Transport::Plain(socket));
         };
-        let (settings, address) = (endpoint.context.settings(), socket.peer_addr()?.ip());
+        let settings = endpoint.context.settings();
+        let address = socket.peer_addr()?.ip();
         let connection = endpoint.context.connect(host, address).map_err(io::Error::other)?;
         let stream = finish(endpoint.handshake(socket, connection.into())).await?;
         if settings.server_names == NamePolicy::Warn {

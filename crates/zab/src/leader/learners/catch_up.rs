@@ -135,8 +135,8 @@ impl LearnerSet {
         let Some(from) = from else { return };
         learner.sent_upto = Some(commit_point);
         mutant!(DiffHasGap, let from = history.after(from).next().map_or(from, |it| it.0));
-        let (mut new_leader, change) =
-            (Some(new_leader), ctx.config.pending().map(|it| it.version));
+        let mut new_leader = Some(new_leader);
+        let change = ctx.config.pending().map(|it| it.version);
         for (zxid, txn) in history.after(from) {
             if *zxid <= commit_point {
                 ctx.send(server, Packet::Proposal(*zxid, txn.clone()));

@@ -547,7 +547,9 @@ impl LearnerSet {
         last: Zxid,
         ctx: &Context<'_, P>,
     ) -> Vec<(ServerId, PeerFault)> {
-        let (now_ms, timing, next_ping) = (ctx.now_ms, ctx.timing, self.last_ping + 1);
+        let now_ms = ctx.now_ms;
+        let timing = ctx.timing;
+        let next_ping = self.last_ping + 1;
         let mut faults = Vec::new();
         for (server, learner) in &mut self.learners {
             // While a learner reads its backlog, each tick's ping gets a new number.
