@@ -40,6 +40,7 @@ impl EpochFile {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened?,
         };
+
         let mut bytes = [0; 32];
         let read = file.read_at(&mut bytes, 0)?;
         let text = std::str::from_utf8(&bytes[..read]).unwrap_or_default();
@@ -68,6 +69,8 @@ pub(crate) fn write_atomically(
     let file = disk.create(unfinished).map_err(Error::io("create", unfinished))?;
     file.write_at(text.as_bytes(), 0).map_err(Error::io("write", unfinished))?;
     file.sync_data().map_err(Error::io("sync", unfinished))?;
+
+    // The fsync comes first, or a power cut could leave the final name on an empty file.
     disk.rename(unfinished, path).map_err(Error::io("rename", unfinished))?;
     let dir = path.parent().unwrap_or(path);
     disk.sync_dir(dir).map_err(Error::io("sync", dir))

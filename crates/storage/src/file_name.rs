@@ -65,10 +65,9 @@ impl FileName {
         if let Some(digits) = name.strip_prefix("log.") {
             return hex(digits).map(FileName::Log);
         }
-        let (digits, suffix) = {
-            let rest = name.strip_prefix("snapshot.")?;
-            rest.split_at(rest.find('.').unwrap_or(rest.len()))
-        };
+
+        let rest = name.strip_prefix("snapshot.")?;
+        let (digits, suffix) = rest.split_at(rest.find('.').unwrap_or(rest.len()));
         let compression = Compression::ALL.into_iter().find(|c| c.suffix() == suffix)?;
         Some(FileName::Snapshot(hex(digits)?, compression))
     }

@@ -19,7 +19,7 @@ use crate::directory::Layout;
 use crate::disk::{Access, Disk, DiskFile, FileSource, WithHistory};
 use crate::epochs::EpochFile;
 use crate::error::Error;
-use crate::log::{LogReader, LogStep, Watermark, list_logs};
+use crate::log::{LogReader, LogStep, Watermark, list_logs, needed_logs};
 use crate::recovery::Case;
 use crate::snapshot::{SnapshotFile, valid_snapshots};
 use crate::staging::JOURNAL;
@@ -65,18 +65,22 @@ impl<'a> HistoryFiles<'a> {
                 remedy: "let it finish, or ask another member",
             });
         }
-        let disk = &WithHistory(disk);
+
         // The logs are listed last, because they only grow beyond the snapshots and watermarks.
+        let disk = &WithHistory(disk);
         let mut snapshots = valid_snapshots(disk, &layout.snap_dir, usize::MAX)?;
         snapshots.reverse();
         let watermark = Watermark::read(disk, &layout.log_dir)?;
-        let named = Watermark::read(disk, &layout.snap_dir)?.map(|it| it.log);
+        let named = Watermark::read(disk, &layout.snap_dir)?.map(|watermark| watermark.log);
         let logs = list_logs(disk, &layout.log_dir)?;
+
+        // An unmounted log disk would otherwise look like an empty log (C-029).
         if layout.log_dir != layout.snap_dir
             && let Some(named) = named.filter(|named| logs.last() < Some(named))
         {
             return Err(refusal(Case::LogAbsent, &layout.log(named), None, String::new()));
         }
+
         Ok(HistoryFiles { disk: *disk, layout, snapshots, logs, watermark })
     }
 
@@ -100,7 +104,7 @@ impl<'a> HistoryFiles<'a> {
     #[must_use]
     pub fn find_zxid_before(&self, time_ms: i64) -> Zxid {
         let is_earlier = |name: &Zxid| {
-            self.next_header(*name, Zxid::ZERO).is_some_and(|it| it.time_ms < time_ms)
+            self.next_header(*name, Zxid::ZERO).is_some_and(|header| header.time_ms < time_ms)
         };
         self.logs[..self.logs.partition_point(is_earlier)].last().copied().unwrap_or_default()
     }
@@ -114,7 +118,7 @@ impl<'a> HistoryFiles<'a> {
     }
 
     fn logs_after(&self, after: Zxid) -> &[Zxid] {
-        &self.logs[self.logs.partition_point(|name| *name <= after.next()).saturating_sub(1)..]
+        needed_logs(&self.logs, after)
     }
 
     /// The length of the files that [`read_log`](Self::read_log) would read.
@@ -136,48 +140,56 @@ impl<'a> HistoryFiles<'a> {
     /// Returns an error if a log cannot be read, or if transactions are damaged, or missing without
     /// a later snapshot. A read that overlaps an append can look like damage.
     pub fn read_log(&self, after: Zxid, visit: VisitEntry<'_>) -> Result<LogStop, Error> {
-        let later = &self.snapshots[self.snapshots.partition_point(|it| it.zxid <= after)..];
+        let later = &self.snapshots[self.snapshots.partition_point(|file| file.zxid <= after)..];
         let mut cursor = Cursor { sequence: Sequence::after(after), later, position: 0 };
+
         let mut unopened = self.logs_after(after).iter().map(|name| (*name, self.open_log(*name)));
         let mut opened: VecDeque<_> = unopened.by_ref().take(OPEN_LOGS_MAX).collect();
         while let Some((name, file)) = opened.pop_front() {
             let path = self.layout.log(name);
-            let reader = match LogReader::from_file(file?, &path) {
+            let stop = match LogReader::from_file(file?, &path) {
                 // The server has only just created this file, or has crashed then.
-                Err(Error::Refused(it))
-                    if matches!(it.case, Case::LogHeaderShort | Case::LogBlank) =>
-                {
-                    None
-                }
-                reader => Some(reader?),
+                Err(Error::Refused(finding)) if finding.case.is_empty_log() => Ok(LogStop::End),
+                reader => cursor.read(name, reader?, visit),
             };
-            match reader.map_or(Ok(LogStop::End), |reader| cursor.read(name, reader, visit)) {
+
+            match stop {
                 Ok(LogStop::End) => opened.extend(unopened.next()),
-                Err(Error::Refused(it)) if it.case == Case::LogGap => {
-                    return cursor.gap().ok_or(Error::Refused(it));
+                Err(Error::Refused(finding)) if finding.case == Case::LogGap => {
+                    return cursor.gap().ok_or(Error::Refused(finding));
                 }
-                Err(Error::Refused(it)) if self.is_torn(name, it.offset)? => break,
+                Err(Error::Refused(finding)) if self.is_torn(name, finding.offset)? => break,
                 stop => return stop,
             }
         }
-        let last = cursor.sequence.last();
-        match (cursor.gap(), self.watermark.filter(|it| it.last > last)) {
-            (Some(gap), _) => Ok(gap),
-            (None, Some(it)) => {
-                let detail = format!("the log ends at {last}, and was durable up to {}", it.last);
-                Err(refusal(Case::SyncedLost, &self.layout.log(it.log), None, detail))
-            }
-            (None, None) => Ok(LogStop::End),
+
+        self.check_end(&cursor)
+    }
+
+    /// Compares the end of the log with the later snapshots and the watermark.
+    fn check_end(&self, cursor: &Cursor<'_>) -> Result<LogStop, Error> {
+        if let Some(gap) = cursor.gap() {
+            return Ok(gap);
         }
+
+        let last = cursor.sequence.last();
+        if let Some(watermark) = self.watermark.filter(|watermark| watermark.last > last) {
+            let detail =
+                format!("the log ends at {last}, and was durable up to {}", watermark.last);
+            return Err(refusal(Case::SyncedLost, &self.layout.log(watermark.log), None, detail));
+        }
+        Ok(LogStop::End)
     }
 
     /// True if damage at `offset` is after the durable end of the newest log.
     fn is_torn(&self, name: Zxid, offset: Option<u64>) -> Result<bool, Error> {
-        let is_before = |it: &Watermark| {
-            self.logs.last() == Some(&name) && it.log == name && offset >= Some(it.bytes)
-        };
-        let watermark = self.watermark.filter(is_before);
-        watermark.map_or(Ok(false), |it| it.matches_log(&self.disk, &self.layout.log(name)))
+        let Some(watermark) = self.watermark else { return Ok(false) };
+        let is_newest = self.logs.last() == Some(&name) && watermark.log == name;
+        if !is_newest || offset < Some(watermark.bytes) {
+            return Ok(false);
+        }
+
+        watermark.matches_log(&self.disk, &self.layout.log(name))
     }
 }
 
@@ -205,9 +217,12 @@ impl Cursor<'_> {
             let detail = format!("the log before this file ends at {}", self.sequence.last());
             return Err(refusal(Case::LogGap, &path, None, detail));
         }
+
         while let LogStep::Entry(bytes) = reader.step()? {
             let refuse = |(case, detail)| refusal(case, &path, Some(bytes.offset), detail);
             let (entry, _) = self.sequence.accept(bytes).map_err(refuse)?;
+
+            // A snapshot whose zxid the log skips came from a leader or a restore.
             while let [next, rest @ ..] = self.later
                 && next.zxid <= entry.header.zxid
             {
@@ -216,10 +231,12 @@ impl Cursor<'_> {
                 }
                 self.later = rest;
             }
+
             if visit(&entry, self.position + bytes.offset).is_break() {
                 return Ok(LogStop::Stopped);
             }
         }
+
         self.position += reader.file_bytes();
         Ok(LogStop::End)
     }
@@ -239,5 +256,5 @@ pub fn history_start(
         let next = files.logs_after(zxid).iter().find_map(|name| files.next_header(*name, zxid))?;
         Sequence::after(zxid).continues_with(next.zxid).then_some((zxid, Some(next.time_ms)))
     });
-    Ok(continued.or(files.snapshots.last().map(|it| (it.zxid, None))))
+    Ok(continued.or(files.snapshots.last().map(|newest| (newest.zxid, None))))
 }

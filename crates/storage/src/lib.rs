@@ -12,9 +12,26 @@
 //! - A snapshot gets its final name only when it is complete and durable.
 //! - No log file is created that would make recovery need more than [`NEEDED_LOGS_MAX`] of them.
 //! - Recovery refuses to start when in doubt. It never silently drops a committed transaction.
+//! - Damage before the watermark refuses the start.
+//! - Whatever a server wrote can be read, at any length.
+//! - A leader's snapshot is installed atomically with its epoch.
 //!
 //! Assertions check the order of writes and of calls, also in release builds. A failed one is a bug
 //! in this crate or its caller; file contents and peers can only cause errors.
+//!
+//! # Modules
+//! - `backup/`: selects a snapshot and its log for a backup, and rebuilds a tree from them.
+//! - `history`: reads past transactions, also beside a running server.
+//! - `writers/`: the record of the clients that have written.
+//! - `directory/`: [`DataDirectory`], where a server's operations start; its lock and its markers.
+//! - `recovery/`: loads the newest usable snapshot and replays the log.
+//! - `staging`: stages a leader's snapshot, and installs it.
+//! - `policy`, `purge`, `retention`: when a snapshot is due, and which old files are removed.
+//! - `epochs`: the `acceptedEpoch` and `currentEpoch` files.
+//! - `snapshot/`: reads and writes snapshots, without blocking writes to the tree.
+//! - `log/`: reads, writes and truncates the transaction log, and keeps its watermark.
+//! - `own_files`, `placement`: detect that a running server's files were deleted or moved.
+//! - `disk/`: the [`Disk`] trait, with a real disk, a copy-on-write overlay and a fake.
 
 mod backup;
 mod directory;

@@ -27,6 +27,14 @@ pub enum FileCheck {
 /// Each file with its identity, where that is known.
 type Files = HashMap<FileName, Option<FileIdentity>>;
 
+/// The numbers of the logs and snapshots in the directories.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FileCount {
+    pub(crate) own: usize,
+    /// Those that the server has neither adopted nor written.
+    pub(crate) foreign: usize,
+}
+
 #[derive(Debug)]
 pub(crate) struct OwnFiles {
     disk: Arc<dyn Disk>,
@@ -50,7 +58,12 @@ impl OwnFiles {
     }
 
     pub(crate) fn path(&self, name: FileName) -> PathBuf {
-        self.dirs[usize::from(matches!(name, FileName::Log(_)))].join(name.to_string())
+        let [snap_dir, log_dir] = &self.dirs;
+        let dir = match name {
+            FileName::Snapshot(..) => snap_dir,
+            FileName::Log(_) => log_dir,
+        };
+        dir.join(name.to_string())
     }
 
     fn identify(&self, name: FileName) -> io::Result<Option<FileIdentity>> {
@@ -58,9 +71,10 @@ impl OwnFiles {
     }
 
     fn names(&self) -> Option<Vec<FileName>> {
-        let mut entries = self.disk.list(&self.dirs[0]).ok()?;
-        if self.dirs[0] != self.dirs[1] {
-            entries.extend(self.disk.list(&self.dirs[1]).ok()?);
+        let [snap_dir, log_dir] = &self.dirs;
+        let mut entries = self.disk.list(snap_dir).ok()?;
+        if snap_dir != log_dir {
+            entries.extend(self.disk.list(log_dir).ok()?);
         }
         Some(entries.iter().filter_map(|entry| FileName::parse(&entry.name)).collect())
     }
@@ -93,13 +107,14 @@ impl OwnFiles {
             return;
         }
         self.record(snapshot, self.identify(snapshot).ok().flatten());
+
         let Some(present) = self.names() else { return };
         if let Some(files) = &mut *self.files() {
-            // A deleted snapshot with another compression has the same zxid.
-            let is_wanted = |it: &FileName| matches!(it, FileName::Log(_)) || *it == snapshot;
-            let kept = present
-                .into_iter()
-                .chain(needed(files, snapshot.zxid()).into_iter().filter(is_wanted));
+            // A needed file stays on record even if it is gone, so that `missing` reports it. A
+            // deleted snapshot with another compression has the same zxid, but is not needed.
+            let is_wanted = |name: &FileName| matches!(name, FileName::Log(_)) || *name == snapshot;
+            let wanted = needed(files, snapshot.zxid()).into_iter().filter(is_wanted);
+            let kept = present.into_iter().chain(wanted);
             *files = kept.filter_map(|name| Some((name, *files.get(&name)?))).collect();
         }
     }
@@ -122,16 +137,16 @@ impl OwnFiles {
         file.and_then(|file| file.read_at(&mut magic, 0)).is_ok() && magic == [0; 4]
     }
 
-    /// The numbers of the server's own files and of other logs and snapshots, if they are known.
-    pub(crate) fn count(&self) -> Option<(usize, usize)> {
+    /// Counts the logs and snapshots. `None` if none were adopted, or if they cannot be listed.
+    pub(crate) fn count(&self) -> Option<FileCount> {
         let files = self.files();
         let files = files.as_ref()?;
         let found = self.list()?;
-        let own = found
-            .iter()
-            .filter(|(name, it)| files.get(name).is_some_and(|own| !differ(**it, *own)));
-        let own = own.count();
-        Some((own, found.len() - own))
+
+        let is_own =
+            |name: &FileName, identity| files.get(name).is_some_and(|own| !differ(identity, *own));
+        let own = found.iter().filter(|&(name, identity)| is_own(name, *identity)).count();
+        Some(FileCount { own, foreign: found.len() - own })
     }
 }
 
@@ -143,6 +158,7 @@ fn needed(files: &Files, snapshot: Zxid) -> Vec<FileName> {
         FileName::Log(zxid) => Some(zxid) >= first,
         FileName::Snapshot(zxid, _) => zxid == snapshot,
     };
+
     let mut names: Vec<_> = files.keys().copied().filter(is_needed).collect();
     names.sort_by_cached_key(ToString::to_string);
     names

@@ -45,9 +45,12 @@ impl Placement {
 
     /// Like [`check`](Self::check), but skips `checked`, in which the caller has found its file.
     pub(crate) fn check_except(&self, checked: &Path) -> Result<(), Error> {
-        let is_gone =
-            |it: &&Place| it.path != checked && (it.is_vacant || !is_at(&it.dir, &it.path));
-        self.places().iter().find(is_gone).map_or(Ok(()), |it| Err(moved_error(&it.path)))
+        for place in self.places().iter().filter(|place| place.path != checked) {
+            if place.is_vacant || !is_at(&place.dir, &place.path) {
+                return Err(moved_error(&place.path));
+            }
+        }
+        Ok(())
     }
 
     /// Creates each directory that is gone, and passes it to `lock`. Fails if another has taken its
@@ -56,20 +59,24 @@ impl Placement {
         &self,
         mut lock: impl FnMut(&Path) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        for place in self.places().iter_mut().filter(|it| !is_at(&it.dir, &it.path)) {
+        for place in self.places().iter_mut().filter(|place| !is_at(&place.dir, &place.path)) {
             let path = &place.path;
             let sync_parent = |()| sync_dir(&path.join(".."));
             let created = fs::create_dir(path).and_then(sync_parent).and_then(|()| open_any(path));
             let dir = created.map_err(|_| moved_error(path))?;
             lock(path)?;
-            (place.dir, place.is_vacant) = (dir, true);
+
+            place.dir = dir;
+            place.is_vacant = true;
         }
         Ok(())
     }
 
     /// Records that the directories hold the whole state again.
     pub(crate) fn record_installed(&self) {
-        self.places().iter_mut().for_each(|place| place.is_vacant = false);
+        for place in self.places().iter_mut() {
+            place.is_vacant = false;
+        }
     }
 }
 

@@ -50,8 +50,9 @@ impl SnapshotPolicy {
     #[must_use]
     pub fn is_due(&self, txns: u64, bytes: u64) -> bool {
         let has_enough_log = self.snap_count.is_some() || bytes >= self.last_bytes;
-        (txns > self.txns_threshold && has_enough_log)
-            || (self.size_limit_bytes.is_some() && bytes > self.bytes_threshold)
+        let is_due_by_count = txns > self.txns_threshold && has_enough_log;
+        let is_due_by_size = self.size_limit_bytes.is_some() && bytes > self.bytes_threshold;
+        is_due_by_count || is_due_by_size
     }
 
     /// Like `is_due`, with the lower size threshold that applies while the disk is mostly idle.

@@ -6,7 +6,7 @@ use crate::directory::Layout;
 use crate::disk::{Disk, WithHistory};
 use crate::error::Error;
 use crate::log::{list_logs, parse_tail_name};
-use crate::retention::{HistoryRetention, count_logs_before, log_path};
+use crate::retention::{HistoryRetention, count_logs_before};
 use crate::snapshot::{SnapshotFile, candidates, valid_snapshots, verify_snapshot};
 use crate::staging::{names, remove_if_exists};
 
@@ -97,16 +97,20 @@ fn purgeable(
     let Some(oldest) = oldest else {
         return Ok(Vec::new());
     };
+
     let logs = list_logs(disk, &layout.log_dir)?;
     let old_logs = &logs[..count_logs_before(&logs, oldest)];
-    let mut purgeable: Vec<PathBuf> = old_logs.iter().map(|it| log_path(layout, *it)).collect();
+    let mut purgeable: Vec<PathBuf> = old_logs.iter().map(|first| layout.log(*first)).collect();
+
     let mut tails = names(disk, &layout.log_dir)?;
     tails.retain(|name| parse_tail_name(name).is_some_and(|last| last < oldest));
     purgeable.extend(tails.iter().map(|name| layout.log_dir.join(name)));
-    let older = candidates(disk, &layout.snap_dir)?.into_iter().rev();
-    purgeable.extend(
-        older.filter(|candidate| candidate.file.zxid < oldest).map(|candidate| candidate.file.path),
-    );
+
+    for candidate in candidates(disk, &layout.snap_dir)?.into_iter().rev() {
+        if candidate.file.zxid < oldest {
+            purgeable.push(candidate.file.path);
+        }
+    }
     Ok(purgeable)
 }
 

@@ -42,6 +42,9 @@ pub(crate) fn read_ahead<P: Send, R: Send>(
         let reading = move || read(&ReadAhead { parts });
         let reader = thread::Builder::new().name("reader".into()).spawn_scoped(scope, reading);
         let reader = reader.map_err(Error::io("start a thread to read", path))?;
+
+        // The loop owns the receiver, so an error drops it. The scope would otherwise wait forever
+        // for a reader that is blocked on the full channel.
         for part in receiver {
             consume(&part)?;
         }

@@ -7,7 +7,7 @@
 //! - Retention only adds to the snapshots that a purge keeps by count.
 //! - A disk that stays short of space keeps nothing for history.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use base::Zxid;
 use wire::{Limits, Reader, TxnHeader};
@@ -15,7 +15,6 @@ use wire::{Limits, Reader, TxnHeader};
 use crate::directory::Layout;
 use crate::disk::{Access, Disk, DiskSpace};
 use crate::error::Error;
-use crate::file_name::FileName;
 use crate::log::{LogReader, LogStep, list_logs};
 use crate::snapshot::{SnapshotFile, candidates};
 
@@ -49,8 +48,9 @@ impl HistoryRetention {
     #[must_use]
     pub fn shortage(space: [Option<DiskSpace>; 2], snapshot_bytes: u64) -> [u64; 2] {
         [(space[0], 2 * snapshot_bytes), (space[1], 0)].map(|(space, room)| {
-            let reserve = |it: DiskSpace| (it.total_bytes / 5).min(RESERVE_BYTES_MAX) + room;
-            space.map_or(0, |it| reserve(it).saturating_sub(it.free_bytes))
+            let Some(space) = space else { return 0 };
+            let reserve = (space.total_bytes / 5).min(RESERVE_BYTES_MAX) + room;
+            reserve.saturating_sub(space.free_bytes)
         })
     }
 
@@ -65,24 +65,31 @@ impl HistoryRetention {
         let Some((newest, last)) = retained.first().zip(retained.last()) else { return Ok(None) };
         let logs = list_logs(disk, &layout.log_dir)?;
         let (mut oldest, generations) = list_generations(disk, layout, &logs, last.zxid)?;
-        let mut kept_bytes: u64 = generations.iter().flat_map(|it| it.bytes).sum();
+
+        let mut kept_bytes: u64 = generations.iter().flat_map(|generation| generation.bytes).sum();
         let mut shortage = Self::shortage(space, newest.bytes);
         let mut limit = None;
         let is_one_disk = layout.snap_dir == layout.log_dir || is_one_disk(space);
         for Generation { next, bytes } in generations {
-            if time_after(disk, layout, &logs, next).is_none_or(|ms| ms > self.since_ms) {
+            // A generation of unknown age counts as wanted. A wanted one goes only to meet a limit.
+            let is_wanted =
+                time_after(disk, layout, &logs, next).is_none_or(|ms| ms > self.since_ms);
+            if is_wanted {
                 limit = Some(match shortage {
                     [0, 0] if kept_bytes <= self.bytes_max => break,
                     [0, 0] => "rookeeper.historyRetentionSize",
                     _ => "free disk space",
                 });
             }
+
             let total = bytes[0] + bytes[1];
             for (short, own) in shortage.iter_mut().zip(bytes) {
                 *short = short.saturating_sub(if is_one_disk { total } else { own });
             }
-            (oldest, kept_bytes) = (next, kept_bytes - total);
+            kept_bytes -= total;
+            oldest = next;
         }
+
         if let Some(limit) = limit {
             tracing::warn!(limit, from = %oldest, "history shortened; rookeeper.historyRetention needs more space");
         }
@@ -105,20 +112,27 @@ fn list_generations(
 ) -> Result<(Zxid, Vec<Generation>), Error> {
     // Another process may be purging too.
     let size =
-        |path: &Path| disk.open(path, Access::Read).and_then(|it| it.used_bytes()).unwrap_or(0);
+        |path: &Path| disk.open(path, Access::Read).and_then(|file| file.used_bytes()).unwrap_or(0);
+
     let mut generations = Vec::new();
     let mut snapshot_bytes = 0;
     let end = next;
-    for snapshot in candidates(disk, &layout.snap_dir)?.iter().filter(|it| it.file.zxid < end) {
+    let snapshots = candidates(disk, &layout.snap_dir)?;
+    for snapshot in snapshots.iter().filter(|snapshot| snapshot.file.zxid < end) {
+        // History cannot start at an invalid snapshot, so that counts toward the next older one.
         snapshot_bytes += size(&snapshot.file.path);
-        if snapshot.looks_valid {
-            let own =
-                &logs[count_logs_before(logs, snapshot.file.zxid)..count_logs_before(logs, next)];
-            let log_bytes = own.iter().map(|first| size(&log_path(layout, *first))).sum();
-            generations.push(Generation { next, bytes: [snapshot_bytes, log_bytes] });
-            (next, snapshot_bytes) = (snapshot.file.zxid, 0);
+        if !snapshot.looks_valid {
+            continue;
         }
+
+        let own = &logs[count_logs_before(logs, snapshot.file.zxid)..count_logs_before(logs, next)];
+        let log_bytes = own.iter().map(|first| size(&layout.log(*first))).sum();
+        generations.push(Generation { next, bytes: [snapshot_bytes, log_bytes] });
+
+        next = snapshot.file.zxid;
+        snapshot_bytes = 0;
     }
+
     generations.reverse();
     Ok((next, generations))
 }
@@ -129,14 +143,10 @@ pub(crate) fn count_logs_before(logs: &[Zxid], snapshot: Zxid) -> usize {
     logs.partition_point(|first| *first <= snapshot).saturating_sub(1)
 }
 
-pub(crate) fn log_path(layout: &Layout, first: Zxid) -> PathBuf {
-    layout.log_dir.join(FileName::Log(first).to_string())
-}
-
 /// A time that the snapshot is not newer than: the start of the first readable log after it.
 fn time_after(disk: &dyn Disk, layout: &Layout, logs: &[Zxid], snapshot: Zxid) -> Option<i64> {
     logs[logs.partition_point(|first| *first <= snapshot)..].iter().find_map(|first| {
-        let mut reader = LogReader::open(disk, &log_path(layout, *first)).ok()?;
+        let mut reader = LogReader::open(disk, &layout.log(*first)).ok()?;
         let LogStep::Entry(entry) = reader.step().ok()? else { return None };
         Some(Reader::new(entry.payload, Limits::default()).read::<TxnHeader>().ok()?.time_ms)
     })

@@ -96,6 +96,7 @@ impl OldFiles {
         if self == OldFiles::Removed {
             return remove_if_exists(disk, &path);
         }
+
         let prefix = if self == OldFiles::History { HISTORY_PREFIX } else { REPLACED_PREFIX };
         let mut kept = format!("{prefix}{name}");
         let mut number = 1;
@@ -104,6 +105,7 @@ impl OldFiles {
             number += 1;
             kept = format!("{REPLACED_PREFIX}{number}.{name}");
         }
+
         match disk.rename(&path, &dir.join(kept)) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
             kept => kept.map_err(Error::io("rename", &path)),
@@ -153,8 +155,9 @@ impl<K: Ord> StagingArea<K> {
     /// Returns an error if an older snapshot cannot be removed.
     pub fn select(&mut self, key: &K) -> Result<Option<StagedSnapshot>, Error> {
         let chosen = self.0.remove(key);
-        let mut older = self.0.extract_if(..key, |_, _| true);
-        older.try_for_each(|(_, staged)| staged.discard())?;
+        for (_, older) in self.0.extract_if(..key, |_, _| true) {
+            older.discard()?;
+        }
         Ok(chosen)
     }
 
@@ -183,34 +186,28 @@ impl StagedSnapshot {
     pub(crate) fn write(
         directory: &DataDirectory,
         number: u64,
-        state: &mut dyn SnapshotSource,
+        source: &mut dyn SnapshotSource,
         options: SnapshotOptions,
     ) -> Result<StagedSnapshot, Error> {
-        let disk = directory.disk.clone();
-        let layout = directory.layout().clone();
-        let replaced = [directory.logs.clone(), directory.snapshots.clone()];
         let SnapshotFile { zxid, compression, .. } = write_snapshot_with_prefix(
-            &*disk,
-            &layout.snap_dir,
+            &*directory.disk,
+            &directory.layout().snap_dir,
             &staged_prefix(number),
-            state,
+            source,
             options,
             &mut Unthrottled,
         )?;
-        let snapshot = FileName::Snapshot(zxid, compression);
-        let last = zxid;
-        let newest = directory.newest_snapshot.clone();
-        let placement = directory.placement.clone();
+
         Ok(StagedSnapshot {
-            disk,
-            layout,
+            disk: directory.disk.clone(),
+            layout: directory.layout().clone(),
             number,
-            snapshot,
+            snapshot: FileName::Snapshot(zxid, compression),
             log: None,
-            last,
-            replaced,
-            newest,
-            placement,
+            last: zxid,
+            replaced: [directory.logs.clone(), directory.snapshots.clone()],
+            newest: directory.newest_snapshot.clone(),
+            placement: directory.placement.clone(),
         })
     }
 
@@ -231,6 +228,7 @@ impl StagedSnapshot {
         let first = *zxids.start();
         assert_appendable(self.last, first, frames);
         self.last = *zxids.end();
+
         let log = match &mut self.log {
             Some(log) => log,
             none => none.insert(StagedLog::create(&*self.disk, &self.layout, self.number, first)?),
@@ -274,30 +272,42 @@ impl StagedSnapshot {
         let [logs, snapshots] = &self.replaced;
         let _logs = logs.claim("snapshot installed while a log file is open");
         let _snapshots = snapshots.claim("snapshot installed while another is being written");
+
+        // The journal gives up the old files, so the staged ones must be durable before it is.
         self.sync()?;
         for dir in self.layout.dirs() {
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         }
-        let log = self.log.as_ref().map(|log| FileName::Log(log.first));
-        let log = log.map_or_else(|| "-".to_owned(), |name| name.to_string());
-        let dir = &self.layout.snap_dir;
+
+        self.write_journal(epoch, old)?;
+        finish_install(&*self.disk, &self.layout)?;
+
+        self.placement.record_installed();
+        self.newest.set(Some(self.snapshot.zxid()));
+        Ok(())
+    }
+
+    /// Commits the installation. A start completes it if the server crashes after this.
+    fn write_journal(&self, epoch: i64, old: OldFiles) -> Result<(), Error> {
         let [last_log, last_snapshot] = newest_files(&*self.disk, &self.layout)?;
+
+        let word =
+            |name: Option<FileName>| name.map_or_else(|| "-".to_owned(), |name| name.to_string());
         let text = format!(
-            "{epoch} {} {} {log} {} {} {} {}{}",
+            "{epoch} {} {} {} {} {} {} {}{}",
             self.number,
             self.snapshot,
+            word(self.log.as_ref().map(|log| FileName::Log(log.first))),
             old.as_str(),
-            last_log.map_or_else(|| "-".to_owned(), |name| name.to_string()),
-            last_snapshot.map_or_else(|| "-".to_owned(), |name| name.to_string()),
+            word(last_log),
+            word(last_snapshot),
             self.last.0,
             if old == OldFiles::History { " history" } else { "" },
         );
         assert!(text.len() <= JOURNAL_BYTES_MAX, "journal too long to be read back: {text}");
-        write_atomically(&*self.disk, &dir.join(JOURNAL_TMP), &dir.join(JOURNAL), &text)?;
-        finish_install(&*self.disk, &self.layout)?;
-        self.placement.record_installed();
-        self.newest.set(Some(self.snapshot.zxid()));
-        Ok(())
+
+        let dir = &self.layout.snap_dir;
+        write_atomically(&*self.disk, &dir.join(JOURNAL_TMP), &dir.join(JOURNAL), &text)
     }
 }
 
@@ -317,8 +327,7 @@ impl StagedLog {
     }
 
     fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
-        let written = self.file.write_at(bytes, self.position);
-        written.map_err(Error::io("write", &self.path))?;
+        self.file.write_at(bytes, self.position).map_err(Error::io("write", &self.path))?;
         self.position += bytes.len() as u64;
         Ok(())
     }
@@ -353,9 +362,11 @@ impl Journal {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened.map_err(Error::io("open", path))?,
         };
+
         let mut bytes = [0; JOURNAL_BYTES_MAX];
         let read = file.read_at(&mut bytes, 0).map_err(Error::io("read", path))?;
         let text = std::str::from_utf8(&bytes[..read]).unwrap_or_default();
+
         let unreadable = || Error::Directory {
             path: path.to_owned(),
             what: format!("malformed staged snapshot record: {text:?}"),
@@ -369,29 +380,34 @@ impl Journal {
             "-" => Some(None),
             name => FileName::parse(name).map(Some),
         };
+
         let mut words = text.split(' ');
         let epoch = words.next()?.parse().ok()?;
         let number = words.next()?.parse().ok()?;
         let snapshot = FileName::parse(words.next()?)?;
         let log = name(words.next()?)?;
         let old = OldFiles::parse(words.next()?)?;
-        let before = match words.next() {
+
+        let newest_replaced = match words.next() {
             Some(log) => Some([name(log)?, name(words.next()?)?]),
             // Older versions did not write these two fields.
             None => None,
         };
         let last = words.next().map(str::parse).transpose().ok()?.map(Zxid);
         let old = if words.next() == Some("history") { OldFiles::History } else { old };
-        Some(Journal { epoch, number, snapshot, log, old, newest_replaced: before, last })
+
+        Some(Journal { epoch, number, snapshot, log, old, newest_replaced, last })
     }
 
     /// True if a server that ignores the journal (Java) has written a newer log or snapshot since.
     fn is_superseded(&self, disk: &dyn Disk, layout: &Layout) -> Result<bool, Error> {
         let Some(before) = self.newest_replaced else { return Ok(false) };
+        let newest = newest_files(disk, layout)?;
         let places = [(&layout.log_dir, self.log), (&layout.snap_dir, Some(self.snapshot))];
-        for ((found, before), (dir, own)) in
-            newest_files(disk, layout)?.into_iter().zip(before).zip(places)
-        {
+
+        for ((found, before), (dir, own)) in newest.into_iter().zip(before).zip(places) {
+            // A newer file comes from this installation only if it has the name of the staged file,
+            // and that is no longer staged.
             let is_newer = found.map(FileName::zxid) > before.map(FileName::zxid);
             if is_newer && (found != own || own.is_some_and(|own| self.is_staged(disk, dir, own))) {
                 return Ok(true);
@@ -429,6 +445,7 @@ impl Journal {
             let place = dir.join(new.to_string());
             disk.open(&place, Access::Read).map_err(Error::io("open", &place))?;
         }
+
         for name in &names {
             // A file with the new name is the new file, unless the new file is still staged.
             let is_old = |found| is_kind(found) && (staged.is_some() || Some(found) != new);
@@ -438,6 +455,7 @@ impl Journal {
                 self.old.dispose(disk, dir, name, &names)?;
             }
         }
+
         if let (Some(staged), Some(new)) = (staged, new) {
             let staged = dir.join(staged);
             let renamed = disk.rename(&staged, &dir.join(new.to_string()));
@@ -451,7 +469,9 @@ impl Journal {
 pub(crate) fn finish_install(disk: &dyn Disk, layout: &Layout) -> Result<(), Error> {
     let path = layout.snap_dir.join(JOURNAL);
     let Some(journal) = Journal::read(disk, &path)? else { return Ok(()) };
+
     if journal.is_superseded(disk, layout)? {
+        // The other server has reported the old files' content to its peers, so they must stay.
         if journal.is_half_done(disk, layout) {
             return Err(Error::Directory {
                 path,
@@ -460,12 +480,14 @@ pub(crate) fn finish_install(disk: &dyn Disk, layout: &Layout) -> Result<(), Err
                 remedy: "remove dataDir's content, so that the server gets its data from the ensemble",
             });
         }
-        disk.remove(&path).map_err(Error::io("remove", &path))?;
-        return disk.sync_dir(&layout.snap_dir).map_err(Error::io("sync", &layout.snap_dir));
+        return remove_journal(disk, layout, &path);
     }
+
     // The journal's writer may have been killed before it fsynced the directory. No old file may be
     // removed until the journal is durable.
     disk.sync_dir(&layout.snap_dir).map_err(Error::io("sync", &layout.snap_dir))?;
+
+    // The watermarks describe the old log.
     layout.remove_watermarks(disk)?;
     let is_log = |name: FileName| matches!(name, FileName::Log(_));
     journal.replace(disk, &layout.log_dir, is_log, journal.log)?;
@@ -473,9 +495,16 @@ pub(crate) fn finish_install(disk: &dyn Disk, layout: &Layout) -> Result<(), Err
     if let Some((log, last)) = journal.log.zip(journal.last) {
         Watermark::at_zxid(log.zxid(), last).save(disk, &layout.log_dir)?;
     }
+
     EpochFile::Current.write(disk, layout, journal.epoch)?;
     layout.record_newest_log(disk);
-    disk.remove(&path).map_err(Error::io("remove", &path))?;
+
+    // The journal goes last, so that a start repeats all steps after a crash in any of them.
+    remove_journal(disk, layout, &path)
+}
+
+fn remove_journal(disk: &dyn Disk, layout: &Layout, path: &Path) -> Result<(), Error> {
+    disk.remove(path).map_err(Error::io("remove", path))?;
     disk.sync_dir(&layout.snap_dir).map_err(Error::io("sync", &layout.snap_dir))
 }
 

@@ -51,30 +51,20 @@ impl Rebuild {
         point: RestorePoint,
     ) -> Result<Rebuild, Error> {
         let origin = SnapshotFile { path: name.to_owned(), zxid, compression, bytes: 0 };
+
         // The hash seed is fixed, so that each member writes the same snapshot.
         let mut loaded = load_snapshot_stream(input, &origin, tree::Options::default())?;
-        let mut exact_from = zxid.max(loaded.digest.map_or(zxid, |(at, _)| at));
-        // The last change of any kind that has a zxid, and the last one that also has a time.
-        let mut changed = Zxid::ZERO;
-        let mut timed = (Zxid::ZERO, 0);
-        let mut has_set_acl = false;
-        let mut view = loaded.tree.view();
-        view.visit(&loaded.tree, |node| {
-            // The configuration node carries a version that need not be a zxid of this log.
-            if node.path != "/zookeeper/config" {
-                changed = changed.max(node.stat.mzxid).max(node.stat.pzxid);
-                timed = timed.max((node.stat.mzxid, node.stat.mtime));
-                has_set_acl |= node.stat.aversion > 0;
-            }
-            true
-        });
-        drop(loaded.tree.end_view(&view));
-        exact_from = exact_from.max(changed);
-        let is_timed = timed.0 == exact_from || timed.0 == changed && !has_set_acl;
+
+        let changes = LastChanges::find(&mut loaded.tree);
+        let digest_zxid = loaded.digest.map_or(zxid, |(at, _)| at);
+        let exact_from = zxid.max(digest_zxid).max(changes.zxid);
+
+        let matches_digest = loaded.digest.is_none_or(|(_, sum)| sum == loaded.tree.digest())
+            || !loaded.tree.has_portable_digest();
+
         Ok(Rebuild {
-            changed_ms: (is_timed && timed.0 > Zxid::ZERO).then_some(timed.1),
-            matches_digest: loaded.digest.is_none_or(|(_, sum)| sum == loaded.tree.digest())
-                || !loaded.tree.has_portable_digest(),
+            changed_ms: changes.time_ms(exact_from),
+            matches_digest,
             tree: loaded.tree,
             exact_from,
             missing_acls: loaded.missing_acls,
@@ -101,6 +91,7 @@ impl Rebuild {
             RestorePoint::Zxid(zxid) => entry.header.zxid > zxid,
             RestorePoint::Time(time_ms) => entry.header.time_ms > time_ms,
         };
+
         if !self.has_stopped {
             // A digest covers the whole tree, so only the last comparison counts.
             self.matches_digest = self.tree.replay(entry) == Replayed::Applied;
@@ -119,5 +110,43 @@ impl Rebuild {
             self.tree.node(path).is_some_and(|node| node.acl()[..] == tree::deny_all_acl())
         };
         self.missing_acls.iter().map(String::as_str).filter(is_closed)
+    }
+}
+
+/// What the znodes of a tree show of its last changes.
+struct LastChanges {
+    /// The last change of any kind that has left its zxid in a znode.
+    zxid: Zxid,
+    /// The last change that has also left its time, and that time.
+    timed: (Zxid, i64),
+    has_set_acl: bool,
+}
+
+impl LastChanges {
+    fn find(tree: &mut Tree) -> LastChanges {
+        let mut last = LastChanges { zxid: Zxid::ZERO, timed: (Zxid::ZERO, 0), has_set_acl: false };
+
+        let mut view = tree.view();
+        view.visit(tree, |node| {
+            // The configuration node carries a version that need not be a zxid of this log.
+            if node.path != "/zookeeper/config" {
+                last.zxid = last.zxid.max(node.stat.mzxid).max(node.stat.pzxid);
+                last.timed = last.timed.max((node.stat.mzxid, node.stat.mtime));
+                last.has_set_acl |= node.stat.aversion > 0;
+            }
+            true
+        });
+        drop(tree.end_view(&view));
+
+        last
+    }
+
+    /// The time of the last change in a tree that is exact from `exact_from`, if it is known.
+    fn time_ms(&self, exact_from: Zxid) -> Option<i64> {
+        let (zxid, time_ms) = self.timed;
+
+        // A new ACL leaves no zxid in its znode, so it may be later than all other changes.
+        let is_last = zxid == exact_from || zxid == self.zxid && !self.has_set_acl;
+        (is_last && zxid > Zxid::ZERO).then_some(time_ms)
     }
 }

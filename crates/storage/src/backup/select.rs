@@ -12,7 +12,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use base::{Epoch, SessionId, Zxid};
-use wire::Txn;
+use wire::{LogEntry, Txn};
 
 use super::sequence::Sequence;
 use crate::directory::{LOCK_FILE, Layout};
@@ -20,7 +20,7 @@ use crate::disk::{Access, Disk, DiskFile};
 use crate::epochs::EpochFile;
 use crate::error::Error;
 use crate::file_name::FileName;
-use crate::log::{LogReader, LogStep, Watermark, header_after, list_logs};
+use crate::log::{LogReader, LogStep, Watermark, header_after, list_logs, needed_logs};
 use crate::recovery::{Case, Finding};
 use crate::snapshot::{Seen, SnapshotFile, candidates, verify_snapshot_stream};
 use crate::staging::JOURNAL;
@@ -101,11 +101,13 @@ impl Read for BackupFile {
         if from_header > 0 || wanted == 0 {
             return Ok(from_header);
         }
+
         let read = self.file.read_at(&mut into[..wanted], self.unread.start)?;
         if read == 0 {
             let text = format!("the server truncated {} during the backup", self.name);
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, text));
         }
+
         self.unread.start += read as u64;
         Ok(read)
     }
@@ -181,14 +183,17 @@ fn select_once(
         let what = "the server is installing a leader's snapshot";
         return Err(unusable(what, "let it finish, or back up another member"));
     }
+
     let mut all = candidates(disk, &layout.snap_dir)?;
     if start == BackupStart::Oldest {
         all.reverse();
     }
+
     // The error of the newest snapshot is the one that explains the most.
     let mut newest_error: Option<(Zxid, Error)> = None;
-    for snapshot in all.iter().filter(|it| it.looks_valid).map(|it| &it.file) {
-        let later = all.iter().map(|it| it.file.zxid).filter(|zxid| *zxid > snapshot.zxid);
+    for candidate in all.iter().filter(|candidate| candidate.looks_valid) {
+        let snapshot = &candidate.file;
+        let later = all.iter().map(|other| other.file.zxid).filter(|zxid| *zxid > snapshot.zxid);
         match select_from(disk, layout, snapshot, later.collect(), session, progress) {
             Ok(selected) => return Ok(selected),
             Err(_) if newest_error.as_ref().is_some_and(|(zxid, _)| *zxid > snapshot.zxid) => {}
@@ -197,6 +202,7 @@ fn select_once(
             Err(error) => newest_error = Some((snapshot.zxid, error)),
         }
     }
+
     let none = || {
         unusable(
             "there is no complete snapshot",
@@ -219,36 +225,38 @@ fn select_from(
     // A watermark is read before the log, which only grows beyond it.
     let watermark = Watermark::read(disk, &layout.log_dir)?;
     let newest_named = Watermark::read(disk, &layout.snap_dir)?.map(|watermark| watermark.log);
+
     let path = &snapshot.path;
     let file = disk.open(path, Access::Read).map_err(Error::io("open", path))?;
+
+    // An unmounted log disk would otherwise look like an empty log (C-029).
     let names = list_logs(disk, &layout.log_dir)?;
     if layout.log_dir != layout.snap_dir
         && let Some(named) = newest_named.filter(|named| names.last() < Some(named))
     {
         return Err(refusal(Case::LogAbsent, &layout.log(named), None, String::new()));
     }
+
     let logs = open_logs(disk, layout, &names, (snapshot.zxid, watermark))?;
     let mut scan = LogScan { unseen: later, ..LogScan::after(file, snapshot, session, progress)? };
-    logs.into_iter().try_for_each(|log| scan.read(log, progress))?;
-    let last = scan.sequence.last();
-    if let Some(unseen) = scan.unseen.first() {
-        let detail = format!("the log does not contain {unseen}, the zxid of a later snapshot");
-        return Err(refusal(Case::LogGap, &layout.log_dir, None, detail));
+    for log in logs {
+        scan.read(log, progress)?;
     }
-    if let Some(watermark) = watermark.filter(|watermark| watermark.last > last) {
-        let detail = format!("the log ends at {last}, and was durable up to {}", watermark.last);
-        return Err(refusal(Case::SyncedLost, &layout.log(watermark.log), None, detail));
-    }
+    scan.check_complete(layout, watermark)?;
+
     let read_epoch = |file: EpochFile| file.read(disk, layout).ok().flatten().map(Epoch::clamped);
     let stored = read_epoch(EpochFile::Accepted).max(read_epoch(EpochFile::Current));
-    let log = match watermark {
-        _ if !names.is_empty() => LogLocation::Found,
-        // Only the record of a log's name has no transaction.
-        Some(it) if layout.log_dir == layout.snap_dir && it.last == Zxid::ZERO => {
-            LogLocation::Elsewhere
-        }
-        _ => locate_absent_log(disk, layout, snapshot)?,
+
+    // Only the record of a log's name has no transaction.
+    let has_name_only = watermark.is_some_and(|watermark| watermark.last == Zxid::ZERO);
+    let log = if !names.is_empty() {
+        LogLocation::Found
+    } else if layout.log_dir == layout.snap_dir && has_name_only {
+        LogLocation::Elsewhere
+    } else {
+        locate_absent_log(disk, layout, snapshot)?
     };
+
     Ok(scan.finish(stored, log))
 }
 
@@ -277,23 +285,19 @@ fn open_logs(
     names: &[Zxid],
     (after, watermark): (Zxid, Option<Watermark>),
 ) -> Result<Vec<OpenLog>, Error> {
-    let first = names.partition_point(|name| *name <= after.next()).saturating_sub(1);
     let mut logs = Vec::new();
-    for &name in &names[first..] {
+    for &name in needed_logs(names, after) {
         let path = layout.log(name);
+        let is_newest = names.last() == Some(&name);
         let reader = match LogReader::open(disk, &path) {
             // The server has only just created this file.
-            Err(Error::Refused(finding))
-                if names.last() == Some(&name)
-                    && matches!(finding.case, Case::LogHeaderShort | Case::LogBlank) =>
-            {
-                continue;
-            }
+            Err(Error::Refused(finding)) if is_newest && finding.case.is_empty_log() => continue,
             opened => opened?,
         };
+
         let torn_from = match watermark {
-            Some(it) if names.last() == Some(&it.log) && it.log == name => {
-                it.matches_log(disk, &path)?.then_some(it.bytes)
+            Some(watermark) if is_newest && watermark.log == name => {
+                watermark.matches_log(disk, &path)?.then_some(watermark.bytes)
             }
             _ => None,
         };
@@ -326,22 +330,23 @@ impl LogScan {
         let header = io::Cursor::default();
         let unread = 0..snapshot.bytes;
         let mut base = BackupFile { name, header, file, unread: unread.clone() };
+
         let mut reported = 0;
+        let mut report = |read| progress(read - std::mem::replace(&mut reported, read));
         let mut has_session = false;
         let mut config = String::new();
-        let mut report = |read| progress(read - std::mem::replace(&mut reported, read));
-        let first =
+        let end =
             verify_snapshot_stream(&mut base, snapshot, &mut report, &mut |seen| match seen {
                 Seen::Session(open) => has_session |= Some(open) == session,
                 Seen::Node { path: "/zookeeper/config", data, .. } => {
                     config = String::from_utf8_lossy(data.unwrap_or_default()).into_owned();
                 }
                 Seen::Node { .. } | Seen::Acl(..) => {}
-            })?
-            .zxid;
+            })?;
+
         Ok(LogScan {
             sequence: Sequence::after(snapshot.zxid),
-            first,
+            first: end.zxid,
             times_ms: None,
             unseen: Vec::new(),
             files: vec![BackupFile { unread, ..base }],
@@ -349,6 +354,22 @@ impl LogScan {
             has_session,
             config,
         })
+    }
+
+    /// Fails if a later snapshot or the watermark shows a transaction that the logs lack.
+    fn check_complete(&self, layout: &Layout, watermark: Option<Watermark>) -> Result<(), Error> {
+        if let Some(unseen) = self.unseen.first() {
+            let detail = format!("the log does not contain {unseen}, the zxid of a later snapshot");
+            return Err(refusal(Case::LogGap, &layout.log_dir, None, detail));
+        }
+
+        let last = self.sequence.last();
+        if let Some(watermark) = watermark.filter(|watermark| watermark.last > last) {
+            let detail =
+                format!("the log ends at {last}, and was durable up to {}", watermark.last);
+            return Err(refusal(Case::SyncedLost, &layout.log(watermark.log), None, detail));
+        }
+        Ok(())
     }
 
     /// `stored` is the highest epoch in the epoch files.
@@ -366,46 +387,43 @@ impl LogScan {
         }
     }
 
+    /// Verifies the next log, and selects its new entries.
     fn read(&mut self, log: OpenLog, progress: &mut dyn FnMut(u64)) -> Result<(), Error> {
         let OpenLog { name, mut reader, torn_from } = log;
         let path = reader.path().to_owned();
         let last = self.sequence.last();
-        let before = reader.prev_zxid();
-        if self.sequence.has_gap_before(name, before) {
+        if self.sequence.has_gap_before(name, reader.prev_zxid()) {
             let detail = format!("the log before this file ends at {last}");
             return Err(refusal(Case::LogGap, &path, None, detail));
         }
+
         // The first needed entry, by zxid and offset.
         let mut needed = None;
         let end = loop {
             let entry = match reader.step() {
                 Ok(LogStep::Entry(entry)) => entry,
                 Ok(LogStep::End { offset, .. }) => break offset,
-                Err(Error::Refused(it)) if torn_from.is_some() && it.offset >= torn_from => {
-                    break it.offset.unwrap_or_default();
+                // Damage after the watermark is a torn write, or an append that is in flight.
+                Err(Error::Refused(finding))
+                    if torn_from.is_some() && finding.offset >= torn_from =>
+                {
+                    break finding.offset.unwrap_or_default();
                 }
                 Err(error) => return Err(error),
             };
             progress(entry.payload.len() as u64);
+
             let accepted = self.sequence.accept(entry);
             let refuse = |(case, detail)| refusal(case, &path, Some(entry.offset), detail);
             let (decoded, is_new) = accepted.map_err(refuse)?;
-            let zxid = decoded.header.zxid;
-            let time_ms = decoded.header.time_ms;
-            if zxid >= self.first {
-                self.times_ms.get_or_insert((time_ms, time_ms)).1 = time_ms;
-            }
-            self.has_session |= Some(decoded.header.session) == self.session;
+            self.record_entry(&decoded, is_new);
             if is_new {
-                if let Txn::Reconfig(set) = &decoded.txn {
-                    let data = set.data.unwrap_or_default();
-                    self.config = String::from_utf8_lossy(data).into_owned();
-                }
-                needed.get_or_insert((zxid, entry.offset));
-                self.unseen.retain(|unseen| *unseen != zxid);
+                needed.get_or_insert((decoded.header.zxid, entry.offset));
             }
         };
+
         if let Some((first, offset)) = needed {
+            // Only the header can show where the previous epoch has ended (C-041).
             let before = if first == last.next() { Zxid::ZERO } else { last };
             self.files.push(BackupFile {
                 name: FileName::Log(first),
@@ -415,6 +433,23 @@ impl LogScan {
             });
         }
         Ok(())
+    }
+
+    /// `is_new` is false if the snapshot or an earlier entry covers this one.
+    fn record_entry(&mut self, entry: &LogEntry<'_>, is_new: bool) {
+        let header = &entry.header;
+        if header.zxid >= self.first {
+            let (_, last_ms) = self.times_ms.get_or_insert((header.time_ms, header.time_ms));
+            *last_ms = header.time_ms;
+        }
+        self.has_session |= Some(header.session) == self.session;
+
+        if is_new {
+            if let Txn::Reconfig(set) = &entry.txn {
+                self.config = String::from_utf8_lossy(set.data.unwrap_or_default()).into_owned();
+            }
+            self.unseen.retain(|unseen| *unseen != header.zxid);
+        }
     }
 }
 

@@ -31,7 +31,9 @@ impl Sequence {
 
     /// True if transactions are missing before the log file `name`, whose header names `before`.
     pub(crate) fn has_gap_before(&self, name: Zxid, before: Zxid) -> bool {
-        name > self.last && !self.continues_with(name) || self.last < before && before < name
+        let name_shows_gap = name > self.last && !self.continues_with(name);
+        let header_shows_gap = self.last < before && before < name;
+        name_shows_gap || header_shows_gap
     }
 
     /// Decodes the next entry. The flag is false if the snapshot or an earlier entry covers it.
@@ -43,10 +45,16 @@ impl Sequence {
         let decoded = LogEntry::decode(entry.payload, Limits::new(u32::MAX, 0));
         let decoded = decoded.map_err(|error| (Case::LogUndecodable, error.to_string()))?;
         let zxid = decoded.header.zxid;
-        let is_repeated = entry.sum == self.last_checksum || matches!(decoded.txn, Txn::Error(_));
-        if self.last == self.start && zxid <= self.start || zxid == self.last && is_repeated {
+
+        // A member may log a proposal twice, and Java logs an undecodable request as an error with
+        // the previous zxid.
+        let may_repeat = entry.sum == self.last_checksum || matches!(decoded.txn, Txn::Error(_));
+        let is_repeated = zxid == self.last && may_repeat;
+        let is_in_snapshot = self.last == self.start && zxid <= self.start;
+        if is_in_snapshot || is_repeated {
             return Ok((decoded, false));
         }
+
         if !self.continues_with(zxid) {
             let case = match zxid.cmp(&self.last) {
                 std::cmp::Ordering::Less => Case::LogBackwards,
@@ -55,7 +63,9 @@ impl Sequence {
             };
             return Err((case, format!("{zxid} follows {}", self.last)));
         }
-        (self.last, self.last_checksum) = (zxid, entry.sum);
+
+        self.last = zxid;
+        self.last_checksum = entry.sum;
         Ok((decoded, true))
     }
 }

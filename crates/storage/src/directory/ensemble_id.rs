@@ -35,9 +35,11 @@ impl Layout {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened.map_err(Error::io("open", &path))?,
         };
+
         let mut bytes = vec![0; TEXT_BYTES_MAX];
         let read = file.read_at(&mut bytes, 0).map_err(Error::io("read", &path))?;
         let whole = String::from_utf8_lossy(&bytes[..read]);
+
         let text = whole.rsplit_once(CHECKSUM_KEY).map(|(text, _)| text);
         let text = text.filter(|text| with_checksum(text) == whole);
         if text.is_none() {
@@ -68,12 +70,14 @@ impl DataDirectory {
     /// If the disk fails.
     pub fn save_ensemble_file(&self, text: Option<&str>) -> Result<(), Error> {
         self.recreate_if_moved()?;
+
         let dir = &self.layout.snap_dir;
         let path = self.ensemble_path();
         let Some(text) = text else {
             remove_if_exists(&*self.disk, &path)?;
             return self.disk.sync_dir(dir).map_err(Error::io("sync", dir));
         };
+
         let unfinished = dir.join(format!("{ENSEMBLE_FILE}.tmp"));
         write_atomically(&*self.disk, &unfinished, &path, &with_checksum(text))
     }

@@ -23,14 +23,21 @@ impl DataDirectory {
         let Some(path) = missing.last().map(|name| self.own_files.path(*name)) else {
             return FileCheck::Complete;
         };
+
+        // A new snapshot would undo an operator's reset or restore.
         if self.may_be_replaced() {
             return FileCheck::Replaced(path);
         }
-        if durable > snapshot || missing.iter().any(|it| matches!(it, FileName::Snapshot(..))) {
+
+        let lacks_snapshot = missing.iter().any(|name| matches!(name, FileName::Snapshot(..)));
+        if durable > snapshot || lacks_snapshot {
             return FileCheck::Missing(path);
         }
+
         // The snapshot has everything, so a start must not take these logs for an unmounted disk.
-        missing.into_iter().for_each(|log| self.own_files.forget(log));
+        for log in missing {
+            self.own_files.forget(log);
+        }
         self.layout.record_newest_log(&*self.disk);
         FileCheck::Complete
     }
@@ -39,11 +46,13 @@ impl DataDirectory {
     /// has everything, so the caller must close the log and [remove](Self::remove_emptied_log) them.
     #[must_use]
     pub fn find_emptied_logs(&self) -> Vec<PathBuf> {
-        let mut logs = self.snapshot_zxid().map_or(Vec::new(), |it| self.own_files.missing(it));
+        let Some(snapshot) = self.snapshot_zxid() else { return Vec::new() };
+        let mut logs = self.own_files.missing(snapshot);
         logs.retain(|name| matches!(name, FileName::Log(_)) && self.own_files.is_emptied(*name));
         if logs.is_empty() || self.may_be_replaced() {
             return Vec::new();
         }
+
         logs.into_iter().map(|name| self.own_files.path(name)).collect()
     }
 
@@ -59,6 +68,11 @@ impl DataDirectory {
 
     /// True if an operator may be resetting or restoring the server.
     fn may_be_replaced(&self) -> bool {
-        self.placement.check().is_err() || !matches!(self.own_files.count(), Some((1.., 0)))
+        if self.placement.check().is_err() {
+            return true;
+        }
+
+        // A reset leaves none of the server's files, and a restore brings others.
+        self.own_files.count().is_none_or(|count| count.own == 0 || count.foreign > 0)
     }
 }

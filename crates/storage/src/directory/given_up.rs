@@ -50,6 +50,7 @@ impl DataDirectory {
             let before = LogReader::open(&*self.disk, &self.layout.log(name)).ok()?.prev_zxid();
             (before > Zxid::ZERO && before.epoch() < name.epoch()).then_some(before)
         };
+
         let logs = list_logs(&*self.disk, &self.layout.log_dir)?;
         Ok(logs.into_iter().filter_map(read_end).collect())
     }

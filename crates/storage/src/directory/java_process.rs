@@ -36,6 +36,7 @@ impl JavaProcess {
         let users = other_pids().filter(|&pid| {
             uses_dirs(pid, &dirs) || is_jvm(pid) && Process(pid).is_writing_in(&dirs)
         });
+
         // A wrapper such as `sudo` has the same arguments, but not the same environment.
         let pid = users.chain(pid_in_file(options, &dirs)).min_by_key(|&pid| !is_jvm(pid))?;
         Some(JavaProcess { pid })
@@ -61,8 +62,9 @@ impl JavaProcess {
         let program = Process(self.pid).program()?;
         let release = self.read_file(&program.parent()?.with_file_name("release")).ok()?;
         let release = String::from_utf8_lossy(&release);
+
         let version = release.lines().find_map(|line| line.strip_prefix("JAVA_VERSION=\""))?;
-        version.split(|it: char| !it.is_ascii_digit()).next()?.parse().ok()
+        version.split(|letter: char| !letter.is_ascii_digit()).next()?.parse().ok()
     }
 
     /// True if glibc has loaded no locale for the process, whichever its variables name.
@@ -78,6 +80,7 @@ impl JavaProcess {
     pub fn read_file(&self, path: &Path) -> io::Result<Vec<u8>> {
         let unreachable = || io::Error::new(io::ErrorKind::NotFound, "missing, or another user's");
         let file = Process(self.pid).open(path).ok_or_else(unreachable)?;
+
         let mut bytes = Vec::new();
         file.take(CONFIG_BYTES_MAX).read_to_end(&mut bytes)?;
         Ok(bytes)
@@ -92,15 +95,19 @@ pub(super) fn check_not_in_use(layout: &Layout, options: &DirectoryOptions) -> R
     if dirs.is_empty() {
         return Ok(());
     }
+
     for pid in other_pids() {
         // A reader, such as a backup tool, is no reason to refuse the start.
-        let holder = match () {
-            () if Process(pid).is_writing_in(&dirs) => "has files open in it",
-            () if uses_dirs(pid, &dirs) => "was started with it",
-            () => continue,
+        let evidence = if Process(pid).is_writing_in(&dirs) {
+            "has files open in it"
+        } else if uses_dirs(pid, &dirs) {
+            "was started with it"
+        } else {
+            continue;
         };
+
         let path = layout.snap_dir.clone();
-        let holder = format!("process {pid} ({}), which {holder}", Process(pid).name());
+        let holder = format!("process {pid} ({}), which {evidence}", Process(pid).name());
         return Err(Error::InUse { path, holder });
     }
     Ok(())
@@ -119,11 +126,13 @@ fn existing_dirs(layout: &Layout) -> Vec<PathBuf> {
 /// The running Java server that the pid file names.
 fn pid_in_file(options: &DirectoryOptions, dirs: &[PathBuf]) -> Option<u32> {
     let pid = fs::read_to_string(options.data_dir.join(PID_FILE)).ok()?.trim().parse().ok()?;
+
     // The process id may have been reused, for example by a server with another directory. It may
     // also be this process's own, just written by a start script.
     let is_elsewhere = !data_dirs(pid).is_empty() && !uses_dirs(pid, dirs);
-    (!own_pids().contains(&pid) && main_class(&Process(pid).arguments()).is_some() && !is_elsewhere)
-        .then_some(pid)
+    let is_java_server =
+        !own_pids().contains(&pid) && main_class(&Process(pid).arguments()).is_some();
+    (is_java_server && !is_elsewhere).then_some(pid)
 }
 
 fn check_pid_file(options: &DirectoryOptions, dirs: &[PathBuf]) -> Result<(), Error> {
@@ -166,6 +175,7 @@ fn data_dirs(pid: u32) -> Vec<PathBuf> {
     let Some(main) = main_class(&arguments) else {
         return Vec::new();
     };
+
     match &arguments[main + 1..] {
         [config] => configured_dirs(pid, Path::new(config)),
         [_port, data_dir, ..] => vec![PathBuf::from(data_dir)],
@@ -178,6 +188,7 @@ fn configured_dirs(pid: u32, path: &Path) -> Vec<PathBuf> {
     // What cannot be read is no evidence.
     let bytes = JavaProcess { pid }.read_file(path).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
+
     let value = |line: &str| {
         let (key, value) = line.split_once('=')?;
         let named = matches!(key.trim(), "dataDir" | "dataLogDir");
@@ -189,5 +200,6 @@ fn configured_dirs(pid: u32, path: &Path) -> Vec<PathBuf> {
 /// The position of a Java server's main class. `rookeeper server` accepts one too.
 fn main_class(arguments: &[String]) -> Option<usize> {
     let main = arguments.iter().position(|argument| argument.starts_with(JAVA_PACKAGE))?;
-    (!arguments[..main].iter().any(|argument| argument == "server")).then_some(main)
+    let is_rookeeper = arguments[..main].iter().any(|argument| argument == "server");
+    (!is_rookeeper).then_some(main)
 }

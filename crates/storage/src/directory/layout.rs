@@ -52,6 +52,7 @@ impl Layout {
                 Err(e) => return Err(unusable_error("read", dir, e)),
             }
         }
+
         self.check_not_swapped(disk)
     }
 
@@ -60,6 +61,7 @@ impl Layout {
         if self.snap_dir == self.log_dir {
             return Ok(());
         }
+
         for entry in disk.list(&self.log_dir).map_err(Error::io("list", &self.log_dir))? {
             if let Some(FileName::Snapshot(..)) = FileName::parse(&entry.name) {
                 return Err(swapped_error(
@@ -69,6 +71,7 @@ impl Layout {
                 ));
             }
         }
+
         for entry in disk.list(&self.snap_dir).map_err(Error::io("list", &self.snap_dir))? {
             if let Some(FileName::Log(_)) = FileName::parse(&entry.name) {
                 return Err(swapped_error(
@@ -109,6 +112,7 @@ impl Layout {
             if !entry.is_file || FileName::parse(&entry.name).is_none() {
                 continue;
             }
+
             let path = dir.join(&entry.name);
             match disk.open(&path, Access::Read) {
                 Ok(file) => total += file.length().map_err(Error::io("read", &path))?,

@@ -34,6 +34,7 @@ impl Lock {
         let path = dir.join(LOCK_FILE);
         let (file, is_new) = lock_file(dir, &path)?;
         let mut lock = Lock { file, directory: None, path, is_tentative: AtomicBool::new(is_new) };
+
         if let Ok(directory) = File::open(dir) {
             match directory.try_lock() {
                 Ok(()) => lock.directory = Some(directory),
@@ -42,6 +43,7 @@ impl Lock {
                 Err(TryLockError::Error(_)) => {}
             }
         }
+
         if let Some(mut file) = lock.file.as_ref() {
             // The process id only improves an error message, and the file may be read-only.
             let _ = file.set_len(0).and_then(|()| writeln!(file, "{}", std::process::id()));
@@ -87,6 +89,7 @@ fn lock_file(dir: &Path, path: &Path) -> Result<(Option<File>, bool), Error> {
             }
             opened => opened.map_err(Error::io("write", path))?,
         };
+
         // NFS locks a read-only file only in shared mode, which still conflicts with its owner.
         let locked = file.try_lock().or_else(|error| match error {
             TryLockError::WouldBlock => Err(error),
@@ -100,7 +103,9 @@ fn lock_file(dir: &Path, path: &Path) -> Result<(Option<File>, bool), Error> {
             }
             Err(TryLockError::Error(_)) => return Ok((None, is_new)),
         }
-        // Its creator may have removed it since it was opened; the lock would then protect nothing.
+
+        // A failed start may have removed the file since it was opened. The lock would then protect
+        // nothing.
         if is_at(&file, path) {
             return Ok((Some(file), is_new));
         }
@@ -113,7 +118,7 @@ fn lock_file(dir: &Path, path: &Path) -> Result<(Option<File>, bool), Error> {
 pub(super) fn is_held(dir: &Path) -> bool {
     let path = dir.join(LOCK_FILE);
     let is_locked = |file: File| {
-        file.metadata().is_ok_and(|it| it.len() > 0)
+        file.metadata().is_ok_and(|metadata| metadata.len() > 0)
             && matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock))
     };
     is_in_lock_table(&path) || File::open(&path).is_ok_and(is_locked)
@@ -121,29 +126,38 @@ pub(super) fn is_held(dir: &Path) -> bool {
 
 /// The process id that the server which holds the lock on `dir` has recorded.
 pub(super) fn holder(dir: &Path) -> Option<u32> {
-    is_held(dir).then(|| fs::read_to_string(dir.join(LOCK_FILE)))?.ok()?.trim().parse().ok()
+    if !is_held(dir) {
+        return None;
+    }
+    fs::read_to_string(dir.join(LOCK_FILE)).ok()?.trim().parse().ok()
 }
 
 /// Returns the file, and whether this call created it.
 fn open(path: &Path) -> io::Result<(File, bool)> {
     let mut options = OpenOptions::new();
     options.read(true).write(true);
+
     match options.clone().create_new(true).open(path) {
         Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {}
         made => return made.map(|file| (file, true)),
     }
-    match options.create(true).truncate(false).open(path) {
-        Err(e) if e.kind() == io::ErrorKind::PermissionDenied => File::open(path),
-        opened => opened,
-    }
-    .map(|file| (file, false))
+
+    let file = match options.create(true).truncate(false).open(path) {
+        // Another user's file can be locked without being written.
+        Err(e) if e.kind() == io::ErrorKind::PermissionDenied => File::open(path)?,
+        opened => opened?,
+    };
+    Ok((file, false))
 }
 
 fn in_use_error(dir: &Path, file: Option<&File>) -> Error {
     let mut text = String::new();
-    // The process id only improves the message.
-    let _ = file.map(|mut file| file.read_to_string(&mut text));
+    if let Some(mut file) = file {
+        // The process id only improves the message.
+        let _ = file.read_to_string(&mut text);
+    }
     let process = text.trim().parse::<u32>().map(|pid| format!(", process {pid}"));
+
     Error::InUse {
         path: dir.to_owned(),
         holder: format!("another server{}", process.unwrap_or_default()),

@@ -81,19 +81,17 @@ const NO_EPOCH: i64 = i64::MIN;
 
 impl DataDirectory {
     fn new(disk: Arc<dyn Disk>, layout: Layout, locks: Vec<Lock>) -> DataDirectory {
-        let (placement, logs, snapshots, newest_snapshot) = Default::default();
-        let accepted_epoch = NO_EPOCH.into();
         let dirs = [layout.snap_dir.clone(), layout.log_dir.clone()];
         DataDirectory {
             own_files: Arc::new(OwnFiles::new(disk.clone(), dirs)),
             disk,
             layout,
             locks: Mutex::new(locks),
-            placement,
-            logs,
-            snapshots,
-            newest_snapshot,
-            accepted_epoch,
+            placement: Arc::default(),
+            logs: Exclusive::default(),
+            snapshots: Exclusive::default(),
+            newest_snapshot: NewestSnapshot::default(),
+            accepted_epoch: NO_EPOCH.into(),
         }
     }
 
@@ -107,8 +105,10 @@ impl DataDirectory {
         let layout = Layout::new(&options.data_dir, &options.data_log_dir);
         java_process::check_not_in_use(&layout, options)?;
         layout.prepare(&RealDisk, options.autocreate).map_err(Error::into_directory_error)?;
+
         let locks: Result<_, _> = layout.dirs().map(Lock::acquire).collect();
         let locks = locks.map_err(Error::into_directory_error)?;
+
         let placement = Arc::new(Placement::of(layout.dirs()));
         Ok(DataDirectory { placement, ..DataDirectory::new(Arc::new(RealDisk), layout, locks) })
     }
@@ -190,6 +190,7 @@ impl DataDirectory {
     ) -> Result<Recovered, Error> {
         let recovered = recover(&*self.disk, &self.layout, options, progress)?;
         self.locks().iter().for_each(Lock::keep_file);
+
         self.newest_snapshot.set(match recovered.origin {
             Origin::Snapshot(zxid) => Some(zxid),
             Origin::FirstStart | Origin::LogOnly => Some(recovered.tree.last_zxid()),
@@ -205,9 +206,9 @@ impl DataDirectory {
     /// # Errors
     /// Returns an error if the disk fails.
     pub fn start_empty(&self, tree: tree::Options, refusal: &Finding) -> Result<Recovered, Error> {
-        let begun = start_empty(&*self.disk, &self.layout, tree, refusal)?;
+        let recovered = start_empty(&*self.disk, &self.layout, tree, refusal)?;
         self.locks().iter().for_each(Lock::keep_file);
-        Ok(begun)
+        Ok(recovered)
     }
 
     /// Creates a log writer. At most one may have a file open at a time.
@@ -232,10 +233,12 @@ impl DataDirectory {
     ) -> Result<SnapshotFile, Error> {
         let _claim = self.snapshots.claim("snapshot started during another or an installation");
         self.placement.check()?;
+
         // The file must not look like another server's between its rename and its record.
         let name = FileName::Snapshot(source.view().last_zxid(), options.compression);
         self.own_files.record(name, None);
         let file = write_snapshot(&*self.disk, &self.layout.snap_dir, source, options, throttle)?;
+
         self.own_files.record_snapshot(name);
         self.newest_snapshot.set(self.snapshot_zxid().max(Some(file.zxid)));
         Ok(file)
@@ -314,6 +317,20 @@ impl DataDirectory {
     pub fn truncate(&self, upto: Zxid) -> Result<Vec<PathBuf>, Error> {
         let _claim = self.logs.claim("log truncated while a log file is open");
         self.placement.check()?;
+
+        let mut removed = self.remove_snapshots_after(upto)?;
+
+        // If the record named a removed log, a start would take the log disk for unmounted.
+        self.layout.forget_newest_log(&*self.disk)?;
+        removed.extend(truncate_log(&*self.disk, &self.layout.log_dir, upto)?);
+        self.layout.record_newest_log(&*self.disk);
+
+        Ok(removed)
+    }
+
+    /// Removes the snapshots after `upto`, durably, and returns their paths. A start would
+    /// otherwise load the truncated transactions from them.
+    fn remove_snapshots_after(&self, upto: Zxid) -> Result<Vec<PathBuf>, Error> {
         let dir = &self.layout.snap_dir;
         let (later, earlier): (Vec<Candidate>, Vec<Candidate>) = candidates(&*self.disk, dir)?
             .into_iter()
@@ -326,15 +343,14 @@ impl DataDirectory {
             });
         };
         self.newest_snapshot.set(self.snapshot_zxid().min(Some(remaining.file.zxid)));
-        let mut removed: Vec<PathBuf> =
+
+        let removed: Vec<PathBuf> =
             later.into_iter().map(|candidate| candidate.file.path).collect();
         for path in &removed {
             remove_if_exists(&*self.disk, path)?;
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         }
-        self.layout.forget_newest_log(&*self.disk)?;
-        removed.extend(truncate_log(&*self.disk, &self.layout.log_dir, upto)?);
-        self.layout.record_newest_log(&*self.disk);
+
         Ok(removed)
     }
 
@@ -359,6 +375,7 @@ impl DataDirectory {
                 "currentEpoch {epoch} saved above acceptedEpoch {accepted}"
             ),
         }
+
         match file {
             EpochFile::Accepted => self.recreate_if_moved()?,
             EpochFile::Current => self.placement.check()?,

@@ -4,7 +4,7 @@
 //! the member neither votes nor follows. Its text is the reason, for people to read (C-047).
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::{DataDirectory, ENSEMBLE_FILE};
 use crate::disk::Access;
@@ -49,6 +49,7 @@ impl DataDirectory {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened.map_err(Error::io("open", &path))?,
         };
+
         let mut bytes = [0; REASON_BYTES_MAX];
         let read = file.read_at(&mut bytes, 0).map_err(Error::io("read", &path))?;
         Ok(Some(String::from_utf8_lossy(&bytes[..read]).trim().to_owned()))
@@ -77,6 +78,7 @@ impl DataDirectory {
             self.disk.create(&marker).map_err(Error::io("create", &marker))?;
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         }
+
         self.lower_current_epoch()?;
         self.keep_standalone_writes()?;
         self.layout.remove_watermarks(&*self.disk)
@@ -86,7 +88,8 @@ impl DataDirectory {
     /// first, so older files with a later epoch would win against a member that has more.
     fn lower_current_epoch(&self) -> Result<(), Error> {
         let disk = &*self.disk;
-        let snapshot = valid_snapshots(disk, &self.layout.snap_dir, 1)?.first().map(|it| it.zxid);
+        let snapshot =
+            valid_snapshots(disk, &self.layout.snap_dir, 1)?.first().map(|file| file.zxid);
         let log_end = list_logs(disk, &self.layout.log_dir)?.last().map(|name| {
             find_end(disk, &self.layout.log(*name)).ok().and_then(|end| end.last).unwrap_or(*name)
         });
@@ -110,25 +113,37 @@ impl DataDirectory {
     pub fn archive_data(&self) -> Result<usize, Error> {
         // With half of its files gone, the member could otherwise vote with an older state.
         self.quarantine(Self::RESYNC_INTERRUPTED)?;
+
         let mut count = 0;
         for dir in self.layout.dirs() {
-            let all = names(&*self.disk, dir)?;
-            let is_data = |name: &&String| {
-                FileName::parse(name).or(FileName::parse_history(name)).is_some()
-                    || name.starts_with(STAGED_PREFIX)
-            };
-            for name in all.iter().filter(is_data) {
-                OldFiles::Kept.dispose(&*self.disk, dir, name, &all)?;
-                count += 1;
-            }
-            self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
+            count += self.archive_data_in(dir)?;
         }
         self.layout.remove_watermarks(&*self.disk)?;
+
         let dir = &self.layout.snap_dir;
-        let all = names(&*self.disk, &self.layout.snap_dir)?;
+        let all = names(&*self.disk, dir)?;
         OldFiles::Kept.dispose(&*self.disk, dir, ENSEMBLE_FILE, &all)?;
         self.forget_standalone_writes()?;
+
         self.lift_quarantine()?;
+        Ok(count)
+    }
+
+    /// Renames the snapshots and logs in `dir`, durably, and returns their number.
+    fn archive_data_in(&self, dir: &Path) -> Result<usize, Error> {
+        let all = names(&*self.disk, dir)?;
+        let is_data = |name: &&String| {
+            FileName::parse(name).or(FileName::parse_history(name)).is_some()
+                || name.starts_with(STAGED_PREFIX)
+        };
+
+        let mut count = 0;
+        for name in all.iter().filter(is_data) {
+            OldFiles::Kept.dispose(&*self.disk, dir, name, &all)?;
+            count += 1;
+        }
+
+        self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         Ok(count)
     }
 }

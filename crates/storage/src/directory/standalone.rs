@@ -74,6 +74,7 @@ impl DataDirectory {
         if !self.has_standalone_writes()? {
             return Ok(());
         }
+
         let unfinished = self.layout.snap_dir.join(format!("{STANDALONE_FILE}.tmp"));
         write_atomically(&*self.disk, &unfinished, &self.standalone_path(), "")
     }
@@ -119,7 +120,8 @@ impl DataDirectory {
     /// If the disk fails. The call can be repeated.
     pub fn undo_standalone_writes(&self, since: Zxid, last: Zxid) -> Result<bool, Error> {
         let snapshots = valid_snapshots(&*self.disk, &self.layout.snap_dir, usize::MAX)?;
-        let is_recoverable = snapshots.iter().find(|it| it.zxid <= since).is_some_and(|base| {
+        let base = snapshots.iter().find(|snapshot| snapshot.zxid <= since);
+        let is_recoverable = base.is_some_and(|base| {
             self.has_all(base.zxid, last, &mut |_, _| true)
                 && verify_snapshot(&*self.disk, base).is_ok()
         });
@@ -143,12 +145,13 @@ impl DataDirectory {
         accept: &mut dyn FnMut(Zxid, &[u8]) -> bool,
     ) -> bool {
         // Without a transaction at `after`, the log may begin in any later epoch.
-        let first = list_logs(&*self.disk, &self.layout.log_dir).ok();
-        let first = first.and_then(|logs| logs.into_iter().find(|name| *name > after));
+        let logs = list_logs(&*self.disk, &self.layout.log_dir).unwrap_or_default();
+        let first = logs.into_iter().find(|name| *name > after);
         let start = match first {
             Some(first) if after.counter() == 0 && first.follows(after) => Zxid(first.0 - 1),
             _ => after,
         };
+
         after == upto
             || matches!(self.read_log_range(LogCursor::after(start), upto, accept), Ok(Some(_)))
     }

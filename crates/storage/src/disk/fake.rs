@@ -73,9 +73,9 @@ struct Content {
 impl Content {
     fn make_durable(&mut self, change: &Change) {
         match change {
-            Change::FaultyWrite { offset, bytes, kind: lie } => {
+            Change::FaultyWrite { offset, bytes, kind } => {
                 self.intact.get_or_insert_with(|| self.durable.clone());
-                if let SilentFault::Misdirected(by) = lie {
+                if let SilentFault::Misdirected(by) = kind {
                     let offset = offset + by;
                     let bytes = bytes.clone();
                     Change::Write { offset, bytes }.apply(&mut self.durable);
@@ -83,8 +83,9 @@ impl Content {
             }
             Change::Write { .. } | Change::SetLen(_) => change.apply(&mut self.durable),
         }
-        if let Some(honest) = &mut self.intact {
-            change.apply(honest);
+
+        if let Some(intact) = &mut self.intact {
+            change.apply(intact);
         }
     }
 
@@ -96,6 +97,7 @@ impl Content {
             }
             return;
         };
+
         let mut from = 0;
         while from < bytes.len() {
             // Up to the next sector boundary.
@@ -167,10 +169,13 @@ impl FakeDisk {
         for file in &mut state.files {
             let unsynced = std::mem::take(&mut file.unsynced);
             if let Some(prng) = prng.as_deref_mut() {
-                unsynced.iter().for_each(|change| file.persist_random_sectors(change, prng));
+                for change in &unsynced {
+                    file.persist_random_sectors(change, prng);
+                }
             }
             file.live.clone_from(&file.durable);
         }
+
         // A filesystem journal keeps a prefix of the directory changes. Model the two extremes: all
         // or none.
         if prng.is_some_and(|prng| prng.one_in(2)) {
@@ -178,6 +183,7 @@ impl FakeDisk {
         } else {
             state.live = state.durable.clone();
         }
+
         state.stopped = false;
         state.faults.clear();
     }
@@ -204,6 +210,7 @@ impl FakeDisk {
         let file = state.add(path);
         state.files[file].live = content.to_vec();
         state.files[file].durable = content.to_vec();
+
         state.durable.insert(path.to_owned(), file);
         if let Some(dir) = path.parent() {
             state.add_dir(dir);
@@ -211,8 +218,8 @@ impl FakeDisk {
     }
 
     /// Makes the next write report success and suffer the given fault.
-    pub fn inject_silent_fault(&self, lie: SilentFault) {
-        self.state().silent_fault = Some(lie);
+    pub fn inject_silent_fault(&self, fault: SilentFault) {
+        self.state().silent_fault = Some(fault);
     }
 
     /// Flips a random bit of the durable image (bit rot). Processes see it after a power cut. Tiny
@@ -222,6 +229,7 @@ impl FakeDisk {
         let is_small = |file: &usize| state.files[*file].durable.len() < 32;
         let files: Vec<usize> =
             state.durable.values().copied().filter(|file| !is_small(file)).collect();
+
         let bytes: usize = files.iter().map(|file| state.files[*file].durable.len()).sum();
         let mut position_left = usize::try_from(prng.below(bytes.max(1) as u64)).unwrap_or(0);
         for file in files {
@@ -255,8 +263,9 @@ impl FakeDisk {
     /// Restores the content of corrupt files, as if from a backup.
     pub fn repair(&self) {
         for content in &mut self.state().files {
-            if let Some(honest) = content.intact.take() {
-                (content.live, content.durable) = (honest.clone(), honest);
+            if let Some(intact) = content.intact.take() {
+                content.live.clone_from(&intact);
+                content.durable = intact;
                 content.unsynced.clear();
             }
         }
@@ -286,6 +295,7 @@ impl State {
         if self.stopped {
             return Err(eio());
         }
+
         match fault {
             Some(Fault::Full) => Err(io::ErrorKind::StorageFull.into()),
             Some(Fault::Stop) => {
@@ -337,6 +347,7 @@ impl Disk for FakeDisk {
         if !state.dirs.iter().any(|known| known == dir) {
             return Err(io::ErrorKind::NotFound.into());
         }
+
         let inside = |path: &&PathBuf| path.parent() == Some(dir);
         let entry = |path: &PathBuf, is_file| {
             let name = path.file_name()?.to_string_lossy().into_owned();
@@ -357,10 +368,12 @@ impl Disk for FakeDisk {
     fn open(&self, path: &Path, access: Access) -> io::Result<Box<dyn DiskFile>> {
         let mut state = self.state();
         state.atomic_call()?;
+
         let file = state.find(path)?;
         if access == Access::Write && state.read_only.iter().any(|protected| protected == path) {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
+
         drop(state);
         Ok(Box::new(FakeFile { disk: self.clone(), file }))
     }
@@ -368,6 +381,7 @@ impl Disk for FakeDisk {
     fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
         let mut state = self.state();
         state.atomic_call()?;
+
         let file = match state.live.get(path) {
             Some(file) => *file,
             None => {
@@ -376,6 +390,7 @@ impl Disk for FakeDisk {
                 file
             }
         };
+
         let content = &mut state.files[file];
         content.live.clear();
         content.unsynced.push(Change::SetLen(0));
@@ -386,6 +401,7 @@ impl Disk for FakeDisk {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let mut state = self.state();
         state.atomic_call()?;
+
         let file = state.find(from)?;
         state.live.remove(from);
         state.live.insert(to.to_owned(), file);
@@ -403,6 +419,7 @@ impl Disk for FakeDisk {
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         let mut state = self.state();
         state.atomic_call()?;
+
         let inside = |path: &Path| path.parent() == Some(dir);
         let live: Vec<_> = state.live.iter().map(|(p, f)| (p.clone(), *f)).collect();
         state.durable.retain(|path, _| !inside(path));
@@ -427,6 +444,7 @@ impl FakeFile {
             }
             (Some(_), _) => return Err(eio()),
         };
+
         let done = torn.as_ref().unwrap_or(&change);
         let content = &mut state.files[self.file];
         done.apply(&mut content.live);
@@ -445,6 +463,7 @@ impl DiskFile for FakeFile {
     fn read_at(&self, into: &mut [u8], offset: u64) -> io::Result<usize> {
         let mut state = self.disk.state();
         state.atomic_call()?;
+
         let content = &state.files[self.file].live;
         let start = position(offset)?.min(content.len());
         let taken = into.len().min(content.len() - start);
@@ -455,9 +474,9 @@ impl DiskFile for FakeFile {
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let offset = position(offset)?;
         let bytes = bytes.to_vec();
-        let lie = self.disk.state().silent_fault.take();
-        self.change(match lie {
-            Some(lie) => Change::FaultyWrite { offset, bytes, kind: lie },
+        let fault = self.disk.state().silent_fault.take();
+        self.change(match fault {
+            Some(kind) => Change::FaultyWrite { offset, bytes, kind },
             None => Change::Write { offset, bytes },
         })
     }
@@ -474,12 +493,16 @@ impl DiskFile for FakeFile {
     fn sync_data(&self) -> io::Result<()> {
         let mut state = self.disk.state();
         let called = state.atomic_call();
+
         let content = &mut state.files[self.file];
-        // Dropped on failure too: the kernel marks the pages clean, while processes still see them.
-        // No later fsync persists them unless they are rewritten.
+        // A failure drops the changes too: the kernel marks the pages clean, while processes still
+        // see them. No later fsync persists them unless they are rewritten.
         let unsynced = std::mem::take(&mut content.unsynced);
         called?;
-        unsynced.iter().for_each(|change| content.make_durable(change));
+
+        for change in &unsynced {
+            content.make_durable(change);
+        }
         Ok(())
     }
 }

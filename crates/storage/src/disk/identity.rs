@@ -18,10 +18,12 @@ pub struct FileIdentity {
 impl FileIdentity {
     pub(super) fn of(file: &File) -> Option<FileIdentity> {
         let metadata = file.metadata().ok()?;
+
         // Windows passes a creation time on to the next file of that name, and Wine invents one.
         let birth = metadata.created().ok().filter(|_| !platform::IS_WINDOWS);
         let birth = birth.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
         let birth_ns = birth.and_then(|since| u64::try_from(since.as_nanos()).ok());
+
         Some(FileIdentity { inode: FileId::of(file).ok()?.inode, birth_ns: birth_ns.unwrap_or(0) })
     }
 

@@ -28,6 +28,36 @@ struct Content {
     written: Vec<(u64, Vec<u8>)>,
 }
 
+impl Content {
+    /// Reads the bytes of the real file that were not truncated. The rest of `into` stays as it is.
+    fn read_base(&self, into: &mut [u8], offset: u64) -> io::Result<()> {
+        let Some(base) = &self.base else { return Ok(()) };
+        let base_bytes = self.base_len.saturating_sub(offset);
+        let base_bytes = usize::try_from(base_bytes).unwrap_or(usize::MAX).min(into.len());
+
+        let mut read = 0;
+        while read < base_bytes {
+            match base.read_at(&mut into[read..base_bytes], offset + read as u64)? {
+                0 => break,
+                more => read += more,
+            }
+        }
+        Ok(())
+    }
+
+    /// Applies the writes to `into`, which holds the bytes from `offset` on.
+    fn apply_writes(&self, into: &mut [u8], offset: u64) {
+        for (at, bytes) in &self.written {
+            let from = offset.max(*at);
+            let upto = (offset + into.len() as u64).min(at + bytes.len() as u64);
+            for place in from..upto {
+                let place_in = |start: u64| usize::try_from(place - start).unwrap_or(0);
+                into[place_in(offset)] = bytes[place_in(*at)];
+            }
+        }
+    }
+}
+
 #[derive(Debug)]
 struct OverlayFile(Arc<Mutex<Content>>);
 
@@ -45,6 +75,7 @@ impl OverlayDisk {
         if let Some(changed) = lock(&self.changed).get(path) {
             return changed.clone().ok_or_else(|| io::ErrorKind::NotFound.into());
         }
+
         let base = RealDisk.open(path, Access::Read)?;
         let len = base.length()?;
         let content = Content { base: Some(base), base_len: len, len, written: Vec::new() };
@@ -56,12 +87,14 @@ impl Disk for OverlayDisk {
     fn list(&self, dir: &Path) -> io::Result<Vec<Entry>> {
         let changed = lock(&self.changed);
         let mut entries = match RealDisk.list(dir) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound || !changed.contains_key(dir) => {
-                return Err(error);
+            // The directory was created only in the overlay.
+            Err(error) if error.kind() == io::ErrorKind::NotFound && changed.contains_key(dir) => {
+                Vec::new()
             }
-            found => found.unwrap_or_default(),
+            found => found?,
         };
         entries.retain(|entry| !changed.contains_key(&dir.join(&entry.name)));
+
         let is_here = |path: &Path| path.parent() == Some(dir);
         let made = changed.iter().filter(|(path, file)| file.is_some() && is_here(path));
         let names = made.filter_map(|(path, _)| path.file_name()?.to_str());
@@ -70,8 +103,9 @@ impl Disk for OverlayDisk {
     }
 
     fn create_dir(&self, dir: &Path) -> io::Result<()> {
-        let missing = dir.ancestors().take_while(|dir| !dir.is_dir());
-        missing.for_each(|dir| self.change(dir, None));
+        for missing in dir.ancestors().take_while(|dir| !dir.is_dir()) {
+            self.change(missing, None);
+        }
         Ok(())
     }
 
@@ -118,32 +152,15 @@ impl DiskFile for OverlayFile {
         let rest = usize::try_from(content.len.saturating_sub(offset)).unwrap_or(usize::MAX);
         let len = rest.min(into.len());
         let into = &mut into[..len];
-        if content.written.is_empty()
-            && content.len == content.base_len
-            && let Some(base) = &content.base
-        {
+
+        let is_unchanged = content.written.is_empty() && content.len == content.base_len;
+        if is_unchanged && let Some(base) = &content.base {
             return base.read_at(into, offset);
         }
+
         into.fill(0);
-        if let Some(base) = &content.base {
-            let base_bytes = content.base_len.saturating_sub(offset);
-            let base_bytes = usize::try_from(base_bytes).unwrap_or(usize::MAX).min(len);
-            let mut read = 0;
-            while read < base_bytes {
-                match base.read_at(&mut into[read..base_bytes], offset + read as u64)? {
-                    0 => break,
-                    more => read += more,
-                }
-            }
-        }
-        for (at, bytes) in &content.written {
-            let from = offset.max(*at);
-            let upto = (offset + len as u64).min(at + bytes.len() as u64);
-            for place in from..upto {
-                let place_in = |start: u64| usize::try_from(place - start).unwrap_or(0);
-                into[place_in(offset)] = bytes[place_in(*at)];
-            }
-        }
+        content.read_base(into, offset)?;
+        content.apply_writes(into, offset);
         Ok(len)
     }
 
@@ -156,7 +173,8 @@ impl DiskFile for OverlayFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         let mut content = lock(&self.0);
-        (content.len, content.base_len) = (len, content.base_len.min(len));
+        content.len = len;
+        content.base_len = content.base_len.min(len);
         for (at, bytes) in &mut content.written {
             bytes.truncate(usize::try_from(len.saturating_sub(*at)).unwrap_or(usize::MAX));
         }

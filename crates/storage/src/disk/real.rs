@@ -22,13 +22,16 @@ impl Disk for RealDisk {
         if dir.is_dir() {
             return Ok(());
         }
+
         let parent = dir.parent().filter(|p| !p.as_os_str().is_empty());
         if let Some(parent) = parent {
             self.create_dir(parent)?;
         }
+
         match fs::create_dir(dir) {
-            Err(e) if e.kind() != io::ErrorKind::AlreadyExists || !dir.is_dir() => return Err(e),
-            _ => {}
+            // Another process has created the directory since the check above.
+            Err(e) if e.kind() == io::ErrorKind::AlreadyExists && dir.is_dir() => {}
+            created => created?,
         }
         self.sync_dir(parent.unwrap_or(Path::new(".")))
     }
@@ -63,9 +66,10 @@ impl Disk for RealDisk {
 }
 
 fn entry(found: &fs::DirEntry) -> io::Result<Entry> {
-    // Follow symlinks: operators use them to move logs to other disks.
     let name = found.file_name().to_string_lossy().into_owned();
+    // Follow symlinks: operators use them to move logs to other disks.
     let target = fs::metadata(found.path());
+
     // Skipping a dangling link to a data file would start the server from an older state.
     if target.is_err() && found.file_type()?.is_symlink() && FileName::parse(&name).is_some() {
         return Err(io::Error::other(format!("{name} is a dangling symlink; mount its disk")));

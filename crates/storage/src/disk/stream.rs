@@ -42,8 +42,8 @@ pub(crate) struct FileSink<'p> {
 
 impl<'p> FileSink<'p> {
     pub(crate) fn new(file: Box<dyn DiskFile>, throttle: &'p mut dyn Throttle) -> FileSink<'p> {
-        let piece_end = throttle.next_chunk(0);
-        FileSink { file, position: 0, chunk_end: piece_end, writeback_upto: 0, throttle }
+        let chunk_end = throttle.next_chunk(0);
+        FileSink { file, position: 0, chunk_end, writeback_upto: 0, throttle }
     }
 
     /// The number of bytes written.
@@ -61,6 +61,7 @@ impl Write for FileSink<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.file.write_at(bytes, self.position)?;
         self.position += bytes.len() as u64;
+
         if self.position >= self.chunk_end {
             self.sync()?;
             self.chunk_end = self.position + self.throttle.next_chunk(self.position);

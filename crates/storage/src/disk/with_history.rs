@@ -25,8 +25,10 @@ fn try_both_names<T>(path: &Path, call: impl Fn(&Path) -> io::Result<T>) -> io::
 impl Disk for WithHistory<'_> {
     fn list(&self, dir: &Path) -> io::Result<Vec<Entry>> {
         let mut entries = self.0.list(dir)?;
-        let oldest = entries.iter().filter_map(|it| Some(FileName::parse(&it.name)?.zxid())).min();
-        // A later one is from before an operator has put older files back.
+        let oldest =
+            entries.iter().filter_map(|entry| Some(FileName::parse(&entry.name)?.zxid())).min();
+
+        // A later `history.*` file is from before an operator has put older files back.
         let is_earlier = |name: &FileName| oldest.is_none_or(|oldest| name.zxid() < oldest);
         for entry in &mut entries {
             if let Some(name) = FileName::parse_history(&entry.name).filter(is_earlier) {

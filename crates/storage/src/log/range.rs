@@ -40,32 +40,39 @@ pub(crate) fn read_range(
 ) -> Result<Option<LogCursor>, Error> {
     let names = list_logs(disk, dir)?;
     let first = names.partition_point(|zxid| *zxid <= cursor.last).saturating_sub(1);
+
     for &name in names[first..].iter().take_while(|name| **name <= upto) {
         let mut reader = LogReader::open(disk, &dir.join(FileName::Log(name).to_string()))?;
         if let Some((_, offset)) = cursor.found_at.filter(|(file, _)| *file == name) {
             reader.seek(offset);
         }
-        let is_own = reader.prev_zxid() != Zxid::ZERO;
+
+        let is_written_by_rookeeper = reader.prev_zxid() != Zxid::ZERO;
         // True if the next entry of this file is known to follow the cursor.
         let mut is_linked = name == cursor.last.next()
             || cursor.last != Zxid::ZERO && reader.prev_zxid() == cursor.last;
+
         while let LogStep::Entry(entry) = reader.step()? {
             let Some(zxid) = entry.zxid() else { return Ok(None) };
             if !is_linked && zxid < cursor.last {
                 continue;
             }
-            let is_next = match is_linked {
-                true => {
-                    let follows = zxid == cursor.last.next() || is_own && zxid.follows(cursor.last);
-                    follows && zxid <= upto && visit(zxid, entry.payload)
-                }
-                false => zxid == cursor.last,
+
+            let is_accepted = if is_linked {
+                let follows = zxid == cursor.last.next()
+                    || is_written_by_rookeeper && zxid.follows(cursor.last);
+                follows && zxid <= upto && visit(zxid, entry.payload)
+            } else {
+                // A log that skips the cursor's transaction does not continue the same history.
+                zxid == cursor.last
             };
-            if !is_next {
+            if !is_accepted {
                 return Ok(None);
             }
-            (cursor, is_linked) =
-                (LogCursor { last: zxid, found_at: Some((name, entry.offset)) }, true);
+
+            cursor = LogCursor { last: zxid, found_at: Some((name, entry.offset)) };
+            is_linked = true;
+
             if zxid == upto {
                 return Ok(Some(cursor));
             }

@@ -110,6 +110,7 @@ impl LogReader {
             prev_zxid: Zxid::ZERO,
             has_blank_start: false,
         };
+
         reader.check_header()?;
         Ok(reader)
     }
@@ -153,13 +154,14 @@ impl LogReader {
         if entry_len > self.len - offset {
             return self.entry_past_eof(length, offset);
         }
+
         self.load(offset, entry_len)?;
         let bytes = self.loaded(offset, entry_len);
         let (&end_marker, bytes) = bytes.split_last().unwrap_or((&0, &[]));
         if end_marker != END_OF_ENTRY {
-            let end = LogEnd::NoEndMarker;
-            return Ok(LogStep::End { offset, end });
+            return Ok(LogStep::End { offset, end: LogEnd::NoEndMarker });
         }
+
         let written = &bytes[..8];
         let payload = &bytes[PREFIX_LEN..];
         let sum = checksum(payload);
@@ -169,14 +171,15 @@ impl LogReader {
             let what = format!("an entry of {length} bytes fails its checksum");
             return Err(self.finding(Case::LogChecksum, offset, what));
         }
+
         self.last = zxid_of(payload).or(self.last);
         self.next = offset + entry_len;
         let payload = &self.loaded(offset, entry_len)[PREFIX_LEN..][..bytes_len(length)];
         Ok(LogStep::Entry(LogEntryBytes { offset, payload, sum }))
     }
 
-    /// True if an entry has failed its checksum only because that begins with zeros. A copy has such
-    /// an entry if one of its reads ended there, just before the entry was written.
+    /// True if an entry has failed only because its stored checksum begins with zeros. A copy has
+    /// such an entry if one of its reads ended there, just before the entry was written.
     pub(crate) fn has_blank_start(&self) -> bool {
         self.has_blank_start
     }
@@ -190,11 +193,17 @@ impl LogReader {
     /// [`step`](Self::step) then reports why.
     pub(crate) fn skip_through(&mut self, zxid: Zxid) {
         let is_skipped = |entry: LogEntryBytes<'_>| entry.zxid().is_some_and(|own| own <= zxid);
-        let mut saved = (self.next, self.last);
-        while matches!(self.step(), Ok(LogStep::Entry(entry)) if is_skipped(entry)) {
-            saved = (self.next, self.last);
+
+        loop {
+            let next = self.next;
+            let last = self.last;
+            if !matches!(self.step(), Ok(LogStep::Entry(entry)) if is_skipped(entry)) {
+                // The caller's next step must read this entry again.
+                self.next = next;
+                self.last = last;
+                return;
+            }
         }
-        (self.next, self.last) = saved;
     }
 
     /// Returns the offset of the first nonzero byte after the end that [`step`](Self::step) found,
@@ -225,19 +234,23 @@ impl LogReader {
             let what = format!("the file has {} of {HEADER_LEN} header bytes", self.len);
             return Err(self.finding(Case::LogHeaderShort, 0, what));
         }
+
         self.load(0, HEADER_LEN)?;
         let header = self.loaded(0, HEADER_LEN);
-        let magic = header[..4] == MAGIC;
-        let version = header[4..8] == VERSION;
+        let has_magic = header[..4] == MAGIC;
+        let has_version = header[4..8] == VERSION;
         let before = header.last_chunk().map_or(0, |bytes| i64::from_be_bytes(*bytes));
-        if !magic {
+
+        if !has_magic {
             return Err(self.bad_magic_error()?);
         }
-        if !version {
+        if !has_version {
             let what = "the version is not 2".to_owned();
             return Err(self.finding(Case::LogVersion, 4, what));
         }
-        (self.next, self.prev_zxid) = (HEADER_LEN, Zxid(before));
+
+        self.next = HEADER_LEN;
+        self.prev_zxid = Zxid(before);
         Ok(())
     }
 
@@ -257,6 +270,7 @@ impl LogReader {
         if rest < PREFIX_LEN as u64 {
             return Ok(Err(self.end_before_length(offset)?));
         }
+
         self.load(offset, PREFIX_LEN as u64)?;
         let field = self.loaded(offset, PREFIX_LEN as u64).last_chunk();
         let claimed = i32::from_be_bytes(field.copied().unwrap_or_default());
@@ -283,19 +297,22 @@ impl LogReader {
             let what = format!("an entry claims {length} bytes, far more than the file has");
             return Err(self.finding(Case::LogLength, offset, what));
         }
-        let end = LogEnd::Truncated;
-        Ok(LogStep::End { offset, end })
+        Ok(LogStep::End { offset, end: LogEnd::Truncated })
     }
 
     /// Loads `bytes` bytes at `offset` into the window. The range must be within the file.
     fn load(&mut self, offset: u64, bytes: u64) -> Result<(), Error> {
+        debug_assert!(offset + bytes <= self.len, "log read beyond the end of the file");
+
         let end = self.window_at + self.window.len() as u64;
         if offset >= self.window_at && offset + bytes <= end {
             return Ok(());
         }
+
         let wanted = bytes.max(WINDOW_BYTES).min(self.len - offset);
         self.window.resize(bytes_len(wanted), 0);
         self.window_at = offset;
+
         let mut filled = 0;
         let mut read = Ok(());
         while read.is_ok() && filled < self.window.len() {
@@ -305,6 +322,7 @@ impl LogReader {
                 Err(e) => read = Err(e),
             }
         }
+
         // Drop the unread part, so that a later call does not take it for file content.
         self.window.truncate(filled);
         read.map_err(Error::io("read", &self.path))

@@ -20,7 +20,9 @@ use crate::file_name::FileName;
 /// Returns an error if a file cannot be read, removed or truncated. The server must then stop:
 /// reporting a partial truncation as complete makes servers diverge (ZOOKEEPER-3701).
 pub fn truncate_log(disk: &dyn Disk, dir: &Path, upto: Zxid) -> Result<Vec<PathBuf>, Error> {
+    // The watermark goes first, or a start after a crash would report the removed entries as lost.
     lower_watermark(disk, dir, upto)?;
+
     let mut names = list_logs(disk, dir)?;
     let later = names.split_off(names.partition_point(|zxid| *zxid <= upto));
     let mut removed = Vec::new();
@@ -30,6 +32,7 @@ pub fn truncate_log(disk: &dyn Disk, dir: &Path, upto: Zxid) -> Result<Vec<PathB
         disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         removed.push(path);
     }
+
     if let Some(zxid) = names.last() {
         truncate_file(disk, &dir.join(FileName::Log(*zxid).to_string()), upto)?;
     }
@@ -63,6 +66,7 @@ fn truncate_file(disk: &dyn Disk, path: &Path, upto: Zxid) -> Result<(), Error> 
         }
     };
     assert!(length >= HEADER_LEN, "truncation to {length} bytes would cut the log's header");
+
     mutant!(TruncationKeepsEntries, return Ok(()));
     let file = disk.open(path, Access::Write).map_err(Error::io("open", path))?;
     file.set_len(length).map_err(Error::io("truncate", path))?;

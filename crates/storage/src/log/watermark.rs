@@ -108,16 +108,18 @@ impl Watermark {
         dir: &Path,
     ) -> Result<Option<(Watermark, bool)>, Error> {
         let path = dir.join(WATERMARK_FILE);
-        match disk.open(&path, Access::Read) {
-            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+        let file = match disk.open(&path, Access::Read) {
+            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
             // Another user's file. The watermark is optional, and the next write replaces the file.
-            Err(e) if e.kind() == io::ErrorKind::PermissionDenied => Ok(None),
-            Err(e) => Err(Error::io("open", &path)(e)),
-            Ok(file) => Ok(newest(&*file, &path)?.map(|slot| {
-                let identities = file.identity().zip(slot.written_to);
-                (slot.watermark, identities.is_some_and(|(now, then)| now.differs_from(then)))
-            })),
-        }
+            Err(e) if e.kind() == io::ErrorKind::PermissionDenied => return Ok(None),
+            Err(e) => return Err(Error::io("open", &path)(e)),
+            Ok(file) => file,
+        };
+        let Some(slot) = newest(&*file, &path)? else { return Ok(None) };
+
+        let identities = file.identity().zip(slot.written_to);
+        let is_copy = identities.is_some_and(|(now, then)| now.differs_from(then));
+        Ok(Some((slot.watermark, is_copy)))
     }
 
     /// True if the watermark describes the log at `path`, and not a log of the same name that
@@ -136,9 +138,9 @@ impl Watermark {
     /// # Errors
     /// Returns an error if the disk fails.
     pub(crate) fn save(self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
-        let mut mark = WatermarkFile::open(disk, dir)?;
-        mark.write(self)?;
-        mark.sync()?;
+        let mut file = WatermarkFile::open(disk, dir)?;
+        file.write(self)?;
+        file.sync()?;
         disk.sync_dir(dir).map_err(Error::io("sync", dir))
     }
 
@@ -151,6 +153,7 @@ impl Watermark {
             place.copy_from_slice(&word.to_be_bytes());
         }
         slot[40..44].copy_from_slice(&self.fingerprint.to_be_bytes());
+
         let sum = crc32fast::hash(&slot[..RECORD_BYTES - 4]);
         slot[RECORD_BYTES - 4..].copy_from_slice(&sum.to_be_bytes());
         slot
@@ -159,14 +162,15 @@ impl Watermark {
     fn from_slot(slot: &[u8]) -> Option<(u64, Watermark)> {
         let (record, sum) = slot.get(..RECORD_BYTES)?.split_last_chunk()?;
         let is_valid = record.starts_with(&MAGIC) && crc32fast::hash(record).to_be_bytes() == *sum;
+
         let word = |place: usize| {
             let bytes = record.get(8 + 8 * place..)?.first_chunk()?;
             Some(u64::from_be_bytes(*bytes))
         };
         let zxid = |place| word(place).map(|word| Zxid(word.cast_signed()));
         let fingerprint = u32::from_be_bytes(*record.last_chunk()?);
-        let synced = Watermark { log: zxid(1)?, bytes: word(2)?, last: zxid(3)?, fingerprint };
-        is_valid.then_some((word(0)?, synced))
+        let watermark = Watermark { log: zxid(1)?, bytes: word(2)?, last: zxid(3)?, fingerprint };
+        is_valid.then_some((word(0)?, watermark))
     }
 }
 
@@ -176,6 +180,7 @@ fn with_identity(record: [u8; RECORD_BYTES], file: FileIdentity) -> [u8; IDENTIF
     slot[..RECORD_BYTES].copy_from_slice(&record);
     slot[RECORD_BYTES..][..8].copy_from_slice(&file.inode.to_be_bytes());
     slot[RECORD_BYTES + 8..][..8].copy_from_slice(&file.birth_ns.to_be_bytes());
+
     let sum = identity_checksum(&slot);
     slot[IDENTIFIED_BYTES - 4..].copy_from_slice(&sum);
     slot
@@ -206,6 +211,7 @@ struct Slot {
 fn newest(file: &dyn DiskFile, path: &Path) -> Result<Option<Slot>, Error> {
     let mut bytes = vec![0; 2 * SLOT_BYTES];
     let read = file.read_at(&mut bytes, 0).map_err(Error::io("read", path))?;
+
     let slots = bytes[..read].chunks(SLOT_BYTES).filter_map(|slot| {
         let (number, watermark) = Watermark::from_slot(slot)?;
         Some(Slot { number, watermark, written_to: identity_in(slot) })
@@ -240,12 +246,15 @@ impl WatermarkFile {
             opened => opened,
         };
         let file = file.map_err(Error::io("open", &path))?;
+
         let nothing = Watermark::at_zxid(Zxid::ZERO, Zxid::ZERO);
         let (durable_seq, watermark) =
             newest(&*file, &path)?.map_or((0, nothing), |slot| (slot.number, slot.watermark));
+
         // A killed process may not have fsynced the newer slot, and the next write overwrites the
         // other one.
         file.sync_data().map_err(Error::io("sync", &path))?;
+
         let identity = file.identity();
         Ok(WatermarkFile { file, path, identity, durable_seq, watermark, is_synced: true })
     }
@@ -285,10 +294,13 @@ impl WatermarkFile {
         self.is_synced.then_some(self.watermark.bytes)
     }
 
-    fn write(&mut self, synced: Watermark) -> Result<(), Error> {
-        (self.watermark, self.is_synced) = (synced, false);
+    fn write(&mut self, watermark: Watermark) -> Result<(), Error> {
+        self.watermark = watermark;
+        self.is_synced = false;
+
+        // All writes until the next fsync go to one slot, so a torn one spares the durable slot.
         let number = self.durable_seq + 1;
-        let record = synced.to_slot(number);
+        let record = watermark.to_slot(number);
         let offset = number % 2 * SLOT_BYTES as u64;
         let written = match self.identity {
             Some(identity) => self.file.write_at(&with_identity(record, identity), offset),
@@ -298,9 +310,12 @@ impl WatermarkFile {
     }
 
     fn sync(&mut self) -> Result<(), Error> {
-        let synced = self.file.sync_data();
-        synced.map_err(Error::io("sync", &self.path))?;
-        (self.durable_seq, self.is_synced) = (self.durable_seq + 1, true);
+        // Without a write, the switch of slots would let the next write hit the newest watermark.
+        debug_assert!(!self.is_synced, "watermark fsynced without a write");
+        self.file.sync_data().map_err(Error::io("sync", &self.path))?;
+
+        self.durable_seq += 1;
+        self.is_synced = true;
         Ok(())
     }
 }
@@ -323,11 +338,13 @@ pub(crate) fn record_log_name(
 
 /// Lowers the watermark to `upto`, durably. Call this before the log after `upto` is removed.
 pub(crate) fn lower_watermark(disk: &dyn Disk, dir: &Path, upto: Zxid) -> Result<(), Error> {
-    // A snapshot holds everything if no log remains, or if `upto` is the start of an epoch.
     let newest = list_logs(disk, dir)?.into_iter().rfind(|first| *first <= upto);
-    match Watermark::read(disk, dir)?.zip(newest).filter(|_| upto.counter() > 0) {
-        Some((old, log)) => Watermark::at_zxid(log, old.last.min(upto)).save(disk, dir),
-        None => remove_watermark(disk, dir),
+    match (Watermark::read(disk, dir)?, newest) {
+        (Some(old), Some(log)) if upto.counter() > 0 => {
+            Watermark::at_zxid(log, old.last.min(upto)).save(disk, dir)
+        }
+        // A snapshot holds everything if no log remains, or if `upto` is the start of an epoch.
+        _ => remove_watermark(disk, dir),
     }
 }
 

@@ -164,10 +164,12 @@ impl LogWriter {
         if entries.is_empty() {
             return Ok(());
         }
+
         let first = *zxids.start();
         let last = *zxids.end();
         assert!(order(first) <= order(last), "batch runs backward from {first} to {last}");
         assert_appendable(self.last, first, entries);
+
         self.is_unchecked = true;
         let result = self.write(&zxids, entries);
         self.record_failure(result)
@@ -180,6 +182,8 @@ impl LogWriter {
     /// fsync the kernel may mark lost pages clean.
     pub fn sync(&mut self) -> Result<(), Error> {
         self.check_usable()?;
+
+        // There is no watermark file without `force_sync`, and then nothing is fsynced.
         let result = match (&mut self.open, &mut self.watermark) {
             (Some(log), Some(watermark)) if log.unsynced > 0 => {
                 log.sync().and_then(|()| log.advance_watermark(watermark))
@@ -190,21 +194,28 @@ impl LogWriter {
         self.record_failure(result)
     }
 
-    /// Follows the fsync, so that files which are moved later take every acknowledged write along.
+    /// Checks that the next start would read the open file (C-141). This follows the fsync, so that
+    /// files which are moved later take every acknowledged write along.
     fn check_place(&mut self) -> Result<(), Error> {
         let is_unchecked = std::mem::take(&mut self.is_unchecked);
         let Some(log) = self.open.as_mut().filter(|_| is_unchecked) else { return Ok(()) };
+
         if log.file.is_at(&log.path) {
             return self.placement.check_except(&self.dir);
         }
+
+        // The server repairs only a deletion. Another file at the path, or a foreign file beside
+        // it, may belong to an operator's restore, which the old entries must not join.
         self.placement.check()?;
         match self.disk.open(&log.path, Access::Read) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             _ => return Err(moved_error(&log.path)),
         }
-        if matches!(self.own_files.as_ref().and_then(|it| it.count()), Some((_, 1..))) {
+        let count = self.own_files.as_ref().and_then(|own_files| own_files.count());
+        if count.is_some_and(|count| count.foreign > 0) {
             return Err(moved_error(&log.path));
         }
+
         self.is_rewritten = true;
         log.rewrite(&*self.disk, &self.dir)?;
         self.record_open_file();
@@ -212,8 +223,10 @@ impl LogWriter {
     }
 
     fn record_open_file(&self) {
-        if let Some((log, own_files)) = self.open.as_ref().zip(self.own_files.as_ref())
-            && let Some(name) = log.path.file_name().and_then(|it| FileName::parse(it.to_str()?))
+        if let Some(log) = &self.open
+            && let Some(own_files) = &self.own_files
+            && let Some(name) =
+                log.path.file_name().and_then(|name| FileName::parse(name.to_str()?))
         {
             own_files.record(name, log.file.identity());
         }
@@ -258,6 +271,7 @@ impl LogWriter {
     pub fn roll(&mut self) -> Result<(), Error> {
         self.sync()?;
         self.sync_watermark()?;
+
         if let (Some(log), Some(watermark)) = (self.open.take(), &self.watermark) {
             let covered = watermark.durable_bytes();
             let written = Some(log.position);
@@ -293,20 +307,25 @@ impl LogWriter {
             self.record_open_file();
         }
         let Some(log) = &mut self.open else { return Ok(()) };
+
         log.preallocate(entries.len() as u64, self.options.preallocate_bytes)?;
         if self.options.preallocate_bytes > 0 && entries.len() <= SMALL_BATCH_BYTES {
             log.zero_fill(entries.len() as u64)?;
         }
+
         for chunk in entries.chunks(UNSYNCED_BYTES_MAX) {
             if self.options.force_sync && log.unsynced + chunk.len() > UNSYNCED_BYTES_MAX {
                 log.sync()?;
             }
             log.write(chunk)?;
         }
+
         // Recovery rewrites only this much of a log that has no watermark.
         let is_bounded = !self.options.force_sync || log.unsynced <= UNSYNCED_BYTES_MAX;
         assert!(is_bounded, "{} bytes written without an fsync", log.unsynced);
-        (log.last, self.last) = (*zxids.end(), *zxids.end());
+
+        log.last = *zxids.end();
+        self.last = log.last;
         mutant!(
             WatermarkBeforeFsync,
             if let Some(watermark) = &mut self.watermark {
@@ -321,6 +340,9 @@ impl LogWriter {
         let claim = self.logs.claim("log file opened while another operation changes the log");
         self.placement.check()?;
         self.names = list_logs(&*self.disk, &self.dir)?;
+
+        // A clean-up job could delete a needed log if there were a fourth. So the writer continues
+        // the newest file, unless that is impossible (C-130).
         while let Some(&newest) = self.names.last().filter(|_| !self.can_start_file()) {
             let path = self.dir.join(FileName::Log(newest).to_string());
             let end = match find_end(&*self.disk, &path) {
@@ -328,13 +350,18 @@ impl LogWriter {
                 Err(Error::Refused(_)) => break,
                 found => found?,
             };
+
             if end.last.is_none() && order(newest) > order(self.last) {
                 self.remove_empty_file(&path)?;
                 continue;
             }
+
+            // After any other transaction, the new entries would leave a gap or a conflict within
+            // the file.
             if end.last != Some(self.last) {
                 break;
             }
+
             match self.disk.open(&path, Access::Write) {
                 // Another user put the file here.
                 Err(error) if error.kind() == io::ErrorKind::PermissionDenied => break,
@@ -345,6 +372,7 @@ impl LogWriter {
                 }
             }
         }
+
         if self.names.last() != Some(&first) {
             self.names.push(first);
         }
@@ -353,11 +381,13 @@ impl LogWriter {
 
     /// Removes the newest file, which a crash has left without an entry.
     fn remove_empty_file(&mut self, path: &Path) -> Result<(), Error> {
+        // Both watermarks change first, or a start after a crash could take the file for lost.
         if let Some(dir) = &self.record_name_in {
             record_log_name(&*self.disk, dir, None)?;
         }
         self.watermark = None;
         lower_watermark(&*self.disk, &self.dir, self.last)?;
+
         self.disk.remove(path).map_err(Error::io("remove", path))?;
         if let Some((name, own_files)) = self.names.pop().zip(self.own_files.as_ref()) {
             own_files.forget(FileName::Log(name));
@@ -368,6 +398,7 @@ impl LogWriter {
     /// Prepares the newest file for further entries, and records its end in the watermark.
     fn continue_file(&mut self, name: Zxid, mut log: OpenLog) -> Result<OpenLog, Error> {
         log.preallocate(0, self.options.preallocate_bytes)?;
+
         if self.options.force_sync {
             let watermark = match &mut self.watermark {
                 Some(watermark) => watermark,
@@ -375,9 +406,12 @@ impl LogWriter {
             };
             log.sync_header(&*self.disk, &self.dir)?;
             let fingerprint = read_fingerprint(&*log.file).map_err(Error::io("read", &log.path))?;
-            let bytes = log.position;
-            let last = log.last;
-            watermark.continue_log(Watermark { log: name, bytes, last, fingerprint })?;
+            watermark.continue_log(Watermark {
+                log: name,
+                bytes: log.position,
+                last: log.last,
+                fingerprint,
+            })?;
         }
         Ok(log)
     }
@@ -385,16 +419,10 @@ impl LogWriter {
     /// Creates a log file and records it in the watermark.
     fn start_file(&mut self, first: Zxid, entries: &[u8], claim: Claim) -> Result<OpenLog, Error> {
         let path = self.dir.join(FileName::Log(first).to_string());
-        // Within an epoch, the file name implies the previous zxid. A zxid with counter 0 is not a
-        // transaction.
-        let is_implied = first == self.last.next() || self.last.counter() == 0;
-        let before = match is_implied {
-            true if first.epoch() == Epoch::ZERO => Zxid::ZERO,
-            true => Zxid::NONE,
-            false => self.last,
-        };
+        let before = self.prev_zxid_for(first);
         let log =
             OpenLog::create(&*self.disk, path, claim, before, self.options.preallocate_bytes)?;
+
         let record_name_in = self.record_name_in.as_ref().filter(|_| !self.is_name_recorded);
         if self.options.force_sync {
             let watermark = match &mut self.watermark {
@@ -404,14 +432,28 @@ impl LogWriter {
             log.sync_header(&*self.disk, &self.dir)?;
             watermark.begin_log(first, entries)?;
         } else if record_name_in.is_some() {
+            // A start is refused if the recorded name survives a power cut and the log does not.
             log.sync_header(&*self.disk, &self.dir)?;
         }
+
         if let Some(dir) = record_name_in {
             // The snapshot disk may be full, which must not stop the log.
             let _ = record_log_name(&*self.disk, dir, Some(first));
             self.is_name_recorded = true;
         }
         Ok(log)
+    }
+
+    /// The `prev_zxid` for the header of a file that starts at `first` (C-041).
+    fn prev_zxid_for(&self, first: Zxid) -> Zxid {
+        // Within an epoch, the file name implies the previous zxid. A zxid with counter 0 is not a
+        // transaction.
+        let is_implied = first == self.last.next() || self.last.counter() == 0;
+        if !is_implied {
+            return self.last;
+        }
+
+        if first.epoch() == Epoch::ZERO { Zxid::ZERO } else { Zxid::NONE }
     }
 
     fn check_usable(&self) -> Result<(), Error> {
@@ -435,17 +477,22 @@ impl OpenLog {
     fn create(
         disk: &dyn Disk,
         path: PathBuf,
-        _claim: Claim,
+        claim: Claim,
         before: Zxid,
         step: u64,
     ) -> Result<OpenLog, Error> {
         let file = disk.create(&path).map_err(Error::io("create", &path))?;
-        let position = 0;
-        let allocated = 0;
-        let zeroed = 0;
-        let unsynced = 0;
-        let last = Zxid::ZERO;
-        let mut log = OpenLog { file, path, position, allocated, zeroed, unsynced, last, _claim };
+        let mut log = OpenLog {
+            file,
+            path,
+            position: 0,
+            allocated: 0,
+            zeroed: 0,
+            unsynced: 0,
+            last: Zxid::ZERO,
+            _claim: claim,
+        };
+
         log.write(&header_after(before))?;
         log.preallocate(0, step)?;
         Ok(log)
@@ -456,22 +503,27 @@ impl OpenLog {
     fn at_end(
         file: Box<dyn DiskFile>,
         path: PathBuf,
-        _claim: Claim,
+        claim: Claim,
         end: EntriesEnd,
     ) -> Result<OpenLog, Error> {
-        let position = end.offset;
-        let last = end.last.unwrap_or(Zxid::ZERO);
-        file.set_len(position).map_err(Error::io("truncate", &path))?;
-        let allocated = position;
-        let zeroed = position;
-        Ok(OpenLog { file, path, position, allocated, zeroed, unsynced: 0, last, _claim })
+        file.set_len(end.offset).map_err(Error::io("truncate", &path))?;
+
+        Ok(OpenLog {
+            file,
+            path,
+            position: end.offset,
+            allocated: end.offset,
+            zeroed: end.offset,
+            unsynced: 0,
+            last: end.last.unwrap_or(Zxid::ZERO),
+            _claim: claim,
+        })
     }
 
     /// Makes header, length and name durable before the first append. A file with entries but no
     /// header is therefore corrupt, not torn.
     fn sync_header(&self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
-        let synced = self.file.sync_data();
-        synced.map_err(Error::io("sync", &self.path))?;
+        self.file.sync_data().map_err(Error::io("sync", &self.path))?;
         mutant!(NameNotSynced, return Ok(()));
         disk.sync_dir(dir).map_err(Error::io("sync", dir))
     }
@@ -481,6 +533,7 @@ impl OpenLog {
         let name = self.path.file_name().unwrap_or_default().to_string_lossy();
         let unfinished = dir.join(format!("{UNFINISHED_PREFIX}{name}"));
         let file = disk.create(&unfinished).map_err(Error::io("create", &unfinished))?;
+
         let mut buffer = vec![0; UNSYNCED_BYTES_MAX];
         let mut copied = 0;
         while copied < self.position {
@@ -492,10 +545,13 @@ impl OpenLog {
             file.write_at(&buffer[..read], copied).map_err(Error::io("write", &unfinished))?;
             copied += read as u64;
         }
+
         let durable = file.set_len(self.allocated).and_then(|()| file.sync_data());
         durable.map_err(Error::io("sync", &unfinished))?;
+
         disk.rename(&unfinished, &self.path).map_err(Error::io("rename", &unfinished))?;
-        (self.file, self.zeroed) = (file, self.position);
+        self.file = file;
+        self.zeroed = self.position;
         disk.sync_dir(dir).map_err(Error::io("sync", dir))
     }
 
@@ -506,32 +562,34 @@ impl OpenLog {
         if step == 0 || wanted < self.allocated {
             return Ok(());
         }
+
         let steps = (wanted - self.allocated) / step + 1;
         let length = self.allocated + steps * step;
-        let grown = self.file.set_len(length);
-        grown.map_err(Error::io("preallocate", &self.path))?;
+        self.file.set_len(length).map_err(Error::io("preallocate", &self.path))?;
         self.allocated = length;
         Ok(())
     }
 
+    /// Writes zeros ahead, unless they already cover the next `bytes`: see `ZERO_FILL_BYTES`.
     fn zero_fill(&mut self, bytes: u64) -> Result<(), Error> {
         let end = self.position + bytes;
+        debug_assert!(end <= self.allocated, "log filled with zeros before it was preallocated");
         if end <= self.zeroed {
             return Ok(());
         }
+
         let from = self.zeroed.max(self.position);
         let upto = self.allocated.min(from + ZERO_FILL_BYTES);
         let zeros = vec![0; usize::try_from(upto - from).unwrap_or_default()];
-        let filled = self.file.write_at(&zeros, from);
-        filled.map_err(Error::io("preallocate", &self.path))?;
+        self.file.write_at(&zeros, from).map_err(Error::io("preallocate", &self.path))?;
         self.zeroed = upto;
         Ok(())
     }
 
     fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
         self.unsynced += bytes.len();
-        let written = self.file.write_at(bytes, self.position);
-        written.map_err(Error::io("write", &self.path))?;
+        self.file.write_at(bytes, self.position).map_err(Error::io("write", &self.path))?;
+
         self.position += bytes.len() as u64;
         self.allocated = self.allocated.max(self.position);
         self.zeroed = self.zeroed.max(self.position);

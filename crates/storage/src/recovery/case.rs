@@ -203,6 +203,13 @@ cases! {
         "an ensemble member uses the highest of them"
 }
 
+impl Case {
+    /// True for a log file that has neither a header nor an entry, as just after its creation.
+    pub(crate) const fn is_empty_log(self) -> bool {
+        matches!(self, Case::LogHeaderShort | Case::LogBlank)
+    }
+}
+
 /// A case that recovery found in a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
@@ -227,6 +234,7 @@ impl fmt::Display for Finding {
         if let Some(zxid) = self.zxid {
             write!(f, " after zxid {zxid}")?;
         }
+
         write!(f, ": {}", self.case.what())?;
         if !self.detail.is_empty() {
             write!(f, " ({})", self.detail)?;

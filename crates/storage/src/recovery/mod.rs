@@ -180,9 +180,10 @@ pub(crate) fn start_empty(
     tree: tree::Options,
     refusal: &Finding,
 ) -> Result<Recovered, Error> {
-    let survey = DirectoryScan::run(disk, layout)?;
-    let remains = Remains::read(disk, layout, &survey, refusal)?;
-    survey.remove_unfinished(disk)?;
+    let scan = DirectoryScan::run(disk, layout)?;
+    let remains = Remains::read(disk, layout, &scan, refusal)?;
+    scan.remove_unfinished(disk)?;
+
     let (epochs, findings) = scan::epochs(disk, layout, Zxid::ZERO)?;
     Ok(Recovered {
         tree: Tree::new(tree),
@@ -217,49 +218,59 @@ pub fn recover(
     // which would look lost. Their errors count only if there is a database to recover.
     let log_watermark = Watermark::read_with_origin(disk, &layout.log_dir);
     let snapshot_watermark = Watermark::read(disk, &layout.snap_dir);
-    let mut survey = DirectoryScan::run(disk, layout)?;
+    let mut scan = DirectoryScan::run(disk, layout)?;
     if options.is_running {
-        survey.unfinished.retain(|path| !is_staged(path));
+        scan.unfinished.retain(|path| !is_staged(path));
     }
 
-    let (synced, snapshot_watermark) = match survey.is_initialize_requested() {
-        true => (None, None),
-        false => (log_watermark?, snapshot_watermark?),
+    // If the operator asks for a new database, the watermarks of the old one do not count.
+    let (log_watermark, snapshot_watermark) = if scan.is_initialize_requested() {
+        (None, None)
+    } else {
+        (log_watermark?, snapshot_watermark?)
     };
-    let (synced, is_copy) = (synced.map(|it| it.0), synced.is_some_and(|it| it.1));
+    let watermark = log_watermark.map(|(watermark, _)| watermark);
+    let is_copy = log_watermark.is_some_and(|(_, is_copy)| is_copy);
     mutant!(LiveCopyRefused, let is_copy = false);
     mutant!(DamageTakenForCopy, let is_copy = true);
+
     // The log directory was copied first, or the copy is meant to hold only the snapshots.
     let may_lack_log = is_copy
         && !options.is_member
-        && (!survey.logs.is_empty() || layout.log_dir == layout.snap_dir);
-    let absent_log = match survey.check_log_present(layout, snapshot_watermark) {
+        && (!scan.logs.is_empty() || layout.log_dir == layout.snap_dir);
+    let absent_log = match scan.check_log_present(layout, snapshot_watermark) {
         Err(Error::Refused(finding)) if may_lack_log => Some(finding),
         checked => checked.map(|()| None)?,
     };
+
     let mut recovery = Recovery {
         disk,
         layout,
         options,
-        findings: survey.findings.clone(),
+        findings: scan.findings.clone(),
         unreadable: None,
         io_error: None,
         missing_acls: Vec::new(),
         loaded: None,
     };
-    let (tree, digest, origin) = recovery.load_base(&survey, progress)?;
-    let trusted = origin == Origin::LogOnly;
-    let mut replay = Replay::new(tree, digest, trusted, options);
+    let (tree, digest, origin) = recovery.load_base(&scan, progress)?;
+
+    let starts_anywhere = origin == Origin::LogOnly;
+    let mut replay = Replay::new(tree, digest, starts_anywhere, options);
     replay.may_end_early = is_copy;
-    let replayed = recovery.replay(&survey, synced, &mut replay, progress);
+    let replayed = recovery.replay(&scan, watermark, &mut replay, progress);
     // Prefer the I/O error: the missing transactions may be in the snapshot that could not be read.
     replayed.map_err(|error| recovery.io_error.take().unwrap_or(error))?;
-    if let Some(absent) = absent_log.filter(|_| !recovery.is_short_copy()) {
+
+    if let Some(absent) = absent_log
+        && !recovery.is_short_copy()
+    {
         let zxid = Some(replay.last());
         let detail = "this log was not copied".to_owned();
         recovery.findings.push(Finding { case: Case::LiveCopy, zxid, detail, ..*absent });
     }
-    recovery.finish(&survey, replay, origin)
+
+    recovery.finish(&scan, replay, origin)
 }
 
 struct Recovery<'a> {
@@ -285,19 +296,17 @@ impl Recovery<'_> {
     /// Returns the state to replay the log onto: the newest loadable snapshot, or an empty tree.
     fn load_base(
         &mut self,
-        survey: &DirectoryScan,
+        scan: &DirectoryScan,
         progress: &mut dyn FnMut(Progress),
     ) -> Result<(Tree, KnownDigest, Origin), Error> {
-        for candidate in &survey.snapshots {
+        for candidate in &scan.snapshots {
             let file = &candidate.file;
             if !candidate.looks_valid {
                 self.skip_snapshot(Case::SnapshotCutShort, &file.path, file.zxid, String::new());
                 continue;
             }
-            let mut report = |read| {
-                let of = file.bytes;
-                progress(Progress::Snapshot { read, of });
-            };
+
+            let mut report = |read| progress(Progress::Snapshot { read, of: file.bytes });
             match load_snapshot(self.disk, file, self.options.tree, &mut report) {
                 Ok(loaded) => {
                     self.missing_acls = loaded.missing_acls;
@@ -316,42 +325,48 @@ impl Recovery<'_> {
                 Err(other) => return Err(other),
             }
         }
+
         if let Some(error) = self.io_error.take() {
             return Err(error);
         }
-        let origin = self.origin_without_snapshot(survey)?;
+        let origin = self.origin_without_snapshot(scan)?;
         Ok((Tree::new(self.options.tree), None, origin))
     }
 
     /// Replays the log onto the base state.
     fn replay(
         &mut self,
-        survey: &DirectoryScan,
-        synced: Option<Watermark>,
+        scan: &DirectoryScan,
+        watermark: Option<Watermark>,
         replay: &mut Replay,
         progress: &mut dyn FnMut(Progress),
     ) -> Result<(), Error> {
-        let disk = self.disk;
-        let layout = self.layout;
-        for log in survey.logs_from(replay.last()) {
+        for log in scan.logs_from(replay.last()) {
             replay.files.push(*log);
-            let path = layout.log(*log);
-            let position = match synced {
-                _ if !survey.is_newest(*log) => LogOrder::Earlier,
-                Some(synced) if synced.log == *log && synced.matches_log(disk, &path)? => {
-                    LogOrder::Newest { durable_bytes: Some(synced.bytes) }
+            let path = self.layout.log(*log);
+            let position = match watermark {
+                _ if !scan.is_newest(*log) => LogOrder::Earlier,
+                Some(watermark)
+                    if watermark.log == *log && watermark.matches_log(self.disk, &path)? =>
+                {
+                    LogOrder::Newest { durable_bytes: Some(watermark.bytes) }
                 }
                 _ => LogOrder::Newest { durable_bytes: None },
             };
-            replay.replay_file(disk, &path, position, progress)?;
+            replay.replay_file(self.disk, &path, position, progress)?;
         }
+
         mutant!(LostEndOverlooked, return Ok(()));
-        let Some(synced) = synced.filter(|it| it.last > replay.last()) else { return Ok(()) };
-        let path = layout.log(synced.log);
+        let Some(watermark) = watermark.filter(|watermark| watermark.last > replay.last()) else {
+            return Ok(());
+        };
+
+        // The missing transactions were durable, so they may have been acknowledged.
+        let path = self.layout.log(watermark.log);
         if !replay.may_end_early {
-            return Err(replay.lost_finding(Case::SyncedLost, &path, synced.last).into());
+            return Err(replay.lost_finding(Case::SyncedLost, &path, watermark.last).into());
         }
-        self.findings.push(replay.lost_finding(Case::LiveCopy, &path, synced.last));
+        self.findings.push(replay.lost_finding(Case::LiveCopy, &path, watermark.last));
         Ok(())
     }
 
@@ -359,17 +374,23 @@ impl Recovery<'_> {
         self.findings.iter().any(|finding| finding.case == Case::LiveCopy)
     }
 
-    /// Refuses a member's live copy, which ends at `last`.
+    /// Refuses a member's live copy, which ends at `last`. The member's vote would stand for
+    /// transactions that it lacks.
     fn refuse_live_copy(&self, last: Zxid) -> Result<(), Error> {
         mutant!(ShortCopyVotes, return Ok(()));
+        if self.options.accepts_live_copy {
+            return Ok(());
+        }
+
         let copy = self.findings.iter().find(|finding| finding.case == Case::LiveCopy);
-        let Some(copy) = copy.filter(|_| !self.options.accepts_live_copy) else { return Ok(()) };
+        let Some(copy) = copy else { return Ok(()) };
         Err(Finding { case: Case::SyncedLost, zxid: Some(last), ..copy.clone() }.into())
     }
 
     fn skip_snapshot(&mut self, case: Case, file: &Path, zxid: Zxid, detail: String) {
         let finding = Finding { case, file: file.to_owned(), offset: None, zxid: None, detail };
         self.findings.push(finding.clone());
+
         // Snapshots are tried newest first, so the first one skipped has the highest zxid.
         self.unreadable.get_or_insert(Finding {
             case: Case::SnapshotBeyondLog,
@@ -378,9 +399,10 @@ impl Recovery<'_> {
         });
     }
 
-    fn origin_without_snapshot(&mut self, survey: &DirectoryScan) -> Result<Origin, Error> {
-        let has_history = survey.has_history(self.disk, self.layout)?;
+    fn origin_without_snapshot(&mut self, scan: &DirectoryScan) -> Result<Origin, Error> {
+        let has_history = scan.has_history(self.disk, self.layout)?;
         let (case, origin) = match (&self.unreadable, has_history) {
+            // Only `snapshot.0` is known to hold no transaction.
             (Some(newest), _) if newest.zxid != Some(Zxid::ZERO) => {
                 (Case::NoValidSnapshot, Origin::FirstStart)
             }
@@ -388,32 +410,29 @@ impl Recovery<'_> {
             (None, true) if self.options.trust_empty => (Case::TrustedEmpty, Origin::LogOnly),
             (None, true) => (Case::LogWithoutSnapshot, Origin::LogOnly),
             (Some(_), false) => (Case::FirstStartAgain, Origin::FirstStart),
-            (None, false) if !survey.logs.is_empty() => (Case::FirstStartAgain, Origin::FirstStart),
-            (None, false) if !survey.markers.is_empty() => {
+            (None, false) if !scan.logs.is_empty() => (Case::FirstStartAgain, Origin::FirstStart),
+            (None, false) if !scan.markers.is_empty() => {
                 (Case::FirstStartMarked, Origin::FirstStart)
             }
             (None, false) if self.options.db_autocreate => (Case::FirstStart, Origin::FirstStart),
             (None, false) => (Case::Unformatted, Origin::Unformatted),
         };
-        self.report_case(case, survey)?;
+
+        self.report_case(case, scan)?;
         Ok(origin)
     }
 
     /// Records a case that concerns the whole directory, or fails if its verdict is to refuse.
-    fn report_case(&mut self, case: Case, survey: &DirectoryScan) -> Result<(), Error> {
-        let log = survey.logs.last().map(|zxid| self.layout.log(*zxid));
-        let snapshot = survey.snapshots.first().map(|c| c.file.path.clone());
-        let finding = Finding {
-            case,
-            file: match case {
-                Case::LogWithoutSnapshot | Case::TrustedEmpty => log,
-                _ => snapshot,
+    fn report_case(&mut self, case: Case, scan: &DirectoryScan) -> Result<(), Error> {
+        let file = match case {
+            Case::LogWithoutSnapshot | Case::TrustedEmpty => {
+                scan.logs.last().map(|newest| self.layout.log(*newest))
             }
-            .unwrap_or_else(|| self.layout.snap_dir.clone()),
-            offset: None,
-            zxid: None,
-            detail: String::new(),
+            _ => scan.snapshots.first().map(|newest| newest.file.path.clone()),
         };
+        let file = file.unwrap_or_else(|| self.layout.snap_dir.clone());
+        let finding = Finding { case, file, offset: None, zxid: None, detail: String::new() };
+
         if case.verdict() == Verdict::Refuse {
             return Err(finding.into());
         }
@@ -421,42 +440,55 @@ impl Recovery<'_> {
         Ok(())
     }
 
+    /// Makes the last checks, and only then repairs the files for the start.
     fn finish(
         mut self,
-        survey: &DirectoryScan,
+        scan: &DirectoryScan,
         mut replay: Replay,
         origin: Origin,
     ) -> Result<Recovered, Error> {
-        if let Some(finding) = &self.unreadable
-            && finding.zxid > Some(replay.last())
-        {
-            return Err(self.io_error.take().unwrap_or_else(|| finding.clone().into()));
-        }
+        self.check_skipped_snapshots(replay.last())?;
+
         let (mut epochs, found) = scan::epochs(self.disk, self.layout, replay.last())?;
         if self.options.is_member {
-            self.check_epochs(survey, origin, &mut epochs, &found)?;
+            self.check_epochs(scan, origin, &mut epochs, &found)?;
             self.refuse_live_copy(replay.last())?;
         }
         self.findings.extend(found);
+
         if let Origin::Snapshot(_) = origin {
             let case = match replay.txns {
                 0 => Case::SnapshotOnly,
                 _ => Case::SnapshotAndLog,
             };
-            self.report_case(case, survey)?;
+            self.report_case(case, scan)?;
         }
+
         // Free space before the first write, because the disk may be full.
-        survey.remove_unfinished(self.disk)?;
+        scan.remove_unfinished(self.disk)?;
         let purged = self.purge();
+
         if self.is_short_copy() {
+            // The watermarks describe the original's log, which is longer.
             self.layout.remove_watermarks(self.disk)?;
         }
         self.make_durable(&replay)?;
         self.remove_empty_logs(&replay)?;
+
         self.findings.extend(replay.findings());
         self.findings.extend(self.acl_lost(&replay.tree));
         self.findings.extend(self.ttl_off(&replay.tree));
-        let mut recovered = Recovered {
+
+        restore_missing_sessions(&mut replay.tree);
+        self.ensure_snapshot(&mut replay.tree, origin)?;
+        self.layout.record_newest_log(self.disk);
+
+        // Remove the `initialize` markers last, once the new database is durable.
+        for marker in &scan.markers {
+            self.disk.remove(marker).map_err(Error::io("remove", marker))?;
+        }
+
+        Ok(Recovered {
             origin,
             replayed_txns: replay.txns,
             replayed_bytes: replay.bytes,
@@ -466,31 +498,41 @@ impl Recovery<'_> {
             findings: self.findings,
             purged,
             tree: replay.tree,
-        };
-        restore_missing_sessions(&mut recovered.tree);
+        })
+    }
+
+    /// Fails unless the log, which ends at `last`, covers every snapshot that could not be loaded.
+    /// The name of a snapshot proves that its zxid was committed.
+    fn check_skipped_snapshots(&mut self, last: Zxid) -> Result<(), Error> {
+        if let Some(finding) = &self.unreadable
+            && finding.zxid > Some(last)
+        {
+            return Err(self.io_error.take().unwrap_or_else(|| finding.clone().into()));
+        }
+        Ok(())
+    }
+
+    /// Writes a snapshot before the first log exists, and after `snapshot.trust.empty` was used.
+    /// Both Java and Rookeeper refuse a log without a snapshot.
+    fn ensure_snapshot(&self, tree: &mut Tree, origin: Origin) -> Result<(), Error> {
         if origin == Origin::FirstStart {
+            // With an earlier database's watermark, the next start would report its log as lost.
             self.layout.remove_watermarks(self.disk)?;
         }
-        // Both Java and Rookeeper refuse a log without a snapshot. Write one before the first log
-        // exists, and after `snapshot.trust.empty` was used.
+
         if matches!(origin, Origin::FirstStart | Origin::LogOnly) {
-            let mut state = FrozenTree::new(&mut recovered.tree);
+            let mut source = FrozenTree::new(tree);
             let dir = &self.layout.snap_dir;
-            write_snapshot(self.disk, dir, &mut state, self.options.snapshot, &mut Unthrottled)?;
+            write_snapshot(self.disk, dir, &mut source, self.options.snapshot, &mut Unthrottled)?;
         }
-        self.layout.record_newest_log(self.disk);
-        // Remove the `initialize` markers last, once the new database is durable.
-        for marker in &survey.markers {
-            self.disk.remove(marker).map_err(Error::io("remove", marker))?;
-        }
-        Ok(recovered)
+        Ok(())
     }
 
     /// Checks the epoch files of an ensemble member. Votes compare epochs first, so a member with
     /// an epoch but no history could win the election and erase the data of the others (C-044).
     fn check_epochs(
         &mut self,
-        survey: &DirectoryScan,
+        scan: &DirectoryScan,
         origin: Origin,
         epochs: &mut Epochs,
         found: &[Finding],
@@ -498,10 +540,12 @@ impl Recovery<'_> {
         if let Some(finding) = found.iter().find(|finding| finding.case == Case::EpochUnreadable) {
             return Err(Finding { case: Case::EpochLost, ..finding.clone() }.into());
         }
+
         if origin == Origin::FirstStart && epochs.current > Some(0) {
-            if survey.markers.is_empty() {
-                return self.report_case(Case::OnlyEpochs, survey);
+            if scan.markers.is_empty() {
+                return self.report_case(Case::OnlyEpochs, scan);
             }
+
             // The operator initialized this member, but maybe not the others. It rejoins as a new
             // member that still honors `acceptedEpoch`.
             EpochFile::Current.write(self.disk, self.layout, 0)?;
@@ -510,10 +554,7 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    /// Makes the recovered state durable, because new transactions build on it. A killed process
-    /// may not have fsynced its last writes, and after a failed fsync the page cache shows data
-    /// that the disk lacks. So the part of the log that is not known to be durable is rewritten.
-    /// (Rebello et al., "Can applications recover from fsync failures?", 2020.)
+    /// Makes the recovered state durable, because new transactions build on it.
     fn make_durable(&self, replay: &Replay) -> Result<(), Error> {
         if let Some(snapshot) = &self.loaded {
             // Java does not fsync its first snapshot, and a crash may have come before the fsync of
@@ -522,12 +563,22 @@ impl Recovery<'_> {
             let dir = &self.layout.snap_dir;
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         }
+
         let Some((newest, older)) = replay.files.split_last() else { return Ok(()) };
         for log in older {
             // Java starts a new log file before it has fsynced the previous one.
             self.sync(&self.layout.log(*log))?;
         }
-        let path = self.layout.log(*newest);
+
+        self.rewrite_newest_log(*newest, replay)
+    }
+
+    /// Rewrites the part of the log that is not known to be durable, and saves a watermark at its
+    /// end. A killed process may not have fsynced its last writes, and after a failed fsync the
+    /// page cache shows data that the disk lacks, so another fsync would not be enough.
+    /// (Rebello et al., "Can applications recover from fsync failures?", 2020.)
+    fn rewrite_newest_log(&self, newest: Zxid, replay: &Replay) -> Result<(), Error> {
+        let path = self.layout.log(newest);
         let file = match self.disk.open(&path, Access::Write) {
             // Another user put the file here, so it holds no write of a killed server. It may still
             // be a copy that is not durable yet.
@@ -536,11 +587,13 @@ impl Recovery<'_> {
             }
             opened => opened.map_err(Error::io("open", &path))?,
         };
+
         let end = replay.end;
         let unknown = end.saturating_sub(UNSYNCED_BYTES_MAX as u64);
         let from = replay.durable_bytes.unwrap_or(unknown);
         mutant!(TailNotWrittenAgain, let from = end);
         rewrite_range(&*file, from, end).map_err(Error::io("write", &path))?;
+
         if replay.has_trailing_data && replay.durable_bytes.is_some() {
             // Truncate the torn write. Once the watermark names another log, it would look like
             // corruption.
@@ -548,14 +601,16 @@ impl Recovery<'_> {
             file.set_len(end).map_err(Error::io("truncate", &path))?;
         }
         file.sync_data().map_err(Error::io("sync", &path))?;
+
         // Trailing bytes that no watermark covered are left in place. Omit the fingerprint, so that
         // the next start does not take them for a torn write of this server.
-        let fingerprint = match replay.has_trailing_data && replay.durable_bytes.is_none() {
-            true => 0,
-            false => read_fingerprint(&*file).map_err(Error::io("read", &path))?,
+        let fingerprint = if replay.has_trailing_data && replay.durable_bytes.is_none() {
+            0
+        } else {
+            read_fingerprint(&*file).map_err(Error::io("read", &path))?
         };
-        let synced = Watermark { log: *newest, bytes: end, last: replay.last(), fingerprint };
-        synced.save(self.disk, &self.layout.log_dir)
+        let watermark = Watermark { log: newest, bytes: end, last: replay.last(), fingerprint };
+        watermark.save(self.disk, &self.layout.log_dir)
     }
 
     fn sync(&self, path: &Path) -> Result<(), Error> {
@@ -570,13 +625,8 @@ impl Recovery<'_> {
         };
         let lost: Vec<&str> =
             self.missing_acls.iter().filter(is_closed).map(String::as_str).collect();
-        let detail = match lost.as_slice() {
-            [] => return None,
-            [path] => (*path).to_owned(),
-            [path, others @ ..] => format!("{path} and {} more", others.len()),
-        };
-        let file = self.layout.snap_dir.clone();
-        Some(Finding { case: Case::AclLost, file, offset: None, zxid: None, detail })
+
+        self.finding_for_nodes(Case::AclLost, &lost)
     }
 
     /// Reports TTL nodes that this server treats as ephemerals because extended types are off
@@ -584,13 +634,20 @@ impl Recovery<'_> {
     fn ttl_off(&self, tree: &Tree) -> Option<Finding> {
         let owners = tree.ephemeral_owners().filter(|owner| tree::is_ttl_owner(*owner));
         let paths: Vec<String> = owners.flat_map(|owner| tree.ephemerals(owner)).collect();
-        let detail = match paths.as_slice() {
+
+        self.finding_for_nodes(Case::TtlOff, &paths)
+    }
+
+    /// A finding that names the first of `paths` and counts the others, if there are any paths.
+    fn finding_for_nodes(&self, case: Case, paths: &[impl AsRef<str>]) -> Option<Finding> {
+        let detail = match paths {
             [] => return None,
-            [path] => path.clone(),
-            [path, others @ ..] => format!("{path} and {} more", others.len()),
+            [path] => path.as_ref().to_owned(),
+            [path, others @ ..] => format!("{} and {} more", path.as_ref(), others.len()),
         };
+
         let file = self.layout.snap_dir.clone();
-        Some(Finding { case: Case::TtlOff, file, offset: None, zxid: None, detail })
+        Some(Finding { case, file, offset: None, zxid: None, detail })
     }
 
     fn purge(&self) -> Result<Vec<PathBuf>, Error> {
@@ -605,9 +662,12 @@ impl Recovery<'_> {
         if replay.empty_files.is_empty() {
             return Ok(());
         }
+
+        // Both watermarks change first, or a start after a crash could take a file for lost.
         let dir = &self.layout.log_dir;
         self.layout.forget_newest_log(self.disk)?;
         lower_watermark(self.disk, dir, replay.last())?;
+
         for path in &replay.empty_files {
             self.disk.remove(path).map_err(Error::io("remove", path))?;
         }
@@ -625,6 +685,7 @@ fn rewrite_range(file: &dyn DiskFile, mut from: u64, upto: u64) -> io::Result<()
         if read == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
+
         file.write_at(&buffer[..read], from)?;
         from += read as u64;
     }
@@ -640,6 +701,7 @@ fn rewrite_range(file: &dyn DiskFile, mut from: u64, upto: u64) -> io::Result<()
 fn restore_missing_sessions(tree: &mut Tree) {
     let is_unknown = |owner: &SessionId| !tree.has_session(*owner) && !tree::is_ttl_owner(*owner);
     let unknown: Vec<SessionId> = tree.ephemeral_owners().filter(is_unknown).collect();
+
     for session in unknown {
         let zxid = tree.last_zxid();
         let op = OpCode::CreateSession.code();

@@ -25,37 +25,43 @@ impl Remains {
     pub(super) fn read(
         disk: &dyn Disk,
         layout: &Layout,
-        survey: &DirectoryScan,
+        scan: &DirectoryScan,
         refusal: &Finding,
     ) -> Result<Remains, Error> {
-        let loadable = find_loadable(survey, refusal);
-        let synced = Watermark::read_with_origin(disk, &layout.log_dir)?;
-        let has_files = !survey.logs.is_empty() || !survey.snapshots.is_empty();
-        if has_files && synced.is_none_or(|it| Some(&it.0.log) < survey.logs.last()) {
+        let loadable = find_loadable(scan, refusal);
+        let found = Watermark::read_with_origin(disk, &layout.log_dir)?;
+        let watermark = found.map(|(watermark, _)| watermark);
+
+        let has_files = !scan.logs.is_empty() || !scan.snapshots.is_empty();
+        let is_end_unknown =
+            watermark.is_none_or(|watermark| Some(&watermark.log) < scan.logs.last());
+        if has_files && is_end_unknown {
             // The log disk may only be unmounted, or a damaged log may go on.
             return Ok(Remains { durable: Zxid(i64::MAX), live_copy_end: None, loadable });
         }
-        let is_copy = refusal.case == Case::SyncedLost && synced.is_some_and(|it| it.1);
+
         let zxids = [
-            synced.map(|it| it.0.last),
-            Watermark::read(disk, &layout.snap_dir)?.map(|it| it.log),
-            survey.snapshots.first().map(|it| it.file.zxid),
-            survey.logs.last().copied(),
+            watermark.map(|watermark| watermark.last),
+            Watermark::read(disk, &layout.snap_dir)?.map(|watermark| watermark.log),
+            scan.snapshots.first().map(|newest| newest.file.zxid),
+            scan.logs.last().copied(),
             refusal.zxid,
         ];
         let durable = zxids.into_iter().flatten().fold(Zxid::ZERO, Zxid::max);
+
+        let is_copy = refusal.case == Case::SyncedLost && found.is_some_and(|(_, is_copy)| is_copy);
         Ok(Remains { durable, live_copy_end: refusal.zxid.filter(|_| is_copy), loadable })
     }
 }
 
 /// Only a refusal that rests on the watermark or on the epochs ends when the files are accepted.
-fn find_loadable(survey: &DirectoryScan, refusal: &Finding) -> Zxid {
+fn find_loadable(scan: &DirectoryScan, refusal: &Finding) -> Zxid {
     if !matches!(refusal.case, Case::SyncedLost | Case::LogAbsent | Case::OnlyEpochs) {
         return Zxid::NONE;
     }
 
     // An absent log is found before anything is read, so only the names are known.
-    let snapshot = survey.snapshots.iter().find(|it| it.looks_valid).map(|it| it.file.zxid);
-    let named = snapshot.max(survey.logs.last().copied());
+    let snapshot = scan.snapshots.iter().find(|candidate| candidate.looks_valid);
+    let named = snapshot.map(|snapshot| snapshot.file.zxid).max(scan.logs.last().copied());
     refusal.zxid.or(named).unwrap_or(Zxid::ZERO)
 }

@@ -35,7 +35,8 @@ impl LogTail {
     /// Drops all entries, so that the tail starts after them.
     pub fn clear(&mut self) {
         self.base = self.entries.back().map_or(self.base, |(zxid, _)| *zxid);
-        (self.entries, self.bytes) = (VecDeque::new(), 0);
+        self.entries = VecDeque::new();
+        self.bytes = 0;
     }
 
     fn push(&mut self, zxid: Zxid, payload: &[u8]) {
@@ -43,14 +44,17 @@ impl LogTail {
             self.base = zxid;
             return;
         }
+
         let mut entry = Vec::new();
         self.bytes += payload.len();
         while (self.entries.len() >= self.entries_max || self.bytes > self.bytes_max)
             && let Some((first, spare)) = self.entries.pop_front()
         {
             self.bytes -= spare.len();
-            (self.base, entry) = (first, spare);
+            self.base = first;
+            entry = spare;
         }
+
         entry.clear();
         // The spare capacity of a reused buffer does not count toward `bytes_max`, so limit it.
         entry.shrink_to(2 * payload.len());
@@ -139,6 +143,7 @@ impl Replay {
             starts_anywhere,
             may_end_early: false,
         };
+
         replay.check_snapshot_digest();
         replay
     }
@@ -169,18 +174,40 @@ impl Replay {
             },
         };
         self.check_prev_zxid(reader.prev_zxid(), path)?;
+
         self.has_trailing_data = false;
-        if let LogOrder::Newest { durable_bytes: synced } = position {
-            self.durable_bytes = synced;
+        if let LogOrder::Newest { durable_bytes } = position {
+            self.durable_bytes = durable_bytes;
         }
+
         if self.last == self.start {
             // Skip the entries that the snapshot covers on this thread. They may fill a long file,
             // and need no batching.
             reader.skip_through(self.start);
         }
+        self.replay_to_end(&mut reader, path, position, progress)?;
+
+        match position {
+            LogOrder::Newest { .. } => self.check_trailing_data(&mut reader),
+            // The next file exposes any transaction that the end of this one hides.
+            LogOrder::Earlier => Ok(()),
+        }
+    }
+
+    /// Replays the remaining entries of a file, and decides whether its end is regular, a torn
+    /// write or damage.
+    fn replay_to_end(
+        &mut self,
+        reader: &mut LogReader,
+        path: &Path,
+        position: LogOrder,
+        progress: &mut dyn FnMut(Progress),
+    ) -> Result<(), Error> {
         let is_open_copy = self.may_end_early && position != LogOrder::Earlier;
         loop {
             reader.read_batches(|entries| self.replay_batch(entries, path, progress))?;
+
+            // `read_batches` does not report why it has stopped; the next step does.
             match reader.step() {
                 Ok(LogStep::Entry(entry)) => self.replay_entry(entry, path)?,
                 Ok(LogStep::End { offset, .. }) if self.ends_too_early(offset) => {
@@ -194,13 +221,13 @@ impl Replay {
                 }
                 Ok(LogStep::End { offset, end }) => {
                     self.check_file_name(path)?;
-                    self.end(offset, end, path);
-                    break;
+                    self.record_end(offset, end, path);
+                    return Ok(());
                 }
                 Err(Error::Refused(finding)) if self.is_torn_write(&finding) => {
                     self.check_file_name(path)?;
                     self.record_torn_tail(finding.offset.unwrap_or_default(), path, finding.detail);
-                    break;
+                    return Ok(());
                 }
                 Err(Error::Refused(finding)) if is_open_copy => {
                     if !reader.has_blank_start() {
@@ -212,22 +239,18 @@ impl Replay {
                 Err(other) => return Err(self.with_last_zxid(other)),
             }
         }
-        match position {
-            LogOrder::Newest { .. } => self.check_trailing_data(&mut reader),
-            LogOrder::Earlier => Ok(()),
-        }
     }
 
     /// True if the entries end before the watermark.
     fn ends_too_early(&self, offset: u64) -> bool {
         mutant!(LostEndOverlooked, return false);
-        self.durable_bytes.is_some_and(|synced| offset < synced)
+        self.durable_bytes.is_some_and(|durable| offset < durable)
     }
 
     /// True if apparent corruption lies after the watermark, and so counts as a torn write.
     fn is_torn_write(&self, finding: &Finding) -> bool {
         let looks_torn = matches!(finding.case, Case::LogChecksum | Case::LogLength);
-        looks_torn && self.durable_bytes.is_some_and(|synced| finding.offset >= Some(synced))
+        looks_torn && self.durable_bytes.is_some_and(|durable| finding.offset >= Some(durable))
     }
 
     /// The finding for durable transactions up to `last` that are missing from the log at `path`.
@@ -243,14 +266,14 @@ impl Replay {
         mut finding: Finding,
         position: LogOrder,
     ) -> Result<(), Error> {
-        let empty = matches!(finding.case, Case::LogHeaderShort | Case::LogBlank);
-        let newest = position == LogOrder::Newest { durable_bytes: None };
-        if empty && !newest {
-            finding.case = Case::LogHeaderLost;
-        }
-        if !empty || !newest {
+        if !finding.case.is_empty_log() {
             return Err(finding.into());
         }
+        if !matches!(position, LogOrder::Newest { durable_bytes: None }) {
+            finding.case = Case::LogHeaderLost;
+            return Err(finding.into());
+        }
+
         self.check_file_name(&finding.file)?;
         self.files.pop();
         self.empty_files.push(finding.file.clone());
@@ -267,6 +290,7 @@ impl Replay {
         if is_present {
             return Ok(());
         }
+
         let detail = format!("the file follows {before}, but the last zxid found is {}", self.last);
         Err(self.finding(Case::LogGap, path, None, detail).into())
     }
@@ -281,6 +305,7 @@ impl Replay {
         if first <= self.last || self.continues_with(first) {
             return Ok(());
         }
+
         let detail = format!("nothing between {} and the file's name", self.last);
         Err(self.finding(Case::LogGap, path, None, detail).into())
     }
@@ -297,10 +322,9 @@ impl Replay {
                 self.tree.prefetch(ahead.by_ref().take(Tree::PREFETCH_MAX));
             }
             self.replay_entry(entry, path)?;
+
             if self.txns % REPORT_EVERY == 1 {
-                let txns = self.txns;
-                let zxid = self.last;
-                progress(Progress::Log { txns, zxid });
+                progress(Progress::Log { txns: self.txns, zxid: self.last });
             }
         }
         Ok(())
@@ -312,10 +336,13 @@ impl Replay {
             let detail = "it is shorter than a transaction's header".to_owned();
             return Err(self.finding(Case::LogUndecodable, path, at, detail).into());
         };
+
+        // The snapshot covers old entries only at the start. Later, they are out of order.
         let nothing_applied = self.last == self.start;
         if nothing_applied && zxid <= self.start {
             return Ok(());
         }
+
         if zxid < self.last {
             let detail = format!("{zxid} follows {}", self.last);
             return Err(self.finding(Case::LogBackwards, path, at, detail).into());
@@ -324,6 +351,7 @@ impl Replay {
             let detail = format!("{zxid} follows {}", self.last);
             return Err(self.finding(Case::LogGap, path, at, detail).into());
         }
+
         // The entry is already in memory and bounds its fields, so a limit would gain nothing.
         let unlimited = Limits::new(u32::MAX, 0);
         match LogEntry::decode(entry.payload, unlimited) {
@@ -342,7 +370,8 @@ impl Replay {
     fn continues_with(&self, zxid: Zxid) -> bool {
         // A standalone server lets the counter overflow into the epoch.
         let is_successor = zxid == self.last.next();
-        is_successor || zxid.follows(self.last) || self.starts_anywhere && self.last == self.start
+        let may_be_first = self.starts_anywhere && self.last == self.start;
+        is_successor || zxid.follows(self.last) || may_be_first
     }
 
     /// Handles an entry with the same zxid as the previous one. Two causes are harmless: Java logs
@@ -354,17 +383,15 @@ impl Replay {
         entry: LogEntryBytes<'_>,
         path: &Path,
     ) -> Result<(), Error> {
-        let same = entry.sum == self.last_checksum;
-        let harmless = same || matches!(decoded.txn, Txn::Error(_));
-        let case = match harmless {
-            true => Case::LogRepeated,
-            false => Case::LogConflict,
-        };
-        let finding = self.finding(case, path, Some(entry.offset), String::new());
-        if !harmless {
-            return Err(finding.into());
+        let at = Some(entry.offset);
+        let is_harmless = entry.sum == self.last_checksum || matches!(decoded.txn, Txn::Error(_));
+        if !is_harmless {
+            return Err(self.finding(Case::LogConflict, path, at, String::new()).into());
         }
+
+        let finding = self.finding(Case::LogRepeated, path, at, String::new());
         self.report_once(finding);
+
         Ok(())
     }
 
@@ -383,11 +410,13 @@ impl Replay {
             Replayed::Applied if decoded.digest.is_some() => self.mismatch = None,
             Replayed::Applied => {}
         }
+
         self.txns += 1;
         self.bytes += entry.payload.len() as u64;
         if decoded.header.zxid.epoch() > self.last.epoch() {
             self.log_tail.epoch_ends.push(self.last);
         }
+
         self.last = decoded.header.zxid;
         self.last_checksum = entry.sum;
         self.log_tail.push(self.last, entry.payload);
@@ -401,6 +430,7 @@ impl Replay {
             return;
         };
         self.digest = None;
+
         let actual = self.tree.digest();
         let is_comparable = !self.tree.options().digest_disabled && self.tree.has_portable_digest();
         if zxid == self.last && expected != actual && is_comparable {
@@ -410,22 +440,21 @@ impl Replay {
         }
     }
 
-    fn end(&mut self, offset: u64, end: LogEnd, path: &Path) {
-        match end {
-            LogEnd::Boundary | LogEnd::Padding => self.end = offset,
-            LogEnd::Truncated => {
-                self.record_torn_tail(offset, path, "the file ends within an entry".into())
+    fn record_end(&mut self, offset: u64, end: LogEnd, path: &Path) {
+        let detail = match end {
+            LogEnd::Boundary | LogEnd::Padding => {
+                self.end = offset;
+                return;
             }
-            LogEnd::NoEndMarker => self.record_torn_tail(
-                offset,
-                path,
-                "an entry's end-of-record byte is missing".into(),
-            ),
-        }
+            LogEnd::Truncated => "the file ends within an entry",
+            LogEnd::NoEndMarker => "an entry's end-of-record byte is missing",
+        };
+        self.record_torn_tail(offset, path, detail.to_owned());
     }
 
     fn record_torn_tail(&mut self, offset: u64, path: &Path, detail: String) {
-        (self.end, self.has_trailing_data) = (offset, true);
+        self.end = offset;
+        self.has_trailing_data = true;
         self.findings.push(self.finding(Case::TornTail, path, Some(offset), detail));
     }
 
@@ -433,6 +462,7 @@ impl Replay {
         if self.has_trailing_data {
             return Ok(());
         }
+
         if let Some(offset) = reader.find_data_after_end()? {
             self.has_trailing_data = true;
             let path = reader.path().to_owned();

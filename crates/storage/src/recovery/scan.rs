@@ -43,6 +43,7 @@ impl DirectoryScan {
             markers: Vec::new(),
             findings: Vec::new(),
         };
+
         for dir in layout.dirs() {
             scan.scan_dir(disk, dir)?;
             scan.find_marker(disk, dir)?;
@@ -69,13 +70,13 @@ impl DirectoryScan {
         layout: &Layout,
         watermark: Option<Watermark>,
     ) -> Result<(), Error> {
-        let is_separate = |it: &Watermark| layout.log_dir != layout.snap_dir || it.is_name_only();
-        match watermark.filter(is_separate) {
-            Some(watermark) if self.logs.last() < Some(&watermark.log) => {
-                Err(new_finding(Case::LogAbsent, layout.log(watermark.log)).into())
-            }
-            _ => Ok(()),
+        let Some(watermark) = watermark else { return Ok(()) };
+
+        let is_separate = layout.log_dir != layout.snap_dir || watermark.is_name_only();
+        if is_separate && self.logs.last() < Some(&watermark.log) {
+            return Err(new_finding(Case::LogAbsent, layout.log(watermark.log)).into());
         }
+        Ok(())
     }
 
     pub(super) fn is_newest(&self, log: Zxid) -> bool {
@@ -94,25 +95,14 @@ impl DirectoryScan {
 
     fn scan_dir(&mut self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
         for entry in disk.list(dir).map_err(Error::io("list", dir))? {
+            let Some(case) = classify(&entry) else { continue };
+
             let path = dir.join(&entry.name);
-            let is_snapshot = |name: &str| FileName::parse(name).is_some();
-            let case = match entry.name.strip_prefix(UNFINISHED_PREFIX) {
-                None if entry.name == RESTORING_FILE => {
-                    return Err(new_finding(Case::RestoreUnfinished, path).into());
-                }
-                // A staged snapshot that was never installed.
-                None if entry.is_file && entry.name.starts_with(STAGED_PREFIX) => {
-                    self.unfinished.push(path.clone());
-                    Case::Unfinished
-                }
-                Some(name) if entry.is_file && is_snapshot(name) => {
-                    self.unfinished.push(path.clone());
-                    Case::Unfinished
-                }
-                None if entry.is_file && entry.name.starts_with(REPLACED_PREFIX) => Case::Replaced,
-                _ if is_known(&entry) => continue,
-                _ => Case::ForeignName,
-            };
+            match case {
+                Case::RestoreUnfinished => return Err(new_finding(case, path).into()),
+                Case::Unfinished => self.unfinished.push(path.clone()),
+                _ => {}
+            }
             self.findings.push(new_finding(case, path));
         }
         Ok(())
@@ -124,6 +114,7 @@ impl DirectoryScan {
         let Some(parent) = dir.parent() else {
             return Ok(());
         };
+
         let entries = disk.list(parent).map_err(Error::io("list", parent))?;
         let is_marker = |entry: &Entry| entry.is_file && entry.name == INITIALIZE_MARKER;
         if entries.iter().any(is_marker) {
@@ -148,12 +139,23 @@ impl DirectoryScan {
 
 fn has_entry(disk: &dyn Disk, path: &Path) -> Result<bool, Error> {
     match LogReader::open(disk, path) {
-        Err(Error::Refused(finding)) => {
-            Ok(!matches!(finding.case, Case::LogHeaderShort | Case::LogBlank))
-        }
+        Err(Error::Refused(finding)) => Ok(!finding.case.is_empty_log()),
         Err(other) => Err(other),
         // A corrupt entry counts too: something was written there.
         Ok(mut reader) => Ok(!matches!(reader.step(), Ok(LogStep::End { .. }))),
+    }
+}
+
+/// The case that a directory entry stands for, or `None` for one of a server's regular files.
+fn classify(entry: &Entry) -> Option<Case> {
+    match entry.name.strip_prefix(UNFINISHED_PREFIX) {
+        None if entry.name == RESTORING_FILE => Some(Case::RestoreUnfinished),
+        // A staged snapshot that was never installed.
+        None if entry.is_file && entry.name.starts_with(STAGED_PREFIX) => Some(Case::Unfinished),
+        Some(name) if entry.is_file && FileName::parse(name).is_some() => Some(Case::Unfinished),
+        None if entry.is_file && entry.name.starts_with(REPLACED_PREFIX) => Some(Case::Replaced),
+        _ if is_known(entry) => None,
+        _ => Some(Case::ForeignName),
     }
 }
 
@@ -168,6 +170,7 @@ fn is_known(entry: &Entry) -> bool {
         EpochFile::Accepted.name(),
         EpochFile::Current.name(),
     ];
+
     // The epoch files are written through these temporary names, as in Java.
     let name = entry.name.strip_suffix(".tmp").unwrap_or(&entry.name);
     let data = FileName::parse(&entry.name).or(FileName::parse_history(&entry.name));
@@ -195,17 +198,26 @@ pub(super) fn epochs(
     };
     let epochs =
         Epochs { accepted: read(EpochFile::Accepted)?, current: read(EpochFile::Current)? };
-    if let Some(current) = epochs.current {
-        let ahead = epochs.accepted.is_some_and(|accepted| current > accepted);
-        if ahead || current < i64::from(last.epoch().0) {
-            let path = layout.snap_dir.join(EpochFile::Current.name());
-            let accepted = epochs.accepted.map_or_else(|| "missing".to_owned(), |e| e.to_string());
-            let detail = format!("currentEpoch {current}, acceptedEpoch {accepted}");
-            let finding =
-                Finding { zxid: Some(last), detail, ..new_finding(Case::EpochOrder, path) };
-            mutant!(OldCurrentEpochRefused, return Err(finding.into()));
-            findings.push(finding);
-        }
+
+    // This is only a warning: a server that stops while it syncs with a leader can have logged
+    // transactions of an epoch that `currentEpoch` does not show yet.
+    if let Some(finding) = check_epoch_order(layout, epochs, last) {
+        mutant!(OldCurrentEpochRefused, return Err(finding.into()));
+        findings.push(finding);
     }
     Ok((epochs, findings))
+}
+
+fn check_epoch_order(layout: &Layout, epochs: Epochs, last: Zxid) -> Option<Finding> {
+    let current = epochs.current?;
+    let is_above_accepted = epochs.accepted.is_some_and(|accepted| current > accepted);
+    let is_below_log = current < i64::from(last.epoch().0);
+    if !is_above_accepted && !is_below_log {
+        return None;
+    }
+
+    let path = layout.snap_dir.join(EpochFile::Current.name());
+    let accepted = epochs.accepted.map_or_else(|| "missing".to_owned(), |epoch| epoch.to_string());
+    let detail = format!("currentEpoch {current}, acceptedEpoch {accepted}");
+    Some(Finding { zxid: Some(last), detail, ..new_finding(Case::EpochOrder, path) })
 }

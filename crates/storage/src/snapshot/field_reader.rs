@@ -82,6 +82,7 @@ impl<R: Read> FieldReader<R> {
                 return Err(unexpected_eof());
             }
         }
+
         let rest = &self.buffer[self.read..];
         let bytes = *rest.first_chunk().ok_or_else(unexpected_eof)?;
         self.read += N;
@@ -103,11 +104,13 @@ impl<R: Read> FieldReader<R> {
             let claim = format!("a field claims a length of {length}");
             return Err(ReadError::Damaged(claim));
         };
+
         while self.filled - self.read < length {
             if !self.fill()? {
                 return Err(unexpected_eof());
             }
         }
+
         let at = self.read;
         self.read += length;
         Ok(Some(&self.buffer[at..self.read]))
@@ -129,10 +132,14 @@ impl<R: Read> FieldReader<R> {
 
     /// Appends more of the stream to the unconsumed bytes. Returns false at the end of the stream.
     fn fill(&mut self) -> Result<bool, ReadError> {
+        // The consumed bytes are about to be dropped, so they must enter the checksum now.
         self.checksum();
         self.buffer.copy_within(self.read..self.filled, 0);
         self.buffer_at += self.read as u64;
-        (self.filled, self.read, self.summed) = (self.filled - self.read, 0, 0);
+        self.filled -= self.read;
+        self.read = 0;
+        self.summed = 0;
+
         let room = self.filled..self.filled + BUFFER;
         // Only a buffer that grows is zero-filled.
         self.buffer.resize(room.end.max(self.buffer.len()), 0);

@@ -60,6 +60,7 @@ pub(crate) fn candidates(disk: &dyn Disk, dir: &Path) -> Result<Vec<Candidate>, 
             }
         }
     }
+
     found.sort_by(|a, b| {
         let newest_first = b.file.zxid.cmp(&a.file.zxid);
         newest_first.then(a.file.compression.cmp(&b.file.compression))
@@ -75,14 +76,16 @@ fn probe(
 ) -> Result<Candidate, Error> {
     let file = disk.open(&path, Access::Read).map_err(Error::io("open", &path))?;
     let bytes = file.length().map_err(Error::io("read", &path))?;
-    let mut edge = [0; 8];
+
     let (at, expected): (u64, &[u8]) = match compression {
         Compression::None => (bytes.saturating_sub(5), b"\0\0\0\x01/"),
         Compression::Gzip => (0, b"\x1f\x8b"),
         Compression::Snappy => (0, &snappy::MAGIC),
     };
+    let mut edge = [0; 8];
     let edge = &mut edge[..expected.len()];
     let read = file.read_at(edge, at).map_err(Error::io("read", &path))?;
+
     let long_enough = compression != Compression::None || bytes >= 10;
     Ok(Candidate {
         looks_valid: long_enough && read == edge.len() && edge == expected,

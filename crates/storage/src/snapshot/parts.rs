@@ -106,18 +106,20 @@ impl NodeBatch {
     /// Reads one node. Returns false at the end of the nodes.
     pub(super) fn read<R: Read>(&mut self, source: &mut FieldReader<R>) -> Result<bool, ReadError> {
         let path_at = self.paths.len();
-        let data_at = self.data.len();
         match source.text()?.as_deref() {
             Some(END) => return Ok(false),
             Some(path) => self.paths.push_str(path),
             None => return damaged("a node without a path"),
         }
+
+        let data_at = self.data.len();
         let data_len = source.buffer()?.map(|bytes| {
             self.data.extend_from_slice(bytes);
             bytes.len()
         });
         let acl_id = source.long()?;
         let stat = read_stat(source)?;
+
         let path = &self.paths[path_at..];
         let digest = NodeDigest::of(path, data_len.map(|_| &self.data[data_at..]), &stat);
         self.nodes.push(ReadNode { path_len: path.len(), data_len, acl_id, stat, digest });
@@ -128,9 +130,10 @@ impl NodeBatch {
         let mut paths = self.paths.as_str();
         let mut data = self.data.as_slice();
         self.nodes.iter().map(move |node| {
-            let (path, node_data);
-            (path, paths) = paths.split_at(node.path_len);
-            (node_data, data) = data.split_at(node.data_len.unwrap_or(0));
+            let (path, later_paths) = paths.split_at(node.path_len);
+            let (node_data, later_data) = data.split_at(node.data_len.unwrap_or(0));
+            paths = later_paths;
+            data = later_data;
             (path, node.data_len.map(|_| node_data), node)
         })
     }

@@ -86,6 +86,7 @@ fn load(
     let mut loader = Loader::new(options);
     let (trailer, end) =
         read_file(input, snapshot, progress, has_room, |part| part.load(&mut loader))?;
+
     Ok(SnapshotContent {
         missing_acls: loader.missing_acls().to_vec(),
         tree: loader.finish(snapshot.zxid).map_err(load_error(snapshot, end))?,
@@ -110,20 +111,21 @@ pub fn receive_snapshot(
         compression: Compression::None,
         bytes: 0,
     };
-    let mut loader = Loader::new(options);
+
     let reading = |ahead: &ReadAhead<PartAt>| {
         let mut source = FieldReader::new(input);
-        let read = read_body(&mut source, ahead).and_then(|()| match source.text()?.as_deref() {
-            Some(SIGNATURE) => Ok(()),
-            _ => damaged("its signature is missing"),
-        });
+        let read = read_body(&mut source, ahead).and_then(|()| check_signature(&mut source));
         read.map_err(|cause| read_error(cause, &origin, source.offset()))?;
         Ok::<(u64, Vec<u8>), Error>((source.offset(), source.into_unread()))
     };
+
+    let mut loader = Loader::new(options);
     let (end, rest) = read_ahead(&origin.path, reading, |(offset, part)| {
         part.load(&mut loader).map_err(load_error(&origin, *offset))
     })??;
-    Ok((loader.finish(zxid).map_err(load_error(&origin, end))?, rest))
+
+    let tree = loader.finish(zxid).map_err(load_error(&origin, end))?;
+    Ok((tree, rest))
 }
 
 /// Reads a whole snapshot and verifies its checksums, without building the tree.
@@ -159,6 +161,7 @@ pub fn verify_snapshot_stream(
         part.report(see);
         Ok(())
     })?;
+
     let recorded = trailer.digest.map(|(zxid, _)| zxid).max(trailer.last_zxid);
     let zxid = recorded.map_or(snapshot.zxid, |zxid| zxid.max(snapshot.zxid));
     Ok(SnapshotEnd { zxid, digest: trailer.digest.map(|(_, digest)| digest) })
@@ -178,13 +181,14 @@ fn read_file(
     has_room: HasRoom<'_>,
     mut consume: impl FnMut(&Part) -> Result<(), LoadError>,
 ) -> Result<(Trailer, u64), Error> {
-    let path = &snapshot.path;
     let file_bytes = AtomicU64::new(0);
     let counted = CountingReader { file: &mut input, read: &file_bytes };
+
     let consumed = AtomicU64::new(0);
     let may_read_at = |offset: u64| has_room(offset - consumed.load(Ordering::Relaxed));
     let reading = |ahead: &ReadAhead<PartAt>| read_parts(counted, snapshot, ahead, &may_read_at);
-    read_ahead(path, reading, |(offset, part)| {
+
+    read_ahead(&snapshot.path, reading, |(offset, part)| {
         progress(file_bytes.load(Ordering::Relaxed));
         consume(part).map_err(load_error(snapshot, *offset))?;
         consumed.store(*offset, Ordering::Relaxed);
@@ -203,6 +207,7 @@ fn read_parts(
         Ok(decompressed) => decompressed,
         Err(e) => return Err(read_error(e.into(), snapshot, 0)),
     };
+
     let mut source =
         FieldReader::new(GuardedReader { input: decompressed, offset: 0, may_read_at });
     let content = read_content(&mut source, ahead);
@@ -280,11 +285,13 @@ fn read_body<R: Read>(
         let timeout_ms = source.int()?;
         send_part(ahead, source, Part::Session(session, timeout_ms))?;
     }
+
     for _ in 0..source.int()? {
         let id = source.long()?;
         let list = read_acl(source)?;
         send_part(ahead, source, Part::Acl(id, list))?;
     }
+
     let mut has_more = true;
     while has_more {
         let mut nodes = NodeBatch::new();
@@ -303,6 +310,7 @@ fn read_header<R: Read>(source: &mut FieldReader<R>) -> Result<(), ReadError> {
     if source.int()? != VERSION {
         return damaged("the version is not 2");
     }
+
     // The unused database id.
     source.long().map(|_| ())
 }
@@ -332,10 +340,12 @@ fn read_trailer<R: Read>(source: &mut FieldReader<R>) -> Result<Trailer, ReadErr
         trailer.digest = read_digest(source)?;
         check_seal(source)?;
     }
+
     if source.remaining(TRAILER_MAX)? == ZXID_AND_SEAL {
         trailer.last_zxid = Some(Zxid(source.long()?));
         check_seal(source)?;
     }
+
     match source.remaining(TRAILER_MAX)? {
         0 => Ok(trailer),
         _ => damaged("trailing bytes after the end"),
@@ -356,11 +366,19 @@ fn read_digest<R: Read>(source: &mut FieldReader<R>) -> Result<Option<(Zxid, u64
     }
 }
 
+fn check_signature<R: Read>(source: &mut FieldReader<R>) -> Result<(), ReadError> {
+    match source.text()?.as_deref() {
+        Some(SIGNATURE) => Ok(()),
+        _ => damaged("its signature is missing"),
+    }
+}
+
 fn check_seal<R: Read>(source: &mut FieldReader<R>) -> Result<(), ReadError> {
     let sum = i64::from(source.checksum());
     if source.long()? != sum {
         return damaged("the content fails its checksum");
     }
+
     match source.text()?.as_deref() {
         Some(END) => Ok(()),
         _ => damaged("a checksum lacks its terminator"),

@@ -34,6 +34,7 @@ impl<W: Write> SnappySink<W> {
         if self.chunk.is_empty() {
             return Ok(());
         }
+
         let compressed = self.encoder.compress_vec(&self.chunk)?;
         let length = u32::try_from(compressed.len()).map_err(io::Error::other)?;
         self.out.write_all(&length.to_be_bytes())?;
@@ -78,22 +79,27 @@ impl<R: Read> SnappySource<R> {
 
     /// Decompresses the next chunk. Returns false at the end.
     fn next_chunk(&mut self) -> io::Result<bool> {
+        // The stream may end before a length, but not within one.
         let mut length = [0; 4];
         match self.input.read(&mut length[..1])? {
             0 => return Ok(false),
             _ => self.input.read_exact(&mut length[1..])?,
         }
         let length = u32::from_be_bytes(length);
+
         self.compressed.clear();
         let mut limited = self.input.by_ref().take(u64::from(length));
         limited.read_to_end(&mut self.compressed)?;
         if self.compressed.len() as u64 != u64::from(length) {
             return Err(damaged("the last chunk is truncated"));
         }
+
+        // A damaged length could otherwise make the reader allocate gigabytes.
         let decompressed = snap::raw::decompress_len(&self.compressed)?;
         if decompressed > self.compressed.len().saturating_mul(RATIO_MAX) {
             return Err(damaged("a chunk claims more than it can hold"));
         }
+
         self.chunk.resize(decompressed, 0);
         snap::raw::Decoder::new().decompress(&self.compressed, &mut self.chunk)?;
         self.read = 0;
@@ -108,6 +114,7 @@ impl<R: Read> Read for SnappySource<R> {
                 return Ok(0);
             }
         }
+
         let rest = &self.chunk[self.read..];
         let taken = rest.len().min(into.len());
         into[..taken].copy_from_slice(&rest[..taken]);

@@ -100,21 +100,27 @@ impl SharedDiskThrottle {
     pub fn next(&mut self, done: ChunkSynced) -> ThrottleStep {
         let grown = done.logged - std::mem::replace(&mut self.logged, done.logged);
         self.since += done.took;
+
         if done.is_urgent {
             return ThrottleStep { delay: Duration::ZERO, chunk: CHUNK_MAX };
         }
+
         if grown == 0 {
             if self.since >= IDLE_THRESHOLD {
                 self.chunk = CHUNK_MAX.min(self.chunk * 2);
             }
             return ThrottleStep { delay: Duration::ZERO, chunk: self.chunk };
         }
-        self.log_fsync_us = self.log_fsync_us.min(done.log_fsync_us);
+
+        // The pause ends before the log, at its present rate, would overtake the snapshot.
         let lead = done.synced.saturating_sub(done.logged - self.logged_at_start);
         let until_caught_up = self.since.mul_f64(lead as f64 / grown as f64);
         let for_writes = Duration::from_micros(grown / LOGGED_BYTES_PER_US);
         let delay = DELAY_MAX.min(done.took * DELAY_FACTOR).min(for_writes).min(until_caught_up);
-        (self.since, self.chunk) = (delay, CHUNK_MIN.max(self.log_fsync_us * DISK_BYTES_PER_US));
+        self.since = delay;
+
+        self.log_fsync_us = self.log_fsync_us.min(done.log_fsync_us);
+        self.chunk = CHUNK_MIN.max(self.log_fsync_us * DISK_BYTES_PER_US);
         ThrottleStep { delay, chunk: self.chunk }
     }
 }

@@ -68,6 +68,7 @@ pub(crate) fn write_snapshot_with_prefix(
 ) -> Result<SnapshotFile, Error> {
     let zxid = source.view().last_zxid();
     let name = FileName::Snapshot(zxid, options.compression);
+
     // The temporary name needs the prefix too: a staged and a local snapshot may have the same
     // zxid.
     let unfinished = dir.join(format!("{prefix}{}", name.unfinished_name()));
@@ -78,6 +79,7 @@ pub(crate) fn write_snapshot_with_prefix(
     }
     let bytes = written?;
     assert_eq!(source.view().last_zxid(), zxid, "snapshot source changed its zxid");
+
     let path = dir.join(format!("{prefix}{name}"));
     disk.rename(&unfinished, &path).map_err(Error::io("rename", &unfinished))?;
     disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
@@ -98,9 +100,11 @@ fn write_file(
         buffer: Vec::with_capacity(2 * BLOCK_BYTES),
         sum: Adler32::new(),
     };
+
     write_content(&mut sink, source, options).map_err(Error::io("write", path))?;
     assert!(sink.buffer.is_empty(), "snapshot finished with unwritten bytes");
     let file = sink.out.finish().map_err(Error::io("write", path))?;
+
     mutant!(SnapshotNotSynced, return Ok(file.position()));
     file.sync().map_err(Error::io("sync", path))?;
     Ok(file.position())
@@ -113,19 +117,30 @@ fn write_content(
 ) -> io::Result<()> {
     sink.buffer.extend_from_slice(&MAGIC);
     sink.put(&VERSION);
+    // The unused database id.
     sink.put(&-1i64);
+
     write_body(sink, source)?;
-    let view = source.view();
     sink.seal()?;
+
+    write_trailer(sink, source.view(), options)
+}
+
+fn write_trailer(
+    sink: &mut Sink<CompressedSink<'_>>,
+    view: &View,
+    options: SnapshotOptions,
+) -> io::Result<()> {
     if options.digest {
         // Before the first transaction there is no digest. Java writes 0 and skips the comparison.
-        let empty = view.last_zxid() == base::Zxid::ZERO;
-        let digest = if empty { 0 } else { view.digest() };
+        let is_empty = view.last_zxid() == base::Zxid::ZERO;
+        let digest = if is_empty { 0 } else { view.digest() };
         sink.put(&view.last_zxid());
         sink.put(&DIGEST_VERSION);
         sink.put(&digest.cast_signed());
         sink.seal()?;
     }
+
     if options.last_zxid {
         sink.put(&view.last_zxid());
         sink.seal()?;
@@ -137,6 +152,8 @@ fn write_content(
 fn write_body<W: Write>(sink: &mut Sink<W>, source: &mut dyn SnapshotSource) -> io::Result<()> {
     write_sessions(sink, source.view())?;
     write_acls(sink, source.view())?;
+
+    // The tree is locked during a visit, so the output is written only between visits.
     let mut has_more = true;
     while has_more {
         let end = sink.buffer.len() + VISIT_BYTES;
@@ -146,6 +163,8 @@ fn write_body<W: Write>(sink: &mut Sink<W>, source: &mut dyn SnapshotSource) -> 
         });
         sink.drain_blocks()?;
     }
+
+    // With its end marker, a part of the tree would pass for a whole snapshot.
     if !source.is_complete() {
         return Err(io::Error::other(
             "snapshot canceled: the tree was replaced, or the snapshot is no longer needed",
@@ -190,7 +209,9 @@ fn write_acls<W: Write>(sink: &mut Sink<W>, view: &View) -> io::Result<()> {
 
 fn write_acl<W: Write>(sink: &mut Sink<W>, list: &[Acl<'static>]) -> io::Result<()> {
     sink.put(&count(list.len())?);
-    list.iter().for_each(|acl| sink.put(acl));
+    for acl in list {
+        sink.put(acl);
+    }
     Ok(())
 }
 
@@ -218,8 +239,10 @@ impl<W: Write> Sink<W> {
     }
 
     fn seal(&mut self) -> io::Result<()> {
+        // The checksum covers only the bytes that have left the buffer.
         self.drain()?;
         let sum = i64::from(self.sum.finish());
+
         self.put(&sum);
         self.put(&Text::from(END));
         self.drain()

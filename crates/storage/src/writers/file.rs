@@ -14,7 +14,6 @@ use super::{WRITERS_BYTES_MAX, WRITERS_FILE, Writer, WriterEnd, WritersError, li
 use crate::directory::{DataDirectory, Layout};
 use crate::disk::{Access, Disk, DiskFile, WithHistory};
 use crate::error::Error;
-use crate::file_name::FileName;
 use crate::log::list_logs;
 use crate::placement::Placement;
 
@@ -64,19 +63,23 @@ impl WritersFile {
         for batch in writers.chunks(256) {
             self.check_disk()?;
             let text: String = batch.iter().map(line::format).collect();
-            let is_usable = self.file.as_ref().is_some_and(|(file, end)| {
-                file.is_at(&self.path)
-                    && file.length().is_ok_and(|length| length == *end)
-                    && end + text.len() as u64 <= self.bytes_max as u64
-            });
-            if !is_usable {
+            if !self.can_append(text.len()) {
                 self.rewrite()?;
             }
+
             let (file, end) = self.file.as_mut().expect("a rewrite leaves the file open");
             file.write_at(text.as_bytes(), *end).map_err(Error::io("write", &self.path))?;
             *end += text.len() as u64;
         }
         Ok(())
+    }
+
+    /// True if the open file is at its path, ends with a complete append and has room for `bytes`.
+    fn can_append(&self, bytes: usize) -> bool {
+        let Some((file, end)) = &self.file else { return false };
+        file.is_at(&self.path)
+            && file.length().is_ok_and(|length| length == *end)
+            && end + bytes as u64 <= self.bytes_max as u64
     }
 
     /// Drops the writers whose logs autopurge or an external job has removed, and records the
@@ -86,10 +89,11 @@ impl WritersFile {
     /// As for [`WritersFile::append`].
     pub fn purge(&mut self) -> Result<(), Error> {
         let exists = |path: &PathBuf| WithHistory(&*self.disk).open(path, Access::Read).is_ok();
-        let log = |first| self.layout.log_dir.join(FileName::Log(first).to_string());
-        if self.oldest_log.map(log).as_ref().is_some_and(exists) || !exists(&self.path) {
+        let has_oldest_log = self.oldest_log.is_some_and(|first| exists(&self.layout.log(first)));
+        if has_oldest_log || !exists(&self.path) {
             return Ok(());
         }
+
         if self.file.is_none() || self.find_oldest_log()? != self.oldest_log {
             self.check_disk()?;
             self.rewrite()?;
@@ -102,7 +106,8 @@ impl WritersFile {
     }
 
     fn check_disk(&self) -> Result<(), Error> {
-        if self.disk.space(&self.layout.snap_dir).is_some_and(|it| it.free_bytes < FREE_BYTES_MIN) {
+        let space = self.disk.space(&self.layout.snap_dir);
+        if space.is_some_and(|space| space.free_bytes < FREE_BYTES_MIN) {
             return Err(self.refusal("its disk is almost full".to_owned(), "free some space"));
         }
         self.placement.check()
@@ -117,6 +122,7 @@ impl WritersFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened.map_err(Error::io("open", &self.path))?,
         };
+
         let mut start = [0; 32];
         file.read_at(&mut start, 0).map_err(Error::io("read", &self.path))?;
         match start.split(|byte| *byte == b'\n').next().map(line::check_header) {
@@ -130,11 +136,13 @@ impl WritersFile {
     fn rewrite(&mut self) -> Result<(), Error> {
         let existing = self.open_existing()?;
         let oldest_log = self.find_oldest_log()?;
+
         // Of a deleted file only the open connections return, because they may write again.
         let (old, floor) = match &existing {
             Some(file) => (Some(&**file), oldest_log.unwrap_or(Zxid::NONE)),
             None => (self.file.as_ref().map(|(file, _)| &**file), Zxid(i64::MAX)),
         };
+
         let unfinished = self.layout.snap_dir.join(format!("{WRITERS_FILE}.tmp"));
         let written = self.disk.create(&unfinished).and_then(|new| {
             new.write_at(line::HEADER.as_bytes(), 0)?;
@@ -143,9 +151,12 @@ impl WritersFile {
             }
             new.length().map(|end| (new, end))
         });
+
         let written = written.and_then(|new| {
             // Some file systems of Windows cannot replace an open file.
-            self.file.take_if(|_| existing.is_some());
+            if existing.is_some() {
+                self.file = None;
+            }
             drop(existing);
             self.disk.rename(&unfinished, &self.path).map(|()| new)
         });
@@ -153,25 +164,30 @@ impl WritersFile {
             // The first error is the one to report.
             let _ = self.disk.remove(&unfinished);
         }
+
         self.file = Some(written.map_err(Error::io("rewrite", &self.path))?);
-        (self.started_at, self.oldest_log) = (None, oldest_log);
+        self.started_at = None;
+        self.oldest_log = oldest_log;
         Ok(())
     }
 
     /// Appends the selected writers of `old` to `new`, except those that have ended before `floor`.
     fn copy_lines(&self, old: &dyn DiskFile, new: &dyn DiskFile, floor: Zxid) -> io::Result<()> {
         let mut selection = Selection::new(self.bytes_max);
-        let mut text = String::new();
         for_each_writer(old, &mut |writer, bytes| {
             selection.count(&writer, bytes);
             Ok(())
         })?;
+
         let crash =
             self.started_at.map(|zxid| WriterEnd { zxid, last_xid: None, has_pending: false });
         let is_logged =
             |end: WriterEnd| end.zxid.0.saturating_add(end.has_pending.into()) >= floor.0;
+
+        let mut text = String::new();
         for_each_writer(old, &mut |writer, bytes| {
             let end = writer.end.or(crash);
+            // The selection is asked first, because it must see every line that it has counted.
             if selection.select(&writer, bytes) && end.is_none_or(is_logged) {
                 text += &line::format(&Writer { end, ..writer });
             }
@@ -181,6 +197,7 @@ impl WritersFile {
             }
             Ok(())
         })?;
+
         let end = new.length()?;
         new.write_at(text.as_bytes(), end)?;
         // Otherwise a power loss after the rename could lose the old lines too.
@@ -200,6 +217,8 @@ fn for_each_writer(
         if read == 0 {
             break;
         }
+
+        // A line that the chunk cuts off is read again with the next chunk.
         let end = chunk[..read].iter().rposition(|byte| *byte == b'\n').map_or(read, |at| at + 1);
         for bytes in chunk[..end].split_inclusive(|byte| *byte == b'\n') {
             if let Some(writer) = line::parse(bytes) {

@@ -18,19 +18,19 @@ pub(super) fn check_header(line: &[u8]) -> Result<(), WritersError> {
 
 pub(super) fn format(writer: &Writer) -> String {
     let Writer { session, member, address, after, first_xid, .. } = writer;
-    let end = writer.end.map_or_else(
-        || "-".to_owned(),
-        |end| {
-            let last_xid = end.last_xid.map(|xid| xid.to_string()).unwrap_or_default();
-            format!("{:x},{last_xid},{}", end.zxid.0, u8::from(end.has_pending))
-        },
-    );
+    let end = writer.end.map_or_else(|| "-".to_owned(), format_end);
     let mut text = format!("{:x} {member} {address} {:x} {first_xid} {end}", session.0, after.0);
     for identity in &writer.identities {
         text.push(' ');
         escape(identity, &mut text);
     }
+
     format!("{:08x} {text}\n", crc32fast::hash(text.as_bytes()))
+}
+
+fn format_end(end: WriterEnd) -> String {
+    let last_xid = end.last_xid.map(|xid| xid.to_string()).unwrap_or_default();
+    format!("{:x},{last_xid},{}", end.zxid.0, u8::from(end.has_pending))
 }
 
 /// Returns `None` for a torn or damaged line.
@@ -39,6 +39,7 @@ pub(super) fn parse(line: &[u8]) -> Option<Writer> {
     if parse_hex(sum)? != i64::from(crc32fast::hash(text.as_bytes())) {
         return None;
     }
+
     let mut fields = text.split(' ');
     Some(Writer {
         session: SessionId(parse_hex(fields.next()?)?),

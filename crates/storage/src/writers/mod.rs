@@ -66,14 +66,16 @@ impl Writer {
         (self.session, self.after, self.first_xid, self.member)
     }
 
-    /// True if it has sent this transaction of its session, which comes after its start. The xid
-    /// alone cannot tell, because some clients count from 1 on each connection.
+    /// True if the writer has sent this transaction of its session, which comes after its start.
+    /// The xid alone cannot tell, because some clients count from 1 on each connection.
     fn has_sent(&self, zxid: Zxid, cxid: i32) -> bool {
         // Xids wrap around.
         let distance = |xid: i32| xid.wrapping_sub(self.first_xid).cast_unsigned();
         let last = self.end.and_then(|end| end.last_xid);
-        distance(cxid) <= last.map_or(i32::MAX.cast_unsigned(), distance)
-            && self.end.is_none_or(|end| end.has_pending || zxid <= end.zxid)
+        let covers_xid = distance(cxid) <= last.map_or(i32::MAX.cast_unsigned(), distance);
+
+        let covers_zxid = self.end.is_none_or(|end| end.has_pending || zxid <= end.zxid);
+        covers_xid && covers_zxid
     }
 }
 
@@ -109,8 +111,12 @@ impl Writers {
     /// Returns an error if the bytes are neither empty nor of this version of the format.
     pub fn add(&mut self, bytes: &[u8]) -> Result<(), WritersError> {
         let mut lines = bytes.split_inclusive(|byte| *byte == b'\n');
-        lines.next().map_or(Ok(()), line::check_header)?;
-        // A copied directory has an older line of the same writer.
+        if let Some(header) = lines.next() {
+            line::check_header(header)?;
+        }
+
+        // A copied directory has an older line of the same writer, so the line that tells more
+        // about the end wins.
         let detail = |writer: &Writer| writer.end.map(|end| end.last_xid.is_some());
         for writer in lines.filter_map(line::parse) {
             if self.0.get(&writer.key()).is_none_or(|known| detail(known) < detail(&writer)) {
@@ -124,7 +130,9 @@ impl Writers {
     #[must_use]
     pub fn find(&self, session: SessionId, zxid: Zxid, cxid: i32) -> Option<Attribution<'_>> {
         let from = |zxid| (session, zxid, i32::MIN, i64::MIN);
-        let mut earlier = self.0.range(from(Zxid(i64::MIN))..from(zxid)).rev().map(|it| it.1);
+        let mut earlier =
+            self.0.range(from(Zxid(i64::MIN))..from(zxid)).rev().map(|(_, writer)| writer);
+
         let exact = earlier.clone().find(|writer| writer.has_sent(zxid, cxid));
         Some(Attribution { writer: exact.or_else(|| earlier.next())?, is_exact: exact.is_some() })
     }
@@ -149,6 +157,7 @@ pub fn read_writers(disk: &dyn Disk, layout: &Layout) -> Result<Vec<u8>, Error> 
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(bytes),
         opened => opened.map_err(Error::io("open", &path))?,
     };
+
     let mut input = FileSource::new(file).take(WRITERS_BYTES_MAX as u64);
     input.read_to_end(&mut bytes).map_err(Error::io("read", &path))?;
     Ok(bytes)

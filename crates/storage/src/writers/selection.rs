@@ -35,7 +35,9 @@ impl Selection {
 
     /// The first pass.
     pub(super) fn count(&mut self, writer: &Writer, bytes: usize) {
+        // A writer's later line supersedes its earlier one.
         self.open_bytes -= self.open.remove(&writer.key()).unwrap_or(0);
+
         if writer.end.is_some() {
             self.closed_bytes += bytes;
             self.host_bytes[bucket(writer)] += bytes;
@@ -47,15 +49,19 @@ impl Selection {
 
     /// The second pass. Returns true if the line stays.
     pub(super) fn select(&mut self, writer: &Writer, bytes: usize) -> bool {
+        // The newest lines stay: a line fits if it and all later ones of its kind do.
         let take = |rest: &mut usize| std::mem::replace(rest, rest.saturating_sub(bytes));
         let quota = self.quota_bytes;
+
         if writer.end.is_none() {
             return self.open.remove(&writer.key()).is_some()
                 && take(&mut self.open_bytes) <= quota;
         }
+
         let share = *self.share_bytes.get_or_insert_with(|| fair_share(&self.host_bytes, quota));
         let is_recent = take(&mut self.closed_bytes) <= quota;
-        take(&mut self.host_bytes[bucket(writer)]) <= share || is_recent
+        let is_within_share = take(&mut self.host_bytes[bucket(writer)]) <= share;
+        is_recent || is_within_share
     }
 }
 
@@ -71,6 +77,7 @@ fn bucket(writer: &Writer) -> usize {
 fn fair_share(demands: &[usize], mut rest: usize) -> usize {
     let mut demands = demands.to_vec();
     demands.sort_unstable();
+
     for (index, demand) in demands.iter().enumerate() {
         let share = rest / (demands.len() - index);
         if *demand > share {
