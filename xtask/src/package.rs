@@ -22,8 +22,18 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 const FLAGS: &[&str] = &["-C overflow-checks=on", "-C panic=abort"];
 
 /// Our crates that the release profile optimizes for size. The others are optimized for speed.
-const SMALL_CRATES: &[&str] =
-    &["cli", "config", "console", "image", "ops", "rookeeper_recipes", "sasl", "tools"];
+const SMALL_CRATES: &[&str] = &[
+    "cli",
+    "command",
+    "config",
+    "console",
+    "image",
+    "inspect",
+    "ops",
+    "rookeeper_recipes",
+    "sasl",
+    "tools",
+];
 
 const PACKAGE: &str = "package --workspace --allow-dirty";
 

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
+use command::dates::plain as date;
 use rookeeper_client::Stat;
-use tools::dates::plain as date;
 
 /// Formats a stat as Apache's shell does, one field per line.
 pub(crate) fn stat(stat: &Stat) -> String {

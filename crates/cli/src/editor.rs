@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use command::Color;
 use rookeeper_client::Client;
 use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
@@ -15,7 +16,6 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 use crate::commands;
-use tools::Color;
 
 /// The name of the history file in the user's home directory.
 const HISTORY_FILE: &str = ".rookeeper_history";
@@ -141,7 +141,7 @@ struct ShellHelper {
 fn colored_prompt(prompt: &str) -> String {
     let is_connected = prompt.contains("(CONNECTED)");
     let color = if is_connected { Color::Green } else { Color::Yellow };
-    tools::paint(color, prompt, &io::stdout())
+    command::paint(color, prompt, &io::stdout())
 }
 
 impl Highlighter for ShellHelper {

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use command::CommandResult;
 use ops::ClientSettings;
 use ops::members::{Inspector, Mode, Probe, Row};
 use rookeeper_client::Server;
-use tools::CommandResult;
 
 /// How long one server may take for one request.
 const TIMEOUT: Duration = Duration::from_secs(3);

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::time::Duration;
 
+use command::print_line;
 use rookeeper_client::{Client, Event, EventKind, State};
 
 use crate::editor::PendingInput;
-use tools::print_line;
 
 /// How long the client's I/O waits for an event to be printed.
 const PRINT_TIMEOUT: Duration = Duration::from_millis(200);

@@ -29,7 +29,7 @@ pub(crate) fn print(export: &mut Export) -> io::Result<()> {
     struct Output;
     impl Write for Output {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            tools::write_output(bytes);
+            command::write_output(bytes);
             Ok(bytes.len())
         }
 

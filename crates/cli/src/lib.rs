@@ -1,11 +1,15 @@
-//! The command-line client. `rookeeper shell` has the commands, options and output of ZooKeeper's
-//! `zkCli.sh`, and additional commands.
+//! The arguments and the output of the commands that open a session or read a `zoo.cfg`.
 //!
-//! `direct` has the subcommands that run one operation, such as `rookeeper get`. `recipes` has
-//! those for locks, elections, queues and the other recipes.
-//!
-//! A shell command is a row of the table in `commands`: its name, usage, options and handler.
+//! - `commands/`, `shell`: `rookeeper shell`, which matches ZooKeeper's `zkCli.sh`. Each of its
+//!   commands is a row of one table: name, usage, options and handler.
+//! - `direct/`: single operations, such as `rookeeper get`, `status`, `cluster` and `undo`.
+//! - `recipes/`: `rookeeper lock`, `elect` and the other recipes.
+//! - `history/`: `rookeeper history`, and the choice of a source, which `undo` shares.
+//! - `maintenance/`: `backup`, `restore`, `purge` and `limits`, for the files of one server.
+//! - `connection/`, `admin_port`: the options that name servers, TLS and SASL settings.
+//! - `local`, `server_config`: find the server on this machine, and read its configuration.
 
+pub mod admin_port;
 mod commands;
 mod connection;
 pub mod direct;
@@ -18,19 +22,23 @@ pub mod fuzz;
 pub mod history;
 mod invocation;
 pub mod local;
+pub mod maintenance;
 mod output;
 mod quota;
 pub mod recipes;
 mod script;
+pub mod server_config;
 mod shell;
 mod words;
 
 pub use commands::{Command as ShellCommand, all as shell_commands};
-pub use connection::{ConnectionOptions, jvm_variable};
+pub use connection::ConnectionOptions;
 pub use ensemble_check::EnsembleCheck;
 pub use invocation::{Invocation, translate_shell_arguments};
-use shell::Shell;
-use tools::{CommandError, CommandResult};
+
+use command::{CommandError, CommandResult};
+
+use crate::shell::Shell;
 
 /// Runs the shell and returns its exit code.
 #[must_use]

@@ -1,20 +1,24 @@
 //! Finds the server on this machine, and makes a command reach it as a local operator.
 
 use std::io::ErrorKind;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::ArgMatches;
+use command::{CommandError, CommandResult, eprint_line};
 use config::{CommandLine, ConfigError, HostEnv, ServerConfig, SystemEnv};
 use ops::LocalMember;
 use rookeeper_client::Server;
-use tools::backup::DirectoryOptions;
-use tools::{CommandError, CommandResult, eprint_line};
+use storage::DirectoryOptions;
 
 use crate::connection::{ConnectionOptions, TIMEOUT, jvm_variable};
 
 /// The id of the `--config` in [`ConnectionOptions`].
 pub const MEMBER_ID: &str = "member_config";
+
+/// How long the check whether a member is running may take.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The server that `--config` names.
 #[derive(Clone, Debug)]
@@ -104,6 +108,12 @@ pub fn read_member_config(file: &Path, line: &CommandLine) -> Result<ServerConfi
 #[must_use]
 pub fn client_address(config: &ServerConfig, connection: &ConnectionOptions) -> SocketAddr {
     listen_address(config, connection.settings.security.tls().is_some())
+}
+
+/// False if the server refuses connections, and so is stopped.
+pub(crate) fn is_listening(address: SocketAddr) -> bool {
+    !TcpStream::connect_timeout(&address, PROBE_TIMEOUT)
+        .is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
 }
 
 fn listen_address(config: &ServerConfig, has_tls: bool) -> SocketAddr {

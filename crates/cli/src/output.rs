@@ -1,9 +1,10 @@
 //! Command output: lines of text, or one line of JSON with `--json`.
 
+use command::print_line;
+use formats::escape::{escape_field, escape_json};
 use ops::stat_json;
 use rookeeper_client::Stat;
 use serde_json::Value;
-use tools::{escape_field, escape_json, print_line};
 
 use crate::dump;
 
@@ -59,7 +60,7 @@ impl CommandOutput {
 /// Draws a bar for each long operation on a subtree.
 pub(crate) fn show_progress() {
     ops::Progress::observe(|label, total| {
-        let mut bar = tools::Progress::items(label, total);
+        let mut bar = command::Progress::items(label, total);
         Box::new(move |done, found| {
             if found > 0 {
                 bar.extend(found);

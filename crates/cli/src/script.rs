@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 use std::io::{self, BufRead};
 
-use tools::{decode_text, eprint_line, is_utf16};
+use command::eprint_line;
+use formats::text::{decode_text, is_utf16};
 
 use crate::connection::jvm_property;
 

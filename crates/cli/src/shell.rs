@@ -8,21 +8,20 @@ use std::future::Future;
 use std::io::{self, IsTerminal, Read};
 use std::time::Duration;
 
-use rookeeper_client::{Client, ClientBuilder, RequestError, State, Watch};
-use tokio::runtime::Runtime;
-use tools::{
+use command::{
     ClosedOutput, Color, CommandError, CommandResult, eprint_colored, eprint_line,
     on_closed_output, print_line, write_output,
 };
+use rookeeper_client::{Client, ClientBuilder, RequestError, State, Watch};
+use tokio::runtime::Runtime;
 
-use crate::commands;
 use crate::connection::{diagnose_connection, explain_oversized_reply};
 use crate::editor::Editor;
 use crate::events::EventPrinter;
 use crate::invocation::Invocation;
 use crate::output::{CommandOutput, show_progress};
 use crate::script::{Echo, Script};
-use crate::words;
+use crate::{commands, words};
 
 /// How long a command waits for a connection, unless `--wait-for-connection` is given.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -107,7 +106,7 @@ impl Shell {
         }
         let servers = shell.servers().to_owned();
         shell.event_printer.set_enabled(!shell.invocation.is_brief());
-        shell.print_banner(&format!("Connecting to {}", tools::secrets::hide(&servers)));
+        shell.print_banner(&format!("Connecting to {}", command::secrets::hide(&servers)));
         if let Err(error) = shell.connect(&servers) {
             eprint_line(&error.text);
             return error.exit_code;
@@ -403,7 +402,7 @@ impl Shell {
         if words.is_empty() || line.trim_start().starts_with('#') {
             return;
         }
-        words.iter().for_each(|word| tools::secrets::remember(word));
+        words.iter().for_each(|word| command::secrets::remember(word));
         if has_unclosed_quote {
             eprint_line("warning: a quote is not closed, and is ignored");
         }

@@ -124,7 +124,7 @@ impl App {
         let headers = &request.head.headers;
         self.guard.check_api(headers)?;
         if self.guard.lends_address_to_proxy(headers, request.head.version) {
-            self.proxy_warning.call_once(|| tools::eprint_line(PROXY_WARNING));
+            self.proxy_warning.call_once(|| command::eprint_line(PROXY_WARNING));
         }
         let tab = guard::text(headers, &TAB).to_owned();
         let length = guard::text(headers, &httpd::header::CONTENT_LENGTH).parse::<u64>();

@@ -15,9 +15,9 @@ pub struct Ensemble {
     /// TLS and SASL for the connections to the servers.
     pub settings: ClientSettings,
     /// The members' admin ports, which serve their history.
-    pub admin_ports: Vec<tools::history::Server>,
+    pub admin_ports: Vec<inspect::history::Server>,
     /// The files of servers on this machine. Every tab gets the history that no ACL hides from it.
-    pub directories: Vec<tools::history::Directory>,
+    pub directories: Vec<inspect::history::Directory>,
     /// Refuse every write.
     pub is_read_only: bool,
 }

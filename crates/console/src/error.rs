@@ -1,8 +1,8 @@
 //! The errors of API requests.
 
+use command::CommandError;
 use httpd::{BodyError, StatusCode};
 use rookeeper_client::{ErrorCode, RequestError};
-use tools::CommandError;
 
 /// A failed request, as the page receives it.
 #[derive(Debug)]

@@ -1,9 +1,14 @@
 //! The text formats of Java and ZooKeeper that the server, the client and the commands share.
+//!
+//! - `properties`, `number`, `server_line`: Java's properties and numbers, and `server.N` lines.
+//! - `text`: the encodings in which editors save files.
+//! - `escape`, `secrets`: make text safe to show, without control characters or passwords.
 
 #![no_std]
 
 extern crate alloc;
 
+pub mod escape;
 pub mod number;
 pub mod properties;
 pub mod secrets;

@@ -1,11 +1,10 @@
-//! Parsing and formatting of ACLs in the shell's syntax, `scheme:id:cdrwa,...`.
+//! Parsing of ACLs in the shell's syntax, `scheme:id:cdrwa,...`.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use formats::secrets::redact;
+use inspect::acl::{PERMISSION_LETTERS, letters};
 use rookeeper_client::{Acl, Id};
-use tools::acl::PERMISSION_LETTERS;
-pub use tools::acl::{letters, text};
-use tools::secrets::redact;
 
 /// The lengths of the hashes that a server's `digestAlg` can yield: MD5, SHA-1, SHA-2 and SHA-3.
 const HASH_BYTES: [usize; 6] = [16, 20, 28, 32, 48, 64];
@@ -58,7 +57,7 @@ fn parse_entry(text: &str, mut report: impl FnMut(&str)) -> Option<Acl<'static>>
         return None;
     };
     // The reports of unknown letters would spell a password that lacks its permissions.
-    if redact(text).ends_with(tools::secrets::HIDDEN) && !id.contains(':') && !id.is_empty() {
+    if redact(text).ends_with(formats::secrets::HIDDEN) && !id.contains(':') && !id.is_empty() {
         report(&format!("{} does not have the form scheme:id:perm", redact(text)));
         return None;
     }
@@ -88,7 +87,7 @@ mod tests {
         assert_eq!(acl.len(), 2);
         assert_eq!((acl[0].perms, acl[1].perms), (Perms::ALL, Perms::READ));
         assert_eq!(acl[1].id, Id::new("digest", "a:b="));
-        assert_eq!(text(&acl[1]), "digest:a:b=:r");
+        assert_eq!(inspect::acl::text(&acl[1]), "digest:a:b=:r");
         assert_eq!(letters(Perms::READ | Perms::CREATE), "cr");
     }
 

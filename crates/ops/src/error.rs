@@ -2,8 +2,8 @@
 
 use std::fmt;
 
+use command::{CommandError, CommandResult};
 use rookeeper_client::{ErrorCode, PathError, validate_path};
-use tools::{CommandError, CommandResult};
 
 /// The error for a request on `path` that was rejected or got no reply.
 pub fn request_error(

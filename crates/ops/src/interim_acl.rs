@@ -5,8 +5,8 @@
 
 use std::sync::Once;
 
+use command::{CommandError, CommandResult};
 use rookeeper_client::{Acl, Client, ErrorCode, Id, Perms};
-use tools::{CommandError, CommandResult};
 
 use crate::PathContext;
 

@@ -1,4 +1,11 @@
-//! The operations on ensembles and subtrees that the commands and the web console share.
+//! The operations on a running ensemble that the commands and the web console share.
+//!
+//! - `members/`: finds the members, parses `srvr` and `mntr`, and compares their trees.
+//! - `subtree/`: walks, copies and exports subtrees.
+//! - `undo/`: plans and applies the return of a subtree to an earlier moment.
+//! - `sessions/`: lists and closes the sessions of other clients.
+//! - `space/`: measures subtrees, finds old znodes and deletes them.
+//! - `session`, `local`: open a session, also as an operator of the member on this machine.
 //!
 //! Nothing here prints. Notices and progress go to callbacks.
 

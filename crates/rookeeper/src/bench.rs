@@ -13,8 +13,8 @@ use bench::{
     Application, BenchError, NullServer, NullSettings, ServerSecurity, Target, parse_servers,
 };
 use cli::ConnectionOptions;
+use command::{CommandError, CommandResult, eprint_line, outln};
 use rookeeper_client::Client;
-use tools::{CommandError, CommandResult, eprint_line, outln};
 
 use self::output::Progress;
 

@@ -10,14 +10,16 @@ use std::fs::File;
 use std::io::ErrorKind;
 use std::process::ExitCode;
 
-use server::config::{JavaComparison, LimitsPlace, ServerConfig, Severity, limits_file};
+use command::{CommandResult, outln};
+use config::{JavaComparison, LimitsPlace, ServerConfig, Severity, limits_file};
+use formats::escape::{escape_field, escape_lines};
 use server::{DoctorReport, EarlierServer, Origin, Progress};
-use tools::{CommandResult, escape_field, escape_lines, outln};
 
-pub(crate) use self::arguments::Arguments;
 use self::arguments::Request;
 use self::security::SecurityReport;
 use crate::serve::{configure, configure_existing};
+
+pub(crate) use self::arguments::Arguments;
 
 pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let checked = Request::parse(arguments).and_then(|request| check(&request));
@@ -31,7 +33,7 @@ fn check(request: &Request) -> CommandResult<ExitCode> {
         Err(error) => {
             outln!(
                 "configuration\n  refused: {}",
-                escape_lines(&tools::secrets::hide(&error.text))
+                escape_lines(&command::secrets::hide(&error.text))
             );
             outln!("\nRookeeper would not start with this configuration.");
             return Ok(ExitCode::from(error.exit_code));
@@ -63,7 +65,7 @@ fn check(request: &Request) -> CommandResult<ExitCode> {
         && let Err(error) = configure_existing(&request.words)
     {
         outln!("\nconfiguration, as the owner of the data reads it");
-        outln!("  refused: {}", escape_lines(&tools::secrets::hide(&error.text)));
+        outln!("  refused: {}", escape_lines(&command::secrets::hide(&error.text)));
         outln!("\nRookeeper would not start as the owner of the data. Nothing was changed.");
         return Ok(ExitCode::from(error.exit_code));
     }
@@ -78,7 +80,7 @@ fn check_start(request: &Request, config: &ServerConfig, java: Option<JavaCompar
         outln!("\nsecurity");
         security.lines.iter().for_each(|line| outln!("  {}", escape_field(line)));
     }
-    let has_valid_limits = print_client_limits(&crate::limits::place(config));
+    let has_valid_limits = print_client_limits(&cli::maintenance::limits::place(config));
 
     let heading = format!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
     let mut report = match with_progress(|progress| DoctorReport::collect(config, progress)) {
@@ -245,7 +247,7 @@ fn print_data_report(report: &DoctorReport) {
 
 /// Loads the data, with a progress line on a terminal, since a large database takes long to read.
 pub(crate) fn with_progress<T>(load: impl FnOnce(&mut dyn FnMut(Progress)) -> T) -> T {
-    let mut line = tools::Progress::message();
+    let mut line = command::Progress::message();
     load(&mut |progress| {
         line.set_label(match progress {
             Progress::Snapshot { read, of } => format!("  snapshot: {}%", read * 100 / of.max(1)),

@@ -14,7 +14,8 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, SyncSender};
 use std::time::{Duration, Instant};
 
-use tools::{DigestScheme, eprint_line, outln};
+use command::{eprint_line, outln};
+use tree::DigestScheme;
 
 use config_file::ConfigFile;
 use control::Control;
@@ -201,13 +202,10 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFi
     Ok(config)
 }
 
-fn history_files(arguments: &Arguments, id: u16, address: &str) -> tools::history::Directory {
+fn history_files(arguments: &Arguments, id: u16, address: &str) -> inspect::history::Directory {
     let data_dir = arguments.dir.join(format!("server-{id}/data"));
-    let dirs = tools::backup::DirectoryOptions {
-        data_log_dir: data_dir.clone(),
-        data_dir,
-        autocreate: false,
-    };
+    let dirs =
+        storage::DirectoryOptions { data_log_dir: data_dir.clone(), data_dir, autocreate: false };
     crate::web_console::history_files(dirs, Some(address.to_owned()))
 }
 

@@ -1,6 +1,6 @@
 //! The commands that need Linux, as other systems have them: they say so, and fail.
 
-use tools::{CommandError, CommandResult};
+use command::{CommandError, CommandResult};
 
 fn refuse(command: &str) -> CommandResult {
     Err(CommandError::usage(format!("`rookeeper {command}` needs Linux")))
@@ -13,7 +13,7 @@ pub(crate) mod bench {
         Any(Vec<String>),
     }
 
-    pub(crate) fn run(Command::Any(words): Command) -> tools::CommandResult {
+    pub(crate) fn run(Command::Any(words): Command) -> command::CommandResult {
         super::refuse(&format!("bench {}", words[0]))
     }
 }

@@ -1,29 +1,26 @@
-//! The `rookeeper` binary: the server, the clients and the tools, each as a subcommand.
+//! Dispatches every subcommand, and has those that need the server, the console or the benchmark.
+//!
+//! - `serve`, `logging/`, `allocator`: `rookeeper server` and its process.
+//! - `doctor/`, `recover/`, `quorum_dump`: run the server's code on files, without serving.
+//! - `ensemble/`: supervises several local servers.
+//! - `web_console/`, `bench/`: start the console and the benchmark.
+//! - `help`, `reference/`, `secrets`: need the definition of the whole command line.
 
 mod allocator;
-mod backup;
 #[cfg(target_os = "linux")]
 mod bench;
-mod certs;
 mod doctor;
 mod ensemble;
 mod help;
-mod history;
-mod history_source;
-mod limits;
 #[cfg(not(target_os = "linux"))]
 mod linux_only;
 mod logging;
 mod owner;
-mod purge;
 mod quorum_dump;
-mod read_setting;
 mod recover;
 mod reference;
-mod restore;
 mod secrets;
 mod serve;
-mod undo;
 mod web_console;
 
 use std::ffi::OsString;
@@ -31,8 +28,12 @@ use std::fmt::Display;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
+use cli::direct::undo;
+use cli::history;
 use cli::local::MemberConfig;
-use tools::{ClosedOutput, CommandError, CommandResult};
+use cli::maintenance::{backup, limits, purge, read_setting, restore};
+use command::{ClosedOutput, CommandError, CommandResult};
+use tools::certs;
 
 #[cfg(not(target_os = "linux"))]
 use self::linux_only::{bench, image};
@@ -217,7 +218,7 @@ struct ToolArguments {
 fn report(prefix: &str, result: CommandResult) -> ExitCode {
     let Err(error) = result else { return ExitCode::SUCCESS };
     if !error.text.is_empty() {
-        tools::eprint_line(&format!("{prefix}{}", error.text));
+        command::eprint_line(&format!("{prefix}{}", error.text));
     }
     error.exit_code.into()
 }
@@ -285,7 +286,7 @@ fn parse_and_run() -> ExitCode {
     server::version::set_build(env!("ROOKEEPER_COMMIT"), seconds);
     let matches = parse_command_line();
     if prints_json(&matches) {
-        tools::on_closed_output(ClosedOutput::Fail);
+        command::on_closed_output(ClosedOutput::Fail);
     }
     match Arguments::from_arg_matches(&matches) {
         Ok(arguments) => run(arguments.command, innermost(&matches)),
@@ -312,7 +313,9 @@ fn run(command: Command, matches: &ArgMatches) -> ExitCode {
             image::restart_with_server_flags().unwrap_or_else(|| doctor::run(&it))
         }
         Command::Certs(it) => report_failure("error: ", certs::run(&it)),
-        Command::Backup(it) => report_failure("backup failed: ", backup::run(&it)),
+        Command::Backup(it) => {
+            report_failure("backup failed: ", backup::run(&it, server::version::full_version()))
+        }
         Command::Restore(it) => {
             report_failure("restore failed, and changed nothing: ", restore::run(&it))
         }

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 
+use command::outln;
 use server::capture::{Chunk, messages};
-use tools::outln;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {

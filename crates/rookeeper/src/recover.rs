@@ -4,10 +4,11 @@ mod lost_quorum;
 
 use std::error::Error;
 
-use server::config::ServerConfig;
+use cli::server_config::take_config;
+use command::{CommandError, CommandResult, outln};
+use config::ServerConfig;
 use server::{DataDirectory, EnsembleId};
 use sha2::{Digest, Sha256};
-use tools::{CommandError, CommandResult, outln};
 
 use crate::owner::become_owner;
 use crate::serve::configure_existing;
@@ -96,26 +97,6 @@ impl Configuration {
             words.push(file);
         }
         configure_existing(&words)
-    }
-}
-
-/// The value of `--config`: `parsed`, or else removed from the trailing `words`, in which clap
-/// looks for no options.
-pub(crate) fn take_config(
-    parsed: Option<&str>,
-    words: &mut Vec<String>,
-) -> CommandResult<Option<String>> {
-    let found = words.iter().position(|it| it == "--config" || it.starts_with("--config="));
-    let Some(at) = found else { return Ok(parsed.map(str::to_owned)) };
-    if parsed.is_some() {
-        return Err(CommandError::usage("--config is given twice"));
-    }
-
-    let option = words.remove(at);
-    match option.strip_prefix("--config=") {
-        Some(file) => Ok(Some(file.to_owned())),
-        None if at < words.len() => Ok(Some(words.remove(at))),
-        None => Err(CommandError::usage("--config needs the path of a zoo.cfg")),
     }
 }
 

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::{fs, io};
 
-use tools::{eprint_line, write_output};
+use command::{eprint_line, write_output};
 
 #[derive(clap::Args)]
 pub(crate) struct Completions {

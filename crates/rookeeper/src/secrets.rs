@@ -3,8 +3,8 @@
 use std::ffi::OsString;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use command::secrets;
 use formats::secrets::is_secret_key;
-use tools::secrets;
 
 /// Records the secrets that the user has passed to this process.
 pub(crate) fn remember(line: &[OsString]) {
@@ -25,7 +25,7 @@ pub(crate) fn exit(error: clap::Error, line: &[OsString]) -> ! {
     if !error.use_stderr() || secrets::hide(&text) == text {
         error.exit();
     }
-    tools::eprint_line(text.trim_end());
+    command::eprint_line(text.trim_end());
     std::process::exit(error.exit_code())
 }
 

@@ -4,18 +4,16 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use cli::server_config::{config_error, read_command_line, read_config, read_existing_config};
+use command::{CommandError, CommandResult};
+use config::{CommandLine, ConfigError, LogFormat, ServerConfig, Severity};
 use platform::file::save;
 use platform::process::JpsEntry;
-use server::config::{CommandLine, ConfigError, LogFormat, ServerConfig, Severity, SystemEnv};
 use server::{ExitReason, Server, ServerError, Signals};
-use tools::{CommandError, CommandResult};
 
 use crate::allocator::{purge, with_decay_thread};
 use crate::logging::Format;
 use crate::{logging, web_console};
-
-/// The data directory of a server that is started without a configuration.
-const DEFAULT_DATA_DIR: &str = "rookeeper-data";
 
 /// With this word, `zkServer.sh` asks for an entry in `jps`. It has the form of a JVM's property,
 /// so that earlier releases ignore it, and `ps ax | grep java` finds the server (C-231).
@@ -161,14 +159,10 @@ fn exit_code(end: CommandResult<ExitReason>) -> ExitCode {
             ExitCode::from(DISK_FAILED)
         }
         Err(CommandError { text, exit_code, .. }) => {
-            tracing::error!("cannot start: {}", tools::secrets::hide(&text));
+            tracing::error!("cannot start: {}", command::secrets::hide(&text));
             ExitCode::from(exit_code)
         }
     }
-}
-
-pub(crate) fn read_command_line(words: &[String]) -> Result<CommandLine, ConfigError> {
-    CommandLine::read(words, cli::jvm_variable)
 }
 
 pub(crate) fn configure(words: &[String]) -> CommandResult<ServerConfig> {
@@ -177,35 +171,24 @@ pub(crate) fn configure(words: &[String]) -> CommandResult<ServerConfig> {
 
 /// Like [`configure`], for a command on an existing server, which may run in another directory.
 pub(crate) fn configure_existing(words: &[String]) -> CommandResult<ServerConfig> {
-    let failed = |error: ConfigError| CommandError::new(&error).with_exit_code(error.exit_code());
-    let line = read_command_line(words).map_err(failed)?;
-    let file = match &line.operands[..] {
-        [file] if Path::new(file).exists() => file,
-        _ => return configure(words),
-    };
-
-    let mut config = cli::local::read_member_config(Path::new(file), &line).map_err(failed)?;
-    config.notices.extend(config.heap_limit_warning(&line, server::has_memory_limit));
-    Ok(config)
+    with_heap_warning(words, read_existing_config).map_err(|error| config_error(&error))
 }
 
 fn configure_in(words: &[String], temporary_dir: Option<&Path>) -> CommandResult<ServerConfig> {
     let config = match temporary_dir {
         Some(dir) => read_command_line(words).and_then(|line| ServerConfig::temporary(dir, &line)),
-        None => read_config(words),
+        None => with_heap_warning(words, read_config),
     };
-    config.map_err(|error| CommandError::new(&error).with_exit_code(error.exit_code()))
+    config.map_err(|error| config_error(&error))
 }
 
-fn read_config(words: &[String]) -> Result<ServerConfig, ConfigError> {
+/// Reads the configuration, and adds the notice that depends on this process's memory limit.
+fn with_heap_warning(
+    words: &[String],
+    read: fn(&CommandLine) -> Result<ServerConfig, ConfigError>,
+) -> Result<ServerConfig, ConfigError> {
     let line = read_command_line(words)?;
-    let machine = SystemEnv::current().map_err(|error| {
-        ConfigError::Usage(format!("the working directory cannot be used: {error}"))
-    })?;
-    let mut config = match line.operands.is_empty() {
-        true => ServerConfig::default_for(Path::new(DEFAULT_DATA_DIR), &line, &machine)?,
-        false => ServerConfig::from_args(&line, &machine)?,
-    };
+    let mut config = read(&line)?;
     config.notices.extend(config.heap_limit_warning(&line, server::has_memory_limit));
     Ok(config)
 }

@@ -32,7 +32,7 @@ pub use admin::four_letter;
 pub use audit::AUDIT_TARGET;
 pub use config;
 pub use engine::set_ensemble_id;
-pub use lifecycle::doctor::{DoctorReport, EarlierServer, read_ensemble_id};
+pub use lifecycle::doctor::{DoctorReport, EarlierServer};
 pub use lifecycle::running_members::find_running_members;
 pub use lifecycle::signals::Signals;
 pub use lifecycle::survivor::Survivor;

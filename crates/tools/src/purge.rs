@@ -3,14 +3,14 @@
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
+use command::{
+    ClosedOutput, CommandError, CommandResult, dates, eprint_if_terminal, eprint_line,
+    on_closed_output, print_line,
+};
+use inspect::retention_file;
 use storage::{HistoryRetention, Layout, RealDisk};
 
-use crate::error::{CommandError, CommandResult};
 use crate::owner::become_owner;
-use crate::terminal::{
-    ClosedOutput, eprint_if_terminal, eprint_line, on_closed_output, print_line,
-};
-use crate::{dates, retention_file};
 
 const USAGE: &str = "Usage:
 PurgeTxnLog dataLogDir [snapDir] -n count

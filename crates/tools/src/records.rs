@@ -2,10 +2,8 @@
 
 use std::fmt::Write as _;
 
+use command::{dates, escape_field_on_terminal};
 use wire::{Acl, Buffer, Limits, LogEntry, OpCode, SubTxn, Text, Txn};
-
-use crate::dates;
-use crate::escape::escape_field_on_terminal;
 
 /// Formats a log entry. The text may contain or end with newlines, because Java prints one after
 /// each record.

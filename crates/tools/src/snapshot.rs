@@ -10,16 +10,12 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 use base::Zxid;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use command::options::{OptionSpec, Options, flag, value};
+use command::{CommandError, CommandResult, Progress, dates, eprint_line, print_line};
+use formats::escape::escape_json;
+use inspect::usage::{Totals, Usage, ZnodeSize};
 use storage::{Compression, FileName, RealDisk, SnapshotFile, load_snapshot};
 use tree::Tree;
-
-use crate::dates;
-use crate::error::{CommandError, CommandResult};
-use crate::escape::escape_json;
-use crate::options::{OptionSpec, Options, flag, value};
-use crate::progress::Progress;
-use crate::terminal::{eprint_line, print_line};
-use crate::usage::{Totals, Usage, ZnodeSize};
 
 const USAGE: &str = "USAGE: SnapshotFormatter [-d|-json] snapshot_file
        -d dump the data for each znode

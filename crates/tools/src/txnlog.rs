@@ -5,17 +5,16 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 
+use command::options::{OptionSpec, Options, ParsedArgs, flag, value};
+use command::{
+    ClosedOutput, CommandError, CommandResult, Progress, eprint_if_terminal, eprint_line,
+    on_closed_output, print_line,
+};
 use platform::file::NewFile;
 use storage::frame_entry;
 
-use crate::error::{CommandError, CommandResult};
-use crate::options::{OptionSpec, Options, ParsedArgs, flag, value};
 use crate::owner::become_owner;
-use crate::progress::Progress;
 use crate::records;
-use crate::terminal::{
-    ClosedOutput, eprint_if_terminal, eprint_line, on_closed_output, print_line,
-};
 
 /// The options of `rookeeper txnlog`.
 pub const OPTIONS: &[OptionSpec] = &[

@@ -17,7 +17,7 @@ pub(crate) fn backups() -> Vec<Vec<u8>> {
 }
 
 pub(crate) fn history(bytes: &[u8]) {
-    let _ = (tools::history::fuzz(bytes), tools::history::fuzz(&[bytes, &[0; 2048]].concat()));
+    let _ = (inspect::history::fuzz(bytes), inspect::history::fuzz(&[bytes, &[0; 2048]].concat()));
 }
 
 pub(crate) fn histories() -> Vec<Vec<u8>> {
@@ -36,7 +36,7 @@ pub(crate) fn histories() -> Vec<Vec<u8>> {
         "Sat Dec 26 14:00:00 UTC 2026",
         "@1798290000",
     ];
-    assert!(texts.iter().all(|it| tools::history::fuzz(it.as_bytes())), "an example is invalid");
+    assert!(texts.iter().all(|it| inspect::history::fuzz(it.as_bytes())), "an example is invalid");
     texts.into_iter().map(Vec::from).chain(backups().into_iter().take(1)).collect()
 }
 
@@ -69,7 +69,7 @@ pub(crate) fn client_properties(bytes: &[u8]) {
         script_variables: &[],
     };
     let _ = CommandLine::read_from(&[], sources);
-    let parsed = match tools::decode_text(bytes) {
+    let parsed = match formats::text::decode_text(bytes) {
         Ok(text) => Properties::parse_unicode(&text),
         Err(_) => Properties::parse(bytes),
     };
@@ -98,7 +98,7 @@ pub(crate) fn client_property_files() -> Vec<Vec<u8>> {
 /// form, because a reconfiguration sends that.
 pub(crate) fn config_node(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
-    let _ = tools::backup::Members::parse(&text);
+    let _ = inspect::archive::Members::parse(&text);
     for member in text.parse::<EnsembleConfig>().iter().flat_map(|config| &config.members) {
         let _ = member.client_address();
         assert_eq!(member.to_string().parse().ok().as_ref(), Some(member));

@@ -28,18 +28,32 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "server",
         &[
-            "platform", "config", "engine", "httpd", "node", "sasl", "storage", "tls", "tools",
-            "tree", "wire", "base",
+            "platform", "formats", "config", "engine", "httpd", "inspect", "node", "sasl",
+            "storage", "tls", "tree", "wire", "base",
         ],
     ),
     ("session", &["wire", "base"]),
     ("client", &["formats", "session", "tls", "sasl", "wire", "base"]),
     ("recipes", &["platform", "client"]),
-    ("tools", &["platform", "formats", "storage", "tree", "wire", "base"]),
+    ("command", &["formats", "wire"]),
+    ("inspect", &["platform", "formats", "storage", "tree", "zab", "wire", "base"]),
+    (
+        "tools",
+        &["platform", "formats", "command", "inspect", "storage", "tls", "tree", "wire", "base"],
+    ),
     ("bench", &["tls", "sasl", "wire", "base"]),
-    ("ops", &["platform", "storage", "tools", "wire", "client", "base"]),
-    ("cli", &["platform", "ops", "config", "formats", "recipes", "tools", "client", "base"]),
-    ("console", &["ops", "tools", "httpd", "client", "tls"]),
+    (
+        "ops",
+        &["platform", "formats", "command", "inspect", "storage", "tree", "wire", "client", "base"],
+    ),
+    (
+        "cli",
+        &[
+            "platform", "formats", "command", "inspect", "ops", "config", "recipes", "tools",
+            "storage", "tls", "tree", "client", "base",
+        ],
+    ),
+    ("console", &["ops", "command", "inspect", "httpd", "client", "tls", "tree"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
     ("image", &["platform", "config", "formats", "sasl", "storage", "tree", "zab", "base"]),
     ("devtools", &[]),
@@ -50,8 +64,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "rookeeper",
         &[
-            "platform", "formats", "image", "server", "cli", "bench", "tools", "console", "client",
-            "tls",
+            "platform", "formats", "command", "config", "image", "inspect", "server", "cli",
+            "bench", "tools", "console", "client", "storage", "tls", "tree",
         ],
     ),
 ];

@@ -2,6 +2,9 @@
 
 use std::path::Path;
 
+use command::options::{OptionSpec, ParsedArgs, flag, value};
+use command::{CommandError, CommandResult, eprint_if_terminal, eprint_line};
+use formats::escape::escape_field;
 use ops::check_path;
 use ops::subtree::{
     Counters, Skipped, SubtreeReader, WriteOptions, Znodes, check_movable, check_target_outside,
@@ -10,14 +13,12 @@ use ops::subtree::{
 };
 use rookeeper_client::Client;
 use serde_json::{Value, json};
-use tools::{CommandError, CommandResult, eprint_if_terminal, eprint_line, escape_field};
 
 use super::Command;
 use crate::connection::explain_oversized_reply;
 use crate::export_file;
 use crate::output::CommandOutput;
 use crate::shell::Shell;
-use tools::options::{OptionSpec, ParsedArgs, flag, value};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("cp", "[-f] [--counters|--no-counters] source target", 2, copy)

@@ -3,16 +3,16 @@
 use std::fs;
 use std::path::Path;
 
+use command::options::{ParsedArgs, flag, value};
+use command::{CommandError, CommandResult};
 use ops::PathContext;
 use rookeeper_client::Member;
 use serde_json::json;
-use tools::{CommandError, CommandResult};
 
 use super::Command;
 use crate::output::CommandOutput;
 use crate::recipes::settings_file::{self, Format};
 use crate::shell::Shell;
-use tools::options::{ParsedArgs, flag, value};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("config", "[-c] [-w] [-s]", 0, config).with_options(&[

@@ -1,7 +1,7 @@
 //! The `help` command, and the hints for an unknown command.
 
-use tools::options::ParsedArgs;
-use tools::{CommandError, CommandResult, print_line};
+use command::options::ParsedArgs;
+use command::{CommandError, CommandResult, print_line};
 
 use super::{Command, all, find, names, old_syntax};
 use crate::shell::Shell;

@@ -11,10 +11,11 @@ pub(crate) mod subtree;
 mod watching;
 mod writing;
 
+use command::options::{OptionSpec, Options, ParsedArgs};
+use command::{CommandError, CommandResult, eprint_line};
+use formats::secrets::HIDDEN;
+
 use crate::shell::Shell;
-use tools::options::{OptionSpec, Options, ParsedArgs};
-use tools::secrets::HIDDEN;
-use tools::{CommandError, CommandResult, eprint_line};
 
 /// The exit code for an unknown command, as in POSIX shells.
 const COMMAND_NOT_FOUND: u8 = 127;

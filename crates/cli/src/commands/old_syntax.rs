@@ -1,6 +1,6 @@
 //! Translates the command lines of ZooKeeper 3.4's shell, which tutorials and scripts still use.
 
-use tools::eprint_line;
+use command::eprint_line;
 
 /// Commands that 3.6 removed, and their replacements.
 const REMOVED: [(&str, &str); 2] = [("ls2", "ls -s"), ("rmr", "deleteall")];

@@ -1,15 +1,15 @@
 //! The `setquota`, `listquota` and `delquota` commands.
 
+use command::options::{ParsedArgs, flag, value};
+use command::{CommandError, CommandResult, eprint_line};
 use ops::{PathContext, check_path};
 use rookeeper_client::{Client, CreateError, DeleteError, ErrorCode};
 use serde_json::json;
-use tools::{CommandError, CommandResult, eprint_line};
 
 use super::Command;
 use crate::output::CommandOutput;
 use crate::quota::{self, LIMITS, QuotaValues, STATS};
 use crate::shell::Shell;
-use tools::options::{ParsedArgs, flag, value};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("delquota", "[-n|-b|-N|-B] path", 1, delete).with_one_of(&[

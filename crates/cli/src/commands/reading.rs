@@ -2,16 +2,17 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use ops::acl::letters;
+use command::options::{ParsedArgs, flag};
+use command::{CommandError, CommandResult, eprint_line};
+use formats::escape::escape_field;
+use inspect::acl::letters;
 use ops::{NodeContent, PathContext, check_path};
 use serde_json::json;
-use tools::{CommandError, CommandResult, eprint_line, escape_field};
 
 use super::Command;
 use crate::dump;
 use crate::output::CommandOutput;
 use crate::shell::Shell;
-use tools::options::{ParsedArgs, flag};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("get", GET, 1, get).max_words(2).with_options(&[

@@ -3,15 +3,15 @@
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
+use command::options::ParsedArgs;
+use command::{CommandError, CommandResult, eprint_line, print_line};
 use ops::PathContext;
 use serde_json::json;
-use tools::{CommandError, CommandResult, eprint_line, print_line};
 
 use super::Command;
 use crate::output::CommandOutput;
 use crate::shell::Shell;
 use crate::words;
-use tools::options::ParsedArgs;
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("addauth", "scheme auth", 1, authenticate).max_words(2),

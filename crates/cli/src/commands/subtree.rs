@@ -2,17 +2,18 @@
 
 use std::cmp::Reverse;
 
+use command::options::{ParsedArgs, flag, value};
+use command::{CommandError, CommandResult, eprint_if_terminal};
+use formats::escape::{escape_field, escape_lines};
+use inspect::usage::Usage;
 use ops::check_path;
 use ops::space::measure;
 use ops::subtree::{DELETE_BATCH, Subtree, matches_pattern, stream_data};
 use serde_json::{Value, json};
-use tools::usage::Usage;
-use tools::{CommandError, CommandResult, eprint_if_terminal, escape_field, escape_lines};
 
 use super::{Command, parse_number};
 use crate::output::CommandOutput;
 use crate::shell::Shell;
-use tools::options::{ParsedArgs, flag, value};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("deleteall", "path [-b batch size]", 1, delete_all)

@@ -2,15 +2,16 @@
 
 use std::fs;
 
+use command::options::{ParsedArgs, flag, value};
+use command::{CommandError, CommandResult, eprint_line, is_output_closed, print_line};
+use formats::escape::escape_field;
 use ops::{PathContext, check_path};
 use rookeeper_client::{Client, Event, Watch};
 use serde_json::json;
-use tools::{CommandError, CommandResult, eprint_line, escape_field, is_output_closed, print_line};
 
 use super::Command;
 use crate::output::CommandOutput;
 use crate::shell::{ActiveWatch, Shell};
-use tools::options::{ParsedArgs, flag, value};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("addWatch", ADD, 1, add).with_options(&[value(

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use command::options::{OptionSpec, ParsedArgs, flag, value};
+use command::{CommandError, CommandResult, eprint_if_terminal, eprint_line};
 use ops::{PathContext, acl, check_path, keeper_error};
 use rookeeper_client::{Acl, CreateError, ErrorCode, Perms};
 use serde_json::json;
-use tools::{CommandError, CommandResult, eprint_if_terminal, eprint_line};
 
 use super::{Command, old_syntax, parse_number};
 use crate::dump;
 use crate::output::CommandOutput;
 use crate::shell::Shell;
-use tools::options::{OptionSpec, ParsedArgs, flag, value};
 
 /// The largest TTL that fits in the 40 bits that `ephemeralOwner` has for it.
 const TTL_MS_MAX: u64 = 0xff_ffff_ffff;
@@ -205,7 +205,7 @@ fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     if args.has("R") {
         let paths = super::subtree::load(shell, path)?.paths()?;
         eprint_if_terminal(&format!("setting the ACL on {} znodes in subtree {path}", paths.len()));
-        let mut progress = tools::Progress::items("setting ACLs", paths.len() as u64);
+        let mut progress = command::Progress::items("setting ACLs", paths.len() as u64);
         let mut failures = 0;
         for path in paths {
             let set = shell.wait(client.set_acl(&path, &acl).version(version).into_future())?;

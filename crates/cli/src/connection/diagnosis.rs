@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use command::CommandError;
 use futures_util::future::join_all;
 use ops::ClientSettings;
 use ops::members::{Inspector, find_tls_ports};
 use rookeeper_client::{Client, ConnectCause, ErrorCode, Server};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-use tools::CommandError;
 
 use super::ConnectionOptions;
 

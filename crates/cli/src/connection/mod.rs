@@ -10,17 +10,17 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, ValueHint, arg, value_parser};
+use command::{CommandError, CommandResult, eprint_line};
 use ops::members::{Inspector, find_tls_ports};
 use ops::{ClientSettings, Credentials};
 use rookeeper_client::{Client, Server};
-use tools::{CommandError, CommandResult, eprint_line};
+
+use crate::local::{MEMBER_ID, MemberConfig};
+use security::SecurityOptions;
 
 pub(crate) use diagnosis::{ConnectProblem, diagnose_connection, explain_oversized_reply};
 pub(crate) use properties::jvm_property;
-pub use properties::jvm_variable;
-use security::SecurityOptions;
-
-use crate::local::{MEMBER_ID, MemberConfig};
+pub(crate) use properties::jvm_variable;
 
 /// The default of `--timeout` in most commands.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);

@@ -6,10 +6,12 @@ use std::io::Read;
 use std::path::Path;
 use std::{env, fs};
 
+use command::eprint_line;
 use config::{CommandLine, JvmSources, Origin, Properties, read_options_file};
+use formats::escape::escape_field;
+use formats::text::decode_text;
 use ops::{ClientSettings, Credentials};
 use rookeeper_client::{Sasl, SaslBuilder, Security};
-use tools::{decode_text, eprint_line, escape_field};
 
 use super::security::SecurityOptions;
 
@@ -83,7 +85,7 @@ fn load_security(options: &SecurityOptions, properties: &Sources) -> Result<Secu
 }
 
 /// Reads a variable with JVM flags. A byte that is not UTF-8 must not cost the other flags.
-pub fn jvm_variable(name: &str) -> Option<String> {
+pub(crate) fn jvm_variable(name: &str) -> Option<String> {
     env::var_os(name).map(|value| value.to_string_lossy().into_owned())
 }
 

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use command::{CommandError, CommandResult, eprint_line, print_line};
 use futures_util::future::join_all;
 use ops::members::{Inspector, WordError};
 use rookeeper_client::Server;
 use serde_json::json;
-use tools::{CommandError, CommandResult, eprint_line, print_line};
 
 use crate::connection::{ConnectionOptions, TIMEOUT};
 use crate::output::CommandOutput;

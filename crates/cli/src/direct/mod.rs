@@ -10,23 +10,23 @@ mod space;
 mod status;
 mod subtree;
 mod sync;
-mod undo;
+pub mod undo;
 mod write;
 
-use ops::{close_session, is_connection_error};
-use rookeeper_client::{Client, ErrorCode, RequestError, State, validate_path};
-use tools::{
+use command::{
     ClosedOutput, Color, CommandError, CommandResult, eprint_colored, eprint_line, on_closed_output,
 };
+use ops::{close_session, is_connection_error};
+use rookeeper_client::{Client, ErrorCode, RequestError, State, validate_path};
 
 use crate::connection::{
     ConnectProblem, ConnectionOptions, TIMEOUT, diagnose_connection, explain_oversized_reply,
 };
+
 pub use cluster::allow_local_reconfig;
 pub use space::{SpaceCommand, translate_find_arguments};
 pub use subtree::SubtreeCommand;
-pub use sync::while_synced;
-pub use undo::Undo;
+pub(crate) use sync::while_synced;
 
 /// The subcommands.
 #[derive(clap::Subcommand)]

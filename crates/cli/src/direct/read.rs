@@ -2,13 +2,12 @@
 
 use std::io::{self, IsTerminal};
 
+use command::{CommandError, CommandResult, eprint_line, print_line, write_output};
+use formats::escape::{escape_bytes, escape_field};
 use ops::NodeContent;
 use ops::subtree::Subtree;
 use rookeeper_client::{Client, Event, State};
 use serde_json::json;
-use tools::{
-    CommandError, CommandResult, eprint_line, escape_bytes, escape_field, print_line, write_output,
-};
 
 use super::{Operation, Options, parse_path};
 use crate::output::CommandOutput;

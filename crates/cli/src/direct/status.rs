@@ -3,9 +3,10 @@
 use std::io;
 use std::time::Duration;
 
+use command::{Color, CommandResult, write_output};
+use formats::escape::escape_field;
 use ops::members::{Probe, Row, assess};
 use serde_json::json;
-use tools::{Color, CommandResult, escape_field, write_output};
 
 use super::Options;
 use crate::output::{CommandOutput, align_columns};
@@ -101,7 +102,7 @@ fn describe_history(row: &Row) -> Option<String> {
     let start = row.history.as_ref()?;
     let [_, address, ..] = cells(row);
     // The time is rounded up, so that the history covers it.
-    let show = |ms: i64| format!("{}, ", tools::dates::plain(ms.saturating_add(999)));
+    let show = |ms: i64| format!("{}, ", command::dates::plain(ms.saturating_add(999)));
     let time = start.time_ms.map(show).unwrap_or_default();
     Some(format!("history on {address} goes back to {time}zxid {}\n", start.zxid))
 }
@@ -126,7 +127,7 @@ fn fit_to_chart(problem: &str) -> String {
 
 /// Formats the table, the problem of each member, and the summary.
 fn report(rows: &[Row], health: &str, has_members: bool) -> String {
-    let paint = |color: Color, text: &str| tools::paint(color, text, &io::stdout());
+    let paint = |color: Color, text: &str| command::paint(color, text, &io::stdout());
     let lines: Vec<_> =
         [HEADER.map(String::from)].into_iter().chain(rows.iter().map(cells)).collect();
     let mut text = String::new();

@@ -5,9 +5,9 @@
 
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Args, FromArgMatches, ValueHint};
+use command::options::OptionSpec;
+use command::{ClosedOutput, CommandResult, on_closed_output};
 use rookeeper_client::Client;
-use tools::options::OptionSpec;
-use tools::{ClosedOutput, CommandResult, on_closed_output};
 
 use super::{Options, close_session, explain_session_error, open_session, parse_path, report};
 use crate::commands;

@@ -3,10 +3,10 @@
 use std::panic::resume_unwind;
 use std::thread;
 
+use command::{CommandError, CommandResult};
+use inspect::archive::{Members, Synced};
 use rookeeper_client::Client;
 use tokio::sync::oneshot;
-use tools::backup::{Members, Synced};
-use tools::{CommandError, CommandResult};
 
 use super::{close_session, explain_session_error, open_session};
 use crate::connection::ConnectionOptions;
@@ -16,7 +16,7 @@ use crate::connection::ConnectionOptions;
 ///
 /// # Errors
 /// Returns the reason if no server grants a session or answers the `sync`.
-pub fn while_synced<T: Send>(
+pub(crate) fn while_synced<T: Send>(
     options: &ConnectionOptions,
     work: impl FnOnce(Synced) -> T + Send,
 ) -> CommandResult<T> {

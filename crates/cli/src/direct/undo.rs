@@ -1,18 +1,19 @@
 //! `rookeeper undo`: prints a plan, and applies it.
 
+use command::{
+    ClosedOutput, CommandError, CommandResult, eprint_line, on_closed_output, outln, write_output,
+};
+use formats::escape::{escape_field, escape_json};
 use futures_util::future::join_all;
+use inspect::history::{Moment, Source};
 use ops::PathContext;
 use ops::undo::{Action, Chroot, Past, Plan, Row, UndoOptions, is_other_ensemble, other_ensemble};
 use rookeeper_client::{Client, Zxid};
 use serde_json::json;
-use tools::history::{Moment, Source, progress_bar};
-use tools::{
-    ClosedOutput, CommandError, CommandResult, eprint_line, escape_field, escape_json,
-    on_closed_output, outln, write_output,
-};
 
 use super::{close_session, explain_session_error, open_session, parse_path, report};
 use crate::connection::ConnectionOptions;
+use crate::history::{SourceOptions, progress_bar};
 
 /// How long a server may take to name its ensemble.
 const ID_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
@@ -20,9 +21,44 @@ const ID_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 /// The rows of a plan that are printed with one system call.
 const ROWS_PER_WRITE: usize = 1024;
 
+#[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper undo /app --to 10m --config conf/zoo.cfg
+  rookeeper undo /app --before 0x500000a13 --missing-only --config conf/zoo.cfg --yes
+  rookeeper undo /app --to '2026-12-26 14:00' --prune --archive backup.tar --server zoo1 --yes")]
+#[expect(missing_docs, reason = "a doc comment would replace the help of the subcommand")]
+pub struct Arguments {
+    #[command(flatten)]
+    undo: Undo,
+
+    #[command(flatten, next_help_heading = "Source")]
+    source: SourceOptions,
+
+    #[command(flatten, next_help_heading = "Connection")]
+    connection: ConnectionOptions,
+}
+
+/// Chooses the source of the history and the servers to change. Returns the exit code.
+pub fn run(arguments: Arguments) -> CommandResult<u8> {
+    let Arguments { undo, source: options, connection } = arguments;
+    let (source, own) = options.open(&connection)?;
+    // The default, localhost:2181, may belong to another ensemble than the source.
+    let connection = match own {
+        _ if connection.is_server_named && !options.words().is_empty() => {
+            crate::local::prefer_member(connection, own)
+        }
+        Some(own) => own,
+        None => {
+            return Err(CommandError::usage("without --config, name the servers with --server"));
+        }
+    };
+    let ensemble_id = source.read_ensemble_id().map(|id| id.to_string());
+    Ok(undo.run(source, ensemble_id, &connection))
+}
+
 /// What to undo.
 #[derive(clap::Args)]
-pub struct Undo {
+struct Undo {
     /// The root of the subtree.
     #[arg(value_parser = parse_path)]
     path: String,
@@ -37,7 +73,7 @@ pub struct Undo {
     to: Option<Moment>,
 
     /// Return to just before the change with this zxid, as `rookeeper history` lists it.
-    #[arg(long, value_name = "ZXID", value_parser = tools::backup::parse_zxid, conflicts_with = "to")]
+    #[arg(long, value_name = "ZXID", value_parser = inspect::archive::parse_zxid, conflicts_with = "to")]
     before: Option<Zxid>,
 
     /// Only create the znodes that are missing. Those that exist stay as they are.
@@ -71,8 +107,7 @@ pub struct Undo {
 
 impl Undo {
     /// Runs the command and returns its exit code. `ensemble_id` is that of the source.
-    #[must_use]
-    pub fn run(
+    fn run(
         &self,
         source: Source,
         ensemble_id: Option<String>,

@@ -4,12 +4,12 @@ use std::ffi::OsString;
 use std::io::{self, IsTerminal, Read};
 use std::time::Duration;
 
+use command::{CommandError, CommandResult, eprint_line};
 use ops::acl;
 use ops::subtree::{DELETE_BATCH, Subtree, delete_all};
 use platform::terminal::END_OF_INPUT;
 use rookeeper_client::{Acl, Client, CreateError, DeleteError, ErrorCode, Perms};
 use serde_json::json;
-use tools::{CommandError, CommandResult, eprint_line};
 
 use super::{Operation, Options, parse_path};
 use crate::output::CommandOutput;

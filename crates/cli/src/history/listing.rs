@@ -4,14 +4,12 @@ use std::cell::RefCell;
 use std::fmt::Write as _;
 use std::io::{self, IsTerminal};
 
-use serde::Serialize;
-use tools::history::{
+use command::{Color, CommandError, CommandResult, Progress, eprint_line, paint, write_output};
+use formats::escape::{escape_field, escape_json};
+use inspect::history::{
     Cause, Change, Client, Clients, Listing, Source, Summary, show_time, zone_name,
 };
-use tools::{
-    Color, CommandError, CommandResult, Progress, eprint_line, escape_field, escape_json, paint,
-    write_output,
-};
+use serde::Serialize;
 
 use super::undo_hints::UndoHints;
 use super::warn;

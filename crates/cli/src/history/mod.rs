@@ -1,18 +1,24 @@
-//! The query options of `rookeeper history`. Stdout carries only the result.
+//! `rookeeper history`. Stdout carries only the result.
 
+mod arguments;
 mod listing;
+mod source;
 mod state;
 mod undo_hints;
 
+use command::{CommandError, CommandResult, Progress, eprint_line};
+use inspect::history::{Depth, Listing, Moment, Selection, Source, zone_name};
 use ops::subtree::Counters;
-use tools::history::{Depth, Listing, Moment, Selection, Source, progress_bar, zone_name};
-use tools::{CommandError, CommandResult, eprint_line};
 
 use crate::direct::parse_path;
 
+pub use arguments::{Arguments, run};
+pub(crate) use source::SourceOptions;
+pub use source::sync_server;
+
+// A doc comment would replace the help of the subcommand.
 #[derive(clap::Args)]
-#[expect(missing_docs, reason = "a doc comment would replace the help of the subcommand")]
-pub struct Question {
+struct Question {
     /// The znode, which need not exist any more.
     #[arg(value_parser = parse_path)]
     path: String,
@@ -48,7 +54,7 @@ impl Question {
     ///
     /// # Errors
     /// Returns an error if a source fails, or does not cover all that is asked.
-    pub fn answer(
+    fn answer(
         &self,
         source: &Source,
         others: Vec<Source>,
@@ -83,5 +89,14 @@ impl Question {
 fn warn(warnings: &[String]) {
     for warning in warnings {
         eprint_line(&format!("warning: {warning}"));
+    }
+}
+
+/// Returns a `progress` function that draws a bar until it is dropped.
+pub(crate) fn progress_bar() -> impl FnMut(u64, u64) {
+    let mut bar = Progress::bytes("scanning", 0);
+    move |done, total| {
+        bar.set_total(total);
+        bar.set_position(done);
     }
 }

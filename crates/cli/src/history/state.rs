@@ -1,10 +1,12 @@
 //! Prints a past znode as `rookeeper get` does, and a past subtree as `rookeeper export` does.
 
+use command::{CommandError, CommandResult, eprint_line, print_line};
+use formats::escape::escape_json;
+use inspect::history::{Point, State, Znode};
 use ops::NodeContent;
 use ops::subtree::{Counters, copy_recorded, export};
 use serde_json::json;
-use tools::history::{Owner, Point, State, Znode};
-use tools::{CommandError, CommandResult, eprint_line, escape_json, print_line};
+use tree::Owner;
 
 use crate::direct::read::print_data;
 
@@ -19,7 +21,7 @@ pub(super) fn print_znode(path: &str, znode: &Znode, at: Point, is_json: bool) {
         stat.retain(|key, _| key != "cversion" && key != "numChildren");
     }
     let mut json = json!(NodeContent::new(path, znode.data.as_deref()));
-    json["acl"] = znode.acl.iter().map(ops::acl::text).collect();
+    json["acl"] = znode.acl.iter().map(inspect::acl::text).collect();
     (json["stat"], json["counter"], json["at"]) = (stat, json!(znode.stat.cversion), json!(at));
     print_line(&escape_json(&json.to_string()));
 }

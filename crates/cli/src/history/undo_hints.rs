@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use base::{SessionId, Zxid};
-use tools::eprint_line;
-use tools::history::{Cause, Change, Depth, Operation, show_time};
+use command::eprint_line;
+use inspect::history::{Cause, Change, Depth, Operation, show_time};
 
 /// Deletes of one session belong together unless it pauses for this long.
 const PAUSE_MS: i64 = 10_000;

@@ -1,13 +1,12 @@
 //! `rookeeper config`.
 
 use std::ffi::OsString;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+use command::{eprint_if_terminal, escape_on_terminal, print_line};
 use rookeeper_client::Zxid;
 use rookeeper_recipes::{Configuration, Error, SettingChange, Settings};
-use tools::{eprint_if_terminal, escape_on_terminal, print_line};
 
 use super::child::{ChildIo, run_unconditionally};
 use super::context::{CommandContext, RecipeCommand};

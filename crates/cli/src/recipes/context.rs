@@ -5,13 +5,13 @@ use std::convert::Infallible;
 use std::future::{Future, pending};
 use std::time::{Duration, Instant};
 
+use command::CommandError;
 use futures_util::future::join;
 use ops::{CLOSE_TIMEOUT, is_connection_error};
 use platform::process::{JobSignal, JobSignals, ProcessTree};
 use rookeeper_client::{Client, ErrorCode, RequestError, State};
 use rookeeper_recipes::{Error, Sessions};
 use tokio::sync::mpsc;
-use tools::CommandError;
 
 use super::child::{NOT_FOUND, NOT_STARTED};
 use super::connect::connect;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use command::print_line;
 use futures_util::FutureExt;
 use rookeeper_recipes::{Job, JobState, JobStatus, Jobs};
 use tokio::sync::watch;
 use tokio::time::timeout;
-use tools::print_line;
 
 use super::child::{ChildCommand, ChildExit, ChildIo, LOST};
 use super::context::{CommandContext, Iteration, RecipeCommand};

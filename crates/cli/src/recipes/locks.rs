@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use command::print_line;
 use futures_util::FutureExt;
 use futures_util::future::{Either, pending, select, select_all};
 use rookeeper_client::{ReadError, Zxid};
 use rookeeper_recipes::{
     Error, Layout, LeaderSelector, LockGuard, MultiLock, Mutex, ReadWriteLock, Semaphore, Sessions,
 };
-use tools::print_line;
 
 use super::child::{ChildCommand, ChildExit, ChildIo, LOST};
 use super::context::{CommandContext, Iteration, RecipeCommand, with_notice};

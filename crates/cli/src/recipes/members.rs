@@ -3,9 +3,9 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
+use command::print_line;
 use rookeeper_client::ReadError;
 use rookeeper_recipes::{Member, MemberChange, Monitor};
-use tools::print_line;
 
 use super::child::run_or_wait;
 use super::context::{CommandContext, RecipeCommand};

@@ -23,14 +23,15 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use clap::builder::TypedValueParser;
+use command::CommandError;
 use rookeeper_client::Zxid;
-use tools::CommandError;
 
 use crate::connection::ConnectionOptions;
 use crate::direct::parse_path as path;
-pub use child::Guarded;
 use context::run_subcommand;
 use output::report;
+
+pub use child::Guarded;
 
 /// Exit code: the requested item does not exist, or the version does not match.
 const ABSENT: u8 = 1;
@@ -250,7 +251,7 @@ fn setting(text: &str) -> Result<(String, String), String> {
 
     // The padding of a base64 password would pass for the separator, and put it into the key.
     // A single `=` proves nothing, since `Secret:Name=` sets an empty value.
-    if value == "=" && tools::secrets::is_mistyped_setting(key) {
+    if value == "=" && command::secrets::is_mistyped_setting(key) {
         return Err("expected key=value, with = in place of the colon".to_owned());
     }
     Ok((key.to_owned(), value.to_owned()))

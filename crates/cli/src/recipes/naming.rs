@@ -1,7 +1,7 @@
 //! `rookeeper name` and `rookeeper count`.
 
+use command::print_line;
 use rookeeper_recipes::{Counter, Error, Names, Target};
-use tools::print_line;
 
 use super::context::{CommandContext, RecipeCommand};
 use super::output::{report, row};

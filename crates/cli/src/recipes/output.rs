@@ -6,7 +6,8 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-use tools::{eprint_line, escape_field};
+use command::eprint_line;
+use formats::escape::escape_field;
 
 /// How long [`report_without_blocking`] waits for its line to be written.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(50);

@@ -5,13 +5,13 @@ use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use clap::ValueEnum;
+use formats::escape::escape_lines;
 use futures_util::FutureExt;
 use ops::is_connection_error;
 use rookeeper_client::State;
 use rookeeper_recipes::{
     ById, ByPriority, Delayed, Error, Fifo, Kazoo, Order, Plain, Queue, QueueItem, Sessions,
 };
-use tools::escape_lines;
 
 use super::child::{ChildCommand, ChildExit, ChildIo, LOST};
 use super::context::{CommandContext, Iteration, RecipeCommand, with_notice};

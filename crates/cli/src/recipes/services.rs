@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 
+use command::{ClosedOutput, on_closed_output, print_line};
 use rookeeper_recipes::{InstanceChange, ServiceInstance, ServiceType, Services, Strategy};
-use tools::{ClosedOutput, on_closed_output, print_line};
 
 use super::child::run_or_wait;
 use super::context::{CommandContext, RecipeCommand};

@@ -59,7 +59,7 @@ async fn plan(client: &Client, arguments: &Arguments, limits: &Limits) -> Result
         hash.update(format!("{path}\0{:?}\0{}\0", stat.czxid, stat.aversion));
         plan.changes.push((path.clone(), stat.aversion));
         if plan.rows.len() < ROWS_MAX && row_bytes < ROW_BYTES_MAX {
-            let acl: Vec<String> = acl.iter().map(ops::acl::text).collect();
+            let acl: Vec<String> = acl.iter().map(inspect::acl::text).collect();
             row_bytes += acl.iter().map(|it| size_of::<Value>() + it.len()).sum::<usize>();
             plan.rows.push(json!({ "path": path, "acl": acl }));
         }

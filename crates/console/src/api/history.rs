@@ -2,12 +2,12 @@
 //! tab's credentials as it does for a restore, and what comes from files passes through
 //! `visibility`.
 
+use inspect::history::{Clients, Depth, Listing, Moment, Selection, Server, Source, write_hunks};
 use ops::Login;
 use ops::undo::{Action, Chroot, Past, Plan, Row, UndoOptions};
 use rookeeper_client::Client;
 use serde_json::{Value, json};
 use sha1::{Digest, Sha1};
-use tools::history::{Clients, Depth, Listing, Moment, Selection, Server, Source, write_hunks};
 
 use super::charset::to_utf8;
 use super::extent::check_content;

@@ -136,7 +136,7 @@ async fn write(
         _ => omitted.set(omitted.get() + 1),
     };
     // The page gets no reply if this process is killed, so interim ACLs are named on stderr.
-    let trace = |line: &str| tools::eprint_line(&format!("console: {}", line.escape_debug()));
+    let trace = |line: &str| command::eprint_line(&format!("console: {}", line.escape_debug()));
     let overwrite = arguments.flag("overwrite");
     let counters = counters(arguments);
     let options = WriteOptions { overwrite, counters, notify: &notify, trace: &trace };

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use inspect::history::{Cause, Change, Clients, Operation};
 use ops::undo::Chroot;
 use rookeeper_client::{SessionId, Zxid};
 use serde_json::{Value, json};
-use tools::history::{Cause, Change, Clients, Operation};
 
 /// The length of each list.
 const ENTRIES_MAX: usize = 200;

@@ -125,7 +125,7 @@ pub(super) async fn previews(client: &Client, arguments: &Arguments, limits: &Li
 /// Counts the writes to each readable znode for a few seconds, with a recursive watch.
 pub(super) async fn sample_writes(client: &Client, limits: &Limits) -> Reply {
     let mut watch = client.watch_subtree("/").await.map_err(|error| {
-        tools::CommandError::request("/", error.code(), &error)
+        command::CommandError::request("/", error.code(), &error)
             .requiring("a recursive watch", "3.6")
     })?;
     let started = tokio::time::Instant::now();

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeSet;
 
+use inspect::history::{Change, Listing, Moment, Selection, Source};
 use ops::Login;
 use rookeeper_client::{Acl, Id, Perms};
-use tools::DigestScheme;
-use tools::history::{Change, Listing, Moment, Selection, Source};
+use tree::DigestScheme;
 
 /// An estimate of the memory for a hidden znode, beside its path.
 const PATH_BYTES: usize = 64;

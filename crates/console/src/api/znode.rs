@@ -25,7 +25,7 @@ pub(super) async fn get(client: &Client, arguments: &Arguments) -> Reply {
     shown.aversion = stat.aversion;
     Ok(json!({
         "stat": stat_json(&shown),
-        "acl": acl.iter().map(ops::acl::text).collect::<Vec<_>>(),
+        "acl": acl.iter().map(inspect::acl::text).collect::<Vec<_>>(),
         "isReadable": node.is_some(),
         "data": node.filter(|node| !node.is_null).map(|node| BASE64.encode(node.data)),
     }))

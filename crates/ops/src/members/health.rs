@@ -1,9 +1,10 @@
 //! The state of each member, and the health of their ensemble.
 
+use command::CommandError;
+use formats::escape::escape_field;
 use futures_util::future::join_all;
 use rookeeper_client::Server;
 use serde::Serialize;
-use tools::{CommandError, escape_field};
 
 use super::discovery::Target;
 use super::replies::field;

@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
+use command::{CommandError, CommandResult};
 use futures_util::future::join_all;
 use rookeeper_client::admin::AdminRequest;
 use rookeeper_client::{ErrorCode, SessionId};
-use tools::{CommandError, CommandResult};
 
 use super::link::{Link, LinkError};
 use super::row::{SessionRow, SessionState};

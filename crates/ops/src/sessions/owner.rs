@@ -1,7 +1,7 @@
 //! Finds the session behind a path.
 
+use command::{CommandError, CommandResult};
 use rookeeper_client::{Client, SessionId};
-use tools::{CommandError, CommandResult};
 
 use crate::PathContext;
 

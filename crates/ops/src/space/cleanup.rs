@@ -7,11 +7,12 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use command::{CommandError, CommandResult};
+use formats::escape::escape_field;
 use futures_util::future::join_all;
 use rookeeper_client::{Client, Delete, DeleteError, ErrorCode, MultiError, Zxid};
 use serde::Serialize;
 use tokio::time::{Instant, sleep_until};
-use tools::{CommandError, CommandResult, escape_field};
 
 use super::age::last_change;
 use super::filter::Filter;

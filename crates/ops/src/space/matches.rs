@@ -1,7 +1,7 @@
 //! The matches of a search, as a tree of names. A million whole paths would take too much memory.
 
+use command::{CommandError, CommandResult};
 use rookeeper_client::Zxid;
-use tools::{CommandError, CommandResult};
 
 /// A match, or the ancestor of one.
 #[derive(Clone, Copy, Default)]

@@ -2,9 +2,9 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use command::CommandResult;
+use inspect::usage::ZnodeSize;
 use rookeeper_client::{Client, ErrorCode, Stat};
-use tools::CommandResult;
-use tools::usage::ZnodeSize;
 
 use super::age::{Age, Cutoff, last_change};
 use super::filter::{Filter, Range};

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use command::{CommandError, CommandResult};
+use formats::escape::escape_field;
+use inspect::usage::{Totals, Usage, ZnodeSize};
 use rookeeper_client::{Client, ErrorCode, ReadError, Stat};
 use serde::Serialize;
-use tools::usage::{Totals, Usage, ZnodeSize};
-use tools::{CommandError, CommandResult, escape_field};
 
 use crate::Progress;
 use crate::error::PathContext;

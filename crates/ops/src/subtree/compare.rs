@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tools::CommandResult;
+use command::CommandResult;
 
 use super::read::{Skipped, SubtreeReader};
 use super::{NodeCopy, Znodes};

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::iter::repeat_n;
 use std::ops::Range;
 
+use command::{CommandError, CommandResult};
 use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, MultiError, Perms};
-use tools::{CommandError, CommandResult};
 use wire::counter::{INTERIM_CHILD, request_data};
 
 use super::walk::{batch_length, error_of, for_each};

@@ -5,13 +5,15 @@
 
 use std::io::{self, BufReader, BufWriter, Cursor, Read, Seek, Write};
 
-use tools::{CommandError, CommandResult, escape_json};
+use command::{CommandError, CommandResult};
+use formats::escape::escape_json;
+use inspect::acl;
 
 use super::counters::{Children, STEPS_MAX};
-pub use super::export_parser::parse;
 use super::{Counters, NodeCopy, Znodes};
 use crate::NodeContent;
-use crate::acl;
+
+pub use super::export_parser::parse;
 
 /// The end of an entry, before which its counter goes.
 const ENTRY_END: &str = "\n  }";

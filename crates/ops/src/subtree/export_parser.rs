@@ -4,9 +4,9 @@ use std::fmt;
 use std::io::{self, BufReader, Read};
 use std::sync::Arc;
 
+use formats::text::{decode_text, is_utf16};
 use rookeeper_client::validate_path;
 use serde::de::{Deserializer as _, Error as _, SeqAccess, Visitor};
-use tools::{decode_text, is_utf16};
 
 use super::znode::NodeCopy;
 use super::znodes::{Duplicate, Znodes, ZnodesBuilder};

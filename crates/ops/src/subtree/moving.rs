@@ -1,7 +1,7 @@
 //! The checks of a source and a target, and the deletion that turns a copy into a move.
 
+use command::{CommandError, CommandResult};
 use rookeeper_client::{Client, Delete};
-use tools::{CommandError, CommandResult};
 
 use super::walk::{DELETE_BATCH, batch_length};
 use super::znode::join;

@@ -4,16 +4,15 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use command::{CommandError, CommandResult};
 use rookeeper_client::{Client, ErrorCode, ReadError};
-use tools::{CommandError, CommandResult};
 
 use super::counters::{Children, Counters, Raise, children_by_parent, choose_jumps};
 use super::walk::{TASK_ITEMS, error_of, for_each};
 use super::znode::{NodeCopy, SharedAcl, counter_of, join};
 use super::znodes::Znodes;
-use crate::Progress;
-use crate::acl;
 use crate::error::PathContext;
+use crate::{Progress, acl};
 
 /// How a subtree is written.
 #[derive(Clone, Copy)]

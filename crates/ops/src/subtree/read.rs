@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use command::{CommandError, CommandResult};
 use rookeeper_client::{Client, ErrorCode, Node, ReadError};
-use tools::{CommandError, CommandResult};
 
 use super::counters::Counters;
 use super::stream::SubtreeStream;

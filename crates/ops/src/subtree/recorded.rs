@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use tools::history::{Owner, Znode};
+use inspect::history::Znode;
+use tree::Owner;
 
 use super::counters::Counters;
 use super::{NodeCopy, Znodes};

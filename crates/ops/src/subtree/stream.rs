@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 use std::future::Future;
 
+use command::{CommandError, CommandResult};
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use rookeeper_client::{Client, ReadError};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tools::{CommandError, CommandResult};
 
 use super::walk::{IN_FLIGHT_MAX, TASK_ITEMS, check_exists, child_names};
 use crate::Progress;

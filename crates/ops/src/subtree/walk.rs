@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::future::Future;
 
+use command::{CommandError, CommandResult};
 use futures_util::stream::{FuturesOrdered, StreamExt};
 use rookeeper_client::{Client, Delete, ErrorCode, MultiError, ReadError};
 use tokio::task::JoinSet;
-use tools::{CommandError, CommandResult};
 
 use crate::Progress;
 use crate::error::{PathContext, is_connection_error};

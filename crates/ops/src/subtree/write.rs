@@ -11,9 +11,10 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use command::{CommandError, CommandResult};
+use inspect::acl;
 use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, MultiError, Perms, Set, SetError};
 use tokio::sync::OnceCell;
-use tools::{CommandError, CommandResult};
 
 use super::counters::{self, Raise};
 use super::plan::{Plan, Step, WriteOptions};
@@ -22,7 +23,6 @@ use super::walk::{TASK_ITEMS, error_of, for_each};
 use super::znode::{NodeCopy, SharedAcl};
 use super::znodes::Znodes;
 use crate::Progress;
-use crate::acl;
 use crate::error::{PathContext, is_connection_error};
 use crate::interim_acl::{self, OwnIdentity};
 

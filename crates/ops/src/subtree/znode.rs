@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use command::{CommandError, CommandResult};
 use rookeeper_client::{Acl, Perms, Stat};
-use tools::{CommandError, CommandResult};
 
 /// An ACL that many znodes may have. The `Vec` keeps the pointer in each of them thin.
 pub(super) type SharedAcl = Arc<Vec<Acl<'static>>>;

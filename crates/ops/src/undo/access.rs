@@ -3,14 +3,14 @@
 
 use std::collections::{HashMap, HashSet};
 
+use command::CommandResult;
+use inspect::acl;
 use rookeeper_client::{Acl, Client, Perms};
 use tokio::sync::OnceCell;
-use tools::CommandResult;
 
 use super::present::Present;
 use super::write::{AclWrite, Kind, Write};
 use super::{Plan, ancestors, parent_of};
-use crate::acl;
 use crate::interim_acl::{self, OwnIdentity};
 use crate::subtree::counters::interim_child;
 use crate::subtree::try_writes;

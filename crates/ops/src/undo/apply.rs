@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use command::{CommandError, CommandResult};
 use futures_util::future::join_all;
 use rookeeper_client::{Acl, Client, ErrorCode, MultiError, Perms};
-use tools::{CommandError, CommandResult};
 
 use super::write::{AclWrite, Kind, Write};
 use super::{Action, Plan};

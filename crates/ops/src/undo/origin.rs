@@ -4,7 +4,7 @@
 //! creation and of its data, and the history of its own ensemble shows those transactions.
 
 use base::Zxid;
-use tools::CommandError;
+use command::CommandError;
 
 use super::present::Present;
 use super::{Past, UndoOptions};

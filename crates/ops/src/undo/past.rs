@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base::Zxid;
-use tools::history::{
-    Change, Depth, Listing, Moment, Operation, Owner, Point, Selection, Source, Znode,
+use inspect::history::{
+    Change, Depth, Listing, Moment, Operation, Point, Selection, Source, Znode,
 };
+use tree::Owner;
 
 use super::parent_of;
 use super::path_map::PathMap;

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use base::Zxid;
+use command::{CommandError, CommandResult};
+use inspect::acl;
+use inspect::history::{Point, Znode};
 use rookeeper_client::{Acl, Client};
 use serde::Serialize;
-use tools::history::{Owner, Point, Znode};
-use tools::{CommandError, CommandResult};
+use tree::Owner;
 use wire::Limits;
 use wire::counter::request_data;
 
@@ -15,8 +17,8 @@ use super::past::PastZnodes;
 use super::present::{Current, Present, Versions};
 use super::write::{AclWrite, Capacity, Kind, Write};
 use super::{Past, ancestors, is_within, other_ensemble, parent_of};
+use crate::PathContext;
 use crate::subtree::counters::{Raise, choose_jumps, interim_child, sequence_number};
-use crate::{PathContext, acl};
 
 /// The room that a multi leaves for the headers of its request and transaction.
 const HEADER_BYTES: u32 = 256;

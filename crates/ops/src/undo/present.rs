@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use base::Zxid;
+use command::{CommandError, CommandResult};
+use inspect::history::Znode;
 use rookeeper_client::{Acl, Client, ReadError, Stat};
-use tools::history::Znode;
-use tools::{CommandError, CommandResult};
 
 use super::path_map::PathMap;
 use super::{Past, ancestors, is_within};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rookeeper_client::{Acl, Create, Delete, Multi, Perms, Set};
-use tools::history::Owner;
+use tree::Owner;
 
 use super::parent_of;
 use super::present::Versions;

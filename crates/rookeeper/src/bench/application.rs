@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bench::{Application, ApplicationLoad, BenchError, Target};
-use tools::outln;
+use command::outln;
 
 use super::output::Progress;
 use super::{Servers, seconds};

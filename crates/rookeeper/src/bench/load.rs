@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bench::{BenchError, Keys, Limit, Mix, Pace, Target, TreeShape};
-use tools::outln;
+use command::outln;
 
 use super::output::Progress;
 use super::{Servers, seconds};

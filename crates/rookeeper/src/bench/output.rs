@@ -12,7 +12,7 @@ const LINE_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) struct Progress {
     is_terminal: bool,
     /// The current stage and its bar.
-    bar: Option<(&'static str, tools::Progress)>,
+    bar: Option<(&'static str, command::Progress)>,
     last_line: Instant,
 }
 
@@ -33,14 +33,14 @@ impl Progress {
             self.bar.take_if(|(stage, _)| *stage != sample.stage);
             let (_, bar) = self.bar.get_or_insert_with(|| match sample.progress {
                 Some((_, total)) => {
-                    (sample.stage, tools::Progress::items("", total).without_delay())
+                    (sample.stage, command::Progress::items("", total).without_delay())
                 }
-                None => (sample.stage, tools::Progress::message()),
+                None => (sample.stage, command::Progress::message()),
             });
             bar.set_label(line);
             bar.set_position(sample.progress.map_or(0, |(done, _)| done));
         } else if self.last_line.elapsed() >= LINE_INTERVAL {
-            tools::eprint_line(&line);
+            command::eprint_line(&line);
             self.last_line = Instant::now();
         }
     }

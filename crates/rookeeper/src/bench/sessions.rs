@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bench::{BenchError, SessionPool, Target, WatchDistribution};
-use tools::{eprint_line, outln};
+use command::{eprint_line, outln};
 
 use super::Servers;
 use super::output::Progress;

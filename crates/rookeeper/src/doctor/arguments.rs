@@ -2,11 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use server::config::USAGE;
-use tools::{CommandError, CommandResult};
-
-use crate::recover::take_config;
-use crate::serve::read_command_line;
+use cli::server_config::{read_command_line, take_config};
+use command::{CommandError, CommandResult};
+use config::USAGE;
 
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
@@ -76,6 +74,6 @@ impl Request {
 
 /// Ends the text with the usage of `doctor`, in place of that of the server.
 fn usage_error(text: &str) -> CommandError {
-    CommandError::usage(tools::secrets::hide(text.trim_end_matches(USAGE).trim_end()))
+    CommandError::usage(command::secrets::hide(text.trim_end_matches(USAGE).trim_end()))
         .with_line("Usage: rookeeper doctor [--all] [-Dname=value ...] --config ZOO.CFG")
 }

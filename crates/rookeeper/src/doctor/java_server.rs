@@ -1,10 +1,10 @@
 //! The section of `doctor` that compares the settings with those of a running Java server.
 
+use cli::server_config::read_command_line;
+use command::outln;
+use config::{Charset, CommandLine, JavaComparison, JavaProcess, LogFormat, ServerConfig};
+use formats::escape::escape_field;
 use server::DoctorReport;
-use server::config::{Charset, CommandLine, JavaComparison, JavaProcess, LogFormat, ServerConfig};
-use tools::{escape_field, outln};
-
-use crate::serve::read_command_line;
 
 /// Prints the section if a Java server uses the data.
 pub(super) fn print_lost_settings(

@@ -3,10 +3,11 @@
 use std::net::Ipv4Addr;
 
 use cli::EnsembleCheck;
+use command::outln;
+use config::ServerConfig;
+use formats::escape::escape_field;
 use rookeeper_client::Server;
-use server::config::ServerConfig;
 use server::{DataDirectory, DoctorReport, Origin};
-use tools::{escape_field, outln};
 
 /// Prints the section for a member.
 pub(super) fn print_members(config: &ServerConfig, data: &DoctorReport) -> EnsembleCheck {

@@ -2,7 +2,7 @@
 //!
 //! Unusable stores, JAAS files and keytabs stop the start, so the other sections report those.
 
-use server::config::{Ensemble, ServerConfig};
+use config::{Ensemble, ServerConfig};
 use tls::{CertificateInfo, Context, Purpose, Settings};
 
 use super::tls_peers;
@@ -52,7 +52,7 @@ impl SecurityReport {
 
     fn check_tls(&mut self, title: &str, settings: &Settings, hosts: &[&str]) {
         let Ok(context) = Context::load(settings.clone()) else { return };
-        let now = crate::certs::now_secs().cast_signed();
+        let now = tools::certs::now_secs().cast_signed();
         let chains = context.key_chains();
         let trusted = context.trusted_certificates();
         self.lines.push(format!("{title}; trusted certificates: {}", trusted.len()));

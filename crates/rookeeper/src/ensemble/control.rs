@@ -7,8 +7,8 @@ use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread;
 use std::time::Duration;
 
+use command::eprint_line;
 use platform::terminal::ForegroundInput;
-use tools::eprint_line;
 
 pub(super) const USAGE: &str = "commands: start N, stop N, kill N, restart N";
 

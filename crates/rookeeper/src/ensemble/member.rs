@@ -8,9 +8,9 @@ use std::sync::mpsc::{self, Receiver};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use command::outln;
 use platform::process::{Guard, detach};
 use platform::signal::Signal;
-use tools::outln;
 
 use super::config_file::ConfigFile;
 

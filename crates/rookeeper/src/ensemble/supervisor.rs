@@ -5,8 +5,8 @@ use std::process::ExitStatus;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
+use command::{eprint_line, outln};
 use platform::signal::Signal;
-use tools::{eprint_line, outln};
 
 use super::control::{Action, Control, Request};
 use super::member::Member;

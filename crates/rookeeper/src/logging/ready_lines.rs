@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use server::config::ServerConfig;
+use config::ServerConfig;
 
 /// Logs the lines, which must follow the loading of the data. A member does not wait for a quorum,
 /// because the waiting programs start one member after another.

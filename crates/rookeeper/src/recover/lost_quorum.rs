@@ -2,9 +2,10 @@
 
 use std::error::Error;
 
-use server::config::{Ensemble, ServerConfig};
+use command::{dates, outln};
+use config::{Ensemble, ServerConfig};
+use formats::escape::escape_field;
 use server::{DataDirectory, Survivor};
-use tools::{dates, escape_field, outln};
 
 use crate::doctor::with_progress;
 

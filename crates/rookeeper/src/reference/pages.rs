@@ -9,13 +9,13 @@ use std::fs;
 use std::path::Path;
 
 use clap::{Arg, Command, CommandFactory};
+use command::options::OptionSpec;
 use compat::configuration::document::replace;
 use compat::workspace::root;
-use server::config::table::{self, Key, Scope, Support};
+use config::table::{self, Key, Scope, Support};
 use server::metrics::{
     Counter, CounterSet, GAUGES, Operation, OwnMetric, Refusal, Summary, SummarySet,
 };
-use tools::options::OptionSpec;
 
 /// An option that this many commands have is listed once, as a shared option.
 const SHARED_MIN: usize = 5;

@@ -2,12 +2,11 @@
 
 use clap::Parser;
 use cli::ConnectionOptions;
+use cli::admin_port::admin_port;
+use cli::history::sync_server;
 use console::Ensemble;
-use tools::backup::AdminUrl;
-use tools::history::Directory;
-
-use crate::backup::admin_port;
-use crate::history_source::sync_server;
+use inspect::admin_port::AdminUrl;
+use inspect::history::Directory;
 
 const ENSEMBLES_MAX: usize = 32;
 const NAME_LENGTH_MAX: usize = 40;

@@ -7,12 +7,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use command::{CommandError, CommandResult, eprint_line, outln};
+use config::{Admin, Scheme, WebConsole};
 use console::{Console, DEFAULT_PORT, Ensemble, Options, StartError};
-use server::config::{Admin, Scheme, WebConsole};
+use inspect::history::{Directory, Server};
 use server::memory_limit_bytes;
-use tools::backup::DirectoryOptions;
-use tools::history::{Directory, Server};
-use tools::{CommandError, CommandResult, eprint_line, outln};
+use storage::DirectoryOptions;
 
 use self::ensembles::EnsembleOptions;
 
@@ -124,8 +124,8 @@ fn local_admin_port(address: SocketAddr, path: &str) -> Option<Server> {
 /// The files of a developer's server as a source of history. `member` is its client address, unless
 /// it is standalone.
 pub(crate) fn history_files(dirs: DirectoryOptions, member: Option<String>) -> Directory {
-    let sync = member
-        .map(|it| crate::history_source::sync_server(None, cli::ConnectionOptions::for_server(it)));
+    let sync =
+        member.map(|it| cli::history::sync_server(None, cli::ConnectionOptions::for_server(it)));
     Directory { dirs, is_member: Some(sync.is_some()), is_log_dir_named: true, sync }
 }
 

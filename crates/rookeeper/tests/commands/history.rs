@@ -3,15 +3,15 @@
 use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::{fixtures, ours, ports};
+use inspect::history::{Event, Query, ScanOptions, scan_directory};
 use serde_json::{Value, json};
-use tools::history::{Event, Query, ScanOptions, scan_directory};
 use wire::{CreateMode, DeleteRequest, WriteRequest};
 
 use crate::Workspace;
 
 /// A server with an admin port, and the options that name that port.
 fn with_admin_port(line: &str) -> (Workspace, String) {
-    let (port, digest) = (ports::free(1), tools::DigestScheme::default().identity("super:s"));
+    let (port, digest) = (ports::free(1), tree::DigestScheme::default().identity("super:s"));
     let workspace = Workspace::with(|settings| {
         let settings =
             settings.line("admin.enableServer=true").line("admin.serverAddress=127.0.0.1");
@@ -150,7 +150,7 @@ fn a_scan_keeps_its_bounds_and_outlives_a_purge() {
     let layout = storage::Layout::new(server.data_dir(), server.data_dir());
     workspace.stdout("rookeeper set /a committed; rookeeper set /a logged");
     let query = Query::decode("path=/a&values=true").unwrap();
-    let committed = tools::backup::parse_zxid("0x7").ok();
+    let committed = inspect::archive::parse_zxid("0x7").ok();
     let small = ScanOptions { committed, session: None, is_current: true, bytes_max: 200 };
     let error = scan_directory(&layout, &query, small, &mut |_| Ok(())).unwrap_err();
     assert!(error.contains("name a smaller one"), "{error}");

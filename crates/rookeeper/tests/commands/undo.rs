@@ -205,7 +205,7 @@ fn no_value_is_readable_under_the_acl_of_the_other_at_any_step() {
         )
     };
     let acl_of = |user: &str| {
-        format!("digest:{}:r", tools::DigestScheme::default().identity(&format!("{user}:p")))
+        format!("digest:{}:r", tree::DigestScheme::default().identity(&format!("{user}:p")))
     };
     here.stdout("rookeeper create /db ''");
     for (old_acl, refused) in

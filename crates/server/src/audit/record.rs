@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use base::SessionId;
+use formats::secrets::{HIDDEN, may_be_password};
 use jiff::Timestamp;
-use tools::secrets::{HIDDEN, may_be_password};
 use tree::is_bare_secret;
 use wire::keeper::KeeperWrite;
 use wire::{Acl, CreateMode, Id, Perms, WriteRequest};

@@ -5,21 +5,19 @@ use std::sync::Arc;
 
 use base::Zxid;
 use engine::{quarantine_notice, read_identity};
-use node::zab::{EnsembleId, Identity};
+use node::zab::EnsembleId;
 use platform::file;
 use storage::{Case, DataDirectory, Epochs, Error, Origin, OverlayDisk, Progress, Recovered};
-use tools::history::Source;
 
 use crate::clock::Clock;
 use crate::config::ServerConfig;
 use crate::disk::space::low_space_note;
-use crate::lifecycle::ServerError;
 use crate::lifecycle::audit::probe_audit;
-use crate::lifecycle::auth_gaps;
 use crate::lifecycle::differences::{self, DataFacts};
 use crate::lifecycle::ports::probe_ports;
 use crate::lifecycle::recovery::check_database;
 use crate::lifecycle::settings::engine_settings;
+use crate::lifecycle::{ServerError, auth_gaps};
 use crate::net::tls::ServerTls;
 
 /// The state that a server would recover from a data directory.
@@ -161,20 +159,6 @@ impl EarlierServer {
     }
 }
 
-/// The committed id of the ensemble to which a directory or an archive belongs, if it can be read.
-#[must_use]
-pub fn read_ensemble_id(source: &Source) -> Option<EnsembleId> {
-    let identity: Identity = match source {
-        Source::Directory(it) => {
-            let directory = DataDirectory::open_on(Arc::new(OverlayDisk::default()), &it.dirs);
-            read_identity(&directory.ok()?).ok()??.identity
-        }
-        Source::Archive(path) => tools::backup::read_ensemble_file(path)?.parse().ok()?,
-        Source::Server(_) => return None,
-    };
-    identity.is_committed.then_some(identity.id)
-}
-
 fn short_history(config: &ServerConfig) -> Option<String> {
     (config.purge.interval.is_some() && config.history.retention_ms.is_none()).then(|| {
         format!(
@@ -192,7 +176,7 @@ fn high_counter(tree: &tree::Tree) -> Option<String> {
         format!(
             "the sequence counter of {} is {counter}; it stops at 2147483647, and sequential names \
              then repeat; delete and create that znode again before then (C-223)",
-            tools::escape_field(&path)
+            formats::escape::escape_field(&path)
         )
     })
 }

@@ -159,7 +159,7 @@ impl ExitReason {
 }
 
 fn record_retention(ServerConfig { dirs, history, .. }: &ServerConfig) {
-    if let Err(error) = tools::retention_file::write(
+    if let Err(error) = inspect::retention_file::write(
         &dirs.data_dir,
         history.retention_ms,
         history.retention_bytes_max,

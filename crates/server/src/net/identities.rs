@@ -51,6 +51,6 @@ fn public_name<'i>(schemes: &Authenticator, id: &'i Id<'_>) -> &'i str {
         ("sasl" | "x509" | node::LOCAL_SCHEME, _) => id.name(),
         ("digest", Some(_)) if !tree::is_bare_secret(id.name()) => user,
         // A Java learner can have a provider whose ids are secrets.
-        _ => tools::secrets::HIDDEN,
+        _ => formats::secrets::HIDDEN,
     }
 }

@@ -4,17 +4,16 @@ use std::io::{self, BufReader, BufWriter, IsTerminal, Seek, Write};
 use std::path::PathBuf;
 use std::time::SystemTime;
 
+use command::{Progress, eprint_line};
+use inspect::Result;
+use inspect::archive::{
+    ArchiveReader, ArchiveWriter, DATA_PREFIX, FORMAT, HexZxid, Manifest, Members, Synced,
+};
 use platform::file::{NewFile, parent};
 use storage::BackupFiles;
 
-use super::Result;
-use super::archive::{ArchiveReader, ArchiveWriter, DATA_PREFIX};
-use super::installation::Members;
-use super::manifest::{FORMAT, HexZxid, Manifest};
-use super::source::{Source, Synced};
+use super::source::Source;
 use super::write_back::WriteBack;
-use crate::progress::Progress;
-use crate::terminal::eprint_line;
 
 const BUFFER_BYTES: usize = 256 << 10;
 
@@ -137,7 +136,8 @@ impl Output {
         let bytes = file.metadata().map_err(failed)?.len();
         file.rewind().map_err(failed)?;
         let written = BufReader::with_capacity(BUFFER_BYTES, file);
-        let (reader, _) = ArchiveReader::open(written, Progress::bytes("verifying", bytes))?;
+        let (reader, _) =
+            ArchiveReader::open(written, Progress::bytes("verifying", bytes).into_callback())?;
         reader.read_files(|_, _| Ok(()))?;
         new.publish(*overwrite).map_err(failed)?;
         Ok(format!("{} ({bytes} bytes)", path.display()))
@@ -147,7 +147,7 @@ impl Output {
 fn write_archive(out: impl Write, manifest: &Manifest, selected: BackupFiles) -> io::Result<()> {
     let progress = Progress::bytes("writing", selected.files.iter().map(|it| it.bytes()).sum());
     let out = BufWriter::with_capacity(BUFFER_BYTES, out);
-    let mut writer = ArchiveWriter::new(out, manifest, progress)?;
+    let mut writer = ArchiveWriter::new(out, manifest, progress.into_callback())?;
     for file in selected.files {
         let name = format!("{DATA_PREFIX}{}", file.name);
         let bytes = file.bytes();

@@ -4,32 +4,25 @@
 //! the old history is in it, so every leader sends a returning old member a snapshot, and that
 //! member is not ahead of the leader.
 
-use std::fs::File;
-use std::io::{self, BufReader, IsTerminal, Read};
+use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use base::{Epoch, Zxid};
-use flate2::read::MultiGzDecoder;
+use command::{Progress, eprint_line};
+use formats::escape::escape_field;
+use inspect::archive::{
+    ArchiveReader, DATA_PREFIX, Input, Installation, Manifest, Members, damaged, decompress,
+    open_raw, show_time,
+};
+use inspect::{OnBytes, Result};
 use storage::{DirectoryOptions, FileName, Rebuild, RestorePoint, SnapshotOptions};
 use tree::Tree;
 
-use super::Result;
-use super::archive::{ArchiveReader, DATA_PREFIX, damaged};
-use super::installation::{Installation, Members};
-use super::manifest::{Manifest, show_time};
 use super::target::Target;
-use crate::escape::escape_field;
 use crate::owner::become_owner;
-use crate::progress::Progress;
-use crate::terminal::eprint_line;
 
 /// How far the new epoch is above the archive's, since elections may have followed the backup.
 const EPOCH_GAP: u32 = base::Epoch::RESTORE_GAP;
-
-const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
-
-/// An archive that is open and unread, and its size unless it is standard input.
-type RawInput = (Box<dyn Read + Send>, Option<u64>);
 
 /// The description of a restore.
 pub struct Restore {
@@ -76,9 +69,9 @@ pub fn restore(restore: &Restore) -> Result<()> {
 }
 
 /// Reads the whole archive. Returns the restored tree, its ensemble's identity and its description.
-fn load(restore: &Restore, input: RawInput) -> Result<(Tree, Option<String>, String)> {
-    let (input, progress) = decompress(input)?;
-    let (reader, manifest) = ArchiveReader::open(BufReader::new(input), progress)?;
+fn load(restore: &Restore, input: Input) -> Result<(Tree, Option<String>, String)> {
+    let (input, bytes) = decompress(input)?;
+    let (reader, manifest) = ArchiveReader::open(BufReader::new(input), reading_bar(bytes))?;
     check_coverage(&manifest, restore.point)?;
     let epoch = choose_epoch(manifest.epoch, restore.epoch)?;
     let created = show_time(manifest.created_ms);
@@ -128,7 +121,7 @@ pub fn fuzz(bytes: &[u8]) -> bool {
         let _ = (manifest.coverage(), manifest.caveats(Zxid::ZERO), manifest.end_time_ms());
     }
     let restore = |point| -> Result<()> {
-        let (reader, manifest) = ArchiveReader::open(bytes, Progress::message())?;
+        let (reader, manifest) = ArchiveReader::open(bytes, Progress::message().into_callback())?;
         check_coverage(&manifest, point)?;
         let start = choose_epoch(manifest.epoch, None)?.start_zxid();
         rebuild(reader, &manifest, point)?.tree.restart_without_sessions(start);
@@ -159,45 +152,12 @@ fn report_source(restore: &Restore, manifest: &Manifest, tree: &Tree) {
     }
 }
 
-/// The source's `rookeeper.ensemble` in an archive, if it has one. A pipe is not read.
-#[must_use]
-pub fn read_ensemble_file(archive: &Path) -> Option<String> {
-    let (input, _) = archive.is_file().then(|| open(Some(archive)))?.ok()?;
-    ArchiveReader::open(input, Progress::hidden()).ok()?.1.ensemble
-}
-
-/// Opens the archive, and decompresses it if it starts as gzip does.
-pub(crate) fn open(archive: Option<&Path>) -> Result<(Box<dyn Read + Send>, Progress)> {
-    decompress(open_raw(archive)?)
-}
-
-fn open_raw(archive: Option<&Path>) -> Result<RawInput> {
-    let input: RawInput = match archive {
-        None if io::stdin().is_terminal() => {
-            return Err("standard input is a terminal; redirect it, or name a file".into());
-        }
-        None => (Box::new(io::stdin()), None),
-        Some(path) => {
-            let failed = |error| format!("cannot open {}: {error}", path.display());
-            let file = File::open(path).map_err(failed)?;
-            let bytes = file.metadata().map_err(failed)?.len();
-            (Box::new(file), Some(bytes))
-        }
-    };
-    Ok(input)
-}
-
-fn decompress((mut input, bytes): RawInput) -> Result<(Box<dyn Read + Send>, Progress)> {
-    let mut start = Vec::new();
-    let read = input.by_ref().take(GZIP_MAGIC.len() as u64).read_to_end(&mut start);
-    read.map_err(|error| format!("cannot read the archive: {error}"))?;
-    let is_gzip = start == GZIP_MAGIC;
-    let input = io::Cursor::new(start).chain(input);
-    Ok(match bytes {
-        _ if is_gzip => (Box::new(MultiGzDecoder::new(input)), Progress::stream("reading")),
-        Some(bytes) => (Box::new(input), Progress::bytes("reading", bytes)),
-        None => (Box::new(input), Progress::stream("reading")),
-    })
+/// Draws the progress of reading an archive of this size.
+pub(crate) fn reading_bar(bytes: Option<u64>) -> OnBytes {
+    match bytes {
+        Some(bytes) => Progress::bytes("reading", bytes).into_callback(),
+        None => Progress::stream("reading").into_callback(),
+    }
 }
 
 fn not_covered(manifest: &Manifest, point: RestorePoint) -> String {

@@ -3,18 +3,16 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use base::{SessionId, Zxid};
+use command::{Progress, eprint_line};
+use inspect::Result;
+use inspect::admin_port::Download;
+use inspect::archive::{Installation, Members, Synced};
 use storage::{
     BackupFiles, BackupQuery, BackupStart, DataDirectory, DirectoryOptions, Layout, LogLocation,
     QUARANTINE_FILE, RealDisk,
 };
 
-use super::Result;
-use super::download::Download;
-use super::installation::{Installation, Members};
 use super::write_back::WriteBack;
-use crate::progress::Progress;
-use crate::terminal::eprint_line;
 
 /// How long a member may take to log the synced zxid, and to create its first log.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,18 +38,6 @@ pub struct Directory {
     pub members: Option<Members>,
     /// The snapshot to start at.
     pub start: BackupStart,
-}
-
-/// The result of a `sync`, whose session stays open until the data is selected.
-pub struct Synced {
-    /// The server's address, for messages.
-    pub server: String,
-    /// A committed zxid that the archive must reach.
-    pub zxid: Zxid,
-    /// The session. Only the data of the same installation can show it.
-    pub session: Option<SessionId>,
-    /// The members that the server lists, if they can be read.
-    pub members: Option<Members>,
 }
 
 impl Source<'_> {
@@ -185,7 +171,8 @@ fn read_server(
     let spool = tempfile::tempfile_in(dir)
         .map_err(|error| format!("cannot create a file in {}: {error}", dir.display()))?;
     eprint_line(&format!("downloading a snapshot from {url}"));
-    let snapshot = download.save_to(&mut WriteBack::new(&spool, is_background));
+    let start_progress = |total| Progress::bytes("downloading", total).into_callback();
+    let snapshot = download.save_to(&mut WriteBack::new(&spool, is_background), start_progress);
     let snapshot = snapshot.map_err(|error| format!("{url}: {error}"))?;
     let session = synced.and_then(|it| it.session);
     let selected = with_progress(|progress| {
@@ -198,58 +185,4 @@ fn read_server(
     let remedy = "name the same member in --server and in the URL";
     synced.map_or(Ok(()), |it| it.check(&selected, &origin, remedy))?;
     Ok((selected, origin))
-}
-
-impl Synced {
-    /// True if the files reach the synced zxid. The start of an epoch names no transaction.
-    fn is_in(&self, selected: &BackupFiles) -> bool {
-        selected.range.last >= self.zxid
-            || self.zxid.counter() == 0 && selected.epoch >= self.zxid.epoch()
-    }
-
-    /// True if the server cannot be of the installation `origin`. A missing session proves that
-    /// only for a standalone server, because members do not log local sessions.
-    fn is_foreign(&self, selected: &BackupFiles, origin: &Installation) -> bool {
-        !selected.has_session
-            && match (&self.members, &origin.members) {
-                (Some(theirs), Some(ours)) => !theirs.overlaps(ours),
-                (Some(one), None) | (None, Some(one)) => one.is_standalone(),
-                (None, None) => false,
-            }
-    }
-
-    fn check(&self, selected: &BackupFiles, origin: &Installation, remedy: &str) -> Result<()> {
-        let Synced { server, zxid, .. } = self;
-        if self.is_foreign(selected, origin) {
-            return Err(format!(
-                "mismatch: the server {} belongs to another installation than the source \
-                 ({origin}); correct --server or ROOKEEPER_SERVER, or pass --no-sync",
-                self.describe()
-            ));
-        }
-        if !self.is_in(selected) {
-            return Err(format!(
-                "the source ({origin}) ends at {}, but {server} has committed {zxid}, so the \
-                 source lags or belongs to another installation; {remedy}",
-                selected.range.last
-            ));
-        }
-        Ok(())
-    }
-
-    fn describe(&self) -> String {
-        let members = self.members.as_ref().map_or_else(|| "unknown".into(), Members::to_string);
-        format!("{} (members {members})", self.server)
-    }
-
-    /// For files that reach the synced zxid, but do not show the session.
-    fn describe_doubt(&self, origin: &Installation) -> String {
-        let level =
-            if self.members.is_some() && origin.members.is_some() { "note" } else { "warning" };
-        format!(
-            "{level}: the data does not show the session on {}; unless that server has local \
-             sessions, it belongs to another installation",
-            self.describe()
-        )
-    }
 }

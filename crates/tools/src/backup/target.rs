@@ -3,17 +3,15 @@
 //! They are locked and marked before the archive is read, and the marker is removed last. However
 //! the restore is interrupted, no server starts on them, and the next restore takes them (C-140).
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+use inspect::Result;
 use storage::{
     DataDirectory, DirectoryOptions, Disk, ENSEMBLE_FILE, EpochFile, FileName, FrozenTree,
     LOCK_FILE, Layout, RESTORING_FILE, RealDisk, SnapshotOptions, Unthrottled, WRITERS_FILE,
 };
 use tree::Tree;
-
-use super::Result;
 
 /// The entries of a directory, or none if it is missing.
 fn list(dir: &Path) -> Result<Vec<PathBuf>> {

@@ -7,9 +7,13 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use base::{SessionId, Zxid};
+use inspect::Result;
+use inspect::admin_port::{AdminUrl, Download};
+use inspect::archive::{Members, Synced};
 use storage::{
-    BackupFiles, BackupQuery, FrozenTree, Layout, RealDisk, Recovered, RecoveryOptions,
-    Unthrottled, frame_entry, write_snapshot,
+    BackupFiles, BackupQuery, BackupStart, DirectoryOptions, FrozenTree, Layout, RealDisk,
+    Recovered, RecoveryOptions, RestorePoint, SnapshotOptions, Unthrottled, frame_entry,
+    write_snapshot,
 };
 use tempfile::TempDir;
 use tree::Tree;

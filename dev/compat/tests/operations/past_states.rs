@@ -8,8 +8,8 @@ use base::{Prng, Zxid};
 use compat::client::{Frame, Session, encoded, reader, watch_body};
 use compat::ensemble::Ensemble;
 use compat::{JAVA, Kind, Server, ours, workspace};
+use inspect::history::{Depth, Directory, Listing, Moment, Operation, Selection, Source};
 use storage::{DirectoryOptions, RealDisk, Seen};
-use tools::history::{Depth, Directory, Listing, Moment, Operation, Selection, Source};
 use wire::{
     Acl, AclResponse, CreateMode, CreateRequest, DeleteRequest, Id, OpCode, PathRequest, Perms,
     SetAclRequest, SetDataRequest, Stat, WriteRequest,

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use command::{CommandError, CommandResult, eprint_line};
 use ops::{close_session, is_connection_error};
 use rookeeper_client::{
     Client, EnsembleConfig, ErrorCode, Member, ReadError, ReconfigError, SetError, State, Zxid,
 };
 use tokio::time::{Instant, sleep, timeout, timeout_at};
-use tools::{CommandError, CommandResult, eprint_line};
 
 use super::rules;
 use super::survey::{Report, Surveyor};

@@ -3,10 +3,10 @@
 use std::slice;
 use std::time::Duration;
 
+use command::{CommandError, CommandResult, eprint_line};
 use ops::members::Mode;
 use rookeeper_client::{EnsembleConfig, Member, Role};
 use serde_json::json;
-use tools::{CommandError, CommandResult, eprint_line};
 
 use super::ChangeOptions;
 use super::admin::{Admin, Edit, outdated};
@@ -340,7 +340,7 @@ impl<'a> Change<'a> {
     }
 
     fn step(&mut self, text: String) {
-        eprint_line(&tools::escape_field(&text));
+        eprint_line(&formats::escape::escape_field(&text));
         self.steps.push(text);
     }
 

@@ -1,8 +1,9 @@
 //! `rookeeper cluster list`.
 
+use command::CommandResult;
+use formats::escape::escape_field;
 use rookeeper_client::{EnsembleConfig, Member};
 use serde_json::{Value, json};
-use tools::{CommandResult, escape_field};
 
 use super::admin::Admin;
 use super::rules;

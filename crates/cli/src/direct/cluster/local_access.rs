@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use command::{CommandError, CommandResult};
 use futures_util::future::join_all;
 use ops::members::Inspector;
 use ops::{ClientSettings, Credentials};
 use rookeeper_client::{Acl, Client, Id, Perms, RequestError, Server, SetAclError};
-use tools::{CommandError, CommandResult};
 
 use super::admin::CONFIG;
 use crate::block_on;

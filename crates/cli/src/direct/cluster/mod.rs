@@ -17,12 +17,13 @@ mod wait;
 
 use std::net::IpAddr;
 
+use command::CommandResult;
 use rookeeper_client::Member;
-use tools::CommandResult;
 
 use super::Options;
 use admin::Admin;
 use change::Change;
+
 pub use local_access::allow_local_reconfig;
 
 #[derive(clap::Subcommand)]

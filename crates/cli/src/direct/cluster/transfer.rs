@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use command::{CommandError, CommandResult, eprint_line};
 use ops::members::Mode;
 use rookeeper_client::{EnsembleConfig, Role};
 use serde_json::json;
-use tools::{CommandError, CommandResult, eprint_line};
 
 use super::TransferLeader;
 use super::admin::{Admin, TransferReply};

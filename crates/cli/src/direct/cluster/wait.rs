@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use command::{CommandError, CommandResult, eprint_line};
 use tokio::time::{Instant, sleep};
-use tools::{CommandError, CommandResult, eprint_line};
 
 use super::admin::POLL_INTERVAL;
 
@@ -51,7 +51,11 @@ impl Wait {
         let is_due =
             |(last, at): &(String, Instant)| *last != obstacle || at.elapsed() >= PROGRESS_INTERVAL;
         if self.printed.as_ref().is_none_or(is_due) {
-            eprint_line(&format!("  {} s: {}", elapsed.as_secs(), tools::escape_field(&obstacle)));
+            eprint_line(&format!(
+                "  {} s: {}",
+                elapsed.as_secs(),
+                formats::escape::escape_field(&obstacle)
+            ));
             self.printed = Some((obstacle, Instant::now()));
         }
         sleep((elapsed / 10).clamp(POLL_INTERVAL, 10 * POLL_INTERVAL)).await;

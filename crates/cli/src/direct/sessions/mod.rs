@@ -7,16 +7,18 @@ mod top;
 
 use std::time::Duration;
 
+use command::{CommandError, CommandResult, eprint_line};
+use formats::escape::escape_field;
 use ops::sessions::{Survey, Surveyor, parse_session_id};
 use rookeeper_client::{ErrorCode, SessionId};
 use serde_json::{Value, json};
-use tools::{CommandError, CommandResult, eprint_line, escape_field};
 
 use self::selection::Selection;
-pub(super) use self::top::Top;
 use super::Options;
 use crate::connection::ConnectionOptions;
 use crate::output::CommandOutput;
+
+pub(super) use self::top::Top;
 
 /// How long one server may take for one request, unless `--timeout` is given.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -81,7 +83,7 @@ impl Sessions {
         } else if survey.reports > 0 || total > 0 {
             let mut lines = table::sessions(&survey.sessions);
             lines.extend(survey.sessions.iter().flat_map(table::paths_of));
-            tools::print_line(&lines.join("\n"));
+            command::print_line(&lines.join("\n"));
         }
         Ok(report_problems(&survey))
     }

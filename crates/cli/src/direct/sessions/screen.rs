@@ -2,9 +2,9 @@
 
 use std::io::{self, IsTerminal, Read};
 
+use command::write_output;
 use platform::terminal::{self, SingleKeys};
 use tokio::sync::mpsc;
-use tools::write_output;
 
 /// The height of a terminal that reports none.
 const DEFAULT_ROWS: usize = 24;

@@ -5,11 +5,12 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use command::{CommandError, CommandResult, eprint_line};
 use ops::close_session;
 use ops::members::Members;
 use ops::sessions::{Order, SessionRow, Survey, find_owner, parse_session_id};
 use rookeeper_client::{Client, SessionId};
-use tools::{CommandError, CommandResult, IpRange, eprint_line};
+use tree::IpRange;
 
 use crate::connection::ConnectionOptions;
 use crate::direct::{explain_session_error, open_session, parse_path};

@@ -2,8 +2,8 @@
 
 use std::iter;
 
+use formats::escape::escape_field;
 use ops::sessions::{HostRow, PathRow, SessionRow};
-use tools::escape_field;
 
 use crate::output::align_columns;
 

@@ -3,11 +3,11 @@
 use std::cell::Cell;
 use std::num::{NonZeroU64, NonZeroUsize};
 
+use command::{CommandError, CommandResult, print_line};
 use ops::sessions::{Order, SessionRow, Survey, Surveyor};
 use platform::signal::{Listener, Signal};
 use serde_json::json;
 use tokio::sync::mpsc;
-use tools::{CommandError, CommandResult, print_line};
 
 use super::screen::Screen;
 use super::selection::Selection;

@@ -2,11 +2,12 @@
 
 use std::num::NonZeroU32;
 
+use command::{CommandError, CommandResult, eprint_line, outln};
+use formats::escape::{escape_field, escape_json};
+use inspect::history::show_time;
 use ops::space::{CLEANUP_RATE, CLEANUP_WARNINGS, Cleanup, CleanupOutcome, CleanupSummary};
 use rookeeper_client::{Client, Zxid};
 use serde_json::json;
-use tools::history::show_time;
-use tools::{CommandError, CommandResult, eprint_line, escape_field, escape_json, outln};
 
 use crate::connection::ConnectionOptions;
 use crate::direct::Options;
@@ -49,7 +50,7 @@ impl DeleteOptions {
             let before = cleanup.undo_point(client).await?;
             let command = undo_command(&plan.path, before, undo_options)?;
             // This comes first, so that an interrupted cleanup has printed it too.
-            let print = if options.json { eprint_line } else { tools::print_line };
+            let print = if options.json { eprint_line } else { command::print_line };
             print(
                 "To bring them back, run this on a member, beside its zoo.cfg, and then add --yes:",
             );

@@ -2,12 +2,14 @@
 
 use std::path::PathBuf;
 
+use command::{CommandError, CommandResult, eprint_line, print_line};
+use formats::escape::{escape_field, escape_json};
+use inspect::history::show_time;
+use inspect::usage::{Largest, Order, Usage};
 use ops::space::{Unreadable, measure};
 use serde_json::json;
-use tools::backup::DirectoryOptions;
-use tools::history::show_time;
-use tools::usage::{Files, Largest, Order, Usage};
-use tools::{CommandError, CommandResult, eprint_line, escape_field, escape_json, print_line};
+use storage::DirectoryOptions;
+use tools::du::Files;
 
 use super::with_session;
 use crate::direct::{Options, parse_path};

@@ -2,9 +2,10 @@
 
 use std::ffi::OsString;
 
+use command::{CommandResult, eprint_line, write_output};
+use formats::escape::{escape_field, escape_json};
 use ops::space::{Cleanup, Filter, Found, Range, ZnodeType, find};
 use serde_json::Value;
-use tools::{CommandResult, eprint_line, escape_field, escape_json, write_output};
 
 use super::cleanup::{DeleteOptions, undo_options};
 use super::with_session;

@@ -4,12 +4,13 @@ mod cleanup;
 mod du;
 mod find;
 
+use command::{ClosedOutput, CommandResult, on_closed_output};
 use rookeeper_client::Client;
-use tools::{ClosedOutput, CommandResult, on_closed_output};
 
-pub use self::find::translate_find_arguments;
 use super::{close_session, explain_session_error, open_session, report};
 use crate::connection::ConnectionOptions;
+
+pub use self::find::translate_find_arguments;
 
 /// The longest reply of a server.
 const REPLY_BYTES_MAX: u32 = 1 << 30;

@@ -4,8 +4,8 @@ use std::ffi::OsString;
 use std::io;
 use std::process::Command;
 
+use command::eprint_line;
 use platform::process::run_guarded;
-use tools::eprint_line;
 
 use super::{NOT_FOUND, NOT_STARTED};
 

@@ -10,13 +10,14 @@ use std::ffi::OsString;
 use std::future::pending;
 use std::time::Duration;
 
+use command::eprint_line;
 use rookeeper_recipes::Error;
-use tools::eprint_line;
 
-pub use self::guarded::Guarded;
 use self::supervisor::{StopPolicy, Supervisor};
 use super::context::CommandContext;
 use super::{FAILED, Outcome, reject_options};
+
+pub use self::guarded::Guarded;
 
 /// The exit codes of POSIX shells for a command that cannot be executed or is not found.
 pub(super) const NOT_STARTED: u8 = 126;

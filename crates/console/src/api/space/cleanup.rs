@@ -227,8 +227,8 @@ mod tests {
         let mut ensemble = Ensemble { servers: "a".to_owned(), ..Ensemble::default() };
         assert_eq!(undo_options(&ensemble).unwrap(), "--config zoo.cfg --server a");
 
-        ensemble.directories.push(tools::history::Directory {
-            dirs: tools::backup::DirectoryOptions {
+        ensemble.directories.push(inspect::history::Directory {
+            dirs: storage::DirectoryOptions {
                 data_dir: "data".into(),
                 data_log_dir: "data".into(),
                 autocreate: false,

@@ -6,8 +6,8 @@ mod cleanup;
 mod jobs;
 mod usage;
 
+use command::CommandResult;
 use rookeeper_client::Client;
-use tools::CommandResult;
 
 use self::cleanup::PlanSlot;
 use self::jobs::Jobs;

@@ -4,10 +4,10 @@
 
 use std::cmp::Reverse;
 
+use inspect::usage::{Largest, Order, Usage};
 use ops::space::{Cleanup, Filter, Range, measure};
 use rookeeper_client::Client;
 use serde_json::{Value, json};
-use tools::usage::{Largest, Order, Usage};
 
 use super::jobs::{Jobs, report_walk};
 use super::run_walk;

@@ -1,9 +1,9 @@
 //! The `history` command: scans the server's own files, and streams the events as lines of JSON
 //! (C-206). One scan runs at a time, and ends when its client has left.
 
+use inspect::history::{Event, Query, ScanOptions, scan_directory};
 use storage::{Layout, RealDisk};
 use tokio::sync::mpsc;
-use tools::history::{Event, Query, ScanOptions, scan_directory};
 
 use super::reply::Refusal;
 use super::{AdminServer, NOT_SERVING};

@@ -1,0 +1,21 @@
+//! What every command needs to talk to its user: errors with exit codes, output and options.
+//!
+//! - `error`: [`CommandError`], a message and an exit code.
+//! - `terminal`, `progress`: stdout, stderr and progress bars.
+//! - `secrets`: keeps the passwords that the user has typed off stderr.
+//! - `options`, `dates`: the option syntax and the dates of Apache's Java tools.
+
+pub mod dates;
+mod error;
+pub mod options;
+mod progress;
+pub mod secrets;
+mod terminal;
+
+pub use anstyle::AnsiColor as Color;
+pub use error::{CommandError, CommandResult};
+pub use progress::Progress;
+pub use terminal::{
+    ClosedOutput, eprint_colored, eprint_if_terminal, eprint_line, escape_field_on_terminal,
+    escape_on_terminal, is_output_closed, on_closed_output, paint, print_line, write_output,
+};

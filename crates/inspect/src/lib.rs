@@ -1,0 +1,21 @@
+//! Answers questions about stored data, in a directory, an archive or a server, without printing.
+//!
+//! - `history/`: the past changes and states of a subtree.
+//! - `usage/`: the size of each subtree.
+//! - `archive/`: the format of a backup, with its reader and its writer.
+//! - `admin_port/`: fetches snapshots and history from a server.
+//! - `retention_file`: how much history a purge must keep.
+//! - `acl`: ACLs as text.
+
+pub mod acl;
+pub mod admin_port;
+pub mod archive;
+pub mod history;
+pub mod retention_file;
+pub mod usage;
+
+/// A result whose error is a message for the operator.
+pub type Result<T> = std::result::Result<T, String>;
+
+/// Receives the number of bytes that were processed since its last call.
+pub type OnBytes = Box<dyn FnMut(u64) + Send>;

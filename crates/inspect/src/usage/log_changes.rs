@@ -1,0 +1,183 @@
+//! The net effect of a log on the sizes in its snapshot.
+//!
+//! The log is read first, and the snapshot is then streamed past it. So memory grows with the
+//! znodes that the log changes, and not with the tree, which may already fill the machine.
+
+use std::collections::{HashMap, HashSet};
+
+use base::Zxid;
+use foldhash::fast::RandomState;
+use tree::{Footprint, Owner};
+use wire::{LogEntry, StatPersisted, Txn};
+
+use super::totals::{ZnodeSize, data_bytes};
+use crate::Result;
+use crate::history::{Depth, Edit, Operation, Selection, Subtree};
+
+/// What the log has done at one path.
+#[derive(Clone, Copy)]
+enum Change {
+    /// It has set the data of the snapshot's znode.
+    Set { data_bytes: u32, mtime: i64 },
+    /// It has deleted the snapshot's znode.
+    Deleted,
+    /// It has created a znode that the snapshot lacks.
+    Created(ZnodeSize),
+    /// It has deleted the snapshot's znode, and created another.
+    Replaced(ZnodeSize),
+}
+
+type ByName<T> = HashMap<Box<str>, T, RandomState>;
+
+/// The changes of one subtree.
+pub struct LogChanges {
+    selection: Selection,
+    /// The zxid of the snapshot.
+    start: Zxid,
+    /// The zxid of the last transaction, or else `start`.
+    pub last: Zxid,
+    /// The changes by parent and name. For `/`, both are empty.
+    directories: ByName<ByName<Change>>,
+    /// A closeSession need not list the ephemerals that it deletes.
+    closed_sessions: HashSet<i64, RandomState>,
+}
+
+impl LogChanges {
+    /// No changes yet of the subtree at `root`, after the snapshot with the zxid `start`.
+    pub fn new(root: &str, start: Zxid) -> LogChanges {
+        LogChanges {
+            selection: Selection { path: root.to_owned(), depth: Depth::Subtree },
+            start,
+            last: start,
+            directories: HashMap::default(),
+            closed_sessions: HashSet::default(),
+        }
+    }
+
+    /// Takes the next entry of the log.
+    pub fn record(&mut self, entry: &LogEntry<'_>) -> Result<()> {
+        let header = &entry.header;
+        if header.zxid <= self.last {
+            return Ok(());
+        }
+        self.last = header.zxid;
+
+        if matches!(entry.txn, Txn::CloseSession(_)) && header.session.0 != 0 {
+            self.closed_sessions.insert(header.session.0);
+        }
+
+        let LogChanges { selection, directories, .. } = self;
+        Subtree::new(selection, false).for_each_edit(entry, &mut |_, edit| {
+            if selection.contains(edit.path) {
+                record_edit(directories, edit, header.time_ms);
+            }
+            Ok(())
+        })
+    }
+
+    /// Visits the whole subtree in preorder, if the log has created its root.
+    pub fn visit_new_root(&self, visit: &mut dyn FnMut(&str, ZnodeSize)) {
+        let root = &self.selection.path;
+        if let Some(Change::Created(size) | Change::Replaced(size)) = self.get(root) {
+            self.visit_with_created(root, size, visit);
+        }
+    }
+
+    /// Visits a znode of the snapshot as the log has left it, and its new descendants, in preorder.
+    pub fn visit_stored(
+        &self,
+        path: &str,
+        stat: &StatPersisted,
+        data: Option<&[u8]>,
+        visit: &mut dyn FnMut(&str, ZnodeSize),
+    ) {
+        // A fuzzy snapshot also has some of the znodes that the log creates.
+        let is_from_log = self.start < stat.czxid && stat.czxid <= self.last;
+        if is_from_log || !self.selection.contains(path) {
+            return;
+        }
+
+        let mut size = ZnodeSize::from_stored(stat, data);
+        match self.get(path) {
+            None => {}
+            Some(Change::Set { data_bytes, mtime }) => set_data(&mut size, data_bytes, mtime),
+            Some(Change::Deleted | Change::Created(_) | Change::Replaced(_)) => return,
+        }
+        self.visit_with_created(path, size, visit);
+    }
+
+    fn get(&self, path: &str) -> Option<Change> {
+        let (parent, name) = wire::path::split(path).unwrap_or_default();
+        self.directories.get(parent)?.get(name).copied()
+    }
+
+    fn visit_with_created(
+        &self,
+        path: &str,
+        size: ZnodeSize,
+        visit: &mut dyn FnMut(&str, ZnodeSize),
+    ) {
+        // Visits one znode, and returns the changes of its children.
+        let mut enter = |path: &str, mut size: ZnodeSize| {
+            let children = self.directories.get_key_value(path);
+            size.footprint.had_children |= children.is_some();
+            if !self.closed_sessions.contains(&size.session) {
+                visit(path, size);
+            }
+            children.map(|(path, changes)| (path.trim_end_matches('/'), changes.iter()))
+        };
+
+        let mut open = Vec::from_iter(enter(path, size));
+        while let Some((parent, changes)) = open.last_mut() {
+            match changes.next() {
+                Some((name, Change::Created(size) | Change::Replaced(size))) => {
+                    let path = format!("{parent}/{name}");
+                    open.extend(enter(&path, *size));
+                }
+                Some((_, Change::Set { .. } | Change::Deleted)) => {}
+                None => open.truncate(open.len() - 1),
+            }
+        }
+    }
+}
+
+fn record_edit(directories: &mut ByName<ByName<Change>>, edit: &Edit<'_>, mtime: i64) {
+    if edit.operation == Operation::Delete
+        && directories.get(edit.path).is_some_and(HashMap::is_empty)
+    {
+        directories.remove(edit.path);
+    }
+
+    let (parent, name) = wire::path::split(edit.path).unwrap_or_default();
+    let siblings = directories.entry(parent.into()).or_default();
+    let data_bytes = data_bytes(edit.data);
+    let change = match (edit.operation, siblings.get_mut(name)) {
+        (Operation::SetAcl, _) => return,
+        (Operation::Create, earlier) => {
+            let has_owner = edit.owner != Owner::Persistent;
+            let footprint = Footprint { data_bytes, has_owner, ..Footprint::default() };
+            let size = ZnodeSize { footprint, session: edit.owner.client_visible(), mtime };
+            if earlier.is_some() { Change::Replaced(size) } else { Change::Created(size) }
+        }
+        // The many short-lived znodes of locks and queues must not add up.
+        (Operation::Delete, Some(Change::Created(_))) => {
+            siblings.remove(name);
+            if siblings.is_empty() {
+                siblings.shrink_to_fit();
+            }
+            return;
+        }
+        (Operation::Delete, _) => Change::Deleted,
+        (_, Some(Change::Created(size) | Change::Replaced(size))) => {
+            return set_data(size, data_bytes, mtime);
+        }
+        (Operation::SetData | Operation::Reconfig, _) => Change::Set { data_bytes, mtime },
+    };
+    siblings.insert(name.into(), change);
+}
+
+fn set_data(size: &mut ZnodeSize, data_bytes: u32, mtime: i64) {
+    size.footprint.data_bytes = data_bytes;
+    size.footprint.was_set = true;
+    size.mtime = mtime;
+}

@@ -1,0 +1,199 @@
+//! Reads the sizes of znodes from a snapshot, a data directory or a backup.
+
+use std::fs::File;
+use std::io::{BufReader, Read};
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+
+use base::Zxid;
+use command::Progress;
+use inspect::Result;
+use inspect::archive::{ArchiveReader, DATA_PREFIX, damaged};
+use inspect::usage::{LogChanges, Totals, Usage, ZnodeSize};
+use storage::{
+    DirectoryOptions, FileName, HistoryFiles, Layout, LogStream, RealDisk, Seen, SnapshotFile,
+};
+use wire::StatPersisted;
+
+use crate::backup::reading_bar;
+
+/// A read can overlap an append or a purge. Damage shows in every attempt.
+const ATTEMPTS: usize = 3;
+
+type Visit<'a> = &'a mut dyn FnMut(&str, ZnodeSize);
+
+/// Files that hold a tree.
+pub enum Files {
+    /// One snapshot.
+    Snapshot(PathBuf),
+    /// A server's newest snapshot, and the log after it.
+    Directory(DirectoryOptions),
+    /// An archive of `rookeeper backup`.
+    Archive(PathBuf),
+}
+
+/// The result of reading [`Files`].
+pub struct FilesSummary {
+    /// The sums of the whole subtree.
+    pub total: Usage,
+    /// The last transaction that they include, unless a snapshot's name does not tell.
+    pub zxid: Option<Zxid>,
+}
+
+impl Files {
+    /// Adds up the subtree at `root`, and passes each subtree below it to `each`.
+    ///
+    /// # Errors
+    /// Returns an error if a file is missing or damaged, or if `root` does not exist.
+    pub fn measure(&self, root: &str, each: impl FnMut(Usage)) -> Result<FilesSummary> {
+        let mut totals = Totals::new(each);
+        let visit = &mut |path: &str, size| totals.add(path, Some(size));
+        let zxid = match self {
+            Files::Snapshot(path) => visit_snapshot_file(path, root, visit),
+            Files::Directory(dirs) => visit_directory(dirs, root, visit),
+            Files::Archive(path) => visit_archive(path, root, visit),
+        }?;
+
+        let total = totals.finish().ok_or_else(|| format!("Node does not exist: {root}"))?;
+        Ok(FilesSummary { total, zxid: (zxid >= Zxid::ZERO).then_some(zxid) })
+    }
+}
+
+fn visit_snapshot(
+    input: &mut (dyn Read + Send),
+    file: &SnapshotFile,
+    changes: &LogChanges,
+    visit: Visit<'_>,
+) -> Result<()> {
+    changes.visit_new_root(visit);
+
+    // A snapshot in an archive has no length here. The archive's reader draws that bar.
+    let mut progress = match file.bytes {
+        0 => Progress::hidden(),
+        bytes => Progress::bytes("reading the snapshot", bytes),
+    };
+    let mut see = |seen: Seen<'_>| {
+        if let Seen::Node { path, data, stat, .. } = seen {
+            changes.visit_stored(if path.is_empty() { "/" } else { path }, stat, data, visit);
+        }
+    };
+    storage::verify_snapshot_stream(input, file, &mut |it| progress.set_position(it), &mut see)
+        .map(drop)
+        .map_err(describe_error)
+}
+
+fn visit_snapshot_file(path: &Path, root: &str, visit: Visit<'_>) -> Result<Zxid> {
+    let file = crate::snapshot::identify(path).map_err(|error| error.text)?;
+    let mut input =
+        File::open(path).map_err(|error| format!("cannot open {}: {error}", path.display()))?;
+
+    visit_snapshot(&mut input, &file, &LogChanges::new(root, file.zxid), visit)?;
+    Ok(file.zxid)
+}
+
+fn visit_directory(dirs: &DirectoryOptions, root: &str, visit: Visit<'_>) -> Result<Zxid> {
+    let layout = Layout::new(&dirs.data_dir, &dirs.data_log_dir);
+    if !layout.snap_dir.exists() && dirs.data_dir.ends_with("version-2") {
+        return Err("name the directory that contains version-2, as dataDir does".to_owned());
+    }
+
+    let mut read = read_log(&layout, root);
+    for _ in 1..ATTEMPTS {
+        read = read.or_else(|_| read_log(&layout, root));
+    }
+    let (files, changes) = read?;
+
+    if let Some(file) = files.snapshots.last() {
+        let mut input = files.open_snapshot(file).map_err(describe_error)?;
+        visit_snapshot(&mut input, file, &changes, visit)?;
+    } else {
+        changes.visit_new_root(visit);
+        for path in ["/", "/zookeeper", "/zookeeper/quota"] {
+            changes.visit_stored(path, &StatPersisted::default(), None, visit);
+        }
+    }
+    Ok(changes.last)
+}
+
+/// Lists a directory, and reads the log after its newest snapshot.
+fn read_log<'a>(layout: &'a Layout, root: &str) -> Result<(HistoryFiles<'a>, LogChanges)> {
+    let files = HistoryFiles::list(&RealDisk, layout).map_err(describe_error)?;
+    let start = match files.snapshots.last() {
+        Some(snapshot) if files.logs.is_empty() => {
+            return Err(format!(
+                "{} has no transaction log; pass --data-log-dir, or --snapshot {}",
+                layout.log_dir.display(),
+                snapshot.path.display()
+            ));
+        }
+        Some(snapshot) => snapshot.zxid,
+        // ZooKeeper 3.4 writes no snapshot of the empty tree.
+        None if files.logs.first() == Some(&Zxid(1)) => Zxid::ZERO,
+        None => return Err(format!("{} has no complete snapshot", layout.snap_dir.display())),
+    };
+
+    let mut changes = LogChanges::new(root, start);
+    let mut progress = Progress::bytes("reading the log", files.log_bytes(start));
+    let mut recorded = Ok(());
+    let read = files.read_log(start, &mut |entry, position| {
+        progress.set_position(position);
+        recorded = changes.record(entry);
+        if recorded.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+    });
+    recorded.and(read.map_err(describe_error))?;
+    Ok((files, changes))
+}
+
+/// Reads the archive twice, because its log is needed first and is stored last.
+fn visit_archive(path: &Path, root: &str, visit: Visit<'_>) -> Result<Zxid> {
+    if path.as_os_str() == "-" || path.metadata().is_ok_and(|it| !it.is_file()) {
+        return Err("the archive is read twice, so it must be a regular file".to_owned());
+    }
+
+    let mut started = None;
+    read_archive(path, |name, parsed, input| match (parsed, &mut started) {
+        (Some(FileName::Snapshot(zxid, _)), None) => {
+            started = Some((LogChanges::new(root, zxid), LogStream::after(zxid)));
+            Ok(())
+        }
+        (Some(FileName::Log(_)), Some((changes, log))) => {
+            let mut recorded = Ok(());
+            let read = log.read(input, &mut |entry| {
+                if recorded.is_ok() {
+                    recorded = changes.record(entry);
+                }
+            });
+            recorded.and(read.map_err(|error| damaged(format_args!("{name}: {error}"))))
+        }
+        _ => Err(damaged(format_args!("unexpected file {name}"))),
+    })?;
+    let (changes, _) = started.ok_or_else(|| damaged("it has no snapshot"))?;
+
+    read_archive(path, |name, parsed, input| {
+        let Some(FileName::Snapshot(zxid, compression)) = parsed else { return Ok(()) };
+        let file = SnapshotFile { path: name.into(), zxid, compression, bytes: 0 };
+        visit_snapshot(input, &file, &changes, visit)
+    })?;
+    Ok(changes.last)
+}
+
+fn read_archive(
+    path: &Path,
+    mut consume: impl FnMut(&str, Option<FileName>, &mut (dyn Read + Send)) -> Result<()>,
+) -> Result<()> {
+    let (input, bytes) = inspect::archive::open(Some(path))?;
+    let (reader, _) = ArchiveReader::open(BufReader::new(input), reading_bar(bytes))?;
+    reader.read_files(|name, input| {
+        consume(name, name.strip_prefix(DATA_PREFIX).and_then(FileName::parse), input)
+    })
+}
+
+/// Leaves out the remedies of `storage`, which are about starting a server.
+fn describe_error(error: storage::Error) -> String {
+    match error {
+        storage::Error::Refused(it) if !it.detail.is_empty() => {
+            format!("{} is damaged or incomplete: {}", it.file.display(), it.detail)
+        }
+        other => inspect::history::describe_error(other),
+    }
+}
