@@ -34,11 +34,15 @@ const ACYCLIC: &[&str] = &[
     "dev/sim",
 ];
 
+/// The crates whose top-level modules must not import each other in a cycle, even single files.
+const STRICTLY_ACYCLIC: &[&str] = &["crates/storage"];
+
 /// Runs all checks and prints every problem.
 pub fn run() -> Result<()> {
     let problems = [
         arrows::check()?,
-        cycles::check(ACYCLIC)?,
+        cycles::check(ACYCLIC, cycles::Scope::Folders)?,
+        cycles::check(STRICTLY_ACYCLIC, cycles::Scope::AllModules)?,
         map::check()?,
         sources::check()?,
         portability::check()?,

@@ -3,9 +3,9 @@
 use std::io;
 use std::path::Path;
 
-use crate::directory::Layout;
 use crate::disk::{Access, Disk};
 use crate::error::Error;
+use crate::layout::Layout;
 
 /// An epoch file. It holds the epoch as decimal text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

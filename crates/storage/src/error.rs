@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::recovery::Finding;
+use crate::finding::Finding;
 
 /// A storage failure. A failed write or fsync is fatal and never retried, because the content of
 /// the disk is unknown afterwards.

@@ -1,8 +1,26 @@
-//! Parsing and formatting of log and snapshot file names.
+//! The names of logs and snapshots, and of Rookeeper's own files beside them.
 
 use std::fmt;
 
 use base::Zxid;
+
+/// The lock file. Java ignores it, because its name matches neither `log.*` nor `snapshot.*`.
+pub const LOCK_FILE: &str = "rookeeper.lock";
+
+/// The file with the id of the member's ensemble.
+pub const ENSEMBLE_FILE: &str = "rookeeper.ensemble";
+
+/// The file whose presence marks a member as quarantined.
+pub const QUARANTINE_FILE: &str = "rookeeper.quarantine";
+
+/// The marker of an unfinished `rookeeper restore`, beside the snapshots.
+pub const RESTORING_FILE: &str = "rookeeper.restoring";
+
+/// The marker of a member's data on which a standalone server has written.
+pub(crate) const STANDALONE_FILE: &str = "rookeeper.standalone";
+
+/// The record of the clients that have written, beside the snapshots.
+pub const WRITERS_FILE: &str = "rookeeper.writers";
 
 /// The compression of a snapshot, as given by the suffix of its name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -15,12 +15,12 @@ use base::{Epoch, Zxid};
 use wire::{Limits, LogEntry, Reader, TxnHeader};
 
 use crate::backup::{Sequence, refusal};
-use crate::directory::Layout;
 use crate::disk::{Access, Disk, DiskFile, FileSource, WithHistory};
 use crate::epochs::EpochFile;
 use crate::error::Error;
+use crate::finding::Case;
+use crate::layout::Layout;
 use crate::log::{LogReader, LogStep, Watermark, list_logs, needed_logs};
-use crate::recovery::Case;
 use crate::snapshot::{SnapshotFile, valid_snapshots};
 use crate::staging::JOURNAL;
 

@@ -20,18 +20,22 @@
 //! in this crate or its caller; file contents and peers can only cause errors.
 //!
 //! # Modules
-//! - `backup/`: selects a snapshot and its log for a backup, and rebuilds a tree from them.
+//! Each imports only those after it, and `cargo xtask tidy` rejects any cycle.
+//!
 //! - `history`: reads past transactions, also beside a running server.
+//! - `backup/`: selects a snapshot and its log for a backup, and rebuilds a tree from them.
 //! - `writers/`: the record of the clients that have written.
 //! - `directory/`: [`DataDirectory`], where a server's operations start; its lock and its markers.
 //! - `recovery/`: loads the newest usable snapshot and replays the log.
-//! - `staging`: stages a leader's snapshot, and installs it.
 //! - `policy`, `purge`, `retention`: when a snapshot is due, and which old files are removed.
+//! - `staging`: stages a leader's snapshot, and installs it.
 //! - `epochs`: the `acceptedEpoch` and `currentEpoch` files.
+//! - `layout`: the paths of the snapshot directory and the log directory.
 //! - `snapshot/`: reads and writes snapshots, without blocking writes to the tree.
 //! - `log/`: reads, writes and truncates the transaction log, and keeps its watermark.
 //! - `own_files`, `placement`: detect that a running server's files were deleted or moved.
 //! - `disk/`: the [`Disk`] trait, with a real disk, a copy-on-write overlay and a fake.
+//! - `error`, `finding`, `file_name`: [`Error`], the table of [`Case`]s, and the names of files.
 
 mod backup;
 mod directory;
@@ -40,7 +44,9 @@ mod epochs;
 mod error;
 mod exclusive;
 mod file_name;
+mod finding;
 mod history;
+mod layout;
 mod log;
 mod own_files;
 mod placement;
@@ -59,17 +65,18 @@ pub use backup::{
     BackupFile, BackupFiles, BackupQuery, BackupRange, BackupStart, LogLocation, LogStream,
     Rebuild, RestorePoint,
 };
-pub use directory::{
-    DataDirectory, DirectoryOptions, ENSEMBLE_FILE, JavaProcess, LOCK_FILE, Layout,
-    QUARANTINE_FILE, RESTORING_FILE, ReplacedFiles, changes_znodes,
-};
+pub use directory::{DataDirectory, DirectoryOptions, JavaProcess, ReplacedFiles, changes_znodes};
 #[cfg(any(test, feature = "fakes"))]
 pub use disk::fake::{FakeDisk, Fault, SilentFault};
 pub use disk::{Access, Disk, DiskFile, DiskSpace, Entry, FileIdentity, OverlayDisk, RealDisk};
 pub use epochs::EpochFile;
 pub use error::Error;
-pub use file_name::{Compression, FileName};
+pub use file_name::{
+    Compression, ENSEMBLE_FILE, FileName, LOCK_FILE, QUARANTINE_FILE, RESTORING_FILE, WRITERS_FILE,
+};
+pub use finding::{Case, Finding, Verdict};
 pub use history::{HistoryFiles, LogStop, VisitEntry, history_start};
+pub use layout::Layout;
 pub use log::{
     LogCursor, LogEnd, LogEntryBytes, LogOptions, LogReader, LogStep, LogWriter, NEEDED_LOGS_MAX,
     frame_entry, truncate_log,
@@ -78,8 +85,7 @@ pub use own_files::FileCheck;
 pub use policy::SnapshotPolicy;
 pub use purge::{purge, purge_keeping};
 pub use recovery::{
-    Case, Epochs, Finding, LogTail, Origin, Progress, Recovered, RecoveryOptions, Remains, Verdict,
-    recover,
+    Epochs, LogTail, Origin, Progress, Recovered, RecoveryOptions, Remains, recover,
 };
 pub use retention::HistoryRetention;
 pub use snapshot::{
@@ -90,6 +96,6 @@ pub use snapshot::{
 };
 pub use staging::{OldFiles, StagedSnapshot, StagingArea};
 pub use writers::{
-    Attribution, WRITERS_BYTES_MAX, WRITERS_FILE, Writer, WriterEnd, Writers, WritersError,
-    WritersFile, read_writers,
+    Attribution, WRITERS_BYTES_MAX, Writer, WriterEnd, Writers, WritersError, WritersFile,
+    read_writers,
 };

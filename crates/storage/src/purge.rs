@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::directory::Layout;
 use crate::disk::{Disk, WithHistory};
 use crate::error::Error;
+use crate::layout::Layout;
 use crate::log::{list_logs, parse_tail_name};
 use crate::retention::{HistoryRetention, count_logs_before};
 use crate::snapshot::{SnapshotFile, candidates, valid_snapshots, verify_snapshot};

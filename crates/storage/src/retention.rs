@@ -12,9 +12,9 @@ use std::path::Path;
 use base::Zxid;
 use wire::{Limits, Reader, TxnHeader};
 
-use crate::directory::Layout;
 use crate::disk::{Access, Disk, DiskSpace};
 use crate::error::Error;
+use crate::layout::Layout;
 use crate::log::{LogReader, LogStep, list_logs};
 use crate::snapshot::{SnapshotFile, candidates};
 

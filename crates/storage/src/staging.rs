@@ -25,12 +25,12 @@ use std::sync::Arc;
 
 use base::Zxid;
 
-use crate::directory::{DataDirectory, Layout};
 use crate::disk::{Access, Disk, DiskFile};
 use crate::epochs::{EpochFile, write_atomically};
 use crate::error::Error;
 use crate::exclusive::Exclusive;
 use crate::file_name::{FileName, HISTORY_PREFIX};
+use crate::layout::Layout;
 use crate::log::{NewestSnapshot, Watermark, assert_appendable, header_after};
 use crate::placement::Placement;
 use crate::snapshot::{
@@ -123,10 +123,16 @@ pub struct StagedSnapshot {
     log: Option<StagedLog>,
     /// The last transaction in the snapshot or in its log.
     last: Zxid,
-    /// The logs and the snapshots that an installation replaces.
-    replaced: [Exclusive; 2],
-    newest: NewestSnapshot,
-    placement: Arc<Placement>,
+    target: InstallTarget,
+}
+
+/// The shared state of a server's directories, which an installation claims and updates.
+#[derive(Debug)]
+pub(crate) struct InstallTarget {
+    pub(crate) logs: Exclusive,
+    pub(crate) snapshots: Exclusive,
+    pub(crate) newest_snapshot: NewestSnapshot,
+    pub(crate) placement: Arc<Placement>,
 }
 
 /// Staged snapshots, ordered by key, until the log continues one of them.
@@ -184,14 +190,16 @@ impl StagedSnapshot {
     /// # Errors
     /// Returns an error if the disk fails. The existing files are untouched.
     pub(crate) fn write(
-        directory: &DataDirectory,
+        disk: Arc<dyn Disk>,
+        layout: Layout,
+        target: InstallTarget,
         number: u64,
         source: &mut dyn SnapshotSource,
         options: SnapshotOptions,
     ) -> Result<StagedSnapshot, Error> {
         let SnapshotFile { zxid, compression, .. } = write_snapshot_with_prefix(
-            &*directory.disk,
-            &directory.layout().snap_dir,
+            &*disk,
+            &layout.snap_dir,
             &staged_prefix(number),
             source,
             options,
@@ -199,15 +207,13 @@ impl StagedSnapshot {
         )?;
 
         Ok(StagedSnapshot {
-            disk: directory.disk.clone(),
-            layout: directory.layout().clone(),
+            disk,
+            layout,
             number,
             snapshot: FileName::Snapshot(zxid, compression),
             log: None,
             last: zxid,
-            replaced: [directory.logs.clone(), directory.snapshots.clone()],
-            newest: directory.newest_snapshot.clone(),
-            placement: directory.placement.clone(),
+            target,
         })
     }
 
@@ -269,7 +275,7 @@ impl StagedSnapshot {
     /// # Panics
     /// Panics if a log file is open or a snapshot is being written.
     pub fn install(mut self, epoch: i64, old: OldFiles) -> Result<(), Error> {
-        let [logs, snapshots] = &self.replaced;
+        let InstallTarget { logs, snapshots, .. } = &self.target;
         let _logs = logs.claim("snapshot installed while a log file is open");
         let _snapshots = snapshots.claim("snapshot installed while another is being written");
 
@@ -282,8 +288,8 @@ impl StagedSnapshot {
         self.write_journal(epoch, old)?;
         finish_install(&*self.disk, &self.layout)?;
 
-        self.placement.record_installed();
-        self.newest.set(Some(self.snapshot.zxid()));
+        self.target.placement.record_installed();
+        self.target.newest_snapshot.set(Some(self.snapshot.zxid()));
         Ok(())
     }
 

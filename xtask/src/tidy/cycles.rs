@@ -1,8 +1,8 @@
-//! Checks that no folder of a crate is part of an import cycle.
+//! Checks that the top-level modules of a crate do not import each other in a cycle.
 //!
 //! The graph has a node for each top-level module, and an edge for each path that starts with
 //! `crate` or `super`, outside `#[cfg(test)]` items. A name that the crate root imports counts as
-//! the module that it comes from. Cycles among single files are allowed.
+//! the module that it comes from.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
@@ -12,13 +12,22 @@ use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};
 
 use super::text;
 
+/// The top-level modules that must not be part of a cycle.
+#[derive(Clone, Copy)]
+pub(super) enum Scope {
+    /// Only folders, so cycles among single files are allowed.
+    Folders,
+    /// Folders and single files.
+    AllModules,
+}
+
 /// Checks the library of each crate. `crates` are folders, relative to the root.
-pub(super) fn check(crates: &[&str]) -> Result<Vec<String>> {
+pub(super) fn check(crates: &[&str], scope: Scope) -> Result<Vec<String>> {
     let mut found = Vec::new();
     for name in crates {
         let read = |file: &str| text(&Path::new(name).join("src").join(file)).ok();
         let cycles =
-            cycles(&read).with_context(|| format!("cannot check the imports of {name}"))?;
+            cycles(&read, scope).with_context(|| format!("cannot check the imports of {name}"))?;
         found.extend(cycles.iter().map(|cycle| format!("{name} has an import cycle: {cycle}")));
     }
     Ok(found)
@@ -37,13 +46,19 @@ struct Imports {
     uses: BTreeMap<String, BTreeMap<String, String>>,
 }
 
-/// Describes the shortest cycle through each folder.
-fn cycles(read: ReadFile<'_>) -> Result<Vec<String>> {
+/// Describes the shortest cycle through each module in `scope`.
+fn cycles(read: ReadFile<'_>, scope: Scope) -> Result<Vec<String>> {
     let mut imports = Imports::default();
     imports.scan_file(read, &[])?;
+
+    let starts: Vec<&String> = match scope {
+        Scope::Folders => imports.folders.iter().collect(),
+        Scope::AllModules => imports.uses.keys().collect(),
+    };
+
     let mut cycles = BTreeSet::new();
-    for mut cycle in imports.folders.iter().filter_map(|folder| imports.shortest_cycle(folder)) {
-        // Start at the same step, whichever folder led to the cycle.
+    for mut cycle in starts.into_iter().filter_map(|start| imports.shortest_cycle(start)) {
+        // Start at the same step, whichever module led to the cycle.
         let first = (0..cycle.len()).min_by_key(|&step| &cycle[step]).unwrap_or(0);
         cycle.rotate_left(first);
         cycles.insert(cycle.join(", "));
@@ -193,7 +208,7 @@ mod tests {
     use super::*;
 
     /// Checks a crate in which the folder `a` uses `b`, `c` uses `a`, and `d` uses `b`.
-    fn check(b: &str) -> Result<Vec<String>> {
+    fn check_in(scope: Scope, b: &str) -> Result<Vec<String>> {
         let files = BTreeMap::from([
             ("lib.rs", "mod a; mod b; mod c; mod d; pub use a::{inner::{X as Y}, Z};"),
             ("a/mod.rs", "pub(crate) mod inner;"),
@@ -202,7 +217,19 @@ mod tests {
             ("c.rs", "use crate::a;"),
             ("d.rs", "use crate::b;"),
         ]);
-        cycles(&|file| files.get(file).map(|&source| source.to_owned()))
+        cycles(&|file| files.get(file).map(|&source| source.to_owned()), scope)
+    }
+
+    fn check(b: &str) -> Result<Vec<String>> {
+        check_in(Scope::Folders, b)
+    }
+
+    #[test]
+    fn cycles_among_files_are_found_if_all_modules_are_in_scope() {
+        let found = |b| check_in(Scope::AllModules, b).unwrap();
+        assert_eq!(found("use crate::d::D;"), ["b.rs uses d, d.rs uses b"]);
+        assert_eq!(found("use crate::Y;"), ["a/inner.rs uses b, b.rs uses a"]);
+        assert_eq!(found("use crate::b::B; #[cfg(test)] use crate::d;"), [""; 0]);
     }
 
     #[test]

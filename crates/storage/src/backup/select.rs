@@ -15,13 +15,13 @@ use base::{Epoch, SessionId, Zxid};
 use wire::{LogEntry, Txn};
 
 use super::sequence::Sequence;
-use crate::directory::{LOCK_FILE, Layout};
 use crate::disk::{Access, Disk, DiskFile};
 use crate::epochs::EpochFile;
 use crate::error::Error;
-use crate::file_name::FileName;
+use crate::file_name::{FileName, LOCK_FILE};
+use crate::finding::{Case, Finding};
+use crate::layout::Layout;
 use crate::log::{LogReader, LogStep, Watermark, header_after, list_logs, needed_logs};
-use crate::recovery::{Case, Finding};
 use crate::snapshot::{Seen, SnapshotFile, candidates, verify_snapshot_stream};
 use crate::staging::JOURNAL;
 

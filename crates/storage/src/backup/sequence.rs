@@ -3,8 +3,8 @@
 use base::Zxid;
 use wire::{Limits, LogEntry, Txn};
 
+use crate::finding::Case;
 use crate::log::LogEntryBytes;
-use crate::recovery::Case;
 
 /// The position in a log that is read after a snapshot.
 #[derive(Clone, Copy)]

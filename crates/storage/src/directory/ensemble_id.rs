@@ -5,15 +5,13 @@
 use std::io;
 use std::path::PathBuf;
 
-use super::{DataDirectory, Layout};
+use super::DataDirectory;
 use crate::disk::{Access, Disk};
 use crate::epochs::write_atomically;
 use crate::error::Error;
-use crate::file_name::FileName;
+use crate::file_name::{ENSEMBLE_FILE, FileName};
+use crate::layout::Layout;
 use crate::staging::{names, remove_if_exists};
-
-/// The file with the id of the member's ensemble.
-pub const ENSEMBLE_FILE: &str = "rookeeper.ensemble";
 
 /// More than the longest text that a server writes, in bytes.
 const TEXT_BYTES_MAX: usize = 8192;

@@ -10,8 +10,9 @@ use std::path::{Path, PathBuf};
 use platform::file::FileId;
 use platform::process::Process;
 
-use super::{DirectoryOptions, Layout};
+use super::DirectoryOptions;
 use crate::error::Error;
+use crate::layout::Layout;
 
 /// Written by `zkServer.sh` into dataDir.
 const PID_FILE: &str = "zookeeper_server.pid";

@@ -8,9 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use platform::file::{is_at, is_in_lock_table};
 
 use crate::error::Error;
-
-/// The lock file. Java ignores it, because its name matches neither `log.*` nor `snapshot.*`.
-pub const LOCK_FILE: &str = "rookeeper.lock";
+use crate::file_name::LOCK_FILE;
 
 /// A directory locked by this process. The kernel releases the lock when the process ends.
 ///

@@ -1,11 +1,10 @@
-//! A server's data directories: their location, validation and locking, and the entry point to all
+//! A server's data directories: their lock and their marker files, and the entry point to all
 //! storage operations on them.
 
 mod ensemble_id;
 mod file_check;
 mod given_up;
 mod java_process;
-mod layout;
 mod lock;
 mod quarantine;
 mod restoring;
@@ -17,15 +16,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use base::{Zxid, mutant};
 
-pub use ensemble_id::ENSEMBLE_FILE;
 pub use given_up::ReplacedFiles;
 pub use java_process::JavaProcess;
-pub use layout::Layout;
-pub use lock::LOCK_FILE;
 use lock::Lock;
-pub use quarantine::QUARANTINE_FILE;
-pub use restoring::RESTORING_FILE;
-pub(crate) use standalone::STANDALONE_FILE;
 pub use standalone::changes_znodes;
 
 use crate::disk::{Disk, DiskSpace, RealDisk};
@@ -33,6 +26,8 @@ use crate::epochs::EpochFile;
 use crate::error::Error;
 use crate::exclusive::Exclusive;
 use crate::file_name::FileName;
+use crate::finding::Finding;
+use crate::layout::Layout;
 use crate::log::{
     LogCursor, LogOptions, LogWriter, NewestSnapshot, list_logs, needed_logs, read_range,
     truncate_log,
@@ -40,15 +35,13 @@ use crate::log::{
 use crate::own_files::OwnFiles;
 use crate::placement::Placement;
 use crate::purge::{purge, purge_keeping};
-use crate::recovery::{
-    Finding, Origin, Progress, Recovered, RecoveryOptions, recover, start_empty,
-};
+use crate::recovery::{Origin, Progress, Recovered, RecoveryOptions, recover, start_empty};
 use crate::retention::HistoryRetention;
 use crate::snapshot::{
     Candidate, SnapshotFile, SnapshotOptions, SnapshotSource, Throttle, candidates,
     valid_snapshots, write_snapshot,
 };
-use crate::staging::{StagedSnapshot, remove_if_exists};
+use crate::staging::{InstallTarget, StagedSnapshot, remove_if_exists};
 
 /// The directories to open.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,9 +63,9 @@ pub struct DataDirectory {
     locks: Mutex<Vec<Lock>>,
     pub(crate) placement: Arc<Placement>,
     own_files: Arc<OwnFiles>,
-    pub(crate) logs: Exclusive,
-    pub(crate) snapshots: Exclusive,
-    pub(crate) newest_snapshot: NewestSnapshot,
+    logs: Exclusive,
+    snapshots: Exclusive,
+    newest_snapshot: NewestSnapshot,
     /// The last `acceptedEpoch` given to `save_epoch`, or `NO_EPOCH`.
     accepted_epoch: AtomicI64,
 }
@@ -413,7 +406,21 @@ impl DataDirectory {
         options: SnapshotOptions,
     ) -> Result<StagedSnapshot, Error> {
         self.recreate_if_moved()?;
-        StagedSnapshot::write(self, number, source, options)
+
+        let target = InstallTarget {
+            logs: self.logs.clone(),
+            snapshots: self.snapshots.clone(),
+            newest_snapshot: self.newest_snapshot.clone(),
+            placement: self.placement.clone(),
+        };
+        StagedSnapshot::write(
+            self.disk.clone(),
+            self.layout.clone(),
+            target,
+            number,
+            source,
+            options,
+        )
     }
 
     /// The total size in bytes of the data files in the snapshot directory and in the log

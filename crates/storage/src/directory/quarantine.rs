@@ -6,18 +6,15 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::{DataDirectory, ENSEMBLE_FILE};
+use super::DataDirectory;
 use crate::disk::Access;
 use crate::epochs::{EpochFile, write_atomically};
 use crate::error::Error;
-use crate::file_name::FileName;
+use crate::file_name::{ENSEMBLE_FILE, FileName, QUARANTINE_FILE};
 use crate::log::{find_end, list_logs};
 use crate::recovery::INITIALIZE_MARKER;
 use crate::snapshot::valid_snapshots;
 use crate::staging::{OldFiles, STAGED_PREFIX, names, remove_if_exists};
-
-/// The file whose presence marks a member as quarantined.
-pub const QUARANTINE_FILE: &str = "rookeeper.quarantine";
 
 /// The longest reason that is read back, in bytes.
 const REASON_BYTES_MAX: usize = 1024;

@@ -2,10 +2,8 @@
 
 use super::DataDirectory;
 use crate::error::Error;
+use crate::file_name::RESTORING_FILE;
 use crate::staging::remove_if_exists;
-
-/// The marker's name, beside the snapshots.
-pub const RESTORING_FILE: &str = "rookeeper.restoring";
 
 impl DataDirectory {
     /// Writes the marker, durably.

@@ -16,11 +16,10 @@ use super::DataDirectory;
 use crate::disk::Access;
 use crate::epochs::{EpochFile, write_atomically};
 use crate::error::Error;
+use crate::file_name::STANDALONE_FILE;
 use crate::log::{LogCursor, list_logs};
 use crate::snapshot::{valid_snapshots, verify_snapshot};
 use crate::staging::remove_if_exists;
-
-pub(crate) const STANDALONE_FILE: &str = "rookeeper.standalone";
 
 /// More than the longest line of a marker, in bytes.
 const LINE_BYTES_MAX: usize = 64;

@@ -16,7 +16,7 @@ mod with_history;
 pub use identity::FileIdentity;
 pub use overlay::OverlayDisk;
 pub use real::RealDisk;
-pub(crate) use stream::{FileSink, FileSource};
+pub(crate) use stream::FileSource;
 pub(crate) use with_history::WithHistory;
 
 /// A directory entry.

@@ -8,7 +8,7 @@ use base::Zxid;
 use super::{END_OF_ENTRY, HEADER_LEN, MAGIC, PREFIX_LEN, VERSION, checksum, zxid_of};
 use crate::disk::{Access, Disk, DiskFile};
 use crate::error::Error;
-use crate::recovery::{Case, Finding};
+use crate::finding::{Case, Finding};
 
 /// The size of one read, in bytes.
 const WINDOW_BYTES: u64 = 1 << 20;

@@ -1,6 +1,6 @@
 //! Crash recovery: loads the newest usable snapshot, then replays the log after it.
 //!
-//! The table in [`case`] defines what each state of the files means; this module only recognizes
+//! The table in [`Case`] defines what each state of the files means; this module only recognizes
 //! the states. When in doubt it refuses to start: a stopped server can be repaired, but a silently
 //! dropped committed transaction cannot.
 //!
@@ -14,7 +14,6 @@
 //! watermark file is known to be a copy, a standalone server accepts a log that ends early (C-131).
 //! A member does so only on request, because its vote would stand for transactions that it lacks.
 
-mod case;
 mod remains;
 mod replay;
 mod scan;
@@ -26,16 +25,16 @@ use base::{SessionId, Zxid, mutant};
 use tree::Tree;
 use wire::{OpCode, Txn, TxnHeader};
 
-use crate::directory::Layout;
 use crate::disk::{Access, Disk, DiskFile};
 use crate::epochs::EpochFile;
 use crate::error::Error;
+use crate::finding::{Case, Finding, Verdict};
+use crate::layout::Layout;
 use crate::log::{UNSYNCED_BYTES_MAX, Watermark, lower_watermark, read_fingerprint};
 use crate::purge::purge_with_loaded;
 use crate::retention::HistoryRetention;
 use crate::snapshot::{FrozenTree, SnapshotOptions, Unthrottled, load_snapshot, write_snapshot};
 use crate::staging::{finish_install, is_staged};
-pub use case::{Case, Finding, Verdict};
 pub use remains::Remains;
 pub use replay::LogTail;
 use replay::{LogOrder, Replay};

@@ -3,10 +3,10 @@
 use base::Zxid;
 
 use super::scan::DirectoryScan;
-use super::{Case, Finding};
-use crate::directory::Layout;
 use crate::disk::Disk;
 use crate::error::Error;
+use crate::finding::{Case, Finding};
+use crate::layout::Layout;
 use crate::log::Watermark;
 
 /// The history that a member has had.

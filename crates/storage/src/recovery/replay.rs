@@ -8,10 +8,11 @@ use base::{Zxid, mutant};
 use tree::{Replayed, Tree};
 use wire::{Limits, LogEntry, Txn};
 
-use super::{Case, Finding, KnownDigest, Progress, RecoveryOptions};
+use super::{KnownDigest, Progress, RecoveryOptions};
 use crate::disk::Disk;
 use crate::error::Error;
 use crate::file_name::FileName;
+use crate::finding::{Case, Finding};
 use crate::log::{EntryBatch, LogEnd, LogEntryBytes, LogReader, LogStep};
 
 /// The number of transactions between two progress reports.

@@ -6,18 +6,19 @@ use std::path::{Path, PathBuf};
 
 use base::{Zxid, mutant};
 
-use super::{Case, Epochs, Finding};
-use crate::directory::{
-    ENSEMBLE_FILE, LOCK_FILE, Layout, QUARANTINE_FILE, RESTORING_FILE, STANDALONE_FILE,
-};
+use super::Epochs;
 use crate::disk::{Disk, Entry};
 use crate::epochs::EpochFile;
 use crate::error::Error;
-use crate::file_name::{FileName, UNFINISHED_PREFIX};
+use crate::file_name::{
+    ENSEMBLE_FILE, FileName, LOCK_FILE, QUARANTINE_FILE, RESTORING_FILE, STANDALONE_FILE,
+    UNFINISHED_PREFIX, WRITERS_FILE,
+};
+use crate::finding::{Case, Finding};
+use crate::layout::Layout;
 use crate::log::{LogReader, LogStep, WATERMARK_FILE, Watermark, needed_logs, parse_tail_name};
 use crate::snapshot::{Candidate, candidates};
 use crate::staging::{REPLACED_PREFIX, STAGED_PREFIX};
-use crate::writers::WRITERS_FILE;
 
 pub(crate) const INITIALIZE_MARKER: &str = "initialize";
 

@@ -5,8 +5,8 @@ use std::io::{self, Read, Write};
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 
+use super::file_sink::FileSink;
 use super::snappy::{SnappySink, SnappySource};
-use crate::disk::FileSink;
 use crate::file_name::Compression;
 
 /// Writes a snapshot file, compressed or not.

@@ -17,6 +17,7 @@
 
 mod compression;
 mod field_reader;
+mod file_sink;
 mod files;
 mod parts;
 mod reader;

@@ -9,10 +9,11 @@ use tree::{NodeView, View};
 use wire::{Acl, Record, Text};
 
 use super::compression::CompressedSink;
+use super::file_sink::FileSink;
 use super::throttle::Throttle;
 use super::tree_source::SnapshotSource;
 use super::{DIGEST_VERSION, END, MAGIC, SIGNATURE, SnapshotFile, VERSION};
-use crate::disk::{Disk, FileSink};
+use crate::disk::Disk;
 use crate::error::Error;
 use crate::file_name::{Compression, FileName};
 

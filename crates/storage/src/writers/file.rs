@@ -10,10 +10,12 @@ use std::sync::Arc;
 use base::Zxid;
 
 use super::selection::Selection;
-use super::{WRITERS_BYTES_MAX, WRITERS_FILE, Writer, WriterEnd, WritersError, line};
-use crate::directory::{DataDirectory, Layout};
+use super::{WRITERS_BYTES_MAX, Writer, WriterEnd, WritersError, line};
+use crate::directory::DataDirectory;
 use crate::disk::{Access, Disk, DiskFile, WithHistory};
 use crate::error::Error;
+use crate::file_name::WRITERS_FILE;
+use crate::layout::Layout;
 use crate::log::list_logs;
 use crate::placement::Placement;
 

@@ -18,12 +18,10 @@ use std::net::SocketAddr;
 use base::{SessionId, Zxid};
 
 pub use self::file::WritersFile;
-use crate::directory::Layout;
 use crate::disk::{Access, Disk, FileSource};
 use crate::error::Error;
-
-/// The file's name, beside the snapshots.
-pub const WRITERS_FILE: &str = "rookeeper.writers";
+use crate::file_name::WRITERS_FILE;
+use crate::layout::Layout;
 
 /// The size limit of the file.
 pub const WRITERS_BYTES_MAX: usize = 16 << 20;
