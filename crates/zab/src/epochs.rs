@@ -56,6 +56,9 @@ impl EpochState {
     pub(crate) fn recover(stored: Epochs, logged: Epoch) -> EpochState {
         let current = stored.current.max(logged);
         let accepted = stored.accepted.max(current);
+
+        // No file shows whether a leader has counted the acceptance. If a second one counted it,
+        // the epoch could have two leaders.
         let is_unused = false;
         mutant!(ReuseSurvivesRestart, let is_unused = accepted > current);
         EpochState { accepted, current, is_unused, allows_reuse: false }
@@ -86,6 +89,7 @@ impl EpochState {
         if offered < accepted {
             return Offer::Older;
         }
+
         mutant!(EpochUsedAgain, return Offer::Usable);
         if offered > accepted || self.is_unused { Offer::Usable } else { Offer::AlreadyUsed }
     }
@@ -95,7 +99,9 @@ impl EpochState {
     pub(crate) fn accept(&mut self, epoch: Epoch) {
         let accepted = self.accepted;
         assert!(epoch >= accepted, "acceptedEpoch cannot fall from {accepted} to {epoch}");
-        (self.accepted, self.is_unused) = (epoch, self.allows_reuse);
+
+        self.accepted = epoch;
+        self.is_unused = self.allows_reuse;
     }
 
     /// Must precede each LEADERINFO and each counted ACKEPOCH. It is safe at any other time too.

@@ -77,6 +77,7 @@ impl<P: Clone> History<P> {
     ) -> History<P> {
         let kept: VecDeque<(Zxid, P)> = kept.into_iter().collect();
         let last = kept.back().map_or(base, |(zxid, _)| *zxid);
+
         History {
             base,
             epoch_ends: VecDeque::new(),
@@ -127,6 +128,7 @@ impl<P: Clone> History<P> {
     pub fn after_snapshot(&self, snapshot: LogPosition) -> History<P> {
         let LogPosition { generation, zxid } = snapshot;
         assert!(generation > self.generation, "a snapshot reuses log generation {generation}");
+
         History {
             base: zxid,
             epoch_ends: VecDeque::new(),
@@ -166,14 +168,15 @@ impl<P: Clone> History<P> {
     /// # Panics
     /// Panics if the position is after the end of the log.
     pub fn persist(&mut self, position: LogPosition) -> bool {
-        let is_mine = position.generation == self.generation;
-        if is_mine {
-            let zxid = position.zxid;
-            let last = self.last();
-            assert!(zxid <= last, "{zxid} is durable, but the log ends at {last}");
-            self.persisted = self.persisted.max(zxid);
+        if position.generation != self.generation {
+            return false;
         }
-        is_mine
+
+        let zxid = position.zxid;
+        let last = self.last();
+        assert!(zxid <= last, "{zxid} is durable, but the log ends at {last}");
+        self.persisted = self.persisted.max(zxid);
+        true
     }
 
     /// The last zxid in the tree.
@@ -232,6 +235,8 @@ impl<P: Clone> History<P> {
         let fresh = self.after(self.sized_upto).take_while(|(kept, _)| *kept <= zxid);
         self.bytes += fresh.map(|(_, txn)| size(txn)).sum::<usize>();
         self.sized_upto = self.sized_upto.max(zxid);
+
+        // The tree still needs the entries after `zxid`, so they stay whatever the limits are.
         while (self.entries.len() > self.retention.count || self.bytes > self.retention.bytes)
             && let Some((first, txn)) = self.entries.pop_front_if(|(first, _)| *first <= zxid)
         {
@@ -254,6 +259,7 @@ impl<P: Clone> History<P> {
             "the commit point cannot fall from {} to {zxid}",
             self.committed
         );
+
         self.committed = zxid;
         self.applied = self.applied.max(zxid);
     }
@@ -273,6 +279,7 @@ impl<P: Clone> History<P> {
         if zxid >= self.last() || guess > 0 && self.entries[guess - 1].0 == zxid {
             return guess;
         }
+
         self.entries.partition_point(|(kept, _)| *kept <= zxid)
     }
 
@@ -311,14 +318,18 @@ impl<P: Clone> History<P> {
         );
         assert!(zxid >= self.base, "truncation to {zxid} passes the retained base {}", self.base);
         assert!(generation > self.generation, "a truncation reuses log generation {generation}");
+
         self.generation = generation;
         self.entries.truncate(self.count_upto(zxid));
+
         // A commit point between two epochs names no transaction, and may now be after the end.
         self.committed = self.committed.min(self.last());
         self.applied = self.applied.min(self.last());
         self.persisted = self.persisted.min(self.last());
+
         // The next `compact` recomputes the size.
-        (self.bytes, self.sized_upto) = (0, self.base);
+        self.bytes = 0;
+        self.sized_upto = self.base;
     }
 
     /// Chooses how to synchronize a learner whose log ends at `last`. Transactions up to
@@ -332,10 +343,14 @@ impl<P: Clone> History<P> {
             // `last` is the start of an epoch that had no transactions.
             return SyncMode::Diff(last);
         }
+
+        // A lower zxid alone proves no prefix: the learner may have an uncommitted tail of an older
+        // epoch (ZOOKEEPER-2832).
         let common = self.last_common(last);
         mutant!(DiffInsteadOfSnap, let common = common.or(Some(last)));
         let Some(common) = common else { return SyncMode::Snap };
         mutant!(PrefixAssumedFromZxid, let common = if last < self.last() { last } else { common });
+
         // Uncommitted transactions are proposed again, so that the learner acknowledges them.
         match common.min(commit_point) {
             same if same == last => SyncMode::Diff(last),
@@ -358,11 +373,13 @@ impl<P: Clone> History<P> {
 
     /// The highest zxid up to `last` that is known to be in this history, retained or not.
     pub(crate) fn last_shared(&self, last: Zxid) -> Option<Zxid> {
-        let older = || {
-            let mut ends = self.epoch_ends.iter().copied().chain([self.base]);
-            ends.rfind(|end| end.epoch() <= last.epoch()).map(|end| end.min(last))
-        };
-        self.last_common(last).or_else(older)
+        if let Some(common) = self.last_common(last) {
+            return Some(common);
+        }
+
+        // Zxids have no gaps within an epoch, so its end stands for all of its transactions.
+        let mut ends = self.epoch_ends.iter().copied().chain([self.base]);
+        ends.rfind(|end| end.epoch() <= last.epoch()).map(|end| end.min(last))
     }
 
     /// The last zxid that this log shares with one that ends at `last`; `None` if that is before
@@ -372,6 +389,7 @@ impl<P: Clone> History<P> {
         if last < self.base {
             return None;
         }
+
         let offset = self.count_upto(last);
         Some(offset.checked_sub(1).map_or(self.base, |index| self.entries[index].0))
     }

@@ -10,17 +10,24 @@
 //! The election result is only a hint. The elected server leads once a quorum has accepted its
 //! epoch and has its history. A wrong choice costs time, but never loses a committed write.
 //!
-//! # Layers
-//! No row imports a row above it.
+//! # Modules
+//! A peer runs an election, and then is a leader, or a learner that becomes a follower or an
+//! observer. No row imports a row above it.
 //!
 //! | modules | job |
 //! |---|---|
-//! | `peer` | dispatch, and changes of the role |
-//! | `leader`, `learner` | ZAB's phases |
-//! | `context` | what a role borrows |
-//! | `election`, `detector` | who should lead; when to give up on a leader |
-//! | `contract`, `packet` | inputs, effects, reasons and messages |
-//! | `epochs`, `history`, `overlap`, `config`, `identity` | the state that safety depends on |
+//! | `peer/` | dispatch, and changes of the role |
+//! | `learner/` | ZAB's phases on a `Learner`, `Follower` or `Observer`; the `ObserverMaster` |
+//! | `leader/` | ZAB's phases on a `Leader`; the `LearnerSet`, which tracks and feeds learners |
+//! | `context/` | the `Context`: what the peer lends to its role |
+//! | `election/` | who should lead |
+//! | `detector/` | when to give up on a leader; its verdicts only end a role |
+//! | `ahead`, `overlap` | learners with history that the leader lacks |
+//! | `contract`, `packet`, `vote`, `timing` | inputs, effects, reasons, messages and timeouts |
+//! | `identity/`, `evidence` | the ensemble that data belongs to; what damaged files still show |
+//! | `config/`, `quorum` | the membership; [`ConfigState`] has all quorum rules |
+//! | `epochs` | the `EpochState`, which gives each epoch at most one leader |
+//! | `history` | [`History`], the tail of the log |
 #![no_std]
 #![deny(clippy::wildcard_enum_match_arm)]
 

@@ -56,18 +56,7 @@ impl Quorum {
                 mutant!(HalfIsEnough, return agreeing >= voters.len() / 2);
                 agreeing > voters.len() / 2
             }
-            Quorum::Hierarchical(members) => {
-                // Per group: the agreeing weight and the total weight.
-                let mut groups: BTreeMap<i64, (u64, u64)> = BTreeMap::new();
-                for (server, WeightedVoter { group, weight }) in members {
-                    let (agreeing, all) = groups.entry(*group).or_default();
-                    *all += u64::from(*weight);
-                    *agreeing += if agrees(*server) { u64::from(*weight) } else { 0 };
-                }
-                groups.retain(|_, (_, all)| *all > 0);
-                let agreeing = groups.values().filter(|(agreeing, all)| *agreeing > all / 2);
-                agreeing.count() > groups.len() / 2
-            }
+            Quorum::Hierarchical(members) => has_majority_of_groups(members, agrees),
         }
     }
 
@@ -80,6 +69,26 @@ impl Quorum {
         let members = members.into_iter().flat_map(BTreeMap::keys);
         plain.into_iter().flatten().chain(members).copied()
     }
+}
+
+fn has_majority_of_groups(
+    members: &BTreeMap<ServerId, WeightedVoter>,
+    agrees: impl Fn(ServerId) -> bool,
+) -> bool {
+    // Per group: the agreeing weight and the total weight.
+    let mut groups: BTreeMap<i64, (u64, u64)> = BTreeMap::new();
+    for (server, WeightedVoter { group, weight }) in members {
+        let (agreeing, all) = groups.entry(*group).or_default();
+        *all += u64::from(*weight);
+        if agrees(*server) {
+            *agreeing += u64::from(*weight);
+        }
+    }
+
+    // A group without weight can never agree, so it would count against every decision.
+    groups.retain(|_, (_, all)| *all > 0);
+    let agreeing = groups.values().filter(|(agreeing, all)| *agreeing > all / 2);
+    agreeing.count() > groups.len() / 2
 }
 
 #[cfg(test)]

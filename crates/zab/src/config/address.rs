@@ -53,6 +53,7 @@ impl MemberAddress {
     pub fn parse(value: &str) -> Result<(MemberAddress, bool), ConfigError> {
         let (peers, [client, secure_client]) = server_line::split_parts(value)?;
         let peers = peers.split('|').map(parse_peer).collect::<Result<Vec<_>, _>>()?;
+
         let has_role = |role| peers.iter().any(|(_, is_observer)| *is_observer == Some(role));
         if has_role(true) && has_role(false) {
             return Err(ConfigError::Role);
@@ -82,6 +83,7 @@ impl MemberAddress {
         let includes = |all: &MemberAddress, one: &PeerAddress| {
             all.peers.iter().any(|it| it.host == one.host && it.quorum_port == one.quorum_port)
         };
+
         self.peers.iter().all(|it| includes(other, it))
             && other.peers.iter().all(|it| includes(self, it))
     }
@@ -93,6 +95,7 @@ impl MemberAddress {
             [peer.quorum_port, peer.election_port].map(|port| (peer.host.as_str(), port))
         });
         let client = self.clients().into_iter().flatten().map(|it| (it.host.as_str(), it.port));
+
         peers.chain(client).filter(|(host, _)| {
             let ip = host.trim_matches(['[', ']']).parse::<IpAddr>();
             *host != "localhost" && !ip.is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
@@ -119,6 +122,7 @@ fn parse_peer(address: &str) -> Result<(PeerAddress, Option<bool>), ConfigError>
     if quorum_port == election_port {
         return Err(ConfigError::EqualPorts);
     }
+
     Ok((PeerAddress { host: canonical_host(host), quorum_port, election_port }, is_observer))
 }
 
@@ -140,6 +144,7 @@ fn canonical_host(host: &str) -> String {
     let Ok(ip) = address.parse::<Ipv6Addr>() else {
         return if host.contains(':') { format!("[{host}]") } else { host.into() };
     };
+
     let groups = ip.segments().map(|group| format!("{group:x}")).join(":");
     ip.to_ipv4_mapped().map_or_else(|| format!("[{groups}{scope}]"), |ip| ip.to_string())
 }

@@ -68,6 +68,7 @@ impl From<ConfigError> for ReconfigError {
         if error == NoWeight {
             return ReconfigError::NoQuorum;
         }
+
         let is_undecodable = matches!(error, Number | PortRange | NoVoters);
         if is_undecodable { Undecodable(error.reason()) } else { BadArguments(error.reason()) }
     }
@@ -84,23 +85,36 @@ impl QuorumConfig {
         if change.expected_version.is_some_and(|expected| expected != self.version) {
             return Err(ReconfigError::BadVersion);
         }
+
         let next = match change.members {
             Some(members) => QuorumConfig::parse(&members.replace(',', "\n"))?,
             None => self.changed_incrementally(change)?,
         };
         let next = QuorumConfig { version, ..next };
-        let has_multi_address = next.addresses.values().any(|address| address.peers.len() > 1);
-        match next.quorum.voters().count() {
-            0 => Err(BadArguments(ConfigError::NoVoters.reason())),
-            voters if voters < rules.voters_min => {
-                Err(BadArguments("a single participant needs standaloneEnabled=false"))
-            }
-            _ if has_multi_address && !rules.allows_multi_address => {
-                Err(BadArguments("several addresses for one server need multiAddress.enabled"))
-            }
-            _ if next.to_text().len() > TEXT_BYTES_MAX => Err(ConfigError::TooLong.into()),
-            _ => Ok(next),
+
+        next.check_rules(rules)?;
+        Ok(next)
+    }
+
+    fn check_rules(&self, rules: ReconfigRules) -> Result<(), ReconfigError> {
+        let voters = self.quorum.voters().count();
+        if voters == 0 {
+            return Err(BadArguments(ConfigError::NoVoters.reason()));
         }
+        if voters < rules.voters_min {
+            return Err(BadArguments("a single participant needs standaloneEnabled=false"));
+        }
+
+        let has_multi_address = self.addresses.values().any(|address| address.peers.len() > 1);
+        if has_multi_address && !rules.allows_multi_address {
+            return Err(BadArguments("several addresses for one server need multiAddress.enabled"));
+        }
+
+        // The other members get the configuration as text, and could not parse a longer one.
+        if self.to_text().len() > TEXT_BYTES_MAX {
+            return Err(ConfigError::TooLong.into());
+        }
+        Ok(())
     }
 
     fn changed_incrementally(
@@ -115,26 +129,22 @@ impl QuorumConfig {
         if change.joining.len() > TEXT_BYTES_MAX {
             return Err(ConfigError::TooLong.into());
         }
-        let id = |text| number(text).map(ServerId);
+
         let member = |(id, address): (&ServerId, &MemberAddress)| {
             (*id, (address.clone(), self.observers.contains(id)))
         };
         let mut members: BTreeMap<_, _> = self.addresses.iter().map(member).collect();
         for leaving in entries(change.leaving) {
-            members.remove(&id(leaving)?);
+            members.remove(&ServerId(number(leaving)?));
         }
+
         let mut joiners = BTreeSet::new();
         for line in entries(change.joining) {
-            let (key, value) =
-                line.split_once('=').ok_or(BadArguments("write server.N=ADDRESS"))?;
-            let server = id(key.rsplit('.').next().unwrap_or(key))?;
-            let (address, is_observer) = MemberAddress::parse(value)?;
-            if !address.has_client_port() {
-                return Err(BadArguments("a joining server needs a client port"));
-            }
+            let (server, address, is_observer) = parse_joiner(line)?;
             members.insert(server, (address, is_observer));
             joiners.insert(server);
         }
+
         let next = QuorumConfig::from_members(members);
         if next.shares_port(&joiners) {
             return Err(BadArguments("a joining server has the host and port of another member"));
@@ -152,6 +162,18 @@ impl QuorumConfig {
             })
         })
     }
+}
+
+/// Parses `server.N=ADDRESS`. The flag is true for an observer.
+fn parse_joiner(line: &str) -> Result<(ServerId, MemberAddress, bool), ReconfigError> {
+    let (key, value) = line.split_once('=').ok_or(BadArguments("write server.N=ADDRESS"))?;
+    let server = ServerId(number(key.rsplit('.').next().unwrap_or(key))?);
+
+    let (address, is_observer) = MemberAddress::parse(value)?;
+    if !address.has_client_port() {
+        return Err(BadArguments("a joining server needs a client port"));
+    }
+    Ok((server, address, is_observer))
 }
 
 fn entries(list: &str) -> impl Iterator<Item = &str> {

@@ -72,20 +72,12 @@ impl QuorumConfig {
         if self.addresses.is_empty() {
             return String::new();
         }
+
         let mut lines = Vec::new();
-        for (server, MemberAddress { peers, client, secure_client }) in &self.addresses {
-            let mut peers: Vec<&PeerAddress> = peers.iter().collect();
-            peers.sort_by_key(|peer| &peer.host);
-            let peer = peers.iter().map(ToString::to_string).collect::<Vec<_>>().join("|");
-            let role = if self.observers.contains(server) { "observer" } else { "participant" };
-            let client = match (client, secure_client) {
-                (None, None) => String::new(),
-                (Some(client), None) => format!(";{client}"),
-                (None, Some(secure)) => format!(";;{secure}"),
-                (Some(client), Some(secure)) => format!(";{client};{secure}"),
-            };
-            lines.push(format!("server.{}={peer}:{role}{client}", server.0));
+        for (server, address) in &self.addresses {
+            lines.push(self.server_line(*server, address));
         }
+
         if let Quorum::Hierarchical(voters) = &self.quorum {
             let mut groups: BTreeMap<i64, Vec<String>> = BTreeMap::new();
             for (server, voter) in voters {
@@ -94,7 +86,23 @@ impl QuorumConfig {
             lines.extend(groups.iter().map(|(id, all)| format!("group.{id}={}", all.join(":"))));
             lines.extend(voters.iter().map(|(id, it)| format!("weight.{}={}", id.0, it.weight)));
         }
+
         lines.push(format!("version={:x}", self.version.0));
         lines.join("\n")
+    }
+
+    fn server_line(&self, server: ServerId, address: &MemberAddress) -> String {
+        let mut peers: Vec<&PeerAddress> = address.peers.iter().collect();
+        peers.sort_by_key(|peer| &peer.host);
+        let peers = peers.iter().map(ToString::to_string).collect::<Vec<_>>().join("|");
+
+        let role = if self.observers.contains(&server) { "observer" } else { "participant" };
+        let clients = match address.clients() {
+            [None, None] => String::new(),
+            [Some(client), None] => format!(";{client}"),
+            [None, Some(secure)] => format!(";;{secure}"),
+            [Some(client), Some(secure)] => format!(";{client};{secure}"),
+        };
+        format!("server.{}={peers}:{role}{clients}", server.0)
     }
 }

@@ -79,10 +79,12 @@ impl QuorumConfig {
         if text.len() > TEXT_BYTES_MAX {
             return Err(ConfigError::TooLong);
         }
+
         let mut members = BTreeMap::new();
         let mut version = Zxid::ZERO;
         let mut groups = BTreeMap::new();
         let mut weights = BTreeMap::new();
+
         let lines = text.lines().map(str::trim);
         for line in lines.filter(|line| !line.is_empty() && !line.starts_with(['#', '!'])) {
             let (key, value) = line.split_once('=').ok_or(ConfigError::Key)?;
@@ -92,16 +94,22 @@ impl QuorumConfig {
                 Some(("server", id)) => {
                     members.insert(ServerId(number(id)?), MemberAddress::parse(value)?);
                 }
-                Some(("group", id)) => drop(groups.insert(number(id)?, value)),
-                Some(("weight", id)) => drop(weights.insert(ServerId(number(id)?), number(value)?)),
+                Some(("group", id)) => {
+                    groups.insert(number(id)?, value);
+                }
+                Some(("weight", id)) => {
+                    weights.insert(ServerId(number(id)?), number(value)?);
+                }
                 None if key == "version" => version = parse_version(value)?,
                 Some(_) | None => return Err(ConfigError::Key),
             }
         }
+
         let mut config = QuorumConfig { version, ..QuorumConfig::from_members(members) };
         if !groups.is_empty() {
             config.quorum = config.hierarchy(&groups, &weights)?;
         }
+
         if config.quorum.voters().next().is_none() {
             return Err(ConfigError::NoVoters);
         }
@@ -131,6 +139,8 @@ impl QuorumConfig {
                 }
             }
         }
+
+        // A group may list an observer, whose weight must not count.
         voters.retain(|server, _| self.is_voter(*server));
         if self.quorum.voters().all(|voter| voters.contains_key(&voter)) {
             Ok(Quorum::Hierarchical(voters))

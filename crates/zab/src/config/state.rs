@@ -106,8 +106,10 @@ impl ConfigState {
     /// zxid names two transactions (C-103).
     pub(crate) fn epoch_after(&self, highest: Epoch, leader: ServerId) -> Epoch {
         let next = highest.next();
-        let is_partners = |partner| next.0.is_multiple_of(2) == (leader < partner);
-        if self.oracle_partner(leader).is_some_and(is_partners) { next.next() } else { next }
+        let belongs_to_partner = self
+            .oracle_partner(leader)
+            .is_some_and(|partner| next.0.is_multiple_of(2) == (leader < partner));
+        if belongs_to_partner { next.next() } else { next }
     }
 
     // --- changes
@@ -116,7 +118,8 @@ impl ConfigState {
     /// counts as none. Returns true if anything has changed.
     pub(crate) fn set_pending(&mut self, next: Option<Arc<QuorumConfig>>) -> bool {
         let next = next.filter(|next| self.is_newer(next));
-        core::mem::replace(&mut self.membership.pending, next) != self.membership.pending
+        let previous = core::mem::replace(&mut self.membership.pending, next);
+        previous != self.membership.pending
     }
 
     /// Commits a configuration. Returns false, and ignores it, unless it is newer.
@@ -124,8 +127,11 @@ impl ConfigState {
         if !self.is_newer(&config) {
             return false;
         }
+
         self.membership.pending.take_if(|pending| pending.version <= config.version);
+        // The oracle's answer holds only for the two voters that it was asked about.
         self.lone_voter.take_if(|(voter, absent)| partner_in(&config, *voter) != Some(*absent));
+
         self.membership.committed = config;
         self.foreign.clear();
         true
@@ -217,6 +223,7 @@ impl ConfigState {
         let Some(pending) = self.pending().filter(|pending| pending.version <= zxid) else {
             return self.is_met(self.committed(), logged);
         };
+
         mutant!(CommitIgnoresNewQuorum, return self.committed().quorum.is_met(logged));
         mutant!(CommitIgnoresOldQuorum, return pending.quorum.is_met(logged));
         self.is_met(self.committed(), &logged) && self.is_met(pending, &logged)
@@ -281,14 +288,17 @@ impl ConfigState {
         yields: bool,
         now_ms: i64,
     ) -> bool {
+        // Where versions order two lists, the newer one replaces the older, so neither is foreign.
         let own = self.committed();
         let is_ordered = self.is_dynamic && own.version.max(list.version) > Zxid::ZERO;
         let is_foreign = !is_ordered && own.is_voter(from) && list.quorum != own.quorum;
         mutant!(ForeignListIgnored, let is_foreign = false);
+
         if !is_foreign {
             self.forget_list(from);
             return false;
         }
+
         let is_new = self.foreign_lists().all(|(_, known)| known.quorum != list.quorum);
         self.foreign.insert(from, ReportedList { list, reported_ms: now_ms, yields });
         is_new

@@ -17,8 +17,11 @@ impl<P> Context<'_, P> {
 
     /// Requests that the identity be made durable, if it or `acceptedEpoch` has changed.
     pub(crate) fn save_identity(&mut self) {
-        let change = self.identity.as_mut().and_then(|it| it.take_change(self.epochs.accepted()));
-        self.effects.extend(change.map(Effect::SaveIdentity));
+        if let Some(state) = self.identity.as_mut()
+            && let Some(change) = state.take_change(self.epochs.accepted())
+        {
+            self.effects.push_back(Effect::SaveIdentity(change));
+        }
     }
 
     /// This server's id, if it has one.
@@ -87,18 +90,21 @@ impl<P> Context<'_, P> {
         has_leader: bool,
     ) {
         let Some(state) = self.identity else { return };
+
         let is_own = |voter| voter != server && !state.conflicts.contains_key(&voter);
         let is_excluded = has_leader && !self.config.is_election_quorum(is_own);
         let theirs = report.and_then(IdentityReport::id);
-        let ours = state.id();
-        let is_blank = report.is_some_and(|it| it.is_blank) && !state.is_blank;
-        let conflict = ForeignServer { server, theirs, ours, is_blank, is_excluded };
+        let is_blank = report.is_some_and(|report| report.is_blank) && !state.is_blank;
+        let conflict = ForeignServer { server, theirs, ours: state.id(), is_blank, is_excluded };
 
         // A new connection first carries the last notification again, which may be from before the
         // leader had an id or znodes. The next one shows whether it belongs.
         let may_be_outdated = has_leader && (theirs.is_none() || is_blank);
         let is_due = !may_be_outdated || state.conflicts.contains_key(&server);
-        if state.conflicts.insert(server, (conflict, is_due)) != Some((conflict, true)) && is_due {
+
+        let previous = state.conflicts.insert(server, (conflict, is_due));
+        let was_reported = previous == Some((conflict, true));
+        if is_due && !was_reported {
             self.effects.push_back(Effect::ForeignServer(conflict));
         }
     }

@@ -74,6 +74,7 @@ impl<P> Context<'_, P> {
         let Some(pending) = self.config.pending().filter(|it| it.version <= committed) else {
             return false;
         };
+
         self.config.activate(pending.clone());
         mutant!(ActivationNotSaved, return true);
         self.effects.push_back(Effect::SaveMembership(self.config.membership().clone()));
@@ -91,6 +92,7 @@ impl<P> Context<'_, P> {
         self.epochs.accept(epoch);
         self.detector.disk.begin_epoch_write();
         self.effects.push_back(Effect::SaveAcceptedEpoch(epoch));
+
         // The disk is idle while the other side saves its epoch.
         self.save_identity();
     }
@@ -102,7 +104,12 @@ impl<P> Context<'_, P> {
             epoch == accepted || epoch < accepted && !self.is_voter(),
             "a server with acceptedEpoch {accepted} cannot take part in epoch {epoch}"
         );
+
+        // The write installs a staged snapshot even if the role ends first, so the previous history
+        // must not come back.
         *self.replaced = None;
+
+        // The id is queued first, so that every server which has joined the founding epoch has it.
         self.detector.disk.begin_epoch_write();
         self.save_identity();
         self.effects.push_back(Effect::SaveCurrentEpoch(epoch));

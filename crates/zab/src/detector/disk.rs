@@ -64,6 +64,7 @@ impl DiskMonitor {
 
     pub(crate) fn sample(&mut self, now_ms: i64) {
         if let Some(wait) = self.wait.as_mut().filter(|wait| wait.sampled_at_ms < now_ms) {
+            // A longer gap is a pause of the process, in which a completion could not be seen.
             wait.length_ms += (now_ms - wait.sampled_at_ms).min(2 * wait.interval_ms());
             wait.sampled_at_ms = now_ms;
         }
@@ -73,7 +74,8 @@ impl DiskMonitor {
     /// election waits for four epoch files in turn.
     pub(crate) fn stop(&mut self, now_ms: i64) {
         self.sample(now_ms);
-        if self.wait.take().is_some_and(|it| 2 * it.length_ms >= it.threshold_ms) {
+        let was_slow = self.wait.take().is_some_and(|wait| 2 * wait.length_ms >= wait.threshold_ms);
+        if was_slow {
             self.forget_probe();
         }
     }
@@ -96,7 +98,8 @@ impl DiskMonitor {
     pub(crate) fn start_probe(&mut self) -> bool {
         let is_due = self.probe == Probe::Needed && self.epoch_writes == 0 && !self.is_stalled();
         if is_due {
-            (self.probe, self.epoch_writes) = (Probe::Started, 1);
+            self.probe = Probe::Started;
+            self.epoch_writes = 1;
         }
         is_due
     }

@@ -57,9 +57,11 @@ impl Heartbeat {
         now_ms: i64,
     ) -> Heartbeat {
         let base_ms = base_ms.min(sync_ms);
+
         // What made the last leader raise its timeout probably still holds.
         let previous_ms = timeout.previous_ms().filter(|ms| *ms > base_ms).unwrap_or(0);
         let previous_ms = previous_ms.min(limit_ms(base_ms, sync_ms));
+
         Heartbeat {
             timeout_ms: base_ms.max(previous_ms),
             due_ms: now_ms + heartbeat_interval_ms(base_ms),
@@ -115,10 +117,12 @@ impl Heartbeat {
     /// Records that a quorum has answered a ping. Returns the time since its last answer.
     pub(crate) fn record_confirmed(&mut self, confirmed: PingSeq, now_ms: i64) -> i64 {
         let gap_ms = now_ms - core::mem::replace(&mut self.confirmed_at_ms, now_ms);
+
         // Slow links delay all replies alike. A long gap between two is an outage instead.
         if gap_ms > self.base_ms {
             self.probe = None;
         }
+
         if let Some((_, sent_ms)) = self.probe.take_if(|(probe, _)| *probe <= confirmed) {
             self.peak_us = self.peak_us.max((now_ms - sent_ms) * 1000);
         }
@@ -145,9 +149,11 @@ impl Heartbeat {
         if self.is_isolated() {
             return;
         }
+
         timeout.decay();
-        let interval_ms = heartbeat_interval_ms(self.base_ms);
         self.peak_us -= self.peak_us / PEAK_DECAY;
+
+        let interval_ms = heartbeat_interval_ms(self.base_ms);
         let needed_ms = (ROUND_TRIP_FACTOR * self.peak_us / 1000 / interval_ms + 1) * interval_ms;
         self.backoff_ms = timeout.backoff_ms() / interval_ms * interval_ms;
         self.timeout_ms =

@@ -49,11 +49,14 @@ impl JoinWatch {
 
     /// Starts or stops the timer. `timeout_ms` is `None` unless this server joins a leader.
     pub(crate) fn update(&mut self, timeout_ms: Option<i64>, now_ms: i64, timing: &Timing) {
-        let timeout_ms = timeout_ms.filter(|_| self.from_ms > Some(now_ms - timing.sync_ms));
-        self.timer = timeout_ms.map(|timeout_ms| {
-            let interval_ms = (timeout_ms / 2).max(1);
-            self.timer.unwrap_or(Timer { due_ms: now_ms + interval_ms, interval_ms, ticks: 0 })
-        });
+        let has_served_recently = self.from_ms > Some(now_ms - timing.sync_ms);
+        let Some(timeout_ms) = timeout_ms.filter(|_| has_served_recently) else {
+            self.timer = None;
+            return;
+        };
+
+        let interval_ms = (timeout_ms / 2).max(1);
+        self.timer.get_or_insert(Timer { due_ms: now_ms + interval_ms, interval_ms, ticks: 0 });
     }
 
     pub(super) fn due_ms(&self) -> Option<i64> {
@@ -70,7 +73,9 @@ impl JoinWatch {
         let Some(timer) = self.timer.as_mut().filter(|it| it.due_ms <= now_ms) else {
             return JoinVerdict::Wait;
         };
-        (timer.due_ms, timer.ticks) = (now_ms + timer.interval_ms, timer.ticks + 1);
+        timer.due_ms = now_ms + timer.interval_ms;
+        timer.ticks += 1;
+
         let is_silent = timer.ticks > SILENT_TICKS_MAX + failures;
         if is_silent && has_other_quorum { JoinVerdict::Leave } else { JoinVerdict::Ask }
     }

@@ -29,6 +29,7 @@ impl LagWatch {
             let previous_ticks = if acked.is_some() { self.ticks } else { 0 };
             *self = LagWatch { ping: last_ping, ticks: 0, previous_ticks };
         }
+
         self.ticks.max(self.previous_ticks) > TICKS_MAX
     }
 }

@@ -94,11 +94,15 @@ impl PreVotes {
     ) -> i64 {
         mutant!(OutageBlamedOnLeader, return now_ms);
         let Some(since_ms) = self.suspects_since_ms else { return now_ms };
+
         let last = self.reports.get(&voter).filter(|last| last.at_ms >= since_ms);
         let gap_ms = now_ms - last.map_or(since_ms, |last| last.at_ms);
+
         let outage_ms = timeout_ms + gap_ms;
         let margin_ms = timing.failover_ms.unwrap_or(0);
         let delay_ms = if gap_ms > timeout_ms / 2 { outage_ms + margin_ms } else { 0 };
+
+        // A repeated pre-vote arrives without a gap, and must not shorten the first one's delay.
         (now_ms + delay_ms).max(last.map_or(now_ms, |last| last.counts_from_ms))
     }
 
@@ -114,6 +118,7 @@ impl PreVotes {
     /// True if the voter counts against this server's leader.
     pub(crate) fn is_against(&self, voter: ServerId, now_ms: i64, timeout_ms: i64) -> bool {
         let Some(report) = self.reports.get(&voter) else { return false };
+
         // Pre-votes, and so their answers, are repeated at each heartbeat.
         let is_recent = now_ms - report.at_ms <= timeout_ms / 2;
         match report.stance {

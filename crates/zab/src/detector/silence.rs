@@ -71,13 +71,15 @@ impl SilenceTimer {
         if self.is_busy {
             self.working_ms = Some(now_ms);
         }
+
         self.ticks_since_ping = 0;
         self.rewind();
     }
 
     /// Records any other packet, or a part of one.
     pub(crate) fn record_data(&mut self, now_ms: i64) {
-        (self.has_data, self.working_ms) = (true, Some(now_ms));
+        self.has_data = true;
+        self.working_ms = Some(now_ms);
         self.rewind();
     }
 
@@ -89,7 +91,9 @@ impl SilenceTimer {
 
     fn rewind(&mut self) {
         self.is_unread = false;
-        // Another master would have the same isolated leader.
+
+        // A leader that sends but does not receive must time out too. An observer master's
+        // packets still count, because another master would have the same leader.
         if !self.is_isolated || self.is_master {
             self.ticks = 0;
         }
@@ -102,6 +106,7 @@ impl SilenceTimer {
         self.due_ms = now_ms + heartbeat_interval_ms(self.timeout_ms);
         self.ticks += i64::from(!self.is_busy);
         self.ticks_since_ping += 1;
+
         let has_data = core::mem::take(&mut self.has_data);
         self.ticks_since_ping > 1 && (self.is_unread || has_data)
     }

@@ -21,6 +21,7 @@ const HAND_OVER_BACKOFF_MS: i64 = 30_000;
 pub(crate) fn stall_threshold_ms(has_failover: bool, timing: &Timing) -> i64 {
     let limit_ms = timing.sync_ms.min(timing.init_ms).max(1);
     mutant!(StallUnnoticed, return limit_ms);
+
     let failover_ms = timing.failover_ms.filter(|_| has_failover);
     failover_ms.map_or(limit_ms, |ms| (ms - ms / 6).max(STALL_MS_MIN).min(limit_ms))
 }

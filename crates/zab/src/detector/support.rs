@@ -31,6 +31,7 @@ impl Support {
                 self.supporters.remove(&server);
             }
         }
+
         self.supporters.retain(|server| config.is_voter(*server));
     }
 

@@ -55,6 +55,7 @@ impl AdaptiveTimeout {
         if is_master {
             self.previous_ms = self.served_ms;
         }
+
         let timeouts = FIRST_ATTEMPT_TIMEOUTS + i64::from(failures);
         self.previous_ms.map_or(timing.init_ms, |ms| timing.init_ms.min(timeouts * ms))
     }
@@ -76,7 +77,7 @@ impl AdaptiveTimeout {
         now_ms: i64,
         timing: &Timing,
     ) {
-        // A server that has restarted begins with round 1.
+        // A server that has restarted begins with round 1. Its absence was no pause.
         if let Some((_, heard_ms)) = self.deposed.take_if(|(old, _)| *old == voter)
             && round > 1
         {

@@ -5,7 +5,7 @@
 //! its vote for itself, and decides nothing. It still follows a leader that has a quorum without it.
 
 use super::{Election, ElectionContext, Search};
-use crate::vote::State;
+use crate::vote::{State, Vote};
 
 /// How many times longer than the final wait an absent voter is awaited.
 const ABSENT_SETTLE_FACTOR: i64 = 10;
@@ -25,15 +25,18 @@ impl Election {
         if core::mem::replace(&mut self.hold, hold) == hold {
             return;
         }
+
         let Some(search) = self.take_search() else { return };
         if hold.is_none() {
-            return self.end_hold(search, ctx);
+            self.end_hold(search, ctx);
+            return;
         }
 
         let search = Search { is_holding: true, hold_ends_ms: None, decide_at_ms: None, ..search };
         if search.vote == search.own {
             self.try_decide(search, ctx);
         } else {
+            // A vote that is cast for another candidate can be withdrawn only by a new round.
             self.start_next_round(search, ctx);
         }
     }
@@ -51,7 +54,12 @@ impl Election {
     /// leader repeat their replies.
     pub(super) fn end_hold(&mut self, search: Search, ctx: ElectionContext<'_>) {
         let mut search = Search { is_holding: false, hold_ends_ms: None, ..search };
+        let best = self.best_received_vote(&search, ctx);
+        self.propose(&mut search, best, ctx);
+        self.try_decide(search, ctx);
+    }
 
+    fn best_received_vote(&self, search: &Search, ctx: ElectionContext<'_>) -> Vote {
         let mut best = search.vote;
         for voter in ctx.config.voters() {
             let Some(&notification) = search.tally.get(voter) else { continue };
@@ -65,8 +73,6 @@ impl Election {
                 best = notification.vote;
             }
         }
-
-        self.propose(&mut search, best, ctx);
-        self.try_decide(search, ctx);
+        best
     }
 }

@@ -184,13 +184,18 @@ impl Election {
         self.is_appointed = false;
         // A peer may have claimed the maximum round. Saturating still lets the voters agree in it.
         self.round = self.round.saturating_add(1);
+
+        // A joiner begins without a vote for itself, which Java servers that have missed the change
+        // would ignore.
         let is_joiner = !ctx.config.committed().is_voter(self.me) && !has_no_database(own);
         let reserve = Some(own).filter(|_| is_joiner && own.zxid >= ctx.config.latest_version());
         let own = if is_joiner { Vote::NONE } else { own };
+
         let shunned = self.reachability.shunned_after(self.unestablished_leader());
         let is_holding = self.hold.is_some();
         let mut search =
             Search { reserve, shunned, is_holding, ..Search::new(own, ctx.now_ms, &self.timeouts) };
+
         self.propose(&mut search, own, ctx);
         self.try_decide(search, ctx);
     }
@@ -239,13 +244,17 @@ impl Election {
         notification: Notification,
         ctx: ElectionContext<'_>,
     ) {
+        // The sender of a pre-vote still follows its leader, and takes no part in an election.
         if notification.state == State::Suspecting {
             return;
         }
         self.reachability.set_lost(from, notification.is_abstention(), ctx.config);
+
         let Some(search) = self.take_search() else {
-            return self.receive_after_decision(from, notification, ctx);
+            self.receive_after_decision(from, notification, ctx);
+            return;
         };
+
         // A server replies only if the sender counts its vote. Otherwise the two could reply to each
         // other forever.
         let is_counted = ctx.config.config_of(from).is_voter(self.me);
@@ -255,6 +264,7 @@ impl Election {
             let mine = self.looking(search.vote);
             self.effects.push_back(Effect::Notify(from, mine));
         }
+
         self.receive_while_looking(search, from, notification, ctx);
     }
 
@@ -272,10 +282,13 @@ impl Election {
     pub fn announce_leader(&mut self, is_suspected: bool, ctx: ElectionContext<'_>) {
         let Stage::Found(Found { notification, .. }) = self.stage else { return };
         let state = if is_suspected { State::Suspecting } else { notification.state };
-        let others =
-            ctx.config.voters().filter(|it| ![self.me, notification.vote.leader].contains(it));
-        self.effects
-            .extend(others.map(|it| Effect::Notify(it, Notification { state, ..notification })));
+
+        for voter in ctx.config.voters() {
+            if voter != self.me && voter != notification.vote.leader {
+                self.effects
+                    .push_back(Effect::Notify(voter, Notification { state, ..notification }));
+            }
+        }
     }
 
     /// Sends a pre-vote to the elected leader itself, which answers it.
@@ -342,45 +355,60 @@ impl Election {
 
     /// Runs the timers: decides the election, or resends the vote.
     pub fn tick(&mut self, ctx: ElectionContext<'_>) {
-        let Stage::Looking(search) = &mut self.stage else { return };
-        if search.decide_at_ms.is_some_and(|due_ms| due_ms <= ctx.now_ms) {
-            let search = search.clone();
-            return self.decide(&search, search.vote, self.round, ctx);
+        let Some(search) = self.take_search() else { return };
+
+        let is_due = |due_ms: i64| due_ms <= ctx.now_ms;
+        if search.decide_at_ms.is_some_and(is_due) {
+            self.decide(&search, search.vote, self.round, ctx);
+        } else if search.hold_ends_ms.is_some_and(is_due) {
+            self.end_hold(search, ctx);
+        } else if is_due(search.resend_at_ms) {
+            self.resend_vote(search, ctx);
+        } else {
+            self.stage = Stage::Looking(search);
         }
-        if search.hold_ends_ms.is_some_and(|due_ms| due_ms <= ctx.now_ms) {
-            let search = search.clone();
-            return self.end_hold(search, ctx);
+    }
+
+    /// Repeats this server's vote, or changes it if the round cannot be decided that way.
+    fn resend_vote(&mut self, mut search: Search, ctx: ElectionContext<'_>) {
+        let has_resent = search.wait_ms > self.timeouts.resend_ms_min;
+        search.wait_ms = (search.wait_ms * 2).min(self.timeouts.resend_ms_max);
+        search.resend_at_ms = ctx.now_ms + search.wait_ms;
+
+        // If no other candidate has found a quorum, the shunned one may be the only one that can.
+        let is_undecided = search.decide_at_ms.is_none();
+        if is_undecided {
+            search.shunned = None;
         }
-        if search.resend_at_ms <= ctx.now_ms {
-            let is_overdue = search.wait_ms > self.timeouts.resend_ms_min;
-            search.shunned.take_if(|_| search.decide_at_ms.is_none());
-            search.wait_ms = (search.wait_ms * 2).min(self.timeouts.resend_ms_max);
-            search.resend_at_ms = ctx.now_ms + search.wait_ms;
-            if is_overdue
-                && !search.is_holding
-                && search.decide_at_ms.is_none()
-                && self.reachability.is_split(self.me, search.vote, &search.tally, ctx.config)
-            {
-                let shunned =
-                    reachability::shunned_after_split(self.me, search.vote, &search.tally);
-                let search = Search { shunned, ..search.clone() };
-                return self.start_next_round(search, ctx);
-            }
-            let has_refused = search.vote == Vote::NONE
-                && search.tally.votes().any(|other| other.leader != Vote::NONE.leader);
-            let vote = search.vote;
-            let reserve = search.reserve.filter(|_| has_refused);
-            let Some(own) = reserve else { return self.broadcast(vote, ctx) };
-            let mut search = Search { own, ..search.clone() };
+
+        // Votes only improve within a round, so voters that hear different candidates would never
+        // come to agree in this one.
+        let is_stuck = has_resent && is_undecided && !search.is_holding;
+        if is_stuck && self.reachability.is_split(self.me, search.vote, &search.tally, ctx.config) {
+            search.shunned = reachability::shunned_after_split(self.me, search.vote, &search.tally);
+            self.start_next_round(search, ctx);
+            return;
+        }
+
+        // A joiner that has refused every candidate stands itself, as the last resort.
+        let has_refused = search.vote == Vote::NONE
+            && search.tally.votes().any(|other| other.leader != Vote::NONE.leader);
+        if has_refused && let Some(own) = search.reserve {
+            search.own = own;
             self.propose(&mut search, own, ctx);
             self.try_decide(search, ctx);
+            return;
         }
+
+        self.broadcast(search.vote, ctx);
+        self.stage = Stage::Looking(search);
     }
 
     /// Withdraws this server's vote, which takes a new round.
     fn start_next_round(&mut self, mut search: Search, ctx: ElectionContext<'_>) {
         self.round = self.round.saturating_add(1);
         search.tally.clear_round();
+
         let own = search.own;
         self.propose(&mut search, own, ctx);
         self.try_decide(search, ctx);
@@ -406,13 +434,19 @@ impl Election {
         notification: Notification,
         ctx: ElectionContext<'_>,
     ) -> bool {
-        let could_agree = !has_no_database(mine) && !has_no_database(notification.vote);
-        notification.round < self.round
-            || notification.round == self.round
-                && could_agree
-                // The sender may not know that list, and would reply in turn.
-                && (mine > notification.vote || !ctx.config.needs_new_hosts(notification.vote.leader))
-                && is_better(mine, notification.vote, ctx)
+        if notification.round != self.round {
+            return notification.round < self.round;
+        }
+
+        let theirs = notification.vote;
+        if has_no_database(mine) || has_no_database(theirs) {
+            return false;
+        }
+
+        // This vote may be better only because the other candidate's list needs new hosts. The
+        // sender may not know that list, and would reply in turn.
+        let depends_on_list = mine <= theirs && ctx.config.needs_new_hosts(theirs.leader);
+        !depends_on_list && is_better(mine, theirs, ctx)
     }
 
     /// Handles a notification after this server has decided.
@@ -423,24 +457,17 @@ impl Election {
         ctx: ElectionContext<'_>,
     ) {
         let Stage::Found(found) = &mut self.stage else { return };
-        let is_looking = notification.state == State::Looking;
-        if is_looking {
+        if notification.state == State::Looking {
             self.effects.push_back(Effect::Notify(from, found.notification));
         }
+
         let Some(defectors) = &mut found.defectors else { return };
-        let own = found.notification.vote;
-        let other = notification.vote;
-        let has_other_leader = !is_looking && other.leader != own.leader;
-        let has_moved_on = match notification.round.cmp(&found.notification.round) {
-            Ordering::Less => is_looking,
-            Ordering::Equal => has_other_leader && other > own,
-            Ordering::Greater => is_looking || has_other_leader,
-        };
-        match has_moved_on {
-            true if ctx.config.is_voter(from) => drop(defectors.insert(from)),
-            true => {}
-            false => drop(defectors.remove(&from)),
+        if !has_moved_on(notification, found.notification) {
+            defectors.remove(&from);
+        } else if ctx.config.is_voter(from) {
+            defectors.insert(from);
         }
+
         self.check_viability(ctx);
     }
 
@@ -457,11 +484,15 @@ impl Election {
         let Stage::Found(Found { notification, defectors: Some(defectors) }) = &self.stage else {
             return;
         };
+
         let supports = |server| !defectors.contains(&server) && !self.reachability.is_lost(server);
-        let is_futile = match notification.vote.leader == self.me {
-            true => !defectors.is_empty() && !ctx.config.is_election_quorum(supports),
-            false => defectors.contains(&notification.vote.leader),
+        let leader = notification.vote.leader;
+        let is_futile = if leader == self.me {
+            !defectors.is_empty() && !ctx.config.is_election_quorum(supports)
+        } else {
+            defectors.contains(&leader)
         };
+
         if is_futile && !self.is_appointed {
             self.effects.push_back(Effect::Abandoned);
         }
@@ -480,36 +511,45 @@ impl Election {
             notification.state == State::Looking && notification.vote.leader == Vote::NONE.leader;
         let counts = ctx.config.is_voter(from)
             && (is_empty || ctx.config.is_voter(notification.vote.leader));
-        // A voter in a later round has withdrawn its vote.
-        if counts && search.decide_at_ms.is_some() && notification.round > self.round {
-            search.tally.withdraw(from);
-            if from == search.vote.leader
-                || !search.tally.has_quorum(self.ballot(&search), ctx.config)
-            {
-                search.decide_at_ms = None;
-            }
+        if !counts {
+            self.try_decide(search, ctx);
+            return;
         }
+
+        // A voter in a later round has withdrawn its vote, on which the final wait may rest.
+        if search.decide_at_ms.is_some() && notification.round > self.round {
+            self.withdraw_vote(&mut search, from, ctx);
+        }
+
         // During the final wait, only a better candidate opens another round.
         let is_late = search.decide_at_ms.is_some()
             && !ctx.config.is_oracle_active()
             && notification.round != self.round
             && !is_better(notification.vote, search.vote, ctx);
         match notification.state {
-            _ if !counts || is_late => {}
+            _ if is_late => {}
             State::Looking => self.handle_looking_vote(&mut search, from, notification, ctx),
             State::Following | State::Leading => {
                 mutant!(LeaderVotesIgnored, return self.try_decide(search, ctx));
-                let own = self.ballot(&search);
-                let abstains =
-                    own.abstains || search.is_holding || self.is_too_old(notification.vote);
-                let own = Ballot { abstains, ..own };
+                let own = self.ballot_toward(notification.vote, &search);
                 if search.tally.record_decided(own, from, notification, ctx.config) {
-                    return self.decide(&search, notification.vote, notification.round, ctx);
+                    self.decide(&search, notification.vote, notification.round, ctx);
+                    return;
                 }
             }
             State::Observing | State::Suspecting => {}
         }
+
         self.try_decide(search, ctx);
+    }
+
+    /// Removes a voter's vote, and cancels the final wait if the result has depended on that voter.
+    fn withdraw_vote(&self, search: &mut Search, voter: ServerId, ctx: ElectionContext<'_>) {
+        search.tally.withdraw(voter);
+        if voter == search.vote.leader || !search.tally.has_quorum(self.ballot(search), ctx.config)
+        {
+            search.decide_at_ms = None;
+        }
     }
 
     /// Handles the vote of a looking server, and adopts it if its candidate is better.
@@ -523,15 +563,16 @@ impl Election {
         // Java ignores an empty vote, and so never learns a joiner's later round from it. The
         // joiner therefore considers a vote of an earlier round, until it has cast one.
         let is_undecided = search.vote == Vote::NONE && !ctx.config.is_observer(self.me);
-        if has_no_database(search.own)
-            || has_no_database(notification.vote)
-            || notification.round < self.round && !is_undecided
-        {
+        let is_outdated = notification.round < self.round && !is_undecided;
+        if is_outdated || has_no_database(search.own) || has_no_database(notification.vote) {
             return;
         }
+
         let is_heard =
             self.reachability.hears_candidate(from, notification, self.round, &search.tally);
+
         if notification.round > self.round {
+            // Votes do not carry over to a new round, so this server starts again from its own.
             self.round = notification.round;
             search.tally.clear_round();
             let is_better = is_heard && search.prefers(notification.vote, search.own, ctx);
@@ -539,6 +580,7 @@ impl Election {
         } else if is_heard && search.prefers(notification.vote, search.vote, ctx) {
             self.propose(search, notification.vote, ctx);
         }
+
         search.tally.record(from, notification);
     }
 
@@ -559,9 +601,11 @@ impl Election {
     fn propose(&mut self, search: &mut Search, vote: Vote, ctx: ElectionContext<'_>) {
         search.vote = vote;
         search.decide_at_ms = None;
+
         if ctx.config.is_voter(self.me) && !has_no_database(search.own) {
             search.tally.record(self.me, self.looking(vote));
         }
+
         self.broadcast(vote, ctx);
     }
 
@@ -580,6 +624,13 @@ impl Election {
         }
     }
 
+    /// The ballot toward a leader that others have chosen. It completes no quorum for a leader that
+    /// this server must not help to elect.
+    fn ballot_toward(&self, chosen: Vote, search: &Search) -> Ballot {
+        let own = self.ballot(search);
+        Ballot { abstains: own.abstains || search.is_holding || self.is_too_old(chosen), ..own }
+    }
+
     /// Decides if a quorum agrees with this server's vote and no reachable voter could still bring
     /// a better candidate. Otherwise keeps looking, and starts the final wait if a quorum agrees.
     fn try_decide(&mut self, mut search: Search, ctx: ElectionContext<'_>) {
@@ -587,17 +638,19 @@ impl Election {
         if search.is_holding {
             self.schedule_end_of_hold(&mut search, ctx);
         } else if !self.is_too_old(search.vote) && search.tally.has_quorum(own, ctx.config) {
-            let mut voters = ctx.config.voters();
-            if voters.all(|voter| {
-                search.tally.has_agreed(own, voter) || self.reachability.is_lost(voter)
-            }) {
-                return self.decide(&search, search.vote, self.round, ctx);
+            let is_settled =
+                |voter| search.tally.has_agreed(own, voter) || self.reachability.is_lost(voter);
+            if ctx.config.voters().all(is_settled) {
+                self.decide(&search, search.vote, self.round, ctx);
+                return;
             }
+
             let factor = if ctx.config.is_oracle_active() { ORACLE_SETTLE_FACTOR } else { 1 };
             search.decide_at_ms.get_or_insert(ctx.now_ms + self.timeouts.settle_ms * factor);
         } else {
             search.decide_at_ms = None;
         }
+
         self.stage = Stage::Looking(search);
     }
 
@@ -607,11 +660,13 @@ impl Election {
         assert!(ctx.config.is_voter(vote.leader), "{vote:?} has won, but is not for a voter");
         self.round = round;
         let found = Notification { state: self.state_under(vote, ctx), vote, round };
+
         let knows =
             |voter| search.tally.get(voter).is_some_and(|notification| notification.vote == vote);
         let others = ctx.config.voters().filter(|voter| *voter != self.me);
         let unaware = others.filter(|voter| !knows(*voter));
         self.effects.extend(unaware.map(|voter| Effect::Notify(voter, found)));
+
         self.stage = Stage::Found(Found { notification: found, defectors: Some(BTreeSet::new()) });
         self.effects.push_back(Effect::Elected(vote));
     }
@@ -623,10 +678,25 @@ fn has_no_database(vote: Vote) -> bool {
     vote.zxid == Zxid::NONE
 }
 
+/// True if the sender of `theirs` no longer supports the `result` that this server has decided on.
+fn has_moved_on(theirs: Notification, result: Notification) -> bool {
+    let is_looking = theirs.state == State::Looking;
+    let has_other_leader = !is_looking && theirs.vote.leader != result.vote.leader;
+
+    match theirs.round.cmp(&result.round) {
+        Ordering::Less => is_looking,
+        Ordering::Equal => has_other_leader && theirs.vote > result.vote,
+        Ordering::Greater => is_looking || has_other_leader,
+    }
+}
+
+/// The order of [`Vote`], among the candidates that may lead. Of two with equal histories, one that
+/// may wait for new hosts loses.
 fn is_better(new: Vote, old: Vote, ctx: ElectionContext<'_>) -> bool {
     let rank = |it: Vote| (it.epoch, it.zxid, !ctx.config.needs_new_hosts(it.leader), it.leader);
     let is_newer = rank(new) > rank(old);
     mutant!(GreatestIdWins, let is_newer = new.leader > old.leader);
+
     let may_lead = |vote: Vote| ctx.config.may_lead(vote.leader, vote.zxid);
     may_lead(new) && (is_newer || !may_lead(old))
 }

@@ -48,11 +48,11 @@ impl Reachability {
         tally: &Tally,
     ) -> bool {
         let candidate = notification.vote.leader;
-        !self.ignores_relayed_votes
-            || candidate == from
-            || notification.round == round
-                && tally.get(candidate).is_some()
-                && !self.is_lost(candidate)
+        if !self.ignores_relayed_votes || candidate == from {
+            return true;
+        }
+
+        notification.round == round && tally.get(candidate).is_some() && !self.is_lost(candidate)
     }
 
     /// The candidate to leave out after an attempt to join it has `failed`.

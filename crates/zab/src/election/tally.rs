@@ -49,7 +49,9 @@ impl Tally {
 
     /// True if the voter has cast this server's vote in the current round.
     pub(super) fn has_agreed(&self, own: Ballot, voter: ServerId) -> bool {
-        let (mine, Some(other)) = (own.vote, self.get(voter)) else { return false };
+        let Some(other) = self.get(voter) else { return false };
+        let mine = own.vote;
+
         // Once the candidate has established its epoch, a follower's vote carries that epoch.
         let has_joined = other.state == State::Following
             && mine.leader != own.me
@@ -73,42 +75,57 @@ impl Tally {
         config: &ConfigState,
     ) -> bool {
         let Notification { vote, round, state } = notification;
+
         // With an oracle, a leader may have no follower that could vouch for it.
         if config.is_oracle_active() && state == State::Leading && from == vote.leader {
             return true;
         }
-        let quorum = &config.config_of(vote.leader).quorum;
-        let leads = |votes: &BTreeMap<ServerId, Notification>| match vote.leader == own.me {
-            true => round == own.round,
-            false => votes.get(&vote.leader).is_some_and(|leader| leader.state == State::Leading),
+
+        let leads = |votes: &BTreeMap<ServerId, Notification>| {
+            if vote.leader == own.me {
+                round == own.round
+            } else {
+                votes.get(&vote.leader).is_some_and(|leader| leader.state == State::Leading)
+            }
         };
+
         if round == own.round {
             self.received.insert(from, notification);
-            let follows = |other: &Notification| match other.state {
-                State::Looking => (other.vote, other.round) == (vote, round),
-                State::Following | State::Leading | State::Observing | State::Suspecting => {
-                    other.vote.leader == vote.leader
-                }
-            };
-            let supports = |server| match server == own.me {
-                true => !own.abstains,
-                false => self.received.get(&server).is_some_and(follows),
-            };
-            // Leading takes the joint quorum. A joiner that has missed the change follows too
-            // early.
-            let has_quorum = match vote.leader == own.me {
-                true => config.is_election_quorum(supports),
-                false => quorum.is_met(supports),
-            };
-            if has_quorum && leads(&self.received) {
+            if self.is_chosen_in_round(own, vote, config) && leads(&self.received) {
                 return true;
             }
         }
+
         self.out_of_election.insert(from, notification);
+        self.is_followed_by_quorum(vote, config) && leads(&self.out_of_election)
+    }
+
+    /// True if a quorum votes for this candidate or follows it, in the counting server's round.
+    fn is_chosen_in_round(&self, own: Ballot, vote: Vote, config: &ConfigState) -> bool {
+        let follows = |other: &Notification| match other.state {
+            State::Looking => other.vote == vote && other.round == own.round,
+            State::Following | State::Leading | State::Observing | State::Suspecting => {
+                other.vote.leader == vote.leader
+            }
+        };
+        let supports = |server: ServerId| {
+            if server == own.me { !own.abstains } else { self.get(server).is_some_and(follows) }
+        };
+
+        // Leading takes the joint quorum. A joiner that has missed the change follows too early.
+        if vote.leader == own.me {
+            config.is_election_quorum(supports)
+        } else {
+            config.config_of(vote.leader).quorum.is_met(supports)
+        }
+    }
+
+    /// True if a quorum of other servers reports this leader and epoch, in whatever round.
+    fn is_followed_by_quorum(&self, vote: Vote, config: &ConfigState) -> bool {
         let follows = |other: &Notification| {
-            (other.vote.leader, other.vote.epoch) == (vote.leader, vote.epoch)
+            other.vote.leader == vote.leader && other.vote.epoch == vote.epoch
         };
         let supports = |server| self.out_of_election.get(&server).is_some_and(follows);
-        quorum.is_met(supports) && leads(&self.out_of_election)
+        config.config_of(vote.leader).quorum.is_met(supports)
     }
 }

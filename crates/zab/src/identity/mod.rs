@@ -93,8 +93,12 @@ impl IdentityReport {
 /// True if the leader may continue or replace the learner's data. A server that knows no ids has a
 /// default report.
 pub(crate) fn may_follow(learner: &IdentityReport, leader: &IdentityReport) -> bool {
+    if !learner.has_data {
+        return true;
+    }
+
     let would_erase = learner.id() != leader.id() && leader.is_blank && !learner.is_blank;
-    !learner.has_data || !would_erase && !Identity::are_foreign(learner.identity, leader.identity)
+    !would_erase && !Identity::are_foreign(learner.identity, leader.identity)
 }
 
 /// Another server belongs to a different ensemble than this one.

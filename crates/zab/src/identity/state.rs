@@ -38,7 +38,6 @@ impl IdentityState {
         spare: EnsembleId,
         current: Epoch,
     ) -> IdentityState {
-        let has_run_java = stored.is_some_and(|stored| stored.epoch < current);
         let mut state = IdentityState {
             own: stored.map(|stored| stored.identity),
             spare,
@@ -49,6 +48,9 @@ impl IdentityState {
             is_blank: false,
             may_lack_writes: false,
         };
+
+        // A clone stores each epoch that it accepts. Only Java joins one without doing so.
+        let has_run_java = stored.is_some_and(|stored| stored.epoch < current);
         if has_run_java {
             state.end_clone();
         }
@@ -76,6 +78,8 @@ impl IdentityState {
 
     /// Proposes a new id, unless the server has one.
     pub(crate) fn propose(&mut self) {
+        // Until a quorum has stored the id, the next leader may propose another. A committed id
+        // would then keep this server out of its own ensemble.
         let is_committed = false;
         mutant!(IdBindsEarly, let is_committed = true);
         self.own.get_or_insert(Identity { id: self.spare, is_committed, is_clone: false });
@@ -122,6 +126,7 @@ impl IdentityState {
     /// Takes the id of a learner that may follow this leader, if that has the better claim.
     pub(crate) fn inherit(&mut self, learner: &IdentityReport) {
         self.merge(learner);
+
         let Some(theirs) = learner.identity.filter(|_| learner.has_data) else { return };
         if self.own.is_none_or(|own| theirs.is_committed && !own.is_committed) {
             self.own = Some(theirs);
@@ -139,7 +144,9 @@ impl IdentityState {
             let epoch = if identity.is_clone { accepted } else { Epoch::ZERO };
             StoredIdentity { identity, epoch }
         });
-        (core::mem::replace(&mut self.stored, next) != self.stored).then_some(next)
+
+        let previous = core::mem::replace(&mut self.stored, next);
+        (previous != next).then_some(next)
     }
 
     /// Records the id that has become durable.

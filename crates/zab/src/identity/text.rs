@@ -94,6 +94,7 @@ impl fmt::Display for IdentityReport {
         if let Some(identity) = &self.identity {
             write!(f, "{identity}")?;
         }
+
         if self.is_blank {
             writeln!(f, "blank=true")?;
         }
@@ -103,16 +104,14 @@ impl fmt::Display for IdentityReport {
         if self.may_lack_writes {
             writeln!(f, "incomplete=true")?;
         }
+
         if let Some(shared) = self.shared {
             writeln!(f, "shared={}", shared.0)?;
         }
         if let Some(evidence) = self.evidence {
-            let Evidence { ensemble, epoch, last, durable, remaining, is_intact } = evidence;
-            ensemble.map_or(Ok(()), |id| writeln!(f, "evidence.id={}", EnsembleId(id)))?;
-            writeln!(f, "evidence.epoch={}\nevidence.last={}", epoch.0, last.0)?;
-            writeln!(f, "evidence.durable={}\nevidence.intact={is_intact}", durable.0)?;
-            writeln!(f, "evidence.remaining={}", remaining.0)?;
+            write_evidence(f, evidence)?;
         }
+
         writeln!(f, "data={}", self.has_data)
     }
 }
@@ -132,6 +131,17 @@ impl FromStr for IdentityReport {
             shared: value(text, "shared").ok().map(Zxid),
         })
     }
+}
+
+fn write_evidence(f: &mut fmt::Formatter<'_>, evidence: Evidence) -> fmt::Result {
+    let Evidence { ensemble, epoch, last, durable, remaining, is_intact } = evidence;
+    if let Some(id) = ensemble {
+        writeln!(f, "evidence.id={}", EnsembleId(id))?;
+    }
+
+    writeln!(f, "evidence.epoch={}\nevidence.last={}", epoch.0, last.0)?;
+    writeln!(f, "evidence.durable={}\nevidence.intact={is_intact}", durable.0)?;
+    writeln!(f, "evidence.remaining={}", remaining.0)
 }
 
 fn parse_evidence(text: &str) -> Result<Evidence, IdentityError> {

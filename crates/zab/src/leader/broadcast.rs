@@ -37,32 +37,46 @@ impl Leader {
         ctx: &mut Context<'_, P>,
     ) -> Option<Zxid> {
         assert!(self.is_leading(), "a leader cannot propose in {:?}", self.phase);
+
         let last = self.end(history);
         let txns_max = ctx.timing.epoch_txns_max;
         mutant!(
             ZxidCounterOverflows,
             let last = if last.counter() < txns_max { last } else { self.epoch.next().start_zxid() }
         );
+
+        // The next zxid would belong to an epoch that no quorum has accepted (ZOOKEEPER-1277).
         // With fast failover, a hand-over keeps the clients connected (C-227).
         if last.counter() >= txns_max {
             let cause = ElectionCause::SteppedDown(StepDownReason::ZxidRollover);
             self.hand_over_to_best(cause, ctx);
         }
+
+        // The successor must have this leader's whole log, so the log may no longer grow.
         if self.handing_over.is_some() || self.is_displaced {
             return None;
         }
+
         let zxid = last.next();
         if let Some(next) = next {
-            assert!(ctx.config.pending().is_none(), "a second change is proposed");
-            assert_eq!(next.version, zxid, "a configuration's version is its zxid");
-            self.is_displaced = !keeps_leader(&next, ctx);
-            ctx.save_pending(Some(next));
-            mutant!(ActivatedWhenProposed, ctx.activate_upto(zxid));
+            self.begin_change(zxid, next, ctx);
         }
+
         history.push(zxid, txn.clone());
         ctx.effects.push_back(Effect::Append(history.position(zxid), txn.clone()));
         self.learners.send_proposal(zxid, &txn, ctx);
         Some(zxid)
+    }
+
+    /// Makes `next` the pending configuration. That must be queued before the append of its
+    /// transaction, or a restart could find the change in the log and ignore the joint quorum.
+    fn begin_change<P>(&mut self, zxid: Zxid, next: Arc<QuorumConfig>, ctx: &mut Context<'_, P>) {
+        assert!(ctx.config.pending().is_none(), "a second change is proposed");
+        assert_eq!(next.version, zxid, "a configuration's version is its zxid");
+
+        self.is_displaced = !keeps_leader(&next, ctx);
+        ctx.save_pending(Some(next));
+        mutant!(ActivatedWhenProposed, ctx.activate_upto(zxid));
     }
 
     /// Handles the ACK of NEWLEADER or of a proposal.
@@ -75,26 +89,42 @@ impl Leader {
     ) {
         match self.learners.record_ack(from, zxid, self.epoch) {
             AckKind::Unexpected => {
-                return self.drop_learner(from, Some(PeerFault::UnexpectedPacket), ctx);
+                self.drop_learner(from, Some(PeerFault::UnexpectedPacket), ctx);
+                return;
             }
             AckKind::Early => return,
-            AckKind::NewLeader => {
-                if is_standalone_zxid(self.initial) {
-                    self.joined.insert(from);
-                }
-                let is_established = self.is_leading();
-                mutant!(EpochNotAwaited, let is_established = true);
-                if self.is_leading() {
-                    self.update_failover(ctx);
-                    self.update_identity(ctx);
-                }
-                if is_established {
-                    self.learners.activate(from, self.epoch, history.committed(), ctx);
-                }
-            }
+            AckKind::NewLeader => self.handle_new_leader_ack(from, history.committed(), ctx),
             AckKind::Proposal => {}
         }
+
         self.advance_commit(history, ctx);
+    }
+
+    /// Lets a learner serve that has made this leader's history durable, if the epoch is
+    /// established.
+    fn handle_new_leader_ack<P>(
+        &mut self,
+        from: ServerId,
+        committed: Zxid,
+        ctx: &mut Context<'_, P>,
+    ) {
+        // The learner's epoch-0 zxids now name this leader's transactions, also on its next link.
+        if is_standalone_zxid(self.initial) {
+            self.joined.insert(from);
+        }
+
+        // A learner that has no failover status at UPTODATE takes fast failover to be off.
+        if self.is_leading() {
+            self.update_failover(ctx);
+            self.update_identity(ctx);
+        }
+
+        // Until a quorum has the history, the next leader may truncate it, so no client may see it.
+        let is_established = self.is_leading();
+        mutant!(EpochNotAwaited, let is_established = true);
+        if is_established {
+            self.learners.activate(from, self.epoch, committed, ctx);
+        }
     }
 
     /// Checks for a new quorum after the leader or a learner has made more of the log durable.
@@ -115,6 +145,8 @@ impl Leader {
 
     /// Commits the proposals that a quorum has logged.
     fn commit_acked<P: Clone>(&mut self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
+        debug_assert!(self.is_leading(), "a leader cannot commit proposals in {:?}", self.phase);
+
         while let Some(upto) = self.next_commit_point(history, ctx) {
             let successor = self.successor(upto, ctx);
             let entries = history.between(history.committed(), upto);
@@ -171,9 +203,11 @@ impl Leader {
     ) -> bool {
         mutant!(LeaderCommitsAlone, return history.persisted() >= zxid);
         if server == me {
+            // The leader proposes before its own fsync, so a crash can still take its copy.
             mutant!(LeaderCountsEarly, return true);
             return history.persisted() >= zxid;
         }
+
         mutant!(AnyAckCounts, let zxid = Zxid::ZERO);
         self.learners.select(|learner| learner.has_acked(zxid))(server)
     }
@@ -181,6 +215,7 @@ impl Leader {
     /// Starts a hand-over, unless one is in progress.
     pub(crate) fn hand_over(&mut self, cause: ElectionCause, now_ms: i64, timing: &Timing) {
         assert!(self.is_leading(), "a leader cannot hand over in {:?}", self.phase);
+
         if self.handing_over.is_none() {
             self.handing_over = Some(cause);
             let links_ms = self.heartbeat.map_or(0, Heartbeat::hand_over_ms);

@@ -22,6 +22,7 @@ impl Leader {
     pub(crate) fn confirm_leadership<P>(&mut self, ctx: &mut Context<'_, P>) -> PingSeq {
         assert!(self.is_leading(), "a leader cannot be confirmed in {:?}", self.phase);
         let ping_seq = self.learners.start_ping_round(ctx);
+
         // The leader alone may be a quorum.
         self.check_ping_quorum(ctx);
         ping_seq
@@ -42,27 +43,41 @@ impl Leader {
     /// Confirms the highest ping that a quorum has answered.
     pub(super) fn check_ping_quorum<P>(&mut self, ctx: &mut Context<'_, P>) {
         let last_ping = self.learners.last_ping();
-        let is_answered = |ping_seq: &PingSeq| {
-            let has_answered =
-                self.learners.select(|it| !it.is_observer() && it.acked_ping() >= *ping_seq);
-            has_quorum(true, has_answered, ctx)
-        };
-        let ping_seqs = self.learners.iter().map(|(_, it)| it.acked_ping()).chain([last_ping]);
-        let confirmed = ping_seqs.filter(is_answered).max().unwrap_or(0);
+        let confirmed = self.highest_answered_ping(ctx);
         mutant!(SyncUnconfirmed, let confirmed = last_ping);
         if confirmed <= self.confirmed {
             return;
         }
+
         assert!(
             confirmed <= last_ping,
             "ping {confirmed} is confirmed, but {last_ping} is the last sent"
         );
         self.confirmed = confirmed;
+
         if let Some(heartbeat) = &mut self.heartbeat {
             let gap_ms = heartbeat.record_confirmed(confirmed, ctx.now_ms);
             ctx.detector.timeout.record_absence(gap_ms, ctx.timing);
         }
+
         ctx.effects.push_back(Effect::Confirmed(confirmed));
+        self.send_rejections(confirmed, ctx);
+    }
+
+    /// The highest ping that a quorum has answered, or 0. The leader has answered all of its own.
+    fn highest_answered_ping<P>(&self, ctx: &Context<'_, P>) -> PingSeq {
+        let is_answered = |ping_seq: &PingSeq| {
+            let has_answered =
+                self.learners.select(|it| !it.is_observer() && it.acked_ping() >= *ping_seq);
+            has_quorum(true, has_answered, ctx)
+        };
+
+        let answered = self.learners.iter().map(|(_, learner)| learner.acked_ping());
+        answered.chain([self.learners.last_ping()]).filter(is_answered).max().unwrap_or(0)
+    }
+
+    /// Sends the rejections that have waited for a quorum to answer this ping.
+    fn send_rejections<P>(&mut self, confirmed: PingSeq, ctx: &mut Context<'_, P>) {
         for (learner, rejection) in self.ahead.take_confirmed(confirmed) {
             ctx.send(learner, Packet::Rejected(rejection.end));
             if rejection.awaits_epoch {
@@ -74,9 +89,10 @@ impl Leader {
 
     /// Records the vote of a looking voter, or forgets it if the voter is unreachable.
     pub(crate) fn record_vote(&mut self, voter: ServerId, vote: Option<Vote>) {
-        match vote {
-            Some(vote) => self.ahead.record_vote(voter, vote),
-            None => drop(self.ahead.take_vote(voter)),
+        if let Some(vote) = vote {
+            self.ahead.record_vote(voter, vote);
+        } else {
+            self.ahead.take_vote(voter);
         }
     }
 
@@ -94,11 +110,14 @@ impl Leader {
             self.drop_learner(voter, None, ctx);
             return Ok(());
         };
+
         mutant!(AheadMemberDeposes, return Err(StepDownReason::HigherEpoch(voter)));
         let end = self.end(history);
         if !is_ahead(vote.epoch, vote.zxid, end) {
             return Err(StepDownReason::HigherEpoch(voter));
         }
+
+        // If this leader stepped down, the voter could win and replace the history that is served.
         self.reject(voter, end, true, ctx);
         Ok(())
     }
@@ -112,6 +131,9 @@ impl Leader {
         ctx: &mut Context<'_, P>,
     ) {
         self.remove_learner(learner);
+
+        // Only a new ping shows that this leader is not merely stale. The rejection is held first,
+        // because a leader that is a quorum alone confirms that ping at once.
         let ping_seq = self.learners.last_ping() + 1;
         self.ahead.hold(learner, Rejection { ping_seq, end, awaits_epoch });
         self.confirm_leadership(ctx);

@@ -32,10 +32,15 @@ impl Leader {
         let Some(base_ms) = ctx.timing.failover_ms else { return };
         let learners = self.learners.iter().map(|(server, it)| (server, it.supports_failover()));
         ctx.detector.support.record_learners(learners, ctx.config);
-        let start =
-            || Heartbeat::start(base_ms, ctx.timing.sync_ms, &ctx.detector.timeout, ctx.now_ms);
-        let is_on = ctx.detector.support.is_complete(ctx.me, ctx.config);
-        self.heartbeat = is_on.then(|| self.heartbeat.unwrap_or_else(start));
+
+        if !ctx.detector.support.is_complete(ctx.me, ctx.config) {
+            self.heartbeat = None;
+        } else if self.heartbeat.is_none() {
+            let timeout = &ctx.detector.timeout;
+            self.heartbeat =
+                Some(Heartbeat::start(base_ms, ctx.timing.sync_ms, timeout, ctx.now_ms));
+        }
+
         let status = self.heartbeat.map(|it| it.status(self.skipped_epochs())).unwrap_or_default();
         self.learners.announce_failover(status, ctx);
     }
@@ -57,6 +62,7 @@ impl Leader {
         let Some(mut heartbeat) = self.heartbeat.filter(|it| it.due_ms() <= ctx.now_ms) else {
             return;
         };
+
         // With a stalled disk, the leader commits only what a quorum of its followers has logged.
         let hears_quorum =
             has_quorum(!ctx.detector.disk.is_stalled(), self.heard(heartbeat, ctx.now_ms), ctx);
@@ -64,6 +70,7 @@ impl Leader {
         heartbeat.adapt(&mut ctx.detector.timeout, ctx.timing.sync_ms);
         heartbeat.time_ping(self.learners.last_ping() + 1, ctx.now_ms);
         self.heartbeat = Some(heartbeat);
+
         self.learners.watch_lag();
         self.confirm_leadership(ctx);
         self.update_failover(ctx);
@@ -76,6 +83,7 @@ impl Leader {
         let Some(heartbeat) = self.heartbeat.filter(|_| self.handing_over.is_none()) else {
             return false;
         };
+
         // A report is outdated if the voter has used its link since.
         let stance = |voter| {
             let (stance, at_ms) = ctx.detector.pre_votes.last_stance(voter)?;
@@ -83,15 +91,22 @@ impl Leader {
             (!is_back).then_some(stance)
         };
         let has_left = |voter| matches!(stance(voter), Some(Stance::Looks | Stance::Moved(_)));
+
+        // Closed links alone are no evidence: a follower may be reconnecting for a snapshot.
         if !has_quorum(true, |server| self.learners.contains(server), ctx) {
-            // Otherwise a follower may only be reconnecting for a snapshot.
             return is_replaceable || ctx.config.voters().any(has_left);
         }
+
+        let has_later_leader =
+            |voter| matches!(stance(voter), Some(Stance::Moved(epoch)) if epoch > self.epoch);
+        if heartbeat.is_isolated() && ctx.config.voters().any(has_later_leader) {
+            return true;
+        }
+
+        // Stepping down helps only if the voters that have left would complete a quorum.
         let is_heard = self.heard(heartbeat, ctx.now_ms);
-        let is_ahead = |voter| matches!(stance(voter), Some(Stance::Moved(it)) if it > self.epoch);
-        heartbeat.is_isolated() && ctx.config.voters().any(is_ahead)
-            || heartbeat.is_long_isolated()
-                && !has_quorum(true, &is_heard, ctx)
-                && has_quorum(true, |voter| is_heard(voter) || has_left(voter), ctx)
+        heartbeat.is_long_isolated()
+            && !has_quorum(true, &is_heard, ctx)
+            && has_quorum(true, |voter| is_heard(voter) || has_left(voter), ctx)
     }
 }

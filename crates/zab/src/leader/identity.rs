@@ -28,24 +28,39 @@ impl Leader {
     /// Proposes or commits the id, if the learners' reports allow that.
     pub(crate) fn update_identity<P>(&mut self, ctx: &mut Context<'_, P>) {
         let Some(state) = ctx.identity.as_ref().filter(|_| self.is_leading()) else { return };
-        let report = |server: ServerId| self.learners.synced_report(server);
+
         if let Some(own) = state.own() {
-            let has_stored = |server| report(server).is_some_and(|it| it.id() == Some(own.id));
+            let has_stored = |server| {
+                self.learners
+                    .synced_report(server)
+                    .is_some_and(|report| report.id() == Some(own.id))
+            };
             if !own.is_committed && has_quorum(state.is_durable(), has_stored, ctx) {
-                ctx.change_identity(|state| state.commit());
+                ctx.change_identity(IdentityState::commit);
             }
-        } else {
-            // Of an observer that a follower serves, the leader has only the notifications.
-            let observers =
-                ctx.config.committed().observers.iter().filter(|it| report(**it).is_none());
-            let heard: Option<Vec<_>> =
-                observers.map(|id| state.reports.get(id)?.clone()).collect();
-            let has_voters = ctx.config.voters().all(|it| it == ctx.me || report(it).is_some());
-            if let Some(heard) = heard.filter(|_| has_voters) {
-                propose_id(&heard, ctx);
-            }
+        } else if let Some(observers) = self.remaining_reports(state, ctx) {
+            propose_id(&observers, ctx);
         }
+
         self.learners.announce_identity(ctx);
+    }
+
+    /// The reports of the observers that this leader does not feed. `None` until every member has
+    /// reported, because one that is down may have an id already.
+    fn remaining_reports<P>(
+        &self,
+        state: &IdentityState,
+        ctx: &Context<'_, P>,
+    ) -> Option<Vec<Arc<IdentityReport>>> {
+        let has_joined = |server: ServerId| self.learners.synced_report(server).is_some();
+        if !ctx.config.voters().all(|voter| voter == ctx.me || has_joined(voter)) {
+            return None;
+        }
+
+        // Of an observer that a follower serves, the leader has only the notifications.
+        let observers = ctx.config.committed().observers.iter();
+        let remaining = observers.filter(|observer| !has_joined(**observer));
+        remaining.map(|observer| state.reports.get(observer)?.clone()).collect()
     }
 }
 
@@ -56,5 +71,6 @@ fn propose_id<P>(observers: &[Arc<IdentityReport>], ctx: &mut Context<'_, P>) {
             ctx.change_identity(|state| state.inherit(report));
         }
     }
+
     ctx.change_identity(IdentityState::propose);
 }

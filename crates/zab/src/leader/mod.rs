@@ -144,7 +144,7 @@ impl Leader {
 
     pub(crate) fn due_ms(&self) -> i64 {
         let due_ms = self.heartbeat.map_or(self.due_ms, |it| it.due_ms().min(self.due_ms));
-        self.handing_over.map_or(due_ms, |_| due_ms.min(self.phase_deadline_ms))
+        if self.handing_over.is_some() { due_ms.min(self.phase_deadline_ms) } else { due_ms }
     }
 
     /// The last zxid, or the start of the epoch if that has no transaction yet.
@@ -159,6 +159,7 @@ impl Leader {
             "a leader cannot go from {:?} to {phase:?}",
             self.phase
         );
+
         self.phase = phase;
         self.phase_deadline_ms = ctx.now_ms + ctx.timing.init_ms;
         self.due_ms = self.phase_deadline_ms;
@@ -178,6 +179,7 @@ impl Leader {
         ctx: &mut Context<'_, P>,
     ) -> Result<(), StepDownReason> {
         self.learners.record_activity(from, ctx.now_ms);
+
         match packet {
             Packet::LearnerInfo(info) => self.handle_learner_info(from, &info, history, ctx)?,
             Packet::AckEpoch { current, last } => {
@@ -254,6 +256,7 @@ impl Leader {
         if ctx.now_ms < self.due_ms {
             return Ok(());
         }
+
         match self.phase {
             Phase::Leading => {
                 self.check_liveness(ctx)?;
@@ -273,6 +276,7 @@ impl Leader {
                 return Err(StepDownReason::QuorumLost);
             }
         }
+
         self.schedule_tick(ctx);
         self.learners.send_pings(ctx);
         Ok(())
@@ -285,15 +289,16 @@ impl Leader {
         let responds = self
             .learners
             .select(|it| it.is_synced() && !it.is_observer() && it.was_seen_since(since_ms));
+
+        // The others may have a new leader by now, while this one's clients read an outdated tree.
         let is_followed = has_quorum(true, &responds, ctx);
         mutant!(LeaderIgnoresQuorumLoss, let is_followed = true);
         if !is_followed {
             return Err(StepDownReason::QuorumLost);
         }
-        if self.heartbeat.is_none()
-            && ctx.detector.disk.is_stalled()
-            && has_quorum(false, &responds, ctx)
-        {
+
+        let is_stalled = self.heartbeat.is_none() && ctx.detector.disk.is_stalled();
+        if is_stalled && has_quorum(false, &responds, ctx) {
             return Err(StepDownReason::DiskStalled);
         }
         Ok(())

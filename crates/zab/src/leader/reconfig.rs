@@ -33,8 +33,11 @@ impl Leader {
         if keeps_leader(next, ctx) {
             return Some(ctx.me);
         }
+
+        // Nothing was proposed after the change, so a voter that has logged it has the whole log.
         let has_logged = self.learners.select(|learner| learner.has_acked(zxid));
         let candidates = next.quorum.voters().filter(|voter| next.quorum.may_lead(*voter));
+
         // Without another candidate, this server is a quorum alone, at a new address.
         Some(candidates.filter(|voter| has_logged(*voter)).last().unwrap_or(ctx.me))
     }

@@ -34,13 +34,14 @@ impl Leader {
         if !ctx.config.committed().quorum.may_lead(server) || ctx.config.needs_new_hosts(server) {
             return Err(TransferError::NotEligible);
         }
+
         let is_ready = self.learners.select(|learner| {
             learner.supports_failover()
                 && learner.can_ack()
                 && learner.was_seen_since(ctx.now_ms - timeout_ms)
         });
         let is_idle = self.handing_over.is_none() && ctx.config.pending().is_none();
-        (is_idle && is_ready(server)).then_some(()).ok_or(TransferError::NotReady)
+        if is_idle && is_ready(server) { Ok(()) } else { Err(TransferError::NotReady) }
     }
 
     /// The follower that could take over and has the most of the log on disk.
@@ -62,12 +63,16 @@ impl Leader {
 
     /// Starts a hand-over because of a stalled disk, if a successor has logged all commits.
     pub(crate) fn hand_over_after_stall<P>(&mut self, committed: Zxid, ctx: &mut Context<'_, P>) {
-        let has_logged = |it: &ServerId| self.learners.select(|it| it.has_acked(committed))(*it);
-        if let Some(successor) = self.best_successor(ctx).filter(has_logged) {
-            ctx.detector.stall.record_hand_over(ctx.now_ms);
-            let cause = ElectionCause::SteppedDown(StepDownReason::DiskStalled);
-            self.hand_over_to(Some(successor), cause, ctx);
+        let Some(successor) = self.best_successor(ctx) else { return };
+
+        // A successor that has not logged the commits may have no better disk.
+        if !self.learners.select(|learner| learner.has_acked(committed))(successor) {
+            return;
         }
+
+        ctx.detector.stall.record_hand_over(ctx.now_ms);
+        let cause = ElectionCause::SteppedDown(StepDownReason::DiskStalled);
+        self.hand_over_to(Some(successor), cause, ctx);
     }
 
     /// Starts a hand-over. A successor must have passed [`Leader::check_successor`].
@@ -83,6 +88,7 @@ impl Leader {
             // Closing the link could lose the packet, so the hand-over waits for this ping's reply.
             self.successor = Some((successor, self.confirm_leadership(ctx)));
         }
+
         self.hand_over(cause, ctx.now_ms, ctx.timing);
     }
 }

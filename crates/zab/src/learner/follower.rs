@@ -42,8 +42,10 @@ impl Follower {
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
         self.link.record_packet(&packet, ctx);
+
         match packet {
             Packet::Proposal(zxid, txn) => {
+                // The ACK waits for the fsync. Otherwise a crash could take a committed write.
                 self.pending_acks.add(zxid);
                 mutant!(AckedBeforeLogged, ctx.send(self.link.leader, Packet::Ack(zxid)));
                 log_proposal(zxid, txn, history, ctx)
@@ -104,12 +106,14 @@ impl Follower {
     ) -> Result<(), LeaderLostReason> {
         let since = history.committed();
         commit_upto(zxid, history, ctx)?;
+
         if self.master.has_observers() {
             // A Java observer activates a change only if INFORMANDACTIVATE names a leader.
             let pending = ctx.config.pending().map(|next| (next.version, self.link.leader));
             let change = successor.map(|successor| (zxid, successor)).or(pending);
             self.master.inform(since, change, history, ctx);
         }
+
         activate_upto(zxid, successor, &self.link, ctx)
     }
 

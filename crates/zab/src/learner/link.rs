@@ -37,12 +37,12 @@ impl LeaderLink {
     /// Restarts the timeouts of a synchronized learner, after a packet has arrived.
     pub(crate) fn record_packet<P>(&mut self, packet: &Packet<P>, ctx: &Context<'_, P>) {
         self.due_ms = ctx.now_ms + ctx.timing.sync_ms;
-        if let Some(timer) = &mut self.silence {
-            if let Packet::Ping(ping_seq) = packet {
-                timer.record_ping(*ping_seq, ctx.now_ms);
-            } else {
-                timer.record_data(ctx.now_ms);
-            }
+
+        let Some(timer) = &mut self.silence else { return };
+        if let Packet::Ping(ping_seq) = packet {
+            timer.record_ping(*ping_seq, ctx.now_ms);
+        } else {
+            timer.record_data(ctx.now_ms);
         }
     }
 
@@ -50,6 +50,7 @@ impl LeaderLink {
     pub(crate) fn set_failover<P>(&mut self, status: FailoverStatus, ctx: &mut Context<'_, P>) {
         self.silence = SilenceTimer::start(status, self.leader != self.elected, ctx.now_ms);
         self.skipped_epochs = status.skipped_epochs;
+
         ctx.detector.timeout.adopt_backoff(status.backoff_ms);
         ctx.detector.support.record_leader(status.timeout_ms > 0, ctx.config);
     }
@@ -117,6 +118,7 @@ pub(crate) fn log_proposal<P: Clone>(
     if !history.continues_with(zxid) {
         return Err(LeaderLostReason::ProtocolViolation);
     }
+
     history.push(zxid, txn.clone());
     ctx.effects.push_back(Effect::Append(history.position(zxid), txn));
     Ok(())
@@ -131,6 +133,7 @@ pub(crate) fn commit_upto<P: Clone>(
     if upto > history.last() {
         return Err(LeaderLostReason::ProtocolViolation);
     }
+
     if upto > history.committed() {
         history.commit(upto);
         ctx.effects.push_back(Effect::Commit(upto));
@@ -146,8 +149,13 @@ pub(crate) fn activate_upto<P>(
     link: &LeaderLink,
     ctx: &mut Context<'_, P>,
 ) -> Result<(), LeaderLostReason> {
-    let is_changed = ctx.activate_upto(committed) || successor.is_some() && ctx.config.is_dynamic();
-    if is_changed { check_role(successor.unwrap_or(link.elected), link, ctx) } else { Ok(()) }
+    let is_activated = ctx.activate_upto(committed);
+    let has_named_leader = successor.is_some() && ctx.config.is_dynamic();
+    if !is_activated && !has_named_leader {
+        return Ok(());
+    }
+
+    check_role(successor.unwrap_or(link.elected), link, ctx)
 }
 
 /// Ends the link unless the committed configuration leaves this server's role as it is, and
@@ -171,6 +179,7 @@ pub(crate) fn check_identity<P: Clone>(
     if ctx.may_follow(report, history.last()) {
         return Ok(());
     }
+
     ctx.report_foreign(link.leader, report, true);
     Err(LeaderLostReason::ForeignEnsemble)
 }

@@ -49,25 +49,16 @@ impl ObserverMaster {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
-        let epoch = link.epoch;
         self.record_activity(from, ctx.now_ms);
+
         let result = match *packet {
-            Packet::LearnerInfo(ref info) => self.admit(from, info, epoch, ctx),
+            Packet::LearnerInfo(ref info) => self.admit(from, info, link.epoch, ctx),
             // The packet was sent before this server closed the link.
             _ if !self.observers.contains(from) => Ok(()),
             Packet::AckEpoch { current, last } => {
-                self.synchronize(from, (current, last), epoch, history, ctx)
+                self.synchronize(from, (current, last), link.epoch, history, ctx)
             }
-            Packet::Ack(zxid) => match self.observers.record_ack(from, zxid, epoch) {
-                AckKind::NewLeader => {
-                    self.observers.announce_failover(link.relayed_status(), ctx);
-                    self.observers.activate(from, epoch, history.committed(), ctx);
-                    Ok(())
-                }
-                // A Java observer also acknowledges UPTODATE.
-                AckKind::Early | AckKind::Proposal => Ok(()),
-                AckKind::Unexpected => Err(PeerFault::UnexpectedPacket),
-            },
+            Packet::Ack(zxid) => self.handle_ack(from, zxid, link, history.committed(), ctx),
             Packet::Pong(ping_seq) => {
                 self.observers.record_pong(from, ping_seq);
                 Ok(())
@@ -93,14 +84,37 @@ impl ObserverMaster {
             | Packet::TakeOver { .. }
             | Packet::Ping(_) => Err(PeerFault::UnexpectedPacket),
         };
+
         if let Err(fault) = result {
             // A follower that comes here has only an outdated election result.
             let is_follower = matches!(packet, Packet::LearnerInfo(info) if !info.is_observer);
-            ctx.disconnect(from, Some(fault).filter(|_| !is_follower));
+            ctx.disconnect(from, (!is_follower).then_some(fault));
             self.remove(from);
         }
     }
 
+    /// Answers the ACK of NEWLEADER with UPTODATE. A master's epoch is established already.
+    fn handle_ack<P>(
+        &mut self,
+        from: ServerId,
+        zxid: Zxid,
+        link: &LeaderLink,
+        committed: Zxid,
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), PeerFault> {
+        match self.observers.record_ack(from, zxid, link.epoch) {
+            AckKind::NewLeader => {
+                self.observers.announce_failover(link.relayed_status(), ctx);
+                self.observers.activate(from, link.epoch, committed, ctx);
+                Ok(())
+            }
+            // A Java observer also acknowledges UPTODATE.
+            AckKind::Early | AckKind::Proposal => Ok(()),
+            AckKind::Unexpected => Err(PeerFault::UnexpectedPacket),
+        }
+    }
+
+    /// Handles OBSERVERINFO.
     fn admit<P>(
         &mut self,
         from: ServerId,
@@ -120,6 +134,7 @@ impl ObserverMaster {
         if !self.observers.check_identity(from, info, ctx) {
             return Ok(());
         }
+
         self.observers.insert(from, info, ctx);
         self.due_ms.get_or_insert(ctx.now_ms + ctx.timing.tick_ms / 2);
         self.observers.send_leader_info(from, epoch, ctx);
@@ -136,13 +151,16 @@ impl ObserverMaster {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), PeerFault> {
-        let committed = history.committed();
         if !ctx.admits(from, self.observers.report(from), last, Some(epoch)) {
             return Err(PeerFault::ForeignEnsemble);
         }
-        if is_ahead(current.unwrap_or(epoch), last, committed.max(epoch.start_zxid())) {
+
+        // A TRUNC would remove committed transactions that this master has yet to learn of.
+        let end = history.committed().max(epoch.start_zxid());
+        if is_ahead(current.unwrap_or(epoch), last, end) {
             return Err(PeerFault::AheadOfMaster);
         }
+
         self.observers.record_position(from, last, is_standalone_zxid(last), epoch);
         self.send_history(from, epoch, history, ctx);
         Ok(())
@@ -215,6 +233,7 @@ impl ObserverMaster {
             return;
         }
         self.due_ms = Some(ctx.now_ms + ctx.timing.tick_ms / 2);
+
         for (observer, fault) in self.observers.check_timeouts(history.committed(), ctx) {
             ctx.disconnect(observer, Some(fault));
             self.remove(observer);
@@ -248,7 +267,9 @@ impl MasterRotation {
         let mixed = Prng::new(self.seed).bits();
         let rank = |voter: ServerId| (Prng::new(mixed ^ voter.0.cast_unsigned()).bits(), voter);
         let ranks = || config.quorum.voters().filter(|it| tries_leader || *it != leader).map(rank);
-        self.last = ranks().filter(|rank| Some(*rank) > self.last).min().or_else(|| ranks().min());
+
+        let next = ranks().filter(|rank| Some(*rank) > self.last).min();
+        self.last = next.or_else(|| ranks().min());
         self.last.map_or(leader, |(_, voter)| voter)
     }
 }

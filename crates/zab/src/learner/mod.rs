@@ -131,20 +131,21 @@ impl Learner {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Learner {
-        let accepted = ctx.epochs.last_used();
         let is_observer = ctx.config.is_observer(ctx.me);
         let info = LearnerInfo {
             is_observer,
             config_version: ctx.config.committed().version,
             supports_failover: ctx.timing.failover_ms.is_some(),
             identity: ctx.identity.as_ref().map(|state| Arc::new(state.report(history.last()))),
-            ..LearnerInfo::follower(accepted)
+            ..LearnerInfo::follower(ctx.epochs.last_used())
         };
         ctx.send(link.leader, Packet::LearnerInfo(info));
-        let due_ms = match ctx.detector.timeout.end_connect() {
-            true => link.due_ms,
-            false => ctx.now_ms + ctx.timing.init_ms,
-        };
+
+        // An open link does not show that the leader works, so a short deadline for connecting
+        // holds until the first packet.
+        let keeps_deadline = ctx.detector.timeout.end_connect();
+        let due_ms = if keeps_deadline { link.due_ms } else { ctx.now_ms + ctx.timing.init_ms };
+
         Learner {
             link: LeaderLink { is_observer, due_ms, ..link },
             phase: Phase::AwaitingLeaderInfo,
@@ -176,6 +177,7 @@ impl Learner {
         ctx: &mut Context<'_, P>,
     ) -> Result<Option<Synced>, LeaderLostReason> {
         self.extend_deadline(ctx);
+
         match (self.phase, packet) {
             (_, Packet::Ping(ping_seq)) => {
                 // A Java leader would mistake an earlier reply for the ACK of NEWLEADER.
@@ -196,25 +198,17 @@ impl Learner {
                     LeaderLostReason::Disconnected
                 });
             }
+            // This server has asked for a snapshot, so it has no log that the leader could
+            // continue.
             (Phase::AwaitingSync, Packet::Diff(_) | Packet::Trunc(_))
                 if self.reported_zxid(history) == Zxid::NONE =>
             {
                 return Err(LeaderLostReason::ProtocolViolation);
             }
-            (Phase::AwaitingSync, Packet::Diff(commit_point)) => {
-                self.enter(Phase::ReceivingDiff);
-                self.shared = Some(history.last());
-                mutant!(EpochBeforeHistory, ctx.save_current_epoch(self.link.epoch));
-                // A Java leader sends the start of its epoch if nothing is committed in it yet.
-                // Missing transactions come with their own COMMIT.
-                (self.committed, self.diff_upto) = (commit_point.min(history.last()), commit_point);
-            }
+            (Phase::AwaitingSync, Packet::Diff(upto)) => self.handle_diff(upto, history, ctx),
             (Phase::AwaitingSync, Packet::Trunc(to)) => self.handle_trunc(to, history, ctx)?,
             (Phase::AwaitingSync, Packet::Snap(at)) if at >= Zxid::ZERO => {
-                let position = LogPosition { generation: ctx.next_generation(), zxid: at };
-                self.enter(Phase::ReceivingSnapshot(position));
-                history.discard_tree();
-                ctx.effects.push_back(Effect::ReceiveSnapshot(position));
+                self.handle_snap(at, history, ctx);
             }
             (Phase::ReceivingDiff, Packet::NewLeader(epoch, config))
                 if epoch == self.link.epoch && self.committed <= history.last() =>
@@ -244,14 +238,7 @@ impl Learner {
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
         let (zxid, txn, successor) = match packet {
-            Packet::Proposal(zxid, txn) => {
-                let is_gap = !history.contains(zxid) && !history.continues_with(zxid);
-                if is_gap && self.phase == Phase::ReceivingDiff {
-                    return Err(LeaderLostReason::Gap);
-                }
-                self.pending_acks.add(zxid);
-                return log_proposal(zxid, txn, history, ctx);
-            }
+            Packet::Proposal(zxid, txn) => return self.handle_proposal(zxid, txn, history, ctx),
             Packet::Commit(zxid) => (zxid, None, None),
             Packet::CommitAndActivate(zxid, successor) => (zxid, None, Some(successor)),
             Packet::Inform(zxid, txn) => (zxid, Some(txn), None),
@@ -272,17 +259,41 @@ impl Learner {
             | Packet::Identity(_)
             | Packet::Rejected(_) => return Err(LeaderLostReason::ProtocolViolation),
         };
+
         if let Some(txn) = txn {
             log_proposal(zxid, txn, history, ctx)?;
         }
+
+        // Nothing is applied yet: if this leader finds no quorum, the next one may truncate the
+        // transaction (ZOOKEEPER-1549).
         self.record_commit(zxid, history)?;
         mutant!(UncommittedApplied, commit_upto(self.committed, history, ctx)?);
+
         // A plain COMMIT activates nothing yet, because its leader may not be established.
         let is_pending = ctx.config.pending().is_some_and(|pending| pending.version == zxid);
         if successor.is_some() && is_pending {
             activate_upto(zxid, successor, &self.link, ctx)?;
         }
         Ok(())
+    }
+
+    /// Logs a proposal. Its ACK must not precede that of NEWLEADER (ZOOKEEPER-4685).
+    fn handle_proposal<P: Clone>(
+        &mut self,
+        zxid: Zxid,
+        txn: P,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) -> Result<(), LeaderLostReason> {
+        // A Java leader's DIFF can have a gap (ZOOKEEPER-4925). With this reason, the next attempt
+        // asks for a snapshot and not for the same DIFF.
+        let is_gap = !history.contains(zxid) && !history.continues_with(zxid);
+        if is_gap && self.phase == Phase::ReceivingDiff {
+            return Err(LeaderLostReason::Gap);
+        }
+
+        self.pending_acks.add(zxid);
+        log_proposal(zxid, txn, history, ctx)
     }
 
     /// Handles NEWLEADER. Its configuration replaces a change that an earlier leader left pending.
@@ -302,6 +313,9 @@ impl Learner {
             ctx.save_pending(config);
         }
         check_accepted_epoch(&self.link, ctx)?;
+
+        // The leader commits the history on the ACKs of NEWLEADER, so that ACK waits for the disk
+        // (ZOOKEEPER-4646). The history may be durable already.
         self.enter(Phase::PersistingHistory(history.last()));
         mutant!(HistoryAckedEarly, ctx.send(self.link.leader, self.new_leader_ack()));
         self.handle_persisted(history, ctx);
@@ -313,38 +327,84 @@ impl Learner {
         self.phase.accepts_transactions() && self.phase != Phase::ReceivingDiff
     }
 
+    fn handle_diff<P: Clone>(
+        &mut self,
+        commit_point: Zxid,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        self.enter(Phase::ReceivingDiff);
+        self.shared = Some(history.last());
+        mutant!(EpochBeforeHistory, ctx.save_current_epoch(self.link.epoch));
+
+        // A Java leader sends the start of its epoch if nothing is committed in it yet.
+        // Missing transactions come with their own COMMIT.
+        self.committed = commit_point.min(history.last());
+        self.diff_upto = commit_point;
+    }
+
+    fn handle_snap<P: Clone>(
+        &mut self,
+        at: Zxid,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        let position = LogPosition { generation: ctx.next_generation(), zxid: at };
+        self.enter(Phase::ReceivingSnapshot(position));
+
+        history.discard_tree();
+        ctx.effects.push_back(Effect::ReceiveSnapshot(position));
+    }
+
     fn handle_trunc<P: Clone>(
         &mut self,
         to: Zxid,
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
-        // The start of an epoch is not a transaction, but is a valid target up to the leader's.
-        let is_valid_target =
-            history.contains(to) || to.counter() == 0 && to.epoch() <= self.link.epoch;
-        // A leader also has uncommitted transactions truncated that it then proposes again.
+        // A leader also has uncommitted transactions truncated that it then proposes again. The
+        // shared zxid is recorded first, because a refusal passes it on to the next attempt.
         let shared = self.shared.map_or(to, |shared| shared.max(to));
         self.shared = Some(shared);
+        self.check_trunc(to, shared, history, ctx)?;
 
+        self.enter(Phase::ReceivingDiff);
+        history.truncate(to, ctx.next_generation());
+
+        // The log now ends before `to` if that is the start of an epoch.
+        self.committed = history.last();
+        ctx.effects.push_back(Effect::Truncate(history.position(self.committed)));
+        Ok(())
+    }
+
+    /// Checks that the log may be truncated after `to`. The leader lacks what follows `shared`.
+    fn check_trunc<P: Clone>(
+        &self,
+        to: Zxid,
+        shared: Zxid,
+        history: &History<P>,
+        ctx: &Context<'_, P>,
+    ) -> Result<(), LeaderLostReason> {
         // A master may merely lag, and so may a deposed leader. Only the leader's word proves a loss.
+        let removes_commits = to < history.committed();
         let is_from_leader = self.link.leader == self.link.elected;
         let is_current = self.link.epoch >= ctx.epochs.current() || ctx.config.is_oracle_active();
-        if to < history.committed() && is_from_leader && is_current {
+        if removes_commits && is_from_leader && is_current {
             return Err(LeaderLostReason::CommitsLost);
         }
-        if to < history.committed() || !is_valid_target {
+
+        // The start of an epoch is not a transaction, but is a valid target up to the leader's.
+        let is_epoch_start = to.counter() == 0 && to.epoch() <= self.link.epoch;
+        let is_valid_target = history.contains(to) || is_epoch_start;
+        if removes_commits || !is_valid_target {
             return Err(LeaderLostReason::ProtocolViolation);
         }
+
         // A snapshot lets this server keep its whole tree, if it gives up more than a routine tail.
         let is_routine = history.after(shared).count() as u64 <= self.in_flight_max.into();
         if to < history.base() || !is_routine {
             return Err(LeaderLostReason::NeedsSnapshot);
         }
-        self.enter(Phase::ReceivingDiff);
-        history.truncate(to, ctx.next_generation());
-        // The log now ends before `to` if that is the start of an epoch.
-        self.committed = history.last();
-        ctx.effects.push_back(Effect::Truncate(history.position(self.committed)));
         Ok(())
     }
 
@@ -359,12 +419,16 @@ impl Learner {
         self.link.knows_ids = true;
         self.shared = report.shared.or(self.shared);
         if report.may_lack_writes {
+            // Even a short tail may have been acknowledged, so none is routine under this leader.
             self.in_flight_max = 0;
         }
 
         let has_other_id = ctx.identity.as_ref().is_some_and(|state| {
             state.report(history.last()).has_data && state.id() != report.id()
         });
+        let must_defer =
+            self.deferred_identity.is_some() || has_other_id && self.phase == Phase::AwaitingSync;
+
         match self.phase {
             Phase::AwaitingLeaderInfo => check_identity(Some(&report), &self.link, history, ctx),
             Phase::SavingAcceptedEpoch => Err(LeaderLostReason::ProtocolViolation),
@@ -374,8 +438,7 @@ impl Learner {
             | Phase::ReceivingDiff
             | Phase::PersistingHistory(_)
             | Phase::SavingCurrentEpoch
-                if self.deferred_identity.is_some()
-                    || has_other_id && self.phase == Phase::AwaitingSync =>
+                if must_defer =>
             {
                 check_changed_identity(&report, &self.link, history, ctx)?;
                 self.deferred_identity = Some(report);
@@ -412,28 +475,33 @@ impl Learner {
         let offer = ctx.epochs.classify(epoch);
         // An acceptance is offered again to one leader only, whatever the outcome.
         ctx.epochs.record_used();
-        // A non-voter's `acceptedEpoch` counts toward no quorum, so it may join an older epoch.
+
+        // A voter has promised to reject older epochs, which is what shuts out a deposed leader. A
+        // non-voter's `acceptedEpoch` counts toward no quorum, so it may join one.
+        let breaks_promise = offer == Offer::Older && ctx.config.committed().is_voter(ctx.me);
         // An epoch above the maximum is negative on the wire, and so older than any other.
-        if offer == Offer::Older && ctx.config.committed().is_voter(ctx.me) || epoch > Epoch::MAX {
+        if breaks_promise || epoch > Epoch::MAX {
             return Err(LeaderLostReason::OldEpoch(epoch));
         }
         if !self.link.knows_ids {
             self.accept_leader_without_ids(history, ctx)?;
         }
+
+        // A request for a snapshot hides the real last zxid, which the leader of a new epoch needs.
         self.link.epoch = epoch;
         self.snapshot_request.take_if(|request| request.epoch != epoch);
         self.shared = self.snapshot_request.map(|request| request.shared);
+
         if offer == Offer::Usable {
+            // ACKEPOCH waits for the disk, or a restart would forget the promise.
             self.enter(Phase::SavingAcceptedEpoch);
             ctx.save_accepted_epoch(epoch);
         } else {
             // The epoch was accepted before, possibly from another leader, so this ACKEPOCH must
             // not count.
             self.enter(Phase::AwaitingSync);
-            ctx.send(
-                self.link.leader,
-                Packet::AckEpoch { current: None, last: self.reported_zxid(history) },
-            );
+            let last = self.reported_zxid(history);
+            ctx.send(self.link.leader, Packet::AckEpoch { current: None, last });
         }
         Ok(())
     }
@@ -444,15 +512,20 @@ impl Learner {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
-        if self.phase == Phase::SavingAcceptedEpoch && epoch == self.link.epoch {
-            self.enter(Phase::AwaitingSync);
-            ctx.epochs.record_used();
-            let last = self.reported_zxid(history);
-            // A Java leader steps down for a learner with a later `currentEpoch`, even one without
-            // a database.
-            let current = if last == Zxid::NONE { Epoch::ZERO } else { ctx.epochs.current() };
-            ctx.send(self.link.leader, Packet::AckEpoch { current: Some(current), last });
+        // The write may have been requested by an earlier role.
+        if self.phase != Phase::SavingAcceptedEpoch || epoch != self.link.epoch {
+            return;
         }
+        self.enter(Phase::AwaitingSync);
+
+        // This leader will count the acceptance, so no other leader may.
+        ctx.epochs.record_used();
+
+        // A Java leader steps down for a learner with a later `currentEpoch`, even one without
+        // a database.
+        let last = self.reported_zxid(history);
+        let current = if last == Zxid::NONE { Epoch::ZERO } else { ctx.epochs.current() };
+        ctx.send(self.link.leader, Packet::AckEpoch { current: Some(current), last });
     }
 
     /// The last zxid to report in ACKEPOCH; `Zxid::NONE` requests a snapshot. In a new epoch it is
@@ -522,6 +595,7 @@ impl Learner {
         if zxid > history.last() {
             return Err(LeaderLostReason::ProtocolViolation);
         }
+
         self.committed = self.committed.max(zxid);
         if self.phase == Phase::ReceivingDiff {
             self.pending_acks.drop_upto(zxid);
@@ -559,6 +633,9 @@ impl Learner {
                 self.pending_acks.send_durable(&self.link, history, ctx)
             }
         );
+
+        // With the new epoch and only a part of its history, this server could win an election
+        // after a crash, and truncate committed transactions (ZOOKEEPER-4643).
         if history.persisted() >= end {
             self.enter(Phase::SavingCurrentEpoch);
             ctx.save_current_epoch(self.link.epoch);
@@ -571,13 +648,18 @@ impl Learner {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
-        if self.phase == Phase::SavingCurrentEpoch && epoch == self.link.epoch {
-            self.enter(Phase::AwaitingUpToDate);
-            if let Some(report) = self.deferred_identity.take() {
-                ctx.change_identity(|state| state.follow(&report, history.last()));
-            }
-            ctx.send(self.link.leader, self.new_leader_ack());
+        // The write may have been requested by an earlier role.
+        if self.phase != Phase::SavingCurrentEpoch || epoch != self.link.epoch {
+            return;
         }
+        self.enter(Phase::AwaitingUpToDate);
+
+        // The files now hold the leader's history, so they may carry its id.
+        if let Some(report) = self.deferred_identity.take() {
+            ctx.change_identity(|state| state.follow(&report, history.last()));
+        }
+
+        ctx.send(self.link.leader, self.new_leader_ack());
     }
 
     /// Handles UPTODATE: a quorum has the epoch's history, so it is committed.
@@ -588,19 +670,26 @@ impl Learner {
     ) -> Result<Synced, LeaderLostReason> {
         let epoch = self.link.epoch;
         assert!(ctx.epochs.current() >= epoch, "epoch {epoch} is served before it is durable");
+        debug_assert!(self.deferred_identity.is_none(), "a learner serves without its leader's id");
+
         commit_upto(self.committed, history, ctx)?;
+
         // A Java leader names a change in NEWLEADER even while that is only proposed.
         ctx.activate_upto(self.committed.max(epoch.start_zxid()));
         check_role(self.link.elected, &self.link, ctx)?;
         ctx.effects.push_back(Effect::Established(epoch));
+
+        // A leader with fast failover has sent its status by now. Under any other, what the
+        // previous leader has announced no longer holds.
         let mut link = LeaderLink { due_ms: ctx.now_ms + ctx.timing.sync_ms, ..self.link };
         if link.silence.is_none() {
             link.set_failover(FailoverStatus::default(), ctx);
         }
+
+        if link.is_observer {
+            return Ok(Synced::Observer(Observer { link }));
+        }
         let pending_acks = core::mem::take(&mut self.pending_acks);
-        Ok(match link.is_observer {
-            true => Synced::Observer(Observer { link }),
-            false => Synced::Follower(Follower::new(link, pending_acks, history, ctx)),
-        })
+        Ok(Synced::Follower(Follower::new(link, pending_acks, history, ctx)))
     }
 }

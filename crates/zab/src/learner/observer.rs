@@ -20,6 +20,7 @@ impl Observer {
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
         self.link.record_packet(&packet, ctx);
+
         match packet {
             Packet::Inform(zxid, txn) => {
                 log_proposal(zxid, txn, history, ctx)?;

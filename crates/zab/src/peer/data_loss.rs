@@ -50,10 +50,12 @@ impl<P: Clone> Peer<P> {
         if self.role.epoch().is_some() || self.abstains() {
             return None;
         }
+
         let last = self.history.last();
         let own = self.identity.as_ref()?.own().filter(|it| it.is_committed && last > Zxid::ZERO);
         let ensemble = own.map(|own| own.id.0);
         let epoch = self.epochs.current();
+
         // A live copy that has been loaded still stands for the watermarks of the other copies.
         let durable = self.evidence.map_or(last, |it| it.durable.max(last));
         let intact = Evidence { ensemble, epoch, last, durable, remaining: last, is_intact: true };
@@ -70,8 +72,11 @@ impl<P: Clone> Peer<P> {
 
     /// An established epoch outdates all evidence.
     pub(super) fn forget_evidence(&mut self) {
-        (self.evidence, self.has_standalone_writes) = (None, false);
-        for report in self.identity.iter_mut().flat_map(|it| it.reports.values_mut().flatten()) {
+        self.evidence = None;
+        self.has_standalone_writes = false;
+
+        let Some(state) = &mut self.identity else { return };
+        for report in state.reports.values_mut().flatten() {
             Arc::make_mut(report).evidence = None;
         }
     }
@@ -79,8 +84,8 @@ impl<P: Clone> Peer<P> {
     /// A reachable voter that has or has had data.
     pub(super) fn find_voter_with_data(&self) -> Option<ServerId> {
         self.config.voters().find(|voter| {
-            self.last_report(*voter).flatten().is_some_and(|it| {
-                it.has_data || it.evidence.is_some_and(|it| it.durable > Zxid::ZERO)
+            self.last_report(*voter).flatten().is_some_and(|report| {
+                report.has_data || report.evidence.is_some_and(|it| it.durable > Zxid::ZERO)
             })
         })
     }
@@ -97,6 +102,7 @@ impl<P: Clone> Peer<P> {
         let all = self.config.voters().filter_map(|voter| self.evidence_of(voter));
         let copies = all.filter(|it| it.is_live_copy()).map(|it| (it.epoch, it.last));
         let least = copies.chain(any_data).max().filter(|_| self.history.last() == Zxid::ZERO);
+
         let ctx = ElectionContext { now_ms, config: &self.config };
         self.election.set_least_history(least.unwrap_or(EMPTY), ctx);
     }
@@ -130,13 +136,20 @@ impl<P: Clone> Peer<P> {
 
     /// The voter that the evidence makes the leader. All voters come to the same result.
     fn find_leader_by_evidence(&self) -> Option<(ServerId, Evidence)> {
+        // A voter without evidence may have had more than all the others.
         let evidence = |voter| Some((voter, self.evidence_of(voter)?));
         let all: Vec<_> = self.config.voters().map(evidence).collect::<Option<_>>()?;
-        let is_fit = |(voter, it): &(ServerId, Evidence)| {
-            self.config.may_lead(*voter, it.last) && it.may_lead(all.iter().map(|(_, it)| *it))
+
+        // Voters with intact data that are a quorum hold an ordinary election.
+        if self.can_elect() {
+            return None;
+        }
+
+        let is_fit = |(voter, own): &(ServerId, Evidence)| {
+            self.config.may_lead(*voter, own.last)
+                && own.may_lead(all.iter().map(|(_, other)| *other))
         };
-        let fit = all.iter().copied().filter(is_fit);
-        fit.max_by_key(|(voter, it)| (it.is_intact, *voter)).filter(|_| !self.can_elect())
+        all.iter().copied().filter(is_fit).max_by_key(|(voter, own)| (own.is_intact, *voter))
     }
 
     /// Takes the leader that the evidence names. A live copy becomes an intact history first.
@@ -145,18 +158,25 @@ impl<P: Clone> Peer<P> {
             return;
         }
         let Some((leader, best)) = self.find_leader_by_evidence() else { return };
+
         if best.is_intact {
             let vote = Vote { epoch: best.epoch, zxid: best.last, leader };
             self.election.appoint(vote, ElectionContext { now_ms, config: &self.config });
             self.handle_elected(now_ms, leader);
         } else if leader == self.me {
-            let stored =
-                Epochs { accepted: self.epochs.accepted(), current: self.epochs.current() };
-            self.epochs = EpochState::recover(stored, best.last.epoch());
-            self.history.recover_upto(best.last);
-            self.effects.push_back(Effect::LoadLiveCopy);
+            self.load_live_copy(best.last);
+
+            // The vote carries the new evidence, from which the others draw the same conclusion.
             self.cast_vote(now_ms);
             self.follow_evidence(now_ms);
         }
+    }
+
+    /// Makes the live copy, whose log ends at `last`, this server's history.
+    fn load_live_copy(&mut self, last: Zxid) {
+        let stored = Epochs { accepted: self.epochs.accepted(), current: self.epochs.current() };
+        self.epochs = EpochState::recover(stored, last.epoch());
+        self.history.recover_upto(last);
+        self.effects.push_back(Effect::LoadLiveCopy);
     }
 }

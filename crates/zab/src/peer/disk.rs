@@ -15,9 +15,12 @@ use crate::overlap::Overlap;
 
 impl<P: Clone> Peer<P> {
     pub(super) fn handle_persisted(&mut self, now_ms: i64, position: LogPosition) {
+        // The previous history comes back if the snapshot is not installed, so it must not miss the
+        // completion of its last appends.
         if let Some(replaced) = &mut self.replaced {
             replaced.persist(position);
         }
+
         let is_of_this_log = self.history.persist(position);
         self.record_disk_progress(now_ms);
         if is_of_this_log {
@@ -30,8 +33,10 @@ impl<P: Clone> Peer<P> {
             epoch <= self.epochs.accepted(),
             "acceptedEpoch {epoch} was saved without a request"
         );
+
         self.detector.disk.end_epoch_write();
         self.record_disk_progress(now_ms);
+
         self.with_role(now_ms, |role, history, ctx| {
             role.handle_accepted_epoch_saved(epoch, history, ctx)
         });
@@ -41,6 +46,7 @@ impl<P: Clone> Peer<P> {
         self.epochs.record_current(epoch);
         self.detector.disk.end_epoch_write();
         self.record_disk_progress(now_ms);
+
         self.with_role(now_ms, |role, history, ctx| {
             role.handle_current_epoch_saved(epoch, history, ctx)
         });
@@ -60,6 +66,7 @@ impl<P: Clone> Peer<P> {
         {
             learner.handle_snapshot_received(snapshot);
             self.snapshot_request = None;
+
             let new_history = self.history.after_snapshot(snapshot);
             assert!(self.replaced.is_none(), "a second snapshot is staged over the first");
             self.replaced = Some(core::mem::replace(&mut self.history, new_history));
@@ -74,6 +81,16 @@ impl<P: Clone> Peer<P> {
             return Overlap::Unknown;
         };
         learner.compare(replaced, self.history.last())
+    }
+
+    pub(super) fn handle_transfer_progress(&mut self, now_ms: i64, server: ServerId) {
+        self.with_role(now_ms, |role, _, ctx| {
+            if let Role::Leading(leader) = role {
+                leader.handle_sync_progress(server, ctx);
+            } else if let Role::Following(follower) = role {
+                follower.master.record_activity(server, now_ms);
+            }
+        });
     }
 
     pub(super) fn handle_transfer_sent(&mut self, now_ms: i64, server: ServerId) {

@@ -49,11 +49,23 @@ impl<P: Clone> Peer<P> {
         self.role.epoch().is_none() && conflicts.any(|(conflict, _)| conflict.is_excluded)
     }
 
+    /// Records the report that precedes a notification, and applies what it forbids an empty voter.
     pub(super) fn handle_identified(
         &mut self,
+        now_ms: i64,
         from: ServerId,
         report: Option<Arc<IdentityReport>>,
     ) {
+        self.record_identity(from, report);
+
+        self.update_least_history(now_ms);
+        if self.find_loader().is_some() {
+            self.update_empty_voter(now_ms);
+        }
+        self.drain_election(now_ms);
+    }
+
+    fn record_identity(&mut self, from: ServerId, report: Option<Arc<IdentityReport>>) {
         let Some(state) = &mut self.identity else { return };
         if let Some(report) = &report {
             // The id may have been committed while this server was away. The next sync stores that.
@@ -99,64 +111,77 @@ impl<P: Clone> Peer<P> {
         is_pending && !has_id || !self.is_foreign_leader(now_ms, server)
     }
 
+    /// The report in a server's last notification: `None` if the server is not heard from, and
+    /// `Some(None)` if it knows no ids.
     pub(super) fn last_report(&self, server: ServerId) -> Option<Option<Arc<IdentityReport>>> {
         self.identity.as_ref()?.reports.get(&server).cloned()
     }
 
-    /// Handles a notification that must not reach the election. Returns false for any other.
+    /// True if a notification supports a leader that this server may not follow.
     ///
     /// A vote for a foreign candidate does no harm if this server's own is better. Its sender may
     /// be an empty server that will adopt the better vote.
+    fn is_foreign_vote(&mut self, now_ms: i64, from: ServerId, notification: Notification) -> bool {
+        let vote = notification.vote;
+        let own = Vote { epoch: self.epochs.current(), zxid: self.history.last(), leader: self.me };
+
+        let would_adopt = notification.state != State::Looking || vote > own;
+        let knows_candidate = vote.leader == from || self.has_current_report(vote.leader);
+        would_adopt && knows_candidate && self.is_foreign_leader(now_ms, vote.leader)
+    }
+
+    /// Handles a notification that must not reach the election. Returns false for any other.
     pub(super) fn screen_notification(
         &mut self,
         now_ms: i64,
         from: ServerId,
         notification: Notification,
     ) -> bool {
-        let vote = notification.vote;
-        let is_looking = notification.state == State::Looking;
         let report = self.last_report(from).flatten();
         let report = report.as_deref();
 
-        let own = Vote { epoch: self.epochs.current(), zxid: self.history.last(), leader: self.me };
-        let is_foreign_vote = (!is_looking || vote > own)
-            && (vote.leader == from || self.has_current_report(vote.leader))
-            && self.is_foreign_leader(now_ms, vote.leader);
+        let is_foreign_vote = self.is_foreign_vote(now_ms, from, notification);
         let is_foreign_sender = self.is_foreign_leader(now_ms, from);
         let may_follow_us = self.with_role(now_ms, |_, _, ctx| ctx.may_lead(report, Zxid::ZERO));
         if !is_foreign_vote && (may_follow_us || !is_foreign_sender) {
-            if let Some(state) = self.identity.as_mut().filter(|_| !is_foreign_sender) {
+            if !is_foreign_sender && let Some(state) = &mut self.identity {
                 state.conflicts.remove(&from);
             }
             return false;
         }
 
+        let is_looking = notification.state == State::Looking;
         if is_foreign_sender {
             let has_leader = !is_looking && self.role.epoch().is_none();
             self.with_role(now_ms, |_, _, ctx| ctx.report_foreign(from, report, has_leader));
         }
         if is_looking {
-            self.record_looking_vote(from, vote);
+            self.record_looking_vote(from, notification.vote);
             // The reply shows the sender why it stays out.
             self.election.announce_result(from);
         }
+
         // A list that is recorded anew starts a round, so it must outlast a foreign vote.
         if is_foreign_sender {
             self.config.forget_list(from);
         }
+
+        // The sender's vote will not count, so the election must not wait for it.
         self.election.handle_unreachable(from, ElectionContext { now_ms, config: &self.config });
         true
     }
 
     /// Lets a leader commit the id, and tells a learner's leader that it is stored.
     pub(super) fn handle_identity_saved(&mut self, now_ms: i64, id: Option<EnsembleId>) {
-        let last = self.history.last();
         let Some(state) = &mut self.identity else { return };
         state.handle_saved(id);
+
+        // The leader commits the id on these reports, so none may name an id that is not durable.
         if let Some(link) = self.role.link().filter(|link| link.knows_ids && state.is_durable()) {
-            let report = Packet::Identity(Arc::new(state.report(last)));
+            let report = Packet::Identity(Arc::new(state.report(self.history.last())));
             self.effects.push_back(Effect::Send(link.leader, report));
         }
+
         self.with_role(now_ms, |role, _, ctx| {
             if let Role::Leading(leader) = role {
                 leader.update_identity(ctx);

@@ -27,6 +27,7 @@ impl<P: Clone> Peer<P> {
         let Role::Learning(learner) = &self.role else { return };
         let leader = learner.link.elected;
         let has_other_quorum = self.is_dispensable(leader);
+
         match self.detector.join.tick(now_ms, self.failures, has_other_quorum) {
             JoinVerdict::Wait => {}
             JoinVerdict::Ask => self.election.ask_leader(),

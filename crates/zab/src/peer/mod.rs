@@ -98,6 +98,7 @@ impl<P: Clone> Peer<P> {
         } = initial;
         let logged = if history.is_lost() { Epoch::ZERO } else { history.last().epoch() };
         let epochs = EpochState::recover(epochs, logged);
+
         let mut peer = Peer {
             me,
             timing,
@@ -123,6 +124,8 @@ impl<P: Clone> Peer<P> {
             is_quarantined,
             effects: VecDeque::new(),
         };
+
+        // An empty voter's hold must be in place before the first round can be decided.
         peer.update_empty_voter(now_ms);
         peer.start_election(now_ms, None);
         peer
@@ -312,6 +315,8 @@ impl<P: Clone> Peer<P> {
         let proposed = self.with_role(now_ms, |role, history, ctx| {
             role.leader_mut()?.propose(txn, None, history, ctx)
         });
+
+        // A leader that has run out of zxids begins a hand-over, which may be complete at once.
         self.end_hand_over(now_ms);
         proposed
     }
@@ -332,24 +337,23 @@ impl<P: Clone> Peer<P> {
     /// unnoticed. [`Effect::Confirmed`] reports success. Returns `None` if this server does not
     /// lead.
     pub fn confirm_leadership(&mut self, now_ms: i64) -> Option<PingSeq> {
+        // With an authorization that has expired, the leader must not confirm itself alone.
         self.consult_oracle(now_ms);
         self.with_role(now_ms, |role, _, ctx| Some(role.leader_mut()?.confirm_leadership(ctx)))
     }
 
     /// Handles an event.
     pub fn handle(&mut self, now_ms: i64, input: Input<P>) {
+        // The oracle's authorization may have expired since the last input.
         self.consult_oracle(now_ms);
+
         match input {
             // Following a leader would revoke the abstention.
             Input::Notified(..) | Input::NotifiedWithConfig(..) if self.abstains() => {}
             Input::Identified(from, report) => {
-                self.handle_identified(from, report);
+                self.handle_identified(now_ms, from, report);
                 // All else waits for the notification that follows.
-                self.update_least_history(now_ms);
-                if self.find_loader().is_some() {
-                    self.update_empty_voter(now_ms);
-                }
-                return self.drain_election(now_ms);
+                return;
             }
             Input::Notified(from, notification)
             | Input::NotifiedWithConfig(from, notification, _)
@@ -374,13 +378,7 @@ impl<P: Clone> Peer<P> {
             Input::CurrentEpochSaved(epoch) => self.handle_current_epoch_saved(now_ms, epoch),
             Input::IdentitySaved(id) => self.handle_identity_saved(now_ms, id),
             Input::SnapshotReceiving => self.handle_snapshot_progress(now_ms),
-            Input::SnapshotSending(server) => self.with_role(now_ms, |role, _, ctx| {
-                if let Role::Leading(leader) = role {
-                    leader.handle_sync_progress(server, ctx);
-                } else if let Role::Following(follower) = role {
-                    follower.master.record_activity(server, now_ms);
-                }
-            }),
+            Input::SnapshotSending(server) => self.handle_transfer_progress(now_ms, server),
             Input::TransferSent(server) => self.handle_transfer_sent(now_ms, server),
             Input::HistoryFull => self.handle_history_full(now_ms),
             Input::SnapshotReceived(snapshot) => self.handle_snapshot_received(snapshot),
@@ -396,6 +394,7 @@ impl<P: Clone> Peer<P> {
             Input::LogQueueFull => self.handle_log_queue_full(now_ms),
             Input::Tick => self.tick(now_ms),
         }
+
         self.settle(now_ms);
     }
 
@@ -404,27 +403,34 @@ impl<P: Clone> Peer<P> {
     fn settle(&mut self, now_ms: i64) {
         // The oracle changes the quorum, which may commit proposals or decide the election.
         self.consult_oracle(now_ms);
+
         // The last commit completes a hand-over, which starts an election.
         self.end_hand_over(now_ms);
+
         // The voters' reports may delay the election, or replace it.
         if matches!(self.role, Role::Looking) {
             self.update_empty_voter(now_ms);
             self.drain_election(now_ms);
             self.follow_evidence(now_ms);
         }
+
         // The election's result starts the next role.
         self.drain_election(now_ms);
+
         // The role is now final, and so is its disk work. The remaining calls only read them.
         self.check_restore(now_ms);
         self.watch_disk(now_ms);
         self.watch_join(now_ms);
-        // Replies to looking servers carry the established epoch.
-        if let Some(epoch) = self.role.epoch()
-            && let Some(result) = self.election.handle_established(epoch)
-            && self.timing.failover_ms.is_some()
-            && self.config.is_voter(self.me)
-        {
-            // Observers would otherwise learn this only at their next resend.
+        self.announce_established();
+    }
+
+    /// Has the replies to looking servers carry the established epoch.
+    fn announce_established(&mut self) {
+        let Some(epoch) = self.role.epoch() else { return };
+        let Some(result) = self.election.handle_established(epoch) else { return };
+
+        // Observers would otherwise learn this only at their next resend.
+        if self.timing.failover_ms.is_some() && self.config.is_voter(self.me) {
             let observers = self.config.committed().observers.iter();
             self.effects.extend(observers.map(|observer| Effect::Notify(*observer, result)));
         }
@@ -470,11 +476,14 @@ impl<P: Clone> Peer<P> {
         if notification.state == State::Looking {
             self.record_looking_vote(from, notification.vote);
         }
+
         self.election.receive(from, notification, ElectionContext { now_ms, config: &self.config });
     }
 
     fn record_looking_vote(&mut self, from: ServerId, vote: Vote) {
-        if let Some(leader) = self.role.leader_mut().filter(|_| self.config.is_voter(from)) {
+        if self.config.is_voter(from)
+            && let Some(leader) = self.role.leader_mut()
+        {
             leader.record_vote(from, Some(vote));
         }
     }
@@ -483,76 +492,110 @@ impl<P: Clone> Peer<P> {
         if let Some(leader) = self.role.leader_mut() {
             leader.record_vote(server, None);
         }
+
         self.detector.forget(server);
         self.config.forget_list(server);
         self.forget_report(server);
+
+        // The leader may have waited for a quorum of that server's list, or the election for its
+        // vote.
         self.recheck_quorums(now_ms);
         self.election.handle_unreachable(server, ElectionContext { now_ms, config: &self.config });
+
         // The elected leader failed before this server could connect.
         if matches!(self.role, Role::Connecting(link) if link.leader == server) {
-            self.start_election(
-                now_ms,
-                Some(ElectionCause::LeaderLost(LeaderLostReason::Disconnected)),
-            );
+            let cause = ElectionCause::LeaderLost(LeaderLostReason::Disconnected);
+            self.start_election(now_ms, Some(cause));
         }
     }
 
     fn handle_packet(&mut self, now_ms: i64, from: ServerId, packet: Packet<P>) {
         self.record_heard(from);
-        if let (Role::Looking | Role::Backoff(..), Packet::LearnerInfo(info)) =
-            (&self.role, &packet)
-            && !self.history.is_lost()
-            && !self.detector.disk.is_stalled()
-            && !self.abstains()
-            && !self.is_excluded()
+
+        // A learner may finish the election before its leader does.
+        if let Packet::LearnerInfo(info) = &packet
+            && self.may_become_leader()
         {
             self.early_learners.insert(from, info.clone());
             return;
         }
+
         if self.is_observer_master() && !self.role.is_linked_to(from) {
-            return self.with_role(now_ms, |role, history, ctx| {
-                if let Role::Following(Follower { link, master, .. }) = role {
-                    master.receive(from, &packet, link, history, ctx);
-                }
-            });
+            self.handle_observer_packet(now_ms, from, &packet);
+            return;
         }
-        if self.has_standalone_writes
-            && matches!(packet, Packet::Diff(_) | Packet::Trunc(_))
-            && matches!(&self.role, Role::Learning(it) if it.link.leader == from && !it.requests_snapshot())
-        {
-            // The leader's zxids name other transactions, and this server's were acknowledged.
-            let cause = ElectionCause::LeaderLost(LeaderLostReason::NeedsSnapshot);
-            return self.try_with_role(now_ms, |_, _, _| Err(cause));
+
+        // The leader's zxids name other transactions, and this server's were acknowledged.
+        if self.has_standalone_writes && self.would_continue_log(from, &packet) {
+            self.handle_role_ended(
+                now_ms,
+                ElectionCause::LeaderLost(LeaderLostReason::NeedsSnapshot),
+            );
+            return;
         }
+
+        // The learner's earlier notifications are outdated, and could make this leader step down.
         if let (Role::Leading(_), Packet::LearnerInfo { .. }) = (&self.role, &packet) {
             self.election.record_follower(from);
             self.detector.pre_votes.forget(from);
         }
+
         self.try_with_role(now_ms, |role, history, ctx| role.receive(from, packet, history, ctx));
+    }
+
+    /// True if this server has no role yet, and nothing keeps it from leading.
+    fn may_become_leader(&self) -> bool {
+        self.is_looking()
+            && !self.history.is_lost()
+            && !self.detector.disk.is_stalled()
+            && !self.abstains()
+            && !self.is_excluded()
+    }
+
+    /// True for the leader's DIFF or TRUNC, unless this learner has asked for a snapshot.
+    fn would_continue_log(&self, from: ServerId, packet: &Packet<P>) -> bool {
+        let Role::Learning(learner) = &self.role else { return false };
+        matches!(packet, Packet::Diff(_) | Packet::Trunc(_))
+            && learner.link.leader == from
+            && !learner.requests_snapshot()
+    }
+
+    fn handle_observer_packet(&mut self, now_ms: i64, from: ServerId, packet: &Packet<P>) {
+        self.with_role(now_ms, |role, history, ctx| {
+            if let Role::Following(Follower { link, master, .. }) = role {
+                master.receive(from, packet, link, history, ctx);
+            }
+        });
     }
 
     fn handle_disconnected(&mut self, now_ms: i64, server: ServerId) {
         self.early_learners.remove(&server);
         self.try_with_role(now_ms, |role, _, _| role.handle_disconnected(server));
+
         self.check_deserted(now_ms);
         self.recheck_quorums(now_ms);
     }
 
     fn tick(&mut self, now_ms: i64) {
         self.detector.disk.sample(now_ms);
+
         if matches!(self.role, Role::Looking) {
             self.expire_foreign_lists(now_ms);
         }
         self.election.tick(ElectionContext { now_ms, config: &self.config });
+
         if let Role::Backoff(leader, due_ms) = self.role
             && due_ms <= now_ms
         {
-            return self.enter_role(now_ms, leader);
+            self.enter_role(now_ms, leader);
+            return;
         }
+
         self.try_with_role(now_ms, |role, history, ctx| role.tick(history, ctx));
         self.tick_silence(now_ms);
         self.tick_join(now_ms);
         self.tick_stall(now_ms);
+
         self.check_deserted(now_ms);
         self.recheck_quorums(now_ms);
     }

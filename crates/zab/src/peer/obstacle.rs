@@ -83,30 +83,36 @@ impl<P: Clone> Peer<P> {
         let is_present = |voter| voter == self.me || self.last_report(voter).is_some();
         let has_all = self.config.voters().all(is_present) && self.find_loader().is_none();
         let has_data = |voter| {
-            let report = self.last_report(voter);
-            !self.is_damaged(voter) && report.is_some_and(|it| it.is_none_or(|it| it.has_data))
+            let Some(report) = self.last_report(voter) else { return false };
+            !self.is_damaged(voter) && report.is_none_or(|report| report.has_data)
         };
         if !has_all || self.config.is_election_quorum(has_data) {
             return Obstacle::NoDatabase;
         }
 
+        Obstacle::DataLost(self.choose_repair(own))
+    }
+
+    /// The repair for a damaged server with this evidence, once all voters are present.
+    fn choose_repair(&self, own: Evidence) -> Repair {
         // With its files accepted, the sessions of its standalone run could outvote newer data.
         if self.has_standalone_writes
             && let Some(repair) = self.defer_to_newer_data(own)
         {
-            return Obstacle::DataLost(repair);
+            return repair;
         }
 
         let damaged = self.config.voters().filter(|voter| self.is_damaged(*voter));
         let remains = damaged.filter_map(|voter| Some((self.evidence_of(voter)?.remaining, voter)));
         let best = remains.max().filter(|(zxid, _)| *zxid > Zxid::ZERO).map(|(_, voter)| voter);
+
         let is_loadable = own.remaining != Zxid::NONE;
-        Obstacle::DataLost(match (best, self.find_intact_voter()) {
+        match (best, self.find_intact_voter()) {
             (Some(best), _) if is_loadable => Repair::AcceptRemains(best),
             (Some(best), _) => Repair::AwaitRepair(best),
             (None, Some(intact)) => Repair::Resync(intact),
             (None, None) => Repair::Restore,
-        })
+        }
     }
 
     /// The repair that takes the data of the voter with the most left, if that has more than `own`.
@@ -117,10 +123,10 @@ impl<P: Clone> Peer<P> {
         });
 
         let (_, best) = newer.max()?;
-        match self.is_damaged(best) {
-            true => Some(Repair::AwaitRepair(best)),
-            false => self.has_intact_znodes(best).then_some(Repair::Resync(best)),
+        if self.is_damaged(best) {
+            return Some(Repair::AwaitRepair(best));
         }
+        self.has_intact_znodes(best).then_some(Repair::Resync(best))
     }
 
     fn is_damaged(&self, voter: ServerId) -> bool {
@@ -134,9 +140,8 @@ impl<P: Clone> Peer<P> {
     /// True for another reachable voter that has a vote and user znodes. Those that know no ids tell
     /// neither, and count as intact.
     fn has_intact_znodes(&self, voter: ServerId) -> bool {
-        let has_znodes = self
-            .last_report(voter)
-            .is_some_and(|report| report.is_none_or(|report| report.has_data && !report.is_blank));
+        let Some(report) = self.last_report(voter) else { return false };
+        let has_znodes = report.is_none_or(|report| report.has_data && !report.is_blank);
         has_znodes && !self.is_damaged(voter)
     }
 

@@ -18,15 +18,20 @@ impl<P: Clone> Peer<P> {
     pub(super) fn consult_oracle(&mut self, now_ms: i64) {
         let Some(partner) = self.config.oracle_partner(self.me) else { return };
         let is_authorized = self.authorized_until_ms.is_some_and(|until_ms| now_ms < until_ms);
+
+        // Commits without a live follower would leave it behind, and the oracle may authorize it
+        // next.
         let since_ms = now_ms - self.timing.sync_ms;
         let is_followed = matches!(
             &self.role,
             Role::Leading(leader) if leader.has_live_follower(partner, since_ms)
         );
+
         let absence = (is_authorized && !is_followed).then_some((self.me, partner));
         if !self.config.set_lone_voter(absence) {
             return;
         }
+
         self.election.recount(ElectionContext { now_ms, config: &self.config });
         self.with_role(now_ms, |role, history, ctx| {
             if let Role::Leading(leader) = role {

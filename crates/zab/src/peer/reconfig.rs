@@ -32,7 +32,9 @@ impl<P: Clone> Peer<P> {
         if self.config.pending().is_some() {
             return Err(ReconfigError::InProgress);
         }
+
         let next = self.config().changed(change, rules, leader.end(&self.history).next())?;
+
         // A change cannot be withdrawn, so it would block all writes until its quorum appears.
         let is_synced = |server| server == self.me || leader.has_synced_follower(server);
         if self.config.is_met(&next, is_synced) { Ok(next) } else { Err(ReconfigError::NoQuorum) }
@@ -44,6 +46,7 @@ impl<P: Clone> Peer<P> {
         let proposed = self.with_role(now_ms, |role, history, ctx| {
             role.leader_mut()?.propose(txn, Some(Arc::new(next)), history, ctx)
         });
+
         self.end_hand_over(now_ms);
         proposed
     }
@@ -61,11 +64,13 @@ impl<P: Clone> Peer<P> {
         if !self.config.is_newer(&next) {
             return;
         }
+
         self.try_with_role(now_ms, |role, _, ctx| {
             // A leader proposes one change at a time, so its previous one is committed.
             if matches!(role, Role::Learning(learner) if learner.has_new_leader()) {
                 ctx.activate_upto(Zxid(next.version.0 - 1));
             }
+
             ctx.save_pending(Some(next));
             check_accepted_epoch(&link, ctx).map_err(ElectionCause::LeaderLost)
         });
@@ -84,55 +89,75 @@ impl<P: Clone> Peer<P> {
             && self.adopt_membership(notification, &report)
         {
             self.effects.push_back(Effect::SaveMembership(self.config.membership().clone()));
-            match self.role {
-                Role::Looking => self.cast_vote(now_ms),
-                Role::Backoff(..)
-                | Role::Connecting(_)
-                | Role::Learning(_)
-                | Role::Following(_)
-                | Role::Observing(_)
-                | Role::Leading(_) => self.start_election(now_ms, Some(ElectionCause::NewConfig)),
-            }
-        }
-        let Notification { state, vote, .. } = notification;
-        let is_newer = (vote.epoch, vote.zxid) > (self.epochs.current(), self.history.last());
-        let yields = vote.leader == self.me || state == State::Looking && !is_newer;
-        let is_new = self.config.record_list(from, report.committed.clone(), yields, now_ms);
-        if is_new && self.role.epoch().is_none() {
-            let config = report.committed;
-            let reported_by = Some(from);
-            self.effects.push_back(Effect::AwaitingQuorum { config, reported_by });
+
+            // The votes so far were counted by the previous configuration.
             if matches!(self.role, Role::Looking) {
-                // The candidate so far may be unknown to the servers with that list.
                 self.cast_vote(now_ms);
+            } else {
+                self.start_election(now_ms, Some(ElectionCause::NewConfig));
             }
         }
+
+        self.record_list(now_ms, from, notification, report.committed);
         self.recheck_quorums(now_ms);
     }
 
-    /// Adopts a newer committed configuration. Adopts a pending one in two cases:
-    /// - The sender votes for a server that only the change lets lead, and that has history that
-    ///   this server lacks. An equal history suffices if it reaches the change.
-    /// - This server has logged the change, but has restarted with files that lack it.
+    /// Records the list that a server goes by. A new leader may need a quorum of it too.
+    fn record_list(
+        &mut self,
+        now_ms: i64,
+        from: ServerId,
+        notification: Notification,
+        list: Arc<QuorumConfig>,
+    ) {
+        let Notification { state, vote, .. } = notification;
+        let is_newer = (vote.epoch, vote.zxid) > (self.epochs.current(), self.history.last());
+        let yields = vote.leader == self.me || state == State::Looking && !is_newer;
+
+        let is_new = self.config.record_list(from, list.clone(), yields, now_ms);
+        if !is_new || self.role.epoch().is_some() {
+            return;
+        }
+
+        self.effects.push_back(Effect::AwaitingQuorum { config: list, reported_by: Some(from) });
+        if matches!(self.role, Role::Looking) {
+            // The candidate so far may be unknown to the servers with that list.
+            self.cast_vote(now_ms);
+        }
+    }
+
+    /// Adopts a newer committed configuration, and a pending one that this server needs. Returns
+    /// true if anything has changed.
     fn adopt_membership(&mut self, notification: Notification, report: &Membership) -> bool {
-        let is_activated = self.config.activate(report.committed.clone());
-        let Vote { epoch, zxid, leader: candidate } = notification.vote;
-        let last = self.history.last();
-        let may_adopt = notification.state == State::Looking
+        let mut is_changed = self.config.activate(report.committed.clone());
+
+        let may_adopt_pending = notification.state == State::Looking
             && report.committed.version == self.config().version
             && self.config.pending().is_none();
-        let order = (epoch, zxid).cmp(&(self.epochs.current(), last));
-        let is_needed = |pending: &QuorumConfig| {
-            (order.is_gt() || order.is_eq() && pending.version <= zxid)
-                && pending.quorum.may_lead(candidate)
-                && !self.config().quorum.may_lead(candidate)
-        };
-        let has_logged = |version: Zxid| version.epoch() == last.epoch() && version <= last;
-        let pending = report
-            .pending
-            .clone()
-            .filter(|it| may_adopt && (is_needed(it) || has_logged(it.version)));
-        pending.is_some() && self.config.set_pending(pending) || is_activated
+        if may_adopt_pending
+            && let Some(pending) = &report.pending
+            && self.needs_pending(pending, notification.vote)
+        {
+            is_changed |= self.config.set_pending(Some(pending.clone()));
+        }
+        is_changed
+    }
+
+    /// True if this server needs the pending configuration that came with another server's vote.
+    fn needs_pending(&self, pending: &QuorumConfig, vote: Vote) -> bool {
+        // This server has logged the change, but has restarted with files that lack it.
+        let last = self.history.last();
+        if pending.version.epoch() == last.epoch() && pending.version <= last {
+            return true;
+        }
+
+        // Without the change, this server would ignore a candidate with history that it lacks. An
+        // equal history suffices if it reaches the change.
+        let order = (vote.epoch, vote.zxid).cmp(&(self.epochs.current(), last));
+        let has_history = order.is_gt() || order.is_eq() && pending.version <= vote.zxid;
+        has_history
+            && pending.quorum.may_lead(vote.leader)
+            && !self.config().quorum.may_lead(vote.leader)
     }
 
     /// Lets a leader go on if it has waited for the quorum of a foreign list that no longer counts.
@@ -154,6 +179,7 @@ impl<P: Clone> Peer<P> {
     pub(super) fn report_awaited_quorums(&mut self) {
         let pending = self.config.pending().map(|pending| (None, pending));
         let foreign = self.config.foreign_lists().map(|(server, list)| (Some(server), list));
+
         let own = &self.config.committed().quorum;
         for (reported_by, config) in pending.into_iter().chain(foreign) {
             if config.quorum != *own {

@@ -31,12 +31,17 @@ impl<P: Clone> Peer<P> {
 
     pub(super) fn handle_restore(&mut self, now_ms: i64, zxid: Zxid) {
         assert!(self.restore.is_none(), "a restore begins while another is in progress");
+
+        // This server must lead the snapshot's epoch, and an election may have taken that epoch
+        // while the snapshot was being staged.
         let is_possible = self.role.epoch().is_some()
             && self.config().quorum.may_lead(self.me)
             && zxid.epoch() > self.epochs.accepted();
         if !is_possible {
-            return self.effects.push_back(Effect::RestoreCanceled);
+            self.effects.push_back(Effect::RestoreCanceled);
+            return;
         }
+
         self.restore = Some(Restore { zxid, deadline_ms: now_ms + self.timing.sync_ms });
         self.handle_hand_over(now_ms);
     }
@@ -50,6 +55,7 @@ impl<P: Clone> Peer<P> {
     /// Cancels a restore if this server has not become the leader at the first attempt, or in time.
     pub(super) fn check_restore(&mut self, now_ms: i64) {
         let Some(restore) = self.restore else { return };
+
         let has_lost = match &self.role {
             Role::Backoff(..) | Role::Connecting(_) | Role::Learning(_) | Role::Observing(_) => {
                 true
@@ -57,10 +63,9 @@ impl<P: Clone> Peer<P> {
             Role::Leading(leader) => leader.epoch() > restore.zxid.epoch(),
             Role::Looking | Role::Following(_) => false,
         };
-        if has_lost
-            || self.failures > 0 && self.role.epoch().is_none()
-            || now_ms >= restore.deadline_ms
-        {
+        let has_failed = self.failures > 0 && self.role.epoch().is_none();
+
+        if has_lost || has_failed || now_ms >= restore.deadline_ms {
             self.cancel_restore();
         }
     }

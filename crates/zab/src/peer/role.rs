@@ -43,6 +43,7 @@ impl Role {
                 )
         );
         assert!(is_legal, "a server cannot change from {self:?} to {next:?}");
+
         *self = next;
     }
 
@@ -131,7 +132,8 @@ impl Role {
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), ElectionCause> {
-        let is_leader = self.is_linked_to(from) && !matches!(self, Role::Connecting(_));
+        let is_from_leader = self.is_linked_to(from) && !matches!(self, Role::Connecting(_));
+
         let result = match self {
             Role::Leading(leader) => {
                 return leader
@@ -139,18 +141,20 @@ impl Role {
                     .map_err(ElectionCause::SteppedDown);
             }
             // The leader tries to follow this server: the two have different election results.
-            _ if is_leader && matches!(packet, Packet::LearnerInfo { .. }) => {
+            _ if is_from_leader && matches!(packet, Packet::LearnerInfo { .. }) => {
                 Err(LeaderLostReason::Disconnected)
             }
-            Role::Learning(learner) if is_leader => {
-                learner.receive(packet, history, ctx).map(|next| match next {
+            Role::Learning(learner) if is_from_leader => {
+                let synced = learner.receive(packet, history, ctx);
+                match synced.map_err(ElectionCause::LeaderLost)? {
                     Some(Synced::Follower(follower)) => self.change_to(Role::Following(follower)),
                     Some(Synced::Observer(observer)) => self.change_to(Role::Observing(observer)),
                     None => {}
-                })
+                }
+                Ok(())
             }
-            Role::Following(follower) if is_leader => follower.receive(packet, history, ctx),
-            Role::Observing(observer) if is_leader => observer.receive(packet, history, ctx),
+            Role::Following(follower) if is_from_leader => follower.receive(packet, history, ctx),
+            Role::Observing(observer) if is_from_leader => observer.receive(packet, history, ctx),
             // The sender acts on an outdated election result.
             Role::Looking
             | Role::Backoff(..)
@@ -162,6 +166,7 @@ impl Role {
                 Ok(())
             }
         };
+
         result.map_err(ElectionCause::LeaderLost)
     }
 
@@ -171,6 +176,7 @@ impl Role {
         } else if let Role::Following(follower) = self {
             follower.master.remove(server);
         }
+
         if self.is_linked_to(server) {
             Err(ElectionCause::LeaderLost(LeaderLostReason::Disconnected))
         } else {
@@ -229,6 +235,7 @@ impl Role {
         if let Role::Following(follower) = self {
             follower.master.tick(history, ctx);
         }
+
         let has_timed_out = self.link().is_some_and(|link| link.due_ms <= ctx.now_ms);
         if has_timed_out {
             Err(ElectionCause::LeaderLost(LeaderLostReason::Timeout))

@@ -75,16 +75,20 @@ impl<P: Clone> Peer<P> {
     /// clients from memory.
     pub(super) fn handle_log_queue_full(&mut self, now_ms: i64) {
         let stalled_ms = self.detector.disk.stalled_ms().unwrap_or(0);
-        if self.role.failover_timeout_ms().is_none()
-            || stalled_ms < 2 * self.stall_threshold_ms()
-            || self.history.committed() <= self.history.persisted()
-        {
+        let has_failover = self.role.failover_timeout_ms().is_some();
+        if !has_failover || stalled_ms < 2 * self.stall_threshold_ms() {
             return;
         }
+
+        // Only a commit beyond this server's durable log shows that the others' disks are better.
+        if self.history.committed() <= self.history.persisted() {
+            return;
+        }
+
         self.try_with_role(now_ms, |role, history, ctx| {
-            let leader = role
-                .leader_mut()
-                .ok_or(ElectionCause::LeaderLost(LeaderLostReason::DiskStalled))?;
+            let Some(leader) = role.leader_mut() else {
+                return Err(ElectionCause::LeaderLost(LeaderLostReason::DiskStalled));
+            };
             if ctx.detector.stall.may_hand_over(stalled_ms, now_ms, ctx.timing) {
                 leader.hand_over_after_stall(history.committed(), ctx);
             }

@@ -33,6 +33,7 @@ impl<P: Clone> Peer<P> {
     /// Ends the current role. An election follows, unless a reconfiguration has named the leader.
     pub(super) fn start_election(&mut self, now_ms: i64, cause: Option<ElectionCause>) {
         self.end_role(now_ms, cause);
+
         if let Some(
             ElectionCause::SteppedDown(StepDownReason::Reconfigured(leader))
             | ElectionCause::LeaderLost(LeaderLostReason::Reconfigured(leader)),
@@ -42,8 +43,10 @@ impl<P: Clone> Peer<P> {
         {
             let vote = Vote { epoch: self.epochs.current(), zxid: self.config().version, leader };
             self.election.skip(vote, ElectionContext { now_ms, config: &self.config });
-            return self.enter_role(now_ms, leader);
+            self.enter_role(now_ms, leader);
+            return;
         }
+
         self.expire_foreign_lists(now_ms);
         self.report_awaited_quorums();
         self.cast_vote(now_ms);
@@ -59,6 +62,7 @@ impl<P: Clone> Peer<P> {
         self.is_quarantined |=
             matches!(cause, Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(_))));
         let cause = if self.is_shutting_down { Some(ElectionCause::Shutdown) } else { cause };
+
         let had_leader = self.role.epoch().is_some();
         self.failures = if cause.is_none() || had_leader { 0 } else { self.failures + 1 };
         self.detector.end_role(self.role.failover_timeout_ms(), had_leader, now_ms);
@@ -66,31 +70,47 @@ impl<P: Clone> Peer<P> {
             self.forget_evidence();
             self.epochs.allow_reuse(self.role.failover_timeout_ms().is_some());
         }
+
         self.role.change_to(Role::Looking);
+
+        // A snapshot that is not installed is dropped, so the next vote must stand for the files
+        // that remain (ZOOKEEPER-3642).
         mutant!(AbortedSnapKeepsHistory, self.replaced = None);
         if let Some(history) = self.replaced.take() {
             self.history = history;
         }
+
         self.effects.push_back(Effect::Looking(cause));
     }
 
     /// Starts an election round, with this server's own vote.
     pub(super) fn cast_vote(&mut self, now_ms: i64) {
-        let vote = |zxid| Vote { epoch: self.epochs.current(), zxid, leader: self.me };
-        let own = if !self.config.is_voter(self.me) {
-            Vote::NONE
-        } else if self.abstains() || self.detector.disk.is_stalled() {
-            vote(Zxid::NONE)
-        } else {
-            let restore = self.restore.filter(|_| self.failures == 0);
-            let last = self.election.candidacy(self.history.last());
-            vote(restore.map_or(last, |restore| restore.zxid))
-        };
         // A joiner's candidacy may be known only through other servers.
         let is_stable = self.config.pending().is_none() && self.config.is_voter(self.me);
         self.election.set_ignores_relayed_votes(is_stable && self.is_failover_negotiated());
+
+        let own = self.own_vote();
         self.election.start(own, ElectionContext { now_ms, config: &self.config });
         self.drain_election(now_ms);
+    }
+
+    fn own_vote(&self) -> Vote {
+        if !self.config.is_voter(self.me) {
+            return Vote::NONE;
+        }
+
+        // A restore and a named successor claim more than their log has. That is safe, because
+        // discovery compares the real logs.
+        let zxid = if self.abstains() || self.detector.disk.is_stalled() {
+            Zxid::NONE
+        } else if self.failures == 0
+            && let Some(restore) = self.restore
+        {
+            restore.zxid
+        } else {
+            self.election.candidacy(self.history.last())
+        };
+        Vote { epoch: self.epochs.current(), zxid, leader: self.me }
     }
 
     /// Passes on the election's notifications, and acts on its result.
@@ -101,21 +121,28 @@ impl<P: Clone> Peer<P> {
                     self.effects.push_back(Effect::Notify(to, notification));
                 }
                 election::Effect::Elected(vote) => self.handle_elected(now_ms, vote.leader),
-                election::Effect::Abandoned => {
-                    let cause = match matches!(self.role, Role::Leading(_)) {
-                        true => ElectionCause::SteppedDown(StepDownReason::QuorumLost),
-                        false => ElectionCause::LeaderLost(LeaderLostReason::Disconnected),
-                    };
-                    self.start_election(now_ms, Some(cause));
-                }
+                election::Effect::Abandoned => self.handle_abandoned(now_ms),
             }
         }
     }
 
+    fn handle_abandoned(&mut self, now_ms: i64) {
+        let cause = if matches!(self.role, Role::Leading(_)) {
+            ElectionCause::SteppedDown(StepDownReason::QuorumLost)
+        } else {
+            ElectionCause::LeaderLost(LeaderLostReason::Disconnected)
+        };
+        self.start_election(now_ms, Some(cause));
+    }
+
     pub(super) fn handle_elected(&mut self, now_ms: i64, leader: ServerId) {
         if self.failures == 0 {
-            return self.enter_role(now_ms, leader);
+            self.enter_role(now_ms, leader);
+            return;
         }
+
+        // An election can end at once with the same result, so a failing attempt would otherwise
+        // repeat in a busy loop.
         let backoff_ms = BACKOFF_MS << self.failures.min(BACKOFF_DOUBLINGS);
         let due_ms = now_ms + backoff_ms.min(self.timing.backoff_ms_max);
         self.role.change_to(Role::Backoff(leader, due_ms));
@@ -126,10 +153,14 @@ impl<P: Clone> Peer<P> {
         self.election.set_successor(false);
         self.record_missing_data(leader);
         if leader == self.me {
-            return self.start_leading(now_ms);
+            self.start_leading(now_ms);
+            return;
         }
+
+        // These servers have elected this one, and would wait for LEADERINFO until their timeout.
         let early = core::mem::take(&mut self.early_learners).into_keys();
         self.effects.extend(early.map(|server| Effect::Disconnect(server, None)));
+
         let upstream = self.choose_master(leader).unwrap_or(leader);
         self.connect(now_ms, upstream, leader);
     }
@@ -145,8 +176,8 @@ impl<P: Clone> Peer<P> {
 
     /// Connects to `leader`, which is the `elected` leader or an observer master.
     fn connect(&mut self, now_ms: i64, leader: ServerId, elected: ServerId) {
-        let wait_ms =
-            self.detector.timeout.begin_connect(leader != elected, self.failures, &self.timing);
+        let is_master = leader != elected;
+        let wait_ms = self.detector.timeout.begin_connect(is_master, self.failures, &self.timing);
         self.role.change_to(Role::Connecting(LeaderLink {
             leader,
             elected,
@@ -157,51 +188,61 @@ impl<P: Clone> Peer<P> {
             silence: None,
             skipped_epochs: 0,
         }));
-        self.effects.push_back(match leader == elected {
-            true => Effect::Connect(leader),
-            false => Effect::ConnectToMaster(leader),
-        });
+
+        let effect =
+            if is_master { Effect::ConnectToMaster(leader) } else { Effect::Connect(leader) };
+        self.effects.push_back(effect);
     }
 
     fn start_leading(&mut self, now_ms: i64) {
         assert!(self.config.is_voter(self.me), "a server without a vote was elected");
         if self.history.is_lost() {
             // Others may have elected this server based on an earlier vote.
-            return self.start_election(
-                now_ms,
-                Some(ElectionCause::SteppedDown(StepDownReason::NoDatabase)),
-            );
+            let cause = ElectionCause::SteppedDown(StepDownReason::NoDatabase);
+            self.start_election(now_ms, Some(cause));
+            return;
         }
+
         let due_ms = now_ms + self.timing.init_ms;
         let initial = self.history.last();
         self.role.change_to(Role::Leading(Leader::new(&self.epochs, initial, due_ms)));
         for (server, info) in core::mem::take(&mut self.early_learners) {
             self.handle_packet(now_ms, server, Packet::LearnerInfo(info));
         }
+
         // This server alone may be a quorum.
         self.recheck_quorums(now_ms);
     }
 
-    /// Runs a closure on the current role. If the role ends, starts an election, or reconnects to
-    /// the same leader for a snapshot.
+    /// Runs a closure on the current role. An error ends the role.
     pub(super) fn try_with_role(
         &mut self,
         now_ms: i64,
         act: impl FnOnce(&mut Role, &mut History<P>, &mut Context<'_, P>) -> Result<(), ElectionCause>,
     ) {
-        let Err(cause) = self.with_role(now_ms, act) else { return };
+        if let Err(cause) = self.with_role(now_ms, act) {
+            self.handle_role_ended(now_ms, cause);
+        }
+    }
+
+    /// Starts an election, or reconnects to the same leader for a snapshot.
+    pub(super) fn handle_role_ended(&mut self, now_ms: i64, cause: ElectionCause) {
         let (Role::Learning(learner), ElectionCause::LeaderLost(reason)) = (&self.role, cause)
         else {
-            return self.start_election(now_ms, Some(cause));
+            self.start_election(now_ms, Some(cause));
+            return;
         };
 
+        // A learner can ask for a snapshot only in ACKEPOCH, so it needs a new link.
         let LeaderLink { leader, elected, .. } = learner.link;
         if reason == LeaderLostReason::NeedsSnapshot {
             self.snapshot_request = Some(learner.next_request());
             self.effects.push_back(Effect::Disconnect(leader, None));
-            return self.connect(now_ms, leader, elected);
+            self.connect(now_ms, leader, elected);
+            return;
         }
 
+        // The same leader would send the same DIFF or TRUNC again.
         if matches!(reason, LeaderLostReason::Gap | LeaderLostReason::CommitsLost) {
             self.snapshot_request = Some(learner.next_request());
         }

@@ -31,6 +31,7 @@ impl LearnerProgress {
         if self.has_other_history {
             return Some(Zxid::NONE);
         }
+
         let last = self.last.filter(|last| *last != Zxid::NONE)?;
         Some(history.last_shared(last).unwrap_or(Zxid::NONE))
     }
@@ -54,6 +55,7 @@ impl LearnerProgress {
             DiffInsteadOfTrunc,
             let mode = if let SyncMode::Trunc(to) = mode { SyncMode::Diff(to) } else { mode }
         );
+
         match mode {
             SyncMode::Diff(from) => {
                 ctx.send(server, Packet::Diff(commit_point));
@@ -64,16 +66,31 @@ impl LearnerProgress {
                 Some(to)
             }
             SyncMode::Snap => {
-                self.catch_up_ping = Some(PingSeq::MAX);
-                let at = history.applied();
-                let is_prefix = !self.has_other_history && history.may_have_logged(last);
-                let since = is_prefix.then_some(last);
-                ctx.effects.push_back(Effect::SendSnapshot { to: server, at, since });
-                mutant!(SnapOmitsLaterTxns, let at = history.last());
-                self.transfer = Some(Transfer { upto: at, started_ms: ctx.now_ms, is_sent: false });
+                self.begin_snapshot(server, last, history, ctx);
                 None
             }
         }
+    }
+
+    /// Starts the first transfer, for a learner whose log ends at `last`.
+    fn begin_snapshot<P: Clone>(
+        &mut self,
+        server: ServerId,
+        last: Zxid,
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        // The learner will have a backlog to read, and must not be dropped for late ACKs meanwhile.
+        self.catch_up_ping = Some(PingSeq::MAX);
+
+        let at = history.applied();
+        let is_prefix = !self.has_other_history && history.may_have_logged(last);
+        let since = is_prefix.then_some(last);
+        ctx.effects.push_back(Effect::SendSnapshot { to: server, at, since });
+
+        // The tree lacks the log's later transactions, so they must follow it (ZOOKEEPER-3104).
+        mutant!(SnapOmitsLaterTxns, let at = history.last());
+        self.transfer = Some(Transfer { upto: at, started_ms: ctx.now_ms, is_sent: false });
     }
 
     /// Goes on after a transfer. Returns the zxid after which the in-memory history continues, or
@@ -88,15 +105,51 @@ impl LearnerProgress {
         if since >= history.base() {
             return Some(since);
         }
+
+        // The caller reads these from the disk and sends them as committed. They must reach the
+        // in-memory history, or the learner would get a gap.
         let upto = history.committed().min(history.persisted()).max(history.base());
         ctx.effects.push_back(Effect::SendLog { to: server, since, upto });
+
         // A short history under heavy load may never reach back far enough. But after a quick
         // transfer the next one is small, so little is queued during it.
         if ctx.now_ms - started_ms < ctx.timing.tick_ms / 2 {
             return Some(upto);
         }
+
         self.transfer = Some(Transfer { upto, started_ms: ctx.now_ms, is_sent: false });
         None
+    }
+
+    /// Sends the in-memory history after `from`, and NEWLEADER.
+    fn send_retained<P: Clone>(
+        &self,
+        server: ServerId,
+        from: Zxid,
+        (commit_point, new_leader): (Zxid, Packet<P>),
+        history: &History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        debug_assert!(self.transfer.is_none(), "transactions are queued before the last transfer");
+
+        let mut new_leader = Some(new_leader);
+        let change = ctx.config.pending().map(|pending| pending.version);
+        for (zxid, txn) in history.after(from) {
+            if *zxid <= commit_point {
+                ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
+                ctx.send(server, Packet::Commit(*zxid));
+            } else if self.feed == Feed::Proposals {
+                // NEWLEADER replaces the learner's pending configuration, so it must come first.
+                if let Some(new_leader) = new_leader.take_if(|_| change == Some(*zxid)) {
+                    ctx.send(server, new_leader);
+                }
+                ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
+            }
+        }
+
+        if let Some(new_leader) = new_leader {
+            ctx.send(server, new_leader);
+        }
     }
 }
 
@@ -105,8 +158,13 @@ impl LearnerSet {
     /// [`LearnerSet::send_history`] again.
     pub(crate) fn end_transfer(&mut self, server: ServerId, now_ms: i64) -> bool {
         self.record_activity(server, now_ms);
-        let transfer = self.learners.get_mut(&server).and_then(|it| it.transfer.as_mut());
-        transfer.map(|transfer| transfer.is_sent = true).is_some()
+
+        let learner = self.learners.get_mut(&server);
+        let Some(transfer) = learner.and_then(|learner| learner.transfer.as_mut()) else {
+            return false;
+        };
+        transfer.is_sent = true;
+        true
     }
 
     /// Starts the next transfer, or sends the missing transactions, as committed up to
@@ -119,38 +177,25 @@ impl LearnerSet {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
-        let Some(&learner @ LearnerProgress { last: Some(_), sent_upto: None, transfer, .. }) =
-            self.learners.get(&server)
-        else {
+        let Some(&learner) = self.learners.get(&server) else { return };
+        if learner.last.is_none() || learner.sent_upto.is_some() {
             return;
-        };
-        if transfer.is_none() {
+        }
+
+        // Before the learner gives up any history, it must know how much of it this server shares.
+        if learner.transfer.is_none() {
             self.enroll(server, learner.last_shared(history), ctx);
         }
+
         let Some(learner) = self.learners.get_mut(&server) else { return };
-        let from = match transfer {
+        let from = match learner.transfer {
             None => learner.begin_sync(server, commit_point, history, ctx),
             Some(_) => learner.continue_sync(server, history, ctx),
         };
         let Some(from) = from else { return };
+
         learner.sent_upto = Some(commit_point);
         mutant!(DiffHasGap, let from = history.after(from).next().map_or(from, |it| it.0));
-        let mut new_leader = Some(new_leader);
-        let change = ctx.config.pending().map(|it| it.version);
-        for (zxid, txn) in history.after(from) {
-            if *zxid <= commit_point {
-                ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
-                ctx.send(server, Packet::Commit(*zxid));
-            } else if learner.feed == Feed::Proposals {
-                // NEWLEADER replaces the learner's pending configuration, so it must come first.
-                if let Some(new_leader) = new_leader.take_if(|_| change == Some(*zxid)) {
-                    ctx.send(server, new_leader);
-                }
-                ctx.send(server, Packet::Proposal(*zxid, txn.clone()));
-            }
-        }
-        if let Some(new_leader) = new_leader {
-            ctx.send(server, new_leader);
-        }
+        learner.send_retained(server, from, (commit_point, new_leader), history, ctx);
     }
 }

@@ -197,6 +197,17 @@ impl LearnerProgress {
             Some(leader) => Packet::InformAndActivate(zxid, leader, txn.clone()),
         })
     }
+
+    /// The reason to disconnect this learner, if one of its timers has expired.
+    fn find_fault<P>(&self, server: ServerId, ctx: &Context<'_, P>) -> Option<PeerFault> {
+        let timeout_ms = if self.is_synced() { ctx.timing.sync_ms } else { ctx.timing.init_ms };
+        if !self.was_seen_since(ctx.now_ms - timeout_ms) {
+            return Some(PeerFault::Timeout);
+        }
+
+        let must_ack = !self.is_observer() && ctx.config.is_voter(server);
+        (must_ack && self.ack_timer.is_overdue(ctx)).then_some(PeerFault::NotAcking)
+    }
 }
 
 fn commit_packet<P>(zxid: Zxid, successor: Option<ServerId>) -> Packet<P> {
@@ -207,30 +218,40 @@ impl LearnerSet {
     /// Adds a learner that has connected, in place of its record from an earlier link.
     pub(crate) fn insert<P>(&mut self, server: ServerId, info: &LearnerInfo, ctx: &Context<'_, P>) {
         self.remove(server);
-        let feed = match info.is_observer {
-            true => Feed::Informs,
-            false if ctx.config.is_dynamic() || ctx.config.is_voter(server) => Feed::Proposals,
-            false => Feed::Commits,
+
+        let feed = if info.is_observer {
+            Feed::Informs
+        } else if ctx.config.is_dynamic() || ctx.config.is_voter(server) {
+            Feed::Proposals
+        } else {
+            Feed::Commits
         };
-        let has_other_id = |it: &Arc<IdentityReport>| {
-            ctx.identity.is_some() && it.has_data && it.id() != ctx.ensemble_id()
+
+        // Under different ids, equal zxids prove nothing. Only a matching digest allows a DIFF.
+        let has_other_id = |report: &Arc<IdentityReport>| {
+            ctx.identity.is_some() && report.has_data && report.id() != ctx.ensemble_id()
         };
+        let has_other_history = match info.check {
+            TreeCheck::Matches => false,
+            TreeCheck::Unknown => info.identity.as_ref().is_some_and(has_other_id),
+            TreeCheck::Differs | TreeCheck::Suspect => true,
+        };
+
         let learner = LearnerProgress {
             accepted: info.accepted,
             feed,
-            has_other_history: match info.check {
-                TreeCheck::Matches => false,
-                TreeCheck::Unknown => info.identity.as_ref().is_some_and(has_other_id),
-                TreeCheck::Differs | TreeCheck::Suspect => true,
-            },
+            has_other_history,
             has_matching_tree: info.check == TreeCheck::Matches,
             last_seen_ms: ctx.now_ms,
             supports_failover: info.supports_failover,
             ..Default::default()
         };
         self.learners.insert(server, learner);
-        if let Some(report) = info.identity.clone().filter(|_| ctx.identity.is_some()) {
-            self.reports.insert(server, report);
+
+        if ctx.identity.is_some()
+            && let Some(report) = &info.identity
+        {
+            self.reports.insert(server, report.clone());
         }
     }
 
@@ -337,11 +358,16 @@ impl LearnerSet {
     /// Sends the identity to the learners that get this server's data, if it has changed.
     pub(crate) fn announce_identity<P>(&mut self, ctx: &mut Context<'_, P>) {
         let own = ctx.identity.as_ref().and_then(|state| state.own());
-        if own != self.announced {
-            self.announced = own;
-            let enrolled =
-                self.iter().filter(|(_, it)| it.sent_upto.is_some() || it.transfer.is_some());
-            enrolled.for_each(|(server, _)| self.send_identity(server, ctx));
+        if own == self.announced {
+            return;
+        }
+        self.announced = own;
+
+        for (server, learner) in self.iter() {
+            let is_enrolled = learner.sent_upto.is_some() || learner.transfer.is_some();
+            if is_enrolled {
+                self.send_identity(server, ctx);
+            }
         }
     }
 
@@ -373,6 +399,9 @@ impl LearnerSet {
         epoch: Epoch,
     ) {
         let Some(learner) = self.learners.get_mut(&server) else { return };
+
+        // This server's data had another id or none before, so the equal id of a learner from an
+        // earlier epoch shows no common history.
         let is_from_before_id = self.has_inherited_id
             && self.reports.contains_key(&server)
             && last > Zxid::ZERO
@@ -389,6 +418,7 @@ impl LearnerSet {
         else {
             return AckKind::Unexpected;
         };
+
         if learner.is_synced() {
             learner.acked = learner.acked.max(Some(zxid));
             AckKind::Proposal
@@ -397,6 +427,7 @@ impl LearnerSet {
             learner.acked = learner.sent_upto.max(Some(zxid.max(learner.early_ack)));
             AckKind::NewLeader
         } else {
+            // Java before 3.9.3 acknowledges proposals before NEWLEADER, so this is no fault.
             learner.early_ack = learner.early_ack.max(zxid);
             AckKind::Early
         }
@@ -424,13 +455,18 @@ impl LearnerSet {
         let sent_upto = synced.and_then(|learner| learner.sent_upto);
         let sent_upto = sent_upto.expect("UPTODATE follows the ACK of NEWLEADER");
         ctx.send(server, Packet::UpToDate);
-        if synced.is_some_and(|learner| !learner.is_observer()) {
-            let mut next = sent_upto.max(epoch.start_zxid()).next();
-            while next <= committed {
-                let successor = self.withheld_activations.remove(&(server, next)).then_some(ctx.me);
-                ctx.send(server, commit_packet(next, successor));
-                next = next.next();
-            }
+
+        // An observer's INFORMs were not withheld.
+        if synced.is_some_and(LearnerProgress::is_observer) {
+            return;
+        }
+
+        // Each proposal gets its own COMMIT, because a Java follower exits at one that skips any.
+        let mut next = sent_upto.max(epoch.start_zxid()).next();
+        while next <= committed {
+            let successor = self.withheld_activations.remove(&(server, next)).then_some(ctx.me);
+            ctx.send(server, commit_packet(next, successor));
+            next = next.next();
         }
     }
 
@@ -474,9 +510,10 @@ impl LearnerSet {
                 }
 
                 let successor = change.filter(|(at, _)| *at == zxid).map(|(_, leader)| leader);
-                match learner.announce_commit(zxid, txn, successor) {
-                    Some(packet) => ctx.send(server, packet),
-                    None => self.withheld_activations.extend(successor.map(|_| (server, zxid))),
+                if let Some(packet) = learner.announce_commit(zxid, txn, successor) {
+                    ctx.send(server, packet);
+                } else if successor.is_some() {
+                    self.withheld_activations.insert((server, zxid));
                 }
             }
         }
@@ -525,6 +562,7 @@ impl LearnerSet {
             let is_unheard =
                 is_learner_unheard(ctx.now_ms - learner.last_seen_ms, status, ctx.timing);
             let status = FailoverStatus { is_isolated: status.is_isolated || is_unheard, ..status };
+
             if learner.supports_failover && learner.is_synced() && learner.failover != status {
                 learner.failover = status;
                 ctx.send(*server, Packet::Failover(status));
@@ -547,8 +585,6 @@ impl LearnerSet {
         last: Zxid,
         ctx: &Context<'_, P>,
     ) -> Vec<(ServerId, PeerFault)> {
-        let now_ms = ctx.now_ms;
-        let timing = ctx.timing;
         let next_ping = self.last_ping + 1;
         let mut faults = Vec::new();
         for (server, learner) in &mut self.learners {
@@ -558,16 +594,11 @@ impl LearnerSet {
             if is_behind {
                 self.last_ping = next_ping;
             } else if let Some(acked) = learner.acked {
-                learner.ack_timer.update(acked, last, now_ms);
+                learner.ack_timer.update(acked, last, ctx.now_ms);
             }
-            let timeout_ms = if learner.is_synced() { timing.sync_ms } else { timing.init_ms };
-            if !learner.was_seen_since(now_ms - timeout_ms) {
-                faults.push((*server, PeerFault::Timeout));
-            } else if learner.ack_timer.is_overdue(ctx)
-                && !learner.is_observer()
-                && ctx.config.is_voter(*server)
-            {
-                faults.push((*server, PeerFault::NotAcking));
+
+            if let Some(fault) = learner.find_fault(*server, ctx) {
+                faults.push((*server, fault));
             }
         }
         faults
