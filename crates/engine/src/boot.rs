@@ -62,27 +62,10 @@ pub fn recover_tree(
     settings: &EngineSettings,
     progress: &mut dyn FnMut(Progress),
 ) -> Result<(Recovered, Option<Finding>), Error> {
-    let is_dispensable = settings
-        .quorum
-        .as_ref()
-        .is_some_and(|quorum| quorum.ensemble.quorum.is_met(|server| server != quorum.me));
-    let (mut recovered, loss) = match directory.recover(&settings.recovery, progress) {
-        Err(Error::Refused(finding)) if is_dispensable && finding.case.is_loss() => {
-            let empty = directory.start_empty(settings.recovery.tree, &finding)?;
-            let is_standalone_copy = empty
-                .remains
-                .is_some_and(|it| it.live_copy_end.is_some() && it.durable.epoch() == Epoch::ZERO);
-            if empty.epochs.accepted.is_none() && !is_standalone_copy {
-                // `acceptedEpoch` is lost too, so the server could accept an epoch that it must
-                // reject.
-                return Err(Error::Refused(finding));
-            }
-            tracing::error!("recovery failed; resyncing from the leader: {finding}");
-            (empty, Some(*finding))
-        }
-        recovered => (recovered?, None),
-    };
+    let (mut recovered, loss) = recover_or_start_empty(directory, settings, progress)?;
 
+    // A standalone run that changed no znode has still logged sessions, whose zxids would win an
+    // election (C-230).
     let last = recovered.tree.last_zxid();
     let is_member = settings.quorum.is_some() && recovered.origin != Origin::Unformatted;
     if is_member && let Some(since) = directory.find_unchanged_since(last) {
@@ -92,30 +75,85 @@ pub fn recover_tree(
             drop(recovered);
             return recover_tree(directory, settings, progress);
         }
-        if is_dispensable {
+        if is_dispensable(settings) {
             recovered = start_without_vote(directory, settings, since)?;
         }
     }
 
-    recovered.warnings().for_each(|finding| tracing::warn!("{finding}"));
-    match &recovered.purged {
-        Ok(paths) => {
-            paths.iter().for_each(|path| tracing::info!(path = %path.display(), "purged old file"));
-        }
-        Err(error) => tracing::error!(%error, "purge failed; old snapshots and logs remain"),
-    }
+    log_recovery(&recovered);
     if settings.quorum.is_some() && recovered.origin == Origin::Unformatted {
         tracing::warn!(
             "no database; this server does not vote until it has synced from the leader; damaged files are kept as `replaced.*`"
         );
     } else if settings.quorum.is_some() {
-        directory.advance_epochs(last)?;
-        let storage::Epochs { accepted, current } = &mut recovered.epochs;
-        for known in [accepted, current].into_iter().flatten() {
-            *known = (*known).max(last.epoch().into());
-        }
+        advance_epochs(directory, &mut recovered.epochs, last)?;
     }
     Ok((recovered, loss))
+}
+
+/// True for a member without which the others form a quorum, and so can send it a snapshot.
+fn is_dispensable(settings: &EngineSettings) -> bool {
+    let Some(quorum) = &settings.quorum else { return false };
+    quorum.ensemble.quorum.is_met(|server| server != quorum.me)
+}
+
+/// Loads the files. If they have lost data that a leader can replace, returns an empty tree and
+/// that loss.
+fn recover_or_start_empty(
+    directory: &DataDirectory,
+    settings: &EngineSettings,
+    progress: &mut dyn FnMut(Progress),
+) -> Result<(Recovered, Option<Finding>), Error> {
+    let finding = match directory.recover(&settings.recovery, progress) {
+        Ok(recovered) => return Ok((recovered, None)),
+        Err(Error::Refused(finding)) if is_dispensable(settings) && finding.case.is_loss() => {
+            finding
+        }
+        Err(error) => return Err(error),
+    };
+    let empty = directory.start_empty(settings.recovery.tree, &finding)?;
+
+    // If `acceptedEpoch` is lost too, the server could accept an epoch that it must reject. The
+    // files of a standalone server have never had one.
+    let is_standalone_copy = empty.remains.is_some_and(|remains| {
+        remains.live_copy_end.is_some() && remains.durable.epoch() == Epoch::ZERO
+    });
+    if empty.epochs.accepted.is_none() && !is_standalone_copy {
+        return Err(Error::Refused(finding));
+    }
+
+    tracing::error!("recovery failed; resyncing from the leader: {finding}");
+    Ok((empty, Some(*finding)))
+}
+
+fn log_recovery(recovered: &Recovered) {
+    for finding in recovered.warnings() {
+        tracing::warn!("{finding}");
+    }
+
+    match &recovered.purged {
+        Ok(paths) => {
+            for path in paths {
+                tracing::info!(path = %path.display(), "purged old file");
+            }
+        }
+        Err(error) => tracing::error!(%error, "purge failed; old snapshots and logs remain"),
+    }
+}
+
+/// Raises the epochs to that of the `last` transaction. A learner logs its history before it saves
+/// `currentEpoch`, so a crash can leave the log ahead of that file, and Java would not start.
+fn advance_epochs(
+    directory: &DataDirectory,
+    epochs: &mut storage::Epochs,
+    last: Zxid,
+) -> Result<(), Error> {
+    directory.advance_epochs(last)?;
+
+    for known in [&mut epochs.accepted, &mut epochs.current].into_iter().flatten() {
+        *known = (*known).max(last.epoch().into());
+    }
+    Ok(())
 }
 
 /// Starts a member whose log ends with the sessions of a standalone run, after `since`, and that has
@@ -126,6 +164,7 @@ fn start_without_vote(
     since: Zxid,
 ) -> Result<Recovered, Error> {
     tracing::warn!("no snapshot is left from before a standalone run; resyncing from the leader");
+
     let finding = Finding {
         case: Case::SyncedLost,
         file: directory.layout().snap_dir.clone(),
@@ -161,10 +200,14 @@ pub fn boot<E>(
             ServerCore::member(settings.core.clone(), &mut recovered.tree, now, quorum, state)
         }
     };
-    let since_snapshot = match directory.snapshot_zxid() < Some(recovered.tree.last_zxid()) {
-        true => (recovered.replayed_txns, recovered.replayed_bytes),
-        false => (0, 0),
+
+    let is_snapshot_behind = directory.snapshot_zxid() < Some(recovered.tree.last_zxid());
+    let since_snapshot = if is_snapshot_behind {
+        (recovered.replayed_txns, recovered.replayed_bytes)
+    } else {
+        (0, 0)
     };
+
     let watches = Watches::new(recovered.tree.options().hash_seed);
     let watches = SharedWatches(Box::new(WatchMutex(Mutex::new(watches))));
     let shared = Arc::new(Shared {
@@ -177,6 +220,7 @@ pub fn boot<E>(
         snapshot_options: settings.recovery.snapshot,
         tree_options: settings.recovery.tree,
     });
+
     let options = (settings.disk, settings.recovery);
     let worker = DiskWorker::new(shared.clone(), options, files, since_snapshot, seed);
     Ok((Engine::new(core, shared), worker))
@@ -202,6 +246,29 @@ fn pack_entries(mut entries: VecDeque<(Zxid, Vec<u8>)>) -> Vec<(Zxid, Bytes)> {
     packed
 }
 
+/// Takes the tail of the recovered log as a member's history.
+fn take_history(
+    directory: &DataDirectory,
+    options: &RecoveryOptions,
+    recovered: &mut Recovered,
+) -> Result<History<Bytes>, Error> {
+    let retention = Retention { count: options.tail_entries_max, bytes: options.tail_bytes_max };
+    let tail = std::mem::take(&mut recovered.log_tail);
+    if recovered.origin == Origin::Unformatted {
+        return Ok(History::lost(retention));
+    }
+
+    // No file shows which transactions are committed, so none counts as such yet.
+    let entries = pack_entries(tail.entries);
+    let mut history = History::recovered(tail.base, entries, Zxid::ZERO, retention);
+
+    let ends = directory.read_epoch_ends()?.into_iter().chain(tail.epoch_ends);
+    for end in BTreeSet::from_iter(ends).range(..tail.base) {
+        history.record_epoch_end(*end);
+    }
+    Ok(history)
+}
+
 fn durable_state(
     directory: &DataDirectory,
     options: &RecoveryOptions,
@@ -212,21 +279,8 @@ fn durable_state(
     if let Some(reason) = &quarantine {
         tracing::error!("{}", quarantine_notice(reason));
     }
-    let retention = Retention { count: options.tail_entries_max, bytes: options.tail_bytes_max };
-    let tail = std::mem::take(&mut recovered.log_tail);
-    let history = match recovered.origin {
-        Origin::Unformatted => History::lost(retention),
-        Origin::Snapshot(_) | Origin::FirstStart | Origin::LogOnly => {
-            let entries = pack_entries(tail.entries);
-            let mut history = History::recovered(tail.base, entries, Zxid::ZERO, retention);
-            let ends = directory.read_epoch_ends()?.into_iter().chain(tail.epoch_ends);
-            for end in BTreeSet::from_iter(ends).range(..tail.base) {
-                history.record_epoch_end(*end);
-            }
-            history
-        }
-    };
 
+    let history = take_history(directory, options, recovered)?;
     let epochs = Epochs::from_files(recovered.epochs.accepted, recovered.epochs.current);
     let evidence = recovered.remains.map(|remains| read_evidence(directory, remains, epochs));
     Ok(DurableState {

@@ -46,11 +46,15 @@ impl BusyDetector {
     /// Returns true if the core needs keepalives. `is_runnable` is called only for a late core.
     pub fn check(&mut self, sample: CoreSample, is_runnable: impl Fn() -> bool) -> bool {
         mutant!(BusyCoreIsSilent, return false);
+
+        // A core that runs its timers sends its own heartbeats.
         let has_ticked = sample.ticked_at_ms != self.since.ticked_at_ms;
         if has_ticked || sample.has_progress {
             self.since = sample;
             return !has_ticked;
         }
+
+        // Keepalives for a core that loops or is blocked would keep it from being replaced.
         let late_ms = sample.now_ms - self.since.now_ms;
         let cpu_ms = sample.cpu_ms - self.since.cpu_ms;
         late_ms <= self.limit_ms && (cpu_ms * BUSY_DIVISOR >= late_ms || is_runnable())

@@ -37,7 +37,9 @@ impl Caller {
     pub fn contest(&self, rival: &Caller) -> Contest {
         mutant!(CloneReplacesMember, return Contest::Replace);
         let is_same_server = (self.source, &self.addresses) == (rival.source, &rival.addresses);
-        // A clone may have called while the member was restarting.
+
+        // A clone may have called while the member was restarting, so the caller that better
+        // matches the `server.N` line wins at once.
         let rank = |caller: &Caller| (caller.has_listed_source, caller.names_listed_address);
         if is_same_server || rank(rival) > rank(self) {
             Contest::Replace

@@ -57,10 +57,14 @@ impl DiskQueue {
         if self.is_closed {
             return;
         }
+
         let bytes = append.bytes.len();
         self.waiting_bytes += bytes;
         self.pushed += 1;
         self.arrived += append.entries.len() as u64;
+
+        // A batch joins only the last write in the queue. Otherwise it would overtake an operation,
+        // such as the truncation that it must follow.
         let batch = QueuedBatch { append, queued_ms: now_ms };
         if let Some(Work::Batches(batches)) = self.queue.back_mut()
             && self.last_bytes < WRITE_BYTES_MAX
@@ -93,6 +97,7 @@ impl DiskQueue {
     pub fn take(&mut self) -> Option<Work> {
         assert!(self.taken == self.written, "disk work starts before the last write is durable");
         self.is_worker_waiting = false;
+
         let work = self.queue.pop_front()?;
         if let Work::Batches(batches) = &work {
             self.writing_bytes = batches.iter().map(|batch| batch.append.bytes.len()).sum();
@@ -103,7 +108,9 @@ impl DiskQueue {
     }
 
     pub(crate) fn mark_written(&mut self) {
-        (self.writing_bytes, self.arrived, self.written) = (0, 0, self.taken);
+        self.writing_bytes = 0;
+        self.arrived = 0;
+        self.written = self.taken;
     }
 
     /// Stops accepting work. Work that is already queued is still done.

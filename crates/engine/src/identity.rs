@@ -15,11 +15,15 @@ pub fn read_identity(directory: &DataDirectory) -> Result<Option<StoredIdentity>
         // An operator has emptied the member, which then joins any ensemble.
         return Ok(None);
     }
-    let file = directory.ensemble_path();
-    let warn = |error: &_| {
-        tracing::warn!(file = %file.display(), %error, "ensemble id unreadable; taking the leader's");
-    };
-    Ok(text.parse().inspect_err(warn).ok())
+
+    match text.parse::<StoredIdentity>() {
+        Ok(stored) => Ok(Some(stored)),
+        Err(error) => {
+            let file = directory.ensemble_path();
+            tracing::warn!(file = %file.display(), %error, "ensemble id unreadable; taking the leader's");
+            Ok(None)
+        }
+    }
 }
 
 /// The evidence of a member whose files were refused. Its id counts even if all its data is gone.
@@ -44,10 +48,11 @@ pub(crate) fn read_evidence(
 /// # Errors
 /// Returns an error if the disk fails.
 pub fn set_ensemble_id(directory: &DataDirectory, id: EnsembleId) -> Result<(), Error> {
-    if read_identity(directory)?.is_some_and(|it| it.identity.id == id && it.identity.is_committed)
-    {
+    let current = read_identity(directory)?.map(|stored| stored.identity);
+    if current.is_some_and(|identity| identity.id == id && identity.is_committed) {
         return Ok(());
     }
+
     let identity = Identity { id, is_committed: true, is_clone: true };
     // The server records its real epoch when it next accepts one.
     let stored = StoredIdentity { identity, epoch: Epoch::MAX };

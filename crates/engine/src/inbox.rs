@@ -59,6 +59,8 @@ impl<E> Inbox<E> {
         let mut waiting = self.waiting.lock();
         let before = waiting.messages.len();
         waiting.messages.extend(messages);
+
+        // The load is updated under the lock, or a concurrent `update_load` could overwrite it.
         let added = waiting.messages[before..].iter().map(Message::load);
         let added = added.fold(Load::default(), |sum, load| sum + load);
         waiting.load = waiting.load + added;
@@ -69,7 +71,8 @@ impl<E> Inbox<E> {
     /// ticks.
     pub fn put_tick(&self, mono_ms: i64) {
         let mut waiting = self.waiting.lock();
-        if !std::mem::replace(&mut waiting.has_tick, true) {
+        if !waiting.has_tick {
+            waiting.has_tick = true;
             waiting.messages.push(Message::Tick { mono_ms });
         }
     }
@@ -82,6 +85,8 @@ impl<E> Inbox<E> {
     /// Swaps the queued messages with an empty vector and returns their load. That load stays in
     /// flight until the next [`Inbox::update_load`].
     pub(crate) fn take(&self, messages: &mut Vec<Message<E>>) -> Load {
+        debug_assert!(messages.is_empty(), "messages of the last turn return to the inbox");
+
         let mut waiting = self.waiting.lock();
         std::mem::swap(messages, &mut waiting.messages);
         waiting.has_tick = false;

@@ -3,6 +3,20 @@
 //!
 //! This crate has no socket, thread or clock. The server runs its steps on threads, and the
 //! simulator interleaves the same steps by a seed. Files are reached through `storage::Disk`.
+//!
+//! # Modules
+//! A shell implements [`Shell`] and [`DiskHost`].
+//!
+//! | modules | job |
+//! |---|---|
+//! | `boot`, `identity` | the start: from the files to an [`Engine`] and a [`DiskWorker`] |
+//! | `turn`, `inbox` | one turn of the core over its [`Inbox`] |
+//! | `disk/`, `disk_queue` | the worker and its [`DiskQueue`]: group commit, snapshots, repair |
+//! | `shared` | [`Shared`], the state that all steps use |
+//! | `transfer`, `restore` | the log for a learner; an administrator's snapshot |
+//! | `links`, `callers` | the [`LinkTable`]; two servers that claim one id |
+//! | `busy` | keepalives for a core that is busy |
+//! | `remedy` | what an operator reads when a member does not serve |
 #![deny(clippy::wildcard_enum_match_arm)]
 
 mod disk_queue;

@@ -27,8 +27,13 @@ pub struct LinkTable<L> {
 
 impl<L> Default for LinkTable<L> {
     fn default() -> LinkTable<L> {
-        let (admitted, pending, dropped) = Default::default();
-        LinkTable { admitted, pending, dropped, attempt: 0, is_shut_down: false }
+        LinkTable {
+            admitted: BTreeMap::new(),
+            pending: BTreeMap::new(),
+            dropped: Vec::new(),
+            attempt: 0,
+            is_shut_down: false,
+        }
     }
 }
 
@@ -61,9 +66,15 @@ impl<L: PartialEq> LinkTable<L> {
 
     /// Registers a learner's new link. Returns true if its first packet must be queued for the core.
     pub fn add_pending(&mut self, peer: ServerId, link: L) -> bool {
-        let old = if self.is_shut_down { Some(link) } else { self.pending.insert(peer, link) };
-        self.dropped.extend(old.map(|old| (peer, old)));
-        !self.is_shut_down
+        if self.is_shut_down {
+            self.dropped.push((peer, link));
+            return false;
+        }
+
+        if let Some(old) = self.pending.insert(peer, link) {
+            self.dropped.push((peer, old));
+        }
+        true
     }
 
     /// Admits a pending link, just before the core handles its first packet. Returns false if the
@@ -99,21 +110,27 @@ impl<L: PartialEq> LinkTable<L> {
 
     /// Forgets a link that has ended. Returns true if the core must be told.
     pub fn handle_ended(&mut self, peer: ServerId, link: &L) -> bool {
-        let is_current = self.is_current(peer, link);
-        if is_current && self.pending.remove(&peer).is_none() {
+        // The core knows links only by their peer, and would take this for the end of a newer one.
+        if !self.is_current(peer, link) {
+            return false;
+        }
+
+        if self.pending.remove(&peer).is_none() {
             self.admitted.remove(&peer);
         }
-        is_current
+        true
     }
 
     /// Drops the admitted link to `peer`. Returns true if there was one.
     pub fn disconnect(&mut self, peer: ServerId) -> bool {
-        let link = self.admitted.remove(&peer);
-        link.map(|link| self.dropped.push((peer, link))).is_some()
+        let Some(link) = self.admitted.remove(&peer) else { return false };
+        self.dropped.push((peer, link));
+        true
     }
 
     /// Drops all admitted links, because an election starts.
     pub fn disconnect_all(&mut self) {
+        // A connection to the previous leader may still be opening, and must not be admitted.
         self.attempt += 1;
         self.dropped.extend(mem::take(&mut self.admitted));
     }
@@ -132,7 +149,9 @@ impl<L: PartialEq> LinkTable<L> {
     }
 
     fn insert(&mut self, peer: ServerId, link: L) {
-        self.dropped.extend(self.admitted.insert(peer, link).map(|old| (peer, old)));
+        if let Some(old) = self.admitted.insert(peer, link) {
+            self.dropped.push((peer, old));
+        }
     }
 }
 

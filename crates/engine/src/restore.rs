@@ -28,14 +28,9 @@ impl Shared {
         let options = tree::Options { hash_seed: seed, ..self.tree_options };
         let content = load_snapshot_within(disk, file, options, has_room)?;
         let mut tree = Box::new(content.tree);
-        let mut last = content.last_zxid.unwrap_or(Zxid::ZERO);
+
         // A snapshot from Java may have no last zxid, or include transactions after it.
-        let mut source = FrozenTree::new(&mut tree);
-        while source.visit(&mut |node| {
-            last = last.max(node.stat.mzxid).max(node.stat.pzxid);
-            true
-        }) {}
-        drop(source);
+        let last = highest_zxid(&mut tree, content.last_zxid.unwrap_or(Zxid::ZERO));
         Ok((tree, last.epoch()))
     }
 
@@ -53,11 +48,24 @@ impl Shared {
         tree.restart_without_sessions(zxid);
         // The snapshot may be of another ensemble. Each member publishes its own configuration.
         tree.set_config_node("", Zxid::ZERO, 0);
+
         let number = FIRST_NUMBER + u64::from(attempt);
         let mut source = FrozenTree::new(tree);
         let staged = self.directory.stage_snapshot(number, &mut source, self.snapshot_options)?;
+
         let key = LogPosition { generation: number, zxid };
         self.staging.lock().add(key, staged);
         Ok(key)
     }
+}
+
+/// The highest zxid in any znode's stat, or `least` if that is higher.
+fn highest_zxid(tree: &mut Tree, least: Zxid) -> Zxid {
+    let mut highest = least;
+    let mut source = FrozenTree::new(tree);
+    while source.visit(&mut |node| {
+        highest = highest.max(node.stat.mzxid).max(node.stat.pzxid);
+        true
+    }) {}
+    highest
 }

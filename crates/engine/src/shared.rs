@@ -63,9 +63,11 @@ impl Shared {
     ) -> Result<(Box<Tree>, Vec<u8>), Error> {
         let options = tree::Options { hash_seed: seed, ..self.tree_options };
         let (mut tree, remainder) = receive_snapshot(input, position.zxid, options)?;
+
         let mut source = Cancelable { source: FrozenTree::new(&mut tree), is_canceled };
         let staged = self.directory.stage_snapshot(number, &mut source, self.snapshot_options)?;
         drop(source);
+
         self.staging.lock().add(position, staged);
         Ok((Box::new(tree), remainder))
     }

@@ -26,7 +26,9 @@ impl Shared {
         // Only the transaction itself proves that the learner's log is a prefix of this one.
         let found =
             self.directory.read_log_range(LogCursor::after(since), since, &mut |_, _| false);
-        let (Some(start), mut bytes) = (found?, 0) else { return Ok(None) };
+        let Some(start) = found? else { return Ok(None) };
+
+        let mut bytes = 0;
         let end = self.directory.read_log_range(start, upto, &mut |_, entry| {
             bytes += entry.len() as u64;
             is_acceptable(bytes)
@@ -51,6 +53,8 @@ impl Shared {
             sent = packets.into_iter().try_for_each(&mut *send);
             sent.is_ok()
         });
+
+        // A failed send also ends the read early, and must not be reported as a gap in the log.
         sent?;
         end.map_err(io::Error::other)?.ok_or_else(|| {
             io::Error::other(

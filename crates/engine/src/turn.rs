@@ -66,6 +66,7 @@ impl<E> Engine<E> {
         let core = &mut self.core;
         let shared = &*self.shared;
         let load = inbox.take(&mut self.messages);
+
         let replica = shared.replica.read();
         let mut rest = self.messages.drain(..);
         for index in 0.. {
@@ -75,26 +76,31 @@ impl<E> Engine<E> {
             if core.prepared() >= EARLY_APPEND_TXNS && is_disk_idle(shared) {
                 flush(core, now, shell);
             }
+
             let (input, now) = match rest.next() {
                 Some(Message::Core(input)) => (input, now),
                 Some(Message::Tick { mono_ms }) => {
+                    let now = Now { mono_ms, ..now };
                     if shared.is_log_queue_full() {
                         let full = Input::Peer(PeerInput::Zab(zab::Input::LogQueueFull));
-                        let now = Now { mono_ms, ..now };
                         core.handle(&mut Context { replica: &replica, now, sink: shell }, full);
                     }
-                    (Input::Tick, Now { mono_ms, ..now })
+                    (Input::Tick, now)
                 }
                 Some(Message::Shell(event)) => {
+                    // The event may admit a new link, which must not get the previous link's
+                    // packets.
                     flush(core, now, shell);
                     let Some(input) = shell.handle_event(event) else { continue };
                     (input, now)
                 }
                 None => break,
             };
+
             shell.on_input(&input);
             core.handle(&mut Context { replica: &replica, now, sink: shell }, input);
         }
+
         drop(replica);
         flush(core, now, shell);
         load
@@ -106,10 +112,12 @@ impl<E> Engine<E> {
             let mut replica = self.shared.replica.write();
             self.core.apply(&mut Context { replica: &mut replica, now, sink: shell });
             drop(replica);
+
             if self.core.has_waiting() {
                 let replica = self.shared.replica.read();
                 self.core.start_waiting(&mut Context { replica: &replica, now, sink: shell });
             }
+
             flush(&mut self.core, now, shell);
         }
     }
@@ -121,6 +129,8 @@ impl<E> Engine<E> {
         let unsynced_bytes = self.shared.disk_queue.lock().bytes();
         self.core.set_log_behind(self.shared.backpressure.is_overloaded_by(unsynced_bytes));
 
+        // A transaction can commit before this server has logged it, so the disk queue can grow
+        // while the core has little in flight.
         let load = self.core.load();
         let bytes = load.bytes.max(unsynced_bytes);
         if inbox.update_load(Load { bytes, ..load }) {

@@ -37,10 +37,13 @@ impl DiskWorker {
             );
             self.repair.check_at_ms = now_ms;
         }
+
         if now_ms < self.repair.check_at_ms || self.has_unsynced() || host.is_snapshot_running() {
             return Ok(());
         }
         self.repair.check_at_ms = now_ms + i64::from(Self::FILE_CHECK_MS);
+
+        // An operator may have removed the `replaced.*` files since.
         if self.shared.kept_history.lock().is_some() {
             self.find_kept_history();
         }
@@ -65,21 +68,32 @@ impl DiskWorker {
         }
 
         let check = self.shared.directory.check_files(self.durable);
-        if self.repair.last.replace(check.clone()).as_ref() != Some(&check) {
+        let previous = self.repair.last.replace(check.clone());
+        if previous.as_ref() != Some(&check) {
             log_check(&check);
         }
+
         // An operator who resets or restores the server removes the id on purpose.
         if !matches!(check, FileCheck::Replaced(_)) {
             self.repair_identity();
         }
 
-        let FileCheck::Missing(_) = check else { return Ok(()) };
+        if matches!(check, FileCheck::Missing(_)) {
+            self.replace_missing_files(host)?;
+        }
+        Ok(())
+    }
+
+    fn replace_missing_files(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
         self.log.rewrite_if_removed()?;
-        if self.may_snapshot() {
-            self.roll_to_new_file()?;
-            if let Some(snapshot) = self.take_view() {
-                self.begin_snapshot(snapshot.outliving_shutdown(), host);
-            }
+        if !self.may_snapshot() {
+            return Ok(());
+        }
+
+        // The next start needs this snapshot, so a stop must not cancel it.
+        self.roll_to_new_file()?;
+        if let Some(snapshot) = self.take_view() {
+            self.begin_snapshot(snapshot.outliving_shutdown(), host);
         }
         Ok(())
     }
@@ -92,6 +106,7 @@ impl DiskWorker {
         else {
             return;
         };
+
         let path = directory.ensemble_path();
         match directory.save_ensemble_file(Some(&stored.to_string())) {
             Ok(()) => {

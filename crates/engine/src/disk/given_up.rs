@@ -38,14 +38,7 @@ impl DiskWorker {
             tracing::info!(%to, saved, "the leader's snapshot replaces uncommitted transactions");
         }
 
-        let keeps_history = self.recovery.purge_history.is_some()
-            && Zxid::ZERO < self.durable
-            && self.durable < staged.zxid();
-        let old_files = match overlap {
-            Overlap::LostAfter(_) | Overlap::Unknown => OldFiles::Kept,
-            Overlap::Contained | Overlap::InFlightAfter(_) if keeps_history => OldFiles::History,
-            Overlap::Contained | Overlap::InFlightAfter(_) => OldFiles::Removed,
-        };
+        let old_files = self.choose_old_files(overlap, staged.zxid());
         staged.install(epoch.into(), old_files)?;
         self.is_damaged = false;
 
@@ -53,6 +46,19 @@ impl DiskWorker {
             self.report_kept(overlap);
         }
         Ok(())
+    }
+
+    /// What becomes of the current files, when a snapshot at this zxid replaces them.
+    fn choose_old_files(&self, overlap: Overlap, snapshot: Zxid) -> OldFiles {
+        let is_earlier_state = Zxid::ZERO < self.durable && self.durable < snapshot;
+        let keeps_history = self.recovery.purge_history.is_some() && is_earlier_state;
+
+        match overlap {
+            // The files may be the last copy of acknowledged writes.
+            Overlap::LostAfter(_) | Overlap::Unknown => OldFiles::Kept,
+            Overlap::Contained | Overlap::InFlightAfter(_) if keeps_history => OldFiles::History,
+            Overlap::Contained | Overlap::InFlightAfter(_) => OldFiles::Removed,
+        }
     }
 
     fn report_kept(&self, overlap: Overlap) {

@@ -65,15 +65,20 @@ impl SnapshotSource for LiveSnapshot {
         if self.view.releasable_bytes() > Self::RELEASE_BYTES {
             self.release(Tree::release_visited);
         }
-        let mut remaining = Self::BATCH;
+
+        // The tree may have been replaced since the last batch, while the lock was free.
         let is_wanted = self.outlives_shutdown || !self.shared.disk_queue.lock().is_closed();
         let replica = self.shared.replica.read();
         self.is_whole = is_wanted && self.view.is_of(&replica.tree);
-        self.is_whole
-            && self.view.visit(&replica.tree, |node| {
-                remaining -= 1;
-                visit(node) && remaining > 0
-            })
+        if !self.is_whole {
+            return false;
+        }
+
+        let mut remaining = Self::BATCH;
+        self.view.visit(&replica.tree, |node| {
+            remaining -= 1;
+            visit(node) && remaining > 0
+        })
     }
 
     fn is_complete(&self) -> bool {

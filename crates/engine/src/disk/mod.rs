@@ -159,9 +159,13 @@ impl DiskWorker {
             has_standalone_writes,
             has_standalone_changes: false,
         };
+
         worker.record_newest_snapshot();
         worker.shared.directory.adopt_files();
         worker.find_kept_history();
+
+        // A leader may yet truncate a member's log, so its tree must not get into a snapshot before
+        // it has joined an epoch (ZOOKEEPER-1549).
         let is_committed = !recovery.is_member;
         mutant!(UncommittedSnapshotTaken, let is_committed = true);
         if is_committed {
@@ -197,27 +201,41 @@ impl DiskWorker {
     /// Panics if the last batches are not durable yet.
     pub fn start(&mut self, work: Work, host: &mut impl DiskHost) -> Result<(), Error> {
         assert!(self.unsynced.is_none(), "disk work starts before the last write is durable");
-        let batches = match work {
-            Work::Batches(batches) => batches,
+
+        match work {
+            Work::Batches(batches) => self.write_batches(batches)?,
             Work::Op(op) => {
                 self.run_op(op, host)?;
                 self.begin_start_snapshot(host);
-                return Ok(());
             }
-        };
+        }
+        Ok(())
+    }
+
+    /// Appends the batches with one write, and leaves them for [`DiskWorker::sync`].
+    fn write_batches(&mut self, batches: Vec<QueuedBatch>) -> Result<(), Error> {
         self.frames.clear();
         self.frames.shrink_to(FRAMES_RETAINED_BYTES);
-        let payloads = batches.iter().flat_map(|batch| batch.append.payloads());
-        payloads.for_each(|payload| frame_entry(payload, &mut self.frames));
+        for batch in &batches {
+            for payload in batch.append.payloads() {
+                frame_entry(payload, &mut self.frames);
+            }
+        }
+
+        // An epoch above 0 points to a member's files. The marker precedes the write, which would
+        // otherwise look like an uncommitted tail after a crash, and could be truncated.
         let first = batches[0].append.entries[0].0;
-        let last = last_position(&batches).zxid;
         if !self.recovery.is_member && first.epoch() > Epoch::ZERO {
             self.mark_standalone_run(&batches)?;
         }
+
+        // Transactions that follow a staged snapshot do not continue the current log.
+        let last = last_position(&batches).zxid;
         match &mut self.staged {
             Some((staged, _)) => staged.append(first..=last, &self.frames)?,
             None => self.log.append(first..=last, &self.frames)?,
         }
+
         let txns = batches.iter().map(|batch| batch.append.entries.len() as u64).sum();
         self.unsynced = Some(Synced { batches, txns, bytes: self.frames.len() });
         Ok(())
@@ -246,6 +264,9 @@ impl DiskWorker {
     /// Returns an error if the disk fails.
     pub fn sync(&mut self) -> Result<Option<Synced>, Error> {
         let Some(synced) = self.unsynced.take() else { return Ok(None) };
+
+        // A restart ignores a staged snapshot and its log, so `durable` rises only when they are
+        // installed.
         let last = last_position(&synced.batches).zxid;
         if let Some((staged, staged_last)) = &mut self.staged {
             staged.sync()?;
@@ -267,9 +288,11 @@ impl DiskWorker {
             self.since_snapshot.1 += synced.bytes as u64;
             self.idle.get_or_insert_default().record_write(synced.bytes as u64, host.now_ms());
         }
-        // The core's backpressure check reads the pending bytes.
+
+        // When the core gets the report, its backpressure check must no longer count these bytes.
         self.shared.disk_queue.lock().mark_written();
         host.report_persisted(last_position(&synced.batches));
+
         self.snapshot_or_roll(host)
     }
 
@@ -301,25 +324,38 @@ impl DiskWorker {
     /// # Errors
     /// Returns an error if the disk fails.
     pub fn snapshot_or_roll(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
-        if !host.is_snapshot_running()
-            && let Some(file) = host.join_snapshot()
-        {
-            self.policy.record_snapshot(file.bytes);
+        if !host.is_snapshot_running() {
+            self.record_finished_snapshot(host);
         }
+
         self.begin_start_snapshot(host);
         let now_ms = host.now_ms();
         self.check_files(now_ms, host)?;
-        let is_due = match self.idle.is_some_and(|idle| idle.is_idle(now_ms)) {
-            true => self.is_snapshot_due_when_idle(),
-            false => self.policy.is_due(self.since_snapshot.0, self.since_snapshot.1),
-        };
-        if (is_due || self.needs_snapshot_to_roll()) && !host.is_snapshot_running() {
+
+        let is_needed = self.is_snapshot_due(now_ms) || self.needs_snapshot_to_roll();
+        if is_needed && !host.is_snapshot_running() {
             self.roll_and_snapshot(host)?;
         }
+
         if self.settings.log_bytes_max.is_some_and(|max| self.log.file_bytes() > max) {
             self.roll_to_new_file()?;
         }
         Ok(())
+    }
+
+    fn record_finished_snapshot(&mut self, host: &mut impl DiskHost) {
+        if let Some(file) = host.join_snapshot() {
+            self.policy.record_snapshot(file.bytes);
+        }
+    }
+
+    fn is_snapshot_due(&self, now_ms: i64) -> bool {
+        if self.idle.is_some_and(|idle| idle.is_idle(now_ms)) {
+            return self.is_snapshot_due_when_idle();
+        }
+
+        let (txns, bytes) = self.since_snapshot;
+        self.policy.is_due(txns, bytes)
     }
 
     /// True if the log file is halfway to its size limit, and only a snapshot would allow the next
@@ -344,9 +380,7 @@ impl DiskWorker {
     /// Panics if a snapshot is in progress.
     pub fn snapshot_now(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
         assert!(!host.is_snapshot_running(), "a snapshot starts during another");
-        if let Some(file) = host.join_snapshot() {
-            self.policy.record_snapshot(file.bytes);
-        }
+        self.record_finished_snapshot(host);
         self.roll_and_snapshot(host)
     }
 
@@ -359,6 +393,7 @@ impl DiskWorker {
         host.join_snapshot();
         self.finish_repair(host)?;
         self.log.roll()?;
+
         // After a stop during synchronization, the log may be ahead of the epoch files. A
         // standalone server has no epoch files.
         self.shared.directory.advance_epochs(self.durable)
@@ -369,11 +404,13 @@ impl DiskWorker {
     }
 
     fn roll_and_snapshot(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
-        if self.may_snapshot() {
-            self.roll_to_new_file()?;
-            if let Some(snapshot) = self.take_view() {
-                self.begin_snapshot(snapshot, host);
-            }
+        if !self.may_snapshot() {
+            return Ok(());
+        }
+
+        self.roll_to_new_file()?;
+        if let Some(snapshot) = self.take_view() {
+            self.begin_snapshot(snapshot, host);
         }
         Ok(())
     }
@@ -381,6 +418,7 @@ impl DiskWorker {
     fn take_view(&self) -> Option<LiveSnapshot> {
         let view = self.shared.replica.write().tree.view();
         let snapshot = LiveSnapshot::new(&self.shared, view);
+
         // The tree may not match these files. A leader's snapshot replaces the tree only after a
         // disk operation was queued, and the empty placeholder tree has zxid 0.
         let has_ops = self.shared.disk_queue.lock().has_ops();
@@ -388,6 +426,8 @@ impl DiskWorker {
     }
 
     fn begin_snapshot(&mut self, snapshot: LiveSnapshot, host: &mut impl DiskHost) {
+        debug_assert!(self.may_snapshot(), "a snapshot is taken of a staged or uncommitted tree");
+
         self.since_snapshot = (0, 0);
         self.policy.randomize_thresholds(&mut self.prng);
         host.spawn_snapshot(snapshot);

@@ -54,17 +54,21 @@ pub(crate) fn snapshot_before_start(
     if directory.snapshot_zxid().is_none_or(|zxid| zxid >= recovered.tree.last_zxid()) {
         return Ok(());
     }
+
     let logs = directory.count_needed_logs()?;
-    let is_urgent = match options.is_member {
-        true => logs > NEEDED_LOGS_MAX,
-        false => logs >= NEEDED_LOGS_MAX || estimate_bytes(&recovered.tree) <= SMALL_SNAPSHOT_BYTES,
+    let is_urgent = if options.is_member {
+        logs > NEEDED_LOGS_MAX
+    } else {
+        logs >= NEEDED_LOGS_MAX || estimate_bytes(&recovered.tree) <= SMALL_SNAPSHOT_BYTES
     };
     if !is_urgent {
         return Ok(());
     }
+
     // A member's snapshot may hold uncommitted transactions, and the files before it may be deleted.
     // Without a tail the member never truncates these transactions; it asks for a snapshot instead.
     recovered.log_tail.clear();
+
     let mut source = FrozenTree::new(&mut recovered.tree);
     match directory.write_snapshot(&mut source, options.snapshot, &mut Reporting(progress)) {
         Ok(file) => {
@@ -100,22 +104,28 @@ impl DiskWorker {
     pub(super) fn begin_start_snapshot(&mut self, host: &mut impl DiskHost) {
         mutant!(StartSnapshotSkipped, return);
         let StartSnapshot { target, may_attempt } = self.start_snapshot;
-        let directory = &self.shared.directory;
         if !may_attempt || !self.may_snapshot() || host.is_snapshot_running() {
             return;
         }
+
+        let directory = &self.shared.directory;
         if directory.snapshot_zxid() >= target {
             self.start_snapshot.may_attempt = false;
             return;
         }
+
+        // A snapshot that fills the disk would make the next write of the log stop the server.
         let [space, _] = directory.space();
         let bytes = estimate_bytes(&self.shared.replica.read().tree);
         if let Some(space) = space.filter(|space| space.free_bytes < bytes) {
-            // It would fill the disk, and a write of the log would then stop the server.
             let free_bytes = space.free_bytes;
             tracing::warn!(bytes, free_bytes, "no space for a snapshot of the recovered data");
             self.start_snapshot.may_attempt = false;
-        } else if let Some(snapshot) = self.take_view() {
+            return;
+        }
+
+        // There is no view while a disk operation is queued. The attempt is repeated after it.
+        if let Some(snapshot) = self.take_view() {
             self.start_snapshot.may_attempt = false;
             self.begin_snapshot(snapshot.outliving_shutdown(), host);
         }
