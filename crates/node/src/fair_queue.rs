@@ -35,6 +35,7 @@ impl<T> FairQueue<T> {
         self.pushed += 1;
         let start = previous.map_or(self.now, |previous| previous.due.max(self.now));
         let ticket = Ticket { due: start + cost, number: self.pushed };
+
         self.entries.insert(ticket, (entry, cost));
         ticket
     }
@@ -43,7 +44,8 @@ impl<T> FairQueue<T> {
     pub fn pop(&mut self) -> Option<(Ticket, T)> {
         let flows = self.entries.len() as u64;
         let (ticket, (entry, cost)) = self.entries.pop_first()?;
-        // It never passes a waiting entry, which would put all later arrivals behind that one.
+
+        // Virtual time never passes a waiting entry, or no later arrival could overtake it.
         self.now = (self.now + cost.div_ceil(flows)).clamp(ticket.due - cost, ticket.due);
         Some((ticket, entry))
     }

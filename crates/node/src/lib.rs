@@ -6,6 +6,20 @@
 //! order. None of them blocks, reads a clock, or touches a socket or a file (sans-I/O), so the
 //! simulator drives them just as the server does.
 //!
+//! # Modules
+//! - `client/`: the protocol of a connection (framing, handshake, authentication, pauses, the fast
+//!   read), and the core's table of connections.
+//! - `limits/`: the rules of the limits file, which delay requests on their connection's thread.
+//! - `intake/`: the inputs that wait in the core for the throttle, for memory or for their share.
+//! - `server_core/`: takes [`Input`]s and emits [`Effect`]s. Output for clients goes to a [`Sink`],
+//!   and reports go to a [`Monitor`].
+//! - `primary/`: the `Preparer`, which turns requests into transactions.
+//! - `replication/`: commits transactions, through the local log or through ZAB. Its `Role` lasts
+//!   for one epoch.
+//! - `sessions/`: ids and timeouts, and the leader's record of owners, leases and moves.
+//! - `failover/`: a member's own lease, and the time between two leaders.
+//! - `replica`, `settings`, `fair_queue`: the [`Replica`], the [`Settings`] and the [`FairQueue`].
+//!
 //! # Locking protocol
 //! The shell owns one read-write lock around the replica. Under the read lock, [`read()`] answers
 //! requests and registers their watches. Under the write lock, [`ServerCore::apply`] changes the

@@ -48,9 +48,10 @@ pub struct Settings {
 impl Settings {
     /// What this server prepares when it leads.
     pub(crate) fn capabilities(&self) -> Capabilities {
-        match self.keeper_extensions {
-            true => Capabilities::SUPPORTED,
-            false => Capabilities::SUPPORTED.without(Capabilities::KEEPER_WRITES),
+        if self.keeper_extensions {
+            Capabilities::SUPPORTED
+        } else {
+            Capabilities::SUPPORTED.without(Capabilities::KEEPER_WRITES)
         }
     }
 }
@@ -97,6 +98,7 @@ impl AuthPolicy {
             }
             _ => SessionAccess::None,
         };
+
         identities.iter().map(access).max().unwrap_or_default()
     }
 

@@ -159,6 +159,7 @@ impl Backpressure {
     }
 
     pub(crate) fn release_large(&self, bytes: usize) {
-        self.large_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        let before = self.large_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        debug_assert!(before >= bytes, "a large request is released without a charge");
     }
 }

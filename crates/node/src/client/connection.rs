@@ -158,12 +158,14 @@ impl ClientConnection {
 
     /// Renews the budget.
     pub fn begin_turn(&mut self) {
-        (self.budget, self.is_short_turn) = (TURN_BUDGET, false);
+        self.budget = TURN_BUDGET;
+        self.is_short_turn = false;
     }
 
     /// Grants a small budget, which ends before a costly read instead of after it.
     pub fn begin_short_turn(&mut self) {
-        (self.budget, self.is_short_turn) = (SHORT_TURN_BUDGET, true);
+        self.budget = SHORT_TURN_BUDGET;
+        self.is_short_turn = true;
     }
 
     /// False once the connection must yield to others.
@@ -176,6 +178,7 @@ impl ClientConnection {
     pub(super) fn complete_handshake(&mut self, host: &impl ConnectionHost) {
         if self.stage == Stage::Connecting && self.state.is_established() {
             self.stage = Stage::Serving;
+            // Requests may have arrived with the handshake, and no socket read would find those.
             self.has_backlog = true;
             self.auth_deadline_ms = host.now_ms() + i64::from(self.state.timeout_ms());
         }
@@ -190,14 +193,17 @@ impl ClientConnection {
             self.close(Some(ClientError::AuthTimedOut), host);
             return false;
         }
+
         self.state.touch(now_ms);
         self.state.record_received(bytes.len());
         self.state.begin_receiving();
         self.spend(cost(bytes.len()));
+
         if self.wide_requests.is_some() {
             self.buffer_wide_requests(bytes, host);
             return self.resume(host);
         }
+
         let has_progress = if self.input.is_empty() {
             let consumed = self.process(bytes, host);
             self.input.extend_from_slice(&bytes[consumed..]);
@@ -206,6 +212,7 @@ impl ClientConnection {
             self.input.extend_from_slice(bytes);
             self.resume(host)
         };
+
         if self.is_awaiting_handshake() && self.input.len() > HANDSHAKE_BYTES_MAX {
             self.close(Some(ClientError::HandshakeTooLong), host);
         } else if self.wide_requests.is_some() {
@@ -218,7 +225,8 @@ impl ClientConnection {
 
     #[cold]
     fn buffer_wide_requests(&mut self, bytes: &[u8], host: &mut impl ConnectionHost) {
-        if let Some((frames, xids)) = self.wide_requests.as_mut().map(|it| it.narrow(bytes)) {
+        if let Some(wide_requests) = &mut self.wide_requests {
+            let (frames, xids) = wide_requests.narrow(bytes);
             host.expect_wide_xids(&xids);
             self.input.extend_from_slice(&frames);
         }
@@ -236,6 +244,7 @@ impl ClientConnection {
         let input = mem::take(&mut self.input);
         let consumed = self.process(&input[self.consumed..], host);
         self.consumed += consumed;
+
         if self.consumed < input.len() {
             self.input = input;
         } else {
@@ -265,7 +274,9 @@ impl ClientConnection {
 
     /// Frees the buffered input and accepts no more, because the shell closes the connection.
     pub fn discard_input(&mut self) {
-        (self.stage, self.input, self.consumed) = (Stage::Closing, Vec::new(), 0);
+        self.stage = Stage::Closing;
+        self.input = Vec::new();
+        self.consumed = 0;
     }
 
     pub(super) fn can_read(&self, host: &impl ConnectionHost) -> bool {
@@ -279,14 +290,17 @@ impl ClientConnection {
 
     fn has_room(&self, host: &impl ConnectionHost) -> bool {
         let in_flight = self.state.gate.in_flight();
-        let queued_reads = self.queued_reads.among(in_flight).total();
+        if in_flight == 0 {
+            // Each connection may have one request in flight, so no load shuts a client out.
+            return true;
+        }
 
-        in_flight == 0
-            || in_flight < IN_FLIGHT_MAX
-                && !self.state.is_awaiting_share()
-                && queued_reads < QUEUED_READS_MAX
-                && host.has_room_for_replies(queued_reads.into())
-                && !self.state.backpressure.is_over_soft_limit()
+        let queued_reads = self.queued_reads.among(in_flight).total();
+        in_flight < IN_FLIGHT_MAX
+            && !self.state.is_awaiting_share()
+            && queued_reads < QUEUED_READS_MAX
+            && host.has_room_for_replies(queued_reads.into())
+            && !self.state.backpressure.is_over_soft_limit()
     }
 
     pub(super) fn spend(&mut self, cost: usize) {
@@ -300,6 +314,7 @@ impl ClientConnection {
 
     /// Passes an input to the core, and closes the gate until the core has answered it.
     pub(super) fn submit(&self, input: ClientInput, host: &mut impl ConnectionHost) {
+        // The gate is entered first, because the core may answer at once on another thread.
         self.state.gate.enter();
         host.submit(input);
     }
@@ -317,6 +332,7 @@ impl ClientConnection {
         if let Err(error) = result {
             self.close(Some(error), host);
         }
+
         if self.stage == Stage::Closing { bytes.len() } else { frames.consumed() }
     }
 
@@ -338,11 +354,15 @@ impl ClientConnection {
                 return Ok(());
             }
         }
+
         if self.settings.keeper_extensions
             && let Some(connect) = KeeperConnect::detect(bytes)
         {
-            return self.connect_as_keeper(connect, host).map(|consumed| frames.skip(consumed));
+            let consumed = self.connect_as_keeper(connect, host)?;
+            frames.skip(consumed);
+            return Ok(());
         }
+
         let explain = |error| {
             WrongProtocol::detect(bytes)
                 .map_or(ClientError::BadFrame(error), ClientError::WrongProtocol)
@@ -366,16 +386,27 @@ impl ClientConnection {
             password_matches: password_matches(request.session, request.password),
             read_only: request.read_only,
         };
-        self.awaits_first_request = request.session == SessionId::NONE;
+
+        let is_new_session = request.session == SessionId::NONE;
+        self.awaits_first_request = is_new_session;
         self.stage = Stage::Connecting;
-        match self.awaits_first_request.then(|| host.delay_session_ms(&self.identities)) {
-            None | Some(Some(..=0)) => self.submit_handshake(handshake, host),
-            Some(Some(ms)) => {
-                self.delayed_handshake = Some(Box::new((host.now_ms() + ms, handshake)))
-            }
-            Some(None) => self.close(None, host),
+        if is_new_session {
+            self.request_new_session(handshake, host);
+        } else {
+            self.submit_handshake(handshake, host);
         }
         Ok(())
+    }
+
+    /// Submits the handshake of a new session, unless a client limit delays or refuses it.
+    fn request_new_session(&mut self, handshake: Handshake, host: &mut impl ConnectionHost) {
+        match host.delay_session_ms(&self.identities) {
+            Some(..=0) => self.submit_handshake(handshake, host),
+            Some(delay_ms) => {
+                self.delayed_handshake = Some(Box::new((host.now_ms() + delay_ms, handshake)));
+            }
+            None => self.close(None, host),
+        }
     }
 
     pub(super) fn submit_handshake(
@@ -403,6 +434,7 @@ impl ClientConnection {
     ) -> Result<(), ClientError<'static>> {
         let offset = self.state.received_bytes().saturating_sub((bytes.len() + later_bytes) as u64);
         let mut batch = Batch { bytes, offset, end: 0, copy: None, received_ms: host.now_ms() };
+
         while self.stage == Stage::Serving {
             if self.budget == 0 || !self.can_read(host) {
                 self.has_backlog = true;
@@ -411,19 +443,25 @@ impl ClientConnection {
             if self.serve_direct_reads(frames, batch.received_ms, host) {
                 continue;
             }
+
             let explain = |error| ClientError::of_frame(error, self.settings.limits);
             let Some(payload) = frames.next_frame().map_err(explain)? else {
-                // Reject a large request that does not fit before its body is read.
-                let length = bytes[frames.consumed()..].first_chunk();
-                let length = length.map_or(0, |length| u32::from_be_bytes(*length) as usize);
-                let fits = self.state.backpressure.has_room_for_request(length);
-                return if fits { Ok(()) } else { Err(ClientError::TooLarge(length)) };
+                return self.check_partial_frame(&bytes[frames.consumed()..]);
             };
+
             self.spend(cost(payload.len()));
             batch.end = frames.consumed();
             self.dispatch(payload, &mut batch, host)?;
         }
         Ok(())
+    }
+
+    /// Rejects a large request that does not fit, before its body is read.
+    #[inline]
+    fn check_partial_frame(&self, partial: &[u8]) -> Result<(), ClientError<'static>> {
+        let length = partial.first_chunk().map_or(0, |length| u32::from_be_bytes(*length) as usize);
+        let fits = self.state.backpressure.has_room_for_request(length);
+        if fits { Ok(()) } else { Err(ClientError::TooLarge(length)) }
     }
 
     /// Serves the leading reads, if the connection has nothing in flight. Returns true if there
@@ -434,11 +472,14 @@ impl ClientConnection {
         received_ms: i64,
         host: &mut impl ConnectionHost,
     ) -> bool {
+        // These reads bypass `dispatch`, so authentication is enforced here too. Through a closed
+        // gate, a read would overtake the connection's earlier writes (ZOOKEEPER-1863).
         let may_request = self.may_request;
         mutant!(UnauthenticatedReadsServed, let may_request = true);
         if !may_request || !self.state.gate.is_open() {
             return false;
         }
+
         let state = &self.state;
         let mut spent = 0;
         let context = ReadContext::new(&self.settings, state, state.session(), &self.identities);
@@ -449,6 +490,7 @@ impl ClientConnection {
             return false;
         };
         host.serve_reads(reads);
+
         let is_late = spent >= READ_LOCK_COST_MAX && host.now_ms() - received_ms >= TURN_MS_MAX;
         // A closing connection has served none, and must not try again.
         self.spend(if is_late || spent == 0 { usize::MAX } else { spent });
@@ -465,11 +507,12 @@ impl ClientConnection {
         host.on_event(ConnectionEvent::PacketReceived);
         let mut input = Reader::new(payload, self.settings.limits);
         let RequestHeader { xid, op } = input.read().map_err(ClientError::Malformed)?;
+
         match self.state.keeper.resolve(op, input.rest(), self.settings.limits) {
             Some(OpCode::Auth) => self.authenticate(xid, input, host),
             Some(OpCode::Sasl) => self.exchange_sasl(xid, input, host),
             _ if !self.may_request => Err(Self::refuse_unauthenticated(xid, host)),
-            // A Java leader would check no ACL for it.
+            // A Java leader would check no ACL for a forwarded deleteContainer.
             Some(OpCode::DeleteContainer) => Err(ClientError::InternalRequest),
             Some(op) => {
                 let bytes = input.rest().len();
@@ -477,12 +520,7 @@ impl ClientConnection {
                     return Err(ClientError::TooLarge(bytes));
                 }
 
-                self.queued_reads = self.queued_reads.among(self.state.gate.in_flight());
-                if op == OpCode::KeeperMultiRead {
-                    self.queued_reads.batched += self.count_batched_reads(input.rest());
-                } else {
-                    self.queued_reads.single += u16::from(is_read(op));
-                }
+                self.count_queued_reads(op, input.rest());
 
                 let request = ClientInput::Requested {
                     conn: self.state.id,
@@ -502,6 +540,17 @@ impl ClientConnection {
                 self.close(None, host);
                 Ok(())
             }
+        }
+    }
+
+    /// Adds a request that is about to be submitted to the bound on the queued reads.
+    #[inline]
+    fn count_queued_reads(&mut self, op: OpCode, body: &[u8]) {
+        self.queued_reads = self.queued_reads.among(self.state.gate.in_flight());
+        if op == OpCode::KeeperMultiRead {
+            self.queued_reads.batched += self.count_batched_reads(body);
+        } else {
+            self.queued_reads.single += u16::from(is_read(op));
         }
     }
 }

@@ -16,10 +16,9 @@ const EVENTS: usize = 8;
 /// The cost of a request, without the data that it reads and the watches that it triggers.
 #[inline]
 pub(crate) fn of_request(tree: &Tree, op: OpCode, body: &[u8]) -> usize {
-    1 + if matches!(
-        op,
-        OpCode::Multi | OpCode::MultiRead | OpCode::SetWatches | OpCode::SetWatches2
-    ) {
+    let has_items =
+        matches!(op, OpCode::Multi | OpCode::MultiRead | OpCode::SetWatches | OpCode::SetWatches2);
+    let of_size = if has_items {
         body.len() / LIST_BYTES
     } else if matches!(op, OpCode::GetChildren | OpCode::GetChildren2) {
         find(tree, body).map_or(0, |node| node.child_count().unsigned_abs() as usize / CHILDREN)
@@ -27,7 +26,9 @@ pub(crate) fn of_request(tree: &Tree, op: OpCode, body: &[u8]) -> usize {
         body.len() / LIST_BYTES + keeper::cost_of(tree, op, body)
     } else {
         body.len() / WRITTEN_BYTES
-    }
+    };
+
+    1 + of_size
 }
 
 /// The whole cost of a read; `None` if only running it would tell.
@@ -36,6 +37,7 @@ pub(crate) fn of_read(tree: &Tree, op: OpCode, body: &[u8]) -> Option<usize> {
         let data = node.data().filter(|_| op == OpCode::GetData);
         data.map_or(0, <[u8]>::len) / REPLY_BYTES + node.acl().len() / ACL_ENTRIES
     });
+
     let is_known = !matches!(
         op,
         OpCode::MultiRead
@@ -81,7 +83,9 @@ impl OutputCost {
         {
             return 1 + node.data().map_or(0, <[u8]>::len) / REPLY_BYTES;
         }
-        of_request(tree, op, body).max(if op.is_write() { self.write } else { self.read }.into())
+
+        let recent_peak = if op.is_write() { self.write } else { self.read };
+        of_request(tree, op, body).max(recent_peak.into())
     }
 }
 

@@ -55,6 +55,7 @@ impl<'c, 'b> DirectReads<'c, 'b> {
         let rewind = strict_budget.map(|_| frames.clone());
         let budget = strict_budget.unwrap_or(READ_LOCK_COST_MAX);
         let next = Some(take_read(frames, &context, false)?);
+
         Some(DirectReads {
             frames,
             context,
@@ -77,43 +78,69 @@ impl<'c, 'b> DirectReads<'c, 'b> {
         out: &mut Vec<u8>,
     ) -> Option<(Completion, &'b [u8], Option<usize>)> {
         let (xid, op, body) = self.next.take()?;
-        let context = &self.context;
         if self.served.is_multiple_of(Tree::PREFETCH_MAX) {
-            if self.served == 0
-                && let Some(rewind) = &self.rewind
-            {
-                self.cost_min = of_read(&replica.tree, op, body).unwrap_or(usize::MAX);
-                if self.cost_min > self.budget {
-                    (*self.frames, *self.spent) = (rewind.clone(), self.budget);
-                    return None;
-                }
+            if self.served == 0 && !self.admit_first(&replica.tree, op, body) {
+                return None;
             }
-            let mut ahead = self.frames.clone();
-            let is_short = self.rewind.is_some();
-            let later = iter::from_fn(|| Some(take_read(&mut ahead, context, is_short)?.2));
-            let bodies = iter::once(body).chain(later).take(Tree::PREFETCH_MAX);
-            replica.tree.prefetch(bodies.filter_map(path::leading));
+            self.prefetch(&replica.tree, body);
         }
+
         self.served += 1;
         let before = out.len();
         let bytes_read = read(replica, &self.context, xid, op, body, out);
-        // The size of its reply says nothing about a search of the ephemerals, or about a filter.
-        let cost_min = if op == OpCode::GetEphemerals {
-            READ_LOCK_COST_MAX
-        } else if op.is_keeper() {
-            of_request(&replica.tree, op, body)
-        } else {
-            self.cost_min
-        };
+
+        let cost_min = self.cost_min_of(&replica.tree, op, body);
         *self.spent += cost(body.len() + out.len() - before).max(cost_min);
         if *self.spent < self.budget {
             // Only the first read is estimated, so any that may be costly starts another batch.
-            self.next = take_read(self.frames, context, self.rewind.is_some());
+            self.next = take_read(self.frames, &self.context, self.rewind.is_some());
         }
+
         let zxid = replica.tree.last_zxid();
-        let bytes = body.len();
-        let received_ms = self.received_ms;
-        Some((Completion { xid, op, zxid, err: 0, bytes, received_ms }, body, bytes_read))
+        let completion =
+            Completion { xid, op, zxid, err: 0, bytes: body.len(), received_ms: self.received_ms };
+        Some((completion, body, bytes_read))
+    }
+
+    /// Returns false if the first read costs too much for a short turn. The read is then put back,
+    /// and the turn is used up.
+    #[inline]
+    fn admit_first(&mut self, tree: &Tree, op: OpCode, body: &[u8]) -> bool {
+        let Some(rewind) = &self.rewind else { return true };
+        self.cost_min = of_read(tree, op, body).unwrap_or(usize::MAX);
+        if self.cost_min <= self.budget {
+            return true;
+        }
+
+        *self.frames = rewind.clone();
+        *self.spent = self.budget;
+        false
+    }
+
+    /// Prefetches the znodes of the read with this body, and of the reads after it.
+    #[inline]
+    fn prefetch(&self, tree: &Tree, body: &'b [u8]) {
+        let mut ahead = self.frames.clone();
+        let context = &self.context;
+        let is_short = self.rewind.is_some();
+        let later =
+            iter::from_fn(|| take_read(&mut ahead, context, is_short).map(|(_, _, body)| body));
+
+        let bodies = iter::once(body).chain(later).take(Tree::PREFETCH_MAX);
+        tree.prefetch(bodies.filter_map(path::leading));
+    }
+
+    /// The least that a read costs. The size of its reply says nothing about a search of the
+    /// ephemerals, or about a filter.
+    #[inline]
+    fn cost_min_of(&self, tree: &Tree, op: OpCode, body: &[u8]) -> usize {
+        if op == OpCode::GetEphemerals {
+            READ_LOCK_COST_MAX
+        } else if op.is_keeper() {
+            of_request(tree, op, body)
+        } else {
+            self.cost_min
+        }
     }
 }
 
@@ -127,6 +154,7 @@ fn take_read<'b>(
     let mut ahead = frames.clone();
     let mut input = Reader::new(ahead.next_frame().ok()??, context.limits);
     let header: RequestHeader = input.read().ok()?;
+
     let mut op = OpCode::from_code(header.op)?;
     if !matches!(op, OpCode::GetData | OpCode::Exists) {
         if only_plain || !is_read(op) {
@@ -134,6 +162,7 @@ fn take_read<'b>(
         }
         op = context.conn.keeper.resolve(header.op, input.rest(), context.limits)?;
     }
+
     *frames = ahead;
     Some((header.xid, op, input.rest()))
 }

@@ -63,6 +63,7 @@ impl ReadGate {
             }
             return false;
         }
+
         // Set the flag, then check again: a change made before the flag was set has woken no task.
         self.is_paused.store(true, Ordering::SeqCst);
         !can_read()

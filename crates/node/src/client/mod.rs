@@ -1,4 +1,19 @@
 //! The client side of a server: the protocol of one connection, and the core's view of them all.
+//!
+//! On a connection's own task:
+//! - `connection`, `auth/`, `pause`: framing, the handshake, authentication and backpressure.
+//! - `direct_reads`: the fast path for reads.
+//! - `limited/`: the protocol under client limits.
+//! - `host`: what a connection needs from the shell.
+//!
+//! In the core:
+//! - `table`, `queue`: all connections, and the unanswered requests of each.
+//! - `reply`, `sink`: the replies to writes, and where they go.
+//!
+//! In both:
+//! - `state`, `gate`, `backpressure`: what the two sides share without a lock.
+//! - `read`, `cost`: answering a read, and estimating a request's cost.
+//! - `keeper/`: ClickHouse Keeper's extensions.
 
 mod backpressure;
 mod gate;

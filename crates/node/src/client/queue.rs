@@ -59,6 +59,7 @@ impl ClientRequest {
     pub(crate) fn replaced_by(&self, write: &wire::WriteRequest<'_>) -> ClientRequest {
         let mut body = alloc::vec::Vec::with_capacity(self.body.len());
         write.write(&mut body);
+
         let meta = RequestMeta { op: write.op(), ..self.meta };
         ClientRequest { conn: self.conn, meta, body: body.into() }
     }
@@ -158,6 +159,7 @@ impl RequestQueue {
         totals.load.requests += 1;
         totals.load.bytes += queued.held_bytes();
         totals.bulk_cost += queued.bulk_cost();
+
         if self.pending.capacity() == 0 {
             // Most connections never have two requests in flight.
             self.pending.reserve_exact(1);
@@ -207,11 +209,15 @@ impl RequestQueue {
 
     /// True if the client waits for the reply to closeSession, which is always its last request.
     pub(crate) fn closes_session(&self) -> bool {
-        matches!(
-            self.pending.back(),
-            Some(PendingRequest::Write(meta, _) | PendingRequest::Forwarded(meta, _) | PendingRequest::Held(meta, _))
-                if meta.op == OpCode::CloseSession
-        )
+        let Some(
+            PendingRequest::Write(meta, _)
+            | PendingRequest::Forwarded(meta, _)
+            | PendingRequest::Held(meta, _),
+        ) = self.pending.back()
+        else {
+            return false;
+        };
+        meta.op == OpCode::CloseSession
     }
 
     /// Turns the writes in flight into held ones. Returns false if there is one that cannot be
@@ -235,6 +241,7 @@ impl RequestQueue {
                 | PendingRequest::Answered(..)
                 | PendingRequest::CloseLocalSession(_) => pending,
             };
+
             is_complete &= pending.write_in_flight().is_none();
             self.push(pending, totals);
         }
@@ -248,11 +255,11 @@ impl RequestQueue {
 
     /// Completes the oldest `sync`, which from now on is an ordinary read.
     pub(crate) fn complete_oldest_sync(&mut self) {
-        let is_sync = |queued: &&mut PendingRequest| matches!(queued, PendingRequest::Sync(..));
-        if let Some(queued) = self.pending.iter_mut().find(is_sync)
-            && let PendingRequest::Sync(meta, body) = queued
-        {
-            *queued = PendingRequest::Read(*meta, body.clone());
+        for queued in &mut self.pending {
+            if let PendingRequest::Sync(meta, body) = queued {
+                *queued = PendingRequest::Read(*meta, body.clone());
+                return;
+            }
         }
     }
 

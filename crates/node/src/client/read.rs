@@ -72,16 +72,14 @@ impl<'a> ReadContext<'a> {
         session: SessionId,
         identities: &'a [Id<'static>],
     ) -> ReadContext<'a> {
-        let limits = settings.limits;
-        let list_bytes_max = settings.list_bytes_max;
         ReadContext {
             conn,
             session,
             identities,
             acl_cache: None,
             rules: &settings.rules,
-            limits,
-            list_bytes_max,
+            limits: settings.limits,
+            list_bytes_max: settings.list_bytes_max,
             list_cache_bytes: settings.list_cache_bytes,
             is_reserved: false,
         }
@@ -120,14 +118,15 @@ impl<'a> ReadContext<'a> {
     }
 
     pub(super) fn check_acl(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {
+        if self.rules.skip_acl {
+            return Ok(());
+        }
+
         let schemes = &self.rules.schemes;
-        let acl = node.acl();
-        let identities = self.identities;
-        let permitted = self.rules.skip_acl
-            || match self.acl_cache {
-                Some(acl_cache) => acl_cache.permits(schemes, acl, perms, identities),
-                None => permits(schemes, acl, perms, identities),
-            };
+        let permitted = match self.acl_cache {
+            Some(acl_cache) => acl_cache.permits(schemes, node.acl(), perms, self.identities),
+            None => permits(schemes, node.acl(), perms, self.identities),
+        };
         permitted.then_some(()).ok_or(ErrorCode::NoAuth)
     }
 }
@@ -141,6 +140,7 @@ pub(super) fn is_read(op: OpCode) -> bool {
             return true;
         }
     );
+
     !op.is_write()
         && (op.is_client_request() || op.is_keeper())
         && !matches!(op, OpCode::Sync | OpCode::Auth | OpCode::Sasl | OpCode::Admin)
@@ -159,23 +159,26 @@ pub fn read(
     body: &[u8],
     out: &mut Vec<u8>,
 ) -> Option<usize> {
-    let zxid = replica.tree.last_zxid();
-    let start = out.len();
     let xid = if op == OpCode::Ping { ReplyHeader::PING_XID } else { xid };
+    let header = ReplyHeader { xid, zxid: replica.tree.last_zxid(), err: 0 };
+    let start = out.len();
+
     let outcome = match ReadRequest::decode(op, body, context.limits) {
         Ok(ReadRequest::SetWatches(set)) => {
             set_watches(replica, context, &set, out);
-            write_reply(out, ReplyHeader { xid, zxid, err: 0 }, |_| {});
+            write_reply(out, header, |_| {});
             return None;
         }
         Ok(request) => {
             let reply = wire::begin_frame(out);
-            ReplyHeader { xid, zxid, err: 0 }.write(out);
+            header.write(out);
+
             let body_start = out.len();
             let outcome = match respond(replica, context, &request, out) {
                 Err(TOO_LONG) => respond_long(replica, context, &request, body_start, out),
                 outcome => outcome,
             };
+
             if out.len() - start <= REPLY_BYTES_MAX {
                 wire::end_frame(out, reply);
                 outcome
@@ -185,7 +188,7 @@ pub fn read(
         }
         Err(_) if op.is_keeper() => {
             let mut outcome = Ok(None);
-            write_reply(out, ReplyHeader { xid, zxid, err: 0 }, |out| {
+            write_reply(out, header, |out| {
                 let body_start = out.len();
                 outcome = keeper::read(replica, context, op, body, out)
                     .map(|()| (op != OpCode::KeeperMultiRead).then(|| out.len() - body_start));
@@ -194,28 +197,52 @@ pub fn read(
         }
         Err(_) => Err(ErrorCode::MarshallingError),
     };
-    if let Err(code) = outcome {
-        let was_long = out.len() - start > LONG_REPLY_BYTES;
-        out.truncate(start);
-        if was_long {
-            out.shrink_to_fit();
+
+    match outcome {
+        Ok(bytes_read) => bytes_read,
+        Err(code) => {
+            discard_reply(out, start);
+            let header = ReplyHeader { err: code.code(), ..header };
+            write_failure(&replica.tree, context, header, op, body, out);
+            None
         }
-        if code == ErrorCode::NoNode
-            && let Some(flags) = keeper::read_flags(&replica.tree, context, op, body)
-        {
-            write_reply(out, ReplyHeader { xid, zxid, err: 0 }, |out| out.extend(flags));
-            return None;
-        }
-        let writes_in_multi_read = op == OpCode::MultiRead
-            && WriteRequest::decode(OpCode::Multi, body, context.limits).is_ok();
-        write_reply(out, ReplyHeader { xid, zxid, err: code.code() }, |out| {
-            // Java detects this only after it has started to write the reply (C-017).
-            if writes_in_multi_read {
-                MultiResult::write_end(out);
-            }
-        });
     }
-    outcome.ok().flatten()
+}
+
+/// Removes the unfinished reply from `start` on, and frees the memory of a long one.
+fn discard_reply(out: &mut Vec<u8>, start: usize) {
+    let was_long = out.len() - start > LONG_REPLY_BYTES;
+    out.truncate(start);
+    if was_long {
+        out.shrink_to_fit();
+    }
+}
+
+/// Appends the reply to a read that has failed with the error in `header`.
+fn write_failure(
+    tree: &Tree,
+    context: &ReadContext<'_>,
+    header: ReplyHeader,
+    op: OpCode,
+    body: &[u8],
+    out: &mut Vec<u8>,
+) {
+    // Keeper's flags are not stored in the tree, so a read of them has found no znode.
+    if header.err == ErrorCode::NoNode.code()
+        && let Some(flags) = keeper::read_flags(tree, context, op, body)
+    {
+        write_reply(out, ReplyHeader { err: 0, ..header }, |out| out.extend(flags));
+        return;
+    }
+
+    let writes_in_multi_read = op == OpCode::MultiRead
+        && WriteRequest::decode(OpCode::Multi, body, context.limits).is_ok();
+    write_reply(out, header, |out| {
+        // Java detects this only after it has started to write the reply (C-017).
+        if writes_in_multi_read {
+            MultiResult::write_end(out);
+        }
+    });
 }
 
 /// Writes a long list again from `body_start`, into memory that is reserved for it. A buffer that
@@ -231,11 +258,13 @@ fn respond_long(
     let acl_cache = AclCache::default();
     let context = ReadContext { acl_cache: Some(&acl_cache), is_reserved: true, ..*context };
     let bytes = measure_list(&replica.tree, &context, request).ok_or(TOO_LONG)?;
+
     out.truncate(body_start);
     if !(context.conn.reserve_reply)(out, bytes) {
         out.shrink_to_fit();
         return Err(ErrorCode::OperationTimeout);
     }
+
     respond(replica, &context, request, out)
 }
 
@@ -247,7 +276,10 @@ fn measure_list(
 ) -> Option<usize> {
     const INT_BYTES: usize = size_of::<i32>();
     const STAT_BYTES: usize = 68;
+
     let add = |sum: usize, bytes| Some(sum + bytes).filter(|sum| *sum <= context.list_bytes_max);
+
+    // A multiRead can name one large directory many times, so each is measured only once.
     let mut measured = BTreeMap::new();
     let mut part_bytes = |part: &MultiReadPart<'_>| {
         let (MultiReadPart::GetChildren(args) | MultiReadPart::GetData(args)) = part;
@@ -260,6 +292,7 @@ fn measure_list(
             }
         })
     };
+
     match request {
         ReadRequest::GetChildren(args) | ReadRequest::GetChildren2(args) => {
             add(0, tree.node(&args.path)?.children_bytes())
@@ -301,6 +334,7 @@ fn respond(
                 replica.watches.with(|watches| add(watches, node, context.conn.id, path));
             }
         };
+
     match request {
         ReadRequest::Ping | ReadRequest::SetWatches(_) => {}
         ReadRequest::Sync(sync) => sync.path.write(out),
@@ -322,6 +356,7 @@ fn respond(
         }
         ReadRequest::GetAcl(args) => acl(tree, context, &args.path, out)?,
         ReadRequest::GetChildren(args) => {
+            // The watch is set after the list is written, so that a refused list leaves none.
             let node = readable(tree, context, &args.path)?;
             bytes_read = Some(children(context, node, &args.path, out)?);
             watch(Some(node), &args.path, args.watch, Watches::watch_children);
@@ -403,6 +438,8 @@ fn acl(
 ) -> Result<(), ErrorCode> {
     let node = find(tree, path)?;
     context.check_acl(Perms::READ | Perms::ADMIN, node)?;
+
+    // A digest entry contains the hash of a password, which only an administrator may see.
     match context.check_acl(Perms::ADMIN, node) {
         Ok(()) => node.acl().to_vec().write(out),
         Err(_) => mask_digests(node.acl()).write(out),
@@ -433,6 +470,7 @@ fn ephemerals(
     let start = out.len();
     let mut count = 0i32;
     count.write(out);
+
     for path in ephemeral_paths(tree, context.session, prefix) {
         Text::Owned(path).write(out);
         count += 1;
@@ -440,6 +478,7 @@ fn ephemerals(
             return Err(TOO_LONG);
         }
     }
+
     out[start..][..size_of::<i32>()].copy_from_slice(&count.to_be_bytes());
     Ok(())
 }
@@ -453,11 +492,12 @@ fn multi_read(
     let bytes_max =
         if context.is_reserved { MULTI_READ_BYTES_MAX } else { MULTI_READ_UNMEASURED_BYTES };
     let end = out.len() + bytes_max.min(context.list_bytes());
+
     let acl_cache = AclCache::default();
-    let mut lists = BTreeMap::new();
     let context = context.with_acl_cache(&acl_cache);
     check_multi_read(tree, &context, parts)?;
 
+    let mut lists = BTreeMap::new();
     let mut largest = LargestList::default();
     for part in parts {
         let start = out.len();
@@ -484,6 +524,7 @@ fn check_multi_read(
     if context.rules.multi_read_ops_max.is_some_and(|max| parts.len() > max as usize) {
         return Err(ErrorCode::BadArguments);
     }
+
     let Some(mut free_bytes) = context.rules.multi_read_bytes_max else { return Ok(()) };
     let mut lists = BTreeMap::new();
     for part in parts {
@@ -518,10 +559,13 @@ fn write_part<'p>(
         (Ok(node), MultiReadPart::GetChildren(_)) => {
             MultiHeader { op: OpCode::GetChildren.code(), done: false, err: 0 }.write(out);
             if let Some(list) = lists.get(&*args.path).cloned() {
-                return (list.len() <= free_bytes)
-                    .then(|| out.extend_from_within(list))
-                    .ok_or(TOO_LONG);
+                if list.len() > free_bytes {
+                    return Err(TOO_LONG);
+                }
+                out.extend_from_within(list);
+                return Ok(());
             }
+
             let start = out.len();
             context.write_children(node, free_bytes, out)?;
             if node.child_count() >= REUSED_CHILDREN_MIN {
@@ -580,9 +624,10 @@ fn set_watches(
             WatcherEvent::new(event, path).write_framed(Zxid(-1), out);
         }
     };
-    let seen = set.relative_zxid;
+
     // The lock is taken for each path, so that other readers can set watches meanwhile.
     let watches = &replica.watches;
+    let seen = set.relative_zxid;
     for path in &set.data {
         mutant!(
             MissedDeletionNotReported,
@@ -596,12 +641,14 @@ fn set_watches(
             node => watches.with(|it| it.watch_data(node, conn, path)),
         }
     }
+
     for path in &set.exist {
         match tree.node(path) {
             Some(_) => notify(EventType::NodeCreated, path),
             None => watches.with(|it| it.watch_data(None, conn, path)),
         }
     }
+
     mutant!(MissedChildrenNotReported, let seen = Zxid(i64::MAX));
     for path in &set.child {
         match tree.node(path) {
@@ -612,6 +659,7 @@ fn set_watches(
             node => watches.with(|it| it.watch_children(node, conn, path)),
         }
     }
+
     for path in &set.persistent {
         watches.with(|it| it.watch_persistent(tree, conn, path, AddWatchMode::Persistent));
     }

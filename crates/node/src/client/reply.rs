@@ -19,9 +19,15 @@ pub(crate) fn refused_multi(
     limits: Limits,
     code: ErrorCode,
 ) -> Option<Vec<u8>> {
-    let multi = op.is_multi().then(|| WriteRequest::decode(op, body, limits))?.ok()?;
+    if !op.is_multi() {
+        return None;
+    }
+    let multi = WriteRequest::decode(op, body, limits).ok()?;
+
     let mut results = Vec::new();
-    multi.parts().iter().for_each(|_| MultiResult::Error(code.code()).write(&mut results));
+    for _ in multi.parts() {
+        MultiResult::Error(code.code()).write(&mut results);
+    }
     MultiResult::write_end(&mut results);
     Some(results)
 }
@@ -48,17 +54,21 @@ impl PendingRequest {
         else {
             return;
         };
+
         let restore = |op: OpCode, outcome: &mut Outcome<'_>| {
             if let (OpCode::Create2, Outcome::Created { plain, .. }) = (op, outcome) {
                 *plain = false;
             }
         };
         restore(meta.op, outcome);
+
         if let Outcome::Multi(outcomes) = outcome
             && let Some(kept) = kept.as_ref().filter(|kept| kept.has_create2)
             && let Ok(multi) = WriteRequest::decode(meta.op, &kept.body, Limits::new(u32::MAX, 0))
         {
-            multi.parts().iter().zip(outcomes).for_each(|(part, it)| restore(part.op(), it));
+            for (part, outcome) in multi.parts().iter().zip(outcomes) {
+                restore(part.op(), outcome);
+            }
         }
     }
 }
@@ -76,7 +86,9 @@ pub(crate) fn write_outcome(out: &mut Vec<u8>, xid: i32, zxid: Zxid, outcome: &O
         Outcome::Set(stat) => stat.write(out),
         Outcome::Configured(data, stat) => DataResponse { data: *data, stat: *stat }.write(out),
         Outcome::Multi(parts) => {
-            parts.iter().for_each(|part| write_part(out, part));
+            for part in parts {
+                write_part(out, part);
+            }
             MultiResult::write_end(out);
         }
         Outcome::Deleted | Outcome::Checked | Outcome::Session | Outcome::Failed(_) => {}

@@ -40,25 +40,17 @@ impl SlowRequest<'_> {
         now: Now,
     ) -> Option<SlowRequest<'static>> {
         let limit_ms = settings.throttle.slow_request_ms;
-        let now_ms = now.mono_ms;
         let RequestMeta { op, received_ms, .. } = *meta;
         let bytes = meta.bytes + reply_bytes;
         let slow_at_ms = received_ms + i64::from(limit_ms);
-        let may_be_slow = now_ms >= slow_at_ms || bytes >= LARGE_REQUEST_BYTES;
-        (may_be_slow && limit_ms > 0 && !matches!(op, OpCode::Ping | OpCode::CreateSession)).then(
-            || {
-                let started_ms = received_ms + i64::from(meta.queued_ms);
-                SlowRequest {
-                    op,
-                    path: None,
-                    bytes,
-                    zxid: None,
-                    received_ms,
-                    started_ms,
-                    slow_at_ms,
-                }
-            },
-        )
+
+        let may_be_slow = now.mono_ms >= slow_at_ms || bytes >= LARGE_REQUEST_BYTES;
+        if !may_be_slow || limit_ms == 0 || matches!(op, OpCode::Ping | OpCode::CreateSession) {
+            return None;
+        }
+
+        let started_ms = received_ms + i64::from(meta.queued_ms);
+        Some(SlowRequest { op, path: None, bytes, zxid: None, received_ms, started_ms, slow_at_ms })
     }
 }
 

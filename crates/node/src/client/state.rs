@@ -104,6 +104,8 @@ impl ConnectionState {
 
     pub(crate) fn establish(&self, session: SessionId, timeout_ms: i32) {
         assert!(!self.is_established(), "a connection completes its handshake twice");
+
+        // The session is stored last, so that a task that sees it also sees the timeout.
         self.timeout_ms.store(timeout_ms, Ordering::Relaxed);
         self.session.store(session.0, Ordering::Release);
     }
@@ -199,11 +201,13 @@ impl ConnectionState {
     /// core has the outbox flushed when it extends the lease.
     pub fn may_send(&self, now_ms: impl FnOnce() -> i64) -> bool {
         mutant!(LeaseIgnored, return true);
+
         let Some(until_ms) = self.lease_until_ms() else { return true };
         let now_ms = now_ms();
         if now_ms <= until_ms {
             return true;
         }
+
         // Set the flag, then check again: an extension before that has caused no flush.
         self.has_withheld.store(true, Ordering::SeqCst);
         now_ms <= self.lease_until_ms.load(Ordering::SeqCst)
@@ -231,8 +235,11 @@ impl ConnectionState {
         if !self.backpressure.is_large(bytes) {
             return true;
         }
+
         let fits = self.backpressure.try_acquire_large(bytes);
-        self.large_bytes.fetch_add(if fits { bytes } else { 0 }, Ordering::Relaxed);
+        if fits {
+            self.large_bytes.fetch_add(bytes, Ordering::Relaxed);
+        }
         fits
     }
 
@@ -247,6 +254,7 @@ impl ConnectionState {
 
 impl Drop for ConnectionState {
     fn drop(&mut self) {
+        // Requests that were dropped with the connection would otherwise keep their budget forever.
         self.backpressure.release_large(*self.large_bytes.get_mut());
     }
 }

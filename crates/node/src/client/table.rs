@@ -167,20 +167,20 @@ impl Connections {
         read_only: Option<bool>,
     ) {
         let conn = state.id;
-        let session = SessionId::NONE;
-        let requests = RequestQueue::default();
         let connection = Connection {
             state,
-            session,
+            session: SessionId::NONE,
             identities,
             read_only,
-            requests,
+            requests: RequestQueue::default(),
             output: OutputCost::default(),
             timeout_ms: 0,
             attached_at: Zxid::ZERO,
             lease_state: LeaseState::Unleased,
         };
-        assert!(self.by_id.insert(conn, connection).is_none(), "a connection id is used twice");
+
+        let previous = self.by_id.insert(conn, connection);
+        assert!(previous.is_none(), "a connection id is used twice");
     }
 
     pub(crate) fn get(&self, conn: ConnId) -> Option<&Connection> {
@@ -224,7 +224,9 @@ impl Connections {
     /// Binds the connection to the session.
     pub(crate) fn attach(&mut self, conn: ConnId, session: SessionId, timeout_ms: i32) {
         if let Some(connection) = self.by_id.get_mut(&conn) {
-            (connection.session, connection.timeout_ms) = (session, timeout_ms);
+            debug_assert!(connection.session == SessionId::NONE, "a connection is attached twice");
+            connection.session = session;
+            connection.timeout_ms = timeout_ms;
             self.by_session.insert(session, conn);
         }
     }
@@ -238,13 +240,17 @@ impl Connections {
     /// The connection that waits for this transaction, if any.
     pub(crate) fn find_waiter(&self, header: &TxnHeader) -> Option<ConnId> {
         let conn = self.serving(header.session)?;
-        self.get(conn)?.requests.next_write()?.is_request_of(header).then_some(conn)
+
+        // A session's writes commit in order, so only the oldest request can match.
+        let write = self.get(conn)?.requests.next_write()?;
+        write.is_request_of(header).then_some(conn)
     }
 
     /// Removes a connection and drops its requests. Also returns true if it served its session.
     pub(crate) fn remove(&mut self, conn: ConnId) -> Option<(Connection, bool)> {
         let mut connection = self.by_id.remove(&conn)?;
         connection.requests.clear(&mut self.queued);
+
         let was_serving = self.serving(connection.session) == Some(conn);
         if was_serving {
             self.by_session.remove(&connection.session);

@@ -27,7 +27,8 @@ impl Lag {
     pub(super) fn observe(&mut self, working_ms: Option<i64>) {
         mutant!(LagClosesConnections, return);
         if working_ms > self.working_ms {
-            (self.working_ms, self.scans) = (working_ms, SCANS_MIN.min(self.scans + 1));
+            self.working_ms = working_ms;
+            self.scans = SCANS_MIN.min(self.scans + 1);
         }
     }
 

@@ -139,8 +139,10 @@ impl Failover {
     /// must learn about the last lease.
     pub(crate) fn start_lease(&mut self, preceding: Epoch, now_ms: i64) -> Vec<LeaseRequest> {
         assert!(self.lease_id().is_none(), "a lease begins before the last has ended");
+
         self.id.number += 1;
         let lease = Lease { granted_ms: now_ms, renew_at_ms: now_ms, ..Lease::default() };
+
         let deadlines = match mem::replace(&mut self.state, State::Leased(lease)) {
             // The leader of an epoch in between may have granted later leases.
             State::Suspended(ended) if ended.epoch == preceding => ended.deadlines,
@@ -153,6 +155,7 @@ impl Failover {
             }
             State::Abandoned(_) | State::Suspended(_) | State::Leased(_) | State::Off => Vec::new(),
         };
+
         deadlines.into_iter().chain(self.releases.repeat(now_ms)).collect()
     }
 
@@ -164,16 +167,16 @@ impl Failover {
 
     /// Records that all connections are closed.
     pub(crate) fn abandon(&mut self) {
-        if let State::Suspended(ended) | State::Abandoned(ended) =
-            mem::replace(&mut self.state, State::Off)
-        {
-            self.state = State::Abandoned(ended);
-        }
+        self.state = match mem::replace(&mut self.state, State::Off) {
+            State::Suspended(ended) | State::Abandoned(ended) => State::Abandoned(ended),
+            State::Leased(_) | State::Off => State::Off,
+        };
     }
 
-    /// Forgets all, because this member serves without fast failover.
+    /// Drops the lease and the releases, because this member serves without fast failover.
     pub(crate) fn turn_off(&mut self) {
-        (self.state, self.releases) = (State::Off, Releases::default());
+        self.state = State::Off;
+        self.releases = Releases::default();
     }
 
     pub(crate) fn record_silent_leader(&mut self, now_ms: i64) {
@@ -187,9 +190,9 @@ impl Failover {
 
     /// A lagging member does not wait for its grant, so that the leader keeps its sessions alive.
     pub(crate) fn is_renewal_due(&self, now_ms: i64) -> bool {
-        self.lease().is_some_and(|it| {
-            it.renew_at_ms <= now_ms && (it.in_flight.is_empty() || it.lag.is_current(now_ms))
-        })
+        let Some(lease) = self.lease() else { return false };
+        let may_send = lease.in_flight.is_empty() || lease.lag.is_current(now_ms);
+        lease.renew_at_ms <= now_ms && may_send
     }
 
     /// True if the next renewal may claim connections.
@@ -201,10 +204,14 @@ impl Failover {
     pub(crate) fn begin_renewal(&mut self, now_ms: i64, claimed: Vec<ConnId>) {
         assert!(self.is_renewal_due(now_ms), "a renewal is sent that is not due");
         let State::Leased(lease) = &mut self.state else { return };
+
+        debug_assert!(claimed.len() <= MESSAGE_SESSIONS_MAX, "a renewal has too many claims");
         let has_more_claims = claimed.len() == MESSAGE_SESSIONS_MAX;
         lease.renew_at_ms = if has_more_claims { now_ms } else { now_ms + self.terms.renewal_ms() };
+
         if lease.in_flight.is_empty() {
-            (lease.claimed, self.scan_at_ms) = (claimed, now_ms + GRACE_MS);
+            lease.claimed = claimed;
+            self.scan_at_ms = now_ms + GRACE_MS;
         } else {
             assert!(claimed.is_empty(), "a claim follows a renewal in flight");
         }
@@ -214,16 +221,21 @@ impl Failover {
     /// Completes the oldest renewal in flight, if there is one.
     pub(crate) fn handle_granted(&mut self, now_ms: i64) -> Option<Grant> {
         let State::Leased(lease) = &mut self.state else { return None };
+
+        // The lease counts from when the renewal was sent. Counted from now, a delayed grant could
+        // make it outlast the leader's protection.
         lease.granted_ms = lease.in_flight.pop_front()?;
         if lease.in_flight.is_empty() {
             lease.lag.record_caught_up();
         }
+
         let releases = self.releases.confirm(lease.granted_ms, now_ms);
         Some(Grant { claimed: mem::take(&mut lease.claimed), releases })
     }
 
     /// Records at a scan when the leader was last seen at work.
     pub(crate) fn observe_leader(&mut self, working_ms: Option<i64>) {
+        // Only a lagging member sends further renewals, so ignoring its lag bounds their number.
         if let State::Leased(lease) = &mut self.state
             && lease.in_flight.len() < IN_FLIGHT_MAX
         {
@@ -257,18 +269,19 @@ impl Failover {
     /// True if the held connections are better closed, so that their clients try other servers.
     /// `is_joining` tells whether this member has found its next leader.
     pub(crate) fn has_waited_too_long(&self, is_joining: bool, now_ms: i64) -> bool {
-        self.suspension().is_some_and(|suspension| {
-            let waited_ms = now_ms - suspension.since_ms;
-            waited_ms >= self.terms.sync_limit_ms
-                || waited_ms >= SEARCH_MS && !is_joining && !suspension.is_early
-        })
+        let Some(suspension) = self.suspension() else { return false };
+        let waited_ms = now_ms - suspension.since_ms;
+
+        let has_search_failed = waited_ms >= SEARCH_MS && !is_joining && !suspension.is_early;
+        has_search_failed || waited_ms >= self.terms.sync_limit_ms
     }
 
     /// Returns true if it is time to close the connections whose leases have ended.
     pub(crate) fn take_scan(&mut self, now_ms: i64) -> bool {
-        let is_waiting =
-            self.suspension().is_some() || self.lease().is_some_and(|it| !it.in_flight.is_empty());
-        let is_due = is_waiting && self.scan_at_ms <= now_ms;
+        let awaits_grant = self.lease().is_some_and(|lease| !lease.in_flight.is_empty());
+        let awaits_leader = self.suspension().is_some();
+        let is_due = (awaits_grant || awaits_leader) && self.scan_at_ms <= now_ms;
+
         if is_due {
             self.scan_at_ms = now_ms + SCAN_MS;
         }

@@ -40,6 +40,7 @@ impl Releases {
         if self.deferred.contains(&session) {
             return None;
         }
+
         self.unconfirmed.insert(session, Release { last_seen_ms, closed_ms: now_ms });
         Some(LeaseRequest::Release { session, idle_ms: interval_ms(last_seen_ms, now_ms) })
     }
@@ -57,9 +58,14 @@ impl Releases {
 
     /// Records the grant of a renewal that was sent at `sent_ms`. Returns the deferred releases.
     pub(super) fn confirm(&mut self, sent_ms: i64, now_ms: i64) -> Vec<LeaseRequest> {
+        // A link keeps its order, so the leader has every release from before that renewal.
         self.unconfirmed.retain(|_, release| release.closed_ms >= sent_ms);
-        let deferred = core::mem::take(&mut self.deferred).into_iter();
-        deferred.filter_map(|session| self.add(session, now_ms, now_ms)).collect()
+
+        let mut releases = Vec::new();
+        for session in core::mem::take(&mut self.deferred) {
+            releases.extend(self.add(session, now_ms, now_ms));
+        }
+        releases
     }
 
     /// The releases that an earlier link may have lost.

@@ -123,23 +123,30 @@ impl Lines {
     pub(super) fn take_share(&mut self) -> Option<(ConnId, Vec<Waiting>)> {
         let (ticket, conn) = self.order.pop()?;
         let line = self.by_connection.get_mut(&conn).expect("a queued connection has inputs");
+        debug_assert!(line.checked > 0, "a connection has a turn without a checked input");
 
+        // At least one input starts, or one that costs more than a quantum would wait forever.
         let mut cost = 0;
         let fitting = line.inputs.iter().take(line.checked).take_while(|next| {
             cost += next.cost;
             cost <= self.quantum
         });
         let count = fitting.count().max(1);
+
         let share: Vec<Waiting> = line.inputs.drain(..count).collect();
         line.checked -= count;
-        self.checked_load = share.iter().fold(self.checked_load, |load, it| load - it.load());
+        for waiting in &share {
+            self.checked_load = self.checked_load - waiting.load();
+        }
 
         match line.inputs.front() {
             Some(next) if line.checked > 0 => {
                 self.order.push(conn, next.cost.max(self.quantum) as u64, Some(ticket));
             }
             Some(_) => {}
-            None => drop(self.by_connection.remove(&conn)),
+            None => {
+                self.by_connection.remove(&conn);
+            }
         }
         Some((conn, share))
     }

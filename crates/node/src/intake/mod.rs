@@ -21,7 +21,7 @@ use self::line::{Lines, Waiting};
 use self::memory::{Front, Shortage, Verdict};
 use self::throttle::{Candidate, Throttle};
 use self::window::Window;
-use crate::client::{Admission, ClientInput, Connections, Load, Sink};
+use crate::client::{Admission, ClientInput, ConnectionState, Connections, Load, Sink};
 use crate::settings::Settings;
 
 /// An input that the core must handle now.
@@ -103,18 +103,20 @@ impl Intake {
     /// [`Intake::take_ready`].
     #[inline]
     pub(crate) fn offer(&mut self, input: ClientInput, at: &mut Surroundings<'_>) -> Option<Ready> {
-        let result = match self.throttle.is_empty() {
-            true => self.pass_throttle(input, at),
-            false => Err(input),
-        };
+        // A new input must not overtake those that wait, which may be of its own connection.
+        let result =
+            if self.throttle.is_empty() { self.pass_throttle(input, at) } else { Err(input) };
 
-        result.unwrap_or_else(|input| {
-            if input.load().requests > 0 {
-                at.sink.on_admission(Admission::Waiting, 0);
+        match result {
+            Ok(ready) => ready,
+            Err(input) => {
+                if input.load().requests > 0 {
+                    at.sink.on_admission(Admission::Waiting, 0);
+                }
+                self.throttle.push_back(input);
+                None
             }
-            self.throttle.push_back(input);
-            None
-        })
+        }
     }
 
     /// Has [`Intake::take_ready`] consider all waiting inputs again.
@@ -138,8 +140,11 @@ impl Intake {
 
             match self.sweep {
                 Sweep::Memory => {
+                    // Without the shortage, new inputs would skip the memory check and overtake
+                    // those that still wait for it.
                     let is_drained = self.lines.unchecked_load().requests == 0;
                     self.shortage.take_if(|shortage| is_drained && shortage.is_over());
+
                     self.scheduled_at_ms = at.now_ms;
                     self.sweep = Sweep::Window;
                 }
@@ -174,14 +179,7 @@ impl Intake {
                 // overtakes the dropped request.
                 let Some(connection) = at.connections.get(*conn) else { return Ok(None) };
 
-                let backpressure = &connection.state.backpressure;
-                let needs_check =
-                    backpressure.is_memory_short() || connection.state.is_behind_refusal(*offset);
-                if needs_check && self.shortage.is_none() {
-                    let shortage =
-                        Shortage::new(backpressure.clone(), self.limits, self.reserve_bytes);
-                    self.shortage = Some(Box::new(shortage));
-                }
+                self.begin_shortage_if_needed(&connection.state, *offset);
 
                 let candidate = Candidate::new(&connection.state, *op, at.now_ms - received_ms);
                 let cost = connection.output.estimate(at.tree, *op, body);
@@ -209,6 +207,17 @@ impl Intake {
         Ok(self.pass_memory(Waiting { input, refusal, cost }, queued, at))
     }
 
+    /// Turns the memory check on, if the connection's request at this offset needs it.
+    #[inline(always)]
+    fn begin_shortage_if_needed(&mut self, state: &ConnectionState, offset: u64) {
+        let backpressure = &state.backpressure;
+        let needs_check = backpressure.is_memory_short() || state.is_behind_refusal(offset);
+        if needs_check && self.shortage.is_none() {
+            let shortage = Shortage::new(backpressure.clone(), self.limits, self.reserve_bytes);
+            self.shortage = Some(Box::new(shortage));
+        }
+    }
+
     /// `queued` counts the connection's requests that have started and are unanswered.
     #[inline(always)]
     fn pass_memory(
@@ -217,6 +226,7 @@ impl Intake {
         queued: usize,
         at: &Surroundings<'_>,
     ) -> Option<Ready> {
+        // During a shortage reads join the line too, or they would overtake a waiting write.
         let shortage = self.shortage.as_ref();
         mutant!(ReadPassesWaitingWrite, let shortage = shortage.filter(|_| !is_read(&waiting.input)));
         let Some(shortage) = shortage else { return self.pass_window(waiting, queued, at) };
@@ -288,9 +298,12 @@ impl Intake {
         let conn = waiting.input.conn();
         let awaits_log = self.is_log_behind && waiting.cost > 0 && !is_read(&waiting.input);
         let is_light = waiting.cost * (queued + 1) <= self.light_cost && !awaits_log;
+
+        // A light input still waits for the earlier inputs of its own connection.
         if is_light && !self.lines.awaits_share(conn) {
             return Some(Ready { input: waiting.input, refusal: waiting.refusal, bulk_cost: 0 });
         }
+
         if !self.lines.has_checked() && self.update_window(at.connections, at.now_ms) {
             return Some(as_bulk(waiting));
         }
@@ -310,23 +323,28 @@ impl Intake {
                 return Some(as_bulk(waiting));
             }
 
-            if let Some((conn, _)) = self.share.take()
-                && !self.lines.awaits_share(conn)
-                && let Some(connection) = at.connections.get(conn)
-            {
-                connection.state.set_awaiting_share(false);
-                // A flush wakes the connection's task.
-                at.sink.flush(conn);
-            }
-
+            self.finish_share(at);
             if !self.lines.has_checked() || !self.update_window(at.connections, at.now_ms) {
                 return None;
             }
+
             let (conn, inputs) = self.lines.take_share()?;
             for chunk in inputs.chunks(Tree::PREFETCH_MAX) {
                 at.tree.prefetch(chunk.iter().filter_map(leading_path));
             }
             self.share = Some((conn, inputs.into_iter()));
+        }
+    }
+
+    /// Ends the current share. Its connection is read again, unless it waits for another one.
+    fn finish_share(&mut self, at: &mut Surroundings<'_>) {
+        if let Some((conn, _)) = self.share.take()
+            && !self.lines.awaits_share(conn)
+            && let Some(connection) = at.connections.get(conn)
+        {
+            connection.state.set_awaiting_share(false);
+            // A flush wakes the connection's task.
+            at.sink.flush(conn);
         }
     }
 

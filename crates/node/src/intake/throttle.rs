@@ -90,20 +90,22 @@ impl Throttle {
         if !self.has_room(candidate.in_flight) {
             return Admission::Waiting;
         }
+
         let max_wait_ms = i64::from(self.settings.throttled_op_wait_time_ms);
         let is_late = max_wait_ms > 0 && candidate.waited_ms > max_wait_ms;
         if is_late && may_be_throttled(candidate.op) {
             return Admission::TooLate;
         }
+
         if is_stale { Admission::AdmittedStale } else { Admission::Admitted }
     }
 
     /// `closeSession` is never stale: it must take effect even if its client is gone.
     fn is_stale(&self, candidate: &Candidate) -> bool {
-        let too_late = || candidate.waited_ms > i64::from(candidate.session_timeout_ms);
-        candidate.op != OpCode::CloseSession
-            && (self.settings.stale_connection_check && candidate.is_disconnected
-                || self.settings.stale_latency_check && too_late())
+        let is_gone = self.settings.stale_connection_check && candidate.is_disconnected;
+        let has_timed_out = self.settings.stale_latency_check
+            && candidate.waited_ms > i64::from(candidate.session_timeout_ms);
+        candidate.op != OpCode::CloseSession && (is_gone || has_timed_out)
     }
 }
 

@@ -29,9 +29,10 @@ pub(super) struct Window {
     /// The cost of all requests so far, and of those that have completed.
     started: u64,
     completed: u64,
-    /// A millisecond, and the cost of the reads that take the core's time from then on. It falls by
-    /// the smallest window in each millisecond.
-    answered: (i64, u64),
+    /// The cost of the reads that take the core's time from `answered_ms` on. It falls by the
+    /// smallest window in each millisecond.
+    answered: u64,
+    answered_ms: i64,
     timed: Option<TimedRequest>,
     round_trip_ms: u64,
     probe: Probe,
@@ -66,7 +67,8 @@ impl Window {
             size: min,
             started: 0,
             completed: 0,
-            answered: (0, 0),
+            answered: 0,
+            answered_ms: 0,
             timed: None,
             round_trip_ms: 0,
             probe: Probe::Waiting(0),
@@ -84,19 +86,20 @@ impl Window {
 
     /// True if only the completion of a request in flight can make room.
     pub(super) fn is_full(&self) -> bool {
-        self.in_flight() >= if matches!(self.probe, Probe::Waiting(_)) { self.size } else { 1 }
+        match self.probe {
+            Probe::Waiting(_) => self.in_flight() >= self.size,
+            Probe::Draining | Probe::Timing => self.in_flight() > 0,
+        }
     }
 
     fn answered_at(&self, now_ms: i64) -> u64 {
-        let elapsed_ms = u64::try_from(now_ms - self.answered.0).unwrap_or(0);
-        self.answered.1.saturating_sub(self.min.saturating_mul(elapsed_ms))
+        let elapsed_ms = u64::try_from(now_ms - self.answered_ms).unwrap_or(0);
+        self.answered.saturating_sub(self.min.saturating_mul(elapsed_ms))
     }
 
     /// Records a request that is now in flight.
     pub(super) fn record_started(&mut self, cost: usize, now_ms: i64) {
         let cost = cost as u64;
-        let started = self.started;
-        let completed = self.completed;
         self.probe = match self.probe {
             Probe::Waiting(due_ms) if due_ms <= now_ms && self.in_flight() + cost >= self.size => {
                 Probe::Draining
@@ -104,13 +107,20 @@ impl Window {
             Probe::Draining if self.in_flight() == 0 => Probe::Timing,
             Probe::Waiting(_) | Probe::Draining | Probe::Timing => self.probe,
         };
-        self.timed.get_or_insert(TimedRequest { cost, started_at_ms: now_ms, started, completed });
+
+        self.timed.get_or_insert(TimedRequest {
+            cost,
+            started_at_ms: now_ms,
+            started: self.started,
+            completed: self.completed,
+        });
         self.started += cost;
     }
 
     /// Records the cost of replies that the core writes, at once or after a commit.
     pub(super) fn record_answered(&mut self, cost: usize, now_ms: i64) {
-        self.answered = (now_ms.max(self.answered.0), self.answered_at(now_ms) + cost as u64);
+        self.answered = self.answered_at(now_ms) + cost as u64;
+        self.answered_ms = self.answered_ms.max(now_ms);
     }
 
     /// Records the cost that is still in flight. Resizes the window once per round trip.
@@ -119,8 +129,14 @@ impl Window {
         let Some(timed) = self.timed.take_if(|it| it.started + it.cost <= self.completed) else {
             return;
         };
+
         let latency_ms = (now_ms - timed.started_at_ms).max(1).unsigned_abs();
-        let sample_ms = latency_ms.saturating_sub(timed.cost / COST_PER_MS);
+        self.record_round_trip(latency_ms.saturating_sub(timed.cost / COST_PER_MS), now_ms);
+        self.resize(self.completed - timed.completed, latency_ms);
+    }
+
+    /// Only a probe can raise the round trip, because any other sample may include queuing.
+    fn record_round_trip(&mut self, sample_ms: u64, now_ms: i64) {
         if self.probe == Probe::Timing {
             let (min_ms, max_ms) = PROBE_INTERVAL_MS;
             let interval_ms = (PROBE_ROUND_TRIPS * sample_ms).clamp(min_ms, max_ms);
@@ -128,9 +144,13 @@ impl Window {
             self.round_trip_ms = sample_ms;
         }
         self.round_trip_ms = self.round_trip_ms.min(sample_ms);
-        let completed = self.completed - timed.completed;
+    }
+
+    /// Sizes the window from the cost that has `completed` in `latency_ms`, up to twice that cost.
+    fn resize(&mut self, completed: u64, latency_ms: u64) {
         let target_ms = 2 * self.round_trip_ms + QUEUE_MS;
         let size = completed * target_ms.min(2 * latency_ms) / latency_ms;
+
         // Without a queue, little may have completed only because little was asked.
         self.size = size.max(if latency_ms > target_ms { self.min } else { self.size });
     }

@@ -113,9 +113,14 @@ impl Binding {
         session: SessionId,
         is_admitted: bool,
     ) {
-        let Some(limit) = self.rule().sessions.filter(|_| self.slot.is_none()) else { return };
+        let Some(limit) = self.rule().sessions else { return };
+        if self.slot.is_some() {
+            return;
+        }
+
         let group = (self.rule().name.clone(), self.group.clone());
         self.slot = table.acquire_slot(group.clone(), session, limit);
+
         if self.slot.is_none() && (is_admitted || !self.is_enforced()) {
             self.slot = table.acquire_slot(group, session, usize::MAX);
             self.record(LimitKind::Sessions);
@@ -124,10 +129,13 @@ impl Binding {
 
     /// The limit, other than a rate, that keeps the connection from making any request.
     pub(crate) fn exclusion(&self) -> Option<LimitKind> {
-        let denial = self.rule().denies_all().then_some(LimitKind::Deny);
-        denial
-            .or(self.lacks_slot().then_some(LimitKind::Sessions))
-            .or_else(|| self.charged?.waits_for)
+        if self.rule().denies_all() {
+            Some(LimitKind::Deny)
+        } else if self.lacks_slot() {
+            Some(LimitKind::Sessions)
+        } else {
+            self.charged?.waits_for
+        }
     }
 
     pub(crate) fn is_charged(&self) -> bool {
@@ -147,7 +155,9 @@ impl Binding {
     pub(crate) fn charge(&mut self, request: &Request<'_>, frame_bytes: usize) {
         let demand = request.demand(self.rule(), frame_bytes);
         self.charged = Some(Charged { demand, ..Charged::default() });
-        self.meters().for_each(|(meter, units)| meter.charge(units));
+        for (meter, units) in self.meters() {
+            meter.charge(units);
+        }
     }
 
     /// True if the rule applies to the charged request.
@@ -161,16 +171,22 @@ impl Binding {
         let is_covered = self.covers_request();
         let pay = |meter: &mut Option<Meter>| match meter {
             Some(meter) if is_enforced => meter.pay(now_ms),
+            // A report-only rule never waits, so its debt would grow without bound.
             Some(meter) if is_covered => meter.write_off(now_ms).then_some(now_ms),
             Some(_) | None => None,
         };
+
         let waits = [
             (LimitKind::Requests, pay(&mut self.requests)),
             (LimitKind::Bytes, pay(&mut self.bytes)),
         ];
-        for (kind, _) in waits.iter().filter(|(_, wait)| is_covered && wait.is_some()) {
-            self.record(*kind);
+
+        for (kind, wait) in waits {
+            if is_covered && wait.is_some() {
+                self.record(kind);
+            }
         }
+
         waits.iter().filter_map(|(_, wait)| *wait).min().filter(|_| is_enforced)
     }
 
@@ -182,11 +198,14 @@ impl Binding {
     fn exceeded_count(&self) -> Option<LimitKind> {
         let rule = self.rule();
         let demand = self.demand();
+
         if exceeds(self.watches, demand.watches, rule.watches) {
-            return Some(LimitKind::Watches);
+            Some(LimitKind::Watches)
+        } else if exceeds(self.ephemerals, demand.ephemerals, rule.ephemerals) {
+            Some(LimitKind::Ephemerals)
+        } else {
+            None
         }
-        exceeds(self.ephemerals, demand.ephemerals, rule.ephemerals)
-            .then_some(LimitKind::Ephemerals)
     }
 
     /// If the request needs a [recount](Self::recount), returns the earliest time for it.
@@ -206,6 +225,7 @@ impl Binding {
         let Some(charged) = &mut self.charged else { return };
         let rule = &self.active.rule;
         let tree = &replica.tree;
+
         let mut count_covered = |total: usize, paths: &mut dyn Iterator<Item = String>| {
             if rule.paths.is_empty() || total > SCAN_PATHS_MAX {
                 return total;
@@ -213,6 +233,7 @@ impl Binding {
             self.next_scan_ms = now_ms + i64::try_from(total / SCAN_PATHS_PER_MS).unwrap_or(0);
             paths.filter(|path| rule.covers(path)).count()
         };
+
         if charged.demand.watches > 0 {
             charged.demand.watches = request.count_new_watches(rule, replica, conn);
             self.watches = replica
@@ -222,6 +243,7 @@ impl Binding {
             self.ephemerals =
                 count_covered(tree.ephemeral_count_of(session), &mut tree.ephemerals(session));
         }
+
         charged.is_recounted = true;
     }
 
@@ -235,14 +257,22 @@ impl Binding {
         if self.denies_request() {
             return Some(self.first_denial_ms).filter(|at_ms| now_ms < *at_ms);
         }
+
+        // An upper bound may include watches that have fired, so only a recount shows an excess.
         let is_exact = self.charged?.is_recounted;
         let sessions = self.lacks_slot().then_some(LimitKind::Sessions);
         let kind = sessions.or(self.exceeded_count().filter(|_| is_exact));
-        kind.into_iter().for_each(|kind| self.record(kind));
+        if let Some(kind) = kind {
+            self.record(kind);
+        }
+
         let waits_for = kind.filter(|_| self.is_enforced());
-        self.charged.as_mut()?.waits_for = waits_for;
+        let charged = self.charged.as_mut()?;
+        charged.waits_for = waits_for;
         waits_for?;
-        self.charged.as_mut()?.is_recounted = false;
+
+        // The count may fall meanwhile, so the next check reads it again.
+        charged.is_recounted = false;
         self.next_scan_ms = self.next_scan_ms.max(now_ms + RETRY_INTERVAL_MS);
         Some(self.next_scan_ms)
     }
@@ -252,6 +282,7 @@ impl Binding {
         if !self.rule().denies || !self.covers_request() {
             return false;
         }
+
         self.record(LimitKind::Deny);
         self.has_denied = self.is_enforced();
         self.has_denied
@@ -262,27 +293,37 @@ impl Binding {
         let demand = self.demand();
         self.watches = self.watches.saturating_add(demand.watches);
         self.ephemerals = self.ephemerals.saturating_add(demand.ephemerals);
-        if let Some(meter) = self.bytes.as_mut().filter(|_| demand.operations > 0) {
+
+        if let Some(meter) = &mut self.bytes
+            && demand.operations > 0
+        {
             meter.charge(reply_bytes);
             self.pay(now_ms);
         }
+
         self.charged = None;
     }
 
     /// Ends a request that has not passed the rates.
     pub(crate) fn cancel(&mut self) {
         if self.is_enforced() {
-            self.meters().for_each(|(meter, units)| meter.refund(units));
+            for (meter, units) in self.meters() {
+                meter.refund(units);
+            }
         }
         self.charged = None;
     }
 
     /// Counts an excess, once for each request.
     pub(crate) fn record(&mut self, kind: LimitKind) {
-        let flag = self.charged.as_mut().map(|it| &mut it.exceeded[kind as usize]);
-        if !flag.is_some_and(|flag| core::mem::replace(flag, true)) {
+        let was_counted = match &mut self.charged {
+            Some(charged) => core::mem::replace(&mut charged.exceeded[kind as usize], true),
+            None => false,
+        };
+        if !was_counted {
             self.active.record_exceeded(kind);
         }
+
         self.unreported = Some(kind);
     }
 

@@ -73,6 +73,7 @@ impl<'a> Request<'a> {
             demand.operations += 1;
             demand.ephemerals += usize::from(write.makes_ephemeral());
         }
+
         self.visit_reads(|path, tables| {
             if rule.covers(path) {
                 demand.operations += 1;
@@ -82,12 +83,19 @@ impl<'a> Request<'a> {
         if let Request::KeeperReads(parts) = self {
             demand.operations += parts.iter().filter(|part| reaches_into(part, rule)).count();
         }
+
         if matches!(self, Request::Read(ReadRequest::SetWatches(_))) {
             // Each watch was charged when it was set. A failover must not stall its client.
             demand.operations = demand.operations.min(1);
         }
-        demand.operations = demand.operations.max(rule.paths.is_empty().into());
-        demand.bytes = if demand.operations > 0 { frame_bytes } else { 0 };
+
+        // A rule without paths also covers the requests that name none.
+        if rule.paths.is_empty() {
+            demand.operations = demand.operations.max(1);
+        }
+        if demand.operations > 0 {
+            demand.bytes = frame_bytes;
+        }
         demand
     }
 
@@ -99,9 +107,11 @@ impl<'a> Request<'a> {
         conn: ConnId,
     ) -> usize {
         use WatchedKind::{Children, Data, Persistent, PersistentRecursive};
+
         let mut wanted = Vec::new();
         self.visit_reads(|path, tables| wanted.extend(tables.iter().map(|table| (path, *table))));
         let wanted: BTreeSet<_> = wanted.into_iter().filter(|it| rule.covers(it.0)).collect();
+
         replica.watches.with(|watches| {
             let is_new = |(path, table): &(&str, WatchTable)| {
                 let kinds: &[_] = match table {
@@ -117,12 +127,14 @@ impl<'a> Request<'a> {
     /// Calls `visit` with each path of a read, and the tables in which it sets a watch.
     fn visit_reads<'s>(&'s self, mut visit: impl FnMut(&'s str, &[WatchTable])) {
         use WatchTable::{Child, Data};
+
         if let Request::KeeperReads(parts) = self {
             for part in parts {
                 let table = if matches!(part, KeeperRead::List(_)) { Child } else { Data };
                 visit(part.path(), part.has_watch().then_some(table).as_slice());
             }
         }
+
         let Request::Read(read) = self else { return };
         match read {
             ReadRequest::Exists(it) | ReadRequest::GetData(it) => {
@@ -147,10 +159,15 @@ impl<'a> Request<'a> {
                 }
             }
             ReadRequest::SetWatches(set) => {
-                let data = set.data.iter().chain(&set.exist).chain(&set.persistent_recursive);
-                data.for_each(|path| visit(path, &[Data]));
-                set.child.iter().for_each(|path| visit(path, &[Child]));
-                set.persistent.iter().for_each(|path| visit(path, &[Data, Child]));
+                for path in set.data.iter().chain(&set.exist).chain(&set.persistent_recursive) {
+                    visit(path, &[Data]);
+                }
+                for path in &set.child {
+                    visit(path, &[Child]);
+                }
+                for path in &set.persistent {
+                    visit(path, &[Data, Child]);
+                }
             }
             ReadRequest::GetEphemerals(Some(prefix)) => visit(prefix, &[]),
             ReadRequest::GetEphemerals(None) | ReadRequest::Ping | ReadRequest::WhoAmI => {}

@@ -60,8 +60,11 @@ impl HeldRequests {
     /// Appends `count` frames.
     pub(crate) fn push(&mut self, frames: &[u8], count: usize) {
         self.count += count;
+        if frames.is_empty() {
+            return;
+        }
+
         match self.chunks.back_mut() {
-            _ if frames.is_empty() => return,
             Some(last) if last.len() + frames.len() <= CHUNK_BYTES => {
                 last.extend_from_slice(frames)
             }
@@ -71,8 +74,10 @@ impl HeldRequests {
             }
             None => self.chunks.push_back(frames.to_vec()),
         }
+
         self.bytes += frames.len();
         self.budget.bytes.fetch_add(frames.len(), Relaxed);
+
         let overflow = self.overflow.map(|(since_ms, bytes)| (since_ms, bytes + frames.len()));
         self.overflow = overflow.filter(|(_, bytes)| *bytes < INTAKE_BYTES);
     }
@@ -80,15 +85,19 @@ impl HeldRequests {
     /// The oldest frame, with its length prefix.
     pub(crate) fn front(&self) -> Option<&[u8]> {
         let frames = &self.chunks.front()?[self.start..];
-        frames.get(..size_of::<u32>() + u32::from_be_bytes(*frames.first_chunk()?) as usize)
+        let length = u32::from_be_bytes(*frames.first_chunk()?) as usize;
+        frames.get(..size_of::<u32>() + length)
     }
 
     pub(crate) fn pop(&mut self) {
         self.count = self.count.saturating_sub(1);
         self.start += self.front().map_or(0, <[u8]>::len);
+
         let Some(chunk) = self.chunks.pop_front_if(|it| it.len() == self.start) else { return };
-        (self.start, self.bytes) = (0, self.bytes - chunk.len());
+        self.start = 0;
+        self.bytes -= chunk.len();
         self.budget.bytes.fetch_sub(chunk.len(), Relaxed);
+
         if self.chunks.is_empty() {
             self.chunks.shrink_to(4);
         }
@@ -96,9 +105,11 @@ impl HeldRequests {
 
     pub(crate) fn is_full(&self) -> bool {
         let HeldBudget { bytes, bytes_max } = &*self.budget;
+
         // The queues of other clients must not make one large request fail.
         let is_long = self.bytes > self.chunks.front().map_or(0, Vec::len) + CHUNK_BYTES;
         let shared_max = if is_long { bytes_max / 2 } else { *bytes_max };
+
         self.bytes > CHUNK_BYTES && (self.bytes > bytes_max / 4 || bytes.load(Relaxed) > shared_max)
     }
 
@@ -108,6 +119,7 @@ impl HeldRequests {
         if !self.is_full() {
             return None;
         }
+
         let is_exhausted = self.budget.bytes.load(Relaxed) > self.budget.bytes_max;
         let (since_ms, _) = *self.overflow.get_or_insert((now_ms, 0));
         Some(if is_exhausted { now_ms } else { since_ms + pause_ms })

@@ -37,6 +37,7 @@ impl Bucket {
     pub(super) fn try_reserve(&self, now_ms: i64, cost_ms: i64, wait_ms_max: i64) -> Option<i64> {
         let fits = |start_ns: i64| start_ns / NS_PER_MS + cost_ms <= now_ms + wait_ms_max;
         let end = |start_ns| start_ns + if fits(start_ns) { cost_ms * NS_PER_MS } else { 0 };
+
         let (start_ns, end_ns) = self.reserve(now_ms * NS_PER_MS, end);
         fits(start_ns).then_some(end_ns / NS_PER_MS)
     }
@@ -97,6 +98,8 @@ impl Meter {
             self.balance_ns += end_ns - start_ns;
             self.ready_ns = end_ns;
         }
+
+        // The time is rounded up, or the caller would return before the reservation has ended.
         (self.ready_ns > now_ns).then(|| (self.ready_ns - 1).div_euclid(NS_PER_MS) + 1)
     }
 
@@ -105,6 +108,7 @@ impl Meter {
         let now_ns = now_ms * NS_PER_MS;
         let balance_ns = core::mem::take(&mut self.balance_ns);
         let paid_ns = |start_ns: i64| start_ns.saturating_sub(balance_ns);
+
         let (start_ns, _) = self.bucket.reserve(now_ns, |start_ns| paid_ns(start_ns).min(now_ns));
         paid_ns(start_ns) > now_ns
     }

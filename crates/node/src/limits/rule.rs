@@ -142,18 +142,32 @@ impl LimitRule {
 
     /// Returns the client's group, if the rule selects the client.
     pub(super) fn select(&self, client: &Client<'_>) -> Option<Group> {
-        let identity = client.identities.iter().map(user).find(|(scheme, name)| {
-            self.identities.iter().any(|it| it.0 == *scheme && (it.1 == "*" || it.1 == *name))
-        });
+        let identity = client
+            .identities
+            .iter()
+            .map(user)
+            .find(|(scheme, name)| self.selects_user(scheme, name));
         let has_address = self.addresses.iter().any(|range| range.contains(&client.address));
         let is_selected = (self.identities.is_empty() || identity.is_some())
             && (self.addresses.is_empty() || has_address)
             && (self.session_ids.is_empty() || self.session_ids.contains(&client.session));
-        is_selected.then(|| match (self.scope, identity) {
+        if !is_selected {
+            return None;
+        }
+
+        Some(match (self.scope, identity) {
             (LimitScope::Rule, _) | (LimitScope::Identity, None) => Group::All,
-            (LimitScope::Identity, Some(it)) => Group::Identity(it.0.into(), it.1.into()),
+            (LimitScope::Identity, Some((scheme, name))) => {
+                Group::Identity(scheme.into(), name.into())
+            }
             (LimitScope::Address, _) => Group::Address(client.address),
             (LimitScope::Session, _) => Group::Session(client.session),
+        })
+    }
+
+    fn selects_user(&self, scheme: &str, name: &str) -> bool {
+        self.identities.iter().any(|(selected_scheme, selected_name)| {
+            selected_scheme == scheme && (selected_name == "*" || selected_name == name)
         })
     }
 

@@ -87,6 +87,7 @@ impl LimitTable {
     pub fn replace(&mut self, rules: Vec<LimitRule>) {
         let old = core::mem::take(&mut self.rules);
         let old: BTreeMap<_, _> = old.iter().map(|it| (&it.rule.name, it)).collect();
+
         for rule in rules {
             self.next_id += 1;
             self.rules.push(match old.get(&rule.name) {
@@ -104,6 +105,7 @@ impl LimitTable {
     pub(crate) fn select(&self, client: &Client<'_>) -> Vec<(Arc<ActiveRule>, Group)> {
         let select = |it: &Arc<ActiveRule>| it.rule.select(client).map(|group| (it.clone(), group));
         let mut selected: Vec<_> = self.rules.iter().filter_map(select).collect();
+
         if client.is_superuser() || selected.iter().any(|(it, _)| it.rule.exempts) {
             selected.clear();
         }
@@ -121,6 +123,7 @@ impl LimitTable {
         let Some((rule, _)) = selected.iter().find(|(it, _)| it.rule.denies_all()) else {
             return Some(now_ms);
         };
+
         let [bucket, _] = self.buckets(rule, &Group::Address(address), now_ms);
         let start_ms =
             bucket.try_reserve(now_ms, DENIED_SESSION_INTERVAL_MS, DENIED_SESSION_WAIT_MS_MAX);
@@ -151,10 +154,12 @@ impl LimitTable {
         if let Some(slot) = self.slots.get(&key).and_then(Weak::upgrade) {
             return Some(slot);
         }
+
         let known = self.tokens.entry(group).or_default();
         if known.strong_count() >= sessions_max {
             return None;
         }
+
         let token = known.upgrade().unwrap_or_default();
         *known = Arc::downgrade(&token);
         let slot = Arc::new(SessionSlot { _token: token });
@@ -167,12 +172,17 @@ impl LimitTable {
     }
 
     fn sweep(&mut self, now_ms: i64) {
-        if self.entry_count() >= self.sweep_at_entries {
-            let is_needed = |it: &Arc<Bucket>| Arc::strong_count(it) > 1 || !it.is_full(now_ms);
-            self.buckets.retain(|_, buckets| buckets.iter().any(is_needed));
-            self.tokens.retain(|_, token| token.strong_count() > 0);
-            self.slots.retain(|_, slot| slot.strong_count() > 0);
-            self.sweep_at_entries = (self.entry_count() * 2).max(SWEEP_ENTRIES_MIN);
+        if self.entry_count() < self.sweep_at_entries {
+            return;
         }
+
+        // An unused bucket stays until it is full, or a client could reconnect to cancel its debt.
+        let is_needed =
+            |bucket: &Arc<Bucket>| Arc::strong_count(bucket) > 1 || !bucket.is_full(now_ms);
+        self.buckets.retain(|_, buckets| buckets.iter().any(is_needed));
+        self.tokens.retain(|_, token| token.strong_count() > 0);
+        self.slots.retain(|_, slot| slot.strong_count() > 0);
+
+        self.sweep_at_entries = (self.entry_count() * 2).max(SWEEP_ENTRIES_MIN);
     }
 }

@@ -70,7 +70,8 @@ impl ClosingSessions {
 
     /// True if [`Preparer::continue_closing`] has work to do.
     pub(super) fn is_due(&self) -> bool {
-        self.has_room() && !(self.queue.is_empty() && self.large.is_empty())
+        let has_sessions = !self.queue.is_empty() || !self.large.is_empty();
+        self.has_room() && has_sessions
     }
 
     pub(super) fn handle_applied(&mut self, applied: Zxid) {
@@ -86,6 +87,7 @@ fn atomic_bytes(tree: &Tree, rules: &Rules, session: SessionId) -> Option<usize>
     if count > ATOMIC_MAX {
         return None;
     }
+
     let bytes = tree
         .ephemerals(session)
         .try_fold(0, |sum, path| Some(sum + path.len()).filter(|sum| *sum <= ATOMIC_BYTES_MAX))?;
@@ -129,6 +131,9 @@ impl Preparer {
             self.closing.round_znodes += bytes / ZNODE_BYTES;
             return self.finish_closing(tree, now, caller);
         }
+
+        // The zero timeout is logged before any deletion, so that no later leader renews a session
+        // that has lost an ephemeral.
         self.prepare_session(tree, now, Caller::server(caller.session), 0);
         let cursor = EphemeralCursor::new(caller.session);
         self.closing.large.push_back((caller, cursor));
@@ -169,9 +174,12 @@ impl Preparer {
 
     fn prepare_deletions(&mut self, tree: &Tree, now: Now, parts: Vec<WriteRequest<'_>>) {
         let origin = self.assign_zxid(now, Caller::server(SessionId::NONE));
+        let multi = WriteRequest::Multi(parts);
+
+        // An ephemeral ends with its session, whatever the ACL of its parent allows.
         let rules = Rules { skip_acl: true, ..self.rules.clone() };
         let overlay = &mut self.overlay;
-        let multi = WriteRequest::Multi(parts);
+
         self.batch.add(origin.zxid, |out| overlay.prepare(tree, &rules, &origin, &multi, out));
         self.add_to_round(ROUND_ZNODES);
     }

@@ -57,6 +57,7 @@ impl Preparer {
     /// Starts with the zxid after `last_zxid`.
     pub(crate) fn new(settings: &Settings, tree: &Tree, last_zxid: Zxid, now: Now) -> Preparer {
         assert!(last_zxid >= tree.last_zxid(), "zxids after {last_zxid} are already applied");
+
         Preparer {
             rules: settings.rules.clone(),
             overlay: Overlay::new(tree),
@@ -75,8 +76,10 @@ impl Preparer {
 
     /// The session's last transaction that is not applied yet, apart from its moves.
     pub(crate) fn last_pending_of(&self, session: SessionId) -> Option<Zxid> {
+        // Zxids are consecutive, so a transaction's distance from the back gives its zxid.
         let mut newest_first = self.pending_sessions.iter().rev().zip(0..);
-        newest_first.find(|(it, _)| **it == session).map(|(_, age)| Zxid(self.last_zxid.0 - age))
+        let (_, age) = newest_first.find(|(pending, _)| **pending == session)?;
+        Some(Zxid(self.last_zxid.0 - age))
     }
 
     /// When sessions must next be closed or znodes reaped, on the monotonic clock.
@@ -86,9 +89,10 @@ impl Preparer {
 
     /// Sets whether transactions that ZooKeeper 3.4 could not read are rejected as too long.
     pub(crate) fn limit_entries(&mut self, configured: &Rules, has_member_on_3_4: bool) {
-        self.rules.entry_bytes_max = match has_member_on_3_4 {
-            true => configured.entry_bytes_max_with_old_member(),
-            false => configured.entry_bytes_max,
+        self.rules.entry_bytes_max = if has_member_on_3_4 {
+            configured.entry_bytes_max_with_old_member()
+        } else {
+            configured.entry_bytes_max
         };
     }
 
@@ -163,6 +167,7 @@ impl Preparer {
             if is_suspended {
                 continue;
             }
+
             let request = WriteRequest::DeleteContainer(PathRequest { path: path.into() });
             self.prepare(tree, now, Caller::server(SessionId::NONE), &request);
             self.last_reaped = self.last_zxid;
@@ -172,7 +177,9 @@ impl Preparer {
     /// Releases the state that was waiting for transactions up to `applied`.
     pub(crate) fn handle_applied(&mut self, applied: Zxid) {
         let pending = usize::try_from(self.last_zxid.0 - applied.0).unwrap_or(0);
-        self.pending_sessions.drain(..self.pending_sessions.len().saturating_sub(pending));
+        let applied_count = self.pending_sessions.len().saturating_sub(pending);
+        self.pending_sessions.drain(..applied_count);
+
         self.overlay.prune_applied(applied);
         self.closing.handle_applied(applied);
     }

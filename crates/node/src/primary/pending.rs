@@ -32,7 +32,9 @@ impl AppendBatch {
     pub(crate) fn slices(&self) -> impl Iterator<Item = (Zxid, Bytes)> {
         let mut start = 0;
         self.entries.iter().map(move |(zxid, end)| {
-            (*zxid, self.bytes.slice(core::mem::replace(&mut start, *end)..*end))
+            let payload = self.bytes.slice(start..*end);
+            start = *end;
+            (*zxid, payload)
         })
     }
 }

@@ -70,6 +70,7 @@ impl Reaper {
         if now.mono_ms < self.next_reap_ms {
             return None;
         }
+
         // With a long queue the scan may be stale. Check again: the node may be back in use
         // (C-023), possibly by a pending transaction.
         let due = |path: &String| {

@@ -87,6 +87,7 @@ impl DigestMonitor {
         if self.is_catching_up {
             return None;
         }
+
         let is_first = !matches!(self.status, DigestStatus::Differs(_));
         if is_first {
             self.status = DigestStatus::Differs(zxid);
@@ -95,7 +96,10 @@ impl DigestMonitor {
     }
 
     pub(crate) fn handle_snapshot_installed(&mut self) {
-        (self.is_catching_up, self.has_matched, self.has_diverged) = (true, true, false);
+        self.is_catching_up = true;
+        self.has_matched = true;
+        self.has_diverged = false;
+
         if self.resync == Resync::AwaitingSnapshot {
             self.resync = Resync::Used;
         }
@@ -103,8 +107,10 @@ impl DigestMonitor {
 
     /// Earlier comparisons may have been with another leader's tree.
     pub(crate) fn handle_epoch_established(&mut self) {
-        (self.status, self.is_catching_up) = (DigestStatus::Unknown, false);
+        self.is_catching_up = false;
+        self.status = DigestStatus::Unknown;
         self.reported = DigestStatus::Unknown;
+
         if self.resync == Resync::AwaitingSnapshot {
             // The leader changed first, and the learner has joined the next one with its old tree.
             self.resync = Resync::Unused;
@@ -122,10 +128,14 @@ impl DigestMonitor {
     /// The report to send to the leader, if the result has changed or a request is due.
     pub(crate) fn take_report(&mut self, now_ms: i64) -> Option<DigestReport> {
         let is_new = discriminant(&self.status) != discriminant(&self.reported);
-        (is_new || self.wants_resync() && now_ms >= self.next_request_ms).then(|| {
-            (self.reported, self.next_request_ms) = (self.status, now_ms + REQUEST_INTERVAL_MS);
-            DigestReport { requests_resync: self.wants_resync(), ..self.report() }
-        })
+        let is_request_due = self.wants_resync() && now_ms >= self.next_request_ms;
+        if !is_new && !is_request_due {
+            return None;
+        }
+
+        self.reported = self.status;
+        self.next_request_ms = now_ms + REQUEST_INTERVAL_MS;
+        Some(DigestReport { requests_resync: self.wants_resync(), ..self.report() })
     }
 
     /// The leader allows the resync. Returns false if this learner does not want one.
@@ -152,7 +162,8 @@ impl DigestMonitor {
         mutant!(DivergedTreeKept, return false);
         let is_due = !self.has_matched && self.departures < DEPARTURES_MAX;
         if is_due {
-            (self.has_diverged, self.departures) = (true, self.departures + 1);
+            self.has_diverged = true;
+            self.departures += 1;
         }
         is_due
     }
@@ -190,20 +201,20 @@ impl ResyncArbiter {
         self.resyncing.take_if(|resyncing| *resyncing == (learner, true));
     }
 
-    /// Such a match counts until the learner's first report, and never against a later mismatch.
+    /// Records that a learner has joined with a tree of the leader's history. That counts until
+    /// the learner's first report, and never against a later mismatch.
     pub(crate) fn record_match_at_join(&mut self, learner: ServerId) {
         let status = DigestStatus::Matches(Zxid::ZERO);
-        self.reports.entry(learner).or_insert(DigestReport {
-            status,
-            offset: 0,
-            requests_resync: false,
-        });
+        let report = DigestReport { status, offset: 0, requests_resync: false };
+        self.reports.entry(learner).or_insert(report);
     }
 
     /// The learner's link has ended or was replaced.
     pub(crate) fn forget(&mut self, learner: ServerId) {
         self.reports.remove(&learner);
-        if let Some((_, has_left)) = self.resyncing.as_mut().filter(|(id, _)| *id == learner) {
+        if let Some((resyncing, has_left)) = &mut self.resyncing
+            && *resyncing == learner
+        {
             *has_left = true;
         }
     }
@@ -228,6 +239,7 @@ impl ResyncArbiter {
             let report = self.report(server, voters).filter(|report| report.offset != 0)?;
             matches!(report.status, DigestStatus::Differs(_)).then_some(report.offset)
         };
+
         offset(learner).is_some() && voters.quorum.is_met(|it| offset(it) == offset(learner))
     }
 
@@ -235,6 +247,9 @@ impl ResyncArbiter {
     pub(crate) fn grant(&mut self, candidate: ServerId, voters: &Electorate<'_>) -> bool {
         let status = self.report(candidate, voters).map(|report| report.status);
         let Some(DigestStatus::Differs(mismatch)) = status else { return false };
+
+        // A match from before the mismatch proves nothing: the leader's tree may be the one that
+        // has gone wrong since.
         let is_safe = self.resyncing.is_none() && self.is_confirmed(mismatch, voters);
         if is_safe {
             self.resyncing = Some((candidate, false));

@@ -39,6 +39,7 @@ pub(crate) fn is_blank(tree: &Tree) -> bool {
                 && node.children().all(|it| names.contains(&it))
         })
     };
+
     has_only("/", &["zookeeper"]) && has_only("/zookeeper", &["config", "quota"])
 }
 
@@ -57,14 +58,21 @@ pub(crate) fn check_tree(
     first: Option<TreeDigest>,
 ) -> TreeCheck {
     mutant!(DivergedTreeKept, return TreeCheck::Unknown);
+
     // The start of an epoch is not a transaction, and has the tree of the one before it.
     let common = history.last_common(learner.zxid);
     let common = common.filter(|zxid| *zxid == learner.zxid || learner.zxid.counter() == 0);
+
+    // A Java leader may have hashed paths in another encoding, so a logged digest counts against
+    // the learner only if the encoding cannot matter.
     let logged = common.and_then(|zxid| logged_digest(zxid, tree, history));
     let logged = logged.filter(|digest| *digest == learner.digest || tree.has_portable_digest());
+
     let own = tree_digest(tree).filter(|own| Some(own.zxid) == common);
     let own = own.or(first.filter(|first| first.zxid == learner.zxid)).map(|own| own.digest);
-    // Either one suffices: Java logs some wrong digests, and this server's tree may be corrupt.
+
+    // One match suffices: Java logs some wrong digests, and this server's tree may be corrupt.
+    // A server with digests disabled reports 0.
     let known = [logged, own].map(|it| it.filter(|digest| *digest != 0 && learner.digest != 0));
     match known {
         [None, None] if learner.zxid.counter() == 0 => TreeCheck::Suspect,

@@ -123,10 +123,12 @@ impl LeaderState {
 
     /// Queues the replies to the moves that are complete, given the last `applied` transaction.
     pub(crate) fn complete_moves(&mut self, applied: Zxid) {
-        if !self.moves.is_empty() {
-            for Move { to, conn, since, .. } in self.moves.take_completed(applied) {
-                self.queue_reply(to, LeaseReply::Attached { conn, since });
-            }
+        if self.moves.is_empty() {
+            return;
+        }
+
+        for Move { to, conn, since, .. } in self.moves.take_completed(applied) {
+            self.queue_reply(to, LeaseReply::Attached { conn, since });
         }
     }
 
@@ -137,7 +139,7 @@ impl LeaderState {
     /// Removes the oldest lease reply if a quorum has answered its ping.
     pub(crate) fn pop_confirmed_reply(&mut self) -> Option<(Holder, LeaseReply)> {
         let is_confirmed =
-            |it: &mut PendingReply| it.ping_seq.is_some_and(|it| it <= self.confirmed);
+            |reply: &mut PendingReply| reply.ping_seq.is_some_and(|seq| seq <= self.confirmed);
         self.replies.pop_front_if(is_confirmed).map(|pending| (pending.to, pending.reply))
     }
 
@@ -150,9 +152,11 @@ impl LeaderState {
     /// because the leader was paused and learners have yet to report their active sessions.
     pub(crate) fn check_pause(&mut self, now_ms: i64) -> bool {
         self.closed.retain(|_, closed_ms| now_ms - *closed_ms < CLOSED_RETENTION_MS);
+
         let ticked_ms = core::mem::replace(&mut self.ticked_ms, now_ms);
         let is_late = !self.is_standalone && now_ms - ticked_ms > PAUSE_MS;
         self.pauses = if is_late { self.pauses + 1 } else { 0 };
+
         // A leader that is late on every tick is overloaded rather than paused, and does receive
         // reports between ticks.
         if (1..=PAUSES_MAX).contains(&self.pauses) {
@@ -162,11 +166,9 @@ impl LeaderState {
     }
 
     pub(crate) fn queue_sync(&mut self, waiter: SyncWaiter, after: Zxid) {
-        self.syncs.push_back(PendingSync {
-            waiter,
-            after,
-            ping_seq: self.is_standalone.then_some(0),
-        });
+        // A standalone server cannot be deposed, and ping 0 counts as confirmed from the start.
+        let ping_seq = self.is_standalone.then_some(0);
+        self.syncs.push_back(PendingSync { waiter, after, ping_seq });
     }
 
     pub(crate) fn pending_syncs(&self) -> usize {
@@ -200,8 +202,12 @@ impl LeaderState {
             // Before the first transaction of an epoch there is nothing to wait for.
             let is_committed = sync.after <= applied || sync.after == self.epoch_start;
             mutant!(SyncSkipsProposals, let is_committed = true);
-            is_committed && sync.ping_seq.is_some_and(|ping_seq| ping_seq <= self.confirmed)
+
+            // A deposed leader would miss the commits of its successor (ZOOKEEPER-1675).
+            let is_confirmed = sync.ping_seq.is_some_and(|ping_seq| ping_seq <= self.confirmed);
+            is_committed && is_confirmed
         };
+
         self.syncs.pop_front_if(is_due).map(|sync| sync.waiter)
     }
 
@@ -223,6 +229,7 @@ impl LeaderState {
         self.syncs.retain(|sync| sync.waiter != SyncWaiter::Learner(server));
         self.cumulative_followers.remove(&server);
         self.replies.retain(|reply| reply.to.link != Some(server));
+
         self.owners.forget_link(server);
         self.moves.forget_link(server);
         self.arbiter.forget(server);

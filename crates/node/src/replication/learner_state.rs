@@ -58,6 +58,7 @@ impl LearnerState {
 
     /// Keeps the replies that are still to come off an observer's next link.
     pub(crate) fn forget_observer(&mut self, server: ServerId) {
+        // The waiters keep their places, because the leader's replies are matched only by order.
         self.relay.forget_observer(server);
         for waiter in &mut self.syncs {
             if let LearnerSyncWaiter::Observer(observer) = waiter {
@@ -68,18 +69,14 @@ impl LearnerState {
 
     /// Records the leader's reply to the oldest open revalidation of this session.
     pub(crate) fn record_validity(&mut self, session: SessionId, is_valid: bool) {
-        let open = self.syncs.iter_mut().find_map(|waiter| match waiter {
-            LearnerSyncWaiter::Revalidation(revalidation)
-                if revalidation.session == session && revalidation.is_valid.is_none() =>
+        for waiter in &mut self.syncs {
+            if let LearnerSyncWaiter::Revalidation(revalidation) = waiter
+                && revalidation.session == session
+                && revalidation.is_valid.is_none()
             {
-                Some(revalidation)
+                revalidation.is_valid = Some(is_valid);
+                return;
             }
-            LearnerSyncWaiter::Revalidation(_)
-            | LearnerSyncWaiter::Client(_)
-            | LearnerSyncWaiter::Observer(_) => None,
-        });
-        if let Some(revalidation) = open {
-            revalidation.is_valid = Some(is_valid);
         }
     }
 }

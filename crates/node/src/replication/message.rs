@@ -91,6 +91,7 @@ impl PeerMessage {
             PeerMessage::Zab(packet) => write_packet(packet, me, out),
             PeerMessage::Pong(ping_seq, touched) => write_pong(*ping_seq, touched, out),
             PeerMessage::SyncHeartbeat => write_pong(0, &[], out),
+
             PeerMessage::Request(request) => request.write(out),
             PeerMessage::Revalidate(revalidation) => {
                 let mut data = Vec::with_capacity(12);
@@ -104,6 +105,7 @@ impl PeerMessage {
                 write(out, PacketKind::Revalidate, Zxid::NONE, Some(&data));
             }
             PeerMessage::Synced => write(out, PacketKind::Sync, Zxid::ZERO, None),
+
             PeerMessage::DigestReport(report) => write_digest_report(*report, out),
             PeerMessage::DigestQuery => write(out, PacketKind::DigestQuery, Zxid::NONE, None),
             PeerMessage::HandOver | PeerMessage::HandOverRefused => {
@@ -122,6 +124,7 @@ impl PeerMessage {
     pub fn decode_from_learner(packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
         let zxid = packet.zxid;
         let mut data = Reader::new(packet.data.unwrap_or_default(), Limits::default());
+
         Ok(match kind(packet)? {
             PacketKind::FollowerInfo | PacketKind::ObserverInfo => {
                 PeerMessage::Zab(Packet::LearnerInfo(read_learner_info(packet)?))
@@ -142,18 +145,10 @@ impl PeerMessage {
             }
             PacketKind::Revalidate => PeerMessage::Revalidate(data.read()?),
             PacketKind::Request => PeerMessage::Request(ForwardedRequest::decode(packet, None)?),
-            PacketKind::DigestReport => {
-                let status = match (zxid, data.read()?) {
-                    (Zxid::NONE, _) => DigestStatus::Unknown,
-                    (_, true) => DigestStatus::Matches(zxid),
-                    (_, false) => DigestStatus::Differs(zxid),
-                };
-                let requests_resync = data.read()?;
-                let offset = data.read().map_or(0, i64::cast_unsigned);
-                PeerMessage::DigestReport(DigestReport { status, offset, requests_resync })
-            }
+            PacketKind::DigestReport => PeerMessage::DigestReport(read_digest_report(zxid, data)?),
             PacketKind::HandOver => PeerMessage::HandOver,
             PacketKind::Lease => PeerMessage::LeaseRequest(data.read()?, data.read()?),
+
             PacketKind::Proposal
             | PacketKind::Failover
             | PacketKind::TakeOver
@@ -182,6 +177,7 @@ impl PeerMessage {
     pub fn decode_from_leader(packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
         let zxid = packet.zxid;
         let data = packet.data.unwrap_or_default();
+
         Ok(match kind(packet)? {
             PacketKind::LeaderInfo => {
                 PeerMessage::Zab(Packet::LeaderInfo(zxid.epoch(), packet.capabilities()))
@@ -211,6 +207,7 @@ impl PeerMessage {
             PacketKind::Ping => PeerMessage::Zab(Packet::Ping(zxid.0)),
             PacketKind::Rejected => PeerMessage::Zab(Packet::Rejected(zxid)),
             PacketKind::Identity => read_identity(packet)?,
+
             PacketKind::DigestQuery => PeerMessage::DigestQuery,
             PacketKind::Resync => PeerMessage::Resync,
             PacketKind::HandOver => PeerMessage::HandOverRefused,
@@ -228,6 +225,7 @@ impl PeerMessage {
                 let mut data = Reader::new(data, Limits::default());
                 PeerMessage::LeaseReply(data.read()?, data.read()?)
             }
+
             PacketKind::Request
             | PacketKind::Ack
             | PacketKind::FollowerInfo
@@ -242,6 +240,7 @@ fn read_learner_info(packet: &QuorumPacket<'_>) -> Result<zab::LearnerInfo, Deco
     let info = LearnerInfo::read_any(packet.data.unwrap_or_default())?;
     let data = packet.learner_data()?;
     let tree = data.as_ref().filter(|data| data.zxid != Zxid::NONE);
+
     Ok(zab::LearnerInfo {
         accepted: packet.zxid.epoch(),
         is_observer: packet.kind == PacketKind::ObserverInfo as i32,
@@ -251,6 +250,19 @@ fn read_learner_info(packet: &QuorumPacket<'_>) -> Result<zab::LearnerInfo, Deco
         tree: tree.map(|data| TreeDigest { zxid: data.zxid, digest: data.digest.cast_unsigned() }),
         check: TreeCheck::Unknown,
     })
+}
+
+fn read_digest_report(zxid: Zxid, mut data: Reader<'_>) -> Result<DigestReport, DecodeError> {
+    let status = match (zxid, data.read()?) {
+        (Zxid::NONE, _) => DigestStatus::Unknown,
+        (_, true) => DigestStatus::Matches(zxid),
+        (_, false) => DigestStatus::Differs(zxid),
+    };
+    let requests_resync = data.read()?;
+
+    // The reports of older releases end before the offset.
+    let offset = data.read().map_or(0, i64::cast_unsigned);
+    Ok(DigestReport { status, offset, requests_resync })
 }
 
 fn read_identity(packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
@@ -264,8 +276,9 @@ fn parse_identity(text: &[u8]) -> Option<Arc<IdentityReport>> {
 
 /// Splits the data of COMMITANDACTIVATE or INFORMANDACTIVATE into the next leader and the rest.
 fn split_successor<'a>(packet: &QuorumPacket<'a>) -> Result<(ServerId, &'a [u8]), DecodeError> {
-    let split = packet.data.and_then(<[u8]>::split_first_chunk).ok_or_else(|| unexpected(packet));
-    split.map(|(id, rest)| (ServerId(i64::from_be_bytes(*id)), rest))
+    let split = packet.data.and_then(<[u8]>::split_first_chunk);
+    let (id, rest) = split.ok_or_else(|| unexpected(packet))?;
+    Ok((ServerId(i64::from_be_bytes(*id)), rest))
 }
 
 /// Parses a configuration from another server. Old servers send none.
@@ -289,6 +302,7 @@ pub(crate) fn notification_input(
     let Some(committed) = parse(message.config.as_deref()) else {
         return zab::Input::Notified(from, notification);
     };
+
     let pending = parse(message.pending_config.as_deref());
     zab::Input::NotifiedWithConfig(from, notification, Membership { committed, pending })
 }
@@ -303,6 +317,7 @@ pub fn decode_notification(message: &ElectionNotification) -> Notification {
         4 => State::Suspecting,
         _ => State::Observing,
     };
+
     let epoch = Epoch::clamped(message.peer_epoch);
     let vote = Vote { epoch, zxid: message.zxid, leader: message.leader };
     Notification { state, vote, round: message.round }
@@ -317,9 +332,11 @@ pub fn encode_notification(
     identity: Option<&IdentityReport>,
 ) -> ElectionNotification {
     let Notification { state, vote, round } = notification;
+
     // A Java observer's empty vote has the minimum in every field.
     let peer_epoch = if vote == Vote::NONE { i64::MIN } else { vote.epoch.into() };
     let Vote { leader, zxid, .. } = vote;
+
     ElectionNotification {
         state: state as i32,
         leader,
@@ -352,6 +369,7 @@ fn write_packet(packet: &Packet<Entry>, me: ServerId, out: &mut Vec<u8>) {
         }
         Packet::Ack(zxid) => write(out, PacketKind::Ack, *zxid, None),
         Packet::Pong(ping_seq) => write_pong(*ping_seq, &[], out),
+
         Packet::LeaderInfo(epoch, capabilities) => {
             let mut data = [&LearnerInfo::PROTOCOL.to_be_bytes(), EXTENSIONS].concat();
             if *capabilities != Capabilities::NONE {
@@ -393,6 +411,7 @@ fn write_learner_info(info: &zab::LearnerInfo, me: ServerId, out: &mut Vec<u8>) 
     let mut data = Vec::new();
     LearnerInfo { server: me, protocol, config_version }.write(&mut data);
     data.extend_from_slice(EXTENSIONS);
+
     if info.identity.is_some() || info.tree.is_some() {
         let text = info.identity.as_deref().map(ToString::to_string);
         let TreeDigest { zxid, digest } =
@@ -404,6 +423,7 @@ fn write_learner_info(info: &zab::LearnerInfo, me: ServerId, out: &mut Vec<u8>) 
     if info.supports_failover {
         data.extend_from_slice(FAST_FAILOVER);
     }
+
     let kind = if info.is_observer { PacketKind::ObserverInfo } else { PacketKind::FollowerInfo };
     write(out, kind, info.accepted.start_zxid(), Some(&data));
 }
@@ -421,6 +441,7 @@ fn write_digest_report(report: DigestReport, out: &mut Vec<u8>) {
         DigestStatus::Matches(zxid) => (zxid, true),
         DigestStatus::Differs(zxid) => (zxid, false),
     };
+
     let mut data = [matches, report.requests_resync].map(u8::from).to_vec();
     data.extend(report.offset.to_be_bytes());
     write(out, PacketKind::DigestReport, zxid, Some(&data));
@@ -429,7 +450,9 @@ fn write_digest_report(report: DigestReport, out: &mut Vec<u8>) {
 /// Always writes the data field, because Java leaders read it without a null check.
 fn write_pong(ping_seq: zab::PingSeq, touched: &[SessionTouch], out: &mut Vec<u8>) {
     let mut data = Vec::with_capacity(12 * touched.len());
-    touched.iter().for_each(|touch| touch.write(&mut data));
+    for touch in touched {
+        touch.write(&mut data);
+    }
     write(out, PacketKind::Ping, Zxid(ping_seq), Some(&data));
 }
 

@@ -2,6 +2,13 @@
 //!
 //! The core proposes batches, and gets back [`ApplyStep`]s to run under the replica's write lock
 //! and [`Effect`]s for the shell. That is the same for a standalone server and for a member.
+//!
+//! - `standalone`, `member/`: the two kinds of log.
+//! - `effect`, `step`, `settings`: what they exchange with the shell and the core.
+//! - `message`, `forwarded`: the packets of the quorum port.
+//! - `role`, `leader_state`, `learner_state`, `relay`: the state that ends with an epoch.
+//! - `digests`, `divergence`: finding and repairing trees that differ.
+//! - `activation`: the wait for a new configuration's file.
 
 mod effect;
 mod forwarded;

@@ -41,6 +41,7 @@ impl Relay {
         is_open: impl Fn(SessionId) -> bool,
     ) {
         self.leases.insert(observer, lease);
+
         match request {
             LeaseRequest::Renew { resumed, adopted, .. } => {
                 let mut has_stayed = |&SessionTouch { session, .. }: &SessionTouch| {

@@ -39,7 +39,8 @@ impl Standalone {
 
     /// Records that the log has been replaced.
     pub(super) fn handle_installed(&mut self) {
-        (self.is_replaced, self.restore_step) = (false, Some(RestoreStep::Resume));
+        self.is_replaced = false;
+        self.restore_step = Some(RestoreStep::Resume);
     }
 
     pub(super) fn next_step(&mut self) -> Option<ApplyStep> {
@@ -51,8 +52,11 @@ impl Standalone {
         if self.is_replaced {
             return;
         }
+
         let last = self.entries.back().map(|(zxid, _)| *zxid);
         assert!(last.is_none_or(|last| durable <= last), "{durable} is durable but not proposed");
+
+        // Batches that were appended after the fsync began are not durable, and must not commit.
         mutant!(CommitRunsAhead, let durable = last.unwrap_or(durable));
         self.committed = self.committed.max(Some(durable));
     }

@@ -40,19 +40,23 @@ impl ServerCore {
         let session = connection.session;
         let identities = &connection.identities.clone();
         let access = self.settings.auth_policy.session_access(identities);
+
         let target = match Reader::new(&request.body, self.settings.limits).read() {
+            // A close passes even without access, so that its refusal is reported below.
             Ok(AdminRequest::CloseSession { session }) => session,
             _ if access == SessionAccess::None => return Err(ErrorCode::NoAuth),
             Ok(query) => return cx.sink.answer_query(&query, cx.replica, self.sessions.local()),
             Err(DecodeError::Unknown { .. }) => return Err(ErrorCode::Unimplemented),
             Err(_) => return Err(ErrorCode::MarshallingError),
         };
+
         let is_local = self.sessions.is_local(target);
         let result = match access {
             SessionAccess::None | SessionAccess::List => Err(ErrorCode::NoAuth),
             SessionAccess::Close if target == session => Err(ErrorCode::BadArguments),
             SessionAccess::Close => self.force_close(cx, target),
         };
+
         let close = ForcedClose { session, identities, target, is_local, result };
         cx.sink.on_forced_close(request.conn, &close);
         result.map(|()| Vec::new())
@@ -85,12 +89,14 @@ impl ServerCore {
         if self.role.preparer().is_none() || !self.sessions.can_move(session) {
             return;
         }
+
         self.close_connection_of(cx, session);
         self.sessions.set_closing(session);
         if let Some(preparer) = self.role.preparer_mut() {
             let caller = Caller { cxid: OPERATOR_CXID, ..Caller::server(session) };
             preparer.close_session(&cx.replica.tree, cx.now, caller);
         }
+
         self.revoke(session);
     }
 }

@@ -21,50 +21,83 @@ impl ServerCore {
         if let Some(learner) = from.link.filter(|_| leader.has_too_many_replies()) {
             return self.drop_overloading_learner(cx.now, learner);
         }
-        let sessions = &mut self.sessions;
+
         let now_ms = cx.now.mono_ms;
         match request {
             LeaseRequest::Renew { resumed, adopted, stale_leader_ms } => {
                 leader.owners.renew(from.lease, stale_leader_ms, now_ms);
-                let mut accepted = Vec::new();
-                let claims = resumed.iter().map(|claim| (claim, true));
-                for (claim, is_held) in claims.chain(adopted.iter().map(|claim| (claim, false))) {
-                    if sessions.can_move(claim.session)
-                        && leader.owners.claim(claim.session, from, is_held, now_ms)
-                    {
-                        sessions.track(claim.session, claim.timeout_ms, now_ms);
-                        accepted.push(claim.session);
-                    }
-                }
-                leader.queue_reply(from, LeaseReply::Granted { accepted });
+                self.grant_renewal(from, &resumed, &adopted, now_ms);
             }
             LeaseRequest::Create { touch: SessionTouch { session, timeout_ms } } => {
                 leader.owners.assign(session, None, (from.link, Some(from.lease)), now_ms);
-                sessions.track(session, timeout_ms, now_ms);
+                self.sessions.track(session, timeout_ms, now_ms);
                 let caller = Caller::server(session);
                 preparer.prepare_session(&cx.replica.tree, cx.now, caller, timeout_ms);
             }
             LeaseRequest::Attach { touch, conn } => self.handle_attach(cx, from, touch, conn),
             LeaseRequest::Release { session, idle_ms } => {
-                leader.moves.record_closed(session, from.lease);
-                let last_seen_ms = now_ms - i64::from(idle_ms);
-                if sessions.can_move(session)
-                    && leader.owners.release(session, from.lease, last_seen_ms)
+                self.handle_release(from, session, now_ms - i64::from(idle_ms));
+            }
+            LeaseRequest::Deadlines { owner, sessions } => {
+                self.inherit_deadlines(owner, &sessions, now_ms)
+            }
+        }
+    }
+
+    /// Accepts the claims on sessions that have neither ended nor moved, and queues the grant.
+    fn grant_renewal(
+        &mut self,
+        from: Holder,
+        resumed: &[SessionTouch],
+        adopted: &[SessionTouch],
+        now_ms: i64,
+    ) {
+        let Some(leader) = self.role.leader_mut() else { return };
+
+        let mut accepted = Vec::new();
+        for (claims, is_held) in [(resumed, true), (adopted, false)] {
+            for &SessionTouch { session, timeout_ms } in claims {
+                if self.sessions.can_move(session)
+                    && leader.owners.claim(session, from, is_held, now_ms)
                 {
-                    sessions.track(session, sessions.timeout_ms(session), last_seen_ms);
+                    self.sessions.track(session, timeout_ms, now_ms);
+                    accepted.push(session);
                 }
             }
-            LeaseRequest::Deadlines { owner, sessions: deadlines } => {
-                for SessionDeadline { session, remaining_ms } in deadlines {
-                    let timeout_ms = sessions.timeout_ms(session);
-                    let at_ms = now_ms + i64::from(remaining_ms);
-                    if sessions.can_move(session)
-                        && let Some(at_ms) =
-                            leader.owners.inherit(session, timeout_ms, owner, at_ms)
-                    {
-                        sessions.set_deadline(session, at_ms);
-                    }
-                }
+        }
+
+        // The grant waits for a quorum's answer to a ping. A deposed leader could otherwise
+        // promise to keep sessions that its successor expires.
+        leader.queue_reply(from, LeaseReply::Granted { accepted });
+    }
+
+    /// Handles a member's report that it has closed the session's connection.
+    fn handle_release(&mut self, from: Holder, session: SessionId, last_seen_ms: i64) {
+        let Some(leader) = self.role.leader_mut() else { return };
+        leader.moves.record_closed(session, from.lease);
+
+        // Only the owner knows the last activity. An earlier owner's report would expire a session
+        // that is in use elsewhere.
+        if self.sessions.can_move(session)
+            && leader.owners.release(session, from.lease, last_seen_ms)
+        {
+            let timeout_ms = self.sessions.timeout_ms(session);
+            self.sessions.track(session, timeout_ms, last_seen_ms);
+        }
+    }
+
+    /// Takes over the previous leader's deadlines, so that an election does not keep the sessions
+    /// of dead clients alive.
+    fn inherit_deadlines(&mut self, owner: LeaseId, deadlines: &[SessionDeadline], now_ms: i64) {
+        let Some(leader) = self.role.leader_mut() else { return };
+
+        for &SessionDeadline { session, remaining_ms } in deadlines {
+            let timeout_ms = self.sessions.timeout_ms(session);
+            let at_ms = now_ms + i64::from(remaining_ms);
+            if self.sessions.can_move(session)
+                && let Some(at_ms) = leader.owners.inherit(session, timeout_ms, owner, at_ms)
+            {
+                self.sessions.set_deadline(session, at_ms);
             }
         }
     }
@@ -75,6 +108,9 @@ impl ServerCore {
         if !has_moved {
             return leader.queue_reply(to, LeaseReply::Expired { session: touch.session, conn });
         }
+
+        // The handshake waits for the old connection's writes. The client could otherwise find an
+        // interrupted write absent, and see it appear later.
         let after = preparer.last_pending_of(touch.session).unwrap_or(Zxid::ZERO);
         mutant!(ReconnectDoesNotWait, let after = Zxid::ZERO);
         leader.moves.add(touch.session, Move { to, conn, after, since: preparer.last_zxid() });
@@ -89,26 +125,19 @@ impl ServerCore {
         link: Option<ServerId>,
         lease: Option<LeaseId>,
     ) -> bool {
+        // The client of a closing session would rely on ephemerals that are about to be deleted
+        // (ZOOKEEPER-2355).
         let can_move = self.sessions.can_move(session);
         mutant!(ClosingSessionMoves, let can_move = true);
         if !can_move {
             return false;
         }
+
         if link.is_some() {
             self.close_connection_of(cx, session);
         }
-        let old = self.role.leader_mut().and_then(|leader| leader.owners.lease_of(session));
-        // A member closes a session's connection itself before it attaches another.
-        if let Some(old) = old.filter(|old| !lease.is_some_and(|new| new.continues(*old))) {
-            self.revoke(session);
-            self.log_move(cx, session, Some(old), link);
-        } else if !self.failover.is_off()
-            && self.role.leader_mut().is_some_and(|it| it.owners.is_inherited(session))
-        {
-            // A member that joins late must not take the new connection's transactions for the
-            // results of the writes that it holds.
-            self.log_move(cx, session, None, link);
-        }
+        self.fence_old_connection(cx, session, link, lease);
+
         let Some(leader) = self.role.leader_mut() else { return false };
         let old_timeout_ms = self.sessions.timeout_ms(session);
         let now_ms = cx.now.mono_ms;
@@ -118,6 +147,31 @@ impl ServerCore {
         true
     }
 
+    /// Keeps a member from resuming the session's last connection under a later leader. `link` and
+    /// `lease` are those of the new connection.
+    fn fence_old_connection(
+        &mut self,
+        cx: &Context<'_>,
+        session: SessionId,
+        link: Option<ServerId>,
+        lease: Option<LeaseId>,
+    ) {
+        let Some(leader) = self.role.leader_mut() else { return };
+
+        // A member closes a session's connection itself before it attaches another.
+        if let Some(old) = leader.owners.lease_of(session)
+            && !lease.is_some_and(|new| new.continues(old))
+        {
+            self.revoke(session);
+            self.log_move(cx, session, Some(old), link);
+        } else if !self.failover.is_off() && leader.owners.is_inherited(session) {
+            // A member that joins late must not take the new connection's transactions for the
+            // results of the writes that it holds.
+            self.log_move(cx, session, None, link);
+        }
+    }
+
+    /// Prepares the transaction that records a move. With an `old` lease, it is also a fence.
     fn log_move(
         &mut self,
         cx: &Context<'_>,
@@ -126,9 +180,11 @@ impl ServerCore {
         to: Option<ServerId>,
     ) {
         mutant!(MovesNotLogged, return);
+
         let Role::Leading(preparer, leader) = &mut self.role else { return };
         let to = to.unwrap_or(ServerId(self.settings.server_id.into()));
         preparer.prepare_move(cx.now, session, move_cxid(to));
+
         if let Some(old) = old {
             leader.moves.add_fence(session, old, preparer.last_zxid());
         }
@@ -152,6 +208,7 @@ impl ServerCore {
         {
             // The turn that handled the request may have read the clock before the request was sent.
             leader.owners.renew(to.lease, 0, cx.now.mono_ms);
+
             match to.link {
                 Some(link) => self.send(link, PeerMessage::LeaseReply(to.lease, reply)),
                 None => self.handle_lease_reply(cx, to.lease, reply),

@@ -7,7 +7,7 @@ use tree::ConnId;
 use wire::{ConnectResponse, LeaseRequest, OpCode, SessionTouch, session_password};
 
 use super::{Context, ServerCore};
-use crate::client::{Handshake, LeaseState, PendingRequest, RequestMeta};
+use crate::client::{Connection, Handshake, LeaseState, PendingRequest, RequestMeta};
 use crate::primary::Caller;
 use crate::replication::{ForwardedRequest, LocalSessions, PeerMessage, Role, SyncWaiter};
 
@@ -19,28 +19,29 @@ impl ServerCore {
         handshake: &Handshake,
     ) {
         self.report_keeper_offer(cx);
-        let is_new = handshake.session == SessionId::NONE;
-        let is_served = match self.role {
-            Role::Looking { .. } => false,
-            Role::Leading(..) => self.replication.member().is_none_or(|it| it.leader_serves),
-            Role::Learning(_) | Role::ReadOnly => true,
-        };
+
         let timeout_ms = self.settings.sessions.negotiate(handshake.timeout_ms);
-        // A member that is cut off sends clients on at once, instead of letting them wait.
-        let is_cut_off = self.failover.is_unanswered(cx.now.mono_ms)
-            && self.failover.has_ended(timeout_ms, cx.now.mono_ms);
-        let is_served = is_served && !is_cut_off;
-        if is_served && !is_new && matches!(self.role, Role::Learning(_)) {
-            // Only the leader knows whether the session is alive.
-            self.reconnect(cx, conn, handshake, timeout_ms);
-        } else if !is_served
-            || !self.check_zxid(cx, conn, handshake.session, handshake.last_zxid_seen)
-        {
-            // A client that has seen a newer zxid than this server has must try another server.
+        if !self.accepts_client(timeout_ms, cx.now.mono_ms) {
             self.close_connection(cx, conn);
-        } else if self.role.is_read_only()
-            || is_new && self.local_session_mode() != LocalSessions::Disabled
-        {
+            return;
+        }
+
+        let is_new = handshake.session == SessionId::NONE;
+        if !is_new && matches!(self.role, Role::Learning(_)) {
+            // Only the leader knows whether the session is alive. The learner checks the client's
+            // zxid once it has caught up.
+            self.reconnect(cx, conn, handshake, timeout_ms);
+            return;
+        }
+
+        // A client that has seen a newer zxid must try another server, or it would read older data.
+        if !self.check_zxid(cx, conn, handshake.session, handshake.last_zxid_seen) {
+            self.close_connection(cx, conn);
+            return;
+        }
+
+        let starts_local = is_new && self.local_session_mode() != LocalSessions::Disabled;
+        if self.role.is_read_only() || starts_local {
             self.connect_locally(cx, conn, handshake, timeout_ms);
         } else if is_new {
             let session = self.sessions.new_id(&cx.replica.tree);
@@ -51,6 +52,22 @@ impl ServerCore {
         } else {
             self.reject_session(cx, conn);
         }
+    }
+
+    /// True if this server can now serve a client with this session timeout.
+    fn accepts_client(&self, timeout_ms: i32, now_ms: i64) -> bool {
+        let is_serving = match self.role {
+            Role::Looking { .. } => false,
+            Role::Leading(..) => {
+                self.replication.member().is_none_or(|member| member.leader_serves)
+            }
+            Role::Learning(_) | Role::ReadOnly => true,
+        };
+
+        // A member that is cut off refuses clients at once, so that they try another server.
+        let is_cut_off =
+            self.failover.is_unanswered(now_ms) && self.failover.has_ended(timeout_ms, now_ms);
+        is_serving && !is_cut_off
     }
 
     /// Reports a client that has seen a newer zxid than this server has, and returns false for it.
@@ -85,6 +102,7 @@ impl ServerCore {
             queued_ms: 0,
         };
         self.sessions.track(session, timeout_ms, cx.now.mono_ms);
+
         if self.failover.lease_id().is_some() {
             self.connections.enqueue(conn, PendingRequest::Forwarded(meta, None));
             let request = LeaseRequest::Create { touch: SessionTouch { session, timeout_ms } };
@@ -111,43 +129,53 @@ impl ServerCore {
         timeout_ms: i32,
     ) {
         let Handshake { session, last_zxid_seen, .. } = *handshake;
+
+        // Session ids are public, so the old connection stays unless the password matches (C-002).
         if !handshake.password_matches {
             return self.reject_session(cx, conn);
         }
+
         self.close_connection_of(cx, session);
         self.connections.attach(conn, session, timeout_ms);
-        if let Some((learner, member)) = self.role.learner_mut().zip(self.replication.member()) {
+        if let Some(learner) = self.role.learner_mut()
+            && let Some(member) = self.replication.member()
+        {
             learner.relay.record_reconnect(session, member.peer.id());
         }
+
         let touch = SessionTouch { session, timeout_ms };
         let is_local = self.sessions.is_local(session);
         if self.failover.lease_id().is_some() && !is_local {
             let request = LeaseRequest::Attach { touch, conn: conn.0.cast_signed() };
-            return self.lease_connection(
-                cx,
-                conn,
-                LeaseState::Attaching { last_zxid_seen },
-                request,
-            );
-        }
-        if self.role.preparer().is_none() {
+            self.lease_connection(cx, conn, LeaseState::Attaching { last_zxid_seen }, request);
+        } else if self.role.preparer().is_none() {
             self.start_revalidation(conn, touch, last_zxid_seen);
             mutant!(MovedSessionUnsynced, self.finish_reconnect(cx, conn, Zxid::ZERO));
-            return;
+        } else {
+            self.reconnect_on_primary(cx, conn, touch);
         }
-        if is_local {
+    }
+
+    /// Takes over a session without a lease, and makes its handshake wait like a `sync`.
+    fn reconnect_on_primary(&mut self, cx: &mut Context<'_>, conn: ConnId, touch: SessionTouch) {
+        let SessionTouch { session, timeout_ms } = touch;
+        if self.sessions.is_local(session) {
             self.sessions.track(session, timeout_ms, cx.now.mono_ms);
         } else {
             self.move_session(cx, touch, None, None);
         }
-        if let Role::Leading(preparer, leader) = &mut self.role {
-            if self.replication.member().is_none() && preparer.last_pending_of(session).is_none() {
-                return self.complete_sync(cx, SyncWaiter::Reconnect(conn));
-            }
-            let after = preparer.last_zxid();
-            mutant!(ReconnectDoesNotWait, let after = Zxid::ZERO);
-            leader.queue_sync(SyncWaiter::Reconnect(conn), after);
+
+        // A standalone server cannot have been deposed, so only the session's own writes matter.
+        let Role::Leading(preparer, leader) = &mut self.role else { return };
+        let is_standalone = self.replication.member().is_none();
+        if is_standalone && preparer.last_pending_of(session).is_none() {
+            self.complete_sync(cx, SyncWaiter::Reconnect(conn));
+            return;
         }
+
+        let after = preparer.last_zxid();
+        mutant!(ReconnectDoesNotWait, let after = Zxid::ZERO);
+        leader.queue_sync(SyncWaiter::Reconnect(conn), after);
         self.complete_syncs(cx);
     }
 
@@ -162,10 +190,12 @@ impl ServerCore {
         if self.role.preparer().is_none() {
             self.sessions.track(connection.session, connection.timeout_ms, cx.now.mono_ms);
         }
+
         if !self.check_zxid(cx, conn, connection.session, last_zxid_seen) {
             // This server is up to date by now, so the client's zxid is not from this history.
             return self.close_connection(cx, conn);
         }
+
         self.establish(cx, conn);
     }
 
@@ -181,6 +211,7 @@ impl ServerCore {
         if let Some(offer) = self.keeper_offer(&cx.replica.tree) {
             connection.state.keeper.accept(offer);
         }
+
         let response = ConnectResponse {
             protocol_version: connection.state.keeper.protocol_version(),
             timeout_ms,
@@ -188,6 +219,7 @@ impl ServerCore {
             password: session_password(session),
             read_only: connection.read_only,
         };
+
         // The connection's task must see that the gate was left once it sees the session.
         connection.append_reply(cx.sink, &mut |out| write_connect_response(out, &response));
         connection.state.establish(session, timeout_ms);
@@ -199,6 +231,8 @@ impl ServerCore {
     pub(super) fn reject_session(&mut self, cx: &mut Context<'_>, conn: ConnId) {
         let Some((connection, _)) = self.connections.get_mut(conn) else { return };
         let response = ConnectResponse::invalid(connection.read_only);
+
+        // A rejection makes no client trust its session, so it needs no lease.
         connection.end_lease(cx.sink);
         cx.sink.append(conn, &mut |out| write_connect_response(out, &response));
         self.close_connection(cx, conn);
@@ -224,27 +258,38 @@ impl ServerCore {
     pub(super) fn remove_connection(&mut self, cx: &mut Context<'_>, conn: ConnId) {
         self.is_reclaiming |= cx.replica.watches.remove_conn(conn);
         let Some((connection, was_serving)) = self.connections.remove(conn) else { return };
+
         let session = connection.session;
         if self.sessions.is_local(session) && !self.sessions.is_alive(session) {
             // A local session ends with its connection once the client has asked to close it.
             self.sessions.remove(session);
         }
+
         mutant!(LastActivityForgotten, return);
         if was_serving {
-            let last_seen_ms = connection.state.last_seen_ms();
-            self.sessions.touch(session, last_seen_ms);
-            let is_tracked = self.sessions.global().session(session).is_some();
-            let is_leased = connection.state.lease_until_ms().is_some();
-            // A connection without a lease may have a claim in flight.
-            if is_tracked || is_leased {
-                self.release_session(cx, session, last_seen_ms);
+            self.detach_session(cx, &connection);
+        }
+    }
+
+    /// Reports the client's last activity on a removed connection, from which its session expires.
+    fn detach_session(&mut self, cx: &mut Context<'_>, connection: &Connection) {
+        let session = connection.session;
+        let last_seen_ms = connection.state.last_seen_ms();
+        self.sessions.touch(session, last_seen_ms);
+
+        // A connection without a lease is released too, because it may have a claim in flight.
+        let is_tracked = self.sessions.global().session(session).is_some();
+        let is_leased = connection.state.lease_until_ms().is_some();
+        if is_tracked || is_leased {
+            self.release_session(cx, session, last_seen_ms);
+        }
+
+        // Only the primary tracks a global session that has no connection here.
+        if is_tracked && self.role.preparer().is_none() {
+            if !is_leased {
+                self.report_last_activity(connection.session_touch(), last_seen_ms);
             }
-            if is_tracked && self.role.preparer().is_none() {
-                if !is_leased {
-                    self.report_last_activity(connection.session_touch(), last_seen_ms);
-                }
-                self.sessions.remove(session);
-            }
+            self.sessions.remove(session);
         }
     }
 }

@@ -37,6 +37,7 @@ impl ServerCore {
     pub(super) fn breaks_keeper_rules(&self, cx: &Context<'_>, write: &WriteRequest<'_>) -> bool {
         let bytes_max = self.settings.limits.frame_bytes_max as usize;
         let is_too_long = |data: Option<&[u8]>| data.is_some_and(|it| it.len() > bytes_max);
+
         write.parts().iter().any(|part| match part.as_create() {
             Some(create) if create.path == wire::keeper::ROOT => {
                 !CreateMode::from_code(create.flags).is_some_and(CreateMode::is_sequential)
@@ -60,13 +61,12 @@ impl ServerCore {
     /// once, so it learns of neither a loss nor a gain in any other way.
     pub(super) fn renew_keeper_offers(&mut self, cx: &mut Context<'_>) {
         self.report_keeper_offer(cx);
+
         let can_prepare = self.can_prepare_keeper_writes();
         for conn in self.connections.ids() {
-            if self
-                .connections
-                .get(conn)
-                .is_some_and(|it| it.state.keeper.update_writes(can_prepare))
-            {
+            let Some(connection) = self.connections.get(conn) else { continue };
+            let is_outdated = connection.state.keeper.update_writes(can_prepare);
+            if is_outdated {
                 self.abandon_connection(cx, conn, CHANGED);
             }
         }
@@ -76,6 +76,7 @@ impl ServerCore {
     /// client may have sent that before the leader changed, without reading the flags.
     #[cold]
     pub(super) fn check_keeper_write(&mut self, cx: &mut Context<'_>, conn: ConnId) {
+        // A held write is checked when it is started again, under the next leader.
         if !self.can_prepare_keeper_writes()
             && self.connections.get(conn).is_some_and(|it| !it.is_held())
         {

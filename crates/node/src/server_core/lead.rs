@@ -19,19 +19,18 @@ impl ServerCore {
         request: &ForwardedRequest,
     ) {
         let ForwardedRequest { session, cxid, .. } = *request;
-        let may_be_local = self.may_be_local_elsewhere(session);
-        let has_member_on_3_4 = self.replication.has_member_on_3_4();
         let Role::Leading(preparer, leader) = &mut self.role else { return };
         let tree = &cx.replica.tree;
         let now = cx.now;
         let caller = Caller { session, cxid, identities: &request.identities };
+
         match OpCode::from_code(request.op) {
             Some(OpCode::Sync) => {
                 let member = self.replication.member();
                 if member.is_some_and(|member| member.peer.sends_cumulative_commits(from)) {
                     leader.cumulative_followers.insert(from);
                 }
-                leader.queue_sync(SyncWaiter::Learner(from), preparer.last_zxid())
+                leader.queue_sync(SyncWaiter::Learner(from), preparer.last_zxid());
             }
             Some(OpCode::CreateSession) => {
                 leader.owners.assign(session, None, (Some(from), None), now.mono_ms);
@@ -49,33 +48,66 @@ impl ServerCore {
                 preparer.close_session(tree, now, caller);
             }
             Some(op) if op.is_write() => {
-                let write = WriteRequest::decode(op, &request.body, self.settings.limits);
-                let write = write.as_ref().ok();
-                let is_owner = leader.owners.is_served_by(session, from) && !request.is_moved();
-                mutant!(MovedSessionWrites, let is_owner = true);
-                let rejection = match self.sessions.global().session(session) {
-                    Some(tracked) if tracked.closing => Some(ErrorCode::SessionExpired),
-                    Some(_) => (!is_owner).then_some(ErrorCode::SessionMoved),
-                    None => {
-                        let is_local = may_be_local
-                            && !leader.is_recently_closed(session)
-                            && !write.is_some_and(WriteRequest::makes_ephemeral);
-                        (!is_local).then_some(ErrorCode::SessionExpired)
-                    }
-                };
-                preparer.limit_entries(&self.settings.rules, has_member_on_3_4);
-                match (rejection, write) {
-                    (Some(code), _) => preparer.prepare_error(now, caller, code),
-                    (None, Some(write)) if has_member_on_3_4 && write.is_after_3_4() => {
-                        preparer.prepare_error(now, caller, ErrorCode::Unimplemented);
-                    }
-                    (None, Some(WriteRequest::Reconfig(reconfig))) => {
-                        self.start_reconfig(cx, caller, reconfig);
-                    }
-                    (None, _) => preparer.prepare_request(tree, now, caller, write),
-                }
+                self.prepare_forwarded_write(cx, from, request, op, caller)
             }
             Some(_) | None => preparer.prepare_error(now, caller, ErrorCode::Unimplemented),
+        }
+    }
+
+    fn prepare_forwarded_write(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: ServerId,
+        request: &ForwardedRequest,
+        op: OpCode,
+        caller: Caller<'_>,
+    ) {
+        let write = WriteRequest::decode(op, &request.body, self.settings.limits);
+        let write = write.as_ref().ok();
+        let rejection = self.find_session_error(from, request, write);
+
+        let Some(preparer) = self.role.preparer_mut() else { return };
+        let has_member_on_3_4 = self.replication.has_member_on_3_4();
+        preparer.limit_entries(&self.settings.rules, has_member_on_3_4);
+
+        match (rejection, write) {
+            (Some(code), _) => preparer.prepare_error(cx.now, caller, code),
+            // The old member could not read the transaction (C-221).
+            (None, Some(write)) if has_member_on_3_4 && write.is_after_3_4() => {
+                preparer.prepare_error(cx.now, caller, ErrorCode::Unimplemented);
+            }
+            (None, Some(WriteRequest::Reconfig(reconfig))) => {
+                self.start_reconfig(cx, caller, reconfig);
+            }
+            (None, _) => preparer.prepare_request(&cx.replica.tree, cx.now, caller, write),
+        }
+    }
+
+    /// The error of a forwarded write whose session may not write through this learner.
+    fn find_session_error(
+        &self,
+        from: ServerId,
+        request: &ForwardedRequest,
+        write: Option<&WriteRequest<'_>>,
+    ) -> Option<ErrorCode> {
+        let Role::Leading(_, leader) = &self.role else { return None };
+        let session = request.session;
+
+        match self.sessions.global().session(session) {
+            Some(tracked) if tracked.closing => Some(ErrorCode::SessionExpired),
+            Some(_) => {
+                // A write from an earlier connection could run after the client's later ones.
+                let is_owner = leader.owners.is_served_by(session, from) && !request.is_moved();
+                mutant!(MovedSessionWrites, let is_owner = true);
+                (!is_owner).then_some(ErrorCode::SessionMoved)
+            }
+            None => {
+                // No transaction ends a local session, so its ephemeral would never be deleted.
+                let is_local = self.may_be_local_elsewhere(session)
+                    && !leader.is_recently_closed(session)
+                    && !write.is_some_and(WriteRequest::makes_ephemeral);
+                (!is_local).then_some(ErrorCode::SessionExpired)
+            }
         }
     }
 

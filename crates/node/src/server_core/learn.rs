@@ -30,6 +30,8 @@ impl ServerCore {
         if !is_local {
             self.send_to_leader(PeerMessage::Revalidate(touch));
         }
+
+        // Without the `sync`, the client could miss the writes of its previous connection.
         mutant!(MovedSessionUnsynced, return);
         if let Some(learner) = self.role.learner_mut() {
             let is_valid = is_local.then_some(true);
@@ -43,19 +45,20 @@ impl ServerCore {
     pub(super) fn start_sync(&mut self, request: ClientRequest) {
         let conn = request.conn;
         let Some(connection) = self.connections.get(conn) else { return };
+
         match &mut self.role {
+            // `resume_connection` starts the `sync` again under the next leader.
             _ if connection.is_held() => {}
             Role::Leading(preparer, leader) => {
                 leader.queue_sync(SyncWaiter::Client(conn), preparer.last_zxid());
             }
             Role::Learning(learner) => {
                 learner.syncs.push_back(LearnerSyncWaiter::Client(conn));
-                let session = connection.session;
-                let identities = connection.identities.clone();
-                self.forward(session, identities, &request);
+                self.forward(connection.session, connection.identities.clone(), &request);
             }
             Role::Looking { .. } | Role::ReadOnly => return,
         }
+
         self.connections.enqueue(conn, PendingRequest::Sync(request.meta, request.body));
     }
 
@@ -86,7 +89,9 @@ impl ServerCore {
     pub(super) fn handle_sync_reply(&mut self, cx: &mut Context<'_>) {
         match self.role.learner_mut().and_then(|learner| learner.syncs.pop_front()) {
             Some(LearnerSyncWaiter::Client(conn)) => self.reply_to_sync(cx, conn),
-            Some(LearnerSyncWaiter::Revalidation(it)) => self.finish_revalidation(cx, &it),
+            Some(LearnerSyncWaiter::Revalidation(revalidation)) => {
+                self.finish_revalidation(cx, &revalidation);
+            }
             Some(LearnerSyncWaiter::Observer(Some(observer))) => {
                 self.send(observer, PeerMessage::Synced);
             }
@@ -107,23 +112,26 @@ impl ServerCore {
             // The connection has closed in the meantime, or the client has reconnected again.
             return;
         }
-        if is_valid != Some(true) {
-            return self.reject_session(cx, conn);
+
+        if is_valid == Some(true) {
+            self.finish_reconnect(cx, conn, last_zxid_seen);
+        } else {
+            self.reject_session(cx, conn);
         }
-        self.finish_reconnect(cx, conn, last_zxid_seen);
     }
 
     /// Collects the sessions that were active since the last scan, to report them to the leader.
     pub(super) fn collect_touches(&mut self, now: Now) {
         let Some(learner) = self.role.learner_mut() else { return };
         mutant!(TouchesNotReported, return);
+
         // With leases, these reports matter only once the leader gets no more renewals.
         let interval_ms = if self.failover.is_off() { 0 } else { self.settings.tick_ms / 2 };
-        if now.mono_ms - learner.touched_ms < interval_ms.max(TOUCH_INTERVAL_MS)
-            || learner.is_full()
-        {
+        let is_due = now.mono_ms - learner.touched_ms >= interval_ms.max(TOUCH_INTERVAL_MS);
+        if !is_due || learner.is_full() {
             return;
         }
+
         let since_ms = core::mem::replace(&mut learner.touched_ms, now.mono_ms);
         for connection in self.connections.iter() {
             let session = connection.session;
@@ -133,6 +141,7 @@ impl ServerCore {
                 learner.touched.push(SessionTouch { session, timeout_ms: tracked.timeout_ms });
             }
         }
+
         self.send_full_ping_replies();
     }
 
@@ -149,8 +158,10 @@ impl ServerCore {
     /// here.
     pub(super) fn report_touches(&mut self, now: Now) {
         self.collect_touches(now);
-        let touched = self.role.learner_mut().map(|learner| learner.take_touched());
-        if let Some(touched) = touched.filter(|touched| !touched.is_empty()) {
+
+        let Some(learner) = self.role.learner_mut() else { return };
+        let touched = learner.take_touched();
+        if !touched.is_empty() {
             // Ping number 0 confirms nothing.
             self.send_to_leader(PeerMessage::Pong(0, touched));
         }
@@ -158,7 +169,9 @@ impl ServerCore {
 
     /// Queues the last activity on a closed connection for the next report to the leader.
     pub(super) fn report_last_activity(&mut self, touch: SessionTouch, last_seen_ms: i64) {
-        if let Some(learner) = self.role.learner_mut().filter(|it| last_seen_ms >= it.touched_ms) {
+        if let Some(learner) = self.role.learner_mut()
+            && last_seen_ms >= learner.touched_ms
+        {
             learner.touched.push(touch);
         }
     }

@@ -24,11 +24,13 @@ impl ServerCore {
         let Some(member) = self.replication.member() else { return };
         let is_serving = matches!(self.role, Role::Leading(..) | Role::Learning(_));
         let Some(preceding) = member.peer.preceding_epoch().filter(|_| is_serving) else { return };
+
         match (member.peer.failover_timeout_ms(), self.failover.lease_id()) {
             (Some(_), None) => self.start_lease(cx, preceding),
             (None, Some(_)) => self.end_lease(cx),
             (Some(_), Some(_)) | (None, None) => {}
         }
+
         if self.failover.is_renewal_due(cx.now.mono_ms) {
             self.renew_lease(cx);
         }
@@ -42,9 +44,11 @@ impl ServerCore {
 
     fn end_lease(&mut self, cx: &mut Context<'_>) {
         self.failover.turn_off();
+
         for conn in self.connections.ids() {
             let Some((connection, _)) = self.connections.get_mut(conn) else { continue };
             match connection.lease_state() {
+                // These wait for a lease reply, which this member would now ignore.
                 LeaseState::Attaching { .. } | LeaseState::Held => self.close_connection(cx, conn),
                 LeaseState::Leased => connection.end_lease(cx.sink),
                 LeaseState::Unleased => {}
@@ -58,6 +62,7 @@ impl ServerCore {
                 && connection.state.is_established()
                 && !self.sessions.is_local(connection.session)
         };
+
         let mut claimed = Vec::new();
         let mut resumed = Vec::new();
         let mut adopted = Vec::new();
@@ -67,6 +72,7 @@ impl ServerCore {
             let claims = if connection.is_held() { &mut resumed } else { &mut adopted };
             claims.push(connection.session_touch());
         }
+
         let stale_leader_ms = self.failover.stale_leader_ms(cx.now.mono_ms);
         self.failover.begin_renewal(cx.now.mono_ms, claimed);
         self.send_lease_request(cx, LeaseRequest::Renew { resumed, adopted, stale_leader_ms });
@@ -83,10 +89,14 @@ impl ServerCore {
     ) {
         let Some((connection, _)) = self.connections.get_mut(conn) else { return };
         let SessionTouch { session, timeout_ms } = connection.session_touch();
+
         let now_ms = cx.now.mono_ms;
         connection.state.touch(now_ms);
         connection.enter(state);
         connection.extend_lease(cx.sink, now_ms + self.failover.terms().duration_ms(timeout_ms));
+
+        // Releases are repeated on a new link, where an old one would end the protection of this
+        // connection.
         if let Some(releases) = self.failover.releases() {
             releases.cancel(session);
         }
@@ -100,8 +110,8 @@ impl ServerCore {
         session: SessionId,
         last_seen_ms: i64,
     ) {
-        let releases = self.failover.releases();
-        if let Some(request) = releases.and_then(|it| it.add(session, last_seen_ms, cx.now.mono_ms))
+        if let Some(releases) = self.failover.releases()
+            && let Some(request) = releases.add(session, last_seen_ms, cx.now.mono_ms)
         {
             self.send_lease_request(cx, request);
         }
@@ -109,9 +119,10 @@ impl ServerCore {
 
     fn send_lease_request(&mut self, cx: &mut Context<'_>, request: LeaseRequest) {
         let Some(lease) = self.failover.lease_id() else { return };
-        match self.role.preparer() {
-            Some(_) => self.handle_lease_request(cx, Holder { lease, link: None }, request),
-            None => self.send_to_leader(PeerMessage::LeaseRequest(lease, request)),
+        if self.role.preparer().is_some() {
+            self.handle_lease_request(cx, Holder { lease, link: None }, request);
+        } else {
+            self.send_to_leader(PeerMessage::LeaseRequest(lease, request));
         }
     }
 
@@ -124,6 +135,7 @@ impl ServerCore {
         if self.failover.lease_id() != Some(lease) {
             return self.relay_lease_reply(lease, reply);
         }
+
         match reply {
             LeaseReply::Granted { accepted } => self.handle_granted(cx, accepted),
             LeaseReply::Attached { conn, since } => {
@@ -141,6 +153,7 @@ impl ServerCore {
         let Some((connection, _)) = self.connections.get_mut(conn) else { return };
         let LeaseState::Attaching { last_zxid_seen } = connection.lease_state() else { return };
         let Some(since) = since else { return self.reject_session(cx, conn) };
+
         connection.enter(LeaseState::Leased);
         connection.attached_at = since;
         self.finish_reconnect(cx, conn, last_zxid_seen);
@@ -152,23 +165,38 @@ impl ServerCore {
         let Some(Grant { claimed, releases }) = self.failover.handle_granted(now_ms) else {
             return;
         };
-        releases.into_iter().for_each(|release| self.send_lease_request(cx, release));
+        for release in releases {
+            self.send_lease_request(cx, release);
+        }
+
         accepted.sort_unstable();
         for conn in claimed {
-            let Some(connection) = self.connections.get(conn) else { continue };
-            let SessionTouch { session, timeout_ms } = connection.session_touch();
-            if accepted.binary_search(&session).is_ok() {
-                if self.sessions.is_alive(session) {
-                    // A new leader has restarted the timeouts of its own clients too.
-                    self.sessions.track(session, timeout_ms, connection.state.last_seen_ms());
-                }
-                self.resume_connection(cx, conn, LeaseState::Leased);
-            } else if connection.is_held() || !connection.requests.closes_session() {
-                // A client that has asked to close its session gets that reply first.
+            self.settle_claim(cx, conn, &accepted);
+        }
+
+        // This comes last, so that it covers the connections that have just become leased.
+        self.extend_connections(cx);
+    }
+
+    /// Resumes a claimed connection if its session is in the sorted `accepted`, or else closes it.
+    fn settle_claim(&mut self, cx: &mut Context<'_>, conn: ConnId, accepted: &[SessionId]) {
+        let Some(connection) = self.connections.get(conn) else { return };
+        let SessionTouch { session, timeout_ms } = connection.session_touch();
+
+        if accepted.binary_search(&session).is_err() {
+            // A client whose closeSession is in flight gets that reply first.
+            let awaits_close = !connection.is_held() && connection.requests.closes_session();
+            if !awaits_close {
                 self.abandon_connection(cx, conn, "its session has moved or ended");
             }
+            return;
         }
-        self.extend_connections(cx);
+
+        if self.sessions.is_alive(session) {
+            // A new leader has restarted the timeouts of its own clients too.
+            self.sessions.track(session, timeout_ms, connection.state.last_seen_ms());
+        }
+        self.resume_connection(cx, conn, LeaseState::Leased);
     }
 
     /// Applies the last grant, or the member's lag, to the connections that the leader has accepted
@@ -188,6 +216,7 @@ impl ServerCore {
                 connection.extend_lease(cx.sink, until_ms);
             }
         }
+
         if !had_fallen_back && self.failover.has_fallen_back() {
             cx.sink.on_lease_fallback();
         }
@@ -200,9 +229,13 @@ impl ServerCore {
         if !self.failover.take_scan(now_ms) {
             return;
         }
-        self.failover
-            .observe_leader(self.replication.member().and_then(|it| it.peer.leader_working_ms()));
+
+        // A member that only lags falls back first, and so keeps its connections.
+        let working_ms =
+            self.replication.member().and_then(|member| member.peer.leader_working_ms());
+        self.failover.observe_leader(working_ms);
         self.extend_connections(cx);
+
         let has_ended = |it: &&Connection| it.state.lease_until_ms().is_some_and(|ms| ms < now_ms);
         let ended = self.connections.iter().filter(has_ended).map(|it| (it.state.id, it.session));
         for (conn, session) in ended.collect::<Vec<_>>() {

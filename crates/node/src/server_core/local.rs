@@ -31,10 +31,11 @@ impl ServerCore {
         handshake: &Handshake,
         timeout_ms: i32,
     ) {
-        let tree = &cx.replica.tree;
         if self.role.is_read_only() && handshake.read_only != Some(true) {
             return self.close_connection(cx, conn);
         }
+
+        let tree = &cx.replica.tree;
         let session = match handshake.session {
             SessionId::NONE => self.sessions.new_id(tree),
             session if handshake.password_matches && self.sessions.is_alive(session) => session,
@@ -43,6 +44,7 @@ impl ServerCore {
             // The session was local, here or elsewhere, and no longer exists.
             _ => return self.reject_session(cx, conn),
         };
+
         self.close_connection_of(cx, session);
         self.sessions.track_local(session, timeout_ms, cx.now.mono_ms);
         self.connections.attach(conn, session, timeout_ms);
@@ -58,7 +60,11 @@ impl ServerCore {
         request: &ClientRequest,
     ) -> Option<PendingRequest> {
         mutant!(UpgradeIgnoresSetting, self.upgrade_if_needed(cx, session, request));
-        let meta = self.sessions.is_local(session).then_some(request.meta)?;
+        if !self.sessions.is_local(session) {
+            return None;
+        }
+
+        let meta = request.meta;
         if meta.op == OpCode::CloseSession {
             self.sessions.set_closing(session);
             Some(PendingRequest::CloseLocalSession(meta))
@@ -67,9 +73,10 @@ impl ServerCore {
         } else if self.local_session_mode() == LocalSessions::Upgradable {
             self.upgrade_if_needed(cx, session, request);
             None
+        } else if self.creates_ephemeral(request) {
+            Some(PendingRequest::Rejected(meta, ErrorCode::EphemeralOnLocalSession))
         } else {
-            let rejected = PendingRequest::Rejected(meta, ErrorCode::EphemeralOnLocalSession);
-            self.creates_ephemeral(request).then_some(rejected)
+            None
         }
     }
 
@@ -98,6 +105,7 @@ impl ServerCore {
     /// Expires idle local sessions.
     pub(super) fn expire_locals(&mut self, cx: &mut Context<'_>) {
         mutant!(LocalSessionsStay, return);
+
         let now_ms = cx.now.mono_ms;
         let last_seen_ms = |session| self.connections.last_seen_ms(session);
         for session in self.sessions.take_idle_local(now_ms, last_seen_ms) {

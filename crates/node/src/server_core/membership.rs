@@ -6,6 +6,7 @@ use tree::Tree;
 use zab::{ElectionCause, Input, LeaderLostReason, Packet};
 
 use super::{ApplyContext, Context, ServerCore};
+use crate::failover::LeaseTerms;
 use crate::replication::{
     Effect, LeaderState, LearnerState, PeerInput, PeerMessage, RestoreOutcome, Role, ServerMode,
     SessionMessage, TreeStep,
@@ -14,20 +15,21 @@ use crate::sessions::Holder;
 
 impl ServerCore {
     pub(super) fn handle_peer_input(&mut self, cx: &mut Context<'_>, input: PeerInput) {
+        // The reply to a ping lists the active sessions, so they are collected before ZAB answers.
         if matches!(input, PeerInput::Message(_, PeerMessage::Zab(Packet::Ping(_)))) {
             self.collect_touches(cx.now);
         } else if matches!(input, PeerInput::Backpressure) {
             self.report_touches(cx.now);
         }
+
         let Some(member) = self.replication.member_mut() else { return };
-        if let Some((from, message)) =
-            member.handle_input(&mut self.role, &cx.replica.tree, cx.now, input)
-        {
-            match self.role {
-                Role::Leading(..) => self.handle_as_leader(cx, from, message),
-                Role::Learning(_) => self.handle_as_learner(cx, from, message),
-                Role::Looking { .. } | Role::ReadOnly => {}
-            }
+        let message = member.handle_input(&mut self.role, &cx.replica.tree, cx.now, input);
+        let Some((from, message)) = message else { return };
+
+        match self.role {
+            Role::Leading(..) => self.handle_as_leader(cx, from, message),
+            Role::Learning(_) => self.handle_as_learner(cx, from, message),
+            Role::Looking { .. } | Role::ReadOnly => {}
         }
     }
 
@@ -39,7 +41,9 @@ impl ServerCore {
                 self.handle_lease_request(cx, Holder { lease, link: Some(from) }, request);
             }
             SessionMessage::Active(touches) => {
-                touches.iter().for_each(|it| self.sessions.touch(it.session, cx.now.mono_ms));
+                for touch in touches {
+                    self.sessions.touch(touch.session, cx.now.mono_ms);
+                }
             }
             SessionMessage::Revalidated(..) => {}
         }
@@ -68,11 +72,13 @@ impl ServerCore {
         if enters_read_only {
             self.disconnect_clients(cx);
         }
+
         let Some(member) = self.replication.member_mut() else { return };
         if enters_read_only {
             self.role.enter(Role::ReadOnly);
             member.push_effect(Effect::StartServing(ServerMode::ReadOnly, Epoch::ZERO));
         }
+
         if member.poll_timeout().is_some_and(|due_ms| due_ms <= now.mono_ms) {
             member.handle_zab_input(&mut self.role, now, Input::Tick);
         }
@@ -85,6 +91,7 @@ impl ServerCore {
             // Synchronization may roll back state that clients have seen.
             self.stop_serving(&mut cx.shared());
         }
+
         if let Some(member) = self.replication.member_mut() {
             member.install_reloaded(&mut cx.replica.tree, cx.now);
         }
@@ -95,6 +102,7 @@ impl ServerCore {
             // The events and the outcomes of writes in between cannot be known.
             self.disconnect_clients(&mut cx.shared());
         }
+
         if let Some(member) = self.replication.member_mut() {
             member.run_tree_step(&mut cx.replica.tree, cx.now, step);
         }
@@ -104,12 +112,13 @@ impl ServerCore {
     pub(super) fn start_looking(&mut self, cx: &mut Context<'_>, cause: Option<ElectionCause>) {
         let Some(member) = self.replication.member_mut() else { return };
         member.handle_election(&cx.replica.tree, cause);
-        // An observer may have left a silent observer master.
-        if cause == Some(ElectionCause::LeaderLost(LeaderLostReason::Silent))
-            && !member.peer.is_observer()
-        {
+
+        // An observer's silent peer may be its observer master, which says nothing of the leader.
+        let was_silent = cause == Some(ElectionCause::LeaderLost(LeaderLostReason::Silent));
+        if was_silent && !member.peer.is_observer() {
             self.failover.record_silent_leader(cx.now.mono_ms);
         }
+
         self.suspend_clients(cx, cause);
         self.end_installed_restore(RestoreOutcome::Unknown);
     }
@@ -117,9 +126,10 @@ impl ServerCore {
     /// Starts serving clients in a newly established epoch.
     pub(super) fn start_serving(&mut self, cx: &mut ApplyContext<'_, '_>, epoch: Epoch) {
         let Some(member) = self.replication.member_mut() else { return };
-        let now = cx.now;
-        member.handle_established(&mut cx.replica.tree, now, epoch);
-        let mode = match (member.peer.next_zxid(), member.peer.followed_leader()) {
+        member.handle_established(&mut cx.replica.tree, cx.now, epoch);
+
+        let next_zxid = member.peer.next_zxid();
+        let mode = match (next_zxid, member.peer.followed_leader()) {
             (Some(_), _) => ServerMode::Leading,
             (None, Some(_)) if member.peer.is_observer() => ServerMode::Observing,
             (None, Some(_)) => ServerMode::Following,
@@ -128,31 +138,48 @@ impl ServerCore {
         };
         let Some(preceding) = member.peer.preceding_epoch() else { return };
         member.push_effect(Effect::StartServing(mode, epoch));
-        let next_zxid = member.peer.next_zxid();
+
         let has_failover = member.peer.failover_timeout_ms().is_some();
         let terms = member.supports_failover.then(|| self.failover.terms());
+        let serves_clients = next_zxid.is_none() || member.leader_serves;
         let cx = &mut cx.shared();
-        let serves = next_zxid.is_none() || member.leader_serves;
-        if self.is_holding_clients() && !(has_failover && serves) {
+
+        // A held connection resumes through a claim, which needs a lease from the new leader.
+        let can_resume = has_failover && serves_clients;
+        if self.is_holding_clients() && !can_resume {
             self.disconnect_clients(cx);
         }
         if !has_failover {
             self.failover.turn_off();
         }
-        if let Some(next) = next_zxid {
-            let leader = LeaderState::new(epoch.start_zxid(), terms, now);
-            self.start_leading(&cx.replica.tree, now, Zxid(next.0 - 1), leader);
-        } else {
-            let learner = LearnerState { touched_ms: now.mono_ms, ..LearnerState::default() };
-            self.role.enter(Role::Learning(learner));
-        }
+
+        self.enter_serving_role(cx, epoch, next_zxid, terms);
         self.renew_keeper_offers(cx);
+
+        // The new lease replaces the suspension, so its epoch is read first.
         let held_since = self.failover.suspension().map(|suspension| suspension.epoch);
         if has_failover {
             self.start_lease(cx, preceding);
         }
         if let Some(held_since) = held_since {
             self.resume_clients(cx, held_since, preceding, epoch);
+        }
+    }
+
+    /// Becomes the leader if ZAB has a `next_zxid` to propose, and otherwise a learner.
+    fn enter_serving_role(
+        &mut self,
+        cx: &Context<'_>,
+        epoch: Epoch,
+        next_zxid: Option<Zxid>,
+        terms: Option<LeaseTerms>,
+    ) {
+        if let Some(next) = next_zxid {
+            let leader = LeaderState::new(epoch.start_zxid(), terms, cx.now);
+            self.start_leading(&cx.replica.tree, cx.now, Zxid(next.0 - 1), leader);
+        } else {
+            let learner = LearnerState { touched_ms: cx.now.mono_ms, ..LearnerState::default() };
+            self.role.enter(Role::Learning(learner));
         }
     }
 
@@ -168,11 +195,12 @@ impl ServerCore {
         if let Some(releases) = self.failover.releases() {
             let now_ms = cx.now.mono_ms;
             for leased in self.connections.iter().filter(|it| it.state.lease_until_ms().is_some()) {
-                // The next lease sends it.
+                // There is no leader to send the release to. The next lease repeats it.
                 releases.add(leased.session, leased.state.last_seen_ms(), now_ms);
             }
         }
         self.failover.abandon();
+
         self.sessions.clear();
         for conn in self.connections.drain() {
             cx.sink.close(conn);

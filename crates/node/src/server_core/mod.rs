@@ -4,6 +4,16 @@
 //! pending changes), proposed, committed, applied and then answered. A learner forwards the write
 //! to its leader and answers when it applies the resulting transaction.
 //!
+//! Each module adds methods to [`ServerCore`]:
+//! - `requests`, `apply`, `drain`: a request's start, its commit, and the reads that waited for it.
+//! - `handshake`, `sessions`, `local`: how sessions begin, move and expire.
+//! - `membership`: changes of role.
+//! - `lead`, `learn`, `relay`: forwarding, on a leader, a learner and an observer master.
+//! - `grants`, `leases`, `suspension`: fast failover on a leader, on a member and in an election.
+//! - `admin`, `reconfig`, `transfer`, `restore`: an operator's requests.
+//! - `keeper`: which of ClickHouse Keeper's extensions are offered.
+//! - `status`: what the shell may look at.
+//!
 //! # Invariants
 //! - Each connection gets its replies in the order of its requests.
 //! - No reply or watch event reveals a transaction before it is committed.
@@ -131,9 +141,11 @@ impl ServerCore {
         let terms =
             LeaseTerms { tick_ms: quorum.timing.tick_ms, sync_limit_ms: quorum.timing.sync_ms };
         let failover = Failover::new(quorum.me, now.wall_ms, terms);
+
         let mut member = Box::new(QuorumMember::new(quorum, state, now));
         member.own_capabilities = settings.capabilities();
         member.adopt_tree(tree, now);
+
         ServerCore::new(settings, tree, now, Replication::Quorum(member), failover)
     }
 
@@ -178,6 +190,7 @@ impl ServerCore {
             Input::Restore(staged, tree) => self.start_restore(cx.now, staged, tree),
             Input::Tick => self.tick(cx),
         }
+
         self.maintain_lease(cx);
         self.start_waiting(cx);
     }
@@ -190,7 +203,9 @@ impl ServerCore {
             leader.proposed_bytes += batch.bytes.len();
             self.replication.propose(&mut self.role, now, batch);
         }
+
         if let Some(member) = self.replication.member_mut() {
+            // A completed move queues a reply, which the ping round below must cover.
             if let Some(leader) = self.role.leader_mut() {
                 leader.complete_moves(member.peer.history().applied());
             }

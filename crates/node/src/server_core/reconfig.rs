@@ -20,36 +20,33 @@ impl ServerCore {
     ) {
         let tree = &cx.replica.tree;
         let now = cx.now;
-        let Caller { session, identities, .. } = caller;
-        let mut report = |reason| {
-            cx.sink.on_reconfig_rejected(&RejectedReconfig {
-                session,
-                identities,
-                request,
-                reason,
-            });
-        };
         if let Some(successor) = request.successor() {
             return self.start_transfer(tree, now, caller, successor);
         }
+
         // The new version is the next zxid, so the earlier transactions must be proposed.
         self.propose(now);
+
+        let Caller { session, identities, .. } = caller;
+        let mut report = |reason| {
+            let rejected = RejectedReconfig { session, identities, request, reason };
+            cx.sink.on_reconfig_rejected(&rejected);
+        };
+
         let Role::Leading(preparer, leader) = &mut self.role else { return };
         let member = self.replication.member_mut();
-        let Some((rules, member)) = member.and_then(|it| Some((it.reconfig?, it))) else {
-            report(match self.settings.rules.reconfig_enabled {
-                true => "this server is standalone",
-                false => "reconfigEnabled is not set on the leader",
+        let Some((rules, member)) = member.and_then(|member| Some((member.reconfig?, member)))
+        else {
+            report(if self.settings.rules.reconfig_enabled {
+                "this server is standalone"
+            } else {
+                "reconfigEnabled is not set on the leader"
             });
             let request = WriteRequest::Reconfig(request.clone());
             return preparer.prepare_request(tree, now, caller, Some(&request));
         };
-        let change = ConfigChange {
-            joining: request.joining_servers.as_deref().unwrap_or_default(),
-            leaving: request.leaving_servers.as_deref().unwrap_or_default(),
-            members: request.new_members.as_deref(),
-            expected_version: (request.config_id != -1).then_some(Zxid(request.config_id)),
-        };
+
+        let change = config_change(request);
         mutant!(ReconfigIgnoresVersion, let change = ConfigChange { expected_version: None, ..change });
         let next = match member.peer.check_reconfig(&change, rules) {
             Ok(next) => next,
@@ -58,15 +55,30 @@ impl ServerCore {
                 return preparer.prepare_error(now, caller, error_code(error));
             }
         };
+
         if !preparer.prepare_reconfig(tree, now, caller, &next.to_text()) {
-            report(match self.may_write_config(tree, caller) {
-                true => "the configuration exceeds jute.maxbuffer",
-                false => "the client may not write /zookeeper/config",
+            report(if self.may_write_config(tree, caller) {
+                "the configuration exceeds jute.maxbuffer"
+            } else {
+                "the client may not write /zookeeper/config"
             });
-        } else if let Some(batch) = preparer.batch.take(0) {
+            return;
+        }
+
+        if let Some(batch) = preparer.batch.take(0) {
+            debug_assert_eq!(batch.entries.len(), 1, "a reconfig shares its batch");
             leader.proposed_bytes += batch.bytes.len();
             member.propose_reconfig(&mut self.role, now, batch.bytes, next);
         }
+    }
+}
+
+fn config_change<'r>(request: &'r ReconfigRequest<'_>) -> ConfigChange<'r> {
+    ConfigChange {
+        joining: request.joining_servers.as_deref().unwrap_or_default(),
+        leaving: request.leaving_servers.as_deref().unwrap_or_default(),
+        members: request.new_members.as_deref(),
+        expected_version: (request.config_id != -1).then_some(Zxid(request.config_id)),
     }
 }
 

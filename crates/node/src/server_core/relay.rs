@@ -24,6 +24,7 @@ impl ServerCore {
         if op == Some(OpCode::Sync) && !self.reserve_reply(now, from) {
             return;
         }
+
         let Some(learner) = self.role.learner_mut() else { return };
         let session = request.session;
         let request = match op {
@@ -41,6 +42,7 @@ impl ServerCore {
             }
             _ => request,
         };
+
         self.send_to_leader(PeerMessage::Request(request));
     }
 
@@ -51,13 +53,16 @@ impl ServerCore {
         from: ServerId,
         touch: SessionTouch,
     ) {
-        if self.reserve_reply(cx.now, from)
-            && let Some(learner) = self.role.learner_mut()
-        {
-            learner.relay.record_revalidation(touch.session, from);
-            self.close_connection_of(cx, touch.session);
-            self.send_to_leader(PeerMessage::Revalidate(touch));
+        if !self.reserve_reply(cx.now, from) {
+            return;
         }
+        let Some(learner) = self.role.learner_mut() else { return };
+        learner.relay.record_revalidation(touch.session, from);
+
+        // The leader cannot tell this server from its observers, so it would still accept the
+        // writes of the session's old connection here.
+        self.close_connection_of(cx, touch.session);
+        self.send_to_leader(PeerMessage::Revalidate(touch));
     }
 
     /// Handles the leader's reply to a revalidation, this server's own or an observer's.
@@ -80,6 +85,7 @@ impl ServerCore {
         let Some(learner) = self.role.learner_mut() else { return };
         let is_open = |session| cx.replica.tree.has_session(session);
         learner.relay.record_lease_request(from, lease, &mut request, is_open);
+
         if let LeaseRequest::Attach { touch, .. } = request {
             self.close_connection_of(cx, touch.session);
         }
@@ -92,6 +98,7 @@ impl ServerCore {
         if let LeaseReply::Expired { session, .. } = reply {
             learner.relay.forget_session(session);
         }
+
         if learner.relay.has_lease(lease) {
             self.send(lease.server, PeerMessage::LeaseReply(lease, reply));
         }

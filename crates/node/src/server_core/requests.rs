@@ -62,6 +62,7 @@ impl ServerCore {
     }
 
     fn dispatch(&mut self, cx: &mut Context<'_>, Ready { input, refusal, bulk_cost }: Ready) {
+        // The connection closes with a dropped request, so that no later one runs without it.
         if refusal == Some(Refusal::Stale) {
             return self.close_connection(cx, input.conn());
         }
@@ -101,11 +102,9 @@ impl ServerCore {
         request: ClientRequest,
         refusal: Option<Refusal>,
     ) {
-        let conn = request.conn;
-        let meta = request.meta;
-        let op = request.meta.op;
-        let Some(connection) = self.connections.get(conn) else { return };
+        let Some(connection) = self.connections.get(request.conn) else { return };
         let session = connection.session;
+
         // A closing session's requests are dropped, and its gate stays closed. No later request is
         // answered before the connection closes. A new leader has loaded its sessions from the
         // tree, so only the queue tells of a closeSession that is still held.
@@ -114,38 +113,63 @@ impl ServerCore {
         if !is_accepted {
             return;
         }
-        let pending = if refusal == Some(Refusal::TooLate) {
-            PendingRequest::Rejected(meta, ErrorCode::ThrottledOp)
+
+        let meta = request.meta;
+        if refusal == Some(Refusal::TooLate) {
+            self.reject_request(cx, &request, ErrorCode::ThrottledOp);
         } else if refusal == Some(Refusal::LacksMemory) {
             cx.sink.on_admission(Admission::LacksMemory, 0);
-            return self.refuse_write(cx, &request, ErrorCode::OperationTimeout);
-        } else if let Some(pending) = self.handle_local_request(cx, session, &request) {
-            pending
-        } else if op == OpCode::Sync && self.replication.member().is_some() {
-            return self.start_sync(request);
-        } else if op == OpCode::Admin {
-            self.handle_admin_request(cx, &request)
-        } else if !op.is_write() {
-            return self.start_read(cx, request);
+            self.refuse_write(cx, &request, ErrorCode::OperationTimeout);
+        } else if let Some(answer) = self.handle_local_request(cx, session, &request) {
+            self.queue_answer(cx, &request, answer);
+        } else if meta.op == OpCode::Sync && self.replication.member().is_some() {
+            // Only a member can lag. On a standalone server, a `sync` is an ordinary read.
+            self.start_sync(request);
+        } else if meta.op == OpCode::Admin {
+            let answer = self.handle_admin_request(cx, &request);
+            self.queue_answer(cx, &request, answer);
+        } else if meta.op.is_write() {
+            self.handle_write(cx, &request);
         } else {
-            match WriteRequest::decode(op, &request.body, self.settings.limits) {
-                // As in Java, an undecodable multi consumes a zxid.
-                Err(error) if op != OpCode::Multi || error == DecodeError::NullAcl => {
-                    PendingRequest::Rejected(meta, ErrorCode::MarshallingError)
-                }
-                Ok(write)
-                    if self.settings.keeper_extensions && self.breaks_keeper_rules(cx, &write) =>
-                {
-                    return self.refuse_write(cx, &request, ErrorCode::BadArguments);
-                }
-                write => return self.start_write(cx, &request, write.as_ref().ok(), None),
-            }
-        };
-        if op.is_write() && matches!(pending, PendingRequest::Rejected(..)) {
-            self.report_rejected(cx, &request);
+            self.start_read(cx, request);
         }
-        self.connections.enqueue(conn, pending);
-        self.drain_requests(cx, conn);
+    }
+
+    #[inline]
+    fn handle_write(&mut self, cx: &mut Context<'_>, request: &ClientRequest) {
+        let op = request.meta.op;
+        match WriteRequest::decode(op, &request.body, self.settings.limits) {
+            // As in Java, an undecodable multi consumes a zxid. Other writes do not (C-011).
+            Err(error) if op != OpCode::Multi || error == DecodeError::NullAcl => {
+                self.reject_request(cx, request, ErrorCode::MarshallingError);
+            }
+            Ok(write)
+                if self.settings.keeper_extensions && self.breaks_keeper_rules(cx, &write) =>
+            {
+                self.refuse_write(cx, request, ErrorCode::BadArguments);
+            }
+            write => self.start_write(cx, request, write.as_ref().ok(), None),
+        }
+    }
+
+    /// Fails a request with an error in the reply's header.
+    fn reject_request(&mut self, cx: &mut Context<'_>, request: &ClientRequest, code: ErrorCode) {
+        self.queue_answer(cx, request, PendingRequest::Rejected(request.meta, code));
+    }
+
+    /// Answers a request without a transaction, after the connection's earlier requests.
+    fn queue_answer(
+        &mut self,
+        cx: &mut Context<'_>,
+        request: &ClientRequest,
+        answer: PendingRequest,
+    ) {
+        if request.meta.op.is_write() && matches!(answer, PendingRequest::Rejected(..)) {
+            self.report_rejected(cx, request);
+        }
+
+        self.connections.enqueue(request.conn, answer);
+        self.drain_requests(cx, request.conn);
     }
 
     /// Fails a write that Java would execute.
@@ -157,6 +181,7 @@ impl ServerCore {
                 Some(results) => PendingRequest::Answered(request.meta, results.into()),
                 None => PendingRequest::Rejected(request.meta, code),
             };
+
         self.connections.enqueue(request.conn, pending);
         self.drain_requests(cx, request.conn);
     }
@@ -165,6 +190,7 @@ impl ServerCore {
         let Some(connection) = self.connections.get(request.conn) else { return };
         let session = connection.session;
         let identities = &connection.identities;
+
         let RequestMeta { xid, op, .. } = request.meta;
         let write = WriteRequest::decode(op, &request.body, self.settings.limits).ok();
         let request = write.as_ref();
@@ -172,8 +198,7 @@ impl ServerCore {
     }
 
     /// Prepares a write, forwards it to the leader, or holds it until there is one. `kept` is set if
-    /// the write has been started before. With fast failover a new write is kept, for the next
-    /// leader. One of Keeper's, or a multi with a create2, is always kept, for its reply.
+    /// the write has been started before.
     pub(super) fn start_write(
         &mut self,
         cx: &mut Context<'_>,
@@ -181,18 +206,19 @@ impl ServerCore {
         write: Option<&WriteRequest<'_>>,
         mut kept: Option<KeptWrite>,
     ) {
-        let is_keeper = request.meta.op.is_keeper();
-        if is_keeper {
+        let meta = request.meta;
+        if meta.op.is_keeper() {
             self.check_keeper_write(cx, request.conn);
         }
-        let may_have_create2 = matches!(request.meta.op, OpCode::Create2 | OpCode::Multi);
+
+        // A create2 is logged as a create, which ZooKeeper 3.4 can read. The other newer writes
+        // have no such form, so they fail while a member runs that version (C-221).
+        let may_have_create2 = matches!(meta.op, OpCode::Create2 | OpCode::Multi);
         let plain = write.filter(|_| may_have_create2).and_then(WriteRequest::without_create2);
+        let logged = plain.as_ref().or(write);
         let has_member_on_3_4 = self.replication.has_member_on_3_4();
-        if has_member_on_3_4 && plain.as_ref().or(write).is_some_and(WriteRequest::is_after_3_4) {
-            self.report_rejected(cx, request);
-            let rejected = PendingRequest::Rejected(request.meta, ErrorCode::Unimplemented);
-            self.connections.enqueue(request.conn, rejected);
-            return self.drain_requests(cx, request.conn);
+        if has_member_on_3_4 && logged.is_some_and(WriteRequest::is_after_3_4) {
+            return self.reject_request(cx, request, ErrorCode::Unimplemented);
         }
 
         // Invalid UTF-8 grows when it is encoded again, and a leader disconnects a learner whose
@@ -206,31 +232,38 @@ impl ServerCore {
 
         let Some((connection, totals)) = self.connections.get_mut(request.conn) else { return };
         let session = connection.session;
-        let meta = request.meta;
         if kept.is_none() {
+            let RequestMeta { xid, op, .. } = meta;
             let identities = &connection.identities;
-            let xid = meta.xid;
-            let op = meta.op;
             cx.sink.on_write_started(&ClientWrite { session, identities, xid, op, request: write });
+
+            // With fast failover, the next leader may need the write. The reply to one of Keeper's,
+            // or to a multi with a create2, is built from the request.
             let has_create2 = plain.is_some() && op == OpCode::Multi;
-            kept = (!self.failover.is_off() || is_keeper || has_create2).then(|| KeptWrite {
-                body: request.body.clone(),
-                identities: identities.clone(),
-                has_create2,
-            });
+            if !self.failover.is_off() || op.is_keeper() || has_create2 {
+                let identities = identities.clone();
+                kept = Some(KeptWrite { body: request.body.clone(), identities, has_create2 });
+            }
         }
+
         if meta.op == OpCode::CloseSession {
             self.sessions.set_closing(session);
         }
-        if let Some(kept) = kept.take_if(|_| connection.is_held()) {
-            return connection.requests.push(PendingRequest::Held(meta, kept), totals);
+        if connection.is_held()
+            && let Some(kept) = kept.take()
+        {
+            connection.requests.push(PendingRequest::Held(meta, kept), totals);
+            return;
         }
+
+        // A write that is started again must not gain the rights of a later authentication.
         let identities = kept.as_ref().map_or(&connection.identities, |kept| &kept.identities);
         let Some(preparer) = self.role.preparer_mut() else {
             let identities = identities.clone();
             connection.requests.push(PendingRequest::Forwarded(meta, kept), totals);
             return self.forward(session, identities, replaced.as_ref().unwrap_or(request));
         };
+
         preparer.limit_entries(&self.settings.rules, has_member_on_3_4);
         if let Some(WriteRequest::Reconfig(reconfig)) = write {
             let identities = &identities.to_vec();
@@ -238,8 +271,9 @@ impl ServerCore {
             let caller = Caller { session, cxid: meta.xid, identities };
             return self.start_reconfig(cx, caller, reconfig);
         }
+
         let caller = Caller { session, cxid: meta.xid, identities };
-        preparer.prepare_request(&cx.replica.tree, cx.now, caller, plain.as_ref().or(write));
+        preparer.prepare_request(&cx.replica.tree, cx.now, caller, logged);
         connection.requests.push(PendingRequest::Write(meta, kept), totals);
         if let Some(path) = preparer.overlay.take_exceeded_quota() {
             cx.sink.on_quota_exceeded(&path);

@@ -30,6 +30,7 @@ impl ServerCore {
         if let Some(member) = self.replication.member() {
             return member.peer.restore_zxid(least);
         }
+
         let epoch = self.role.preparer()?.last_zxid().epoch().max(least).next();
         (epoch < Epoch::MAX).then(|| epoch.start_zxid().next())
     }
@@ -38,6 +39,7 @@ impl ServerCore {
         if !matches!(self.restore, Restore::Idle) {
             return self.cancel_restore(staged, tree);
         }
+
         self.restore = Restore::Staged(staged, tree);
         match &mut self.replication {
             Replication::Standalone(log) => log.restore_step = Some(RestoreStep::Install),
@@ -51,43 +53,73 @@ impl ServerCore {
     }
 
     pub(super) fn run_restore_step(&mut self, cx: &mut ApplyContext<'_, '_>, step: RestoreStep) {
+        // Held clients would get no events for what the new tree changes.
         if self.is_holding_clients() && matches!(step, RestoreStep::Install) {
             self.disconnect_clients(&mut cx.shared());
         }
-        let Restore::Staged(snapshot, mut tree) =
-            core::mem::replace(&mut self.restore, Restore::Idle)
-        else {
+
+        let stage = core::mem::replace(&mut self.restore, Restore::Idle);
+        let Restore::Staged(snapshot, tree) = stage else {
             panic!("a restore step runs without a staged snapshot");
         };
-        let epoch = snapshot.zxid.epoch();
+
+        match step {
+            RestoreStep::Install => self.install_restore(cx, snapshot, tree),
+            RestoreStep::Resume => self.resume_after_restore(cx, snapshot.zxid, tree),
+            RestoreStep::Cancel => self.cancel_restore(snapshot, tree),
+        }
+    }
+
+    /// Begins to replace the files with the staged snapshot.
+    fn install_restore(
+        &mut self,
+        cx: &mut ApplyContext<'_, '_>,
+        snapshot: LogPosition,
+        tree: Box<Tree>,
+    ) {
         // The old files are kept, because nothing else has their content.
         let use_staged = DiskOp::UseStaged { snapshot, overlap: zab::Overlap::Unknown };
+
+        // The zxid was chosen before the snapshot was staged, and zxids must never go back.
         let is_too_late = self.role.preparer().is_some_and(|it| it.last_zxid() >= snapshot.zxid);
-        match (step, &mut self.replication) {
-            (RestoreStep::Cancel, _) => self.cancel_restore(snapshot, tree),
-            (RestoreStep::Install, Replication::Quorum(member)) => {
+
+        match &mut self.replication {
+            Replication::Quorum(member) => {
                 self.restore = Restore::Installed;
                 member.stage_tree(tree);
                 member.push_disk_op(use_staged);
             }
-            (RestoreStep::Install, _) if is_too_late => self.cancel_restore(snapshot, tree),
-            (RestoreStep::Install, Replication::Standalone(log)) => {
-                let ops =
-                    [DiskOp::SaveAcceptedEpoch(epoch), use_staged, DiskOp::InstallSnapshot(epoch)];
-                log.replace(ops);
-                // A standalone server swaps its tree last.
+            Replication::Standalone(_) if is_too_late => self.cancel_restore(snapshot, tree),
+            Replication::Standalone(log) => {
+                let epoch = snapshot.zxid.epoch();
+                log.replace([
+                    DiskOp::SaveAcceptedEpoch(epoch),
+                    use_staged,
+                    DiskOp::InstallSnapshot(epoch),
+                ]);
+
+                // The tree is swapped only once the new files are durable.
                 self.restore = Restore::Staged(snapshot, tree);
                 self.stop_serving(&mut cx.shared());
             }
-            (RestoreStep::Resume, replication) => {
-                core::mem::swap(&mut cx.replica.tree, &mut *tree);
-                replication.push_effect(Effect::DropTree(tree));
-                replication.push_effect(Effect::Disk(DiskOp::TreeCommitted(snapshot.zxid)));
-                replication.push_effect(Effect::RestoreEnded(RestoreOutcome::Restored));
-                let leader = LeaderState::standalone();
-                self.start_leading(&cx.replica.tree, cx.now, snapshot.zxid, leader);
-            }
         }
+    }
+
+    /// Lets a standalone server serve the restored tree, which ends at `zxid`.
+    fn resume_after_restore(
+        &mut self,
+        cx: &mut ApplyContext<'_, '_>,
+        zxid: Zxid,
+        mut tree: Box<Tree>,
+    ) {
+        debug_assert!(self.replication.member().is_none(), "a member resumes without an election");
+
+        core::mem::swap(&mut cx.replica.tree, &mut *tree);
+        self.replication.push_effect(Effect::DropTree(tree));
+        self.replication.push_effect(Effect::Disk(DiskOp::TreeCommitted(zxid)));
+        self.replication.push_effect(Effect::RestoreEnded(RestoreOutcome::Restored));
+
+        self.start_leading(&cx.replica.tree, cx.now, zxid, LeaderState::standalone());
     }
 
     /// Reports the outcome of a restore whose snapshot this member has installed, if there is one.
@@ -100,10 +132,8 @@ impl ServerCore {
     }
 
     fn cancel_restore(&mut self, staged: LogPosition, tree: Box<Tree>) {
-        let discard = Effect::Disk(DiskOp::DiscardStaged(staged));
-        let ended = Effect::RestoreEnded(RestoreOutcome::Canceled);
-        for effect in [Effect::DropTree(tree), discard, ended] {
-            self.replication.push_effect(effect);
-        }
+        self.replication.push_effect(Effect::DropTree(tree));
+        self.replication.push_effect(Effect::Disk(DiskOp::DiscardStaged(staged)));
+        self.replication.push_effect(Effect::RestoreEnded(RestoreOutcome::Canceled));
     }
 }

@@ -99,9 +99,11 @@ impl ServerCore {
     pub fn leader_stats(&self) -> Option<LeaderStats> {
         let Role::Leading(_, leader) = &self.role else { return None };
         let peer = &self.replication.member()?.peer;
+
         let synced = || peer.learners().filter(|learner| learner.is_synced);
         let followers = || synced().filter(|learner| !learner.is_observer);
         let is_voter = |learner: &LearnerStatus| peer.config().is_voter(learner.server);
+
         Some(LeaderStats {
             learners: peer.learners().count(),
             synced_followers: followers().filter(is_voter).count(),

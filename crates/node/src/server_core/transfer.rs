@@ -42,10 +42,13 @@ impl ServerCore {
                 Err(TransferError::NotReady) => ErrorCode::NewConfigNoQuorum,
             },
         };
+
         let Some(preparer) = self.role.preparer_mut() else { return };
         preparer.prepare_error(now, caller, code);
-        // Nothing is proposed once the hand-over has begun.
+
+        // Nothing is proposed once the hand-over has begun, so the request's result goes first.
         self.propose(now);
+
         if code == ErrorCode::ReconfigInProgress
             && let Some(member) = self.replication.member_mut()
         {

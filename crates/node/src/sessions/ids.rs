@@ -11,6 +11,8 @@ impl SessionIds {
     pub(super) fn new(server_id: u8, now: Now) -> SessionIds {
         let time = ((now.wall_ms << 24).cast_unsigned() >> 8).cast_signed();
         let first = time | (i64::from(server_id) << 56);
+
+        // As the owner of a znode, `i64::MIN` marks a container.
         SessionIds(if first == i64::MIN { first + 1 } else { first })
     }
 

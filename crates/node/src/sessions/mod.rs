@@ -71,6 +71,7 @@ impl Sessions {
     pub(crate) fn new_id(&mut self, tree: &Tree) -> SessionId {
         loop {
             let session = self.ids.next();
+            // The wall clock may have gone back since an earlier process created its sessions.
             let is_taken = self.get(session).is_some() || tree.has_session(session);
             if session != SessionId::NONE && !is_taken {
                 return session;
@@ -118,6 +119,7 @@ impl Sessions {
     pub(crate) fn load(&mut self, tree: &Tree, now_ms: i64) {
         self.global.clear();
         mutant!(SessionsForgotten, return);
+
         for (session, timeout_ms) in tree.sessions() {
             mutant!(HalfTimeAfterStart, let timeout_ms = timeout_ms / 2);
             self.global.track(session, timeout_ms, now_ms);

@@ -91,9 +91,16 @@ impl World {
         let members = [0, 1].map(|server| {
             let mut failover = Failover::new(ServerId(server), 0, TERMS);
             let requests = failover.start_lease(Epoch(0), 0).into();
-            let (connection, replies, unconfirmed) = Default::default();
-            Member { failover, epoch: 0, connection, requests, replies, unconfirmed }
+            Member {
+                failover,
+                epoch: 0,
+                connection: None,
+                requests,
+                replies: VecDeque::new(),
+                unconfirmed: Vec::new(),
+            }
         });
+
         let mut world = World {
             drift_permille,
             awaits_fences,
@@ -111,6 +118,7 @@ impl World {
             is_fence_broken: false,
             moves: Moves::default(),
         };
+
         // A new session has no earlier owner.
         world.owners.assign(SESSION, None, (None, None), 0);
         world.inject(Fault::Reconnect(0));
@@ -134,14 +142,16 @@ impl World {
 
     fn inject(&mut self, fault: Fault) {
         self.faults_left -= 1;
+
         match fault {
             Fault::Delay => self.now_ms += 3000,
             Fault::Lag => self.lag(),
             Fault::Election => {
                 let owners = Owners::new(Some(TERMS), self.leader_ms());
                 self.old_owners = Some(core::mem::replace(&mut self.owners, owners));
-                (self.epoch, self.logged, self.moves) =
-                    (self.epoch + 1, self.committed, Moves::default());
+                self.epoch += 1;
+                self.logged = self.committed;
+                self.moves = Moves::default();
                 self.members.iter_mut().for_each(|member| member.unconfirmed.clear());
             }
             Fault::Reconnect(index) => {
@@ -189,8 +199,10 @@ impl World {
         {
             self.close(index);
         }
+
         self.owners.forget_link(self.lease(index).server);
         self.moves.forget_link(self.lease(index).server);
+
         let since_ms = self.member_ms();
         let member = &mut self.members[index];
         member.failover.suspend(Suspension {
@@ -202,8 +214,9 @@ impl World {
         member.requests =
             member.failover.start_lease(Epoch(self.epoch.saturating_sub(1)), since_ms).into();
         member.connection = member.connection.map(|it| Connection { is_held: true, ..it });
-        (member.epoch, member.replies, member.unconfirmed) =
-            (self.epoch, VecDeque::new(), Vec::new());
+        member.epoch = self.epoch;
+        member.replies = VecDeque::new();
+        member.unconfirmed = Vec::new();
     }
 
     fn renew(&mut self, index: usize) {
@@ -286,7 +299,8 @@ impl World {
                 member.extend_service();
             }
             (Some(LeaseReply::Attached { conn, since }), Some(it)) if it.id == conn => {
-                (it.since, self.newest) = (Some(since), self.newest.max(since));
+                it.since = Some(since);
+                self.newest = self.newest.max(since);
             }
             (Some(LeaseReply::Revoke { .. }), _) => self.close(index),
             _ => {}
@@ -328,6 +342,7 @@ impl World {
         let mut stack = Vec::from([(self, Vec::new())]);
         while let Some((world, faults)) = stack.pop() {
             world.check().inspect_err(|_| std::println!("after {faults:?}"))?;
+
             let mut step = |fault: Option<Fault>, action: &dyn Fn(&mut World)| {
                 let mut next = world.clone();
                 action(&mut next);
@@ -335,6 +350,7 @@ impl World {
                     stack.push((next, faults.iter().copied().chain(fault).collect()));
                 }
             };
+
             step(None, &World::confirm);
             step(None, &World::hand_over);
             step(None, &|it| it.committed = it.logged);
@@ -347,6 +363,7 @@ impl World {
                     [Fault::Reconnect, Fault::Disconnect, Fault::Rejoin].map(|it| it(index)),
                 );
             }
+
             for fault in possible.into_iter().filter(|_| world.faults_left > 0) {
                 step(Some(fault), &|it| it.inject(fault));
             }

@@ -77,6 +77,7 @@ impl Moves {
     /// Removes the moves that are complete, given the last `applied` transaction.
     pub(crate) fn take_completed(&mut self, applied: Zxid) -> Vec<Move> {
         self.fences.retain(|_, fences| fences.iter().any(|(_, logged_at)| *logged_at > applied));
+
         let completed = self.waiting.extract_if(.., |session, handshake| {
             handshake.after <= applied && !self.fences.contains_key(session)
         });

@@ -112,8 +112,11 @@ impl Owners {
             // Without leases, only the writes from learners need a record.
             return self.remove(session);
         }
+
         let owner =
             lease.map_or(Owner::Unleased(link), |lease| Owner::Leased(Holder { lease, link }));
+
+        // The previous owner may not know of the move, and send to the client until its lease ends.
         let protected_until_ms =
             timeout_ms.map_or(i64::MIN, |ms| self.leased_until_ms(session, ms));
         self.insert(session, Record { owner, protected_until_ms }, now_ms);
@@ -129,11 +132,13 @@ impl Owners {
         now_ms: i64,
     ) -> bool {
         let has_stayed = match self.owner(session) {
+            // A connection from this epoch would have a record, so only a held one can lack it.
             None => is_held,
             Some(Owner::Unleased(link)) => !is_held && link == holder.link,
             Some(Owner::Leased(earlier)) => holder.lease.continues(earlier.lease),
             Some(Owner::Released) => false,
         };
+
         if has_stayed {
             self.change_owner(session, Owner::Leased(holder), now_ms);
         }
@@ -144,7 +149,10 @@ impl Owners {
         if let Some(record) = self.leases.get_mut(&lease) {
             record.renewed_ms = record.renewed_ms.max(now_ms);
         }
-        if let Some(terms) = self.terms.filter(|_| stale_leader_ms > 0) {
+
+        if let Some(terms) = self.terms
+            && stale_leader_ms > 0
+        {
             // An earlier leader fell silent before this epoch. A later report is about this leader.
             let until_ms =
                 (now_ms + i64::from(stale_leader_ms)).min(self.since_ms + terms.stale_leader_ms());
@@ -163,10 +171,12 @@ impl Owners {
         let owner = if self.records.contains_key(&session) {
             self.lease_of(session)
         } else {
+            // The previous leader may name the owner only later, so `inherit` repeats this release.
             let inheritance = self.inherited.entry(session).or_default();
             inheritance.release = Some((lease, last_seen_ms));
             inheritance.deadline.map(|(owner, _)| owner)
         };
+
         let was_owner = owner.is_some_and(|owner| lease.continues(owner));
         if was_owner {
             self.change_owner(session, Owner::Released, last_seen_ms);
@@ -186,11 +196,17 @@ impl Owners {
         if self.records.contains_key(&session) {
             return None;
         }
+
         let inheritance = self.inherited.entry(session).or_default();
         inheritance.deadline = Some((owner, deadline_ms));
-        let release = inheritance.release;
-        let release = release.filter(|&(lease, at_ms)| self.release(session, lease, at_ms));
-        Some(release.map_or(deadline_ms, |(_, at_ms)| at_ms + i64::from(timeout_ms)))
+
+        // A release that has arrived first counts now, if it came from this owner.
+        if let Some((lease, last_seen_ms)) = inheritance.release
+            && self.release(session, lease, last_seen_ms)
+        {
+            return Some(last_seen_ms + i64::from(timeout_ms));
+        }
+        Some(deadline_ms)
     }
 
     /// The time before which the session must not expire, whatever its timeout says.
@@ -201,6 +217,9 @@ impl Owners {
         if is_accounted_for || self.terms.is_none() {
             return leased_until_ms;
         }
+
+        // The client may be on the silent leader. ZooKeeper would keep its session for this long,
+        // and clients such as Curator rely on that.
         leased_until_ms.max(self.stale_leader_until_ms + i64::from(timeout_ms))
     }
 
@@ -212,23 +231,31 @@ impl Owners {
         now_ms: i64,
     ) -> Vec<LeaseRequest> {
         mutant!(ElectionRestartsTimeouts, return Vec::new());
+
         let mut by_owner: BTreeMap<LeaseId, Vec<SessionDeadline>> = BTreeMap::new();
         for (session, timeout_ms, deadline_ms) in sessions {
-            if !matches!(self.owner(session), Some(Owner::Unleased(_))) {
-                let deadline_ms = deadline_ms.max(self.protected_until_ms(session, timeout_ms));
-                let remaining_ms = interval_ms(now_ms, deadline_ms);
-                // The owner's release says nothing about the lease of an earlier owner.
-                let is_sole_owner =
-                    |_: &LeaseId| self.records[&session].protected_until_ms <= now_ms;
-                let owner = self.lease_of(session).filter(is_sole_owner).unwrap_or(LeaseId::NONE);
-                by_owner.entry(owner).or_default().push(SessionDeadline { session, remaining_ms });
+            if matches!(self.owner(session), Some(Owner::Unleased(_))) {
+                continue;
             }
+
+            let deadline_ms = deadline_ms.max(self.protected_until_ms(session, timeout_ms));
+            let remaining_ms = interval_ms(now_ms, deadline_ms);
+            let owner = self.sole_lease_of(session, now_ms).unwrap_or(LeaseId::NONE);
+            by_owner.entry(owner).or_default().push(SessionDeadline { session, remaining_ms });
         }
+
         let messages = by_owner.iter().flat_map(|(&owner, sessions)| {
             let chunks = sessions.chunks(MESSAGE_SESSIONS_MAX);
             chunks.map(move |chunk| LeaseRequest::Deadlines { owner, sessions: chunk.to_vec() })
         });
         messages.collect()
+    }
+
+    /// The session's lease, unless that of an earlier owner may still run. The current owner's
+    /// release says nothing about that one, and must not end its protection.
+    fn sole_lease_of(&self, session: SessionId, now_ms: i64) -> Option<LeaseId> {
+        let lease = self.lease_of(session)?;
+        (self.records[&session].protected_until_ms <= now_ms).then_some(lease)
     }
 
     /// Records that a learner's link has ended. The next server on it may know no leases.
@@ -262,7 +289,9 @@ impl Owners {
     fn leased_until_ms(&self, session: SessionId, timeout_ms: i32) -> i64 {
         let Some(terms) = self.terms else { return i64::MIN };
         let protection_ms = terms.protection_ms(timeout_ms);
+
         match self.records.get(&session) {
+            // Any renewal that an earlier leader has granted was sent before this epoch began.
             None => self.inherited_deadline_ms(session).unwrap_or(self.since_ms + protection_ms),
             Some(&Record { owner: Owner::Leased(holder), protected_until_ms }) => {
                 protected_until_ms.max(self.leases[&holder.lease].renewed_ms + protection_ms)
@@ -282,6 +311,7 @@ impl Owners {
     fn insert(&mut self, session: SessionId, record: Record, now_ms: i64) {
         self.remove(session);
         self.records.insert(session, record);
+
         if let Owner::Leased(Holder { lease, link }) = record.owner {
             let new = LeaseRecord { renewed_ms: now_ms, link, sessions: 0 };
             self.leases.entry(lease).or_insert(new).sessions += 1;

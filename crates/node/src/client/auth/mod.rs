@@ -3,6 +3,7 @@
 //! Identities belong to the connection, not to the session, and are only ever added.
 
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use base::{Zxid, mutant};
@@ -29,11 +30,13 @@ impl ClientConnection {
     /// If the connect request has already been processed.
     pub fn authenticate_certificate(&mut self, subject: &str) -> Result<(), AuthError> {
         assert!(self.is_awaiting_handshake(), "a certificate arrives after the connect request");
+
         let mut identities = self.identities.to_vec();
         self.settings.rules.schemes.add_certificate(subject, &mut identities)?;
         if exceeds_limits(&identities) {
             return Err(AuthError);
         }
+
         self.set_identities(identities);
         Ok(())
     }
@@ -43,8 +46,9 @@ impl ClientConnection {
     ///
     /// # Panics
     /// If the connect request has already been processed.
-    pub fn authenticate_operator(&mut self, user: alloc::string::String) {
+    pub fn authenticate_operator(&mut self, user: String) {
         assert!(self.is_awaiting_handshake(), "an operator is named after the connect request");
+
         let added = [Id::new("super", ""), Id::new(crate::LOCAL_SCHEME, user)];
         self.set_identities([&*self.identities, &added].concat());
     }
@@ -66,22 +70,15 @@ impl ClientConnection {
                 return Ok(());
             }
         );
+
         if scheme == "ensemble"
             && let Some(names) = &self.settings.ensemble_names
         {
-            // This scheme adds no identity. It keeps a client from using the wrong ensemble.
-            let expected = packet.auth.unwrap_or_default();
-            host.on_event(if names.is_empty() || expected.is_empty() {
-                ConnectionEvent::EnsembleNameSkipped
-            } else if names.iter().any(|name| name.as_bytes() == expected) {
-                ConnectionEvent::EnsembleNameMatched
-            } else {
-                // As in Java there is no reply: AuthFailed would stop the client from trying others.
-                return Err(ClientError::WrongEnsemble);
-            });
+            host.on_event(check_ensemble_name(names, packet.auth.unwrap_or_default())?);
             reply(xid, 0, host);
             return Ok(());
         }
+
         let mut identities = self.identities.to_vec();
         let schemes = &self.settings.rules.schemes;
         let error = match schemes.authenticate(scheme, packet.auth, self.peer, &mut identities) {
@@ -94,6 +91,7 @@ impl ClientConnection {
                 return Ok(());
             }
         };
+
         reply(xid, ErrorCode::AuthFailed.code(), host);
         self.close(Some(error), host);
         Ok(())
@@ -108,6 +106,7 @@ impl ClientConnection {
     ) -> Result<(), ClientError<'static>> {
         let token = body.buffer().and_then(|token| token.ok_or(DecodeError::Null));
         let token = token.map_err(ClientError::Malformed)?;
+
         if self.sasl.is_none() {
             self.sasl = host.begin_sasl().map(|it| Box::new(SaslStage::Exchanging(it)));
         }
@@ -123,6 +122,7 @@ impl ClientConnection {
                 return Ok(());
             }
         };
+
         match step {
             SaslStep::Challenge(token) => {
                 reply_token(xid, 0, Some(&token), host);
@@ -133,6 +133,7 @@ impl ClientConnection {
             }
             SaslStep::Failed(reason) => self.fail_sasl(xid, &reason, host),
         }
+
         self.sasl = Some(Box::new(SaslStage::Finished));
         Ok(())
     }
@@ -149,6 +150,7 @@ impl ClientConnection {
         if exceeds_limits(&identities) {
             return self.fail_sasl(xid, "too many authenticated identities", host);
         }
+
         self.publish_identities(identities, host);
         host.on_event(ConnectionEvent::SaslAuthenticated(name));
         reply_token(xid, 0, token, host);
@@ -195,6 +197,22 @@ impl ClientConnection {
         let conn = self.state.id;
         let identities = self.identities.clone();
         self.submit(ClientInput::Authenticated { conn, identities }, host);
+    }
+}
+
+/// Handles the `ensemble` scheme, which adds no identity. It keeps a client from using the wrong
+/// ensemble.
+fn check_ensemble_name(
+    names: &[String],
+    expected: &[u8],
+) -> Result<ConnectionEvent<'static>, ClientError<'static>> {
+    if names.is_empty() || expected.is_empty() {
+        Ok(ConnectionEvent::EnsembleNameSkipped)
+    } else if names.iter().any(|name| name.as_bytes() == expected) {
+        Ok(ConnectionEvent::EnsembleNameMatched)
+    } else {
+        // As in Java there is no reply: AuthFailed would stop the client from trying other servers.
+        Err(ClientError::WrongEnsemble)
     }
 }
 

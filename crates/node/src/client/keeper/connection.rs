@@ -26,10 +26,13 @@ fn multi_bytes_max(limits: Limits) -> u32 {
 impl ClientError<'_> {
     /// The error that names the limit which a request's frame exceeds.
     pub(in crate::client) fn of_frame(error: FrameError, limits: Limits) -> Self {
-        match error.length > 0 && error.limit > limits.frame_bytes_max {
-            true if error.limit == multi_bytes_max(limits) => ClientError::LongMulti(error),
-            true => ClientError::LongMultiRead(error),
-            false => ClientError::BadFrame(error),
+        let exceeds_raised_limit = error.length > 0 && error.limit > limits.frame_bytes_max;
+        if !exceeds_raised_limit {
+            ClientError::BadFrame(error)
+        } else if error.limit == multi_bytes_max(limits) {
+            ClientError::LongMulti(error)
+        } else {
+            ClientError::LongMultiRead(error)
         }
     }
 }
@@ -80,12 +83,14 @@ impl ClientConnection {
         if !self.state.keeper.is_clickhouse() || !self.may_request {
             return frames;
         }
+
         let share = u32::try_from(self.settings.list_bytes_max / REPLY_DIVISOR).unwrap_or(u32::MAX);
         let read_bytes_max = share.clamp(MULTI_READ_BYTES_MIN, MULTI_READ_BYTES_MAX);
+
         // A Java leader may be too old for a longer packet.
         let write_bytes_max =
-            self.state.keeper.has_writes().then(|| multi_bytes_max(self.settings.limits));
-        frames.with_multi_limits(write_bytes_max.unwrap_or(0), read_bytes_max)
+            if self.state.keeper.has_writes() { multi_bytes_max(self.settings.limits) } else { 0 };
+        frames.with_multi_limits(write_bytes_max, read_bytes_max)
     }
 
     /// Recognizes ClickHouse. A client that only comes across the flags keeps ZooKeeper's multiRead
@@ -98,6 +103,7 @@ impl ClientConnection {
             let op = input.read().ok().and_then(|it: RequestHeader| OpCode::from_code(it.op));
             self.awaits_first_request =
                 matches!(op, Some(OpCode::Auth | OpCode::Sasl | OpCode::Ping));
+
             if op == Some(OpCode::GetData)
                 && let Ok(WatchRequest { path, watch: false }) = input.read()
                 && matches!(&*path, FEATURE_FLAGS | API_VERSION)

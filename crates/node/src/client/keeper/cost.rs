@@ -20,6 +20,7 @@ pub(crate) fn cost_of(tree: &Tree, op: OpCode, body: &[u8]) -> usize {
         let parts = KeeperRead::parts(op, body, limits).take(PARTS_MAX).flatten();
         return parts.map(|part| of_read(tree, &part)).sum();
     }
+
     let Ok(request) = WriteRequest::decode(op, body, limits) else { return 0 };
     let removed = request.parts().iter().filter_map(|part| {
         let WriteRequest::Keeper(write) = part else { return None };

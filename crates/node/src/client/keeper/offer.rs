@@ -37,7 +37,8 @@ impl KeeperState {
     /// Follows a new leader. Returns true if the client has seen flags that are now outdated.
     pub(crate) fn update_writes(&self, can_prepare: bool) -> bool {
         let has_writes = can_prepare && self.has_reads();
-        self.has_writes.swap(has_writes, Relaxed) != has_writes && self.has_seen_flags.load(Relaxed)
+        let had_writes = self.has_writes.swap(has_writes, Relaxed);
+        had_writes != has_writes && self.has_seen_flags.load(Relaxed)
     }
 
     pub(super) fn has_reads(&self) -> bool {
@@ -77,9 +78,10 @@ impl KeeperState {
     #[inline]
     pub(crate) fn resolve(&self, code: i32, body: &[u8], limits: Limits) -> Option<OpCode> {
         let op = OpCode::from_code(code)?;
-        match self.has_reads() {
-            false => op.is_client_request().then_some(op),
-            true => self.resolve_extended(op, body, limits),
+        if self.has_reads() {
+            self.resolve_extended(op, body, limits)
+        } else {
+            op.is_client_request().then_some(op)
         }
     }
 
@@ -91,10 +93,11 @@ impl KeeperState {
         } else if op == OpCode::MultiRead && self.is_clickhouse() {
             Some(OpCode::KeeperMultiRead)
         } else if matches!(op, OpCode::KeeperMulti | OpCode::KeeperMultiRead) {
+            // Only the server assigns these opcodes. A client sends those of ZooKeeper.
             None
         } else {
-            (op.is_client_request() || op.is_keeper() && (has_writes || !op.is_write()))
-                .then_some(op)
+            let is_offered = op.is_keeper() && (has_writes || !op.is_write());
+            (op.is_client_request() || is_offered).then_some(op)
         }
     }
 }

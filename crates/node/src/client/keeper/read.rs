@@ -35,6 +35,7 @@ pub(in crate::client) fn read_flags(
     if !keeper.has_reads() || !matches!(op, OpCode::GetData | OpCode::Exists) {
         return None;
     }
+
     let data: &[u8] = match str::from_utf8(path::leading(body)?).ok()? {
         FEATURE_FLAGS | API_VERSION if tree.node(ROOT).is_some() => return None,
         FEATURE_FLAGS => &keeper.advertise().0.to_be_bytes(),
@@ -43,6 +44,7 @@ pub(in crate::client) fn read_flags(
         API_VERSION => b"1",
         _ => return None,
     };
+
     let mut out = Vec::new();
     if op == OpCode::GetData {
         Some(data).write(&mut out);
@@ -63,25 +65,28 @@ pub(in crate::client) fn read(
 ) -> Result<(), ErrorCode> {
     let tree = &replica.tree;
     let acl_cache = AclCache::default();
-    let start = out.len();
     let context = &context.with_acl_cache(&acl_cache);
+
+    let start = out.len();
     let run = |out: &mut Vec<u8>, bytes_max, is_measuring| {
         out.truncate(start);
         let out = Output { out, start, measured: 0, bytes_max, is_measuring };
-        let children = tree.node_count() + VISITS_MAX;
-        let descendants = VISITS_MAX;
-        let largest = LargestList::default();
-        let mut pass = Pass { tree, context, out, children, descendants, largest };
+        let mut pass = Pass {
+            tree,
+            context,
+            out,
+            children: tree.node_count() + VISITS_MAX,
+            descendants: VISITS_MAX,
+            largest: LargestList::default(),
+        };
         pass.write_request(op, body).map(|watched| (watched, pass.out.len(), pass.largest))
     };
+
+    // A short reply takes one pass. A long one is measured, and then written into reserved memory.
     let (watched, _, largest) = match run(out, context.list_bytes(), false) {
         Err(TOO_LONG) => {
-            let (_, bytes, _) = run(out, context.list_bytes_max, true).inspect_err(|_| {
-                // A malformed request has the same error code.
-                if KeeperRead::parts(op, body, context.limits).all(|part| part.is_ok()) {
-                    (context.conn.report_long_read)(context.conn.session(), context.list_bytes_max);
-                }
-            })?;
+            let measured = run(out, context.list_bytes_max, true);
+            let (_, bytes, _) = measured.inspect_err(|_| report_too_long(context, op, body))?;
             if !(context.conn.reserve_reply)(out, bytes) {
                 out.shrink_to_fit();
                 return Err(ErrorCode::OperationTimeout);
@@ -92,14 +97,29 @@ pub(in crate::client) fn read(
     };
     context.report_list(largest);
 
-    for part in watched {
+    set_watches(replica, context, &watched);
+    Ok(())
+}
+
+fn report_too_long(context: &ReadContext<'_>, op: OpCode, body: &[u8]) {
+    // A malformed request has the same error code, and is not reported.
+    if KeeperRead::parts(op, body, context.limits).all(|part| part.is_ok()) {
+        (context.conn.report_long_read)(context.conn.session(), context.list_bytes_max);
+    }
+}
+
+fn set_watches(replica: &Replica, context: &ReadContext<'_>, parts: &[KeeperRead<'_>]) {
+    for part in parts {
         // The lock is taken for each path, so that other readers can set watches meanwhile.
-        replica.watches.with(|watches| match matches!(part, KeeperRead::List(_)) {
-            true => watches.watch_children(tree.node(part.path()), context.conn.id, part.path()),
-            false => watches.watch_data(tree.node(part.path()), context.conn.id, part.path()),
+        replica.watches.with(|watches| {
+            let node = replica.tree.node(part.path());
+            if matches!(part, KeeperRead::List(_)) {
+                watches.watch_children(node, context.conn.id, part.path());
+            } else {
+                watches.watch_data(node, context.conn.id, part.path());
+            }
         });
     }
-    Ok(())
 }
 
 /// A reply body of limited size, which is either written or only measured.
@@ -145,6 +165,7 @@ impl Output<'_> {
     ) -> Result<(), ErrorCode> {
         let at = self.out.len();
         self.put(&0u32)?;
+
         let count = write(self)?.to_be_bytes();
         if !self.is_measuring {
             self.out[at..][..count.len()].copy_from_slice(&count);
@@ -154,10 +175,17 @@ impl Output<'_> {
 
     fn put_each<T>(
         &mut self,
-        mut items: impl Iterator<Item = T>,
+        items: impl Iterator<Item = T>,
         write: impl Fn(&mut Self, T) -> Result<(), ErrorCode>,
     ) -> Result<(), ErrorCode> {
-        self.put_vector(|out| items.try_fold(0, |count, item| write(out, item).map(|()| count + 1)))
+        self.put_vector(|out| {
+            let mut count = 0;
+            for item in items {
+                write(out, item)?;
+                count += 1;
+            }
+            Ok(count)
+        })
     }
 }
 
@@ -188,16 +216,20 @@ impl<'p> Pass<'p> {
             if is_multi {
                 self.out.put(&part.result_header(found.err().map_or(0, ErrorCode::code)))?;
             }
+
             match found {
                 Ok(node) => self.write_part(&part, node)?,
                 Err(code) if !is_multi || code == TOO_LONG => return Err(code),
+                // Only `exists` can watch a missing znode.
                 Err(ErrorCode::NoNode) if matches!(part, KeeperRead::Exists(_)) => {}
                 Err(_) => continue,
             }
+
             if part.has_watch() {
                 watched.push(part);
             }
         }
+
         if is_multi {
             self.out.put(&MultiHeader::END)?;
         }
@@ -208,6 +240,7 @@ impl<'p> Pass<'p> {
     fn find(&mut self, part: &KeeperRead<'_>) -> Result<NodeRef<'p>, ErrorCode> {
         let find = if matches!(part, KeeperRead::Exists(_)) { exists } else { readable };
         let node = find(self.tree, self.context, part.path())?;
+
         if let KeeperRead::List(list) = part {
             spend(&mut self.children, node.child_count().unsigned_abs() as usize)?;
             if list.reads_children() {
@@ -265,6 +298,7 @@ impl<'p> Pass<'p> {
         let mut queue = VecDeque::from([(String::from(list.path.trim_end_matches('/')), top)]);
         let mut free_bytes = QUEUED_BYTES_MAX.min(self.context.list_bytes_max);
         let mut count = 0;
+
         self.out.put_vector(|out| {
             while let Some((parent_path, parent)) = queue.pop_front() {
                 free_bytes += parent_path.len();
@@ -276,6 +310,7 @@ impl<'p> Pass<'p> {
                     let path = format!("{parent_path}/{}", child.name());
                     out.put_buffer(Some(path.as_bytes()))?;
                     count += 1;
+
                     let directory = (child.child_count() > 0).then_some(path);
                     spend(&mut free_bytes, directory.as_ref().map_or(0, String::len))?;
                     queue.extend(directory.map(|path| (path, child)));

@@ -31,6 +31,7 @@ impl Connection {
             write.as_ref().and_then(PendingRequest::kept_body).expect("Keeper's writes are kept");
         let request = WriteRequest::decode(meta.op, body, Limits::new(u32::MAX, 0));
         let request = request.expect("the write was decoded before it started");
+
         let mut err = 0;
         self.append_reply(sink, &mut |out| {
             err = write_outcome(out, meta.xid, zxid, &request, outcome)
@@ -50,6 +51,7 @@ fn write_outcome(
     let records = if let Outcome::Multi(records) = outcome { &records[..] } else { &[] };
     let is_multi = matches!(request, WriteRequest::Multi(_));
     let err = error_of(records.last().filter(|_| !is_multi).unwrap_or(outcome));
+
     write_reply(out, ReplyHeader { xid, zxid, err }, |out| match (err, is_multi) {
         (0, true) => write_results(out, request.parts(), records),
         (0, false) => write_body(out, request),
@@ -62,11 +64,16 @@ fn write_results(out: &mut Vec<u8>, parts: &[WriteRequest<'_>], records: &[Outco
     if matches!(records.last(), Some(Outcome::Failed(_))) {
         // Any extra records precede the failed operation, and all results up to it are equal.
         let extra = records.len().saturating_sub(parts.len());
-        records[extra..].iter().for_each(|record| write_part(out, record));
-        return MultiResult::write_end(out);
+        for record in &records[extra..] {
+            write_part(out, record);
+        }
+        MultiResult::write_end(out);
+        return;
     }
+
     let mut records = records.iter();
     for part in parts {
+        // A removeRecursive has any number of records, which end with a check. Others have one.
         let op = part.op();
         let last = records.find(|it| op != OpCode::RemoveRecursive || **it == Outcome::Checked);
         if op.is_keeper() {

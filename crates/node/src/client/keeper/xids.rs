@@ -41,6 +41,7 @@ impl WideRequests {
             let (body, rest) = bytes.split_at(self.missing.min(bytes.len()));
             out.extend_from_slice(body);
             self.missing -= body.len();
+
             let (head, rest) = rest.split_at(rest.len().min(HEAD_BYTES - self.head.len()));
             self.head.extend_from_slice(head);
             if let Some(body_bytes) = narrow_head(&self.head, &mut out, &mut xids) {
@@ -62,13 +63,16 @@ fn narrow_head(head: &[u8], out: &mut Vec<u8>, xids: &mut Vec<i64>) -> Option<us
         0u32.write(out);
         return Some(usize::MAX);
     };
-    let (wide, op): (i64, i32) = (input.read().ok()?, input.read().ok()?);
+
+    let wide: i64 = input.read().ok()?;
+    let op: i32 = input.read().ok()?;
     let xid = if op == OpCode::Ping.code() {
         ReplyHeader::PING_XID
     } else {
         xids.push(wide);
         narrow(wide)
     };
+
     (length - ADDED_BYTES).write(out);
     RequestHeader { xid, op }.write(out);
     Some(body_bytes)
@@ -95,6 +99,8 @@ impl WideReplies {
             frames.push((length, self.take(xid)));
             end += LENGTH_BYTES + length as usize;
         }
+
+        // The frames move last to first, so that none overwrites one that has yet to move.
         let mut new_end = end + frames.len() * ADDED_BYTES as usize;
         out.resize(new_end, 0);
         for (length, xid) in frames.into_iter().rev() {
@@ -102,10 +108,12 @@ impl WideReplies {
             out.copy_within(end - rest..end, new_end - rest);
             end -= LENGTH_BYTES + length as usize;
             new_end -= LENGTH_BYTES + size_of::<i64>() + rest;
+
             let (prefix, header) = out[new_end..].split_at_mut(LENGTH_BYTES);
             prefix.copy_from_slice(&(length + ADDED_BYTES).to_be_bytes());
             header[..size_of::<i64>()].copy_from_slice(&xid.to_be_bytes());
         }
+
         if self.0.is_empty() {
             self.0.shrink_to(IDLE_XIDS);
         }
@@ -113,8 +121,12 @@ impl WideReplies {
 
     /// The oldest xid is the answered one, unless a reply to authentication overtakes others.
     fn take(&mut self, xid: i32) -> i64 {
-        let find = || self.0.iter().position(|wide| narrow(*wide) == xid);
-        let index = (xid > 0).then(find).flatten();
+        // The fixed xids of events and pings are negative, and are not in the queue.
+        if xid <= 0 {
+            return xid.into();
+        }
+
+        let index = self.0.iter().position(|wide| narrow(*wide) == xid);
         index.and_then(|index| self.0.remove(index)).unwrap_or(xid.into())
     }
 }

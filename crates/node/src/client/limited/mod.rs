@@ -114,7 +114,8 @@ impl Limiter {
     }
 
     fn record_reply(&mut self, now_ms: i64) {
-        (self.last_reply_ms, self.has_output) = (now_ms, true);
+        self.last_reply_ms = now_ms;
+        self.has_output = true;
     }
 
     /// Answers the pings of a delayed client, ahead of its other requests.
@@ -122,8 +123,10 @@ impl Limiter {
         let pings = core::mem::take(&mut self.unanswered_pings);
         let zxid = host.with_replica(|replica| replica.tree.last_zxid());
         let header = ReplyHeader { zxid, ..ReplyHeader::KEEP_ALIVE };
-        host.append(|out| (0..pings).for_each(|_| write_reply(out, header, |_| {})));
-        (0..pings).for_each(|_| host.on_event(ConnectionEvent::PacketReceived));
+        append_ping_replies(header, pings, host);
+        for _ in 0..pings {
+            host.on_event(ConnectionEvent::PacketReceived);
+        }
 
         self.answered_pings += pings;
         self.record_reply(now_ms);
@@ -155,6 +158,7 @@ impl Limiter {
             host.append(|out| write_reply(out, ReplyHeader::KEEP_ALIVE, |_| {}));
             self.record_reply(now_ms);
         }
+
         self.last_reply_ms + timeout_ms / 2 + 1
     }
 
@@ -165,21 +169,60 @@ impl Limiter {
         let timeout_ms = i64::from(state.timeout_ms());
         let seen_ms = state.last_seen_ms();
         let interval_ms = timeout_ms / PROBES_PER_TIMEOUT + 1;
-        let due_ms =
-            seen_ms + if self.probed_ms == Some(seen_ms) { interval_ms } else { timeout_ms / 2 };
+        let is_probing = self.probed_ms == Some(seen_ms);
+        let due_ms = seen_ms + if is_probing { interval_ms } else { timeout_ms / 2 };
         if now_ms < due_ms {
             return due_ms;
         }
+
         if !host.is_outbox_full() {
-            host.append(|out| {
-                (0..PROBE_REPLIES).for_each(|_| write_reply(out, ReplyHeader::KEEP_ALIVE, |_| {}))
-            });
+            append_ping_replies(ReplyHeader::KEEP_ALIVE, PROBE_REPLIES, host);
             state.touch(now_ms);
             self.probed_ms = Some(now_ms);
             self.record_reply(now_ms);
         }
         now_ms + interval_ms
     }
+
+    /// Sends what keeps a delayed client from giving up. Returns when to call again.
+    fn keep_connected(
+        &mut self,
+        state: &ConnectionState,
+        now_ms: i64,
+        host: &mut impl LimitHost,
+    ) -> Option<i64> {
+        if !self.is_delayed {
+            return None;
+        }
+
+        let timeout_ms = i64::from(state.timeout_ms());
+        let is_denied = self.bindings.iter().any(Binding::denies_request);
+        if !is_denied {
+            let probe_ms = self.probe(state, now_ms, host);
+            let keep_alive_ms = self.keep_alive(timeout_ms, now_ms, host);
+            Some(probe_ms.min(keep_alive_ms))
+        } else if self.unanswered_pings > 0 {
+            Some(self.answer_pings_late(timeout_ms, now_ms, host))
+        } else {
+            None
+        }
+    }
+
+    fn report_excesses(&mut self, now_ms: i64, host: &mut impl LimitHost) {
+        for binding in &mut self.bindings {
+            if let Some(kind) = binding.take_report(now_ms) {
+                host.on_limit_event(LimitEvent::Exceeded(binding.rule(), kind));
+            }
+        }
+    }
+}
+
+fn append_ping_replies(header: ReplyHeader, count: usize, host: &mut impl LimitHost) {
+    host.append(|out| {
+        for _ in 0..count {
+            write_reply(out, header, |_| {});
+        }
+    });
 }
 
 impl ClientConnection {
@@ -190,6 +233,7 @@ impl ClientConnection {
             if let Some(due) = self.delayed_handshake.take_if(|it| it.0 <= host.now_ms()) {
                 self.submit_handshake(due.1, host);
             }
+
             let pause = self.find_pause(host);
             if self.stage != Stage::Serving {
                 return Polled {
@@ -205,13 +249,17 @@ impl ClientConnection {
             self.select_rules(host);
             self.selection = version;
         }
+
         let Some(mut limiter) = self.limiter.take() else {
             let pause = self.find_pause(host);
             return self.next_step(pause);
         };
         let status = self.run_limiter(&mut limiter, host);
-        self.state
-            .set_delayed_requests(limiter.held.count().saturating_sub(limiter.answered_pings));
+
+        let delayed = limiter.held.count().saturating_sub(limiter.answered_pings);
+        self.state.set_delayed_requests(delayed);
+
+        // A limiter without rules stays until its queue is empty, or those requests would be lost.
         let is_needed = !limiter.bindings.is_empty() || limiter.held.front().is_some();
         self.limiter = (is_needed && self.stage == Stage::Serving).then_some(limiter);
         status
@@ -225,7 +273,8 @@ impl ClientConnection {
     /// Ends the turn, so that the next request meets the rules of the new identities.
     pub(super) fn invalidate_limits(&mut self) {
         if self.selection != Selection::None {
-            (self.selection, self.budget) = (Selection::Outdated, 0);
+            self.selection = Selection::Outdated;
+            self.budget = 0;
         }
     }
 
@@ -237,6 +286,7 @@ impl ClientConnection {
         frames: &mut Frames<'_>,
     ) -> Result<(), ClientError<'static>> {
         let Some(limiter) = &mut self.limiter else { return Ok(()) };
+
         let mut count = 0;
         let explain = |error| ClientError::of_frame(error, self.settings.limits);
         while let Some(payload) = frames.next_frame().map_err(explain)? {
@@ -246,6 +296,7 @@ impl ClientConnection {
             limiter.unanswered_pings += usize::from(op == Some(OpCode::Ping));
             limiter.is_closing |= op == Some(OpCode::CloseSession);
         }
+
         limiter.held.push(&bytes[..frames.consumed()], count);
         Ok(())
     }
@@ -256,17 +307,21 @@ impl ClientConnection {
         let session = self.state.session();
         let client = Client { address: self.peer, session, identities: &self.identities };
         let is_reload = matches!(self.selection, Selection::Version(_));
-        // Without a place, a session could not release its locks.
+
+        // A session with ephemerals always gets a slot, or it could not release its locks.
         let has_locks = host.with_replica(|it| it.tree.ephemeral_count_of(session) > 0);
         let is_denial_lifted = host.with_limits(|table| {
             let selected = table.select(&client);
             if selected.is_empty() && self.limiter.is_none() {
                 return false;
             }
+
             let new = || Box::new(Limiter::new(table.new_queue(), self.state.last_seen_ms()));
             let limiter = self.limiter.get_or_insert_with(new);
             // A reload counts the sessions that are being served, and ends none for their number.
             let is_admitted = has_locks || is_reload && limiter.excluded_since_ms.is_none();
+
+            // An unchanged rule keeps its binding, with the counts and the debts in it.
             let mut old = core::mem::take(&mut limiter.bindings);
             for (rule, group) in selected {
                 let mut binding = match old.iter().position(|it| it.is_for(&rule, &group)) {
@@ -276,8 +331,10 @@ impl ClientConnection {
                 binding.acquire_slot(table, session, is_admitted);
                 limiter.bindings.push(binding);
             }
+
             is_reload && old.iter().any(|it| it.has_denied)
         });
+
         if is_denial_lifted {
             // Caches and latches repeat a denied request only after a reconnect.
             self.close(None, host);
@@ -286,26 +343,17 @@ impl ClientConnection {
 
     fn run_limiter(&mut self, limiter: &mut Limiter, host: &mut impl LimitHost) -> Polled {
         let now_ms = host.now_ms();
-        let timeout_ms = self.state.timeout_ms().into();
         let excluded_until_ms = self.check_exclusion(limiter, now_ms, host);
         let blocked = self.release_requests(limiter, now_ms, host).err();
         let retry_ms = if let Some(Blocked::Until(at_ms)) = blocked { Some(at_ms) } else { None };
-        limiter.is_delayed = retry_ms.is_some() || limiter.is_delayed && blocked.is_some();
+        let stays_delayed = limiter.is_delayed && blocked.is_some();
+        limiter.is_delayed = retry_ms.is_some() || stays_delayed;
 
-        let is_denied = limiter.bindings.iter().any(Binding::denies_request);
-        let is_kept_alive = limiter.is_delayed && !is_denied;
-        let probe_ms = is_kept_alive.then(|| limiter.probe(&self.state, now_ms, host));
-        let keep_alive_ms = is_kept_alive.then(|| limiter.keep_alive(timeout_ms, now_ms, host));
-        let has_late_pings = is_denied && limiter.is_delayed && limiter.unanswered_pings > 0;
-        let ping_ms = has_late_pings.then(|| limiter.answer_pings_late(timeout_ms, now_ms, host));
+        let keep_alive_ms = limiter.keep_connected(&self.state, now_ms, host);
 
         // A large reply is paid off even while no request waits for that.
         let payment_ms = limiter.bindings.iter_mut().filter_map(|it| it.pay(now_ms)).min();
-        for binding in &mut limiter.bindings {
-            if let Some(kind) = binding.take_report(now_ms) {
-                host.on_limit_event(LimitEvent::Exceeded(binding.rule(), kind));
-            }
-        }
+        limiter.report_excesses(now_ms, host);
 
         // A delayed connection is read on, as long as its queue has room.
         let keeps_reading = limiter.is_delayed && !limiter.held.is_full() && !limiter.is_closing;
@@ -317,7 +365,7 @@ impl ClientConnection {
         };
         let pause = pause.or((self.selection == Selection::Outdated).then_some(Pause::TurnEnded));
 
-        let times = [retry_ms, probe_ms, keep_alive_ms, ping_ms, payment_ms, excluded_until_ms];
+        let times = [retry_ms, keep_alive_ms, payment_ms, excluded_until_ms];
         Polled {
             step: self.next_step(pause).step,
             has_output: core::mem::take(&mut limiter.has_output) || self.stage == Stage::Closing,

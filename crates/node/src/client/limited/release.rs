@@ -55,6 +55,24 @@ impl<'a> Head<'a> {
     }
 }
 
+impl Limiter {
+    /// Removes the oldest request, which has been started or refused.
+    fn finish_request(&mut self, is_ping: bool, reply_bytes: usize, now_ms: i64) {
+        for binding in &mut self.bindings {
+            binding.finish(reply_bytes, now_ms);
+        }
+        if self.excluded_since_ms.is_some()
+            && self.bindings.iter().all(|binding| binding.exclusion().is_none())
+        {
+            self.excluded_since_ms = None;
+        }
+
+        self.unanswered_pings -= usize::from(is_ping);
+        self.held.pop();
+        self.record_reply(now_ms);
+    }
+}
+
 impl ClientConnection {
     /// Handles the queued requests, until one must wait.
     pub(super) fn release_requests(
@@ -71,35 +89,34 @@ impl ClientConnection {
             if !self.has_budget() || self.state.gate.pause_unless(|| self.can_read(host)) {
                 return Err(Blocked::Busy);
             }
+
             let head = Head::parse(frame, &self.state.keeper, self.settings.limits);
             let is_ping = head.is_some_and(|head| head.op == OpCode::Ping);
             if is_ping && limiter.answered_pings > 0 {
+                // This ping was answered out of order, and must not get a second reply.
                 limiter.answered_pings -= 1;
                 self.spend(cost(frame.len()));
                 limiter.held.pop();
                 continue;
             }
+
             let bindings = &mut limiter.bindings[..];
             let is_refused = match head.filter(|head| self.may_request && !head.is_exempt()) {
                 Some(head) => self.enforce(bindings, head, overflow_ms, now_ms, host)?,
                 None => false,
             };
+
             // The C client closes its socket at the next reply, so its close must start in this
             // turn.
             if is_refused && !limiter.is_closing {
                 self.spend(cost(frame.len()));
             }
+
+            // The size of any earlier replies is discarded, so that this request pays only its own.
             host.take_reply_bytes();
             let later_bytes = limiter.held.frame_bytes() - frame.len() + self.unprocessed_bytes();
             if is_refused || self.start_frame(frame, later_bytes, host) {
-                let reply_bytes = host.take_reply_bytes();
-                bindings.iter_mut().for_each(|it| it.finish(reply_bytes, now_ms));
-                limiter
-                    .excluded_since_ms
-                    .take_if(|_| bindings.iter().all(|it| it.exclusion().is_none()));
-                limiter.unanswered_pings -= usize::from(is_ping);
-                limiter.held.pop();
-                limiter.record_reply(now_ms);
+                limiter.finish_request(is_ping, host.take_reply_bytes(), now_ms);
             }
         }
         Ok(())
@@ -112,6 +129,7 @@ impl ClientConnection {
         if let Err(error) = self.process_requests(frame, later_bytes, &mut frames, host) {
             self.close(Some(error), host);
         }
+
         // The frame is not in the input buffer, and a backlog would keep the socket from being read.
         self.has_backlog = had_backlog;
         frames.consumed() > 0
@@ -139,12 +157,15 @@ impl ClientConnection {
                 } else {
                     self.refuse(head, ErrorCode::OperationTimeout, host)?;
                 }
-                bindings.iter_mut().for_each(Binding::cancel);
+                for binding in bindings {
+                    binding.cancel();
+                }
                 host.on_limit_event(LimitEvent::Overflowed);
                 return Ok(true);
             }
             result => result?,
         }
+
         let is_denied = !head.restores_watches() && bindings.iter_mut().any(Binding::check_denial);
         if is_denied {
             self.refuse(head, ErrorCode::NoAuth, host)?;
@@ -165,6 +186,7 @@ impl ClientConnection {
         for binding in bindings.iter_mut().filter(|it| !it.is_charged()) {
             binding.charge(&request, head.frame_bytes);
         }
+
         let covering = bindings.iter_mut().filter(|it| it.covers_request());
         if let Some(at_ms) = covering.filter_map(|it| it.pay(now_ms)).min() {
             return Err(Blocked::Until(at_ms));
@@ -172,22 +194,30 @@ impl ClientConnection {
         if head.restores_watches() {
             return Ok(());
         }
+
         for binding in &mut *bindings {
             if binding.meters_reply() && is_read(head.op) {
                 // Only a direct read shows the size of its reply.
                 self.wait_for_replies()?;
             }
+
             let Some(due_ms) = binding.recount_due_ms() else { continue };
-            match (binding.is_enforced(), now_ms < due_ms) {
-                (true, true) => return Err(Blocked::Until(due_ms)),
-                (true, false) => self.wait_for_replies()?,
-                (false, true) => continue,
-                (false, false) => {}
+            let is_due = now_ms >= due_ms;
+            if binding.is_enforced() {
+                if !is_due {
+                    return Err(Blocked::Until(due_ms));
+                }
+                // The replica's count lacks what the requests in flight will add.
+                self.wait_for_replies()?;
+            } else if !is_due {
+                continue;
             }
+
             let request = &*request;
             let owner = (self.state.id, self.state.session());
             host.with_replica(|replica| binding.recount(request, replica, owner, now_ms));
         }
+
         let retry_ms = bindings.iter_mut().filter_map(|it| it.check_wait(now_ms)).max();
         retry_ms.map_or(Ok(()), |at_ms| Err(Blocked::Until(at_ms)))
     }
@@ -204,6 +234,7 @@ impl ClientConnection {
         code: ErrorCode,
         host: &mut impl LimitHost,
     ) -> Result<(), Blocked> {
+        // The refusal bypasses the core's queue, so it would overtake the replies in flight.
         let waited = self.wait_for_replies();
         mutant!(RefusalOvertakesReplies, let waited = Ok(()));
         waited?;
@@ -216,6 +247,7 @@ impl ClientConnection {
             zxid,
             err: if results.is_some() { 0 } else { code.code() },
         };
+
         host.append(|out| write_reply(out, header, |out| out.extend(results.unwrap_or_default())));
         Ok(())
     }

@@ -91,9 +91,11 @@ impl Shortage {
         let ClientInput::Requested { conn, op, body, offset, received_ms, .. } = front.input else {
             return Verdict::Pass;
         };
+
         let is_short = !self.is_over();
         let is_behind_refusal = front.state.is_behind_refusal(*offset);
-        if !op.is_write() || !is_short && !is_behind_refusal {
+        let needs_check = op.is_write() && (is_short || is_behind_refusal);
+        if !needs_check {
             return Verdict::Pass;
         }
         let Ok(write) = WriteRequest::decode(*op, body, self.limits) else { return Verdict::Pass };
@@ -107,6 +109,7 @@ impl Shortage {
             }
             return Verdict::Refuse;
         }
+
         if !is_short || self.admit(&write, body.len(), session, front.is_idle, tree) {
             return Verdict::Pass;
         }
@@ -141,9 +144,15 @@ impl Shortage {
             self.reserve.settle(session);
         }
 
+        if !may_grow(tree, write) {
+            return true;
+        }
+
         // An earlier write in flight could make a futile one succeed.
-        !may_grow(tree, write)
-            || is_idle && bytes <= REQUEST_BYTES_MAX && is_futile(tree, write)
-            || self.reserve.grant(session, claim(tree, write, session), bytes, write.parts().len())
+        if is_idle && bytes <= REQUEST_BYTES_MAX && is_futile(tree, write) {
+            return true;
+        }
+
+        self.reserve.grant(session, claim(tree, write, session), bytes, write.parts().len())
     }
 }

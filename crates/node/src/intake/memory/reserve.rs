@@ -46,10 +46,13 @@ impl Reserve {
         bytes: usize,
         operations: usize,
     ) -> bool {
+        debug_assert!(eighths <= 8, "a write claims more than the whole reserve");
         let used = self.applied_bytes + self.accounts.len() * ENTRY_BYTES;
         let share = (self.bytes_max / 8 * eighths).saturating_sub(used) / SHARE_DIVISOR;
+
         let mut account = self.accounts.get(&session).copied().unwrap_or_default();
         account.granted_bytes += bytes + operations * ENTRY_BYTES;
+
         let fits =
             bytes <= REQUEST_BYTES_MAX && account.applied_bytes + account.granted_bytes <= share;
         if fits {
@@ -81,6 +84,8 @@ impl Reserve {
                 ENTRY_BYTES + 2 * change.path.len() + change.data_bytes + acl.sum::<usize>();
             account.applied_bytes += bytes;
             self.applied_bytes += bytes;
+
+            // The new charge replaces any earlier one for this znode.
             self.refund(change.path);
             self.znodes.insert(change.path.into(), (session, bytes));
         }

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use base::{Capabilities, Now, ServerId, SessionId};
 use tree::Tree;
-use wire::{LeaseId, LeaseRequest, LogEntry, SessionTouch, Txn};
+use wire::{ElectionNotification, LeaseId, LeaseRequest, LogEntry, SessionTouch, Txn};
 use zab::{Input, Packet, PeerFault, QuorumConfig, Retention};
 
 use super::QuorumMember;
@@ -40,16 +40,11 @@ impl QuorumMember {
             }
             PeerInput::Zab(input) => self.handle_zab_input(role, now, input),
             PeerInput::Notified(from, message) => {
-                match message.config.is_none() && self.peer.config().contains(from) {
-                    true => self.on_3_4.insert(from),
-                    false => self.on_3_4.remove(&from),
-                };
-                self.update_blank(tree);
-                self.handle_zab_input(role, now, identity_input(from, &message));
-                self.handle_zab_input(role, now, notification_input(from, &message));
+                self.handle_notification(role, tree, now, from, &message);
             }
             PeerInput::Message(from, message) => {
-                return Some((from, self.handle_message(role, tree, now, from, message)?));
+                let message = self.handle_message(role, tree, now, from, message)?;
+                return Some((from, message));
             }
             PeerInput::SnapshotReceived(position, received) => {
                 self.handle_snapshot(role, now, position, received);
@@ -69,6 +64,27 @@ impl QuorumMember {
             DiskEvent::Reloaded(tree) => return self.handle_reloaded(tree),
         };
         self.handle_zab_input(role, now, input);
+    }
+
+    fn handle_notification(
+        &mut self,
+        role: &mut Role,
+        tree: &Tree,
+        now: Now,
+        from: ServerId,
+        message: &ElectionNotification,
+    ) {
+        // Only ZooKeeper 3.4 sends its votes without a configuration.
+        if message.config.is_none() && self.peer.config().contains(from) {
+            self.on_3_4.insert(from);
+        } else {
+            self.on_3_4.remove(&from);
+        }
+
+        // ZAB needs the sender's ensemble first, or it could count the vote of a foreign server.
+        self.update_blank(tree);
+        self.handle_zab_input(role, now, identity_input(from, message));
+        self.handle_zab_input(role, now, notification_input(from, message));
     }
 
     fn handle_message(
@@ -96,6 +112,8 @@ impl QuorumMember {
             PeerMessage::SyncHeartbeat => {
                 self.handle_zab_input(role, now, Input::SnapshotSending(from))
             }
+
+            // Only a synchronized learner of this server may send these.
             PeerMessage::Request(_)
             | PeerMessage::Revalidate(_)
             | PeerMessage::DigestReport(_)
@@ -110,10 +128,13 @@ impl QuorumMember {
             PeerMessage::LeaseRequest(lease, request) => {
                 return Some(SessionMessage::Lease(lease, request));
             }
+
+            // These replies promise that earlier commits are visible, so they queue after those.
             PeerMessage::LeaseReply(lease, reply) => {
                 self.queue_step(ApplyStep::LeaseReply(Box::new((lease, reply))))
             }
             PeerMessage::Synced => self.queue_step(ApplyStep::Synced),
+
             PeerMessage::DigestReport(report) => self.handle_digest_report(role, now, from, report),
             PeerMessage::HandOver => self.handle_zab_input(role, now, Input::HandOver),
             PeerMessage::HandOverRefused => {
@@ -142,12 +163,9 @@ impl QuorumMember {
         } else if let Packet::Proposal(_, entry) = &packet
             && self.peer.syncs_with() == Some(from)
         {
-            self.synced = (self.synced.0 + 1, self.synced.1 + entry.len());
-            let Retention { count, bytes } = self.peer.history().retention();
-            if self.synced.0 > count || self.synced.1 > bytes / 4 {
-                self.handle_zab_input(role, now, Input::HistoryFull);
-            }
+            self.record_synced_entry(role, now, entry.len());
         }
+
         match check_packet(tree, self, &packet) {
             PacketCheck::Valid => {}
             PacketCheck::Reconfig(next) => {
@@ -158,7 +176,20 @@ impl QuorumMember {
                 return self.handle_zab_input(role, now, Input::Disconnected(from));
             }
         }
+
         self.handle_zab_input(role, now, Input::Received(from, packet));
+    }
+
+    /// Counts a transaction of the current synchronization, and tells ZAB once those are more than
+    /// its history should hold.
+    fn record_synced_entry(&mut self, role: &mut Role, now: Now, entry_bytes: usize) {
+        self.synced_entries += 1;
+        self.synced_bytes += entry_bytes;
+
+        let Retention { count, bytes } = self.peer.history().retention();
+        if self.synced_entries > count || self.synced_bytes > bytes / 4 {
+            self.handle_zab_input(role, now, Input::HistoryFull);
+        }
     }
 }
 
@@ -179,6 +210,7 @@ fn check_packet(tree: &Tree, member: &QuorumMember, packet: &Packet<Entry>) -> P
     else {
         return PacketCheck::Valid;
     };
+
     match LogEntry::decode(entry, tree.options().limits) {
         Ok(entry) if entry.header.zxid != *zxid => PacketCheck::Malformed,
         Ok(LogEntry { txn: Txn::Reconfig(set), .. })

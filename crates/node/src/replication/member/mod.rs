@@ -85,8 +85,10 @@ pub(crate) struct QuorumMember {
     queue: VecDeque<Queued>,
     effects: VecDeque<Effect>,
     activation: ActivationGate,
-    /// Log entries that have not been passed to the shell yet, and their log generation.
-    appends: (OpenBatch, u64),
+    /// Log entries that have not been passed to the shell yet.
+    appends: OpenBatch,
+    /// The log generation of `appends`.
+    append_generation: u64,
     pub(crate) digests: DigestMonitor,
     /// The tree that the next FOLLOWERINFO or OBSERVERINFO reports.
     reported_tree: Option<TreeDigest>,
@@ -96,7 +98,8 @@ pub(crate) struct QuorumMember {
     matching_voters: BTreeSet<ServerId>,
     tree_stage: TreeStage,
     /// The number and the size of the transactions that the current synchronization has brought.
-    synced: (usize, usize),
+    synced_entries: usize,
+    synced_bytes: usize,
     /// When the next [`PeerMessage::SyncHeartbeat`] may be sent, on the monotonic clock.
     next_heartbeat_ms: i64,
     /// The start zxid of the serving epoch. Java servers show it to clients as if it were a
@@ -131,6 +134,7 @@ impl QuorumMember {
             }),
         };
         let config = if settings.has_oracle { config.with_oracle() } else { config };
+
         let initial = InitialState {
             epochs: state.epochs,
             history: state.history,
@@ -140,18 +144,21 @@ impl QuorumMember {
             identity: Some((state.identity, state.spare_id)),
             observer_master_seed: settings.observer_master_seed,
         };
+
         let mut member = QuorumMember {
             peer: Peer::new(me, config, timing, initial, now.mono_ms),
             queue: VecDeque::new(),
             effects: VecDeque::new(),
             activation,
-            appends: Default::default(),
+            appends: OpenBatch::default(),
+            append_generation: 0,
             digests: DigestMonitor::default(),
             reported_tree: None,
             first_tree: None,
             matching_voters: BTreeSet::new(),
             tree_stage: TreeStage::Loaded,
-            synced: (0, 0),
+            synced_entries: 0,
+            synced_bytes: 0,
             next_heartbeat_ms: 0,
             epoch_start: Zxid::ZERO,
             leader_capabilities: Capabilities::NONE,
@@ -164,6 +171,7 @@ impl QuorumMember {
             reconfig,
             read_only_after_ms: settings.read_only_after_ms,
         };
+
         member.collect_effects(&mut Role::Looking { since_ms: now.mono_ms }, now);
         member
     }
@@ -182,18 +190,22 @@ impl QuorumMember {
             && !self.peer.is_excluded()
             && self.has_tree()
             && !self.peer.history().is_lost();
+
         self.read_only_after_ms.filter(|_| is_eligible).map(|after_ms| since_ms + after_ms)
     }
 
     pub(crate) fn handle_zab_input(&mut self, role: &mut Role, now: Now, input: Input<Entry>) {
+        // A FOLLOWERINFO or OBSERVERINFO opens a new link, which replaces the learner's last one.
         if let Input::Received(server, Packet::LearnerInfo { .. }) | Input::Disconnected(server) =
             &input
         {
             self.forget_link(role, *server);
         }
+
         self.activation.handle_time(now.mono_ms);
         self.peer.handle(now.mono_ms, input);
         self.collect_effects(role, now);
+
         // Keep the leader from giving up a sync that takes longer than `initLimit`.
         if let Some(leader) = self.peer.syncs_with()
             && now.mono_ms >= self.next_heartbeat_ms
@@ -211,6 +223,7 @@ impl QuorumMember {
         } else if let Some(learner) = role.learner_mut() {
             learner.forget_observer(server);
         }
+
         self.queue.retain(|queued| {
             let (Queued::Apply(ApplyStep::Tree(TreeStep::SendSnapshot(to, _)))
             | Queued::Send(to, _)
@@ -229,9 +242,11 @@ impl QuorumMember {
             if let Some(leader) = role.leader_mut() {
                 leader.record_proposal_size(entry.len());
             }
+
             let Some(proposed) = self.peer.propose(now.mono_ms, entry) else { break };
             assert!(proposed == zxid, "transaction prepared as {zxid} but proposed as {proposed}");
         }
+
         self.collect_effects(role, now);
     }
 
@@ -256,20 +271,28 @@ impl QuorumMember {
 
     /// Starts a ping round that confirms leadership, if a `sync` or a lease reply waits for one.
     pub(crate) fn confirm_leadership(&mut self, role: &mut Role, now: Now) {
-        if let Some(leader) = role.leader_mut().filter(|leader| leader.needs_ping()) {
-            if let Some(ping_seq) = self.peer.confirm_leadership(now.mono_ms) {
-                leader.record_ping(ping_seq);
-            }
-            self.collect_effects(role, now);
+        let Some(leader) = role.leader_mut() else { return };
+        if !leader.needs_ping() {
+            return;
         }
+
+        if let Some(ping_seq) = self.peer.confirm_leadership(now.mono_ms) {
+            leader.record_ping(ping_seq);
+        }
+        self.collect_effects(role, now);
     }
 
     /// Records that this member serves in a new epoch, whose history the tree has.
     pub(crate) fn handle_established(&mut self, tree: &mut Tree, now: Now, epoch: Epoch) {
         assert!(self.has_tree(), "epoch {epoch} is established without a tree");
+
         self.epoch_start = epoch.start_zxid();
         self.digests.handle_epoch_established();
+
+        // Until now the tree may have had uncommitted transactions, which no snapshot may contain
+        // (ZOOKEEPER-1549).
         self.push_disk_op(DiskOp::TreeCommitted(tree.last_zxid()));
+
         if self.reconfig.is_some() {
             self.publish_config(tree, now);
         }
@@ -292,7 +315,8 @@ impl QuorumMember {
         use zab::Effect as Zab;
         while let Some(effect) = self.peer.poll_effect() {
             let queued = match effect {
-                // No later effect is queued ahead of these two, so they need not pass the queue.
+                // These two are the most frequent effects. With an empty queue they overtake
+                // nothing, so they can skip it.
                 Zab::Append(position, entry) if self.queue.is_empty() => {
                     self.append(position, &entry);
                     continue;
@@ -301,10 +325,8 @@ impl QuorumMember {
                     self.effects.push_back(Effect::Send(to, PeerMessage::Zab(packet)));
                     continue;
                 }
+
                 Zab::Commit(zxid) if self.apply_to_staged(zxid) => continue,
-                Zab::SendLog { to, since, upto } => {
-                    Queued::Shell(Effect::SendLog { to, since, upto })
-                }
                 Zab::Commit(zxid) => Queued::Apply(ApplyStep::Commit(zxid)),
                 Zab::SendSnapshot { to, since, .. } => {
                     Queued::Apply(ApplyStep::Tree(TreeStep::SendSnapshot(to, since)))
@@ -325,6 +347,7 @@ impl QuorumMember {
                 Zab::Restore(_) => Queued::Apply(ApplyStep::Restore(RestoreStep::Install)),
                 Zab::LoadLiveCopy => Queued::Apply(ApplyStep::Tree(TreeStep::LoadLiveCopy)),
                 Zab::RestoreCanceled => Queued::Apply(ApplyStep::Restore(RestoreStep::Cancel)),
+
                 Zab::Send(to, packet @ (Packet::Ping(_) | Packet::Pong(_)))
                     if self.is_at_gate() && self.queue.iter().all(Queued::is_broadcast) =>
                 {
@@ -334,6 +357,10 @@ impl QuorumMember {
                 }
                 Zab::Send(to, packet) => Queued::Send(to, packet),
                 Zab::Append(position, entry) => Queued::Append(position, entry),
+
+                Zab::SendLog { to, since, upto } => {
+                    Queued::Shell(Effect::SendLog { to, since, upto })
+                }
                 Zab::Notify(to, vote) => Queued::Shell(Effect::Notify(to, vote)),
                 Zab::Connect(leader) => Queued::Shell(Effect::Connect(leader)),
                 Zab::ConnectToMaster(master) => Queued::Shell(Effect::ConnectToMaster(master)),
@@ -357,6 +384,7 @@ impl QuorumMember {
             self.queue.push_back(queued);
         }
 
+        // A step needs the write lock, so it goes back to the front until `next_step` takes it.
         if !matches!(self.queue.front(), None | Some(Queued::Apply(_)))
             && let Some(step) = self.dispatch_until_step(role)
         {
@@ -368,24 +396,33 @@ impl QuorumMember {
     /// it, and they wait for it.
     fn queue_membership(&mut self, membership: Membership, now: Now) {
         let version = membership.committed.version;
-        let is_disk_op = |it: &Queued| matches!(it, Queued::Shell(Effect::Disk(_)));
-        let from = self.queue.iter().rposition(is_disk_op).map_or(0, |index| index + 1);
-        let first = self.queue.range(from..).position(|queued| queued.reveals(version));
-        // A leader without learners announces nothing, and its commit is the next effect.
-        let is_logged = version.counter() > 0 && version <= self.peer.history().committed();
-        let first = first.or(is_logged.then_some(self.queue.len() - from));
+        let revealed_at = self.find_first_revealing(version);
         let is_activation = self.activation.record_version(version);
         mutant!(ActivationOvertakesSave, let is_activation = false);
+
         self.queue.push_back(Queued::Shell(Effect::MembershipChanged(membership.clone())));
         let save = Queued::Shell(Effect::Disk(DiskOp::SaveMembership(membership)));
-        match first.filter(|_| is_activation) {
-            Some(first) => {
-                self.queue.insert(from + first, Queued::Gate);
-                self.queue.insert(from + first, save);
-                self.activation.close(now.mono_ms + self.sync_limit_ms);
-            }
-            None => self.queue.push_back(save),
+        if is_activation && let Some(index) = revealed_at {
+            self.queue.insert(index, Queued::Gate);
+            self.queue.insert(index, save);
+            self.activation.close(now.mono_ms + self.sync_limit_ms);
+        } else {
+            self.queue.push_back(save);
         }
+    }
+
+    /// The position in the queue at which the commit of this configuration would first show.
+    fn find_first_revealing(&self, version: Zxid) -> Option<usize> {
+        // Disk operations keep their order, so the save may not go before a queued one.
+        let is_disk_op = |queued: &Queued| matches!(queued, Queued::Shell(Effect::Disk(_)));
+        let from = self.queue.iter().rposition(is_disk_op).map_or(0, |index| index + 1);
+        if let Some(offset) = self.queue.range(from..).position(|queued| queued.reveals(version)) {
+            return Some(from + offset);
+        }
+
+        // A leader without learners announces nothing, and its commit is the next effect.
+        let is_logged = version.counter() > 0 && version <= self.peer.history().committed();
+        is_logged.then_some(self.queue.len())
     }
 
     fn is_at_gate(&self) -> bool {
@@ -407,13 +444,16 @@ impl QuorumMember {
     }
 
     fn append(&mut self, position: LogPosition, entry: &[u8]) {
-        if position.generation != self.appends.1 {
+        // A batch is reported as durable with one position, so it cannot span two generations.
+        if position.generation != self.append_generation {
             self.flush_appends();
-            self.appends.1 = position.generation;
+            self.append_generation = position.generation;
         }
-        self.appends.0.add(position.zxid, |out| out.extend_from_slice(entry));
+
+        self.appends.add(position.zxid, |out| out.extend_from_slice(entry));
     }
 
+    /// Adds to a packet what ZAB does not know, and sends it.
     fn send_packet(&mut self, role: &mut Role, to: ServerId, mut packet: Packet<Entry>) {
         if let Packet::LearnerInfo(info) = &mut packet {
             info.tree = self.reported_tree;
@@ -423,6 +463,7 @@ impl QuorumMember {
             *capabilities =
                 if is_master { self.leader_capabilities } else { self.own_capabilities };
         }
+
         if let Packet::Pong(ping_seq) = packet {
             let touched = role.learner_mut().map(LearnerState::take_touched).unwrap_or_default();
             return self.push_effect(Effect::Send(to, PeerMessage::Pong(ping_seq, touched)));
@@ -460,9 +501,9 @@ impl QuorumMember {
 
     pub(super) fn has_steps(&self, role: &Role) -> bool {
         let must_leave_read_only = role.is_read_only() && !self.peer.is_looking();
-        must_leave_read_only
-            || matches!(self.tree_stage, TreeStage::Reloaded { .. })
-            || !self.queue.is_empty() && !self.is_at_gate() && !self.is_reloading()
+        let has_reloaded = matches!(self.tree_stage, TreeStage::Reloaded { .. });
+        let can_dispatch = !self.queue.is_empty() && !self.is_at_gate() && !self.is_reloading();
+        must_leave_read_only || has_reloaded || can_dispatch
     }
 
     pub(super) fn next_step(&mut self, role: &mut Role) -> Option<ApplyStep> {
@@ -470,6 +511,8 @@ impl QuorumMember {
         if !self.is_reloading() {
             return Some(step);
         }
+
+        // The step would run on the empty tree that stands in during a reload.
         self.queue.push_front(Queued::Apply(step));
         None
     }
@@ -482,8 +525,9 @@ impl QuorumMember {
     }
 
     fn flush_appends(&mut self) {
-        let (batch, generation) = &mut self.appends;
-        self.effects.extend(batch.take(*generation).map(Effect::Append));
+        if let Some(batch) = self.appends.take(self.append_generation) {
+            self.effects.push_back(Effect::Append(batch));
+        }
     }
 
     pub(crate) fn push_disk_op(&mut self, op: DiskOp) {
@@ -491,12 +535,15 @@ impl QuorumMember {
     }
 
     pub(crate) fn push_effect(&mut self, effect: Effect) {
+        // A disk operation must not overtake earlier appends. For example, `currentEpoch` would be
+        // saved before the history that it stands for (ZOOKEEPER-4643).
         if matches!(effect, Effect::Disk(_)) {
             self.flush_appends();
         }
         if matches!(effect, Effect::Disk(DiskOp::SaveMembership(_))) {
             self.activation.record_queued();
         }
+
         self.effects.push_back(effect);
     }
 

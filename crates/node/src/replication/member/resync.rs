@@ -27,7 +27,9 @@ impl QuorumMember {
             self.reported_tree = reported_digest(tree).filter(|_| is_in_doubt);
         }
         self.update_blank(tree);
-        self.synced = (0, 0);
+
+        self.synced_entries = 0;
+        self.synced_bytes = 0;
         self.handle_zab_input(role, now, Input::Connected(leader));
     }
 
@@ -43,15 +45,19 @@ impl QuorumMember {
         let check = info
             .tree
             .map(|learner| check_tree(learner, tree, self.peer.history(), self.first_tree));
-        match check == Some(TreeCheck::Matches) && self.peer.config().is_voter(from) {
-            true => self.matching_voters.insert(from),
-            false => self.matching_voters.remove(&from),
-        };
+        if check == Some(TreeCheck::Matches) && self.peer.config().is_voter(from) {
+            self.matching_voters.insert(from);
+        } else {
+            self.matching_voters.remove(&from);
+        }
 
+        // A mismatch does not tell which tree is wrong. ZAB learns of it, and sends a snapshot,
+        // only if the learner's tree is freshly restored or a quorum has this server's.
         let differs = check == Some(TreeCheck::Differs);
         let is_restored = info.tree.is_some_and(|tree| tree.zxid.counter() == 0);
         let is_replaced = differs && (is_restored || self.is_confirmed_without(role, from));
         info.check = check.filter(|_| is_replaced || !differs).unwrap_or_default();
+
         // A member on 3.4 gets a snapshot, because it may be unable to read the log.
         if self.on_3_4.contains(&from) {
             info.check = TreeCheck::Suspect;
@@ -73,8 +79,11 @@ impl QuorumMember {
     fn is_confirmed_without(&self, role: &mut Role, learner: ServerId) -> bool {
         let mut voters = self.electorate();
         voters.learners.remove(&learner);
+
         let Some(leader) = role.leader_mut() else { return false };
-        self.matching_voters.iter().for_each(|voter| leader.arbiter.record_match_at_join(*voter));
+        for voter in &self.matching_voters {
+            leader.arbiter.record_match_at_join(*voter);
+        }
         leader.arbiter.is_confirmed(Zxid::ZERO, &voters)
     }
 
@@ -124,13 +133,19 @@ impl QuorumMember {
         if !report.requests_resync {
             return;
         }
+
         let voters = self.electorate();
         if leader_state.arbiter.grant(from, &voters) {
-            return self.push_effect(Effect::Send(from, PeerMessage::Resync));
+            self.push_effect(Effect::Send(from, PeerMessage::Resync));
+        } else if leader_state.arbiter.is_outvoted_by(from, &voters) {
+            self.handle_zab_input(role, now, Input::TransferLeadership(from));
+        } else {
+            self.query_other_digests(from);
         }
-        if leader_state.arbiter.is_outvoted_by(from, &voters) {
-            return self.handle_zab_input(role, now, Input::TransferLeadership(from));
-        }
+    }
+
+    /// Asks for fresh reports, which may decide the next request of the learner `from`.
+    fn query_other_digests(&mut self, from: ServerId) {
         let others = self.peer.learners().filter(|it| it.is_synced && it.server != from);
         for learner in others.map(|it| it.server).collect::<Vec<_>>() {
             self.push_effect(Effect::Send(learner, PeerMessage::DigestQuery));

@@ -8,7 +8,7 @@
 use alloc::boxed::Box;
 use core::mem;
 
-use base::{Now, Zxid, mutant};
+use base::{Epoch, Now, ServerId, Zxid, mutant};
 use tree::Tree;
 use wire::LogEntry;
 use zab::{ElectionCause, Input, LeaderLostReason, LogPosition, Overlap};
@@ -44,6 +44,7 @@ impl QuorumMember {
 
     /// Tells ZAB whether the tree has user znodes, before it reports that to another server.
     pub(super) fn update_blank(&mut self, tree: &Tree) {
+        // The empty tree that stands in for a freed one would pass this member off as blank.
         if self.has_tree() {
             self.peer.set_blank(is_blank(tree));
         }
@@ -51,30 +52,8 @@ impl QuorumMember {
 
     pub(crate) fn run_tree_step(&mut self, tree: &mut Tree, now: Now, step: TreeStep) {
         match step {
-            TreeStep::SendSnapshot(to, since) => {
-                if self.peer.has_standalone_writes() && !self.peer.is_observer_master() {
-                    // The learner may have other writes under the same zxids, so it keeps its
-                    // files.
-                    self.push_effect(Effect::Send(to, PeerMessage::Resync));
-                }
-                let is_in_epoch =
-                    self.peer.serving_epoch().is_some_and(|it| tree.last_zxid() > it.start_zxid());
-                self.push_effect(Effect::SendSnapshot {
-                    to,
-                    since,
-                    is_in_epoch,
-                    view: Box::new(tree.view()),
-                });
-            }
-            TreeStep::Truncate(to) => {
-                let needs_reload = tree.last_zxid() > to.zxid;
-                mutant!(TruncationKeepsTree, let needs_reload = false);
-                if needs_reload {
-                    self.free_tree(tree, TreeStage::Reloading);
-                }
-                let reload = if needs_reload { Reload::Required } else { Reload::NotRequired };
-                self.push_disk_op(DiskOp::Truncate(to, reload));
-            }
+            TreeStep::SendSnapshot(to, since) => self.send_snapshot(tree, to, since),
+            TreeStep::Truncate(to) => self.truncate_log(tree, to),
             TreeStep::ReceiveSnapshot(position) => {
                 // A member without a database has an empty tree, and no files to reload it from.
                 if !self.peer.history().is_lost() {
@@ -86,14 +65,45 @@ impl QuorumMember {
                 self.free_tree(tree, TreeStage::Reloading);
                 self.push_disk_op(DiskOp::LoadLiveCopy);
             }
-            TreeStep::SaveCurrentEpoch(epoch) => match self.take_staged() {
-                Some(staged) => {
-                    self.replace_tree(tree, staged, now);
-                    self.digests.handle_snapshot_installed();
-                    self.push_disk_op(DiskOp::InstallSnapshot(epoch));
-                }
-                None => self.push_disk_op(DiskOp::SaveCurrentEpoch(epoch)),
-            },
+            TreeStep::SaveCurrentEpoch(epoch) => self.save_current_epoch(tree, now, epoch),
+        }
+    }
+
+    fn send_snapshot(&mut self, tree: &mut Tree, to: ServerId, since: Option<Zxid>) {
+        if self.peer.has_standalone_writes() && !self.peer.is_observer_master() {
+            // The learner may have other writes under the same zxids, so it keeps its files.
+            self.push_effect(Effect::Send(to, PeerMessage::Resync));
+        }
+
+        let is_in_epoch =
+            self.peer.serving_epoch().is_some_and(|epoch| tree.last_zxid() > epoch.start_zxid());
+        let view = Box::new(tree.view());
+        self.push_effect(Effect::SendSnapshot { to, since, is_in_epoch, view });
+    }
+
+    fn truncate_log(&mut self, tree: &mut Tree, to: LogPosition) {
+        // The tree cannot roll back. Without a reload, it would keep transactions that no log has
+        // (ZOOKEEPER-2845).
+        let needs_reload = tree.last_zxid() > to.zxid;
+        mutant!(TruncationKeepsTree, let needs_reload = false);
+
+        if needs_reload {
+            self.free_tree(tree, TreeStage::Reloading);
+            self.push_disk_op(DiskOp::Truncate(to, Reload::Required));
+        } else {
+            self.push_disk_op(DiskOp::Truncate(to, Reload::NotRequired));
+        }
+    }
+
+    /// Saves `currentEpoch`. A staged snapshot is installed in the same disk operation, so that a
+    /// crash leaves the old history with the old epoch, or the new history with the new one.
+    fn save_current_epoch(&mut self, tree: &mut Tree, now: Now, epoch: Epoch) {
+        if let Some(staged) = self.take_staged() {
+            self.replace_tree(tree, staged, now);
+            self.digests.handle_snapshot_installed();
+            self.push_disk_op(DiskOp::InstallSnapshot(epoch));
+        } else {
+            self.push_disk_op(DiskOp::SaveCurrentEpoch(epoch));
         }
     }
 
@@ -110,12 +120,14 @@ impl QuorumMember {
     /// sees that tree, so this needs no lock and triggers no watch.
     pub(super) fn apply_to_staged(&mut self, upto: Zxid) -> bool {
         let TreeStage::Staged { tree, .. } = &mut self.tree_stage else { return false };
+
         let entries = self.peer.history().after(tree.last_zxid());
         for (_, entry) in entries.take_while(|(zxid, _)| *zxid <= upto) {
             let entry = LogEntry::decode(entry, tree.options().limits);
             let entry = entry.expect("a transaction is decoded before it is logged");
             tree.apply(&entry.header, &entry.txn, &mut |_| {});
         }
+
         self.peer.record_applied(upto, Entry::len);
         true
     }
@@ -138,6 +150,7 @@ impl QuorumMember {
             self.push_effect(Effect::DropTree(staged));
             self.push_disk_op(DiskOp::AbortStaged);
         }
+
         if let Some(ElectionCause::LeaderLost(LeaderLostReason::Ahead(leader))) = cause {
             let own = self.peer.history().last();
             self.push_disk_op(DiskOp::Quarantine { own, leader });
@@ -145,6 +158,7 @@ impl QuorumMember {
         if cause == Some(ElectionCause::LeaderLost(LeaderLostReason::CommitsLost)) {
             self.digests.handle_diverged();
         }
+
         self.push_effect(Effect::StartElection(cause));
         if self.is_freed() && cause != Some(ElectionCause::Shutdown) {
             self.tree_stage = TreeStage::Reloading;
@@ -161,6 +175,7 @@ impl QuorumMember {
         tree: Box<Tree>,
     ) {
         self.handle_zab_input(role, now, Input::SnapshotReceived(snapshot));
+
         if self.peer.history().position(snapshot.zxid) == snapshot {
             self.stage_tree(tree);
             self.push_disk_op(DiskOp::UseStaged { snapshot, overlap: self.replaced_overlap() });
@@ -195,6 +210,7 @@ impl QuorumMember {
             self.tree_stage = stage;
             return None;
         };
+
         self.tree_stage = if is_freed { TreeStage::Freed } else { TreeStage::Loaded };
         Some(tree)
     }
@@ -224,10 +240,13 @@ impl QuorumMember {
     /// The empty tree that takes the freed one's place has zxid 0, of which no snapshot is taken.
     fn free_tree(&mut self, current: &mut Tree, next: TreeStage) {
         assert!(matches!(self.tree_stage, TreeStage::Loaded), "the tree is replaced twice at once");
+
+        // Views recognize their tree by its seed, so the empty tree needs another one.
         let options = *current.options();
-        // Views recognize their tree by its seed.
         let empty = Tree::new(tree::Options { hash_seed: !options.hash_seed, ..options });
+
         self.tree_stage = next;
-        self.push_effect(Effect::DropTree(Box::new(mem::replace(current, empty))));
+        let freed = mem::replace(current, empty);
+        self.push_effect(Effect::DropTree(Box::new(freed)));
     }
 }
