@@ -94,6 +94,9 @@ pub enum BenchError {
     /// A reply ends early, is too long or has an impossible length.
     #[error("malformed {0}")]
     Malformed(&'static str),
+    /// The caller has set [`Target::interrupted`](crate::Target::interrupted).
+    #[error("interrupted")]
+    Interrupted,
     /// A run failed after creating znodes, which remain on the server.
     #[error("{cause} ({path} is left behind)")]
     Abandoned {

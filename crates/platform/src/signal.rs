@@ -116,3 +116,74 @@ pub fn on_termination(mut handle: impl FnMut() + Send + 'static) -> io::Result<(
         .spawn(move || runtime.block_on(forever))
         .map(drop)
 }
+
+/// Postpones the end of the process by SIGINT, SIGTERM or SIGHUP, so that it can clean up first.
+/// Dropping this ends the process if such a signal has come.
+#[cfg(unix)]
+pub struct DeferredTermination(std::sync::mpsc::Receiver<Signal>);
+
+#[cfg(unix)]
+impl DeferredTermination {
+    /// Signals within this time count as one, because `timeout` sends each signal twice.
+    const REPEAT_WINDOW: std::time::Duration = std::time::Duration::from_millis(500);
+
+    /// Calls `notify` on another thread at the first signal. A second one ends the process at once.
+    ///
+    /// # Errors
+    /// Returns an error if the system refuses a handler or the thread.
+    pub fn install(notify: impl FnOnce() + Send + 'static) -> io::Result<DeferredTermination> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let mut listeners = Vec::new();
+        for signal in [Signal::Interrupt, Signal::Terminate, Signal::HangUp] {
+            let _context = runtime.enter();
+            listeners.push((signal, Listener::unless_ignored(signal)?));
+        }
+        let mut poll_signals = move |cx: &mut Context<'_>| {
+            let received = listeners.iter_mut().find_map(|(signal, listener)| {
+                listener.poll_recv(cx).is_ready().then_some(*signal)
+            });
+            received.map_or(Poll::Pending, Poll::Ready)
+        };
+
+        let (sender, received) = std::sync::mpsc::sync_channel(1);
+        let watch = async move {
+            let mut signal = poll_fn(&mut poll_signals).await;
+            let first_at = std::time::Instant::now();
+            if sender.send(signal).is_ok() {
+                notify();
+                signal = poll_fn(&mut poll_signals).await;
+                while first_at.elapsed() < Self::REPEAT_WINDOW {
+                    signal = poll_fn(&mut poll_signals).await;
+                }
+            }
+            terminate_by(signal);
+        };
+        std::thread::Builder::new()
+            .name("signals".into())
+            .spawn(move || runtime.block_on(watch))?;
+        Ok(DeferredTermination(received))
+    }
+}
+
+#[cfg(unix)]
+impl Drop for DeferredTermination {
+    fn drop(&mut self) {
+        if let Ok(signal) = self.0.try_recv() {
+            terminate_by(signal);
+        }
+    }
+}
+
+/// Ends the process by the signal itself. After a mere exit code, a shell would continue its loop.
+#[cfg(unix)]
+#[allow(unsafe_code, reason = "rustix has no signal actions")]
+fn terminate_by(signal: Signal) {
+    // SAFETY: no handler is installed, and the calls take only numbers.
+    unsafe {
+        libc::signal(signal as i32, libc::SIG_DFL);
+        libc::raise(signal as i32);
+    }
+
+    // Process 1 survives a signal without a handler.
+    std::process::exit(signal.exit_code().into());
+}

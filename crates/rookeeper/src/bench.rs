@@ -7,6 +7,8 @@ mod sessions;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bench::{
@@ -14,6 +16,7 @@ use bench::{
 };
 use cli::ConnectionOptions;
 use command::{CommandError, CommandResult, eprint_line, outln};
+use platform::signal::DeferredTermination;
 use rookeeper_client::Client;
 
 use self::output::Progress;
@@ -89,6 +92,7 @@ impl Servers {
         if settings.reply_bytes_max.is_some() {
             eprint_line("warning: jute.maxbuffer has no effect on bench");
         }
+
         let names = Client::connect(server).servers().map_err(CommandError::usage)?;
         let security = names.iter().zip(&servers).map(|(name, address)| ServerSecurity {
             tls: settings.security.tls().map(|tls| (tls.context(), name.host.clone())),
@@ -96,7 +100,29 @@ impl Servers {
         });
         let security = security.collect();
         let timeout = timeout.expect("it has a default");
-        benchmark(Target { servers, timeout, credentials, security }).map_err(|error| {
+
+        let interrupted = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&interrupted);
+        let _termination = DeferredTermination::install(move || {
+            flag.store(true, Ordering::Relaxed);
+        })
+        .map_err(CommandError::new)?;
+
+        let result = benchmark(Target {
+            servers,
+            timeout,
+            credentials,
+            security,
+            interrupted: interrupted.clone(),
+        });
+        // The signal ends the process before the caller could say what is left behind.
+        if let Err(error) = &result
+            && interrupted.load(Ordering::Relaxed)
+        {
+            eprint_line(&format!("\n{error}"));
+        }
+
+        result.map_err(|error| {
             let is_closed = matches!(error, BenchError::Io(_) | BenchError::Closed { .. });
             let tls_ports = is_closed.then(|| self.connection.explain_tls_ports()).flatten();
             CommandError::new(tls_ports.unwrap_or_else(|| error.to_string()))

@@ -1,6 +1,8 @@
 //! The servers under test, and the parser for their connect string.
 
 use std::net::{SocketAddr, ToSocketAddrs};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use crate::protocol::security::ServerSecurity;
@@ -18,6 +20,8 @@ pub struct Target {
     pub credentials: Option<(String, String)>,
     /// TLS and SASL for each of `servers`, or empty for neither.
     pub security: Vec<ServerSecurity>,
+    /// Once this is set, the run stops, removes the znodes that it has created, and fails.
+    pub interrupted: Arc<AtomicBool>,
 }
 
 impl Target {
@@ -29,6 +33,7 @@ impl Target {
             timeout: Duration::from_secs(10),
             credentials: None,
             security: Vec::new(),
+            interrupted: Arc::default(),
         }
     }
 

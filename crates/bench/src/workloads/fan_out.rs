@@ -18,7 +18,7 @@ use crate::protocol::target::Target;
 use crate::report::recorder::{ProgressFn, ProgressUpdate, in_us};
 use crate::workloads::session_pool::{SessionPool, SessionTask};
 use crate::workloads::sessions::{Sessions, open_sessions};
-use crate::workloads::subtree::{create_numbered, remove, with_leftover_path};
+use crate::workloads::subtree::{create_numbered, in_new_subtree, remove};
 
 /// The watch event type `NodeDataChanged`.
 const NODE_DATA_CHANGED: i32 = 3;
@@ -124,7 +124,7 @@ pub fn fan_out(fan_out: &FanOut, on_progress: ProgressFn<'_>) -> Result<FanOutRe
         return Err(BenchError::InvalidLoad("watchers and events must not be zero"));
     }
     let path = create_numbered(&fan_out.target, "r", "")?;
-    let report = with_leftover_path(&path, || measure(fan_out, &path, on_progress))?;
+    let report = in_new_subtree(&fan_out.target, &path, || measure(fan_out, &path, on_progress))?;
     remove(&fan_out.target, &path, on_progress)?;
     Ok(report)
 }

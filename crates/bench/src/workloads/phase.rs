@@ -2,6 +2,7 @@
 //! or open loop.
 
 use std::os::fd::{AsRawFd, OwnedFd};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use mio::unix::SourceFd;
@@ -90,8 +91,12 @@ pub(crate) fn run_phase<P: Workload>(
 ) -> Result<PhaseStats, BenchError> {
     let mut phase = Phase::open(target, config, workload, on_progress)?;
     phase.start()?;
-    phase.drain()?;
+    phase.drain(&target.interrupted)?;
     phase.close()?;
+    if target.interrupted.load(Ordering::Relaxed) {
+        return Err(BenchError::Interrupted);
+    }
+
     let missed = phase.missed();
     Ok(phase.recorder.finish(missed))
 }
@@ -172,9 +177,13 @@ impl<'a, P: Workload> Phase<'a, P> {
     }
 
     /// Runs until the limit is reached and the last reply has arrived.
-    fn drain(&mut self) -> Result<(), BenchError> {
+    fn drain(&mut self, interrupted: &AtomicBool) -> Result<(), BenchError> {
         let mut events = Events::with_capacity(1024);
         loop {
+            // The replies are still awaited, because a create in flight could outlast the cleanup.
+            if interrupted.load(Ordering::Relaxed) {
+                self.budget = 0;
+            }
             if self.open_loop.is_some() {
                 self.dispatch(Instant::now())?;
             }
@@ -297,8 +306,10 @@ impl<'a, P: Workload> Phase<'a, P> {
         }
         let mut events = Events::with_capacity(1024);
         while self.connections.iter().any(|connection| !connection.is_closed()) {
+            // A signal also ends the poll without events.
+            let since = Instant::now();
             poll(&mut self.poll, &mut events, self.timeout)?;
-            if events.is_empty() {
+            if events.is_empty() && since.elapsed() >= self.timeout {
                 return Err(BenchError::Timeout(self.timeout));
             }
             for event in events.iter().filter(|event| event.token() != TIMER) {

@@ -7,7 +7,7 @@ use crate::report::recorder::{PhaseStats, ProgressFn, ProgressUpdate};
 use crate::workloads::load::Load;
 use crate::workloads::phase::{PhaseConfig, run_phase};
 use crate::workloads::subtree::{
-    Fill, create_numbered, create_root, fill_tree, find, remove, with_leftover_path,
+    Fill, create_numbered, create_root, fill_tree, find, in_new_subtree, remove, with_leftover_path,
 };
 use crate::workloads::traffic::{Traffic, TrafficOptions};
 use crate::workloads::tree::Tree;
@@ -44,10 +44,14 @@ pub fn run_with_progress(load: &Load, on_progress: ProgressFn<'_>) -> Result<Rep
         None => create_tree(load, on_progress)?,
     };
     let root = tree.root.clone();
-    let measured = with_leftover_path(&root, || measure(load, tree, on_progress))?;
-    if load.at.is_none() && !load.keep {
+
+    let measured = if load.at.is_some() || load.keep {
+        with_leftover_path(&root, || measure(load, tree, on_progress))?
+    } else {
+        let measured = in_new_subtree(&load.target, &root, || measure(load, tree, on_progress))?;
         remove(&load.target, &root, on_progress)?;
-    }
+        measured
+    };
     Ok(Report::new(load.name(), root, measured, &Operation::ALL))
 }
 
@@ -59,7 +63,7 @@ fn create_tree(load: &Load, on_progress: ProgressFn<'_>) -> Result<Tree, BenchEr
         connections: FILL_CONNECTIONS,
         outstanding: FILL_OUTSTANDING,
     };
-    with_leftover_path(&tree.root, || fill_tree(&fill, &tree, on_progress))?;
+    in_new_subtree(&load.target, &tree.root, || fill_tree(&fill, &tree, on_progress))?;
     Ok(tree)
 }
 
@@ -84,9 +88,10 @@ fn measure(load: &Load, tree: Tree, on_progress: ProgressFn<'_>) -> Result<Phase
         warm_up: load.warm_up,
     };
     let mut traffic = Traffic::new(tree, options, load.connections);
-    let measured = run_phase(&load.target, &config, &mut traffic, on_progress)?;
-    if creates {
+    let measured = run_phase(&load.target, &config, &mut traffic, on_progress);
+
+    if creates && matches!(measured, Ok(_) | Err(BenchError::Interrupted)) {
         remove(&load.target, &new_directory, on_progress)?;
     }
-    Ok(measured)
+    measured
 }

@@ -1,5 +1,7 @@
 //! A pool of many mostly idle sessions on one event loop.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
@@ -89,6 +91,7 @@ pub struct SessionPool {
     sessions: Vec<PooledSession>,
     next_ping: Instant,
     timeout: Duration,
+    interrupted: Arc<AtomicBool>,
 }
 
 /// Statistics from opening a pool.
@@ -117,6 +120,7 @@ impl SessionPool {
             sessions: Vec::with_capacity(count),
             next_ping: started,
             timeout: target.timeout,
+            interrupted: target.interrupted.clone(),
         };
         let opened = OpenStats { elapsed: Duration::ZERO, latency_us: new_histogram(), refused: 0 };
         let mut opening =
@@ -265,6 +269,10 @@ impl SessionPool {
 
     /// Polls briefly, then pings each session that has been idle for a third of its timeout.
     fn wait(&mut self) -> Result<(), BenchError> {
+        if self.interrupted.load(Ordering::Relaxed) {
+            return Err(BenchError::Interrupted);
+        }
+
         poll(&mut self.poll, &mut self.events, PING_CHECK)?;
         let now = Instant::now();
         if now < self.next_ping {

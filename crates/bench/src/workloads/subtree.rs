@@ -1,5 +1,6 @@
 //! Creates, finds and removes the subtrees that benchmarks use.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::error::BenchError;
@@ -49,7 +50,8 @@ pub fn fill(fill: &Fill, on_progress: ProgressFn<'_>) -> Result<Report, BenchErr
         fill.keys.count, fill.keys.shape, fill.connections, fill.outstanding
     );
     let tree = create_root(&fill.target, fill.keys)?;
-    let measured = with_leftover_path(&tree.root, || fill_tree(fill, &tree, on_progress))?;
+    let measured =
+        in_new_subtree(&fill.target, &tree.root, || fill_tree(fill, &tree, on_progress))?;
     Ok(Report::new(name, tree.root, measured, &[Operation::Create]))
 }
 
@@ -119,10 +121,28 @@ pub(crate) fn remove(
     path: &str,
     on_progress: ProgressFn<'_>,
 ) -> Result<(), BenchError> {
+    // An interruption must not stop the cleanup.
+    let target = &Target { interrupted: Arc::default(), ..target.clone() };
     clear(target, path, on_progress)?;
+
     let mut session = BlockingSession::open(target)?;
     session.delete(ROOT)?;
     session.close()
+}
+
+/// Runs `work` in a subtree that this run has created. An interruption removes the subtree. Any
+/// other error leaves it, because it may show what the server did wrong.
+pub(crate) fn in_new_subtree<R>(
+    target: &Target,
+    path: &str,
+    work: impl FnOnce() -> Result<R, BenchError>,
+) -> Result<R, BenchError> {
+    let result = work();
+    if matches!(result, Err(BenchError::Interrupted)) {
+        with_leftover_path(path, || remove(target, path, &mut |_| ()))?;
+        return result;
+    }
+    with_leftover_path(path, || result)
 }
 
 /// Runs `work`, and adds to its error that `path` remains on the server.

@@ -10,7 +10,7 @@ use crate::protocol::target::Target;
 use crate::report::recorder::ProgressFn;
 use crate::workloads::session_pool::{SessionPool, SessionTask};
 use crate::workloads::sessions::{Sessions, open_sessions};
-use crate::workloads::subtree::{Fill, create_root, fill_tree, find, remove, with_leftover_path};
+use crate::workloads::subtree::{Fill, create_root, fill_tree, find, in_new_subtree, remove};
 use crate::workloads::tree::{Keys, Tree};
 
 /// Parameters for registering and holding many watches.
@@ -121,7 +121,7 @@ pub fn register_watches(
     }
     let tree = create_root(&target, keys)?;
     let root = tree.root.clone();
-    with_leftover_path(&root, || {
+    in_new_subtree(&watches.target, &root, || {
         let fill = Fill { target, keys, connections: 2, outstanding: 256 };
         fill_tree(&fill, &tree, on_progress)?;
         register(watches, tree, on_progress)

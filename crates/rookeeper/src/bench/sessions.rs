@@ -153,9 +153,16 @@ pub(super) fn watches(
     };
     let mut watching = bench::register_watches(&watches, &mut |sample| progress.update(sample))?;
     progress.end();
-    if arguments.hold {
-        hold(&mut watching.pool)?;
+
+    if arguments.hold
+        && let Err(error) = hold(&mut watching.pool)
+    {
+        if matches!(error, BenchError::Interrupted) {
+            watching.release(&mut |sample| progress.update(sample))?;
+        }
+        return Err(error);
     }
+
     if arguments.json {
         outln!("{}", watching.report.json());
     } else {

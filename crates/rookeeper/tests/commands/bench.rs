@@ -1,4 +1,9 @@
-//! The application loads of `rookeeper bench`, which need a server that stores znodes.
+//! The loads of `rookeeper bench`, which need a server that stores znodes.
+
+use std::os::unix::process::ExitStatusExt;
+use std::process::Stdio;
+
+use rustix::process::{Pid, Signal, kill_process};
 
 use crate::Workspace;
 
@@ -26,4 +31,25 @@ fn impossible_sizes_are_refused() {
     let workspace = Workspace::without_server();
     workspace.expect("rookeeper bench kafka --partitions 31", 1, "one partition per connection");
     workspace.expect("rookeeper bench clickhouse --parts 0", 1, "must have a part");
+}
+
+#[test]
+fn an_interrupted_run_removes_its_znodes() {
+    let workspace = Workspace::new();
+    for (arguments, awaited, signal) in [
+        ("load --keys 5 --mix create=1 -p 8 --seconds 600", "/bench/n.*/c", Signal::INT),
+        ("kafka --partitions 14 -c 3 --seconds 600", "state", Signal::TERM),
+        ("fan-out --watchers 2 --events 1000000", "watched", Signal::TERM),
+        ("watches --count 2 --hold", "/bench/r.*/", Signal::INT),
+    ] {
+        // A background job inherits an ignored SIGINT.
+        let script = format!("exec env --default-signal rookeeper bench {arguments}");
+        let mut run = workspace.command(&script).stdin(Stdio::piped()).spawn().unwrap();
+        let _open_input = run.stdin.take();
+        workspace.stdout(&format!("until rookeeper find / | grep -c '{awaited}'; do :; done"));
+
+        kill_process(Pid::from_child(&run), signal).unwrap();
+        assert_eq!(run.wait().unwrap().signal(), Some(signal.as_raw()), "{arguments}");
+        assert_eq!(workspace.stdout("rookeeper ls /"), "zookeeper\n", "{arguments}");
+    }
 }

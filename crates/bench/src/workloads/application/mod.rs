@@ -21,7 +21,7 @@ use crate::report::Report;
 use crate::report::recorder::ProgressFn;
 use crate::workloads::load::{Limit, check_concurrency};
 use crate::workloads::phase::{PhaseConfig, Workload, run_phase};
-use crate::workloads::subtree::{create_numbered, remove, with_leftover_path};
+use crate::workloads::subtree::{create_numbered, in_new_subtree, remove};
 
 /// Outstanding requests while the initial znodes are created. One connection is used, so that
 /// parents precede their children.
@@ -77,7 +77,7 @@ pub fn run_application(
     let (name, model) = new_model(load.application, connections)?;
     let root = create_numbered(target, name, "")?;
     let mut workload = ModelWorkload { model, request: Request::new(&root), initial: Some(0) };
-    let measured = with_leftover_path(&root, || {
+    let measured = in_new_subtree(target, &root, || {
         let config = PhaseConfig::unlimited("filling", 1, INITIAL_OUTSTANDING);
         run_phase(target, &config, &mut workload, on_progress)?;
         workload.initial = None;
