@@ -29,7 +29,6 @@ const SMALL_CRATES: &[&str] = &[
     "console",
     "image",
     "inspect",
-    "ops",
     "rookeeper_recipes",
     "sasl",
     "tools",
