@@ -37,7 +37,7 @@ fn impossible_sizes_are_refused() {
 fn an_interrupted_run_removes_its_znodes() {
     let workspace = Workspace::new();
     for (arguments, awaited, signal) in [
-        ("load --keys 5 --mix create=1 -p 8 --seconds 600", "/bench/n.*/c", Signal::INT),
+        ("load --keys 5 --mix create=1 --rate 200 --seconds 600", "/bench/n.*/c", Signal::INT),
         ("kafka --partitions 14 -c 3 --seconds 600", "state", Signal::TERM),
         ("fan-out --watchers 2 --events 1000000", "watched", Signal::TERM),
         ("watches --count 2 --hold", "/bench/r.*/", Signal::INT),
@@ -46,7 +46,8 @@ fn an_interrupted_run_removes_its_znodes() {
         let script = format!("exec env --default-signal rookeeper bench {arguments}");
         let mut run = workspace.command(&script).stdin(Stdio::piped()).spawn().unwrap();
         let _open_input = run.stdin.take();
-        workspace.stdout(&format!("until rookeeper find / | grep -c '{awaited}'; do :; done"));
+        let has_begun = format!("rookeeper find / | grep -c '{awaited}'");
+        workspace.stdout(&format!("until {has_begun}; do test $SECONDS -lt 60; done"));
 
         kill_process(Pid::from_child(&run), signal).unwrap();
         assert_eq!(run.wait().unwrap().signal(), Some(signal.as_raw()), "{arguments}");
