@@ -21,11 +21,13 @@ pub fn admin_port<const HAS_AUTH: bool>(
     if url.is_https != security.tls().is_some() {
         return Err("an https URL needs --tls or --trust-store, and they need one".into());
     }
+
     let secure = move |socket: TcpStream| -> io::Result<Box<dyn Stream>> {
         let Some(tls) = security.tls() else { return Ok(Box::new(socket)) };
         let connection = tls.context().connect(&host, socket.peer_addr()?.ip());
         Ok(Box::new(StreamOwned::new(connection.map_err(io::Error::other)?, socket)))
     };
+
     // Without --auth, the caller's certificate or address is its identity.
     let fallback = if url.is_https { "x509" } else { "ip" };
     let auth = connection.settings.auth.as_ref();

@@ -28,6 +28,7 @@ pub(crate) fn hex(data: &[u8]) -> String {
     if data.is_empty() {
         return String::new();
     }
+
     let rule = "-".repeat(49);
     let mut text = format!("         +{rule}+\n         |");
     for column in 0..16 {
@@ -35,6 +36,7 @@ pub(crate) fn hex(data: &[u8]) -> String {
     }
     let edge = format!("+--------+{rule}+{}+", "-".repeat(16));
     let _ = write!(text, " |\n{edge}");
+
     for (row, bytes) in data.chunks(16).enumerate() {
         let digits: String = bytes.iter().map(|byte| format!(" {byte:02x}")).collect();
         let shown = |byte: &u8| if (0x20..0x7f).contains(byte) { char::from(*byte) } else { '.' };

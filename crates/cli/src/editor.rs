@@ -98,6 +98,7 @@ impl Editor {
             self.pending_input.begin(prompt);
             let line = self.editor.readline(prompt);
             self.pending_input.end();
+
             match line {
                 Ok(line) => {
                     // Keep passwords out of the history file.

@@ -58,6 +58,7 @@ impl EnsembleCheck {
             found.mark(&mut rows);
             Ok((rows, found))
         })?;
+
         let mut check = EnsembleCheck {
             has_java: rows.iter().any(|row| row.srvr.version.is_some() && !row.srvr.is_rookeeper()),
             is_down: rows.iter().all(|row| matches!(row.srvr.mode, Mode::Down | Mode::Unknown)),
@@ -121,6 +122,7 @@ impl EnsembleCheck {
             return self.lines.push("! no quorum was found, so no trees were compared".into());
         };
         self.lines.push(format!("there is a quorum: {} of {} serve", serving.len(), rows.len()));
+
         for row in others.iter().filter(|row| row.divergence.is_none()) {
             let [one, other] = [first, row].map(|it| it.id.unwrap_or_default());
             let [from, to] = [first, row].map(|it| it.address.as_deref().unwrap_or_default());

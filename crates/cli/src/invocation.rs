@@ -103,6 +103,7 @@ pub fn translate_shell_arguments(arguments: impl IntoIterator<Item = OsString>) 
     let shell = <Invocation as clap::Args>::augment_args(clap::Command::new(""));
     let with_value = shell.get_arguments().filter(|it| it.get_action().takes_values());
     let with_value: Vec<_> = with_value.filter_map(clap::Arg::get_long).collect();
+
     while let Some(argument) = rest.next() {
         let Some(text) = argument.to_str().filter(|text| text.starts_with('-')) else {
             translated.extend(["--".into(), argument]);
@@ -111,9 +112,11 @@ pub fn translate_shell_arguments(arguments: impl IntoIterator<Item = OsString>) 
         if rest.peek().and_then(|it| it.to_str()).is_some_and(|next| announces(text, next)) {
             continue;
         }
+
         let (name, value) = text.split_at(text.find('=').unwrap_or(text.len()));
         let apache = APACHE_OPTIONS.iter().find(|(apache, _)| *apache == name);
         let name = apache.map_or(name, |(_, ours)| ours);
+
         // clap would read a misspelled `-sever` as five short options, and report only `-s`.
         let dash = if name.len() > 3 && !name.starts_with("--") && !name.starts_with("-D") {
             "-"
@@ -121,6 +124,7 @@ pub fn translate_shell_arguments(arguments: impl IntoIterator<Item = OsString>) 
             ""
         };
         translated.push(format!("{dash}{name}{value}").into());
+
         if name == "--" {
             break;
         }
@@ -130,6 +134,7 @@ pub fn translate_shell_arguments(arguments: impl IntoIterator<Item = OsString>) 
             translated.extend(rest.next());
         }
     }
+
     translated.extend(rest);
     translated
 }

@@ -176,6 +176,7 @@ pub fn prefer_member(
     let Some((local, member)) = member.and_then(|it| Some((it.settings.local.clone()?, it))) else {
         return named;
     };
+
     let is_member = |it: &Server| {
         // Only an address of this machine can be bound.
         let is_here = || UdpSocket::bind((base::resolvable_host(&it.host), 0)).is_ok();
@@ -186,6 +187,7 @@ pub fn prefer_member(
         eprint_line("note: ROOKEEPER_SERVER names other servers; unset it to be a local operator");
         return named;
     }
+
     ConnectionOptions { server: format!("{}{}", member.server, chroot(&named)), ..member }
 }
 
@@ -226,6 +228,7 @@ pub fn find_development_server(
             .ok()
             .filter(|it| it.2 == server.port)
     };
+
     let chroot = chroot(connection);
     crate::block_on(async {
         for server in connection.servers()?.into_iter().filter(is_local) {
@@ -235,6 +238,7 @@ pub fn find_development_server(
             if !platform::IS_WINDOWS {
                 attach(&mut connection, &data_dir).await?;
             }
+
             // The port may be a tunnel, so only the answer on the local socket counts.
             if let Some((data_dir, data_log_dir, _, is_member)) = ask(&connection, &server).await {
                 let dirs = DirectoryOptions { data_dir, data_log_dir, autocreate: false };

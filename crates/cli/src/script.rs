@@ -59,10 +59,12 @@ impl<R: BufRead> Script<R> {
             self.has_ended = true;
             return Ok(());
         }
+
         if self.line_number == 0 && is_utf16(&bytes) {
             self.input.read_to_end(&mut bytes)?;
             bytes = decode_text(&bytes).map_err(io::Error::other)?.into_bytes();
         }
+
         for line in bytes.strip_suffix(b"\n").unwrap_or(&bytes).split(|byte| *byte == b'\n') {
             // A lone carriage return ends a line too, as it does in Apache's shell.
             let lines = line.strip_suffix(b"\r").unwrap_or(line).split(|byte| *byte == b'\r');
@@ -86,6 +88,7 @@ impl<R: BufRead> Iterator for Script<R> {
             self.has_ended = true;
             return Some(Err(format!("cannot read the script: {error}")));
         }
+
         let line = self.pending.pop_front()?;
         self.line_number += 1;
         Some(line.ok_or_else(|| {

@@ -99,11 +99,13 @@ impl Shell {
                 return error.exit_code;
             }
         };
+
         let command = shell.invocation.command.clone();
         if commands::is_help_request(&command) {
             shell.execute(&command);
             return shell.exit_code;
         }
+
         let servers = shell.servers().to_owned();
         shell.event_printer.set_enabled(!shell.invocation.is_brief());
         shell.print_banner(&format!("Connecting to {}", command::secrets::hide(&servers)));
@@ -111,6 +113,7 @@ impl Shell {
             eprint_line(&error.text);
             return error.exit_code;
         }
+
         if command.is_empty() {
             shell.run_repl();
         } else {
@@ -128,6 +131,7 @@ impl Shell {
     /// Closes the current session and opens a new one.
     pub(crate) fn connect(&mut self, servers: &str) -> CommandResult {
         self.close();
+
         let Invocation { may_be_read_only, waits_for_connection, .. } = self.invocation;
         let timeout = self.invocation.session_timeout();
         let connect_timeout = if waits_for_connection { timeout } else { CONNECT_TIMEOUT };
@@ -136,11 +140,13 @@ impl Shell {
         if may_be_read_only {
             connect = connect.allow_read_only();
         }
+
         let client = self.start_client(connect)?;
         self.runtime.spawn(self.event_printer.clone().print_session_events(client.clone()));
         self.runtime.spawn(self.event_printer.clone().print_watch_events(client.clone()));
         servers.clone_into(&mut self.invocation.connection.server);
         self.client = Some(client.clone());
+
         if waits_for_connection {
             let connected = self.wait(client.sync("/"))?;
             connected.map_err(CommandError::new)?;
@@ -154,6 +160,7 @@ impl Shell {
         let _entered = self.runtime.enter();
         let servers = connect.servers().map_err(CommandError::new)?;
         let client = connect.start().map_err(CommandError::new)?;
+
         let watched = client.clone();
         let settings = self.invocation.connection.settings.clone();
         let pending_input = self.event_printer.pending_input.clone();
@@ -290,6 +297,7 @@ impl Shell {
         if client.status().state == State::AuthFailed {
             return Some("the server rejected the credentials".to_owned());
         }
+
         match self.wait(client.check_chroot()) {
             Ok(Err(cause @ RequestError::NoChroot { .. })) => Some(cause.to_string()),
             Ok(_) | Err(_) => None,
@@ -326,12 +334,14 @@ impl Shell {
         let Some(Ok(mut editor)) = editor else {
             return self.run_script();
         };
+
         self.prepare_first_prompt();
         while !self.wants_to_quit {
             let Some(line) = editor.read(&self.prompt()) else { break };
             self.execute_line(&line);
             editor.set_client(self.client.clone());
         }
+
         self.close();
     }
 
@@ -378,6 +388,7 @@ impl Shell {
                 }
             }
         }
+
         if self.invocation.stops_on_error && self.exit_code != 0 {
             eprint_line(&format!("stopped at line {}", script.line_number()));
             self.event_printer.hide_close();

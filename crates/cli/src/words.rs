@@ -11,6 +11,7 @@ pub(crate) fn split_checked(line: &str) -> (Vec<String>, bool) {
     let mut words = Vec::new();
     let mut has_unclosed_quote = false;
     let mut rest = line.trim_ascii();
+
     while let Some(first) = rest.chars().next() {
         let quoted = matches!(first, '"' | '\'').then(|| &rest[1..]);
         match quoted.map(|inner| (inner, inner.split_once(first))) {
@@ -18,7 +19,10 @@ pub(crate) fn split_checked(line: &str) -> (Vec<String>, bool) {
                 words.push(word.to_owned());
                 rest = after;
             }
-            Some((inner, None)) => (rest, has_unclosed_quote) = (inner, true),
+            Some((inner, None)) => {
+                rest = inner;
+                has_unclosed_quote = true;
+            }
             None => {
                 let end =
                     rest.find(|letter: char| letter.is_ascii_whitespace()).unwrap_or(rest.len());

@@ -128,6 +128,7 @@ fn write(
         trace: &notify,
     };
     let written = shell.wait(write_subtree(&client, target, znodes, options))??;
+
     report_ttls(shell, &client)?;
     if written.root_differs {
         shell.soft_fail_stderr(
@@ -141,12 +142,14 @@ fn rename(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let source = args.word(1);
     check_movable(check_path(source)?, check_path(args.word(2))?, args.has("f"))?;
+
     let (copied, skipped) = copied(shell, args)?;
     if skipped > 0 {
         return Err(CommandError::new(format!(
             "{source} was not deleted, because some znodes were not copied"
         )));
     }
+
     shell.wait(delete_copied(&client, source, &copied))??;
     eprint_if_terminal(&format!("deleted {} znodes in subtree {source}", copied.len()));
     shell.print_summary(json!({ "path": args.word(2), "moved": copied.len() }));
@@ -156,6 +159,7 @@ fn rename(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
 fn diff(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let other_client = args.value("server").map(|it| shell.connect_secondary(it)).transpose()?;
+
     let mut differing = Vec::new();
     let compared = shell.wait(async {
         let left = SubtreeReader::open(&client, args.word(1), Counters::All).await?;
@@ -165,12 +169,14 @@ fn diff(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
             |path: &str, how, counters| differing.push(difference_row(path, how, counters));
         stream_differences([left, right], args.has("counters"), report).await
     });
+
     if let Some(other_client) = other_client {
         if let Some(explanation) = explain_oversized_reply(&other_client) {
             eprint_line(&explanation);
         }
         shell.wait(other_client.close())?;
     }
+
     let [skipped, right_skipped] = compared??;
     let unreadable = skipped.unreadable + right_skipped.unreadable;
     let skipped = skipped.count;
@@ -182,6 +188,7 @@ fn diff(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
             "not compared: {skipped} ephemeral or unreadable znodes under {one} and {right_skipped} under {other}"
         ));
     }
+
     let output = CommandOutput::rows(differing);
     let differs = !output.lines.is_empty();
     shell.print_output(output);
@@ -209,6 +216,7 @@ fn export(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let file = args.words.get(2).filter(|file| *file != "-");
     let mut export = export_file::begin(file.map(Path::new), counters);
     let mut count = 0_u64;
+
     let skipped = shell.wait(async {
         let mut reader = SubtreeReader::open(&client, args.word(1), counters).await?;
         while let Some((path, node)) = reader.next().await? {
@@ -219,6 +227,7 @@ fn export(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     })??;
     let notice = export.finish()?;
     report_ttls(shell, &client)?;
+
     match file {
         None => export_file::print(&mut export).map_err(CommandError::new)?,
         Some(file) => {
@@ -228,6 +237,7 @@ fn export(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
             shell.print_summary(json!({ "path": args.word(1), "exported": count }));
         }
     }
+
     if let Some(notice) = notice {
         notify(&notice);
     }

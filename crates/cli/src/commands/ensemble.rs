@@ -44,6 +44,7 @@ fn config(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     } else {
         shell.wait(client.config())?.for_path(PATH)?
     };
+
     let text = String::from_utf8_lossy(&node.data);
     let shown = if args.has("c") { client_config(&text) } else { text.into_owned() };
     let value = json!({ "config": shown });
@@ -68,11 +69,13 @@ fn reconfig(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     if !is_bulk && !is_incremental {
         return fail(&format!("reconfig {RECONFIG}"));
     }
+
     let version = match args.value("v").map(|version| i64::from_str_radix(version, 16)) {
         None => -1,
         Some(Ok(version)) => version,
         Some(Err(_)) => return fail("-v must be followed by a long (configuration version)"),
     };
+
     if is_bulk && is_incremental {
         return fail(
             "Can't use -file or -members together with -add or -remove (mixing incremental and non-incremental modes is not allowed)",
@@ -81,6 +84,7 @@ fn reconfig(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     if args.has("file") && args.has("members") {
         return fail("Can't use -file and -members together (conflicting non-incremental modes)");
     }
+
     let lower = |option| args.value(option).map(str::to_lowercase);
     let joining = lower("add");
     let leaving = lower("remove");
@@ -88,6 +92,7 @@ fn reconfig(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         Some(file) => Some(read_members_file(file)?),
         None => lower("members"),
     };
+
     let mut change = client.reconfigure().version(version);
     if let Some(joining) = &joining {
         change = change.joining(joining);
@@ -98,6 +103,7 @@ fn reconfig(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     if let Some(members) = &members {
         change = change.members(members);
     }
+
     let node = shell.wait(change.into_future())?.for_path("")?;
     let text = String::from_utf8_lossy(&node.data);
     let output = CommandOutput::new(

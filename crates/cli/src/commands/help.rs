@@ -93,6 +93,7 @@ pub(super) fn hint(unknown: &str) -> String {
             "\n{unknown:?} is one word; separate the words with plain, unquoted spaces"
         );
     }
+
     let lowercase = unknown.to_lowercase();
     let scored = names().map(|name| (strsim::jaro(&lowercase, &name.to_lowercase()), name));
     let similar = scored.filter(|(similarity, _)| *similarity >= SIMILARITY_MIN);

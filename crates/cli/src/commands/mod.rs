@@ -169,6 +169,7 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
         help::describe(command);
         return Ok(());
     }
+
     if !command.is_offline
         && let Err(error) = shell.client()
     {
@@ -179,6 +180,7 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
         // Apache's shell treats this as a success. Strict mode does not.
         return shell.soft_fail_stdout(error);
     }
+
     let exit_code = if command.is_extension { CommandError::USAGE } else { 1 };
     // A password may look like an option or a path.
     let has_password = name == "addauth";
@@ -188,6 +190,7 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
     if args.words.len() <= command.words_min {
         return Err(CommandError::new(command.usage()));
     }
+
     // `-file` takes the place of the data word.
     let words_max = command.words_max.saturating_sub(args.has("file").into());
     if let Some(extra @ [_, ..]) = args.words.get(words_max + 1..) {
@@ -202,12 +205,14 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
             );
             return Err(CommandError::usage(text));
         }
+
         let advice = match has_password {
             true => "write USER:PASSWORD as one word",
             false => "quote a value that contains spaces",
         };
         eprint_line(&format!("warning: {name} ignores the extra words `{extra}`; {advice}"));
     }
+
     (command.run)(shell, &args).map_err(|error| match command.name {
         "create" if args.has("c") => error.requiring("a container", "3.5"),
         "config" if error.code == Some(rookeeper_client::ErrorCode::NoNode) => {

@@ -62,11 +62,13 @@ fn set(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         return shell
             .soft_fail_stderr(format!("cannot set a quota under the path: {}", quota::ROOT));
     }
+
     let (Some(limit), Some((option, _))) =
         (limit(args), LIMIT_OPTIONS.iter().find(|(option, _)| args.has(option)))
     else {
         return Ok(());
     };
+
     let counts = matches!(limit, QuotaValues::COUNT | QuotaValues::COUNT_HARD);
     let max = if counts { i64::from(i32::MAX) } else { i64::MAX };
     let wanted =
@@ -103,9 +105,11 @@ async fn set_limit(
     // Rejects `/`, whose quota path would end with a slash.
     check_path(&quota_path)?;
     check_no_nested_quota(client, path).await?;
+
     for (end, _) in quota_path.match_indices('/').skip(1).chain([(quota_path.len(), "")]) {
         create_if_absent(client, &quota_path[..end], None).await?;
     }
+
     let limits = format!("{quota_path}/{LIMITS}");
     let stats = format!("{quota_path}/{STATS}");
     let mut quota_values = QuotaValues::default();
@@ -118,6 +122,7 @@ async fn set_limit(
         quota_values = QuotaValues::parse(&client.get(&limits).await.for_path(&limits)?.data);
         quota_values.set(limit, wanted);
     }
+
     // An interrupted `setquota` or `delquota` leaves limits without statistics.
     if client.exists(&stats).await.for_path(&stats)?.is_none() {
         let mut zero_usage = QuotaValues::default();
@@ -125,6 +130,7 @@ async fn set_limit(
         zero_usage.set(QuotaValues::BYTES, 0);
         create_if_absent(client, &stats, Some(&zero_usage.to_string())).await?;
     }
+
     let warnings = warnings(
         &quota_values,
         &QuotaValues::parse(&client.get(&stats).await.for_path(&stats)?.data),
@@ -149,6 +155,7 @@ async fn check_no_nested_quota(client: &Client, path: &str) -> CommandResult {
     let quota_path = quota::quota_path_of(path);
     let shown =
         |quota_path: &str| quota_path.strip_prefix(quota::ROOT).unwrap_or_default().to_owned();
+
     let mut below = vec![quota_path.clone()];
     while let Some(at) = below.pop() {
         let Ok(children) = client.children(&at).await else { continue };
@@ -158,6 +165,7 @@ async fn check_no_nested_quota(client: &Client, path: &str) -> CommandResult {
         }
         below.extend(children.names.iter().map(|name| format!("{at}/{name}")));
     }
+
     for (end, _) in quota_path.match_indices('/').filter(|(end, _)| *end > quota::ROOT.len()) {
         let at = &quota_path[..end];
         let limits = format!("{at}/{LIMITS}");
@@ -194,6 +202,7 @@ fn list(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let path = args.word(1);
     let quota_path = quota::quota_path_of(path);
     eprint_line(&format!("absolute path is {quota_path}/{LIMITS}"));
+
     for (name, what) in [(LIMITS, "quota"), (STATS, "stat")] {
         let at = format!("{quota_path}/{name}");
         match shell.wait(client.get(check_path(&at)?))? {
@@ -221,6 +230,7 @@ fn delete(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         return shell
             .soft_fail_stdout(CommandError::new(format!("Quota does not exist for {path}")));
     }
+
     if let Some(limit) = limit(args) {
         let mut quota_values =
             QuotaValues::parse(&shell.wait(client.get(&limits))?.for_path(&limits)?.data);
@@ -229,6 +239,7 @@ fn delete(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         let set = client.set(&limits, quota_values.as_bytes()).into_future();
         return shell.wait(set)?.for_path(&limits).map(drop);
     }
+
     // The limits go last, so that the quota still exists for a repetition of this command.
     for name in [STATS, LIMITS] {
         let at = format!("{quota_path}/{name}");
@@ -237,6 +248,7 @@ fn delete(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
             deleted => deleted.for_path(&at)?,
         }
     }
+
     // Also delete the parents that existed only for this quota.
     while quota_path != quota::ROOT && shell.wait(client.delete(&quota_path).into_future())?.is_ok()
     {

@@ -64,9 +64,11 @@ fn get(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     } else {
         shell.wait(client.get(path))?.for_path(path)?
     };
+
     if shell.prints_json() && (args.has("x") || args.has("b")) {
         eprint_line("warning: -b and -x have no effect with --json");
     }
+
     let value = json!(NodeContent::from_node(path, &node));
     let data = if node.is_null { b"null".to_vec() } else { node.data };
     let shown = match (args.has("x"), args.has("b")) {
@@ -90,6 +92,7 @@ fn ls(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         }
         return super::subtree::list(shell, path, |_| true);
     }
+
     let mut children = if wants_watch(args, "[-w]") {
         let (children, watch) = shell.wait(client.children_and_watch(path))?.for_path(path)?;
         shell.retain_watch(path, "ChildWatchRemoved", watch);
@@ -97,6 +100,7 @@ fn ls(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     } else {
         shell.wait(client.children(path))?.for_path(path)?
     };
+
     children.names.sort();
     let shown = format!("[{}]", children.names.join(", "));
     let value = json!({ "path": path, "children": children.names });
@@ -114,6 +118,7 @@ fn stat(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     } else {
         shell.wait(client.exists(path))?.for_path(path)?
     };
+
     let stat = stat.ok_or_else(|| CommandError::new(format!("Node does not exist: {path}")))?;
     shell.print_output(CommandOutput::json_only(json!({ "path": path })).with_stat(&stat, true));
     Ok(())
@@ -123,6 +128,7 @@ fn get_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let path = check_path(args.word(1))?;
     let (acl, stat) = shell.wait(client.acl(path))?.for_path(path)?;
+
     let entries = acl.iter().map(|entry| {
         let scheme = entry.id.scheme();
         let id = entry.id.name();
@@ -130,6 +136,7 @@ fn get_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         let value = json!({ "scheme": scheme, "id": id, "perms": perms });
         (format!("'{},'{}\n: {perms}", escape_field(scheme), escape_field(id)), value)
     });
+
     let mut output = CommandOutput::list(entries);
     output.value = json!({ "path": path, "acl": output.value });
     shell.print_output(output.with_stat(&stat, args.has("s")));

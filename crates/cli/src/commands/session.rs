@@ -95,10 +95,12 @@ fn redo(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let line = usize::try_from(number).ok().filter(|number| *number < last);
     let line = line.map(|number| shell.history[number].clone());
     let line = line.ok_or_else(|| CommandError::new("Command index out of range"))?;
+
     let words = words::split(&line);
     if words.first().is_some_and(|name| name == "redo") {
         return Err(CommandError::new("No redoing redos"));
     }
+
     if let Some(redo) = shell.history.last_mut() {
         *redo = line;
     }
@@ -118,6 +120,7 @@ fn sync(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
             )));
         }
     }
+
     shell.print_output(CommandOutput::new("Sync is OK", json!({ "path": path })));
     Ok(())
 }

@@ -41,6 +41,7 @@ fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let batch = args.value("b").map_or(Ok(DELETE_BATCH), str::parse);
     let batch = batch.map_err(|_| CommandError::new("-b argument must be an int value"))?.max(1);
+
     let paths = load(shell, args.word(1))?.paths()?;
     eprint_if_terminal(&format!("deleted {} znodes in subtree {}", paths.len(), args.word(1)));
     match shell.wait(ops::subtree::delete_all(&client, &paths, batch))? {
@@ -135,6 +136,7 @@ fn grep(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         let lines = text.lines().filter(|line| folded(line).contains(&wanted));
         found.extend(lines.map(|line| (path.to_owned(), line.to_owned())));
     })?;
+
     // The order of `ls -R`, in which siblings come before their descendants.
     found.sort_by(|(one, _), (other, _)| ancestors(one).cmp(ancestors(other)));
     shell.print_output(CommandOutput::list(found.into_iter().map(|(path, line)| {

@@ -49,6 +49,7 @@ fn add(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let usage = || CommandError::new(format!("addWatch {ADD}"));
     let path = check_path(args.word(1))?;
+
     let mode = args.value("m").unwrap_or("PERSISTENT_RECURSIVE").to_uppercase();
     let (removal_event, added) = match mode.as_str() {
         _ if args.words.len() > 2 => return Err(usage()),
@@ -58,6 +59,7 @@ fn add(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         }
         _ => return Err(usage()),
     };
+
     shell.retain_watch(path, removal_event, added.for_path(path)?);
     Ok(())
 }
@@ -66,9 +68,11 @@ fn add(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
 fn watch(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let path = check_path(args.word(1))?;
+
     let was_on = shell.event_printer.is_on();
     // The event printer would print each event a second time.
     shell.event_printer.set_enabled(false);
+
     let result = shell.wait(async {
         let mut changes = client.watch_subtree(path).await.for_path(path)?;
         eprint_line(&format!("watching all changes under {path}; press Ctrl-C to stop"));
@@ -83,6 +87,7 @@ fn watch(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         }
         Err(CommandError::new("Not connected"))
     });
+
     shell.event_printer.set_enabled(was_on);
     // Ctrl-C is the normal way to end this command.
     result.unwrap_or(Ok(()))
@@ -92,15 +97,18 @@ fn edit(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let path = check_path(args.word(1))?;
     let node = shell.wait(client.get(path))?.for_path(path)?;
+
     let failed = |error: std::io::Error| CommandError::new(error.to_string());
     // The file is closed, because editors on Windows cannot save an open one.
     let file = tempfile::NamedTempFile::new().map_err(failed)?.into_temp_path();
     fs::write(&file, &node.data).map_err(failed)?;
+
     let editor = std::env::var("EDITOR").unwrap_or_else(|_| DEFAULT_EDITOR.to_owned());
     let mut words = editor.split_whitespace();
     let mut command = std::process::Command::new(words.next().unwrap_or(DEFAULT_EDITOR));
     let status = command.args(words).arg(&file).status();
     let status = status.map_err(|error| CommandError::new(format!("{editor}: {error}")))?;
+
     let data = fs::read(&file).map_err(failed)?;
     if !status.success() {
         return shell.soft_fail_stderr(format!("{editor} failed; {path} is unchanged"));
@@ -109,6 +117,7 @@ fn edit(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         eprint_line(&format!("{path} is unchanged"));
         return Ok(());
     }
+
     let set = client.set(path, &data).version(node.stat.version).into_future();
     let set = shell.wait(set).and_then(|set| set.for_path(path).map(drop));
     if set.is_err() {
@@ -131,6 +140,7 @@ fn remove(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let is_match = |kept: &mut ActiveWatch| {
         kept.path == path && wanted.is_none_or(|it| it == kept.removal_event)
     };
+
     let mut removed: Vec<&str> =
         shell.watches.extract_if(.., is_match).map(|kept| kept.removal_event).collect();
     removed.sort_unstable();
@@ -138,6 +148,7 @@ fn remove(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     if removed.is_empty() {
         return Err(CommandError::new(format!("KeeperErrorCode = No such watcher for {path}")));
     }
+
     for removal_event in removed {
         shell.event_printer.print("SyncConnected", removal_event, path, -1);
     }

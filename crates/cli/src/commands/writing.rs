@@ -57,9 +57,11 @@ fn data(shell: &Shell, args: &ParsedArgs, index: usize) -> CommandResult<Option<
     if sources.iter().filter(|source| args.has(source.name)).count() > 1 {
         return Err(CommandError::new("only one of -b, -x and -file can be given"));
     }
+
     if let Some(file) = args.value(FILE_DATA.name) {
         return shell.read_file(file).map(Some);
     }
+
     let Some(word) = args.words.get(index) else { return Ok(None) };
     let decoded = if args.has(BASE64_DATA.name) {
         BASE64.decode(word).map_err(|error| format!("the data is not base64: {error}"))
@@ -94,6 +96,7 @@ fn create(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let ttl = ttl(args)?;
     let path = args.word(1);
     let data = data(shell, args, 2)?;
+
     // With `-file` there is no data argument, so the ACL comes one position earlier.
     let acl = match args.words.get(if args.has(FILE_DATA.name) { 2 } else { 3 }) {
         Some(text) => parse_acl(shell, text)?,
@@ -104,6 +107,7 @@ fn create(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         eprint_line(&keeper_error(ErrorCode::InvalidAcl, ""));
         return Err(CommandError::new("Acl is not valid : null"));
     }
+
     let mut create = client.create(path, data.as_deref().unwrap_or_default()).acl(&acl);
     if data.is_none() {
         create = create.without_data();
@@ -122,6 +126,7 @@ fn create(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     } else {
         check_path(path)?;
     }
+
     match shell.wait(create.into_future())? {
         Ok(created) => {
             eprint_line(&format!("Created {}", created.path));
@@ -153,6 +158,7 @@ fn ttl(args: &ParsedArgs) -> CommandResult<Option<Duration>> {
             "-c cannot be combined with -s or -e. Containers cannot be ephemeral or sequential.",
         );
     }
+
     let Some(ttl) = args.value("t") else { return Ok(None) };
     let Ok(ttl) = ttl.parse::<i64>() else { return fail("-t argument must be a long value") };
     if args.has("e") {
@@ -161,6 +167,7 @@ fn ttl(args: &ParsedArgs) -> CommandResult<Option<Duration>> {
     if args.has("c") {
         return fail("TTLs cannot be used with Container znodes");
     }
+
     match u64::try_from(ttl) {
         Ok(ttl @ 1..=TTL_MS_MAX) => Ok(Some(Duration::from_millis(ttl))),
         _ => fail(&format!("ttl must be positive and cannot be larger than: {TTL_MS_MAX}")),
@@ -200,11 +207,13 @@ fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     if acl.is_empty() {
         return Err(CommandError::new("Acl is not valid : null"));
     }
+
     let version = version(args)?;
     let path = check_path(args.word(1))?;
     if args.has("R") {
         let paths = super::subtree::load(shell, path)?.paths()?;
         eprint_if_terminal(&format!("setting the ACL on {} znodes in subtree {path}", paths.len()));
+
         let mut progress = command::Progress::items("setting ACLs", paths.len() as u64);
         let mut failures = 0;
         for path in paths {
@@ -215,11 +224,13 @@ fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
             }
             progress.advance(1);
         }
+
         if failures > 0 && shell.is_strict() {
             return Err(CommandError::new(format!("the ACL of {failures} znodes was not set")));
         }
         return Ok(());
     }
+
     let stat =
         shell.wait(client.set_acl(path, &acl).version(version).into_future())?.for_path(path)?;
     shell.print_output(

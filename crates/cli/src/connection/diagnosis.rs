@@ -50,17 +50,20 @@ pub(crate) async fn diagnose_connection(
                 "no session from this member, which may have no quorum".into(),
             );
         }
+
         tokio::time::sleep(PROBE_DELAY).await;
         let errors = join_all(servers.iter().map(connect_error)).await;
         let errors: Vec<String> = errors.into_iter().flatten().collect();
         if errors.len() == servers.len() {
             return ConnectProblem::Unreachable(format!("cannot connect to {}", errors.join("; ")));
         }
+
         for _ in 0..RESPONSE_TIMEOUT.as_millis() / PROBE_DELAY.as_millis() {
             if client.last_connect_error().is_none() {
                 tokio::time::sleep(PROBE_DELAY).await;
             }
         }
+
         if client.last_connect_error().is_some()
             && let Some((count, reason)) = find_tls_ports(servers, settings).await
         {
@@ -70,6 +73,7 @@ pub(crate) async fn diagnose_connection(
                 ConnectProblem::NeedsTls(reason)
             };
         }
+
         let names = servers.iter().map(Server::to_string).collect::<Vec<_>>().join(",");
         ConnectProblem::NoSession(match client.last_connect_failure() {
             Some(failure) if servers.len() == 1 && failure.cause == ConnectCause::Tls => {
@@ -80,6 +84,7 @@ pub(crate) async fn diagnose_connection(
             None => format!("no response from {names}"),
         })
     };
+
     let mut status = client.status_watch();
     tokio::select! {
         biased;

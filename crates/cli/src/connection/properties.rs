@@ -49,6 +49,7 @@ pub(super) fn load(
         properties.set(JAAS_FILE, &file.to_string_lossy(), "--jaas");
         properties.set("zookeeper.sasl.client", "true", "--jaas");
     }
+
     let security = load_security(options, &properties).or_else(|error| {
         // A JAAS file for all of a host's JVMs may be another user's. Java's client also goes on.
         let is_host_wide = |entry: &(String, String)| {
@@ -57,14 +58,17 @@ pub(super) fn load(
         let Some((_, source)) = properties.0.remove(JAAS_FILE).filter(is_host_wide) else {
             return Err(error);
         };
+
         let security = load_security(options, &properties)?;
         eprint_line(&format!("warning: {source}: continuing without SASL: {error}"));
         Ok(security)
     })?;
+
     if let (Some(file), None) = (&options.jaas, security.sasl()) {
         return Err(format!("{}: the JAAS file has no section Client", file.display()));
     }
     warn(&security, &properties, &jvm);
+
     let reply_bytes_max = properties.0.get(MAX_BUFFER).map(|(value, source)| {
         let invalid =
             || format!("{source}: {MAX_BUFFER}={value} is not a positive number of bytes");
@@ -109,6 +113,7 @@ fn read_jvm_flags() -> Result<Sources, String> {
     for warning in line.warnings() {
         eprint_line(&format!("warning: {}", escape_field(&warning.text)));
     }
+
     let mut properties = Sources::default();
     for (key, property) in line.properties.iter() {
         // Replies have no limit by default, and a host's setting for all its JVMs must not add one.
@@ -129,10 +134,12 @@ fn read_properties(options: &SecurityOptions, mut properties: Sources) -> Result
         };
         let parsed =
             parsed.map_err(|error| format!("{}: invalid \\u escape", source(error.line)))?;
+
         for entry in parsed.entries() {
             properties.set(&entry.key, &entry.value, &source(entry.line));
         }
     }
+
     for property in &options.java_properties {
         let (key, value) = property.split_once('=').ok_or("-D takes NAME=VALUE")?;
         properties.set(key, value, "-D");
@@ -144,6 +151,7 @@ fn apply_tls_options(options: &SecurityOptions, properties: &mut Sources) -> Res
     if options.tls {
         properties.set(SECURE, "true", "--tls");
     }
+
     for (kind, store, password_file) in [
         ("trust", &options.trust_store, &options.trust_store_password_file),
         ("key", &options.key_store, &options.key_store_password_file),
@@ -154,6 +162,7 @@ fn apply_tls_options(options: &SecurityOptions, properties: &mut Sources) -> Res
             properties.set(SECURE, "true", &option);
             properties.set(&key("location"), &store.to_string_lossy(), &option);
         }
+
         let has_store = properties.0.contains_key(&key("location"));
         let variable = format!("ROOKEEPER_{}_STORE_PASSWORD", kind.to_uppercase());
         if let Some(file) = password_file {
@@ -196,6 +205,7 @@ fn warn(security: &Security, properties: &Sources, jvm: &Sources) {
             eprint_line(&format!("warning: {source}: {} has no effect", escape_field(key)));
         }
     }
+
     for warning in security.warnings() {
         eprint_line(&format!("warning: {warning}"));
     }

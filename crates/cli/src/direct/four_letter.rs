@@ -56,12 +56,14 @@ impl FourLetterWord {
         if self.connection.settings.security.sasl().is_some() {
             eprint_line("warning: SASL has no effect, because four-letter words have no session");
         }
+
         let servers = self.connection.servers()?;
         let mut request = self.word.clone().into_bytes();
         request.extend(self.mask.iter().flat_map(|mask| mask.to_be_bytes()));
         let inspector = self.connection.inspector(TIMEOUT);
         let responses =
             join_all(servers.iter().map(|server| ask(&inspector, server, &request))).await;
+
         let mut exit_code = 0;
         for (server, response) in servers.iter().zip(responses) {
             let last_line = response.as_ref().ok().and_then(|text| text.lines().next_back());
@@ -69,6 +71,7 @@ impl FourLetterWord {
                 eprint_line(&format!("rookeeper: {server}: the server truncated its response"));
                 exit_code = exit_code.max(1);
             }
+
             match response {
                 Ok(text) if self.json => {
                     CommandOutput::json_only(json!({ "server": server.to_string(), "text": text }))

@@ -222,6 +222,7 @@ async fn open_session(options: &ConnectionOptions) -> CommandResult<Client> {
     let servers = options.servers()?;
     let connect = options.settings.connect_to(&options.server).session_timeout(timeout);
     let client = connect.connect_timeout(timeout).start().map_err(CommandError::usage)?;
+
     let opening = async {
         match diagnose_connection(&client, &servers, &options.settings).await {
             Some(ConnectProblem::Unreachable(reason) | ConnectProblem::NeedsTls(reason)) => {
@@ -235,6 +236,7 @@ async fn open_session(options: &ConnectionOptions) -> CommandResult<Client> {
         client.status_watch().wait_for(|status| status.connections > 0).await;
         Ok(())
     };
+
     tokio::time::timeout(timeout, opening).await.map_err(|_| {
         let seconds = timeout.as_secs();
         let cause = client.last_connect_error().map(|it| format!("; {it}")).unwrap_or_default();

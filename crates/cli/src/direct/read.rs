@@ -35,6 +35,7 @@ impl Operation for Get {
             .get(path)
             .await
             .map_err(|error| CommandError::request(path, error.code(), &error))?;
+
         if options.json {
             CommandOutput::json_only(json!(NodeContent::from_node(path, &node)))
                 .with_stat(&node.stat, false)
@@ -63,6 +64,7 @@ impl Operation for List {
         let rows = |names: Vec<String>| {
             CommandOutput::rows(names.into_iter().map(|name| (name.clone(), json!(name))))
         };
+
         let output = if self.recursive {
             rows(Subtree::load(client, path).await?.paths()?)
         } else {
@@ -74,6 +76,7 @@ impl Operation for List {
             output.value = json!({ "path": path, "children": output.value });
             output.with_stat(&children.stat, false)
         };
+
         output.print(options.json);
         Ok(())
     }
@@ -128,6 +131,7 @@ impl Operation for Watch {
             CommandError::request(path, error.code(), &error).requiring("a persistent watch", "3.6")
         })?;
         eprint_line(&format!("watching {path}"));
+
         let mut status = client.status_watch();
         for _ in 0..self.count.unwrap_or(u64::MAX) {
             let event = tokio::select! {
@@ -142,6 +146,7 @@ impl Operation for Watch {
                 ))
             };
             let Event { kind, path, zxid } = event.ok_or_else(lost)?;
+
             let kind = format!("{kind:?}");
             let zxid = zxid.map(|zxid| format!("0x{:x}", zxid.0));
             let value = json!({ "kind": kind, "path": path, "zxid": zxid });

@@ -85,6 +85,7 @@ fn cells(row: &Row) -> [String; 8] {
     fn cell(value: Option<impl ToString>) -> String {
         value.map_or_else(|| "-".to_owned(), |it| escape_field(&it.to_string()).into_owned())
     }
+
     let latency = row.srvr.latency_avg_ms.zip(row.srvr.latency_max_ms);
     [
         cell(row.id),
@@ -139,6 +140,7 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
         text += "\n";
     }
     text += "\n";
+
     text.extend(rows.iter().filter_map(describe_history));
     for row in rows {
         for error in row.problems() {
@@ -148,6 +150,7 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
             text += &format!("{name}: {error}\n");
         }
     }
+
     if !has_members && rows.iter().any(|row| row.srvr.mode.is_member()) {
         text += match rows.iter().any(|row| row.srvr.is_3_4()) {
             true => {
@@ -159,6 +162,7 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
             false => "the member list cannot be read; allow the word conf, or use --auth or SASL\n",
         };
     }
+
     let color = match health {
         "healthy" => Color::Green,
         "degraded" => Color::Yellow,

@@ -50,6 +50,7 @@ impl SubtreeCommand {
         let Options { json, connection } = self.options;
         let invocation = Invocation::for_subcommand(self.words.clone(), connection.clone(), json);
         let mut shell = Shell::new(invocation, "")?;
+
         let result = shell.wait(open_session(&connection))?.and_then(|client| {
             shell.use_session(client.clone());
             let result = commands::execute(&mut shell, &self.words);
@@ -57,6 +58,7 @@ impl SubtreeCommand {
             shell.wait(close_session(&client))?;
             shell.wait(connection.explain(result))?
         });
+
         shell.shut_down();
         result
     }
@@ -77,6 +79,7 @@ fn define(name: &'static str) -> Option<clap::Command> {
         }
     });
     let options = command.options.all.iter().map(define_option);
+
     let subcommand =
         Options::augment_args(clap::Command::new(name).args(positionals).args(options))
             .about(command.summary().trim_end_matches('.'))

@@ -30,6 +30,7 @@ pub(crate) fn while_synced<T: Send>(
                     work(synced)
                 })
             });
+
             // This thread sends the session's pings until the sender is dropped.
             let _ = has_ended.await;
             close_session(&client).await;

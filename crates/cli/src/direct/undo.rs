@@ -42,6 +42,7 @@ pub struct Arguments {
 pub fn run(arguments: Arguments) -> CommandResult<u8> {
     let Arguments { undo, source: options, connection } = arguments;
     let (source, own) = options.open(&connection)?;
+
     // The default, localhost:2181, may belong to another ensemble than the source.
     let connection = match own {
         _ if connection.is_server_named && !options.words().is_empty() => {
@@ -52,6 +53,7 @@ pub fn run(arguments: Arguments) -> CommandResult<u8> {
             return Err(CommandError::usage("without --config, name the servers with --server"));
         }
     };
+
     let ensemble_id = source.read_ensemble_id().map(|id| id.to_string());
     Ok(undo.run(source, ensemble_id, &connection))
 }
@@ -135,6 +137,7 @@ impl Undo {
                 ))),
                 Err(error) => Err(error),
             };
+
             let result = result.map_err(|error| explain_session_error(&client, error));
             close_session(&client).await;
             connection.explain(result).await
@@ -154,9 +157,11 @@ impl Undo {
             Some(id) => check_ensemble_id(&id, connection).await?,
             None => false,
         };
+
         client.sync(&self.path).await.for_path(&self.path)?;
         let reached =
             (!allows_other_ensemble && is_up_to_date(&source)).then(|| client.last_zxid());
+
         let before = self.before.map(|zxid| Moment::Zxid(Zxid(zxid.0.saturating_sub(1).max(0))));
         let to = self.to.or(before).expect("clap requires one of them");
         let chroot = Chroot::of(&connection.server);
@@ -167,6 +172,7 @@ impl Undo {
         if let Some(evidence) = reached.and_then(|zxid| past.lacks(zxid)) {
             return Err(other_ensemble(&evidence));
         }
+
         let options = UndoOptions {
             only_creates: self.missing_only,
             excluded: self.exclude.clone(),
@@ -190,8 +196,10 @@ impl Undo {
             self.print(plan, &connection.server);
         }
         plan.notes.iter().for_each(|note| eprint_line(&format!("note: {}", escape_field(note))));
+
         let requests = plan.requests();
         let applied = if self.yes { plan.apply(client).await } else { Ok(()) };
+
         if self.json {
             self.print_json(plan, self.yes && applied.is_ok());
         } else if self.yes && requests > 0 && applied.is_ok() {
@@ -231,10 +239,12 @@ impl Undo {
         for rows in plan.rows.chunks(ROWS_PER_WRITE) {
             outln!("{}", rows.iter().map(format_row).collect::<Vec<_>>().join("\n"));
         }
+
         outln!("{}", plan.summary());
         if !self.prune && plan.rows.iter().any(|row| row.action == Action::Keep) {
             outln!("--prune deletes the newer znodes.");
         }
+
         match (plan.requests(), self.yes) {
             (0, _) => {}
             // That command would also roll back what this undo has left alone.
@@ -271,6 +281,7 @@ async fn check_ensemble_id(id: &str, connection: &ConnectionOptions) -> CommandR
     let inspector = connection.inspector(ID_TIMEOUT);
     let servers = connection.servers()?;
     let replies = join_all(servers.iter().map(|it| inspector.send(it, b"srvrdigest"))).await;
+
     let ids = replies
         .iter()
         .flatten()

@@ -36,9 +36,11 @@ impl Value {
             self.bytes = argument.into_encoded_bytes();
             return Ok(());
         }
+
         if io::stdin().is_terminal() {
             eprint_line(&format!("Type the value and end it with {END_OF_INPUT}."));
         }
+
         let read = io::stdin().take(VALUE_BYTES_MAX + 1).read_to_end(&mut self.bytes);
         match read
             .map_err(|error| CommandError::usage(format!("cannot read standard input: {error}")))?
@@ -90,6 +92,7 @@ impl Operation for Set {
                 code => self.value.explain(error, code),
             }
         })?;
+
         CommandOutput::json_only(json!({ "path": path }))
             .with_stat(&stat, false)
             .print(options.json);
@@ -144,6 +147,7 @@ impl Create {
         if let Some(seconds) = self.ttl {
             create = create.ttl(Duration::from_secs(seconds));
         }
+
         Ok(create.await?.path)
     }
 
@@ -154,6 +158,7 @@ impl Create {
             if matches!(client.exists(parent).await, Ok(Some(_))) {
                 continue;
             }
+
             match client.create(parent, b"").await {
                 Ok(_) | Err(CreateError::NodeExists) => {}
                 Err(error) => return Err(CommandError::request(parent, error.code(), &error)),
@@ -179,6 +184,7 @@ impl Operation for Create {
         if self.parents {
             self.create_parents(client).await?;
         }
+
         let path = self.create(client).await.map_err(|cause| {
             let error = CommandError::request(&self.path, cause.code(), &cause);
             match cause.code() {
@@ -190,6 +196,7 @@ impl Operation for Create {
                 code => self.value.explain(error, code),
             }
         })?;
+
         CommandOutput::new(&path, json!({ "path": path })).print(options.json);
         Ok(())
     }
@@ -232,6 +239,7 @@ impl Operation for Delete {
             })?;
             1
         };
+
         CommandOutput::json_only(json!({ "path": path, "deleted": count })).print(options.json);
         Ok(())
     }

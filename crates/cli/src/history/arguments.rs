@@ -35,16 +35,19 @@ pub struct Arguments {
 pub fn run(Arguments { question, clients_from, source, connection }: &Arguments) -> CommandResult {
     let mut undo_options = source.words();
     let (source, own) = source.open(connection)?;
+
     let (servers, chroot) = connection.server.split_once('/').unwrap_or((&connection.server, ""));
     if connection.has_server_option() || !chroot.is_empty() {
         undo_options.extend(["--server".into(), servers.into()]);
     } else if own.is_none() && !connection.is_server_named {
         undo_options.extend(["--server".into(), "SERVERS".into()]);
     }
+
     let others: Result<Vec<_>> =
         clients_from.iter().map(|it| open_member(it, connection)).collect();
     let others =
         others.map_err(|it| CommandError::usage(format!("invalid --clients-from: {it}")))?;
+
     if !chroot.is_empty() {
         command::eprint_line(
             "note: the chroot of --server does not apply; history has absolute paths",

@@ -43,21 +43,25 @@ pub(super) fn print(
         count: 0,
         lacks_member: false,
     });
+
     let mut progress = |done, total| printer.borrow_mut().show_progress(done, total);
     let mut hints = UndoHints::default();
     let scanned = source.changes(listing, &mut progress, &mut |change| {
         printer.borrow_mut().add(&change).map(|()| hints.add(change))
     });
     let (count, lacks_member) = printer.into_inner().finish();
+
     let Summary { from, to, mut missing, notes } = scanned.map_err(CommandError::new)?;
     missing.extend(unread);
     warn(&notes);
+
     let changes = if count == 1 { "change" } else { "changes" };
     let range = match listing.since.filter(|_| missing.is_empty()) {
         Some(since) => format!("since {since}; the last transaction is {to}"),
         None => format!("from {from} to {to}"),
     };
     eprint_line(&format!("{count} {changes} {range}; time zone {}", zone_name()));
+
     if lacks_member {
         eprint_line(
             "note: a member knows only its own clients; add the others with --clients-from",
@@ -66,6 +70,7 @@ pub(super) fn print(
     if !is_json {
         hints.print(listing.selection.depth, undo_options);
     }
+
     if missing.is_empty() { Ok(()) } else { Err(CommandError::new(missing.join("\n"))) }
 }
 
@@ -98,9 +103,11 @@ impl Printer {
         if self.time.0 != change.time_ms {
             self.time = (change.time_ms, show_time(change.time_ms));
         }
+
         let client = self.clients.find(change);
         let session_member = change.session_member();
         self.lacks_member |= client.is_none() && session_member.is_some();
+
         if self.is_json {
             let row = JsonRow { time: &self.time.1, change, client, session_member };
             let json = serde_json::to_string(&row).map_err(|error| error.to_string())?;
@@ -108,6 +115,7 @@ impl Printer {
         } else {
             self.add_text(change);
         }
+
         self.count += 1;
         if self.buffer.len() >= BUFFER_BYTES {
             self.flush();
@@ -122,6 +130,7 @@ impl Printer {
             self.widths[ZXID_COLUMN] = zxid.len().max(WIDTHS[ZXID_COLUMN]);
             write_row(HEADER, self.widths, &mut self.buffer);
         }
+
         let cause = match change.cause {
             Cause::Request => "",
             Cause::Multi => " (multi)",
@@ -134,6 +143,7 @@ impl Printer {
         let client = escape_field(&client);
         let cells: [&str; 6] = [&self.time.1, &zxid, &operation, &path, &session, &client];
         write_row(cells, self.widths, &mut self.buffer);
+
         if !self.has_diffs {
             return;
         }

@@ -66,14 +66,17 @@ impl Question {
             let listing = Listing { selection, since: self.since, has_values: self.diff };
             return listing::print(source, others, &listing, self.json, undo_options);
         };
+
         let state = source.state_at(&selection, moment, &mut progress_bar());
         let state = state.map_err(CommandError::new)?;
         warn(&state.notes);
+
         let asked = match moment {
             Moment::Zxid(_) => String::new(),
             Moment::Time(_) => format!(" at {moment},"),
         };
         eprint_line(&format!("the state{asked} after {}; time zone {}", state.at, zone_name()));
+
         let counters = if self.counters { Counters::All } else { Counters::Sequential };
         match state.znodes.get(&self.path) {
             None => Err(CommandError::new(format!("{} did not exist at {moment}", self.path))),

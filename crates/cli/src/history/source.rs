@@ -63,6 +63,7 @@ impl SourceOptions {
                 (dirs, Some(is_member), Some(connection))
             }
         };
+
         let is_log_dir_named = own.is_some() || self.location.names_log_dir();
         let sync = (!self.no_sync).then(|| sync_server(own.clone(), connection.clone()));
         Ok((Source::Directory(Directory { dirs, is_member, is_log_dir_named, sync }), own))
@@ -79,6 +80,7 @@ impl SourceOptions {
             ("--archive", text(&self.archive)),
             ("--url", self.url.as_ref().map(ToString::to_string)),
         ];
+
         options
             .into_iter()
             .filter_map(|(name, value)| Some([name.to_owned(), value?]))

@@ -47,6 +47,7 @@ impl UndoHints {
         {
             return;
         }
+
         if change.operation == Operation::Delete {
             // A loop in a script has a session for each delete, with the same request number.
             let in_loop = self
@@ -61,16 +62,21 @@ impl UndoHints {
                 last_ms: 0,
                 count: 0,
             });
+
             widen(&mut deletion.root, path);
-            (deletion.last_ms, deletion.count) = (time_ms, deletion.count + 1);
+            deletion.last_ms = time_ms;
+            deletion.count += 1;
             self.rank(&deletion);
+
             if self.open.len() == SESSIONS_MAX {
                 self.open.clear();
             }
             self.open.insert(session, deletion);
         }
+
         if self.last.as_ref().is_none_or(|it| it.zxid != zxid) {
-            (self.last_root, self.last_has_create) = (path.clone(), false);
+            self.last_root.clone_from(path);
+            self.last_has_create = false;
         }
         widen(&mut self.last_root, path);
         self.last_has_create |= change.operation == Operation::Create;
@@ -97,6 +103,7 @@ impl UndoHints {
                 eprint_line(&format!("to {purpose}:\n  rookeeper undo {words}"));
             }
         };
+
         let Some(last) = &self.last else { return };
         let latest = self.open.get(&last.session).filter(|_| last.operation == Operation::Delete);
         let unranked = latest.filter(|it| self.largest.iter().all(|other| other.first != it.first));
@@ -110,11 +117,13 @@ impl UndoHints {
                 Some("--missing-only"),
             );
         }
+
         if latest.is_none() {
             let purpose = "return this whole subtree to before the last change; the path and zxid \
                            of any row work too";
             suggest(purpose, &self.last_root, last.zxid, self.last_has_create.then_some("--prune"));
         }
+
         if !self.largest.is_empty() && depth == Depth::Node {
             eprint_line(
                 "note: children are deleted before their parent; --recursive includes them",

@@ -72,6 +72,7 @@ pub fn run(arguments: &Arguments, version: &str) -> Result<()> {
         members: config.as_ref().map(members),
         start: if arguments.history { BackupStart::Oldest } else { BackupStart::Newest },
     });
+
     let options = match &config {
         _ if arguments.no_sync => None,
         _ if connection.is_server_named => Some(connection.clone()),
@@ -81,6 +82,7 @@ pub fn run(arguments: &Arguments, version: &str) -> Result<()> {
         }
         _ => None,
     };
+
     let Some(options) = options else {
         if arguments.url.is_some() && !arguments.no_sync {
             command::eprint_line(
@@ -89,6 +91,7 @@ pub fn run(arguments: &Arguments, version: &str) -> Result<()> {
         }
         return write(arguments, admin.as_ref(), directory, began, None, version);
     };
+
     crate::direct::while_synced(&options, |synced| {
         write(arguments, admin.as_ref(), directory, began, Some(synced), version)
     })

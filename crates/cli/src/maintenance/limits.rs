@@ -69,11 +69,13 @@ pub fn run(Arguments { action, config }: &Arguments) -> CommandResult {
         return Err(CommandError::usage(text)
             .advise("pass --config, or go to the server's working directory"));
     }
+
     let place = place(&config);
     let in_file = |error: String| CommandError::new(format!("{}: {error}", place.path.display()));
     let _turn = action.as_ref().and_then(|_| wait_for_turn(&config));
     let is_new = action.is_some() && place.path.try_exists().is_ok_and(|exists| !exists);
     let old = if is_new { Vec::new() } else { place.read().map_err(in_file)?.unwrap_or_default() };
+
     let (name, words, done) = match action {
         Some(Action::Set { name, words }) => (name, Some(&words[..]), "set"),
         Some(Action::Remove { name }) => (name, None, "removed"),
@@ -83,6 +85,7 @@ pub fn run(Arguments { action, config }: &Arguments) -> CommandResult {
             return Ok(());
         }
     };
+
     let text = limits_file::edit(&old, name, words)
         .map_err(|it| in_file(it).advise("nothing was changed"))?;
     write(&place, &text).map_err(|error| in_file(error.to_string()))?;
@@ -149,6 +152,7 @@ fn wait_until_loaded(
         eprint_line("note: the server is not running; the change applies from its next start");
         return Ok(());
     }
+
     let end = Instant::now() + LOAD_TIMEOUT;
     while place.saved().as_deref() != Some(text.as_bytes()) {
         if Instant::now() > end {

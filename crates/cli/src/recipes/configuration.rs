@@ -94,6 +94,7 @@ impl Get {
         for (key, _) in printed.filter(|(_, value)| value.contains(char::REPLACEMENT_CHARACTER)) {
             report(&format!("{key} has U+FFFD, which may stand for bytes that are not UTF-8"));
         }
+
         let Some(key) = &self.key else {
             if self.with_version {
                 print_line(&format!("# version {}", settings.version().0));
@@ -101,6 +102,7 @@ impl Get {
             print_settings(&settings);
             return Ok(0);
         };
+
         let Some(value) = settings.get(key) else {
             report(&format!("{} has no setting {key}", self.target.application));
             return Ok(ABSENT);
@@ -213,11 +215,13 @@ impl Watch {
         if let Some(file) = &self.keep {
             configuration = configuration.cache_file(file);
         }
+
         let mut states = configuration.follow();
         while let Some(settings) = states.next().await.map_err(to_message)? {
             if let (Some(file), Some(why)) = (&self.keep, settings.cache_error()) {
                 report(&format!("cannot update the cache file {}: {why}", file.display()));
             }
+
             if self.command.is_empty() {
                 print_settings(&settings);
                 print_line("");
@@ -269,12 +273,14 @@ impl Apply {
                  to do that, apply a file that has only a comment"
             ));
         }
+
         let file = settings_file::parse(&self.file, &bytes, self.format);
         let file = file.map_err(|error| format!("{name}: {error}"))?;
         for warning in &file.warnings {
             report(&format!("{name}: {warning}"));
         }
         report_changed_keys(&file.settings);
+
         let settings: Vec<_> =
             file.settings.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
         let configuration = self.basis.apply_to(configuration);

@@ -89,11 +89,13 @@ async fn wait_until_connected(
         None => "no answer".to_owned(),
     };
     let seconds = timeout.as_secs();
+
     let connected = async {
         client.status_watch().wait_for(|it| it.state == State::Connected).await;
         // The first reply shows whether the credentials were accepted.
         client.sync("/").await
     };
+
     let notice = async {
         // Without an error, the server may only be waiting for its disk.
         if client.last_connect_error().is_none() {
@@ -103,6 +105,7 @@ async fn wait_until_connected(
             report(&format!("cannot connect to {server}: {}; trying for {seconds} s", cause()));
         }
     };
+
     match tokio::time::timeout(timeout, with_notice(connected, notice)).await {
         Ok(_) if client.status().state == State::AuthFailed => {
             Err(client.last_connect_error().unwrap_or_else(|| {

@@ -258,6 +258,7 @@ impl CommandContext {
                     continue;
                 }
             };
+
             if code == 0 || started.elapsed() > backoff_max {
                 backoff = BACKOFF_RANGE[0];
             }

@@ -33,8 +33,10 @@ async fn read_holders(client: &Client, parent: &str, leases: usize) -> Option<St
     let mut queue: Vec<(u32, &String)> =
         names.iter().filter_map(|name| Some((sequence_number(name)?, name))).collect();
     queue.sort_unstable();
+
     let is_reader = |name: &str| name.contains("__READ__") || name.contains("__rlock__");
     let count = queue.iter().take_while(|(_, name)| is_reader(name)).count().max(leases);
+
     let own_session = client.status().session.map(|session| session.0);
     let mut holders = Vec::new();
     for (_, name) in queue.iter().take(count.min(NAMED_MAX)) {
@@ -44,6 +46,7 @@ async fn read_holders(client: &Client, parent: &str, leases: usize) -> Option<St
             holders.push(describe_holder(&node));
         }
     }
+
     let more = if count.min(queue.len()) > NAMED_MAX { " and others" } else { "" };
     (!holders.is_empty()).then(|| holders.join(", ") + more)
 }

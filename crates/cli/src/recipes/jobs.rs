@@ -115,6 +115,7 @@ impl Worker {
     async fn run_job(&self, context: &CommandContext, mut job: Job) -> Result<Iteration, String> {
         let environment =
             [("ROOKEEPER_JOB", job.id().to_owned()), fence_variable(job.fencing_token())];
+
         let (progress_sender, mut last_progress) = watch::channel((0, String::new()));
         let on_line = move |line: String| {
             progress_sender.send_modify(|(percent, text)| {
@@ -124,6 +125,7 @@ impl Worker {
         let child_io =
             ChildIo { input: Some(job.work().to_vec()), on_line: Some(Box::new(on_line)) };
         let lost = job.lost().map(|()| LOST);
+
         let report = async {
             let mut is_written = true;
             loop {
@@ -134,14 +136,17 @@ impl Worker {
                         timeout(PROGRESS_RETRY_DELAY, more).await.is_ok_and(|more| more.is_err())
                     }
                 };
+
                 let (percent, text) = last_progress.borrow_and_update().clone();
                 if has_ended {
                     return text;
                 }
+
                 // Errors are ignored here: losing the job stops the command.
                 is_written = job.progress(percent, &text).await.unwrap_or(true);
             }
         };
+
         let (end, result) =
             tokio::join!(self.work.run(context, &environment, child_io, lost), report);
         let (end, code) = match end? {

@@ -106,6 +106,7 @@ impl RecipeCommand for Lock {
         if self.revoke {
             return self.request_revocation(sessions).await;
         }
+
         let held = self.acquire(sessions);
         let free = self.try_acquire(sessions);
         let notice = async {
@@ -113,6 +114,7 @@ impl RecipeCommand for Lock {
                 report(&format!("waiting: {holders}"));
             }
         };
+
         let held = context.wait_with_timeout(self.wait, with_notice(held, notice), free).await;
         let Some(held) = held.map_err(to_message)? else {
             let paths: Vec<&str> =
@@ -123,6 +125,7 @@ impl RecipeCommand for Lock {
             );
             return Ok(TIMED_OUT);
         };
+
         let lost = select_all(held.iter().map(|held| Box::pin(held.lost())));
         let revoked = match self.revocable {
             true => Either::Left(select_all(held.iter().map(|held| Box::pin(held.revoked())))),
@@ -132,6 +135,7 @@ impl RecipeCommand for Lock {
             Either::Left(_) => LOST,
             Either::Right(_) => "another client requested release of the lock",
         });
+
         // A fencing token is valid only for its own lock, so pass that of the first path.
         let first = held.iter().find(|held| held.path().starts_with(&format!("{}/", self.path)));
         let number = first.map_or(Zxid::ZERO, LockGuard::fencing_token);
@@ -180,6 +184,7 @@ impl Lock {
             });
             return Ok(ABSENT);
         };
+
         // The request overwrites the holder's name.
         let node = match client.get(&holder).await {
             Err(ReadError::NoNode) => {
@@ -188,6 +193,7 @@ impl Lock {
             }
             node => node.ok(),
         };
+
         mutex.revoke(&holder).await.map_err(to_message)?;
         report(&format!(
             "{} is held by {}; this only asks for a release, and the holder keeps the lock \
@@ -286,6 +292,7 @@ impl RecipeCommand for Elect {
         if self.work.command.is_empty() {
             return self.list_candidates(&context.sessions).await;
         }
+
         let id = self.id.clone().unwrap_or_else(default_id);
         let candidate = self.selector(&context.sessions, &id).priority(self.priority);
         let term = async || {
@@ -293,6 +300,7 @@ impl RecipeCommand for Elect {
                 Ok(leadership) => leadership,
                 Err(error) => return Iteration::failed(error),
             };
+
             let end = self
                 .work
                 .run(
@@ -302,12 +310,14 @@ impl RecipeCommand for Elect {
                     leadership.lost().map(|()| LOST),
                 )
                 .await?;
+
             // After losing leadership, become a candidate again.
             Ok(match end {
                 ChildExit::Exited(code) => Iteration::Last(code),
                 ChildExit::Lost => Iteration::Lost,
             })
         };
+
         context.repeat(true, term).await
     }
 }

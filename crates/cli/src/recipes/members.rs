@@ -86,6 +86,7 @@ impl Watch {
         let suspect_after = Duration::from_secs(self.silence);
         let mut monitor = Monitor::new(&context.sessions, &self.group.path, suspect_after);
         monitor.wait_until_complete().await.map_err(to_message)?;
+
         while let Some(change) = monitor.next().await {
             print_line(&match change {
                 MemberChange::Joined(id, data) => format!("+\t{}", line(&id, &data)),
@@ -112,6 +113,7 @@ impl Group {
             Err(ReadError::NoNode) => return Ok(0),
             children => children.map_err(at_group)?,
         };
+
         let mut names = children.names;
         names.sort();
         for id in names {

@@ -119,6 +119,7 @@ impl RecipeCommand for Command {
                 vec![names.next_number(name).await.map_err(to_message)?.to_string()]
             }
         };
+
         lines.iter().for_each(|line| print_line(&row(&[line])));
         Ok(0)
     }
@@ -134,11 +135,13 @@ async fn watch(names: &Names, name: &str) -> Outcome {
     let cache = names.follow();
     cache.wait_until_complete().await.map_err(to_message)?;
     let mut changes = cache.changes();
+
     let name = name.trim_matches('/');
     let is_match = |other: &str| {
         let rest = other.strip_prefix(name);
         rest.is_some_and(|rest| name.is_empty() || rest.is_empty() || rest.starts_with('/'))
     };
+
     while let Some(change) = changes.next().await {
         match names.decode_change(&change) {
             Some((other, Some(target))) if is_match(&other) => {

@@ -142,6 +142,7 @@ impl Put {
             let when = format!("without --kind {kind}; pass that to both put and take");
             reject_options(&[(option, is_ignored)], &when)?;
         }
+
         match self.kind == Kind::Kazoo && !(0..=999).contains(&self.priority) {
             true => Err("--priority must be from 0 to 999 with --kind kazoo".to_owned()),
             false => Ok(()),
@@ -304,6 +305,7 @@ impl Take {
                 written.and_then(|()| out.flush()).map_err(to_message)?;
                 continue;
             }
+
             let child_io = ChildIo::with_input(item.clone());
             let fence = fence_variable(taken.fencing_token());
             match self.work.run(context, &[fence], child_io, taken.lost().map(|()| LOST)).await? {
@@ -312,6 +314,7 @@ impl Take {
                 ChildExit::Lost => return Ok(Iteration::Lost),
             }
         }
+
         taken.done().await.map_or_else(Iteration::failed, |()| Ok(Iteration::from_exit_code(0)))
     }
 }

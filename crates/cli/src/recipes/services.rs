@@ -114,6 +114,7 @@ impl List {
         if self.json {
             on_closed_output(ClosedOutput::Fail);
         }
+
         let Some(name) = &self.name else {
             for name in services.names().await.map_err(to_message)? {
                 let json = || json_line(&serde_json::json!({ "name": name }).to_string());
@@ -121,6 +122,7 @@ impl List {
             }
             return Ok(0);
         };
+
         for instance in services.instances(name).await.map_err(to_message)? {
             print_line(&if self.json { json_line(&instance.to_json()) } else { line(&instance) });
         }
@@ -178,6 +180,7 @@ impl Watch {
         let instances = services.follow(&self.name);
         instances.wait_until_complete().await.map_err(to_message)?;
         let mut changes = instances.changes();
+
         // The rows already printed. After a restart, the cache reports all existing instances
         // again.
         let mut known = BTreeMap::new();

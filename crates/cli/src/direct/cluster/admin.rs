@@ -120,6 +120,7 @@ impl Admin {
                 }
             }
         };
+
         match EnsembleConfig::try_from(&node) {
             Ok(config) if config.members.is_empty() => Err(CommandError::new(
                 "the server runs standalone and has no members; to grow it, restart it with its \
@@ -145,6 +146,7 @@ impl Admin {
                 _ => Ok(()),
             }
         };
+
         let silent =
             |_| Err(CommandError::unavailable("the ensemble does not respond; nothing changed"));
         timeout(self.timeout(), checks).await.unwrap_or_else(silent)
@@ -166,6 +168,7 @@ impl Admin {
         let unknown = |error: CommandError| {
             error.advise("the change may still be committed, so check rookeeper cluster list")
         };
+
         let mut may_be_pending = false;
         loop {
             let cause = match timeout(self.timeout(), self.send(edit, current)).await {
@@ -185,6 +188,7 @@ impl Admin {
                     "no reply arrived"
                 }
             };
+
             let config = self.read_config(limit).await.map_err(unknown)?;
             if config.version != version {
                 return if edit.is_in(&config) {
@@ -193,6 +197,7 @@ impl Admin {
                     Err(outdated(version, &config))
                 };
             }
+
             if Instant::now() >= deadline {
                 let text = format!("not committed within {} s: {cause}", limit.as_secs());
                 return Err(match may_be_pending {
@@ -200,6 +205,7 @@ impl Admin {
                     false => CommandError::new(text),
                 });
             }
+
             eprint_line(&format!("{cause}; retrying"));
             sleep(5 * POLL_INTERVAL).await;
         }

@@ -70,11 +70,13 @@ impl<'a> Change<'a> {
             if rules::has_member(&self.config, member) {
                 return self.finish(&format!("server {id} is already {role}"));
             }
+
             let is_promotion =
                 existing.role == Role::Observer && rules::has_same_addresses(existing, member);
             if is_promotion && via_observer {
                 return self.promote(id).await;
             }
+
             return Err(CommandError::new(format!(
                 "server {id} is already a member, as {existing}; {}",
                 match is_promotion {
@@ -83,6 +85,7 @@ impl<'a> Change<'a> {
                 }
             )));
         }
+
         self.check_preconditions().await?;
         match via_observer {
             true => self.join_via_observer(member).await?,
@@ -95,6 +98,7 @@ impl<'a> Change<'a> {
         let Some(role) = self.config.member(id).map(|member| member.role) else {
             return self.finish(&format!("server {id} is not a member"));
         };
+
         let mut voters = rules::voters(&self.config);
         voters.remove(&id);
         if voters.is_empty() {
@@ -102,6 +106,7 @@ impl<'a> Change<'a> {
                 "server {id} is the only voter; add another first"
             )));
         }
+
         self.check_preconditions().await?;
         let mut is_leader = false;
         if role == Role::Participant {
@@ -109,6 +114,7 @@ impl<'a> Change<'a> {
             self.check_quorum(&voters, &reports, None)?;
             is_leader = reports.iter().any(|it| it.id == id && it.state.mode == Mode::Leader);
         }
+
         if is_leader {
             self.step(format!("server {id} leads, so another voter takes over"));
         }
@@ -116,6 +122,7 @@ impl<'a> Change<'a> {
         if is_leader && !self.options.dry_run {
             self.wait_for_quorum().await.map_err(committed)?;
         }
+
         self.finish_change(&format!("server {id} is removed and can be stopped"))
     }
 
@@ -127,13 +134,16 @@ impl<'a> Change<'a> {
         if member.role == Role::Participant {
             return self.finish(&format!("server {id} is already a voter"));
         }
+
         member.role = Role::Participant;
         self.check_preconditions().await?;
         self.wait_for(&member, Goal::Serving, "catch up").await?;
+
         let mut voters = rules::voters(&self.config);
         voters.insert(id);
         let reports = self.admin.survey_voters(&self.config).await;
         self.check_quorum(&voters, &reports, Some(id))?;
+
         if rules::spare_voters(&voters, &able_to_vote(&reports)).is_some() {
             self.commit_member(&member).await?;
         } else {
@@ -144,6 +154,7 @@ impl<'a> Change<'a> {
             self.commit(Edit::Leave(id), &format!("remove server {id} as an observer")).await?;
             self.join(&member).await.map_err(|error| error.advise(&resume))?;
         }
+
         self.finish_change(&format!("server {id} is now a voter"))
     }
 
@@ -182,6 +193,7 @@ impl<'a> Change<'a> {
                 list(&voters)
             )));
         }
+
         self.wait_for(member, Goal::Running, "start").await?;
         let mut observer = member.clone();
         observer.role = Role::Observer;
@@ -189,6 +201,7 @@ impl<'a> Change<'a> {
         if !is_voter {
             return Ok(());
         }
+
         let stays = |error: CommandError| error.advise(&format!("server {id} stays an observer"));
         let reports = self.admin.survey_voters(&self.config).await;
         self.check_quorum(&voters, &reports, Some(id)).map_err(stays)?;
@@ -211,6 +224,7 @@ impl<'a> Change<'a> {
         if let Some(version) = self.options.version.filter(|it| *it != self.config.version) {
             return Err(outdated(version, &self.config));
         }
+
         self.admin.check_access().await?;
         if !self.config.groups.is_empty() {
             return Err(CommandError::new(
@@ -218,6 +232,7 @@ impl<'a> Change<'a> {
                  whole list, with groups and weights, to the shell's reconfig -file",
             ));
         }
+
         let version = self.config.version;
         let voters = list(&rules::voters(&self.config));
         self.step(format!("configuration version {version:x}: voters {voters}"));
@@ -234,6 +249,7 @@ impl<'a> Change<'a> {
         let mut up = able_to_vote(reports);
         up.extend(joiner);
         up.retain(|id| voters.contains(id));
+
         let missing = reports.iter().filter(|it| voters.contains(&it.id) && !up.contains(&it.id));
         let causes: String = missing.map(|it| format!("; {}", it.describe())).collect();
         let counts = format!(
@@ -243,6 +259,7 @@ impl<'a> Change<'a> {
             up.len(),
             if joiner.is_some() && self.options.dry_run { " after the wait" } else { "" }
         );
+
         match rules::spare_voters(voters, &up) {
             None => {
                 let text = format!("refused, because the quorum would be lost: {counts}{causes}");
@@ -274,6 +291,7 @@ impl<'a> Change<'a> {
             self.step(format!("would wait for {action}; now {now}"));
             return Ok(());
         }
+
         self.step(format!("waiting for {action}"));
         let mut wait = Wait::new(action, self.limit());
         while let Some(obstacle) = self.find_obstacle(member, goal).await? {
@@ -297,6 +315,7 @@ impl<'a> Change<'a> {
             let advice = may_be_refused.then_some(MAY_BE_REFUSED);
             return Ok(Some(Obstacle { cause: report.describe(), advice }));
         }
+
         // A zxid between two of the ensemble's own is evidence of the same history.
         self.check_version().await?;
         let current = before..=self.admin.last_zxid();
@@ -322,6 +341,7 @@ impl<'a> Change<'a> {
     async fn wait_for_quorum(&mut self) -> CommandResult {
         let action = "a quorum to serve under a new leader";
         self.step(format!("waiting for {action}"));
+
         let mut wait = Wait::new(action.to_owned(), self.limit());
         loop {
             let reports = self.admin.survey_voters(&self.config).await;
@@ -329,6 +349,7 @@ impl<'a> Change<'a> {
             {
                 return Ok(());
             }
+
             let missing = reports.iter().filter(|report| !report.state.can_vote());
             let cause = missing.map(Report::describe).collect::<Vec<_>>().join("; ");
             wait.pause(Obstacle { cause, advice: None }).await?;
@@ -356,6 +377,7 @@ impl<'a> Change<'a> {
             true => format!("{result}; the configuration has version {version}"),
             false => format!("{result}; nothing changed"),
         };
+
         let lines: Vec<String> = self.config.members.iter().map(Member::to_string).collect();
         let value = json!({
             "changed": has_changed,

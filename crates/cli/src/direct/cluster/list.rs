@@ -16,17 +16,21 @@ pub(super) async fn run(admin: &mut Admin, as_json: bool) -> CommandResult {
     let config = admin.read_config(admin.timeout()).await?;
     let reports = admin.surveyor.survey(&config, &config.members).await;
     let members = || config.members.iter().zip(&reports);
+
     let rows = members().map(|(member, report)| cells(member, report));
     let mut lines = align_columns(&[vec![HEADER.map(String::from)], rows.collect()].concat());
     lines.push(String::new());
+
     for (group, ids) in &config.groups {
         let weighted = |id| format!("{id} (weight {})", config.weights.get(id).unwrap_or(&1));
         let ids: Vec<String> = ids.iter().map(weighted).collect();
         lines.push(format!("group {group}: {}", ids.join(", ")));
     }
+
     let failed = reports.iter().filter(|report| report.state.problem.is_some());
     lines.extend(failed.map(|report| escape_field(&report.describe()).into_owned()));
     lines.push(summary(&config, &reports));
+
     let value = json!({
         "version": format!("{:x}", config.version),
         "members": members().map(|(member, report)| to_json(member, report)).collect::<Vec<_>>(),

@@ -24,6 +24,7 @@ pub fn allow_local_reconfig(servers: &str, super_user: &str, limit: Duration) ->
     let servers = Client::connect(servers).servers().map_err(CommandError::new)?;
     let auth = Some(Credentials { scheme: "digest".into(), id: super_user.into() });
     let inspector = Inspector::new(&ClientSettings { auth, ..Default::default() }, TIMEOUT);
+
     let granting = async {
         loop {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -34,6 +35,7 @@ pub fn allow_local_reconfig(servers: &str, super_user: &str, limit: Duration) ->
             }
         }
     };
+
     let late = |_| CommandError::new(format!("no quorum within {} s", limit.as_secs()));
     block_on(async { tokio::time::timeout(limit, granting).await.map_err(late)? })
 }
@@ -52,6 +54,7 @@ async fn grant(client: &Client) -> Result<(), RequestError> {
     if acl.contains(&ipv4) {
         return Ok(());
     }
+
     acl.extend([ipv4, ipv6]);
     match client.set_acl(CONFIG, &acl).await {
         // An older Java leader has no IPv6 in ACLs.

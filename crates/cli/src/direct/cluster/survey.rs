@@ -96,10 +96,12 @@ impl Surveyor {
             true => [Source::Seeds, Source::Guess, Source::Line],
             false => [Source::Line, Source::Seeds, Source::Guess],
         };
+
         let mut responses: Vec<Response> = Vec::new();
         let mut addresses: Vec<Server> =
             members.iter().filter_map(|member| self.found.get(&member.id).cloned()).collect();
         self.query_all(&addresses, config, members, &mut responses).await;
+
         for source in sources {
             addresses.clear();
             for member in members.iter().filter(|member| !self.found.contains_key(&member.id)) {
@@ -108,6 +110,7 @@ impl Surveyor {
             addresses.retain(|address| !self.found.values().any(|taken| taken == address));
             self.query_all(&addresses, config, members, &mut responses).await;
         }
+
         members.iter().map(|member| self.report(member, config, &responses)).collect()
     }
 
@@ -153,6 +156,7 @@ impl Surveyor {
                 new.push(address);
             }
         }
+
         let states = join_all(new.iter().map(|it| self.query(it, config))).await;
         for (address, state) in new.into_iter().zip(states) {
             let all = config.members.iter().chain(members);
@@ -162,6 +166,7 @@ impl Surveyor {
             if matching.iter().any(|member| member.id != matching[0].id) {
                 matching.retain(|it| self.listed_address(it).as_ref() == Some(address));
             }
+
             if let Some(member) = matching.first() {
                 self.found.entry(member.id).or_insert_with(|| address.clone());
             }
@@ -175,6 +180,7 @@ impl Surveyor {
         let is_guess = found.is_none() && guess.as_ref().is_some_and(|it| !self.seeds.contains(it));
         let address = found.or(guess).or_else(|| self.listed_address(member));
         let response = responses.iter().find(|it| Some(&it.address) == address.as_ref());
+
         let advice = "add the member's client address to --server";
         let unknown = |cause: &str| Report {
             id: member.id,
@@ -226,10 +232,12 @@ impl Surveyor {
                     format!("version {:x}, members: {}", served.version, served.members.len());
                 return Err(format!("it has another configuration: {other}").into());
             }
+
             let id_byte = server_id_byte(client);
             let zxid = Some(client.last_zxid());
             Ok(State { id_byte, zxid, ..State::default() })
         };
+
         let timeout = self.inspector.timeout;
         let timed = async |client: &Client| tokio::time::timeout(timeout, check(client)).await;
         let checked = self.inspector.in_session(address, timed).await?;

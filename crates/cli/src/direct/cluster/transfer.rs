@@ -28,6 +28,7 @@ pub(super) async fn run(admin: &mut Admin, options: &TransferLeader) -> CommandR
     let candidates = candidates(&config, options.id)?;
     let limit = Duration::from_secs(options.wait.into());
     let mut transfer = Transfer { admin, config, limit, steps: Vec::new() };
+
     let (previous, successor) = transfer.choose(&candidates, options.id.is_some()).await?;
     let has_changed = previous != Some(successor);
     let text = if has_changed {
@@ -37,6 +38,7 @@ pub(super) async fn run(admin: &mut Admin, options: &TransferLeader) -> CommandR
     } else {
         format!("server {successor} is already the leader; nothing changed")
     };
+
     let value = json!({
         "changed": has_changed,
         "leader": successor,
@@ -57,6 +59,7 @@ fn candidates(config: &EnsembleConfig, id: Option<i64>) -> CommandResult<Vec<i64
             _ => Err(CommandError::new("only one voter may lead; add another first")),
         };
     };
+
     Err(CommandError::new(match config.member(id).map(|member| member.role) {
         None => format!("server {id} is not a member; see rookeeper cluster list"),
         Some(Role::Observer) => {
@@ -80,6 +83,7 @@ impl Transfer<'_> {
             let mut reports = self.admin.survey_voters(&self.config).await;
             let leader = find_leader(&reports);
             reports.retain(|it| candidates.contains(&it.id) && (is_named || Some(it.id) != leader));
+
             if let Some(successor) = reports.iter().find(|report| report.state.can_vote()) {
                 if let Some(leader) = leader.filter(|leader| *leader != successor.id) {
                     self.step(format!(
@@ -89,6 +93,7 @@ impl Transfer<'_> {
                 }
                 return Ok((leader, successor.id));
             }
+
             let cause = reports.iter().map(Report::describe).collect::<Vec<_>>().join("; ");
             wait.pause(Obstacle { cause, advice: None }).await?;
         }
@@ -98,6 +103,7 @@ impl Transfer<'_> {
     async fn request(&mut self, successor: i64) -> CommandResult {
         let action = format!("the leader to hand over to server {successor}");
         self.step(format!("asking {action}"));
+
         let mut wait = Wait::new(action, self.limit);
         let mut may_be_pending = false;
         loop {
@@ -113,6 +119,7 @@ impl Transfer<'_> {
                     "no reply arrived".to_owned()
                 }
             };
+
             let paused = wait.pause(Obstacle { cause, advice: None }).await;
             paused.map_err(|error| if may_be_pending { unknown(error) } else { error })?;
         }
@@ -121,6 +128,7 @@ impl Transfer<'_> {
     async fn wait_for_leader(&mut self, previous: Option<i64>, successor: i64) -> CommandResult {
         let action = format!("server {successor} to lead");
         self.step(format!("waiting for {action}"));
+
         let mut wait = Wait::new(action, self.limit);
         loop {
             let reports = self.admin.survey_voters(&self.config).await;
@@ -128,6 +136,7 @@ impl Transfer<'_> {
             if report.is_some_and(|report| report.state.mode == Mode::Leader) {
                 return Ok(());
             }
+
             let cause = report.map_or_else(|| "it is no longer a voter".into(), Report::describe);
             if let Some(other) =
                 find_leader(&reports).filter(|it| previous.is_some_and(|old| old != *it))
@@ -135,6 +144,7 @@ impl Transfer<'_> {
                 let text = format!("server {other} was elected instead, and {cause}");
                 return Err(CommandError::new(text));
             }
+
             wait.pause(Obstacle { cause, advice: None }).await.map_err(unknown)?;
         }
     }

@@ -41,6 +41,7 @@ impl Wait {
             Some(advice) => format!("{cause}; {advice}"),
             None => cause,
         };
+
         if elapsed >= self.limit {
             let seconds = self.limit.as_secs();
             let action = &self.action;
@@ -48,6 +49,7 @@ impl Wait {
                 "waited {seconds} s for {action}, but {obstacle}"
             )));
         }
+
         let is_due =
             |(last, at): &(String, Instant)| *last != obstacle || at.elapsed() >= PROGRESS_INTERVAL;
         if self.printed.as_ref().is_none_or(is_due) {
@@ -58,6 +60,7 @@ impl Wait {
             ));
             self.printed = Some((obstacle, Instant::now()));
         }
+
         sleep((elapsed / 10).clamp(POLL_INTERVAL, 10 * POLL_INTERVAL)).await;
         Ok(())
     }

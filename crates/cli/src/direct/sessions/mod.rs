@@ -68,15 +68,18 @@ impl Sessions {
         if let Some(Action::Close(close)) = action {
             return close.run().await;
         }
+
         let only = selection.find_session(&options.connection).await?;
         let surveyor = new_surveyor(&options.connection)?;
         selection.check_member(&*surveyor.members().await)?;
+
         let mut survey = surveyor.survey(only).await;
         if survey.reports > 0 {
             tokio::time::sleep(selection.interval).await;
             survey = surveyor.survey(only).await;
         }
         surveyor.finish().await;
+
         let total = selection.apply(&mut survey, only)?;
         if options.json {
             CommandOutput::json_only(to_json(&survey, total)).print(true);
@@ -94,10 +97,12 @@ impl Close {
         let surveyor = new_surveyor(&self.options.connection)?;
         let result = surveyor.close(self.id).await;
         surveyor.finish().await;
+
         let row = result.map_err(|error| match error.code {
             Some(ErrorCode::NoAuth) => error.advise(SUPERUSER_ADVICE),
             _ => error,
         })?;
+
         let client = row.address.as_ref().map(|it| format!(" of {it}")).unwrap_or_default();
         let ephemerals = row.ephemerals.unwrap_or(0);
         let line =

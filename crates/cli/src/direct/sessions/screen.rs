@@ -20,6 +20,7 @@ impl Screen {
         if !io::stdout().is_terminal() || std::env::var_os("TERM").is_some_and(|it| it == "dumb") {
             return None;
         }
+
         let single_keys = SingleKeys::enable();
         if single_keys.is_some() {
             std::thread::spawn(move || {
@@ -27,6 +28,7 @@ impl Screen {
                 pressed.try_for_each(|key| keys.blocking_send(key))
             });
         }
+
         write_output(b"\x1b[H\x1b[2J");
         Some(Screen { _single_keys: single_keys })
     }

@@ -108,8 +108,10 @@ impl Selection {
             // Its znode has shown that it exists.
             rows.extend(self.owner_of.is_some().then(|| SessionRow::unknown(id)));
         }
+
         rows.retain(|row| self.matches(row));
         self.sort.sort(rows);
+
         let total = rows.len();
         rows.truncate(self.limit.map_or(total, NonZeroUsize::get));
         Ok(total)

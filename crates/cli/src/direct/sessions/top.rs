@@ -51,6 +51,7 @@ impl Top {
         let listen = |signal| Listener::new(signal).map_err(CommandError::unavailable);
         let mut interrupt = listen(Signal::Interrupt)?;
         let mut terminate = listen(Signal::Terminate)?;
+
         let (keys, pressed) = mpsc::channel(1);
         let live = Live {
             surveyor: new_surveyor(&self.options.connection)?,
@@ -60,12 +61,14 @@ impl Top {
             limit: self.selection.limit.take().map(NonZeroUsize::get),
             exit_code: Cell::new(0),
         };
+
         let result = tokio::select! {
             result = self.show_views(&live) => result,
             () = handle_keys(pressed, &live.order) => Ok(()),
             () = interrupt.recv() => Ok(()),
             () = terminate.recv() => Ok(()),
         };
+
         live.surveyor.finish().await;
         result.map(|()| live.exit_code.get())
     }
@@ -74,20 +77,24 @@ impl Top {
         let Options { connection, json } = &self.options;
         let only = self.selection.find_session(connection).await?;
         self.selection.check_member(&*live.surveyor.members().await)?;
+
         let first = live.surveyor.survey(only).await;
         if first.reports == 0 {
             live.exit_code.set(report_problems(&first));
             return Ok(());
         }
+
         let screen = if *json { None } else { Screen::open(live.keys.clone()) };
         if let Some(screen) = &screen {
             screen.draw(&["measuring...".into()]);
         }
+
         for _ in 0..self.count.map_or(u64::MAX, NonZeroU64::get) {
             tokio::time::sleep(self.selection.interval).await;
             let mut survey = live.surveyor.survey(only).await;
             self.selection.sort = live.order.get();
             self.selection.apply(&mut survey, only)?;
+
             live.exit_code.update(|code| code.max(exit_code(&survey)));
             match &screen {
                 Some(screen) => draw(screen, survey, live),
@@ -124,9 +131,11 @@ fn draw(screen: &Screen, mut survey: Survey, live: &Live) {
 fn print(mut survey: Survey, live: &Live, as_json: bool) {
     let summary = summary(&survey, live);
     let total = survey.sessions.len();
+
     survey.hosts.truncate(HOSTS);
     survey.paths.truncate(PATHS);
     survey.sessions.truncate(live.limit.unwrap_or(SESSIONS));
+
     if as_json {
         let mut value = to_json(&survey, total);
         value["hosts"] = json!(survey.hosts);

@@ -39,15 +39,18 @@ impl RunningChild {
         if child_io.on_line.is_some() {
             guarded.stdout(Stdio::piped());
         }
+
         let (mut child, tree) = ProcessTree::start(guarded, |command| {
             let child = tokio::process::Command::from(command).spawn()?;
             let id = child.id().expect("a child has an id until it is waited for");
             Ok((child, id))
         })?;
+
         if let (Some(mut stdin), Some(input)) = (child.stdin.take(), child_io.input) {
             // The command need not read all input. The write ends when the command exits.
             tokio::spawn(async move { stdin.write_all(&input).await });
         }
+
         let output_task = child.stdout.take().zip(child_io.on_line);
         let output_task = output_task.map(|(stdout, on_line)| {
             let (stop, stopped) = oneshot::channel();
@@ -85,6 +88,7 @@ async fn forward_output(
         on_line(String::from_utf8_lossy(line).into_owned());
         line.clear();
     };
+
     loop {
         let read = tokio::select! {
             _ = &mut stop, if !stop.is_terminated() => {
@@ -94,6 +98,7 @@ async fn forward_output(
             read = stdout.read(&mut bytes) => read,
         };
         let Ok(count @ 1..) = read else { break };
+
         for &byte in &bytes[..count] {
             if byte == b'\n' {
                 emit_line(&mut line);
@@ -101,6 +106,7 @@ async fn forward_output(
                 line.push(byte);
             }
         }
+
         let forwarded = async {
             out.write_all(&bytes[..count]).await?;
             out.flush().await
@@ -109,6 +115,7 @@ async fn forward_output(
             return;
         }
     }
+
     if !line.is_empty() {
         emit_line(&mut line);
     }

@@ -10,11 +10,13 @@ pub(super) fn decode(bytes: &[u8], warnings: &mut Vec<String>) -> Result<String,
             Err(error) => decode_latin1(bytes, error.valid_up_to(), warnings)?,
         },
     };
+
     if text.contains('\0') {
         return Err(
             "the file is binary, or UTF-16 without a byte order mark; save it as UTF-8".into()
         );
     }
+
     // Concatenated files have a byte order mark at the start of a later line. DOS ends with Ctrl-Z.
     let text = text.trim_start_matches('\u{feff}').trim_end_matches('\x1a');
     Ok(text.replace("\r\n", "\n").replace('\r', "\n").replace("\n\u{feff}", "\n"))

@@ -44,6 +44,7 @@ pub(crate) fn parse(
         Some(Format::Json) => file.settings = json::parse(&text, &mut file.warnings)?,
         None => parse_flat(&text, is_stream(path), &mut file)?,
     }
+
     file.warnings
         .extend(file.settings.iter().filter_map(|(key, value)| find_look_alike(key, value)));
     if file.settings.is_empty() {
@@ -118,6 +119,7 @@ fn parse_flat(text: &str, is_stream: bool, file: &mut SettingsFile) -> Result<()
                     return properties::parse(text, file);
                 }
             }
+
             file.warnings.append(&mut warnings);
             file.settings = settings;
             Ok(())

@@ -27,17 +27,20 @@ pub(super) fn parse(text: &str, file: &mut SettingsFile) -> Result<(), String> {
     let lines = logical_lines(text, &mut file.warnings);
     let all_have_equals = lines.iter().all(|line| find_unescaped(&line.text, "=").is_some());
     let has_documents = text.lines().any(|line| matches!(line.trim_end(), "#---" | "!---"));
+
     let mut seen = HashMap::new();
     for LogicalLine { number, text: line, .. } in &lines {
         let mut warnings = Vec::new();
         let setting = parse_line(line, all_have_equals, &mut warnings);
         let (key, value) = setting.map_err(|error| format!("line {number}: {error}"))?;
+
         if has_documents {
             check_not_conditional(&key)?;
         }
         if let Some(earlier) = seen.insert(key.clone(), number) {
             warnings.push(format!("{key} replaces the value of line {earlier}"));
         }
+
         warnings.dedup();
         file.warnings.extend(warnings.iter().map(|warning| format!("line {number}: {warning}")));
         file.settings.push((key, value));
@@ -52,6 +55,7 @@ fn logical_lines(text: &str, warnings: &mut Vec<String>) -> Vec<LogicalLine> {
     let natural = Vec::from_iter(text.lines());
     let mut lines = properties::logical_lines(&text);
     lines.retain(|line| !natural[line.number - 1].trim().is_empty());
+
     for number in lines.iter().flat_map(|line| line.number..line.last_number) {
         // `dir=C:\\data\` takes in the next setting, or loses its last character.
         let next = natural[number];
@@ -74,6 +78,7 @@ fn parse_line(
     if line.starts_with(';') {
         warnings.push("; does not start a comment, and is part of the key".to_owned());
     }
+
     let end = key_length(line);
     let end = match unescaped_key_end(line, end).filter(|_| all_have_equals) {
         Some(equals) => {
@@ -87,11 +92,13 @@ fn parse_line(
         }
         None => end,
     };
+
     let key = &line[..end];
     let rest = line[end..].trim_start_matches(BLANKS);
     if key.is_empty() || rest.is_empty() {
         return Err("expected key=value; for an empty value, write key=".to_owned());
     }
+
     let value = skip_separator(rest);
     let is_quoted = value.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
     if is_quoted.is_some_and(|inside| !inside.contains('"')) {
@@ -103,6 +110,7 @@ fn parse_line(
     if is_windows_path(value) {
         warnings.push(DROPPED_BACKSLASH.to_owned());
     }
+
     Ok((unescape(key, warnings)?, unescape(value, warnings)?))
 }
 

@@ -30,6 +30,7 @@ impl Value {
             Value::Text(text) if text.is_empty() => {}
             _ => return Err("expected keys with values at the top level".to_owned()),
         }
+
         let mut seen = HashSet::new();
         match settings.iter().find(|(key, _)| key.is_empty() || !seen.insert(key)) {
             Some((key, _)) if key.is_empty() => Err("a key is empty".to_owned()),

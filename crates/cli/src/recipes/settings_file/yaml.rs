@@ -31,6 +31,7 @@ pub(super) fn parse(
         copied_bytes: 0,
         warnings,
     };
+
     let mut documents = Vec::new();
     loop {
         match reader.next()? {
@@ -39,13 +40,16 @@ pub(super) fn parse(
             event => documents.push(reader.read_value(event, 0)?.flatten(reader.warnings)?),
         }
     }
+
     for key in reader.unused_anchors.values() {
         reader.warnings.push(format!("{key}: the word after & is an anchor; quote it to keep it"));
     }
+
     documents.retain(|settings| !settings.is_empty());
     if documents.len() > 1 {
         documents.iter().flatten().try_for_each(|(key, _)| check_not_conditional(key))?;
     }
+
     let settings = documents.concat();
     let mut seen = HashSet::new();
     for (key, _) in settings.iter().filter(|(key, _)| !seen.insert(key)) {
@@ -98,6 +102,7 @@ impl Reader<'_> {
         if depth > DEPTH_MAX {
             return Err(self.error("nested too deeply"));
         }
+
         let (value, anchor) = match event {
             Event::Scalar(_, _, _, Some(tag))
             | Event::SequenceStart(_, Some(tag))
@@ -124,6 +129,7 @@ impl Reader<'_> {
             }
             _ => return Err(self.error("expected a value")),
         };
+
         if anchor != 0 {
             self.count_copy(&value, depth)?;
             self.anchors.insert(anchor, value.clone());
@@ -165,6 +171,7 @@ impl Reader<'_> {
             if key != "<<" && !keys.insert(key.clone()) {
                 return Err(self.error(&format!("{key} is set twice")));
             }
+
             let key_line = self.line;
             let event = self.next()?;
             // Text on the line of its key is a value, whatever it looks like.
@@ -172,12 +179,14 @@ impl Reader<'_> {
                 self.check_syntax(&event)?;
             }
             self.check_scalar(&key, key_line, &event);
+
             match self.read_value(event, depth + 1)? {
                 Value::List(maps) if key == "<<" => merged.extend(maps),
                 map if key == "<<" => merged.push(map),
                 value => entries.push((key, value)),
             }
         }
+
         for map in merged {
             let Value::Map(inherited) = map else { return Err(self.error("<< needs a mapping")) };
             entries.extend(inherited.into_iter().filter(|(key, _)| keys.insert(key.clone())));
