@@ -56,11 +56,13 @@ fn parse_entry(text: &str, mut report: impl FnMut(&str)) -> Option<Acl<'static>>
         report(&format!("{text} does not have the form scheme:id:perm"));
         return None;
     };
+
     // The reports of unknown letters would spell a password that lacks its permissions.
     if redact(text).ends_with(formats::secrets::HIDDEN) && !id.contains(':') && !id.is_empty() {
         report(&format!("{} does not have the form scheme:id:perm", redact(text)));
         return None;
     }
+
     let perms = letters.chars().map(|letter| {
         let known = PERMISSION_LETTERS.iter().find(|(known, _)| *known == letter);
         known.map_or_else(

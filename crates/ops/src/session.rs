@@ -43,10 +43,12 @@ impl ClientSettings {
             }
             None => connect.security(self.security.clone()),
         };
+
         if let Some(Credentials { scheme, id }) = &self.auth {
             connect = connect.credentials(scheme, id.as_bytes());
         }
         let connect = self.login.apply(connect);
+
         match self.reply_bytes_max {
             Some(bytes) => connect.response_bytes_max(bytes),
             None => connect,

@@ -25,11 +25,13 @@ impl MemberCache {
         {
             return members.clone();
         }
+
         let found = inspector.discover(seeds.to_vec()).await;
         let members = match known {
             Some((members, _)) if members.is_complete && !found.is_complete => members,
             _ => Rc::new(found),
         };
+
         let interval = if members.is_complete { DISCOVERY_INTERVAL } else { DISCOVERY_RETRY };
         self.0.replace(Some((members.clone(), Instant::now() + interval)));
         members

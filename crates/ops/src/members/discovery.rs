@@ -50,11 +50,13 @@ impl Inspector {
         let source = seeds.iter().find_map(|(seed, identity)| {
             identity.as_ref().filter(|it| !it.members.is_empty()).map(|it| (seed, it))
         });
+
         let mut targets = Vec::new();
         if let Some((seed, identity)) = source {
             let locate = |member| self.locate(member, &seeds, (seed, identity));
             targets = join_all(identity.members.iter().map(locate)).await;
         }
+
         for (seed, identity) in &seeds {
             let id = identity.as_ref().map(|it| it.id).filter(|_| source.is_some());
             let is_listed = id.is_some() && targets.iter().any(|target| target.id == id);
@@ -72,6 +74,7 @@ impl Inspector {
         let host = |member: &Member| member.peer_addresses.first().map(|it| it.host.clone());
         let own_host = identity.members.iter().find(|member| member.id == id).and_then(host);
         let is_down = matches!(self.srvr(own).await, Err(WordError::Unreachable(_)));
+
         let locate = async |member: &Member| {
             // A guess of another port on this host needs a port that is known to be a member's.
             let needs_guess = member.id != id
@@ -95,6 +98,7 @@ impl Inspector {
         let id = Some(member.id);
         let seed = seeds.iter().find(|(_, it)| it.as_ref().is_some_and(|it| it.id == member.id));
         let known = identity.members.iter().find(|known| known.id == identity.id);
+
         // A TLS client can use the first client port of a line only if that serves both.
         let is_plain = self.settings.security.tls().is_none();
         let is_unified =
@@ -104,6 +108,7 @@ impl Inspector {
         if let Some(server) = seed.map(|(seed, _)| seed.clone()).or(listed) {
             return Target { id, server: Some(server), is_guess: false };
         }
+
         let mut server = known.and_then(|known| guess_client(member, known, source.port));
         if let Some(guess) = &server
             && self.identify(guess).await.is_some_and(|found| found.id != member.id)
@@ -121,6 +126,7 @@ impl Inspector {
             let found = tokio::time::timeout(self.timeout, lookup).await;
             found.into_iter().flatten().flatten().collect::<Vec<_>>()
         };
+
         let servers = targets.iter().filter_map(|target| target.server.as_ref());
         for server in servers.filter(|server| server.port == seed.port) {
             let (ours, theirs) = tokio::join!(resolve(seed), resolve(server));

@@ -58,10 +58,8 @@ impl Divergences {
         for row in rows.iter_mut().filter(|row| row.srvr.mode.is_serving()) {
             let Comparison { divergence, warning, .. } = self.of(row);
             let is_apart = has_members && row.srvr.mode == Mode::Standalone;
-            (row.divergence, row.warning) = (
-                divergence,
-                warning.or(is_apart.then(|| STANDALONE.into())).or(row.warning.take()),
-            );
+            row.divergence = divergence;
+            row.warning = warning.or(is_apart.then(|| STANDALONE.into())).or(row.warning.take());
         }
     }
 
@@ -184,6 +182,7 @@ impl Inspector {
             return Divergences::default();
         };
         let name = reference.id.map_or_else(|| address.to_string(), |id| format!("server {id}"));
+
         // With two leaders, it is not known which members belong together.
         if second.srvr.mode == Mode::Leader {
             let divergence = Some(format!(
@@ -194,6 +193,7 @@ impl Inspector {
             let comparison = Comparison { divergence, ..Comparison::default() };
             return Divergences([(other.to_string(), comparison)].into());
         }
+
         let first = self.sample_all(&members).await;
         let mut samples = first.clone();
         let mut found: Vec<_> = samples.iter().map(|it| it.other_digest(&samples[0])).collect();
@@ -205,12 +205,14 @@ impl Inspector {
             tokio::time::sleep(SETTLE_TIME).await;
             samples = self.sample_again(&members, &samples, &mut found).await;
         }
+
         let is_open =
             |n: &usize| found[*n].is_none() && samples[*n].needs_probe(&samples[0], probe);
         let probes = (1..members.len()).filter(is_open).map(|n| self.probe(members[n].1));
         if !join_all(probes).await.is_empty() {
             samples = self.sample_again(&members, &samples, &mut found).await;
         }
+
         for n in 1..members.len() {
             let pair = [0, n].map(|it| (members[it].1, &first[it]));
             let is_count = found[n].is_some() && found[n] == first[n].other_count(&first[0]);
@@ -218,6 +220,7 @@ impl Inspector {
                 found[n] = None;
             }
         }
+
         let role = &reference.srvr.mode;
         let voters = samples[0].voters.as_ref().filter(|_| *role == Mode::Leader);
         let describe =

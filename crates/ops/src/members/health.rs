@@ -147,6 +147,7 @@ pub fn assess(rows: &[Row], has_members: bool) -> (&'static str, u8) {
         true => count(Mode::Leader) == 1 && count(Mode::Standalone) == 0,
         false => count(Mode::Standalone) == rows.len(),
     };
+
     match serving {
         0 if count(Mode::Down) == rows.len() => ("unreachable", CommandError::UNAVAILABLE),
         0 => ("unavailable", 3),

@@ -96,6 +96,7 @@ impl Inspector {
         let timeout = self.timeout;
         let bytes_max = self.response_bytes_max;
         let local = self.settings.local_member(std::slice::from_ref(server));
+
         let exchange = async {
             let mut stream: Box<dyn Transport> = match (local, security.tls()) {
                 (Some(member), _) => member.connect().await?,
@@ -104,12 +105,14 @@ impl Inspector {
                     TcpStream::connect((base::resolvable_host(&server.host), server.port)).await?,
                 ),
             };
+
             stream.write_all(request).await?;
             stream.flush().await?;
             let mut response = Vec::new();
             stream.take(bytes_max).read_to_end(&mut response).await?;
             io::Result::Ok(response)
         };
+
         let deadline = Instant::now() + timeout;
         let needs_tls = || async {
             local.is_none()
@@ -122,6 +125,7 @@ impl Inspector {
                 return Err(WordError::Unreachable(NEEDS_TLS.to_owned()));
             }
         };
+
         let was_closed = response.as_ref().is_ok_and(|response| match response {
             Ok(bytes) => bytes.is_empty(),
             Err(error) => error.kind() == io::ErrorKind::ConnectionReset,
@@ -129,6 +133,7 @@ impl Inspector {
         if was_closed && needs_tls().await {
             return Err(WordError::Unreachable(NEEDS_TLS.to_owned()));
         }
+
         let seconds = timeout.as_secs();
         let response = response
             .map_err(|_| WordError::Unreachable(format!("no response within {seconds} s")))?
@@ -137,6 +142,7 @@ impl Inspector {
             let mebibytes = bytes_max >> 20;
             return Err(WordError::Unreachable(format!("the response exceeds {mebibytes} MiB")));
         }
+
         let text = String::from_utf8_lossy(&response).into_owned();
         match text.trim_end() {
             NOT_SERVING => Err(WordError::NotServing),

@@ -41,8 +41,10 @@ impl Surveyor {
                 Err(error) => errors.push((member, error)),
             }
         }
+
         let mut row = SessionRow::unknown(session);
         candidates.iter().filter_map(|it| it.known.clone()).for_each(|known| row.merge(known));
+
         let is_connected = |known: &SessionRow| known.state == SessionState::Connected;
         candidates.sort_by_key(|it| Reverse(it.known.as_ref().map(is_connected)));
         for Candidate { member, link, .. } in candidates {
@@ -69,6 +71,7 @@ impl Surveyor {
             Err(LinkError::Denied) => None,
             known => known?,
         };
+
         if !member.srvr.mode.is_serving() && known.as_ref().is_none_or(|it| it.local != Some(true))
         {
             return Err(LinkError::Unavailable("it is read-only".into()));
@@ -89,6 +92,7 @@ async fn wait_for_end(link: &Link, session: SessionId) -> CommandResult {
             }
         }
     };
+
     let limit = END_TIMEOUTS * link.timeout;
     tokio::time::timeout(limit, waiting).await.map_err(|_| {
         let seconds = limit.as_secs();
@@ -101,6 +105,7 @@ async fn wait_for_end(link: &Link, session: SessionId) -> CommandResult {
 fn explain(session: SessionId, errors: &[(&Row, LinkError)]) -> CommandError {
     let has = |wanted| errors.iter().any(|(_, error)| *error == wanted);
     let others: Vec<_> = errors.iter().filter(|it| it.1 != LinkError::NoSession).collect();
+
     // A local operator is denied by all other members.
     let error = if has(LinkError::Denied) && !has(LinkError::NoSession) {
         let text = "permission denied: closing a session needs the superuser";
@@ -113,6 +118,7 @@ fn explain(session: SessionId, errors: &[(&Row, LinkError)]) -> CommandError {
     } else {
         CommandError::unavailable("no member is available:")
     };
+
     others
         .iter()
         .fold(error, |all, (member, it)| all.with_line(&Problem::new(member, it).to_string()))

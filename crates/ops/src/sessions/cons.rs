@@ -10,9 +10,11 @@ pub(super) fn parse_line(line: &str, member: Option<i64>, wall_ms: i64) -> Optio
     let (head, fields) = line.trim_end().strip_suffix(')')?.split_once("](")?;
     let field = |name| fields.split(',').find_map(|it| it.strip_prefix(name)?.strip_prefix('='));
     let number = |name| field(name)?.parse::<i64>().ok();
+
     // Before Java 14, an IPv6 address has no brackets.
     let (host, port) = head.rsplit_once('[')?.0.split_once('/')?.1.rsplit_once(':')?;
     let ip: IpAddr = host.trim_matches(['[', ']']).split('%').next()?.parse().ok()?;
+
     Some(SessionRow {
         address: Some(SocketAddr::new(ip, port.parse().ok()?).to_string()),
         ip: Some(ip),

@@ -29,6 +29,7 @@ pub(super) fn total(sessions: &[SessionRow], sampled: BTreeMap<IpAddr, f64>) -> 
         *rate += row.requests_per_second.unwrap_or(0.0);
         *count += 1;
     }
+
     let row = |(ip, (rate, sessions)): (IpAddr, (f64, usize))| {
         let rate = sampled.get(&ip).map_or(rate, |it| it.max(rate));
         HostRow { ip, requests_per_second: (rate * 10.0).round() / 10.0, sessions }

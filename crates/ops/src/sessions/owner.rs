@@ -15,11 +15,13 @@ pub async fn find_owner(client: &Client, path: &str) -> CommandResult<(SessionId
         let stat = client.exists(path).await.for_path(path)?;
         CommandResult::Ok(stat.map(|stat| SessionId(stat.ephemeral_owner)))
     };
+
     let missing = || CommandError::new(format!("{path}: the znode does not exist"));
     let owner = owner_of(path).await?.ok_or_else(missing)?;
     if owner != SessionId::NONE {
         return Ok((owner, path.to_owned()));
     }
+
     let mut names = client.children(path).await.for_path(path)?.names;
     names.retain(|name| sequence_number(name).is_some());
     names.sort_by_cached_key(|name| sequence_number(name));
@@ -32,6 +34,7 @@ pub async fn find_owner(client: &Client, path: &str) -> CommandResult<(SessionId
             Some(owner) => return Ok((owner, child)),
         }
     }
+
     Err(CommandError::new(format!("{path} is not ephemeral, and is not a lock with a holder")))
 }
 

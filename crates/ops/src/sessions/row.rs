@@ -148,6 +148,7 @@ impl SessionRow {
         if rank(&other) > rank(self) {
             std::mem::swap(self, &mut other);
         }
+
         self.address = self.address.take().or(other.address);
         self.ip = self.ip.or(other.ip);
         self.identities = self.identities.take().or(other.identities);

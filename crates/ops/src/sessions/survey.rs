@@ -121,8 +121,14 @@ pub struct Surveyor {
 impl Surveyor {
     /// `inspector` has the operator's credentials, and `seeds` lead to the members.
     pub fn new(inspector: Inspector, seeds: Vec<Server>) -> Surveyor {
-        let (members, links, refusals, readings) = Default::default();
-        Surveyor { inspector, seeds, members, links, refusals, readings }
+        Surveyor {
+            inspector,
+            seeds,
+            members: MemberCache::default(),
+            links: RefCell::default(),
+            refusals: RefCell::default(),
+            readings: RefCell::default(),
+        }
     }
 
     /// The servers that are asked.
@@ -137,12 +143,14 @@ impl Surveyor {
         let findings = RefCell::default();
         let own = join_all(rows.iter().map(|row| self.visit(row, only, &findings))).await;
         let Findings { mut survey, mut sessions, paths, hosts } = findings.into_inner();
+
         survey.problems.sort_by_key(|problem| problem.member);
         let lacks_members = !members.is_complete && rows.iter().any(|it| it.srvr.mode.is_member());
         if lacks_members {
             let error = "the member list cannot be read, so other members may be missing".into();
             survey.problems.push(Problem { member: None, address: None, error, denied: false });
         }
+
         sessions.retain(|id, _| !own.contains(&Some(*id)));
         let readings = sessions.values().filter_map(|row| Some((row.id, row.counters?)));
         let before = self.readings.replace(readings.collect());
@@ -150,10 +158,12 @@ impl Surveyor {
             row.set_rates(before.get(&row.id));
             if row.state == SessionState::Unknown && survey.reports == rows.len() && !lacks_members
             {
-                (row.state, row.watches) = (SessionState::Disconnected, Some(0));
+                row.state = SessionState::Disconnected;
+                row.watches = Some(0);
             }
             survey.sessions.push(row);
         }
+
         survey.hosts = hosts::total(&survey.sessions, hosts);
         for (path, rates) in paths {
             let [reads_per_second, writes_per_second] = rates.map(|it| (it * 10.0).round() / 10.0);
@@ -177,12 +187,14 @@ impl Surveyor {
         if !member.srvr.version.as_ref().is_some_and(|version| version.contains("rookeeper")) {
             return Err(LinkError::Java);
         }
+
         let mut links = self.links.borrow_mut();
         let timeout = self.inspector.timeout;
         if let Some(link) = links.get(address).filter(|it| !it.client.status().state.is_terminal())
         {
             return Ok(link.clone());
         }
+
         let connect =
             self.inspector.settings.connect_to(address).allow_read_only().connect_timeout(timeout);
         let client = connect.session_timeout(2 * timeout).start();
@@ -205,6 +217,7 @@ impl Surveyor {
             Some((error, _)) if member.error.is_none() => Err(error),
             _ => self.link(member),
         };
+
         let result = match &link {
             Ok(link) => self.read_report(link, only, findings).await,
             Err(error) => Err(error.clone()),
@@ -212,9 +225,11 @@ impl Surveyor {
         let own = self.links.borrow().get(&address).and_then(|it| it.client.status().session);
         let Err(error) = result else {
             let survey = &mut findings.borrow_mut().survey;
-            (survey.reports, survey.is_reachable) = (survey.reports + 1, true);
+            survey.reports += 1;
+            survey.is_reachable = true;
             return own;
         };
+
         if let Ok(link) = link {
             self.links.borrow_mut().remove(&address);
             if error == LinkError::OldRelease {
@@ -226,12 +241,14 @@ impl Surveyor {
                 close_session(&link.client).await;
             }
         }
+
         let mut problem = Problem::new(member, &error);
         if error == LinkError::Denied && self.inspector.settings.local.is_some() {
             problem.error = "without the superuser's password, run this on that member too".into();
         }
         problem.error += "; ";
         problem.error += &self.read_cons(member, only, findings).await;
+
         let survey = &mut findings.borrow_mut().survey;
         survey.is_reachable |= error.is_lasting() || survey.reports > 0;
         survey.problems.push(problem);
@@ -251,6 +268,7 @@ impl Surveyor {
             rates[0] += per_second(reads, window_ms);
             rates[1] += per_second(writes, window_ms);
         }
+
         let reply = match link.ask(AdminRequest::BusiestAddresses {}).await {
             Err(LinkError::OldRelease) => None,
             reply => Some(reply?),
@@ -262,9 +280,11 @@ impl Surveyor {
             *findings.borrow_mut().hosts.entry(ip).or_default() +=
                 per_second(rate.reads.saturating_add(rate.writes), rate.window_ms);
         }
+
         if let Some(session) = only {
             return link.describe(session).await.map(|row| findings.borrow_mut().add(row));
         }
+
         let mut first = SessionId(i64::MIN);
         let sessions_max = self.inspector.response_bytes_max / SESSION_BYTES;
         while findings.borrow().sessions.len() as u64 <= sessions_max {
@@ -296,6 +316,7 @@ impl Surveyor {
             }
             Err(error) => return format!("its clients are missing, as cons failed: {error}"),
         };
+
         let wall_ms = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
         let wall_ms = wall_ms.try_into().unwrap_or(0);
         let rows = text.lines().filter_map(|line| cons::parse_line(line, member.id, wall_ms));

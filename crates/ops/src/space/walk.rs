@@ -123,6 +123,7 @@ impl<'a> StatWalk<'a> {
                 })
             }
         };
+
         self.streams.push(SubtreeStream::start(&self.client, root, |_| 0, read));
     }
 

@@ -50,6 +50,7 @@ pub async fn stream_differences(
         if let Some(how) = compare(sides, compares_counters) {
             report(&path, how, sides.map(|side| side.and_then(|it| it.counter).unwrap_or(0)));
         }
+
         for (side, reader) in next.iter_mut().zip([&mut left, &mut right]) {
             if side.as_ref().is_some_and(|it| it.0 == path) {
                 *side = reader.next().await?;

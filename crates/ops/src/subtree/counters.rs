@@ -152,9 +152,11 @@ pub(crate) async fn choose_jumps(client: &Client, mut all: Vec<&mut Raise>) -> C
             raise.parent
         )));
     }
+
     let single_steps = |all: &[&mut Raise]| -> u64 {
         all.iter().filter(|it| !it.jumps).map(|it| u64::from(it.steps)).sum()
     };
+
     // A few steps are as quick as a jump, and need no ADMIN permission.
     let is_far = single_steps(&all) > STEPS_PER_MULTI as u64;
     // Only a leader that knows the request objects to its number.
@@ -173,6 +175,7 @@ pub(crate) async fn choose_jumps(client: &Client, mut all: Vec<&mut Raise>) -> C
             raise.jumps = is_permitted?;
         }
     }
+
     let total = single_steps(&all);
     let needed =
         if is_supported { "ADMIN permission on it" } else { "a Rookeeper leader since 0.1.1" };
@@ -218,6 +221,7 @@ pub(crate) async fn raise(client: &Client, all: Vec<Raise>) -> CommandResult {
     });
     jumped.await.into_iter().collect::<CommandResult>()?;
     drop(progress);
+
     step(client, &stepping).await.map_err(explain)
 }
 
@@ -235,6 +239,7 @@ async fn step(client: &Client, all: &[Raise]) -> CommandResult {
         all.iter().map(|it| (interim_child(&it.parent), it.steps as usize)).collect();
     let mut progress = Progress::new("raising counters", children.iter().map(|it| it.1).sum());
     let mut steps = children.iter().flat_map(|(child, steps)| repeat_n(child.as_str(), *steps));
+
     loop {
         let both = steps.clone().take(STEPS_PER_MULTI).flat_map(|child| [child, child]);
         let length = batch_length(both).div_ceil(2);
@@ -242,6 +247,7 @@ async fn step(client: &Client, all: &[Raise]) -> CommandResult {
         if batch.is_empty() {
             return Ok(());
         }
+
         let multi = batch.iter().fold(client.multi(), |multi, child| {
             multi.create(Create::new(child, b"").acl(&unreadable)).delete(Delete::new(child))
         });

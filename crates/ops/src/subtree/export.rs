@@ -57,12 +57,14 @@ impl<S: Read + Write + Seek> Export<S> {
         if node.has_restricted_acl() {
             content.acl = node.acl_entries().iter().map(acl::text).collect();
         }
+
         let array =
             escape_json(&serde_json::to_string_pretty(&[content]).map_err(CommandError::new)?);
         let entry = array.trim_start_matches('[').trim_end_matches("\n]");
         let separator = if self.spool_bytes == 0 { "" } else { "," };
         write!(self.spool, "{separator}{entry}").map_err(|error| spool_error(&error))?;
         self.spool_bytes += (separator.len() + entry.len()) as u64;
+
         self.close_entries(|open| !path.starts_with(open));
         if let Some(parent) =
             self.open.iter_mut().rfind(|it| Some(it.path.len()) == path.rfind('/'))
@@ -113,6 +115,7 @@ impl<S: Read + Write + Seek> Export<S> {
         let mut spool = BufReader::new(self.spool.get_mut());
         let mut copied = 0;
         let out: &mut dyn Write = &mut BufWriter::new(out);
+
         out.write_all(b"[")?;
         for (offset, counter) in &self.stated {
             copied += io::copy(&mut spool.by_ref().take(offset - copied), out)?;

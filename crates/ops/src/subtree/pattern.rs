@@ -8,8 +8,9 @@ pub fn matches_pattern(name: &str, pattern: &str) -> bool {
 
 /// Matches a whole name against a pattern with `*` and `?`.
 pub(crate) fn matches_glob(name: &str, pattern: &str) -> bool {
-    let (name, pattern): (Vec<char>, Vec<char>) =
-        (name.chars().collect(), pattern.chars().collect());
+    let name: Vec<char> = name.chars().collect();
+    let pattern: Vec<char> = pattern.chars().collect();
+
     // `star` is the backtracking point: the last `*`, and the end of the text that it has matched.
     let mut n = 0;
     let mut p = 0;
@@ -20,14 +21,19 @@ pub(crate) fn matches_glob(name: &str, pattern: &str) -> bool {
                 star = Some((p, n));
                 p += 1;
             }
-            (Some(letter), _) if *letter == '?' || *letter == name[n] => (n, p) = (n + 1, p + 1),
+            (Some(letter), _) if *letter == '?' || *letter == name[n] => {
+                n += 1;
+                p += 1;
+            }
             (_, Some((star_p, star_n))) => {
                 star = Some((star_p, star_n + 1));
-                (n, p) = (star_n + 1, star_p + 1);
+                n = star_n + 1;
+                p = star_p + 1;
             }
             (_, None) => return false,
         }
     }
+
     pattern[p..].iter().all(|letter| *letter == '*')
 }
 

@@ -180,6 +180,7 @@ fn counter_steps(
     if options.counters == Counters::None {
         return 0;
     }
+
     let wanted = counter.unwrap_or(children.above_highest);
     let notice = match (counter, children.ignored) {
         (None, Some(child)) => Some(format!(
@@ -198,6 +199,7 @@ fn counter_steps(
     if let Some(notice) = notice {
         (options.notify)(&format!("{}: {notice}", join(target, below)));
     }
+
     wanted.saturating_sub(reached)
 }
 
@@ -289,6 +291,7 @@ async fn inspect(
         }
         read => read.for_path(path)?,
     };
+
     let data_differs = match client.get(path).await {
         Err(ReadError::NoAuth) => true,
         read => read
@@ -296,6 +299,7 @@ async fn inspect(
             .for_path(path)?,
     };
     let acl_differs = node.acl.as_ref().is_some_and(|wanted| **wanted != acl);
+
     Ok(Some(Existing {
         old_acl: (data_differs && acl_differs).then(|| acl.into()),
         data_differs,

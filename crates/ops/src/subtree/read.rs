@@ -49,6 +49,7 @@ pub(super) async fn read_znode(
         Err(ReadError::NoNode) => return Ok(None),
         read => read.for_path(path)?,
     };
+
     let Node { data, is_null, stat } = node;
     let copy = NodeCopy {
         data: (!is_null).then(|| data.into()),
@@ -91,6 +92,7 @@ async fn find(
     let Some((mut copy, has_children)) = read_znode(client, path).await? else {
         return Ok((Found::Nothing, Vec::new()));
     };
+
     let mut counter = copy.counter.unwrap_or(0);
     let mut names = Vec::new();
     if has_children {
@@ -99,10 +101,13 @@ async fn find(
             children => children.for_path(path)?,
         };
         // The counter must cover the children that were created since the first read.
-        (counter, names) = (counter_of(&children.stat), children.names);
+        counter = counter_of(&children.stat);
+        names = children.names;
     }
+
     copy.counter = Some(counters.select(counter, &names));
     let is_emptied = counters == Counters::Sequential && counter > 0 && names.is_empty();
+
     // `/zookeeper` belongs to the ensemble and is not copied.
     names.retain(|name| path != "/" || name != "zookeeper");
     Ok((Found::Znode { copy, is_emptied }, names))
@@ -135,6 +140,7 @@ impl SubtreeReader {
             Found::Znode { copy, .. } => copy.data.as_ref().map_or(0, |data| data.len()),
             Found::Nothing | Found::Unreadable => 0,
         };
+
         let stream = SubtreeStream::open(client, check_path(root)?, bytes_of, read).await?;
         Ok(SubtreeReader {
             stream,
@@ -153,6 +159,7 @@ impl SubtreeReader {
                 }
                 return Ok(Some((below, copy)));
             }
+
             self.skipped.count += 1;
             self.skipped.unreadable += usize::from(matches!(found, Found::Unreadable));
         }

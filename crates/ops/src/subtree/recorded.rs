@@ -19,6 +19,7 @@ pub fn copy_recorded(root: &str, znodes: BTreeMap<String, Znode>, counters: Coun
             children.entry(parent.to_owned()).or_default().push(name.to_owned());
         }
     }
+
     let is_copied = |(path, znode): &(String, Znode)| {
         let is_own = root == "/" && path.split('/').nth(1) == Some("zookeeper");
         !is_own && !matches!(znode.owner(), Owner::Session(_))

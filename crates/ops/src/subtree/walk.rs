@@ -45,11 +45,13 @@ pub async fn delete_all(client: &Client, mut paths: &[String], batch: usize) -> 
     while !paths.is_empty() {
         let length = batch_length(paths.iter().rev().take(batch).map(String::as_str));
         let (rest, last) = paths.split_at(paths.len() - length);
+
         let deletes =
             last.iter().rev().fold(client.multi(), |multi, path| multi.delete(Delete::new(path)));
         let deleted = deletes.await;
         let part = if let Err(MultiError::Part { part, .. }) = deleted { part } else { 0 };
         deleted.for_path(last.iter().nth_back(part).map_or("", String::as_str))?;
+
         progress.advance(last.len(), 0);
         paths = rest;
     }
@@ -139,6 +141,7 @@ impl Subtree {
         depth: usize,
     ) -> CommandResult<Subtree> {
         check_exists(client, root).await?;
+
         let mut progress = Progress::new("listing", 1);
         let mut children = HashMap::new();
         let mut in_flight = JoinSet::new();
@@ -150,6 +153,7 @@ impl Subtree {
                     children.insert(path, Err(error.clone()));
                 }
             }
+
             let next = waiting.len().saturating_sub(IN_FLIGHT_MAX - in_flight.len());
             for (path, level) in waiting.split_off(next) {
                 let client = client.clone();
@@ -158,6 +162,7 @@ impl Subtree {
                     (path, level, children)
                 });
             }
+
             let Some(result) = in_flight.join_next().await else { break };
             let Ok((path, level, found)) = result else { continue };
             if let (Ok(found), true) = (&found, level < depth) {
@@ -172,6 +177,7 @@ impl Subtree {
             }
             progress.advance(1, 0);
         }
+
         Ok(Subtree { root: root.to_owned(), children })
     }
 

@@ -150,6 +150,7 @@ impl Writer<'_> {
             }
         };
         let outcomes = for_each(&mut self.progress, steps, |(it, _)| error_of(it), write).await;
+
         for rejected in outcomes.iter().filter_map(|(_, rejected)| rejected.as_ref()) {
             self.interim.remove(rejected);
         }
@@ -164,6 +165,7 @@ impl Writer<'_> {
             async move { client.set_acl(&path, &acl).await.for_path(&path).map(|_| path) }
         };
         let outcomes = for_each(&mut progress, paths, error_of, set).await;
+
         for path in outcomes.iter().flatten() {
             self.interim.remove(path);
             (self.trace)(&format!("{path} has its final ACL"));
@@ -178,10 +180,12 @@ impl Writer<'_> {
         if !step.node.has_restricted_acl() || is_unreadable(step) {
             return Ok(false);
         }
+
         let key = (acl.iter().map(acl::text).collect(), perms);
         if let Some(is_permitted) = self.permitted.get(&key) {
             return Ok(!is_permitted);
         }
+
         // A multi cannot set an ACL, so the new ACL of an existing znode cannot be tried.
         if step.existing.as_ref().is_some_and(|existing| existing.acl_differs) {
             return Ok(true);
@@ -229,22 +233,29 @@ pub(crate) async fn try_writes(
 ) -> CommandResult<bool> {
     let child = counters::interim_child(path);
     let counter = wire::counter::request_data(0);
+
     let mut multi = client.multi();
     let mut writes = 0;
     if let Some(acl) = new_acl {
-        (multi, writes) = (multi.create(Create::new(path, b"").acl(acl)), writes + 1);
+        multi = multi.create(Create::new(path, b"").acl(acl));
+        writes += 1;
     }
     if perms & Perms::WRITE != 0 {
-        (multi, writes) = (multi.set(Set::new(path, b"")), writes + 1);
+        multi = multi.set(Set::new(path, b""));
+        writes += 1;
     }
     if perms & Perms::ADMIN != 0 {
-        (multi, writes) = (multi.create(counters::jump(&child, &counter)), writes + 1);
+        multi = multi.create(counters::jump(&child, &counter));
+        writes += 1;
     } else if perms & Perms::CREATE != 0 {
-        (multi, writes) = (multi.create(Create::new(&child, b"")), writes + 1);
+        multi = multi.create(Create::new(&child, b""));
+        writes += 1;
     }
     if perms & Perms::DELETE != 0 {
-        (multi, writes) = (multi.delete(Delete::new(&child)), writes + 1);
+        multi = multi.delete(Delete::new(&child));
+        writes += 1;
     }
+
     match multi.check(path, 0).check(path, 1).await {
         Err(MultiError::Part { part, .. }) => Ok(part >= writes),
         tried => tried.for_path(path).map(|_| true),
@@ -261,6 +272,7 @@ async fn write_with_acl(client: &Client, step: &Step) -> CommandResult {
             None => Ok(()),
         };
     }
+
     let mut create = client.create(path, node.data.as_deref().unwrap_or_default());
     if let Some(acl) = node.acl.as_deref() {
         create = create.acl(acl);
@@ -292,6 +304,7 @@ async fn fill_root(client: &Client, node: &NodeCopy) -> CommandResult<bool> {
         read => read?,
     };
     let Some((root, _)) = root else { return Ok(false) };
+
     if node.acl.is_some() && node.acl != root.acl {
         return Ok(false);
     }
@@ -301,6 +314,7 @@ async fn fill_root(client: &Client, node: &NodeCopy) -> CommandResult<bool> {
     if root.data.is_some_and(|data| !data.is_empty()) {
         return Ok(false);
     }
+
     match set_data(client, "/", node).await {
         Err(SetError::NoAuth) => Ok(false),
         set => set.for_path("/").map(|()| true),

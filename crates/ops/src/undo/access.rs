@@ -48,6 +48,7 @@ impl Plan {
         let created = self.writes.iter_mut().filter_map(|Write { path, kind }| {
             if let Kind::Create { acl, .. } = kind { Some((&*path, acl, 0)) } else { None }
         });
+
         let own = OnceCell::new();
         let mut verdicts = HashMap::new();
         for (path, acl, version) in set.chain(created) {
@@ -60,6 +61,7 @@ impl Plan {
             if common.is_none() && (perms == 0 || acl.iter().any(is_open)) {
                 continue;
             }
+
             let key = (acl.iter().map(acl::text).collect::<Vec<_>>(), perms);
             if common.is_none() && !verdicts.contains_key(&key) {
                 let mut above = std::iter::once(&**path).chain(ancestors(path));
@@ -72,11 +74,13 @@ impl Plan {
             if common.is_none() && verdicts[&key] {
                 continue;
             }
+
             let own = own.get_or_try_init(|| OwnIdentity::ask(client)).await?;
             let interim = own.extend(common.as_deref().unwrap_or(acl), perms)?;
             if interim[..] == acl[..] {
                 continue;
             }
+
             self.notes.push(interim_acl::notice(path));
             self.final_acls.push(AclWrite { path: path.clone(), acl: acl.clone(), version });
             *acl = interim.into();

@@ -24,10 +24,12 @@ impl Plan {
             done += 1;
             progress.advance(1, 0);
         };
+
         let Err(error) = self.send_all(client, &mut count).await else { return Ok(()) };
         if done == 0 && !is_connection_error(error.code) {
             return Err(error.advise("nothing was written"));
         }
+
         let interim = self.final_acls.iter().rev().take(total - done + IN_FLIGHT_MAX);
         let error = interim.fold(error, |error, AclWrite { path, .. }| {
             error.with_line(&format!("{path} may keep an interim ACL"))
@@ -48,6 +50,7 @@ impl Plan {
                 )))
             });
         };
+
         Err(CommandError::new(format!(
             "the undo is incomplete: it skips {}, because {} ({} skipped in all)",
             first.path,
@@ -110,8 +113,10 @@ async fn send(client: &Client, batch: &[&Write]) -> CommandResult {
         let set = client.set(path, data).version(seen.map_or(0, |seen| seen.version)).await;
         return set.for_path(path).map(drop).map_err(|error| name_conflict(error, path));
     }
+
     let hidden = [Acl::world(Perms::DELETE)];
     let sent = batch.iter().fold(client.multi(), |multi, it| it.add_to(multi, &hidden)).await;
+
     let part = if let Err(MultiError::Part { part, .. }) = sent { part } else { 0 };
     let mut parts = batch.iter().flat_map(|write| std::iter::repeat_n(write, write.parts()));
     let write = parts.nth(part).unwrap_or(&batch[0]);

@@ -45,6 +45,7 @@ impl Past {
         if end.zxid > zxid && end.zxid.counter() != 0 {
             return Some(format!("the servers are only at {zxid}, and have not reached {end}"));
         }
+
         let complete_to = if self.gaps.is_empty() { end } else { self.at };
         let mut has_match = options.has_same_id;
         let mut doubt = None;
@@ -56,6 +57,7 @@ impl Past {
             let later = self.later.get(path);
             let stamps =
                 [("creation", now.stat.czxid, now.ctime), ("data", now.stat.mzxid, now.mtime)];
+
             for (what, zxid, time_ms) in stamps {
                 let evidence = || format!("it does not show the {what} of {path} at {zxid}");
                 if then.iter().chain(later).any(|it| it.contains(&(zxid, time_ms))) {
@@ -68,6 +70,7 @@ impl Past {
                 }
             }
         }
+
         doubt.filter(|_| !has_match)
     }
 }

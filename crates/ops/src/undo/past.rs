@@ -112,6 +112,7 @@ impl Past {
                 Operation::Delete => drop(writes.remove(path)),
                 Operation::SetAcl | Operation::Reconfig => {}
             }
+
             if let Some(counter) = change.parent_counter
                 && let Some(parent) = parent_of(path).and_then(|parent| znodes.get_mut(parent))
             {
@@ -119,12 +120,14 @@ impl Past {
             }
             Ok(())
         };
+
         let later = match source {
             Source::Archive(path) if !path.is_file() || path.as_os_str() == "-" => {
                 Err("an archive from a pipe is read only up to the moment".to_owned())
             }
             _ => source.changes(&listing, progress, &mut follow),
         };
+
         let end = later.as_ref().ok().map(|it| it.to);
         // Damage after the moment must not prevent the undo.
         let gaps = later.map_or_else(|error| vec![error], |summary| summary.missing);

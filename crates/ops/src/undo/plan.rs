@@ -123,6 +123,7 @@ impl Plan {
         {
             return Err(other_ensemble(&evidence));
         }
+
         let Past { root, chroot, at: to, mut znodes, mut notes, mut gaps, later, .. } = past;
         // The plan can use this memory.
         drop(later);
@@ -134,12 +135,14 @@ impl Plan {
             }
             notes.push(note);
         }
+
         options
             .excluded
             .iter()
             .try_for_each(|path| check_excluded(path, &root, &znodes, &present))?;
         znodes.retain(|path| !options.excluded.iter().any(|it| is_within(path, it)));
         present.exclude(&options.excluded);
+
         // A znode that has existed all the time has kept its counter.
         let is_same = |path: &str, then: &Znode| {
             present.znodes.get(path).is_some_and(|now| now.stat.czxid == then.stat.czxid)
@@ -147,13 +150,23 @@ impl Plan {
         if !options.raises_counters || znodes.iter().all(|(path, then)| is_same(path, then)) {
             gaps.clear();
         }
+
         let default = Limits::default().frame_bytes_max;
         let bytes = options.request_bytes_max.unwrap_or(default).min(default);
         let bytes = bytes.saturating_sub(HEADER_BYTES) as usize;
         let capacity = Capacity { bytes, chroot_bytes: chroot.0.len() };
-        let (rows, first_acls, writes, final_acls) = Default::default();
-        let mut plan =
-            Plan { to, before, rows, notes, gaps, first_acls, writes, final_acls, capacity };
+        let mut plan = Plan {
+            to,
+            before,
+            rows: Vec::new(),
+            notes,
+            gaps,
+            first_acls: Vec::new(),
+            writes: Vec::new(),
+            final_acls: Vec::new(),
+            capacity,
+        };
+
         plan.list_skipped(&znodes, &present, options.only_creates);
         znodes.retain(|path| !present.is_blocked(path));
         for (path, then) in znodes.iter_mut() {
@@ -163,6 +176,7 @@ impl Plan {
                 None => plan.create(path, then),
             }
         }
+
         if options.raises_counters {
             let mut raises = plan.find_low_counters(&znodes, &present);
             choose_jumps(client, raises.iter_mut().collect()).await?;
@@ -171,6 +185,7 @@ impl Plan {
         if !options.only_creates {
             plan.handle_newer(&znodes, &present, options.prunes);
         }
+
         plan.add_interim_acls(client, &present).await?;
         plan.rows.sort_by(|one, other| one.path.cmp(&other.path));
         Ok(plan)
@@ -265,6 +280,7 @@ impl Plan {
                 );
             }
         }
+
         if !now.has_past_data {
             let from = size_text(now.data_bytes);
             let to = size_text(then.data.as_ref().map(Vec::len));
@@ -286,6 +302,7 @@ impl Plan {
             *count += 1;
             *above = sequence_number(path).map_or(0, |number| number + 1).max(*above);
         }
+
         let is_split = self.capacity.batches(&self.writes).nth(1).is_some();
         let mut raises = Vec::new();
         for (path, then) in past.iter() {
@@ -294,6 +311,7 @@ impl Plan {
                     .push(format!("the counter of {path} had overflowed, and is not restored"));
                 continue;
             };
+
             let (new_children, above) = created.get(&**path).copied().unwrap_or_default();
             // Between two multis, another client must not get the name of a child that is to come.
             let floor = if is_split { above.min(wanted) } else { 0 };
@@ -333,6 +351,7 @@ impl Plan {
         let needed: BTreeSet<&str> = staying.flat_map(|path| ancestors(path)).collect();
         let excluded: BTreeSet<&str> =
             present.excluded.iter().flat_map(|path| ancestors(path)).collect();
+
         let newer = present.znodes.iter().filter(|(path, _)| !past.contains_key(path));
         for (path, now) in newer.rev() {
             if !prunes || excluded.contains(&**path) {

@@ -66,6 +66,7 @@ impl Current {
                 .iter()
                 .zip(&*past.acl)
                 .all(|(now, then)| now == then || is_masked(now, then));
+
         let is_untouched =
             (self.stat.czxid, self.stat.aversion) == (past.stat.czxid, past.stat.aversion);
         (!may_be_equal || is_untouched || *self.acl == *past.acl).then_some(may_be_equal)
@@ -193,6 +194,7 @@ async fn check_creatable(client: &Client, past: &Past) -> CommandResult {
     if past.znodes.is_empty() {
         return Ok(());
     }
+
     let mut missing = None;
     for ancestor in ancestors(root) {
         match client.exists(ancestor).await {
@@ -201,6 +203,7 @@ async fn check_creatable(client: &Client, past: &Past) -> CommandResult {
             Ok(Some(_)) | Err(_) => break,
         }
     }
+
     missing.map_or(Ok(()), |missing| {
         Err(CommandError::new(format!(
             "{root} cannot return to {at}, because {missing} does not exist; undo or create that"
