@@ -85,6 +85,7 @@ pub fn run(arguments: &Arguments) -> Result<(), String> {
     let request =
         format!("members {}; clients {}; {days} days\n", member.join(" "), client.join(" "));
     let is_repeated = fs::read_to_string(&marker).is_ok_and(|earlier| earlier == request);
+
     let mut files = Vec::new();
     // A CA's key may be kept elsewhere while nothing needs it.
     let mut open = |stem: &str, role, is_needed: bool| {
@@ -93,6 +94,7 @@ pub fn run(arguments: &Arguments) -> Result<(), String> {
     };
     let member_ca = open("ca", "member", !arguments.member.is_empty())?;
     let client_ca = open("client-ca", "client", !arguments.client.is_empty())?;
+
     let has_address = |hosts: &String| hosts.split(',').any(|host| host.parse::<IpAddr>().is_ok());
     let has_addresses = member.iter().all(has_address);
     let mut advice = String::new();
@@ -103,12 +105,14 @@ pub fn run(arguments: &Arguments) -> Result<(), String> {
         advice += &member_lines(&name, &path, &dir, has_addresses);
         files.push(PemFile { path, text: ca.issue(&name, hosts, arguments.days)?, has_key: true });
     }
+
     for (name, ca) in arguments.client.iter().zip(client_ca.iter().cycle()) {
         let path = dir.join(format!("client-{name}.pem"));
         advice += &client_lines(name, &path, &dir);
         let text = ca.issue(name, Vec::new(), arguments.days)?;
         files.push(PemFile { path, text, has_key: true });
     }
+
     files.retain(|file| !(is_repeated && file.path.exists()));
     write_all(&dir, &files, &request)
         .map_err(|error| format!("{error}; nothing was created or overwritten"))?;
@@ -121,10 +125,12 @@ fn write_all(dir: &Path, files: &[PemFile], request: &str) -> Result<(), String>
     if let Some(file) = files.iter().find(|file| file.path.symlink_metadata().is_ok()) {
         return Err(about(&file.path, "the file exists"));
     }
+
     create_dirs(dir, 0o755).map_err(|it| about(dir, it))?;
     let marker = dir.join(UNFINISHED);
     let mut created: Vec<&Path> = Vec::from_iter((!marker.exists()).then_some(&*marker));
     write(&marker, request, 0o644, true).map_err(|error| about(&marker, error))?;
+
     let written = files.iter().try_for_each(|PemFile { path, text, has_key }| {
         let mode = if *has_key { 0o600 } else { 0o644 };
         write(path, text, mode, false).map_err(|error| about(path, error))?;
@@ -135,6 +141,7 @@ fn write_all(dir: &Path, files: &[PemFile], request: &str) -> Result<(), String>
         files.iter().for_each(|file| eprint_line(&format!("created {}", file.path.display())));
         return Ok(());
     }
+
     for path in created.into_iter().rev() {
         if let Err(error) = fs::remove_file(path) {
             eprint_line(&format!("warning: cannot remove {}", about(path, error)));
@@ -168,6 +175,7 @@ fn member_lines(name: &str, store: &Path, dir: &Path, has_addresses: bool) -> St
 ssl.quorum.clientHostnameVerification=false\n"
         }
     };
+
     let store = property(store);
     let dir = property(dir);
     format!(
@@ -220,6 +228,7 @@ impl Authority {
                 true => read_key(&key_path)?,
                 false => generate_key().map_err(|error| error.to_string())?,
             };
+
             // Java keeps one certificate per subject, so an old and a new CA need different names.
             let id = key.public_key_raw().iter().rev().take(4).map(|byte| format!("{byte:02x}"));
             let params = ca_params(&(prefix + &id.collect::<String>()));
@@ -228,6 +237,7 @@ impl Authority {
                 files.push(PemFile { path: key_path, text: key.serialize_pem(), has_key: true });
             }
             files.push(PemFile { path: path.clone(), text, has_key: false });
+
             let not_after = now_secs() + CA_DAYS * DAY_SECS;
             return Ok(Self {
                 issuer: Issuer::new(params, key),
@@ -235,6 +245,7 @@ impl Authority {
                 not_after,
             });
         }
+
         let der = CertificateDer::from_pem_file(&path).map_err(|error| about(&path, error))?;
         let key = read_key(&key_path)?;
         let foreign = || about(&path, "this command did not create it; choose another --dir");
@@ -243,6 +254,7 @@ impl Authority {
         if !der.windows(key.public_key_raw().len()).any(|bytes| bytes == key.public_key_raw()) {
             return Err(about(&key_path, format!("this is not the key of {stem}.pem")));
         }
+
         let not_after = u64::try_from(info.not_after).unwrap_or(0);
         Ok(Self { issuer: Issuer::new(ca_params(&name), key), certificate_path: path, not_after })
     }
@@ -255,6 +267,7 @@ impl Authority {
                 "the CA expires before the new certificate; lower --days, or use a new --dir";
             return Err(about(&self.certificate_path, problem));
         }
+
         let mut params = base_params(name, days);
         params.is_ca = IsCa::ExplicitNoCa;
         params.use_authority_key_identifier_extension = true;
@@ -263,6 +276,7 @@ impl Authority {
         if !hosts.is_empty() {
             params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
         }
+
         let sign = move || {
             params.subject_alt_names = CertificateParams::new(hosts)?.subject_alt_names;
             let key = generate_key()?;

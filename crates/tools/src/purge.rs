@@ -38,6 +38,7 @@ pub fn purge(arguments: &[String], configured: Option<HistoryRetention>) -> Comm
             return Err(usage_error(&format!("Path '{}' does not exist. ", path.display())));
         }
     }
+
     let count: usize = count
         .parse()
         .map_err(|_| usage_error(&format!("'{count}' can not be parsed to integer.")))?;
@@ -47,11 +48,13 @@ pub fn purge(arguments: &[String], configured: Option<HistoryRetention>) -> Comm
     if option != "-n" {
         return Err(usage_error(""));
     }
+
     if !Path::new(snap_dir).join("version-2").exists() {
         eprint_line(&format!(
             "warning: {snap_dir} has no version-2 directory; name dataDir itself"
         ));
     }
+
     on_closed_output(ClosedOutput::Continue);
     remove_old_files(Path::new(snap_dir), Path::new(log_dir), count, configured)
 }

@@ -30,6 +30,7 @@ pub(crate) fn identify(file: &Path) -> CommandResult<SnapshotFile> {
     if file.is_dir() {
         return Err(CommandError::usage(format!("'{path}' is a directory. it must be a file.")));
     }
+
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     // A copy may have any name. Its extension still identifies the compression.
     let (zxid, compression) = match FileName::parse(&name) {
@@ -38,6 +39,7 @@ pub(crate) fn identify(file: &Path) -> CommandResult<SnapshotFile> {
         _ if name.ends_with(".snappy") => (Zxid(-1), Compression::Snappy),
         _ => (Zxid(-1), Compression::None),
     };
+
     let bytes = file.metadata().map_or(0, |metadata| metadata.len());
     Ok(SnapshotFile { path: file.to_owned(), zxid, compression, bytes })
 }
@@ -85,6 +87,7 @@ pub fn show(arguments: &[String]) -> CommandResult {
     let (Some(file), None) = (files.next(), files.next()) else {
         return Err(CommandError::usage(USAGE));
     };
+
     let shows_data = is_given("-d");
     let is_json = is_given("-json");
     let (tree, zxid) = load(file)?;
@@ -92,10 +95,12 @@ pub fn show(arguments: &[String]) -> CommandResult {
         let text = "Cannot specify both data dump (-d) and json mode (-json) in same call";
         return Err(CommandError::usage(text));
     }
+
     if is_json {
         print_line(&escape_json(&as_json(&tree)));
         return Ok(());
     }
+
     print_line(&format!("ZNode Details (count={}):", tree.node_count()));
     let mut last = zxid;
     walk(&tree, "/", &mut |path| {
@@ -121,6 +126,7 @@ pub fn show(arguments: &[String]) -> CommandResult {
             hex(stat.ephemeral_owner),
         ));
     });
+
     print_line("----\nSession Details (sid, timeout, ephemeralCount):");
     let mut sessions: Vec<_> = tree.sessions().collect();
     sessions.sort_unstable_by_key(|(session, _)| session.0);
@@ -128,6 +134,7 @@ pub fn show(arguments: &[String]) -> CommandResult {
         let count = tree.ephemerals(session).count();
         print_line(&format!("{}, {timeout_ms}, {count}", hex(session.0)));
     }
+
     print_line(&format!("----\nLast zxid: 0x{:x}", last.0));
     Ok(())
 }
@@ -158,6 +165,7 @@ fn node_as_json(tree: &Tree, path: &str, number: &mut usize, text: &mut String) 
         text,
         ",{open}{{\"name\":{name},\"asize\":{length},\"dsize\":{length},\"dev\":0,\"ino\":{number}}}"
     );
+
     children.iter().for_each(|child| node_as_json(tree, child, number, text));
     if !children.is_empty() {
         text.push(']');
@@ -261,6 +269,7 @@ impl Layers {
             "Deserialized snapshot in {name} in {:.6} seconds",
             started.elapsed().as_secs_f64()
         ));
+
         let started = Instant::now();
         let mut layers = Layers(Vec::new());
         for_each_subtree(&tree, "/", |usage| layers.insert(usage));
@@ -329,16 +338,19 @@ pub fn compare(arguments: &[String]) -> CommandResult {
         ));
         return Err(CommandError::usage(""));
     }
+
     let threshold = |option| {
         let text = args.value(option).unwrap_or_default();
         text.parse::<i64>().map_err(|_| CommandError::new(format!("For input string: \"{text}\"")))
     };
     let limit = SubtreeSize { bytes: threshold("b")?, descendants: threshold("n")? };
     print_line("Successfully parsed options!");
+
     let left = Layers::load(args.value("l").unwrap_or_default())?;
     let right = Layers::load(args.value("r").unwrap_or_default())?;
     left.print_summary();
     right.print_summary();
+
     let is_debug = args.has("d");
     let is_interactive = args.has("i");
     let comparison = Comparison { limit, is_debug, shows_equal: is_debug || is_interactive };
@@ -384,6 +396,7 @@ impl Comparison {
             print_line(&format!("Current depth is {depth}\n{MENU}"));
             let Some(line) = lines.next() else { return Err(CommandError::new("")) };
             let line = line.map_err(CommandError::new)?;
+
             self.print_thresholds();
             let number = line.parse::<i64>();
             match number.map(|wanted| usize::try_from(wanted).ok().filter(|it| *it < depths)) {
@@ -448,6 +461,7 @@ impl Comparison {
                     order
                 }
             };
+
             let one = left.next_if(|_| order.is_le());
             self.print_difference(one, right.next_if(|_| order.is_ge()));
         }
@@ -461,6 +475,7 @@ impl Comparison {
         let exceeds = |bytes: i64, descendants: i64| {
             bytes.abs() > self.limit.bytes || descendants.abs() > self.limit.descendants
         };
+
         match (left, right) {
             (Some((path, left)), Some((_, right))) => {
                 let bytes = right.bytes - left.bytes;

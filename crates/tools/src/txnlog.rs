@@ -52,6 +52,7 @@ pub fn run(arguments: &[String]) -> CommandResult {
         print_line(&usage());
         return Ok(());
     }
+
     let Some(name) = args.words.first() else {
         print_line(&usage());
         return Err(CommandError::new(""));
@@ -61,11 +62,13 @@ pub fn run(arguments: &[String]) -> CommandResult {
         return Err(CommandError::new(format!("File doesn't exist or not readable: {name}")));
     };
     warn_of_unused(&args);
+
     if args.has("r") || (args.has("c") && args.has("z")) {
         // The new file must be completed even if the output is not read.
         on_closed_output(ClosedOutput::Continue);
         become_owner_of_log(path)?;
     }
+
     match args.value("z").filter(|_| args.has("c")) {
         Some(zxid) => chop(file, path, zxid),
         None => dump(file, path, &args),
@@ -159,12 +162,14 @@ impl LogReader {
         if length == 0 {
             return Ok(None);
         }
+
         let at = self.read - 12;
         // An entry that extends past the end of the file is incomplete.
         let fits_in_file = length <= self.bytes.saturating_sub(self.read);
         let mut payload = Vec::new();
         self.read += (&mut self.input).take(length).read_to_end(&mut payload)? as u64;
         let has_end_marker = fits_in_file && self.take().is_ok_and(|[mark]| mark == END);
+
         if !has_end_marker && has_entry(&payload) {
             return Err(io::Error::other(format!(
                 "the length of the transaction at {at} is damaged, and others follow it"
@@ -173,6 +178,7 @@ impl LogReader {
         if !fits_in_file {
             return Ok(None);
         }
+
         if let Some(progress) = &mut self.progress {
             progress.set_position(self.read);
         }
@@ -217,6 +223,7 @@ impl Entry {
 fn dump(file: File, path: &Path, args: &ParsedArgs) -> CommandResult {
     let recovers = args.has("r");
     let mut repaired = if recovers { Some(RepairedLog::create(path)?) } else { None };
+
     let mut log = LogReader::new(file).map_err(CommandError::new)?;
     let too_short = |_| CommandError::new(format!("{} is too short to be a log", path.display()));
     let header: [u8; HEADER_LEN] = log.take().map_err(too_short)?;
@@ -224,6 +231,7 @@ fn dump(file: File, path: &Path, args: &ParsedArgs) -> CommandResult {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         return Err(CommandError::usage(format!("Invalid magic number for {name}")));
     }
+
     let [_, _, _, _, v0, v1, v2, v3, database @ ..] = header;
     let version = u32::from_be_bytes([v0, v1, v2, v3]);
     let database = i64::from_be_bytes(database);
@@ -233,6 +241,7 @@ fn dump(file: File, path: &Path, args: &ParsedArgs) -> CommandResult {
     if let Some(repaired) = &mut repaired {
         repaired.write(&header)?;
     }
+
     let mut count = 0;
     while let Some(entry) = log.next().map_err(CommandError::new)? {
         // A torn write: the server crashed or lost power while writing this entry.
@@ -240,6 +249,7 @@ fn dump(file: File, path: &Path, args: &ParsedArgs) -> CommandResult {
             print_line("The last transaction was cut short, and is left out.");
             break;
         }
+
         let mut framed = entry.framed();
         if !entry.has_valid_checksum() {
             let is_repaired = match &mut repaired {
@@ -253,17 +263,20 @@ fn dump(file: File, path: &Path, args: &ParsedArgs) -> CommandResult {
                 framed[..8].copy_from_slice(&entry.stored_checksum);
             }
         }
+
         if !recovers || args.has("v") {
             entry.print("")?;
         }
         if !entry.has_end_marker {
             return Err(CommandError::new("Last transaction was partial."));
         }
+
         if let Some(repaired) = &mut repaired {
             repaired.write(&framed)?;
         }
         count += 1;
     }
+
     print_line(&format!("EOF reached after {count} txns."));
     repaired.map_or(Ok(()), RepairedLog::finish)
 }
@@ -300,6 +313,7 @@ impl RepairedLog {
             self.count += 1;
             return Ok(true);
         }
+
         entry.print("CRC ERROR - ")?;
         loop {
             print_question("Would you like to fix it (Yes/No/Abort) ? ");
@@ -346,6 +360,7 @@ fn chop(file: File, path: &Path, wanted: &str) -> CommandResult {
         None => wanted.parse(),
     };
     let zxid = zxid.map_err(|_| CommandError::new(format!("For input string: \"{wanted}\"")))?;
+
     let target = PathBuf::from(format!("{}.chopped{zxid}", path.display()));
     match write_chopped(file, &target, zxid).map_err(CommandError::new)? {
         Some(count) => print_line(&format!("Chopping at {zxid:x} new log has {count} records")),
@@ -375,6 +390,7 @@ fn has_entry(bytes: &[u8]) -> bool {
 fn write_chopped(file: File, target: &Path, zxid: i64) -> io::Result<Option<usize>> {
     let mut log = LogReader::new(file)?;
     let header: [u8; HEADER_LEN] = log.take()?;
+
     let chopped = NewFile::create(target, MODE)?;
     let mut output = BufWriter::new(chopped.file().try_clone()?);
     output.write_all(&header)?;
@@ -383,6 +399,7 @@ fn write_chopped(file: File, target: &Path, zxid: i64) -> io::Result<Option<usiz
         i64::from_be_bytes(header[8..].try_into().unwrap_or_default()),
         u32::from_be_bytes(header[4..8].try_into().unwrap_or_default()),
     ));
+
     let mut count = 0;
     while let Some(entry) = log.next()? {
         if !entry.has_valid_checksum() || !entry.has_end_marker {
@@ -391,8 +408,10 @@ fn write_chopped(file: File, target: &Path, zxid: i64) -> io::Result<Option<usiz
                 count + 1
             )));
         }
+
         output.write_all(&entry.framed())?;
         count += 1;
+
         // The zxid follows the session id (8 bytes) and the cxid (4 bytes).
         let found = entry.payload.get(12..20).and_then(|bytes| bytes.try_into().ok());
         if found.map(i64::from_be_bytes) == Some(zxid) {

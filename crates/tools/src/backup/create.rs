@@ -60,6 +60,7 @@ pub fn backup(backup: &Backup<'_>) -> Result<()> {
     let synced = backup.synced.as_ref();
     let (selected, origin) = backup.source.read(synced, &spool_dir, backup.is_background)?;
     eprint_line(&format!("source: {origin}"));
+
     let range = selected.range;
     // A served snapshot holds only applied transactions, and a standalone server commits its log.
     let is_committed =
@@ -80,6 +81,7 @@ pub fn backup(backup: &Backup<'_>) -> Result<()> {
         first_time_ms: range.times_ms.map(|(first, _)| first),
         last_time_ms: range.times_ms.map(|(_, last)| last),
     };
+
     let name = backup.output.write(&manifest, selected, backup.is_background)?;
     manifest.caveats(range.last).iter().for_each(|caveat| eprint_line(caveat));
     eprint_line(&format!("wrote {name}: {}", manifest.coverage()));
@@ -127,18 +129,21 @@ impl Output {
             .map_err(|error| format!("cannot write to standard output: {error}"))?;
             return Ok("the archive".into());
         };
+
         let failed = |error: io::Error| format!("cannot write {}: {error}", path.display());
         // Only the owner can read the file, which holds all data and the ACLs' password hashes.
         let new = NewFile::create(path, 0o600).map_err(failed)?;
         let mut file = new.file();
         write_archive(WriteBack::new(file, is_background), manifest, selected).map_err(failed)?;
         file.sync_all().map_err(failed)?;
+
         let bytes = file.metadata().map_err(failed)?.len();
         file.rewind().map_err(failed)?;
         let written = BufReader::with_capacity(BUFFER_BYTES, file);
         let (reader, _) =
             ArchiveReader::open(written, Progress::bytes("verifying", bytes).into_callback())?;
         reader.read_files(|_, _| Ok(()))?;
+
         new.publish(*overwrite).map_err(failed)?;
         Ok(format!("{} ({bytes} bytes)", path.display()))
     }

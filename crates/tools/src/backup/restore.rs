@@ -74,11 +74,13 @@ fn load(restore: &Restore, input: Input) -> Result<(Tree, Option<String>, String
     let (reader, manifest) = ArchiveReader::open(BufReader::new(input), reading_bar(bytes))?;
     check_coverage(&manifest, restore.point)?;
     let epoch = choose_epoch(manifest.epoch, restore.epoch)?;
+
     let created = show_time(manifest.created_ms);
     let coverage = manifest.coverage();
     eprint_line(&format!("reading the backup of {created}: {coverage}"));
     let mut rebuild = rebuild(reader, &manifest, restore.point)?;
     report_source(restore, &manifest, &rebuild.tree);
+
     let zxid = rebuild.tree.last_zxid();
     if let (RestorePoint::Time(ms), Some(last)) = (restore.point, manifest.last_time_ms)
         && last < ms
@@ -93,6 +95,7 @@ fn load(restore: &Restore, input: Input) -> Result<(Tree, Option<String>, String
         let path = escape_field(path);
         eprint_line(&format!("warning: the ACL of {path} is lost; only the super user has access"));
     }
+
     let tree = &mut rebuild.tree;
     let start = epoch.start_zxid();
     let sessions = tree.sessions().count();
@@ -107,6 +110,7 @@ fn load(restore: &Restore, input: Input) -> Result<(Tree, Option<String>, String
         tree.digest(),
         nodes - tree.node_count(),
     );
+
     // With the old id, members that were not restored still belong. Other members are a new ensemble.
     let is_other = restore.members.as_ref().zip(manifest.members.as_ref());
     let is_other = is_other.is_some_and(|(target, source)| !target.overlaps(source));
@@ -120,6 +124,7 @@ pub fn fuzz(bytes: &[u8]) -> bool {
     if let Ok(manifest) = Manifest::parse(bytes) {
         let _ = (manifest.coverage(), manifest.caveats(Zxid::ZERO), manifest.end_time_ms());
     }
+
     let restore = |point| -> Result<()> {
         let (reader, manifest) = ArchiveReader::open(bytes, Progress::message().into_callback())?;
         check_coverage(&manifest, point)?;
@@ -127,6 +132,7 @@ pub fn fuzz(bytes: &[u8]) -> bool {
         rebuild(reader, &manifest, point)?.tree.restart_without_sessions(start);
         Ok(())
     };
+
     let _ = restore(RestorePoint::Zxid(Zxid(2)));
     restore(RestorePoint::End).is_ok()
 }
@@ -141,6 +147,7 @@ fn report_source(restore: &Restore, manifest: &Manifest, tree: &Tree) {
     let place = manifest.source.clone();
     let source = Installation { host, place, members };
     eprint_line(&format!("source: {source}"));
+
     let Some(dirs) = &restore.dirs else { return };
     let target = Installation::local(&dirs.data_dir, restore.members.clone());
     let differences = source.differences(&target);
@@ -211,10 +218,12 @@ fn rebuild(
             _ => Err(damaged(format_args!("unexpected file {name}"))),
         }
     })?;
+
     let rebuild = rebuild.ok_or_else(|| damaged("it has no snapshot"))?;
     if rebuild.last_read() != manifest.last_zxid.0 {
         return Err(damaged(format_args!("its log ends at {}", rebuild.last_read())));
     }
+
     let reached = rebuild.tree.last_zxid();
     let is_exact = reached >= rebuild.exact_from.max(manifest.first_zxid.0);
     let first_ms = manifest.first_time_ms.into_iter().chain(rebuild.changed_ms).min();

@@ -59,6 +59,7 @@ impl Source<'_> {
             Source::Directory(directory) => directory.read(synced)?,
             Source::Server(download) => read_server(download, spool_dir, synced, is_background)?,
         };
+
         let is_configured = matches!(self, Source::Directory(it) if it.members.is_some());
         match synced {
             Some(_) if selected.has_session && is_configured => {}
@@ -96,6 +97,7 @@ impl Directory {
         if layout.snap_dir.join(QUARANTINE_FILE).exists() {
             eprint_line("warning: this member is quarantined; its history is not the ensemble's");
         }
+
         let query = BackupQuery { start: self.start, session: synced.and_then(|it| it.session) };
         let started = Instant::now();
         loop {
@@ -103,10 +105,12 @@ impl Directory {
                 BackupFiles::select(&RealDisk, &layout, query, progress)
             };
             let selected = with_progress(select).map_err(|error| error.to_string())?;
+
             // Only an election starts an epoch.
             let is_standalone = !selected.is_member && selected.epoch.0 == 0;
             let stored = listed_members(&selected).or(is_standalone.then(Members::default));
             let origin = Installation::local(&self.dirs.data_dir, self.members.clone().or(stored));
+
             let has_log = selected.log == LogLocation::Found;
             let timeout = if has_log { CATCH_UP_TIMEOUT } else { FIRST_LOG_TIMEOUT };
             // A member can apply a transaction before it has logged it.
@@ -115,6 +119,7 @@ impl Directory {
                 std::thread::sleep(CATCH_UP_PAUSE);
                 continue;
             }
+
             self.check_log(&layout, &selected, synced)?;
             let remedy = "check dataLogDir and --server, or back up another member";
             synced.map_or(Ok(()), |it| it.check(&selected, &origin, remedy))?;
@@ -149,6 +154,7 @@ impl Directory {
             }
             LogLocation::Unknown => false,
         };
+
         if !is_trusted {
             return Err(format!(
                 "{dir} has no transaction log, so writes after {last} would be missing; name the \
@@ -170,15 +176,18 @@ fn read_server(
     let url = &download.url;
     let spool = tempfile::tempfile_in(dir)
         .map_err(|error| format!("cannot create a file in {}: {error}", dir.display()))?;
+
     eprint_line(&format!("downloading a snapshot from {url}"));
     let start_progress = |total| Progress::bytes("downloading", total).into_callback();
     let snapshot = download.save_to(&mut WriteBack::new(&spool, is_background), start_progress);
     let snapshot = snapshot.map_err(|error| format!("{url}: {error}"))?;
+
     let session = synced.and_then(|it| it.session);
     let selected = with_progress(|progress| {
         BackupFiles::from_snapshot(spool.into(), &snapshot, session, progress)
     });
     let selected = selected.map_err(|error| format!("{url} sent a damaged snapshot: {error}"))?;
+
     // A member that serves has set its list.
     let members = Some(Members::parse(&selected.config));
     let origin = Installation { host: Some(url.host.clone()), place: url.to_string(), members };

@@ -52,6 +52,7 @@ fn check_empty(dirs: &DirectoryOptions) -> Result<bool> {
     let layout = Layout::new(&dirs.data_dir, &dirs.data_log_dir);
     let marker = layout.snap_dir.join(RESTORING_FILE);
     let is_unfinished = marker.exists();
+
     let own = [&layout.snap_dir, &layout.log_dir];
     let leads_to_own = |path: &Path| own.iter().any(|dir| dir.starts_with(path));
     for dir in own.into_iter().chain([&dirs.data_dir, &dirs.data_log_dir]) {
@@ -111,6 +112,7 @@ impl Target {
         let was_unfinished = check_empty(&self.dirs)?;
         let marked = self.directory.begin_restore().map_err(|error| error.to_string());
         let filled = marked.and_then(|()| fill(self));
+
         if filled.is_err() && !was_unfinished {
             // The files of a server that has started meanwhile stay.
             let is_taken = check_empty(&self.dirs).is_err();
@@ -119,6 +121,7 @@ impl Target {
                 let _ = self.directory.end_restore();
             }
         }
+
         let report = filled?;
         self.directory.end_restore().map_err(|error| error.to_string())?;
         Ok(report)
@@ -146,6 +149,7 @@ impl Target {
         // Reading the archive may have taken long, and Apache ZooKeeper takes no lock.
         check_empty(&self.dirs)?;
         self.clear()?;
+
         let epoch = i64::from(tree.last_zxid().epoch());
         // The snapshot comes last, for servers that ignore the marker: a member with only epoch
         // files does not vote (C-044).
