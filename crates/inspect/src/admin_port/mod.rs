@@ -54,6 +54,7 @@ impl FromStr for AdminUrl {
         else {
             return Err(invalid());
         };
+
         let is_https = scheme == "https";
         let host = authority.host();
         let authority = authority.to_string();
@@ -63,6 +64,7 @@ impl FromStr for AdminUrl {
         if host.is_empty() {
             return Err(invalid());
         }
+
         let commands = match uri.path().trim_end_matches('/') {
             "" => "/commands",
             path => path.strip_suffix("/snapshot").unwrap_or(path),
@@ -98,6 +100,7 @@ impl Download<'_> {
         let (head, body) = self.request("snapshot?streaming=true")?.into_parts();
         let header = |name| head.headers.get(name)?.to_str().ok();
         let mut body = body.into_reader();
+
         // A server without a quorum answers with status 200 and an error.
         let is_json = header("content-type").is_some_and(|it| it.starts_with("application/json"));
         if head.status != 200 || is_json {
@@ -105,6 +108,7 @@ impl Download<'_> {
         }
         let zxid = header("last_zxid").and_then(|zxid| parse_zxid(zxid).ok());
         let zxid = zxid.ok_or_else(|| io::Error::other("the response has no last_zxid header"))?;
+
         let mut magic = [0; 2];
         body.read_exact(&mut magic).map_err(|error| explain(error.into(), BROKEN_BODY))?;
         let compression = match &magic {
@@ -113,6 +117,7 @@ impl Download<'_> {
             _ => Compression::None,
         };
         let path = FileName::Snapshot(zxid, compression).to_string().into();
+
         let expected = header("snapshot_size").and_then(|size| size.parse().ok());
         let mut progress = start_progress(expected.unwrap_or(0));
         let mut body = magic.chain(body);
@@ -132,6 +137,7 @@ impl Download<'_> {
                 Err(error) => return Err(explain(error.into(), BROKEN_BODY)),
             }
         }
+
         match expected.filter(|expected| *expected != received) {
             Some(expected) => Err(io::Error::other(format!("got {received} of {expected} bytes"))),
             None => Ok(SnapshotFile { path, zxid, compression, bytes: received }),
@@ -144,6 +150,7 @@ impl Download<'_> {
         if self.authorization.contains(char::is_control) {
             return Err(io::Error::other("the credentials contain a control character"));
         }
+
         let mut socket = Err(io::Error::other("the host has no address"));
         for address in (base::resolvable_host(host), *port).to_socket_addrs()? {
             socket = socket.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT));
@@ -151,6 +158,7 @@ impl Download<'_> {
         let socket = socket?;
         socket.set_read_timeout(Some(IO_TIMEOUT))?;
         socket.set_write_timeout(Some(IO_TIMEOUT))?;
+
         let config = ureq::Agent::config_builder().proxy(None).max_redirects(0);
         let config = config.http_status_as_error(false).max_response_header_size(TEXT_BYTES_MAX);
         let stream = (self.secure)(socket.try_clone()?)?;

@@ -78,6 +78,7 @@ impl<W: Write> ArchiveWriter<W> {
         header.set_gid(0);
         header.set_mtime(self.created_s);
         header.set_cksum();
+
         let mut hashed =
             Hashed { input, hash: Context::new(&SHA256), progress: &mut self.progress };
         self.builder.append(&header, &mut hashed)?;
@@ -141,6 +142,7 @@ impl<R: Read + Send> ArchiveReader<R> {
                 (name, bytes) => self.content(&name, bytes, |input| consume(&name, input))?,
             };
         };
+
         let computed = self.checksums.clone();
         let mut stored = Vec::new();
         self.content(CHECKSUMS, bytes, |input| {
@@ -152,6 +154,7 @@ impl<R: Read + Send> ArchiveReader<R> {
             let name = line.and_then(|line| line.split_once("  ")).map_or(CHECKSUMS, |it| it.1);
             return Err(damaged(format_args!("{name} fails its SHA-256 checksum")));
         }
+
         self.skip_zeros(2 * BLOCK_BYTES)?;
         // Tape tools pad an archive with zeros. Anything else may be a second archive.
         let mut rest = io::BufReader::new(self.input).bytes();

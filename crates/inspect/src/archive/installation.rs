@@ -95,10 +95,12 @@ impl Installation {
                 return Vec::new();
             }
         }
+
         // The host of a URL is one of many names, and its path is no directory.
         if self.is_url() {
             return Vec::new();
         }
+
         let hosts = self.host.as_ref().zip(target.host.as_ref());
         let pairs = [("host", hosts), ("directory", Some((&self.place, &target.place)))];
         let describe = |(what, pair): (&str, Option<(&String, &String)>)| {

@@ -67,6 +67,7 @@ impl Manifest {
         struct Versioned {
             format: u32,
         }
+
         let damaged = |error| format!("the archive is damaged: invalid manifest: {error}");
         let Versioned { format } = serde_json::from_slice(json).map_err(damaged)?;
         if format != FORMAT {
@@ -74,6 +75,7 @@ impl Manifest {
                 "the archive has format {format}, and this version reads format {FORMAT}"
             ));
         }
+
         serde_json::from_slice(json).map_err(damaged)
     }
 
@@ -109,6 +111,7 @@ impl Manifest {
                     .to_owned(),
             ),
         };
+
         let fuzzy = (self.first_zxid.0 > zxid).then(|| {
             format!(
                 "warning: the snapshot is fuzzy; it holds all writes up to {zxid}, and parts of \

@@ -41,12 +41,14 @@ pub(super) fn scan(
         let is_due = std::mem::replace(&mut reported, done / PROGRESS_BYTES) != reported;
         is_due.then(|| Event::Progress(done, total.unwrap_or(0).max(done)))
     };
+
     let (reader, manifest) =
         ArchiveReader::open(BufReader::new(Counted(input, read_bytes)), Box::new(|_| ()))?;
     // A snapshot holds only committed transactions.
     let committed = manifest.committed_zxid.map(|it| it.0.max(manifest.first_zxid.0));
     let bounds =
         Bounds { committed, current_ms: committed.map(|_| manifest.created_ms), bytes_max };
+
     let mut started = None;
     let mut flow = Ok(ControlFlow::Continue(()));
     reader.read_files(|name, input| {
@@ -75,6 +77,7 @@ pub(super) fn scan(
             _ => Err(damaged(format_args!("unexpected file {name}"))),
         }
     })?;
+
     let (scan, log) = started.ok_or_else(|| damaged("it has no snapshot"))?;
     if log.last() != manifest.last_zxid.0 {
         return Err(damaged(format_args!("its log ends at {}", log.last())));
@@ -86,6 +89,7 @@ pub(super) fn scan(
             "{shortfall}; the earliest moment is {earliest}, and the archive has {coverage}"
         ));
     }
+
     let mut summary = scan.finish(emit)?;
     if committed.is_none() {
         summary.notes.push("the backup was not synced with the ensemble; it may end with writes that were never committed".to_owned());

@@ -42,6 +42,7 @@ impl Clients {
         if sources.iter().any(Source::is_running) {
             std::thread::sleep(RECORD_DELAY);
         }
+
         let mut writers = Writers::default();
         let mut errors = Vec::new();
         for source in sources {

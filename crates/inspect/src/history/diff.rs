@@ -25,9 +25,11 @@ impl Change {
         } else if self.before == self.after {
             text += "\\ unchanged\n";
         }
+
         let values = [self.before.as_ref(), self.after.as_ref()];
         let [old, new] = values.map(|value| value?.data.as_ref()?.0.as_deref());
         write_hunks(old.unwrap_or_default(), new.unwrap_or_default(), &mut text);
+
         let [old, new] = values.map(|value| self.shown_acl(value));
         if old != new {
             text += "@@ ACL @@\n";
@@ -58,10 +60,12 @@ pub fn write_hunks(old: &[u8], new: &[u8], text: &mut String) {
         let lines = data.split_inclusive(|byte| *byte == b'\n');
         lines.map(|line| line.strip_suffix(b"\n").unwrap_or(line)).collect::<Vec<_>>()
     });
+
     let mut hook = Replace::new(Capture::new());
     let deadline = Instant::now() + SEARCH_TIMEOUT;
     let Ok(()) =
         myers::diff_deadline(&mut hook, &old, 0..old.len(), &new, 0..new.len(), Some(deadline));
+
     for hunk in group_diff_ops(hook.into_inner().into_ops(), CONTEXT_LINES) {
         let (Some(first), Some(last)) = (hunk.first(), hunk.last()) else { continue };
         let range = |start: usize, end: usize| {
@@ -73,6 +77,7 @@ pub fn write_hunks(old: &[u8], new: &[u8], text: &mut String) {
             "@@ -{from} +{} @@",
             range(first.new_range().start, last.new_range().end)
         );
+
         for (tag, removed, added) in hunk.iter().map(similar::DiffOp::as_tag_tuple) {
             if tag == DiffTag::Equal {
                 write_lines(' ', &old[removed], text);
@@ -82,6 +87,7 @@ pub fn write_hunks(old: &[u8], new: &[u8], text: &mut String) {
             }
         }
     }
+
     if has_other_end {
         *text += "\\ the final newline differs\n";
     }

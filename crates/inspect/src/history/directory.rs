@@ -59,6 +59,7 @@ impl Directory {
         }
         let files = list(&layout)?;
         let is_running = DataDirectory::is_in_use(&self.dirs);
+
         let mut notes = Vec::new();
         if files.logs.is_empty() {
             let problem = format!("{} has no transaction log", layout.log_dir.display());
@@ -67,6 +68,7 @@ impl Directory {
             }
             notes.push(format!("{problem}; check dataLogDir"));
         }
+
         // A restored standalone server has epoch files too. No member runs without an id.
         let may_have_id = !is_running || self.dirs.data_dir.join("myid").exists();
         let is_member = self.is_member.unwrap_or(may_have_id && files.current_epoch().is_some());
@@ -75,6 +77,7 @@ impl Directory {
             _ => None,
         };
         let committed = synced.as_ref().map(|it| it.zxid);
+
         if layout.snap_dir.join(QUARANTINE_FILE).exists() {
             notes.push("this member is quarantined; its history is not the ensemble's".to_owned());
         } else if is_member && committed.is_none() {
@@ -83,6 +86,7 @@ impl Directory {
                  end with some that were never committed".to_owned(),
             );
         }
+
         let options = ScanOptions {
             committed,
             session: synced
@@ -92,6 +96,7 @@ impl Directory {
             bytes_max,
         };
         let mut summary = scan_directory(&layout, query, options, emit)?;
+
         if let Some(Moment::Time(ms)) = query.moment()
             && !is_member
             && !is_running
@@ -125,6 +130,7 @@ fn check_synced(
         });
         files.current_epoch() > Some(zxid.epoch()) && matches!(stop, Ok(LogStop::End))
     };
+
     match synced {
         Some(it) if files.current_epoch() == Some(it.zxid.epoch()) || is_idle_since(it.zxid) => {
             Ok(Some(it))
@@ -174,6 +180,7 @@ pub fn scan_directory(
     };
     let meter = Meter { emit, reported: Instant::now(), ticked: 0, total: 0 };
     let mut reader = Reader { layout, files: list(layout)?, bounds, meter, unseen: session };
+
     let anchor = match (query, query.moment()) {
         (_, Some(Moment::Time(ms))) => reader.files.find_zxid_before(ms).0.saturating_sub(1),
         (Query::State(..), Some(Moment::Zxid(zxid))) => zxid.0,
@@ -181,6 +188,7 @@ pub fn scan_directory(
         (_, None) => 0,
     };
     let mut anchor = Zxid(anchor.min(committed.map_or(i64::MAX, |it| it.0)));
+
     loop {
         let mut scan = Scan::new(query, bounds, reader.load_before(query, anchor)?)?;
         let first = scan.at.zxid;
@@ -274,12 +282,14 @@ impl Reader<'_> {
             self.meter.total = self.files.log_bytes(Zxid::ZERO);
             return Ok(Start::empty(query));
         }
+
         for file in all.iter().skip(1).rev().filter(|it| it.zxid <= anchor) {
             if let Some(loaded) = self.load(query, file).ok().filter(|it| it.0.exact_from <= anchor)
             {
                 return Ok(loaded);
             }
         }
+
         let none =
             format!("{} has no complete snapshot; check dataDir", self.layout.snap_dir.display());
         let mut loaded = Err(none);
@@ -318,6 +328,7 @@ impl Reader<'_> {
                 (Err(error), _) if attempts == ATTEMPTS => return Err(error),
                 (Err(_), _) => attempts += 1,
             }
+
             std::thread::sleep(CATCH_UP_PAUSE);
             self.files = list(self.layout)?;
         }
@@ -329,6 +340,7 @@ impl Reader<'_> {
         let before = meter.total.saturating_sub(files.log_bytes(scan.read.zxid));
         // A fuzzy snapshot has ended before the next one begins.
         let next = files.snapshots.iter().map(|it| it.zxid).find(|it| *it > scan.start.point.zxid);
+
         let mut outcome = Ok(());
         let stop = files.read_log(scan.read.zxid, &mut |entry, position| {
             let zxid = entry.header.zxid;
@@ -353,6 +365,7 @@ impl Reader<'_> {
         let Some(next) = next.filter(|it| epoch.0 > 0 && it.zxid.epoch() > epoch) else {
             return Ok(());
         };
+
         let mut is_proven = false;
         // Whatever else ends the read, the snapshot decides.
         let _ = files.read_log(zxid, &mut |entry, position| {
@@ -360,6 +373,7 @@ impl Reader<'_> {
             let is_done = is_proven || meter.advance_to(position).is_err();
             if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
+
         if !is_proven {
             let mut input = files.open_snapshot(next).map_err(describe_error)?;
             let mut see = |seen: Seen<'_>| {
@@ -371,6 +385,7 @@ impl Reader<'_> {
             storage::verify_snapshot_stream(&mut input, next, &mut |_| {}, &mut see)
                 .map_err(describe_error)?;
         }
+
         is_proven.then_some(()).ok_or_else(|| {
             format!(
                 "{zxid} may never have been committed, because the snapshot {} replaced this log; \
@@ -384,6 +399,7 @@ impl Reader<'_> {
         let selection = query.selection().clone();
         let query = Query::Changes(Listing { selection, since: None, has_values: false });
         let (Start { point, exact_from, .. }, _) = self.load_before(&query, Zxid::ZERO)?;
+
         let mut after = point.zxid;
         let mut time_ms = None;
         while let Ok(LogStop::Gap(next)) = self.files.read_log(after, &mut |entry, position| {
@@ -393,6 +409,7 @@ impl Reader<'_> {
         }) {
             after = next.zxid;
         }
+
         let time = point.time_ms.or(time_ms).map(|ms| format!(", or as a time {}", show_time(ms)));
         Ok(format!("the earliest moment is {exact_from}{}", time.unwrap_or_default()))
     }

@@ -19,6 +19,7 @@ pub fn fuzz(mut bytes: &[u8]) -> bool {
     if let Ok(decoded) = &query {
         assert_eq!(Query::decode(&decoded.encode()), query);
     }
+
     for query in ["path=/&depth=subtree&values=true", "path=/&depth=subtree&at=2"]
         .into_iter()
         .flat_map(Query::decode)
@@ -26,6 +27,7 @@ pub fn fuzz(mut bytes: &[u8]) -> bool {
         let input = Box::new(std::io::Cursor::new(bytes.to_vec()));
         let _ = archive::scan((input, None), &query, usize::MAX, &mut |_| Ok(()));
     }
+
     let response = read_events(&mut bytes, &mut |event| {
         if let Event::Change(change) = event {
             let diff = change.diff();

@@ -58,12 +58,14 @@ fn parse_absolute(text: &str, local: &TimeZone) -> Option<Timestamp> {
             .checked_add(format!("PT{seconds}S").parse::<SignedDuration>().ok()?)
             .ok();
     }
+
     // RFC 2822 reads CST as a zone of the United States, and any name that it lacks as UTC.
     let has_offset = text.split(" (").next()?.rsplit(' ').next()?.starts_with(['+', '-']);
     let zoned = text
         .parse::<Zoned>()
         .ok()
         .or_else(|| jiff::fmt::rfc2822::parse(text).ok().filter(|_| has_offset));
+
     // Go prints the zone's name after the offset.
     let named = text
         .rsplit_once(' ')
@@ -110,6 +112,7 @@ fn parse_civil(text: &str, now: &Zoned) -> Result<Timestamp> {
         words.get(*index).is_some_and(|it| it.starts_with(|it: char| !it.is_ascii_digit()))
     };
     let name = clock.map(|index| index + 1).filter(is_name).map(|index| words.remove(index));
+
     // Abbreviations such as CST are ambiguous, so only those of the local zone count.
     let named = name.and_then(|name| match name.to_ascii_uppercase().as_str() {
         "UTC" | "UT" | "GMT" | "Z" => Some(TimeZone::UTC),
@@ -119,6 +122,7 @@ fn parse_civil(text: &str, now: &Zoned) -> Result<Timestamp> {
     });
     let abbreviation = name.filter(|_| named.is_none());
     let zone = named.unwrap_or_else(|| now.time_zone().clone());
+
     let today = zone.to_datetime(now.timestamp()).date();
     let civil = parse_date_time(&words.join(" "), today).ok_or(EXPECTED)?;
     if zone.is_unknown() && std::env::var_os("TZ").is_some() {
@@ -126,6 +130,7 @@ fn parse_civil(text: &str, now: &Zoned) -> Result<Timestamp> {
             "TZ names no known time zone; correct it, or add an offset, such as +01:00".into()
         );
     }
+
     let candidates = zone.to_ambiguous_timestamp(civil);
     let Some(name) = abbreviation else {
         let advice = "that time is repeated or skipped in its zone; add an offset, such as +01:00";
@@ -153,6 +158,7 @@ fn parse_date_time(text: &str, today: Date) -> Option<DateTime> {
         "%d %b %Y %H:%M:%S",
         "%d %b %Y %H:%M",
     ];
+
     let syslog =
         || DateTime::strptime("%Y %b %d %H:%M:%S", format!("{} {text}", today.year())).ok();
     if let Some(civil) =
@@ -160,6 +166,7 @@ fn parse_date_time(text: &str, today: Date) -> Option<DateTime> {
     {
         return Some(civil);
     }
+
     let text = text.to_ascii_lowercase().replace('/', "-").replace(',', ".");
     let text = text.replace(" am", "am").replace(" pm", "pm");
     let separator = if text.starts_with("today") || text.contains("yesterday") || text.contains(' ')
@@ -173,6 +180,7 @@ fn parse_date_time(text: &str, today: Date) -> Option<DateTime> {
         None if text.contains(':') => ("today", text.as_str()),
         None => (text.as_str(), "0:00"),
     };
+
     let date = match day {
         "today" => today,
         "yesterday" => today.yesterday().ok()?,

@@ -101,6 +101,7 @@ impl Query {
         if let Query::Changes(listing) = self {
             pairs.append_pair("values", &listing.has_values.to_string());
         }
+
         let key = if matches!(self, Query::State(..)) { "at" } else { "since" };
         let text = |moment| match moment {
             Moment::Zxid(zxid) => zxid.to_string(),
@@ -137,6 +138,7 @@ impl Query {
                 _ => return Err(format!("unknown parameter {key}")),
             }
         }
+
         let selection = Selection { path: path.ok_or("the parameter path is missing")?, depth };
         selection.validate()?;
         let query = match (at, since, has_values) {

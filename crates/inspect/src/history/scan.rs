@@ -68,6 +68,7 @@ impl<'q> Scan<'q> {
             lookahead: Lookahead::default(),
             has_passed: false,
         };
+
         if query.moment().is_some() && !start.is_initial() {
             scan.record_gap(None);
         }
@@ -81,12 +82,15 @@ impl<'q> Scan<'q> {
     ) -> Result<()> {
         self.subtree = Subtree::new(self.query.selection(), false);
         (self.start, self.subtree) = load()?;
+
         let start = self.start;
         let last = self.at;
         // Java names a snapshot after the start of an epoch, which is no transaction.
         let is_equal = start.is_initial() && last.zxid.counter() == 0
             || start.digest.is_some() && start.digest == self.digest;
-        (self.at, self.read, self.digest) = (start.point, start.point, start.digest);
+        self.at = start.point;
+        self.read = start.point;
+        self.digest = start.digest;
         if is_equal && start.point.zxid.counter() == 0 && start.changed <= last.zxid {
             self.at.time_ms = last.time_ms;
         } else {
@@ -132,6 +136,7 @@ impl<'q> Scan<'q> {
             return Ok(ControlFlow::Continue(()));
         }
         self.read = point;
+
         let mut looks_ahead = false;
         if let Query::State(_, moment) = self.query {
             self.has_passed |= moment.compare(header).is_lt();
@@ -144,6 +149,7 @@ impl<'q> Scan<'q> {
         {
             self.start.exact_from = self.start.exact_from.max(point.zxid);
         }
+
         let is_done = !looks_ahead && self.ends_before(point.zxid.next());
         Ok(if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
     }
@@ -153,11 +159,13 @@ impl<'q> Scan<'q> {
         if let Some(gap) = self.gaps.last_mut().filter(|gap| gap.until.time_ms.is_none()) {
             gap.until = point;
         }
+
         if let (Query::Changes(Listing { since, .. }), None) = (self.query, self.from) {
             let order = since.map(|since| since.compare(header));
             self.gaps.retain(|_| order.is_none_or(|it| it.is_lt()));
             self.from = order.is_none_or(|it| it.is_le()).then_some(point);
         }
+
         let selection = self.query.selection();
         let has_values = self.query.needs_values();
         let is_listed = self.from.is_some();
@@ -167,6 +175,7 @@ impl<'q> Scan<'q> {
                 subtree.apply(header, edit);
                 return Ok(());
             }
+
             let acl = |subtree: &Subtree<'_>| Some(subtree.znodes.get(edit.path)?.acl.clone());
             let before =
                 has_values.then(|| subtree.old_value(edit, header.zxid, is_fuzzy)).flatten();
@@ -178,6 +187,7 @@ impl<'q> Scan<'q> {
             };
             let was_ephemeral = is_ephemeral(subtree);
             let old_acl = before.as_ref().and_then(|_| acl(subtree));
+
             subtree.apply(header, edit);
             emit(Event::Change(Change {
                 zxid: header.zxid,
@@ -195,7 +205,9 @@ impl<'q> Scan<'q> {
                 acls: [old_acl, acl(subtree)],
             }))
         })?;
-        (self.at, self.digest) = (point, entry.digest.map(|it| it.tree_digest.cast_unsigned()));
+
+        self.at = point;
+        self.digest = entry.digest.map(|it| it.tree_digest.cast_unsigned());
         self.check_memory()
     }
 
@@ -218,6 +230,7 @@ impl<'q> Scan<'q> {
                 has_passed || Some(ms) <= bounds.current_ms.max(at.time_ms),
             ),
         };
+
         let reason = match self.gaps.last().and_then(|gap| gap.after) {
             Some(after) if is_early => format!(": it has a gap between {after} and {at}"),
             _ if is_early => String::new(),
@@ -242,6 +255,7 @@ impl<'q> Scan<'q> {
             }
             return Ok(summary);
         };
+
         summary.missing.extend(self.gaps.iter().map(|Gap { after, until }| match after {
             Some(after) if after.zxid.epoch() < until.zxid.epoch() => format!(
                 "the history has a gap between {after} and {until}, and the last changes before it \
@@ -252,6 +266,7 @@ impl<'q> Scan<'q> {
                 format!("the history does not go back that far; the earliest moment is {until}")
             }
         }));
+
         let is_late = |since: &Moment| match *since {
             Moment::Zxid(zxid) => {
                 zxid > to.zxid.max(self.bounds.committed.unwrap_or_default()).next()

@@ -60,6 +60,7 @@ impl Server {
         if status == 200 && head.headers.get("content-type").is_some_and(|it| it == content_type) {
             return Ok(body.into_reader());
         }
+
         let reason = read_reason(body.into_reader());
         let reason =
             reason.unwrap_or_else(|| format!("unexpected response with HTTP status {status}"));
@@ -88,6 +89,7 @@ pub(super) fn read_events(body: &mut dyn BufRead, emit: Emit<'_>) -> Result<Summ
         if !line.ends_with(b"\n") {
             return Err("the server's response ends early, or has a line above 1 GiB".to_owned());
         }
+
         match serde_json::from_slice(&line) {
             Ok(Event::End(summary)) => return Ok(summary),
             Ok(Event::Error(error)) => return Err(error),

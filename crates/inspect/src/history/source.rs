@@ -177,6 +177,7 @@ impl Source {
                 show_time(now_ms)
             ));
         }
+
         match self {
             Source::Directory(directory) => directory.scan(query, bytes_max, emit),
             Source::Archive(path) => archive::scan(

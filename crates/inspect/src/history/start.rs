@@ -49,6 +49,7 @@ impl Start {
         let lost = tree::deny_all_acl();
         let mut changed = Zxid::ZERO;
         let mut timed = (Zxid::ZERO, 0);
+
         let end = storage::verify_snapshot_stream(input, file, progress, &mut |seen| match seen {
             _ if subtree.bytes > bytes_max => {}
             Seen::Acl(id, list) if query.needs_values() => {
@@ -62,6 +63,7 @@ impl Start {
                     changed = changed.max(stat.mzxid).max(stat.pzxid);
                     timed = timed.max((stat.mzxid, stat.mtime));
                 }
+
                 let path = if path.is_empty() { "/" } else { path };
                 if query.selection().contains(path) {
                     // The log supplies an ACL that a fuzzy snapshot lacks (C-024).
@@ -71,6 +73,7 @@ impl Start {
             }
         });
         let end = end.map_err(|error| error.to_string())?;
+
         let time_ms = (timed.0 == file.zxid && changed > Zxid::ZERO).then_some(timed.1);
         let point = Point { zxid: file.zxid, time_ms };
         Ok((

@@ -46,6 +46,7 @@ impl<'a> Edit<'a> {
             owner,
             ..edit(Operation::Create, path)
         };
+
         Some(match txn {
             Txn::Create(it) | Txn::Create2(it) => {
                 let owner = if it.ephemeral { Owner::Session(session) } else { Owner::Persistent };
@@ -163,6 +164,7 @@ impl<'a> Subtree<'a> {
         let mut visit_txn = |this: &mut Self, txn: &Txn<'_>, cause| {
             Edit::from_txn(txn, session, cause).map_or(Ok(()), |edit| visit(this, &edit))
         };
+
         match txn {
             Txn::Multi(parts) if parts.iter().any(|part| part.op == OpCode::Error.code()) => {}
             Txn::Multi(parts) => {
@@ -227,9 +229,11 @@ impl<'a> Subtree<'a> {
         } else if is_selected && self.keeps_values {
             let acl = (edit.operation == Operation::SetAcl).then(|| self.share(edit.acl));
             let Some(znode) = self.znodes.get_mut(edit.path) else { return };
+
             self.bytes -= weigh(edit.path, znode);
             if let Some(acl) = acl {
-                (znode.acl, znode.stat.aversion) = (acl, edit.version);
+                znode.acl = acl;
+                znode.stat.aversion = edit.version;
             } else {
                 match (&mut znode.data, edit.data) {
                     (Some(old), Some(new)) if old.len() == new.len() => old.copy_from_slice(new),

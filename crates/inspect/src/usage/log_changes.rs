@@ -173,6 +173,7 @@ fn record_edit(directories: &mut ByName<ByName<Change>>, edit: &Edit<'_>, mtime:
         }
         (Operation::SetData | Operation::Reconfig, _) => Change::Set { data_bytes, mtime },
     };
+
     siblings.insert(name.into(), change);
 }
 
