@@ -110,6 +110,7 @@ impl Options {
                 self.parse_option(word, &mut next, &mut args)?;
             }
         }
+
         if self.is_required && args.options.is_empty() {
             let all: Vec<String> = self
                 .all
@@ -136,6 +137,7 @@ impl Options {
             Some((name, value)) => (name, Some(value.to_owned())),
             None => (text, None),
         };
+
         let long = whole.strip_prefix('-').filter(|long| !long.is_empty());
         let named =
             long.and_then(|long| self.all.iter().copied().find(|option| option.long == long));
@@ -145,6 +147,7 @@ impl Options {
         if let Some(option) = named.or_else(|| self.find(whole)) {
             return self.take(option, value, next, args);
         }
+
         for (index, letter) in text.char_indices() {
             let remainder = &text[index + letter.len_utf8()..];
             let option =
@@ -177,6 +180,7 @@ impl Options {
             );
             return Err(exception("AlreadySelected", &text));
         }
+
         let value = match value {
             None if option.takes_value => next().ok_or_else(|| {
                 exception("MissingArgument", &format!("Missing argument for option: {name}"))
