@@ -57,6 +57,7 @@ impl App {
         // Each has its own share, so that an ensemble that hangs cannot hold up the others.
         options.memory_bytes /= ensembles.len().max(1);
         let upload_bytes_max = options.limits().upload_bytes as u64;
+
         let names: Vec<String> = ensembles.iter().filter_map(|it| it.name.clone()).collect();
         let apis = ensembles.into_iter().map(|it| (it.folder(), Api::new(it, &options, &names)));
         App {
@@ -74,11 +75,13 @@ impl App {
                         or set rookeeper.consoleAllowHosts in a server";
             return respond_text(StatusCode::FORBIDDEN, text);
         }
+
         let path = request.head.uri.path().to_owned();
         let found = self.apis.iter().find_map(|(folder, api)| {
             Some((api, path.strip_prefix(folder).filter(|rest| rest.starts_with('/'))?))
         });
         let Some((api, path)) = found else { return self.redirect_to_folder(&path) };
+
         match (request.head.method == Method::POST, path.strip_prefix("/api/")) {
             (true, Some(operation)) => {
                 let (status, reply) = match self.call(api, operation, request).await {
@@ -110,6 +113,7 @@ impl App {
             };
             return respond_text(StatusCode::NOT_FOUND, text);
         };
+
         let mut response = respond_text(StatusCode::FOUND, "");
         response.headers_mut().insert(LOCATION, location);
         response
@@ -126,6 +130,7 @@ impl App {
         if self.guard.lends_address_to_proxy(headers, request.head.version) {
             self.proxy_warning.call_once(|| command::eprint_line(PROXY_WARNING));
         }
+
         let tab = guard::text(headers, &TAB).to_owned();
         let length = guard::text(headers, &httpd::header::CONTENT_LENGTH).parse::<u64>();
         let bytes_max = match operation {
@@ -140,6 +145,7 @@ impl App {
             }
             _ => (bytes_max.min(SMALL_BODY_BYTES), None),
         };
+
         let body = request.read_body(bytes_max).await?;
         let arguments = api::Arguments::parse(&body)?;
         drop(body);

@@ -44,6 +44,7 @@ impl Guard {
                            unchanged, with its port";
             return Err(ApiError::new("Forbidden", message));
         }
+
         let given = text(headers, &AUTHORIZATION).strip_prefix("Bearer ").unwrap_or_default();
         match &self.token {
             Some(token) if !is_same_secret(token, given) => {

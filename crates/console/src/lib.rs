@@ -1,5 +1,12 @@
 //! The web console: serves the page in `web/`, and runs its requests as a ZooKeeper client.
 //!
+//! - `web/`, beside `src/`: the page, with a folder per view. Only `lib/dom.js` builds elements.
+//! - `api/`: runs the page's requests, with the subtree and status code of `ops`.
+//! - `listener`, `app`: accept browsers, and route each request to an asset or to the API.
+//! - `guard`: checks every request.
+//! - `tabs`: keeps one session per browser tab and ensemble.
+//! - `limits`: derives the limits of requests from the console's memory.
+//!
 //! # Invariants
 //! - Each browser tab has its own ZooKeeper session, with the credentials entered there.
 //! - The console's identity is available only to holders of its access token. So is its address,
@@ -118,14 +125,17 @@ impl Console {
         for ensemble in &options.ensembles {
             ensemble.settings.connect_to(&ensemble.servers).servers()?;
         }
+
         let listener = TcpListener::bind(options.listen)
             .map_err(|error| StartError::Listen(options.listen, error))?;
         listener.set_nonblocking(true)?;
+
         let mut fragment = String::new();
         if options.token.is_none() && options.needs_token() {
             let token = options.token.insert(guard::random_token()?);
             fragment = format!("#token={token}");
         }
+
         let address = listener.local_addr()?;
         let host = match options.allowed_hosts.first() {
             Some(name) if !address.ip().is_loopback() => format!("{name}:{}", address.port()),

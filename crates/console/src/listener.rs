@@ -28,6 +28,7 @@ pub(crate) async fn serve(
     let listener = TcpListener::from_std(listener)?;
     let service = Rc::new(Service::new(app, IDLE_TIMEOUT, limits.unsent_bytes));
     let slots = Arc::new(Semaphore::new(limits.connections));
+
     while let Ok(slot) = slots.clone().acquire_owned().await {
         let Ok((stream, peer)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_RETRY).await;
@@ -35,6 +36,7 @@ pub(crate) async fn serve(
         };
         let tls = https.as_ref().map(|context| context.server_config(peer.ip())).transpose();
         let (Ok(tls), Ok(())) = (tls, stream.set_nodelay(true)) else { continue };
+
         let service = service.clone();
         spawn_local(async move {
             service.serve(&Socket::new(stream, tls), peer).await;

@@ -54,6 +54,7 @@ impl Tabs {
             let message = format!("the console has {TABS_MAX} open tabs; close one and wait");
             return Err(ApiError::new("Busy", message));
         }
+
         let key = random_token().map_err(|error| ApiError::new("Busy", error.to_string()))?;
         let builder = login.apply(builder);
         let client = Ok(start(&builder)?);
@@ -68,6 +69,7 @@ impl Tabs {
         let tab = tabs.iter_mut().find(|tab| is_same_secret(&tab.key, key));
         let tab = tab.ok_or_else(|| ApiError::new("NoSession", "the session was closed"))?;
         tab.last_used = Instant::now();
+
         let is_over = match &tab.client {
             Ok(client) => client.status().state == State::Expired,
             Err(refused) => refused.elapsed() >= REFUSAL_BACKOFF,

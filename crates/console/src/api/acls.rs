@@ -38,10 +38,12 @@ async fn plan(client: &Client, arguments: &Arguments, limits: &Limits) -> Result
         let message = format!("{root} has znodes that cannot be listed; nothing was changed");
         return Err(ApiError::new("NoAuth", message));
     }
+
     let mut paths = extent.paths;
     // `/zookeeper` belongs to the ensemble, and the ACL of its `config` guards `reconfig`.
     paths.retain(|path| root != "/" || path.split('/').nth(1) != Some("zookeeper"));
     names::sort(&mut paths);
+
     let mut plan = Plan::default();
     let mut hash = Sha1::new();
     let mut row_bytes = 0;
@@ -56,6 +58,7 @@ async fn plan(client: &Client, arguments: &Arguments, limits: &Limits) -> Result
             plan.unchanged += 1;
             continue;
         }
+
         hash.update(format!("{path}\0{:?}\0{}\0", stat.czxid, stat.aversion));
         plan.changes.push((path.clone(), stat.aversion));
         if plan.rows.len() < ROWS_MAX && row_bytes < ROW_BYTES_MAX {
@@ -64,6 +67,7 @@ async fn plan(client: &Client, arguments: &Arguments, limits: &Limits) -> Result
             plan.rows.push(json!({ "path": path, "acl": acl }));
         }
     }
+
     plan.fingerprint = BASE64.encode(hash.finalize());
     Ok(plan)
 }
@@ -84,6 +88,7 @@ pub(super) async fn apply(client: &Client, arguments: &Arguments, limits: &Limit
         let message = format!("{root} changed after the preview; nothing was changed");
         return Err(ApiError::new("BadVersion", message));
     }
+
     let depth = |path: &str| path.trim_end_matches('/').matches('/').count();
     let levels = changes.chunk_by(|one, next| depth(&one.0) == depth(&next.0));
     let mut changed = 0;
@@ -99,6 +104,7 @@ pub(super) async fn apply(client: &Client, arguments: &Arguments, limits: &Limit
                 Err(error) => failure = Some((path, ApiError::from(error))),
             }
         }
+
         if let Some((path, ApiError { kind, message })) = failure {
             let done = format!("{changed} of {} ACLs were changed", changes.len());
             return Err(ApiError::new(kind, format!("{message}: {path}; {done}")));

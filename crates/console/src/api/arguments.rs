@@ -73,6 +73,7 @@ impl Arguments {
 /// text. The parser checks the syntax.
 fn is_flat_object(body: &[u8]) -> bool {
     let Some(fields) = body.trim_ascii_start().strip_prefix(b"{") else { return false };
+
     let mut in_string = false;
     let mut is_escaped = false;
     let mut in_list = false;

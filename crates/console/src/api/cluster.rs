@@ -119,6 +119,7 @@ impl Cluster {
         {
             return last.value.clone();
         }
+
         let members = self.members().await;
         let time_ms = self.started.elapsed().as_secs_f64() * 1000.0;
         let metrics = members.addresses().filter(|_| with_metrics).map(|it| self.metrics(it.1));
@@ -126,18 +127,20 @@ impl Cluster {
         let measure =
             async |row| if with_metrics { self.process_bytes(&members, row).await } else { None };
         let memory = join_all(rows.iter().map(measure)).await;
+
         let describe = |(row, process_bytes): (&Row, Option<u64>)| {
             let mut value = json!(row);
             value["processBytes"] = json!(process_bytes);
             let own = metrics.iter().find(|(address, _)| value["address"] == *address);
             value["metrics"] = json!(own.map(|(_, metrics)| metrics));
-            (value["received"], value["version"]) =
-                (json!(row.srvr.received), json!(row.srvr.version));
+            value["received"] = json!(row.srvr.received);
+            value["version"] = json!(row.srvr.version);
             value
         };
         let described: Vec<Value> = rows.iter().zip(memory).map(describe).collect();
         let (health, _) = assess(&rows, members.is_complete);
         let value = json!({ "timeMs": time_ms, "health": health, "members": described });
+
         let taken = Instant::now();
         *sample = Some(Sample { taken, has_metrics: with_metrics, value: value.clone() });
         value
@@ -173,6 +176,7 @@ impl Cluster {
             return Err(ApiError::invalid(format!("word must be one of {}", WORDS.join(", "))));
         }
         check_accepted(client).await?;
+
         let members = self.members().await;
         let query = async |(id, server): (Option<i64>, &Server)| {
             let response = self.inspector.send(server, word.as_bytes()).await;

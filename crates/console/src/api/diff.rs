@@ -31,6 +31,7 @@ pub(super) async fn compare(arguments: &Arguments) -> Reply {
     if items > ITEMS_MAX || before.len() != after.len() {
         return Err(ApiError::invalid(format!("a diff takes pairs of up to {ITEMS_MAX} items")));
     }
+
     let pairs = before.into_iter().zip(after);
     let pairs: Vec<_> = pairs.map(|(old, new)| (old.to_owned(), new.to_owned())).collect();
     compute::on_thread(move || {
@@ -46,6 +47,7 @@ fn find_changes(old: &str, new: &str, deadline: Instant, room: &mut usize) -> Va
     let mut hook = Replace::new(Capture::new());
     let Ok(()) =
         myers::diff_deadline(&mut hook, &old, 0..old.len(), &new, 0..new.len(), Some(deadline));
+
     let mut changes = Vec::new();
     let mut from = 0;
     let mut to = 0;
@@ -58,7 +60,8 @@ fn find_changes(old: &str, new: &str, deadline: Instant, room: &mut usize) -> Va
             *room -= 1;
             changes.push(json!([from, from + removed.len(), to, to + added.len()]));
         }
-        (from, to) = (from + removed.len(), to + added.len());
+        from += removed.len();
+        to += added.len();
     }
     changes.into()
 }
@@ -73,11 +76,13 @@ pub(super) fn abridge(diff: &str) -> String {
             text.extend([line, "\n"]);
             continue;
         };
+
         let old = &line.as_bytes()[1..];
         let new = &added.as_bytes()[1..];
         let head = old.iter().zip(new).take_while(|(one, other)| one == other).count();
         let ends = old[head..].iter().rev().zip(new[head..].iter().rev());
         let tail = ends.take_while(|(one, other)| one == other).count();
+
         for (sign, rest) in [line.split_at(1), added.split_at(1)] {
             let start = rest.floor_char_boundary(head.saturating_sub(CONTEXT_BYTES));
             let end = rest.floor_char_boundary(rest.len() - tail + CONTEXT_BYTES);

@@ -42,6 +42,7 @@ pub(super) async fn measure_all(
     let root = subject(roots);
     let paths = roots.iter().map(|it| (*it).to_owned()).collect();
     let mut extent = Extent { paths, ..Extent::default() };
+
     let mut next = 0;
     while next < extent.paths.len() {
         let batch = extent.paths[next..].iter().take(limits.reads_in_flight);
@@ -57,6 +58,7 @@ pub(super) async fn measure_all(
                 }
                 listed => listed.for_path(&parent)?,
             };
+
             let names = children.names.iter();
             let parent = parent.trim_end_matches('/');
             extent.data_bytes += usize::try_from(children.stat.data_length).unwrap_or(0);
@@ -81,6 +83,7 @@ pub(super) fn check_listing(
         let limit = format!("{} bytes, the console's limit", client.response_bytes_max());
         return Err(ApiError::too_large(&subject, &limit));
     }
+
     match error.code() {
         Some(ErrorCode::MarshallingError) => Err(ApiError::new(
             "TooLarge",
@@ -106,6 +109,7 @@ pub(super) async fn check_content(
         let limit = format!("{} MiB of data", limits.subtree_data_bytes >> 20);
         return Err(ApiError::too_large(root, &limit));
     }
+
     let size = |it: &Acl<'_>| size_of_val(it) + it.id.scheme().len() + it.id.name().len();
     let mut acls = stream::iter(&paths).map(|it| client.acl(it)).buffered(limits.reads_in_flight);
     let mut name_bytes = path_bytes;

@@ -24,6 +24,7 @@ pub(super) fn check_yaml(arguments: &Arguments, bytes_max: usize) -> Reply {
         let message = format!("YAML of more than {bytes_max} bytes is not checked");
         return Err(ApiError::new("TooLarge", message));
     }
+
     let mut parser = Parser::new_from_str(text);
     loop {
         match parser.next_token() {

@@ -30,6 +30,7 @@ impl Api {
         let since = arguments.has("since").then(|| moment(arguments, "since")).transpose()?;
         let selection = Selection { path, depth: Depth::Subtree };
         let listing = Listing { selection, since, has_values: true };
+
         let limits = self.limits();
         self.scan(tab, client, move |source, all, mut visibility| {
             let bytes_max = limits.subtree_data_bytes;
@@ -40,6 +41,7 @@ impl Api {
                     timeline.add(change);
                     Ok(())
                 })?;
+
             if let Some(mut visibility) = visibility {
                 visibility.read_state(source, &listing.selection, Moment::Zxid(summary.to.zxid))?;
                 if timeline.restrict(|path| visibility.shows(path)) {
@@ -48,6 +50,7 @@ impl Api {
                     );
                 }
             }
+
             let (clients, problems) = Clients::read(all);
             let mut reply = timeline.describe(&clients, &chroot);
             reply["notes"] = [summary.missing, summary.notes, problems].concat().into();
@@ -67,6 +70,7 @@ impl Api {
     ) -> Reply {
         let path = arguments.path("path")?;
         let to = moment(arguments, "to")?;
+
         let root = path.to_owned();
         let chroot = Chroot::of(&self.ensemble.servers);
         let bytes_max = 2 * limits.subtree_data_bytes;
@@ -76,10 +80,12 @@ impl Api {
             visibility.map_or(Ok(()), |it| it.check_undo(source, selection, to)).map(|()| past)
         });
         let past = past.await?;
+
         match check_content(client, &[path], limits).await {
             Err(error) if error.kind == "NoNode" => {}
             checked => checked?,
         }
+
         let options = UndoOptions {
             prunes: arguments.flag("prune"),
             only_creates: arguments.flag("missingOnly"),
@@ -93,6 +99,7 @@ impl Api {
         if options.prunes && options.only_creates {
             return Err(ApiError::invalid("missingOnly excludes prune"));
         }
+
         let plan = Plan::new(client, past, options).await?;
         let (mut reply, plan) = super::compute::on_thread(move || (describe(&plan), plan)).await?;
         if arguments.has("fingerprint") && reply["fingerprint"] == arguments.text("fingerprint")? {
@@ -147,6 +154,7 @@ impl Api {
                            console --config zoo.cfg needs none";
             return Err(ApiError::new("Failed", message));
         }
+
         let login = match self.tabs.login(tab) {
             Login::Auth(it) => Some(format!("{} {}", it.scheme, it.id)),
             // Only the token earns the console's own address or certificate.
@@ -157,6 +165,7 @@ impl Api {
                 return Err(ApiError::new("NoAuth", message));
             }
         };
+
         let with_login = |server: &Server| {
             let authorization = login.as_ref().unwrap_or(&server.authorization).clone();
             Source::Server(Server { authorization, ..server.clone() })
@@ -181,11 +190,13 @@ fn describe(plan: &Plan) -> Value {
         let seen = seen.map(|(zxid, acl_version)| format!("{zxid} {acl_version}"));
         json!({ "action": action, "path": &**path, "detail": &**detail, "seen": seen })
     };
+
     let mut hash = Sha1::new();
     // A busy parent gets newer children all the time, which matter only if they are deleted.
     let (kept, written): (Vec<_>, Vec<_>) =
         plan.rows.iter().partition(|it| it.action == Action::Keep);
     written.iter().for_each(|it| hash.update(row(it).to_string()));
+
     let mut diffs = 0..DIFFS_MAX;
     let with_diff = |it: &Row| {
         let mut row = row(it);
@@ -196,6 +207,7 @@ fn describe(plan: &Plan) -> Value {
         row["diff"] = (!diff.is_empty()).then(|| shorten(&diff)).into();
         row
     };
+
     let incomplete = plan.check_complete().err().map(|it| it.text);
     json!({
         "to": plan.to.zxid.to_string(),

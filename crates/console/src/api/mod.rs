@@ -105,11 +105,13 @@ impl Api {
             "digest" => return helpers::digest(arguments),
             _ => {}
         }
+
         let client = self.tabs.client(tab)?;
         if operation == "status" {
             let cause = self.cluster.explain_disconnect(client.as_ref()).await;
             return Ok(session::status(self, client.as_ref(), cause));
         }
+
         let client = client.ok_or_else(ApiError::refused)?;
         let reply = self.run_in_session(operation, tab, &client, arguments).await;
         if reply.as_ref().is_err_and(|error| error.kind == "AuthFailed") {
@@ -137,6 +139,7 @@ impl Api {
             "children" | "scan" => Some(take_turn(&self.list_turn).await?),
             _ => None,
         };
+
         let limits = &self.limits();
         match operation {
             "check-yaml" => helpers::check_yaml(arguments, limits.yaml_bytes),
@@ -220,6 +223,7 @@ pub fn fuzz_arguments(body: &[u8]) {
     {
         matcher.excerpt(&data);
     }
+
     let results = [
         arguments.path("path").map(drop),
         arguments.number::<i32>("version").map(drop),

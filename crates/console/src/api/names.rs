@@ -22,16 +22,19 @@ pub(super) fn sort(names: &mut [String]) {
         bounds.push(keys.len());
     }
     let key = |index: usize| &keys[bounds[index]..bounds[index + 1]];
+
     // Abbreviated keys: the bytes after the common prefix decide most comparisons as one integer.
     let common = (0..names.len()).fold(usize::MAX, |common, index| {
         key(0).iter().zip(key(index)).take(common).take_while(|(one, other)| one == other).count()
     });
     let mut order: Vec<_> =
         (0..names.len()).map(|index| (abbreviate(&key(index)[common..]), index)).collect();
+
     order.sort_unstable_by_key(|entry| entry.0);
     for ties in order.chunk_by_mut(|one, next| one.0 == next.0) {
         ties.sort_unstable_by_key(|&(_, index)| (key(index), &names[index]));
     }
+
     let mut sorted: Vec<_> = order.iter().map(|&(_, index)| mem::take(&mut names[index])).collect();
     names.swap_with_slice(&mut sorted);
 }

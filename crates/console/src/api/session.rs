@@ -22,9 +22,11 @@ pub(super) async fn open(api: &Api, arguments: &Arguments) -> Reply {
     let builder = builder
         .connect_timeout(CONNECT_TIMEOUT)
         .response_bytes_max(ensemble.settings.reply_bytes_max.unwrap_or(reply_bytes));
+
     if !arguments.has("scheme") {
         return Ok(json!({ "tab": tabs.open(builder, Login::Anonymous)? }));
     }
+
     let tab = tabs.open(builder, read_login(arguments)?)?;
     let client = tabs.client(&tab)?.ok_or_else(ApiError::refused)?;
     if let Err(error) = check_accepted(&client).await {
@@ -69,6 +71,7 @@ pub(super) fn status(api: &Api, client: Option<&Client>, cause: Option<String>) 
         State::AuthFailed => "refused",
         _ => "disconnected",
     };
+
     json!({
         "servers": api.ensemble.servers,
         "ensembles": api.names,

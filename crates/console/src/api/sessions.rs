@@ -40,6 +40,7 @@ impl Surveyors {
             tokio::task::spawn_local(drop_when_idle(self.0.clone(), tab.to_owned()));
             Rc::new(create())
         });
+
         let mut entries = self.0.borrow_mut();
         if entries.len() == SURVEYORS_MAX {
             entries.remove(0);
@@ -85,16 +86,19 @@ impl Api {
         let filter = arguments.text("filter")?;
         let also = arguments.list("also")?;
         let mut also: Vec<SessionId> = also.into_iter().flat_map(parse_session_id).collect();
+
         let surveyor = self.surveyor(tab, client).await?;
         let Survey { mut sessions, mut paths, problems, .. } = surveyor.survey(only).await;
         if filter.starts_with('/') {
             also.extend(owner_of(client, filter).await);
         }
         sessions.retain(|row| also.contains(&row.id) || contains(row, filter));
+
         order.sort(&mut sessions);
         let total = sessions.len();
         sessions.truncate(ROWS_MAX);
         paths.truncate(PATHS_MAX);
+
         Ok(json!({
             "sessions": sessions,
             "total": total,

@@ -36,10 +36,12 @@ fn roots(arguments: &Arguments) -> Result<Vec<&str>, ApiError> {
     if !arguments.has("selected") {
         return Ok(vec![path]);
     }
+
     let lines = arguments.text("selected")?.split('\n');
     if lines.clone().count() > SELECTED_MAX {
         return Err(ApiError::too_large("the selection", &format!("{SELECTED_MAX} znodes")));
     }
+
     let selected: BTreeSet<&str> = lines.collect();
     for root in &selected {
         let is_below = *root != "/" && ancestors(root).any(|it| it == path.trim_end_matches('/'));
@@ -83,6 +85,7 @@ pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limi
     for root in &roots {
         subtree::check_removable(root).map_err(|error| ApiError::invalid(error.text))?;
     }
+
     client.sync(arguments.path("path")?).await?;
     let root = subject(&roots);
     let paths = measure_all(client, &roots, &limits.for_paths()).await?.paths;
@@ -90,6 +93,7 @@ pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limi
         let message = format!("{root} now has {} znodes; nothing was deleted", paths.len());
         return Err(ApiError::new("BadVersion", message));
     }
+
     subtree::delete_all(client, &paths, subtree::DELETE_BATCH).await?;
     Ok(json!({ "znodes": paths.len() }))
 }
@@ -104,11 +108,13 @@ pub(super) async fn copy(client: &Client, arguments: &Arguments, limits: &Limits
         let checked = subtree::check_movable(source, target, true);
         checked.map_err(|error| ApiError::invalid(error.text))?;
     }
+
     let (mut znodes, skipped) = read(client, source, counters(arguments), limits).await?;
     if is_move && skipped.count > 0 {
         let message = format!("{source} has ephemeral or unreadable znodes; nothing was moved");
         return Err(ApiError::new("Failed", message));
     }
+
     let notices = Vec::from_iter(skipped.counter_notice());
     let mut reply = write(client, target, &mut znodes, arguments, notices, limits).await?;
     if is_move {
@@ -129,6 +135,7 @@ async fn write(
 ) -> Reply {
     let path_bytes = znodes.paths().map(|below| target.len() + below.len()).sum();
     check_size("the copy", znodes.len(), path_bytes, limits)?;
+
     let notices = RefCell::new(notices);
     let omitted = Cell::new(0);
     let notify = |notice: &str| match &mut *notices.borrow_mut() {
@@ -137,10 +144,12 @@ async fn write(
     };
     // The page gets no reply if this process is killed, so interim ACLs are named on stderr.
     let trace = |line: &str| command::eprint_line(&format!("console: {}", line.escape_debug()));
+
     let overwrite = arguments.flag("overwrite");
     let counters = counters(arguments);
     let options = WriteOptions { overwrite, counters, notify: &notify, trace: &trace };
     let written = subtree::write_subtree(client, target, znodes, options).await?;
+
     let mut notices = notices.into_inner();
     if let more @ 1.. = omitted.get() {
         notices.push(format!("and {more} more notices"));
@@ -236,6 +245,7 @@ pub(super) async fn import(client: &Client, arguments: &Arguments, limits: &Limi
             return Err(ApiError::new("BadVersion", message));
         }
     }
+
     write(client, path, &mut parse_file(arguments, limits)?, arguments, Vec::new(), limits).await
 }
 

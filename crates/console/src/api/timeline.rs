@@ -40,14 +40,22 @@ pub(super) struct Timeline {
 
 impl Timeline {
     pub(super) fn new(root: &str, bytes_max: usize) -> Timeline {
-        let (latest, runs, deleted) = Default::default();
-        Timeline { root: root.to_owned(), latest, bytes: 0, bytes_max, total: 0, runs, deleted }
+        Timeline {
+            root: root.to_owned(),
+            latest: VecDeque::new(),
+            bytes: 0,
+            bytes_max,
+            total: 0,
+            runs: BTreeMap::new(),
+            deleted: VecDeque::new(),
+        }
     }
 
     pub(super) fn add(&mut self, change: Change) {
         if change.path.ends_with(ops::undo::INTERIM_CHILD) {
             return;
         }
+
         let path = &change.path;
         let root_bytes = self.root.len();
         let Some(root) = path.get(..root_bytes) else { return };
@@ -56,6 +64,7 @@ impl Timeline {
             let end = path.match_indices('/').map(|(at, _)| at).find(|at| *at > root_bytes);
             self.track_deletions(&path[..end.unwrap_or(path.len())], &change);
         }
+
         self.total += 1;
         self.bytes += size_of_change(&change);
         self.latest.push_back(change);
@@ -71,6 +80,7 @@ impl Timeline {
             self.runs.remove(top).filter(|run| time_ms.saturating_sub(run.last_ms) < PAUSE_MS);
         let is_delete = operation == Operation::Delete && change.cause != Cause::SessionEnd;
         let first = run.as_ref().filter(|run| run.session == session).map_or(zxid, |run| run.first);
+
         if change.path != top {
             let others = run.filter(|run| run.session != session);
             let next =
@@ -89,6 +99,7 @@ impl Timeline {
         } else if operation == Operation::Create {
             self.deleted.retain(|(deleted, _)| deleted.path != top);
         }
+
         if self.runs.len() > RUNS_MAX {
             self.runs.pop_last();
         }
@@ -118,6 +129,7 @@ impl Timeline {
                 "client": clients.describe(change),
             })
         };
+
         let changes = self.latest.iter().rev().map(|change| {
             let mut entry = entry(change, change.zxid);
             let mut decoded = change.clone();
@@ -125,11 +137,13 @@ impl Timeline {
             for data in values.filter_map(|it| it.data.as_mut()?.0.as_mut()) {
                 *data = super::charset::to_utf8(data).into_owned();
             }
+
             // Only the charset may have changed.
             let shown = if decoded.before == decoded.after { change } else { &decoded };
             entry["diff"] = shorten(&shown.diff()).into();
             entry
         });
+
         let deleted: Value =
             self.deleted.iter().map(|(change, first)| entry(change, *first)).collect();
         json!({ "changes": changes.collect::<Value>(), "total": self.total, "deleted": deleted })

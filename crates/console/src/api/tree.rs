@@ -52,11 +52,13 @@ async fn read_each<'a>(
             Err(ApiError { kind: kind @ ("NoNode" | "NoAuth"), .. }) => json!({ "error": kind }),
             result => result?,
         };
+
         let texts =
             ["names", "excerpt"].into_iter().filter_map(|it| result[it].as_array()).flatten();
         bytes +=
             texts.map(|it| size_of::<Value>() + it.as_str().map_or(0, str::len)).sum::<usize>();
         results.push(result);
+
         if deadline.is_some_and(|it| Instant::now() > it) {
             break;
         }
@@ -96,6 +98,7 @@ pub(super) async fn scan(client: &Client, arguments: &Arguments, limits: &Limits
     // The recipes take the items of a queue in byte order, as its consumers do.
     let sort =
         if pattern.is_some() || text.is_some() { names::sort } else { <[String]>::sort_unstable };
+
     let read = async |path: &str| {
         let mut value = list(client, path, sort, limits).await?;
         if let Some(pattern) = pattern {
@@ -109,6 +112,7 @@ pub(super) async fn scan(client: &Client, arguments: &Arguments, limits: &Limits
         }
         Ok(value)
     };
+
     read_each(arguments, limits.reads_in_flight, &|path| Box::pin(read(path))).await
 }
 
@@ -128,6 +132,7 @@ pub(super) async fn sample_writes(client: &Client, limits: &Limits) -> Reply {
         command::CommandError::request("/", error.code(), &error)
             .requiring("a recursive watch", "3.6")
     })?;
+
     let started = tokio::time::Instant::now();
     let mut counts = BTreeMap::<String, usize>::new();
     let mut bytes = 0;
@@ -141,6 +146,7 @@ pub(super) async fn sample_writes(client: &Client, limits: &Limits) -> Reply {
             Ok(_) | Err(_) => break,
         }
     }
+
     let counts: Value = counts.into_iter().collect();
     Ok(json!({ "seconds": started.elapsed().as_secs_f64(), "counts": counts }))
 }

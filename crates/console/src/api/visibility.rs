@@ -92,6 +92,7 @@ impl Visibility {
         source.changes_within(&listing, self.free_bytes, &mut |_, _| {}, &mut |it| {
             self.follow(&it)
         })?;
+
         // An undo leaves `/zookeeper` out.
         if self.hidden.iter().all(|path| path.split('/').nth(1) == Some("zookeeper")) {
             return Ok(());

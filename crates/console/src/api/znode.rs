@@ -20,6 +20,7 @@ pub(super) async fn get(client: &Client, arguments: &Arguments) -> Reply {
         Err(ReadError::NoAuth) => None,
         node => Some(node?),
     };
+
     // Each version is the one that was read with its value.
     let mut shown = node.as_ref().map_or(stat, |node| node.stat);
     shown.aversion = stat.aversion;
@@ -70,6 +71,7 @@ pub(super) async fn create(client: &Client, arguments: &Arguments) -> Reply {
     let acl = arguments.acl()?;
     let mode = arguments.text("mode")?;
     let is_sequential = arguments.flag("isSequential");
+
     let create = || {
         let create = client.create(path, data.as_deref().unwrap_or_default()).acl(&acl);
         let create = if data.is_none() { create.without_data() } else { create };
@@ -83,6 +85,7 @@ pub(super) async fn create(client: &Client, arguments: &Arguments) -> Reply {
             _ => Err(ApiError::invalid("mode must be persistent, ephemeral, container or ttl")),
         }
     };
+
     let mut created = create()?.await;
     if created == Err(CreateError::NoNode) {
         for (end, _) in path.match_indices('/').skip(1) {
@@ -94,6 +97,7 @@ pub(super) async fn create(client: &Client, arguments: &Arguments) -> Reply {
         }
         created = create()?.await;
     }
+
     match created {
         Err(CreateError::NoNode) => Err(CreateError::NoAuth.into()),
         Err(error) if mode == "ttl" && error.code() == Some(ErrorCode::Unimplemented) => {
