@@ -30,6 +30,7 @@ pub(crate) fn with_decay_thread<R>(every_second: fn(), work: impl FnOnce() -> R)
         {
             tracing::warn!(%error, "failed to start the allocator's background thread");
         }
+
         work()
     })
 }

@@ -174,6 +174,7 @@ fn print_configuration(config: &ServerConfig) {
             outln!("  ! version {} is pending; an election needs its quorum too", pending.version);
         }
     }
+
     if config.listen.has_plain_port {
         outln!("  client port {}", config.listen.port);
     }
@@ -190,6 +191,7 @@ fn print_configuration(config: &ServerConfig) {
     if let Some(prometheus) = &config.http.prometheus {
         outln!("  Prometheus endpoint on {}:{}", prometheus.host, prometheus.port);
     }
+
     if config.access.has_local_operators && !platform::IS_WINDOWS {
         outln!("  the server's user and root are its superusers (rookeeper.localOperators)");
     }
@@ -211,11 +213,13 @@ fn print_platform_gaps() {
 fn print_client_limits(place: &LimitsPlace) -> bool {
     let Some(content) = place.read().transpose() else { return true };
     outln!("\nclient limits in {}", escape_field(&place.path.to_string_lossy()));
+
     let saved = place.saved_rules();
     let rules = content.and_then(|it| limits_file::parse_replacement(&it, saved.len()));
     if let Err(error) = &rules {
         outln!("  refused: {error}\n  the server uses the last valid rules instead:");
     }
+
     match &rules.as_ref().unwrap_or(&saved)[..] {
         [] => outln!("  no rules"),
         rules => rules.iter().for_each(|rule| outln!("  {}", limits_file::format_rule(rule))),
@@ -232,12 +236,14 @@ fn print_data_report(report: &DoctorReport) {
             outln!("  {znodes} znodes as of {zxid}, {sessions} sessions, {ephemerals} ephemerals");
         }
     }
+
     if let (Some(accepted), Some(current)) = (report.epochs.accepted, report.epochs.current) {
         outln!("  currentEpoch {current}, acceptedEpoch {accepted}");
     }
     if let Some(id) = report.ensemble_id {
         outln!("  ensemble id {id}");
     }
+
     report.notes.iter().for_each(|note| outln!("  ! {note}"));
     match &report.loss {
         Some(loss) => outln!("  error: {loss}"),

@@ -69,6 +69,7 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
     let ids = 1..=arguments.servers + arguments.observers;
     ids.clone().try_for_each(|id| check_ports(arguments, id))?;
+
     let mut delayed = Vec::new();
     if let Some(voters) = start_order::last_voters(&arguments.dir) {
         delayed = start_order::delayed_voters(&voters, arguments.servers)?;
@@ -79,11 +80,13 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
             ));
         }
     }
+
     let super_user = random_super_user()?;
     let digest = DigestScheme::default().identity(&super_user);
     let mut lines =
         format!("reconfigEnabled=true\nDigestAuthenticationProvider.superDigest={digest}\n");
     lines.extend(ids.clone().map(|id| server_line(arguments, id)));
+
     let binary = std::env::current_exe()?;
     let in_dir = |error| io::Error::other(format!("{}: {error}", arguments.dir.display()));
     let mut members = Vec::new();
@@ -95,10 +98,12 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
         };
         members.push(Member::new(id, &binary, &command, config));
     }
+
     let control = Control::open(&arguments.dir.join("control"))?;
     let addresses: Vec<String> =
         ids.map(|id| format!("127.0.0.1:{}", arguments.port + id - 1)).collect();
     outln!("clients connect to {}; Ctrl-C stops all servers", addresses.join(","));
+
     let console_port = if arguments.port == CLIENT_PORT { console::DEFAULT_PORT } else { 0 };
     crate::web_console::start_for_ensemble(
         console_port,
@@ -108,6 +113,7 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
         arguments.java.is_some(),
     );
     outln!("{}", control::USAGE);
+
     let (on_quorum, quorum) = mpsc::sync_channel(1);
     std::thread::spawn(move || finish_start(&addresses.join(","), &super_user, &on_quorum));
     supervisor::supervise(&mut members, &control, &delayed, &quorum)
@@ -188,6 +194,7 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFi
     let data = folder.join("data");
     fs::create_dir_all(&data)?;
     fs::write(data.join("myid"), format!("{id}\n"))?;
+
     let role = if id > arguments.servers { "peerType=observer\n" } else { "" };
     let port = arguments.port + id - 1;
     let admin = admin_lines(arguments, id);
@@ -197,6 +204,7 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFi
          rookeeper.loopbackSessionAccess=close\n{role}{lines}",
         formats::properties::escape(&data.to_string_lossy()),
     );
+
     let config = ConfigFile { path: folder.join("zoo.cfg"), initial: text };
     config.reset()?;
     Ok(config)

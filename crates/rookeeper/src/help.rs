@@ -30,6 +30,7 @@ pub(crate) const COLUMNS_MAX: usize = 100;
 pub(crate) fn group_commands(mut binary: Command) -> Command {
     // This adds the command `help`.
     binary.build();
+
     let style = *binary.get_styles().get_header();
     let groups = GROUPS.map(|(heading, names)| {
         let commands = names.iter().filter_map(|name| binary.find_subcommand(name));
@@ -40,6 +41,7 @@ pub(crate) fn group_commands(mut binary: Command) -> Command {
             .help_template(format!("{style}{heading}:{style:#}\n{{subcommands}}"));
         group.render_help().ansi().to_string()
     });
+
     binary.help_template(format!(
         "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{}\n{style}Options:{style:#}\n{{options}}{{after-help}}",
         groups.join("\n")

@@ -49,6 +49,7 @@ pub(crate) fn start(format: Format, file: Option<&Path>, keeps_console: bool) ->
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| DEFAULT_FILTER.into());
     let audit = format!("{}=info", server::AUDIT_TARGET).parse().map_err(io::Error::other)?;
     let filter = filter.add_directive(audit);
+
     let console = || match format {
         Format::Text | Format::Json => open_console(io::stderr),
         Format::ZooKeeper(_) => open_console(io::stdout),
@@ -64,6 +65,7 @@ pub(crate) fn start(format: Format, file: Option<&Path>, keeps_console: bool) ->
         Some(path) => BoxMakeWriter::new(Mutex::new(LogFile::open(path)?)),
         None => console()?,
     };
+
     let subscriber = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(writer)
@@ -99,6 +101,7 @@ fn start_queue(mut out: impl Write + Send + 'static) -> io::Result<BoxMakeWriter
         }
     };
     std::thread::Builder::new().name("log-lines".into()).spawn(write)?;
+
     // The default hook would block on a full pipe, and the process would never abort.
     std::panic::set_hook(Box::new(|panic| {
         let backtrace = std::backtrace::Backtrace::capture();

@@ -137,6 +137,7 @@ fn accept_restored(config: &ServerConfig, directory: &DataDirectory) -> Outcome 
     outln!(
         "The next start accepts the files as they are. `rookeeper doctor` shows what they hold."
     );
+
     if config.ensemble.as_ref().is_some_and(server::has_quorum_without_me) {
         outln!(
             "Warning: this member will vote with older data, which can lose acknowledged writes. \
@@ -181,6 +182,7 @@ fn new_id(name: &str, config: &ServerConfig, directory: &DataDirectory) -> Outco
             "this member has no data, and takes its leader's id; nothing was changed".into()
         );
     }
+
     let id = name.parse().unwrap_or_else(|_| {
         let [a, b, c, d, e, f, g, h, ..] = <[u8; 32]>::from(Sha256::digest(name));
         EnsembleId(u64::from_be_bytes([a, b, c, d, e, f, g, h]))

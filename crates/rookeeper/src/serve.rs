@@ -101,6 +101,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         Ok(Err(error)) => Err(start_error(error)),
         Err(error) => Err(CommandError::new(&error.text)),
     };
+
     let like_java = config.as_ref().ok().filter(|it| it.log_format == LogFormat::ZooKeeper);
     let format = match like_java {
         _ if json => Format::Json,
@@ -116,6 +117,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     if json && like_java.is_some() {
         tracing::warn!("rookeeper.logFormat has no effect with --log-json");
     }
+
     let serve = |signals| serve(signals, config?, arguments.ready_file.as_deref(), is_temporary);
     let mut code = exit_code(signals.and_then(serve));
 
@@ -231,8 +233,10 @@ fn start(config: &ServerConfig, before_serving: &dyn Fn()) -> CommandResult<(Ser
             Severity::Warning => tracing::warn!("{}", notice.text),
         }
     }
+
     server::set_memory_purge(purge);
     let server = Server::start(config, before_serving).map_err(start_error)?;
+
     let version = server::version::full_version();
     let address = server.address();
     let data_dir = config.dirs.data_dir.display();
@@ -245,14 +249,17 @@ fn start(config: &ServerConfig, before_serving: &dyn Fn()) -> CommandResult<(Ser
             ensemble.describe_ids(),
         ),
     }
+
     let admin = config.http.admin.as_ref().zip(server.admin_address());
     let console = config.http.console.as_ref();
     let is_development =
         config.access.trusts_loopback() && console.is_some_and(|it| it.is_for_development);
     let files = is_development.then(|| web_console::history_files(config.dirs.options(), None));
     let console = console.and_then(|it| web_console::start_in_server(it, address, admin, files));
+
     tracing::info!("Server environment:zookeeper.version={version}");
     logging::ready_lines::log(config, address, server.admin_address());
+
     let ports = [
         ("client", config.listen.has_plain_port.then_some(address)),
         ("secureClient", server.secure_address()),

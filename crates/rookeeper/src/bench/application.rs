@@ -45,6 +45,7 @@ pub(super) fn run(
     };
     let report = bench::run_application(&load, &mut |sample| progress.update(sample))?;
     progress.end();
+
     if options.json {
         outln!("{}", report.json());
     } else {

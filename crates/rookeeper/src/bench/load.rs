@@ -94,6 +94,7 @@ impl Load {
             Some(per_second) => (Pace::Open { per_second }, OPEN_LOOP_OUTSTANDING),
             None => (Pace::Closed, 1),
         };
+
         bench::Load {
             target,
             mix: self.mix,
@@ -122,6 +123,7 @@ pub(super) fn load(
     let load = arguments.into_load(target);
     let report = bench::run_with_progress(&load, &mut |sample| progress.update(sample))?;
     progress.end();
+
     if json {
         outln!("{}", report.json());
         return Ok(());
@@ -163,6 +165,7 @@ pub(super) fn fill(
     };
     let report = bench::fill(&fill, &mut |sample| progress.update(sample))?;
     progress.end();
+
     if arguments.json {
         outln!("{}", report.json());
     } else {

@@ -29,6 +29,7 @@ impl Progress {
             sample.operations_per_second,
             sample.p99_us
         );
+
         if self.is_terminal {
             self.bar.take_if(|(stage, _)| *stage != sample.stage);
             let (_, bar) = self.bar.get_or_insert_with(|| match sample.progress {

@@ -40,6 +40,7 @@ pub(super) fn fan_out(
     };
     let report = bench::fan_out(&fan_out, &mut |sample| progress.update(sample))?;
     progress.end();
+
     if arguments.json {
         outln!("{}", report.json());
     } else {
@@ -76,6 +77,7 @@ pub(super) fn sessions(
     let (mut pool, report) =
         bench::open_sessions(&sessions, &mut |sample| progress.update(sample))?;
     progress.end();
+
     if report.refused > 0
         && let Some(cause) = arguments.servers.connection.explain_tls_ports()
     {
@@ -84,6 +86,7 @@ pub(super) fn sessions(
     if arguments.hold {
         hold(&mut pool)?;
     }
+
     if arguments.json {
         outln!("{}", report.json());
     } else {

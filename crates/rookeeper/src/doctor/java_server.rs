@@ -16,6 +16,7 @@ pub(super) fn print_lost_settings(
     let compared = read_command_line(words).and_then(|own| JavaComparison::new(&java, &own));
     let unknown = |gap| JavaComparison { gaps: vec![gap], ..JavaComparison::default() };
     let compared = compared.unwrap_or_else(|error| unknown(error.to_string()));
+
     let JavaComparison { lost, gaps, .. } = &compared;
     for gap in gaps {
         outln!("  ! not fully compared: {}", escape_field(gap));
@@ -24,11 +25,13 @@ pub(super) fn print_lost_settings(
         let mark = if setting.is_protection { "error:" } else { "!" };
         outln!("  {mark} {}", escape_field(&setting.text));
     }
+
     if !lost.is_empty() {
         outln!("  Put the flags that you need into SERVER_JVMFLAGS, and the keys into zoo.cfg.");
     } else if gaps.is_empty() {
         outln!("  all carry over");
     }
+
     let is_advised = config.notices.iter().any(|notice| notice.text.ends_with(LogFormat::ADVICE));
     if config.log_format == LogFormat::Text && !is_advised {
         outln!("  - {}", LogFormat::ADVICE);
@@ -49,6 +52,7 @@ pub(super) fn check_charset(
     if is_confirmed || !report.has_digest_logins {
         return;
     }
+
     let Some(Charset { source, is_utf8 }) = of_java.or(of_flags(read_command_line(words))) else {
         let note = "not checked, because no Java server runs: if one has hashed digest logins that \
                     are not ASCII in another charset than UTF-8, they get NoAuth (C-222)";
@@ -58,6 +62,7 @@ pub(super) fn check_charset(
     if is_utf8 {
         return;
     }
+
     report.problems.push(format!(
         "Java reads digest logins by {}, and Rookeeper as UTF-8, so a user or password that is not \
          ASCII would get NoAuth; first add an ASCII login to the ACLs of such a client, and switch \

@@ -17,6 +17,7 @@ pub(super) fn print_members(config: &ServerConfig, data: &DoctorReport) -> Ensem
         outln!("  ! not checked, for lack of a plaintext port; run `rookeeper status --tls`");
         return EnsembleCheck::default();
     }
+
     let own = own_address(config);
     let list = ensemble.membership.committed.to_text();
     let digests = (config.features.digest, data.has_portable_digest);

@@ -27,12 +27,14 @@ impl SecurityReport {
         let ensemble = config.ensemble.as_ref();
         let own = ensemble.iter().flat_map(|ensemble| &ensemble.address.peers);
         let hosts: Vec<_> = own.map(|own| own.host.trim_matches(['[', ']'])).collect();
+
         if let Some(client) = &config.tls.client {
             report.check_tls("TLS for clients", &client.settings, &hosts);
         }
         if let Some(login) = &config.access.sasl.login {
             report.lines.push(format!("SASL for clients: {}", login.mechanism()));
         }
+
         if let Some(quorum) = &config.tls.quorum {
             report.check_tls("TLS between servers", &quorum.settings, &hosts);
             if quorum.is_unified {
@@ -56,6 +58,7 @@ impl SecurityReport {
         let chains = context.key_chains();
         let trusted = context.trusted_certificates();
         self.lines.push(format!("{title}; trusted certificates: {}", trusted.len()));
+
         let is_valid = |certificate: &CertificateInfo| certificate.is_valid_at(now);
         let has_valid_key = chains.iter().any(|chain| chain.iter().all(is_valid));
         let leaves: Vec<_> = chains.iter().filter_map(|chain| chain.first()).collect();
@@ -66,12 +69,14 @@ impl SecurityReport {
             let days = (leaf.not_after - now).max(0) / DAY_SECS;
             self.lines.push(format!("  {subject}, names [{}], {days} days left", names.join(", ")));
         }
+
         for certificate in chains.iter().flatten() {
             self.check_dates(certificate, now, !has_valid_key);
         }
         for certificate in &trusted {
             self.check_dates(certificate, now, false);
         }
+
         let is_quorum = settings.purpose == Purpose::Quorum;
         if !leaves.iter().any(|leaf| leaf.allows_server) {
             self.add(true, "the key usage excludes a server; issue a certificate with serverAuth");
@@ -86,6 +91,7 @@ impl SecurityReport {
                 &format!("a member with this trust store refuses this one: {cause}"),
             );
         }
+
         for (is_error, text) in tls_peers::predict(&context, hosts) {
             self.add(is_error, &text);
         }
@@ -109,6 +115,7 @@ impl SecurityReport {
         if !sasl.is_required {
             self.add(false, "not required; any host can join until serverRequireSasl is true");
         }
+
         let Some(learner) = &sasl.learner else { return };
         let members = ensemble.membership.committed.addresses.iter();
         let others = members.filter(|(id, _)| **id != ensemble.me());

@@ -18,6 +18,7 @@ pub(super) fn predict(context: &Context, hosts: &[&str]) -> Vec<Finding> {
     let is_quorum = settings.purpose == Purpose::Quorum;
     let mut findings = Vec::new();
     let mut warnings = Vec::new();
+
     let is_wildcard = |host: &str| host.parse().is_ok_and(|it: IpAddr| it.is_unspecified());
     for host in hosts.iter().filter(|host| !is_wildcard(host)) {
         if is_quorum {
@@ -26,16 +27,19 @@ pub(super) fn predict(context: &Context, hosts: &[&str]) -> Vec<Finding> {
             warnings.push(format!("no certificate names {host}, so peers that check it may fail"));
         }
     }
+
     let is_enforced = settings.checks_server_name() || settings.checks_client_name();
     if is_quorum && is_enforced && hosts.iter().any(|host| is_wildcard(host)) {
         let text = "members check names, but this server.N line has a wildcard address; make sure \
                     that the certificate has the name and address that the others use";
         warnings.push(text.into());
     }
+
     if !settings.versions().contains(&&TLS12) {
         let peers = if is_quorum { "Java 3.8 and 3.9.6 members" } else { "Java 3.8 clients" };
         warnings.push(format!("TLS 1.2 is off, but {peers} use it by default"));
     }
+
     let trusted = context.trusted_certificates();
     for ca in trusted.iter().filter(|ca| ca.has_name_constraints) {
         warnings.push(format!(
@@ -50,6 +54,7 @@ pub(super) fn predict(context: &Context, hosts: &[&str]) -> Vec<Finding> {
             ca.subject
         ));
     }
+
     // The certificate in the trust store, which ends a path, is not checked for revocation.
     let below_trusted = chains.iter().flat_map(|chain| {
         chain.iter().take_while(|it| !trusted.contains(it) && it.subject != it.issuer)
@@ -63,6 +68,7 @@ pub(super) fn predict(context: &Context, hosts: &[&str]) -> Vec<Finding> {
             ));
         }
     }
+
     findings.extend(warnings.into_iter().map(|text| (false, text)));
     findings
 }
@@ -72,11 +78,13 @@ fn check_member(settings: &Settings, leaves: &[&CertificateInfo], host: &str) ->
     if settings.server_names == NamePolicy::Ignore {
         return Vec::new();
     }
+
     let addresses = tls::resolve_host(host);
     let as_server = vec![NameCheck::of_server(settings, host, addresses.first().copied())];
     let as_client = addresses.iter().map(|&it| NameCheck::of_client(settings, it)).collect();
     // Many systems resolve their own name to a loopback address, which no other member sees.
     let is_source_known = !addresses.iter().any(IpAddr::is_loopback);
+
     let mut findings = Vec::new();
     for (policy, checks, direction, is_certain) in [
         (settings.server_names, as_server, "to", true),
@@ -90,6 +98,7 @@ fn check_member(settings: &Settings, leaves: &[&CertificateInfo], host: &str) ->
             NamePolicy::Enforce if is_error => "are refused",
             NamePolicy::Enforce => "may be refused",
         };
+
         let results = checks.iter().flat_map(|check| leaves.iter().map(|leaf| check.verify(leaf)));
         let text = match results.reduce(Result::or) {
             Some(Ok(())) => continue,

@@ -44,11 +44,13 @@ impl Control {
         // A send fails only while the program exits.
         let on_signal = move || signals.send(Request::Shutdown).unwrap_or(());
         platform::signal::on_termination(on_signal)?;
+
         if io::stdin().is_terminal() {
             forward_lines(ForegroundInput, sender.clone());
         } else {
             forward_lines(io::stdin(), sender.clone());
         }
+
         let opened = open_pipe(pipe).map(|file| forward_lines(file, sender));
         if let Err(error) = &opened {
             eprint_line(&format!("{}: {error}; commands are read from stdin only", pipe.display()));

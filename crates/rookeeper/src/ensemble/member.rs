@@ -69,17 +69,20 @@ impl Member {
     /// Call this on the main thread only: the server dies with the thread that started it.
     pub(super) fn start(&mut self) -> io::Result<()> {
         self.config.reset_if_removed(self.id)?;
+
         let (output, input) = io::pipe()?;
         let spawned = self.command.stdout(input.try_clone()?).stderr(input).spawn();
         // The pipe reaches its end only when no copy of the write end is left here.
         self.command.stdout(Stdio::null()).stderr(Stdio::null());
         let child = spawned?;
+
         let id = self.id;
         let guard = Guard::new(child.id())?;
         outln!("server {id} is process {}", child.id());
         let (open, output_end) = mpsc::sync_channel(0);
         self.process = Some(Process { child, guard, output_end, kill_at: None });
         self.starts += 1;
+
         thread::spawn(move || {
             let _open = open;
             for line in BufReader::new(output).split(b'\n').map_while(Result::ok) {

@@ -30,6 +30,7 @@ pub(super) fn supervise(
     let outcome =
         members.iter_mut().filter(|it| !delayed.contains(&it.id)).try_for_each(Member::start);
     let outcome = outcome.and_then(|()| run_until_shutdown(members, control, quorum));
+
     stop_all(members, Signal::Terminate);
     while members.iter().any(Member::is_running) {
         // A second Ctrl-C does not wait for snapshots.
@@ -54,6 +55,7 @@ fn run_until_shutdown(
         if quorum.try_recv().is_ok() {
             members.iter_mut().filter(|it| it.starts == 0).try_for_each(Member::start)?;
         }
+
         match request {
             Some(Request::Shutdown) => return Ok(()),
             Some(Request::Member(action, id)) => {

@@ -75,10 +75,12 @@ impl<S: Subscriber> Layer<S> for &'static RateLimit {
         if *statement.level() > Level::INFO || is_exempt {
             return true;
         }
+
         let now = Instant::now();
         let mut buckets = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let bucket =
             buckets.entry(statement.name()).or_insert(Bucket { full_at: now, suppressed: None });
+
         let has_token = bucket.take_token(now);
         if !has_token {
             let first = || Suppressed { since: now, count: 0, example: message(event) };

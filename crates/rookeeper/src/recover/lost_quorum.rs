@@ -38,6 +38,7 @@ pub(super) fn run(
         "a standalone server has no quorum; a single member needs standaloneEnabled=false; \
          nothing was changed",
     )?;
+
     let survivor = with_progress(|progress| Survivor::inspect(config, progress))?;
     print_plan(&survivor, ensemble);
     check_members(options, ensemble).map_err(|error| format!("{error}; nothing was changed"))?;
@@ -45,6 +46,7 @@ pub(super) fn run(
         outln!("\nNothing was changed. Run this again with --yes, on one member only.");
         return Ok(());
     }
+
     let id = with_progress(|it| survivor.found_ensemble(config, directory, it))
         .map_err(|error| format!("{error}; run this command again before you start the server"))?;
     outln!(
@@ -80,8 +82,10 @@ fn print_plan(survivor: &Survivor, ensemble: &Ensemble) {
     if ensemble.membership.pending.is_some() {
         outln!("  ! a reconfiguration is pending; an election needs its quorum too");
     }
+
     outln!("\nmay be lost");
     outln!("  every write after {zxid}: the others could acknowledge writes without this member");
+
     outln!("\nplan");
     outln!("  keep every write up to {zxid}, even if its client got no reply");
     outln!("  end {sessions} sessions, and delete their {ephemerals} ephemeral znodes");

@@ -89,6 +89,7 @@ pub(super) fn load(shared: EnsembleOptions, named: &[String]) -> Result<Vec<Ense
         return Err(format!("a console serves at most {ENSEMBLES_MAX} ensembles"));
     }
     shared.check_shared()?;
+
     let mut ensembles: Vec<Ensemble> = Vec::new();
     for text in named {
         let (name, rest) = split_name(text)?;
@@ -96,6 +97,7 @@ pub(super) fn load(shared: EnsembleOptions, named: &[String]) -> Result<Vec<Ense
         if ensembles.iter().any(|other| other.name == ensemble.name) {
             return Err(format!("--ensemble {name} is given twice"));
         }
+
         ensemble.is_read_only |= shared.read_only;
         let limit = &mut ensemble.settings.reply_bytes_max;
         *limit = limit.or(shared.connection.settings.reply_bytes_max);
@@ -124,11 +126,13 @@ fn parse(name: &str, text: &str) -> Result<Ensemble, String> {
     if words.first().is_none_or(|servers| servers.starts_with('-')) {
         return Err("expected the servers after =".to_owned());
     }
+
     let arguments = ["console", "--server"].map(String::from).into_iter().chain(words);
     let options = EnsembleOptions::try_parse_from(arguments).map_err(|error| {
         let text = crate::secrets::hide_credentials(error, &[]).to_string();
         text.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default().to_owned()
     })?;
+
     let ConnectionOptions { server, settings, .. } = &options.connection;
     settings.connect_to(server).servers().map_err(|error| error.to_string())?;
     options.load(Some(name.to_owned()))

@@ -71,6 +71,7 @@ pub(crate) fn run(arguments: Arguments) -> CommandResult {
         memory_bytes: memory_limit_bytes() / 2,
         available_memory: |bytes| bytes,
     };
+
     let is_exposed = !options.listen.ip().is_loopback() && options.https.is_none();
     let console = Console::bind(options).map_err(|error| match error {
         StartError::Servers(_) => CommandError::usage(error),
@@ -79,6 +80,7 @@ pub(crate) fn run(arguments: Arguments) -> CommandResult {
         }
         StartError::System(_) => CommandError::new(error),
     })?;
+
     if is_exposed {
         eprint_line("warning: passwords and data cross the network unencrypted; use --https");
     }
@@ -159,6 +161,7 @@ pub(crate) fn start_in_server(
         is_read_only: config.is_read_only,
         ..Ensemble::default()
     };
+
     let options = Options::on_loopback(config.port, ensemble, memory_limit_bytes() / 4);
     match bind_embedded(Options {
         allowed_hosts: config.allowed_hosts.clone(),
