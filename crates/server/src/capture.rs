@@ -72,17 +72,20 @@ impl FromStr for Chunk {
         let [at_ms, port, connection, direction, digits] = words[..] else {
             return Err(ParseChunkError);
         };
+
         let port = match port {
             "quorum" => Port::Quorum,
             "election" => Port::Election,
             _ => return Err(ParseChunkError),
         };
         let (from, to) = direction.split_once('>').ok_or(ParseChunkError)?;
+
         let byte = |pair: &[u8]| {
             let text = str::from_utf8(pair).ok().filter(|text| text.len() == 2)?;
             u8::from_str_radix(text, 16).ok()
         };
         let bytes: Option<Vec<u8>> = digits.as_bytes().chunks(2).map(byte).collect();
+
         Ok(Chunk {
             at_ms: at_ms.parse().map_err(|_| ParseChunkError)?,
             port,
@@ -150,6 +153,7 @@ pub fn messages(chunks: &[Chunk]) -> Vec<Message> {
         let stream = stream.or_insert_with(|| Stream { chunks: Vec::new(), is_initiator });
         stream.chunks.push((index, chunk));
     }
+
     let mut all: Vec<(usize, Message)> = streams.values().flat_map(Stream::messages).collect();
     all.sort_by_key(|(index, _)| *index);
     all.into_iter().map(|(_, message)| message).collect()
@@ -164,25 +168,30 @@ impl Stream<'_> {
         for (_, chunk) in &self.chunks {
             ends.push(ends.last().copied().unwrap_or(0) + chunk.bytes.len());
         }
+
         let mut messages = Vec::new();
         let mut start = 0;
         let mut pending_snapshot = None;
         while let Some((body, length)) = self.next(&bytes[start..], start == 0, pending_snapshot) {
             let last = ends.partition_point(|end| *end < start + length);
             let Some((index, chunk)) = self.chunks.get(last) else { break };
+
             pending_snapshot = match &body {
                 MessageBody::FromLeader(PeerMessage::Zab(Packet::Snap(zxid))) => Some(*zxid),
                 _ => None,
             };
             let is_over = matches!(body, MessageBody::Malformed(_));
+
             let Chunk { at_ms, port, connection, from, to, .. } = **chunk;
             let bytes = bytes[start..start + length].to_vec();
             messages.push((*index, Message { at_ms, port, connection, from, to, body, bytes }));
+
             start += length;
             if is_over {
                 break;
             }
         }
+
         messages
     }
 

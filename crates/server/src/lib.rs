@@ -4,6 +4,22 @@
 //! One or more I/O threads, each a single-threaded runtime, serve the sockets, and one disk thread
 //! writes the log. They share the `Driver`, in which any thread that submits a message may run the
 //! core (flat combining).
+//!
+//! # Modules
+//! - `lifecycle/`: the start, the stop, and the settings of the other parts.
+//! - `client/`: the client port, with a task for each connection.
+//! - `disk/`: the threads that write the log and snapshots, and purge old files.
+//! - `quorum/`: the ports and links between members. Calls to a KDC have their own thread.
+//! - `admin/`: one status model, rendered as four-letter words, admin JSON and Prometheus metrics.
+//! - `driver/`: the combining lock and its queues.
+//! - `http/`: the ports for `httpd`, which are served on a thread of their own.
+//! - `audit/`: the audit log and its thread.
+//! - `net/`: every connection's `Transport` and `SendBuffer`, and the `Services` that they share.
+//! - `net/tls/`: encryption, and handshakes, which run on blocking threads.
+//! - `memory/`: the memory limit, and each queue's share of it.
+//! - `metrics/`: the registry, with ZooKeeper's metric names.
+//! - `clock`: the time for the core, `engine` and `storage`.
+//! - `capture`: parses and prints recorded traffic between members.
 
 // Each module imports only modules that are listed after it.
 mod lifecycle;

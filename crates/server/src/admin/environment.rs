@@ -23,6 +23,7 @@ impl Environment {
         let none = || NONE.to_owned();
         let mib = |bytes: Option<usize>| format!("{}MB", bytes.unwrap_or(0) >> 20);
         let dir = env::current_dir().map_or_else(|_| none(), |dir| dir.display().to_string());
+
         Self(vec![
             ("zookeeper.version", version.to_owned()),
             ("host.name", host::name()),

@@ -37,9 +37,11 @@ impl Exporter {
         let snapshot = self.metrics.snapshot();
         let total = self.metrics.distributions();
         let recent = self.window.lock().advance(total, self.clock.mono_ms());
+
         let mut families = snapshot.families(&recent);
         families.extend(self.metrics.own_families());
         families.extend(own_gauges(self.status.get().map(Arc::as_ref)));
+
         // As in Java, the gauges exist only while the server serves.
         if let Some(status) = self.status.get()
             && let Some(mode) = status.mode()
@@ -50,9 +52,11 @@ impl Exporter {
             // An expired certificate can be the reason why the member does not serve.
             families.extend(status.certificate_gauges().expiry_families());
         }
+
         if self.exports_process {
             families.extend(process_families(self.started_ms));
         }
+
         // The sort is stable, so an observer master's own `synced_observers` replaces the zero.
         families.sort_by(|a, b| a.name().cmp(b.name()));
         families.dedup_by(|a, b| a.name() == b.name());

@@ -46,6 +46,7 @@ impl StatusCollector {
         // Of a session's connections, only the newest serves it.
         conns.sort_unstable_by_key(|(session, conn)| (*session, std::cmp::Reverse(*conn)));
         conns.dedup_by_key(|(session, _)| *session);
+
         conns.into_iter().filter(|it| it.0 != SessionId::NONE).filter_map(|(session, conn)| {
             let paths = self.paths(move |Replica { tree, watches }, cursor| {
                 watches.with(|watches| watches.next_paths_of(tree, conn, cursor))

@@ -25,16 +25,19 @@ pub(super) fn own_gauges(status: Option<&StatusCollector>) -> Vec<Family> {
     };
     let states = STATES.map(|it| ([it.to_owned()], gauge(usize::from(it == current))));
     let mut families = vec![OwnMetric::ServerState.family(states)];
+
     if let Some(status) = status {
         families.extend(replication(&status.driver));
         families.extend(memory(&status.driver));
         families.extend(disk_space(&status.driver));
+
         let now_ms = status.driver.clock.mono_ms();
         families.extend(status.services.limits.families(now_ms));
         let view = status.busiest(BUSIEST_EXPORTED);
         families.push(OwnMetric::BusiestPaths.family(by_kind(&view.paths)));
         families.push(OwnMetric::BusiestClients.family(by_kind(&view.clients)));
     }
+
     families
 }
 
@@ -55,6 +58,7 @@ fn replication(driver: &Driver) -> [Family; 4] {
     let core = &state.engine.core;
     let now_ms = driver.clock.mono_ms();
     let epoch = core.visible_zxid(&driver.shared.replica.read().tree).epoch();
+
     let is_follower = |server: &ServerId| {
         core.mode() == ServerMode::Leading && core.synced_observers().all(|it| it != *server)
     };
@@ -65,6 +69,7 @@ fn replication(driver: &Driver) -> [Family; 4] {
         })
         .collect();
     drop(state);
+
     let txns = lags.iter().map(|(id, lag)| (id.clone(), Sample::Gauge(approximate(lag.txns))));
     let seconds =
         lags.iter().map(|(id, lag)| (id.clone(), Sample::Gauge(approximate(lag.age_ms) / 1000.0)));
@@ -94,6 +99,7 @@ fn memory(driver: &Driver) -> [Family; 4] {
     let memory = &driver.memory;
     let shared = &driver.shared;
     let links = driver.links.iter().flat_map(|it| it.admitted());
+
     // One statement for each lock, so that none is held while the next is taken.
     let history = driver.lock().engine.core.history_bytes();
     let tree = tree_bytes(&shared.replica.read().tree);
@@ -105,9 +111,11 @@ fn memory(driver: &Driver) -> [Family; 4] {
         ("client_output", memory.output.bytes()),
         ("peer_output", links.map(|link| link.unsent_bytes()).sum()),
     ];
+
     let used = memory.used_bytes();
     let known = uses.iter().map(|(_, bytes)| bytes).sum();
     let uses = uses.into_iter().chain(used.map(|used| ("other", used.saturating_sub(known))));
+
     [
         OwnMetric::MemoryBytes.family(uses.map(|(name, bytes)| ([name.to_owned()], gauge(bytes)))),
         OwnMetric::MemoryUsedBytes.family(used.map(|used| ([], gauge(used)))),

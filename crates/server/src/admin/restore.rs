@@ -85,18 +85,22 @@ pub(crate) fn restore(driver: &Driver, snapshot: &Path) -> Result<Zxid, RestoreE
     let mut attempts = driver.restore.attempts.try_lock().ok_or(RestoreError::InProgress)?;
     *attempts += 1;
     check_server(driver)?;
+
     let started = Instant::now();
     let file = snapshot_file(snapshot).map_err(RestoreError::Unreadable)?;
     let (mut tree, epoch) = load_within_limit(driver, &file)?;
+
     let zxid = driver.lock().engine.core.restore_zxid(epoch).ok_or(RestoreError::EpochTooHigh)?;
     let staged = driver.shared.stage_restore(&mut tree, zxid, *attempts);
     let staged = staged.map_err(RestoreError::Storage)?;
+
     let nodes = tree.node_count();
     tracing::warn!(%zxid, nodes, "restoring a snapshot; all sessions end, and the old files are kept as `replaced.*`");
     let (sender, outcome) = sync::mpsc::sync_channel(1);
     *driver.restore.waiter.lock() = Some(sender);
     driver.restore.is_refused.store(false, Ordering::Relaxed);
     driver.submit([engine::Message::Core(Input::Restore(staged, tree))]);
+
     match outcome.recv_timeout(RESTORE_TIMEOUT) {
         Ok(RestoreOutcome::Restored) => {
             driver.metrics.sample_time(Summary::RestoreTime, started.elapsed());
@@ -124,6 +128,7 @@ fn load_within_limit(
         let index_bytes = used.saturating_sub(used_before) / 8;
         (used + index_bytes) as u64 + 2 * pending_bytes <= memory.critical_bytes() as u64
     };
+
     let loaded = driver.shared.load_restore(&RealDisk, file, random_seed(), &has_room);
     loaded.map_err(|error| match error {
         storage::Error::Io { source, .. } if source.kind() == io::ErrorKind::OutOfMemory => {

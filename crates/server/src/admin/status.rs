@@ -189,6 +189,7 @@ impl StatusCollector {
         let quorum = quorum.and_then(|(start, links)| {
             quorum_conf(links.me, &links.view(), (start.init_limit, start.sync_limit))
         });
+
         let client_port = self.client_port.load(Ordering::Relaxed);
         let secure_client_port = self.secure_client_port.load(Ordering::Relaxed);
         ConfView {
@@ -211,6 +212,7 @@ impl StatusCollector {
         let snapshot = driver.metrics.snapshot();
         let state = driver.lock();
         let replica = driver.shared.replica.read();
+
         let stats = snapshot.server();
         let latency = &stats.request_latency;
         ServerView {
@@ -243,11 +245,13 @@ impl StatusCollector {
         // These two are slow, so read them before taking the locks.
         let files = FileDescriptors::of_process();
         let quotas = quota_gauges(self);
+
         let state = driver.lock();
         let replica = driver.shared.replica.read();
         let tree = &replica.tree;
         let watch_count = replica.watches.with(|watches| watches.count());
         let uptime_ms = u64::try_from(driver.clock.mono_ms()).unwrap_or(0);
+
         GaugeValues {
             outstanding_requests: outstanding(driver),
             uptime_ms,
@@ -319,6 +323,7 @@ impl StatusCollector {
                 sets.entry(tracked.deadline.max(touched_due)).or_default().push(SessionEntry(id));
             }
         }
+
         sets.values_mut().for_each(|set| set.sort_unstable_by_key(|entry| entry.0));
         expiry_sets(sets, now)
     }
@@ -332,9 +337,11 @@ impl StatusCollector {
             };
             let last_seen_ms = client.state.last_seen_ms();
             let due = bucket(last_seen_ms + idle_ms, self.idle_bucket_ms);
+
             let entry = ConnectionEntry { remote: client.peer, session: client.state.session() };
             sets.entry(due).or_default().push(entry);
         }
+
         expiry_sets(sets, now)
     }
 }
@@ -402,6 +409,7 @@ fn quorum_gauges(driver: &Driver, state: &DriverState, now_ms: i64) -> Option<Qu
         uptime_ms: u64::try_from(now_ms - leadership.since_ms).unwrap_or(0),
         proposal_bytes: leadership.proposal_bytes.map(|bytes| bytes.map(|bytes| bytes as u64)),
     });
+
     let served_observers = state.engine.core.served_observers().map(|count| count as u64);
     Some(QuorumGauges { size: state.engine.core.voters()? as u64, leader, served_observers })
 }
@@ -417,6 +425,7 @@ pub(crate) fn log_status(driver: &Driver) {
         ServerMode::Following => "follower",
         ServerMode::Observing => "observer",
     };
+
     let replica = driver.shared.replica.read();
     tracing::info!(
         mode,
@@ -439,6 +448,7 @@ fn connection(client: &ConnectionHandle, is_requester: bool) -> ConnectionView {
         let outbox = client.outbox.lock();
         (outbox.packets, outbox.unsent_bytes() > 0, outbox.is_full())
     };
+
     let stats = client.stats.lock();
     let latency = stats.latency;
     let last = stats.last;
@@ -455,6 +465,7 @@ fn connection(client: &ConnectionHandle, is_requester: bool) -> ConnectionView {
         avg_latency_ms: latency.total_ms.checked_div(latency.count).unwrap_or(0),
         max_latency_ms: latency.max_ms,
     });
+
     let is_read = !is_full && !client.state.gate.is_paused();
     let interest_ops = if is_read { READ } else { 0 } | if is_blocked { WRITE } else { 0 };
     ConnectionView {

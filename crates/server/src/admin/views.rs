@@ -309,6 +309,7 @@ impl Serialize for MonitorView {
         if let (Mode::Observer, Some(ServerId(id))) = (self.mode, self.leader) {
             map.serialize_entry("observer_master_id", &id)?;
         }
+
         for Entry { key, value } in &self.entries {
             match value {
                 Value::Integer(value) => map.serialize_entry(key, value)?,

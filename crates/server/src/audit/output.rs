@@ -41,6 +41,7 @@ impl Output {
             is_full
         };
         records.split_inclusive(ends_chunk).for_each(|chunk| self.write(chunk));
+
         if dropped > 0 {
             tracing::error!(
                 count = dropped,
@@ -61,6 +62,7 @@ impl Output {
         });
         let lines = records.iter().map(|it| (it.time, it.verdict, it.fields(&self.server_user)));
         let lines = gap.into_iter().chain(lines);
+
         let written = match &mut self.file {
             Some(file) => file.append(&lines.map(with_prefix).collect::<String>()),
             None => {
@@ -68,6 +70,7 @@ impl Output {
                 Ok(())
             }
         };
+
         match written {
             Ok(()) => self.lost = 0,
             Err(error) => {

@@ -111,6 +111,7 @@ fn acl_text(acl: &Acl<'_>) -> String {
         (Perms::ADMIN, 'a'),
     ];
     let perms: String = letters.iter().filter(|it| acl.perms & it.0 != 0).map(|it| it.1).collect();
+
     // Java's clients send an empty id as null, and Java prints that.
     let [scheme, id] = [&acl.id.scheme, &acl.id.id].map(|text| text.as_deref().unwrap_or("null"));
     match id.split_once(':') {
@@ -157,6 +158,7 @@ impl Record {
                 (Some(*session), users.join(","), address.and_then(|it| it.id.as_deref()))
             }
         };
+
         let Event { operation, znode, mode, acl, target } = &self.event;
         let result = match self.verdict {
             Verdict::Success => "success",
@@ -173,6 +175,7 @@ impl Record {
             ("acl", acl.as_deref().map(escape)),
             ("target", target.map(|session| session.to_string())),
         ];
+
         let mut line = String::new();
         for (key, value) in fields.into_iter().filter_map(|(key, value)| Some((key, value?))) {
             // Writing to a string cannot fail.

@@ -52,12 +52,14 @@ impl PendingWrite {
             ) => return None,
             (None, _) => Event::new("create", None),
         };
+
         let parts: Vec<Option<Event>> = match write.request {
             Some(WriteRequest::Multi(parts)) => parts.iter().map(Event::of).collect(),
             _ => Vec::new(),
         };
         let bytes = parts.iter().map(|part| part.as_ref().unwrap_or(&event).bytes()).sum::<usize>();
         let bytes = bytes + event.bytes();
+
         let actor = Actor::Client(write.session, write.identities.clone());
         Some(PendingWrite {
             xid: write.xid,
@@ -80,6 +82,7 @@ impl PendingWrite {
             mode: modes.get(path).copied(),
             ..Event::new("create", Some(path))
         };
+
         let event = |record: &SubTxn<'_>| match record.txn(tree.options().limits).ok()? {
             Txn::Create(it) | Txn::Create2(it) => Some(created(&it.path)),
             Txn::CreateContainer(it) => Some(created(&it.path)),
@@ -106,8 +109,14 @@ pub(crate) struct Tracker {
 
 impl Tracker {
     pub(super) fn new(queue: Arc<RecordQueue>, bytes_max: usize) -> Tracker {
-        let (pending, forced) = Default::default();
-        Tracker { queue, pending, forced, bytes: 0, bytes_max, closing: None }
+        Tracker {
+            queue,
+            pending: BTreeMap::new(),
+            forced: BTreeMap::new(),
+            bytes: 0,
+            bytes_max,
+            closing: None,
+        }
     }
 
     /// Keeps a write that was prepared or forwarded. Without room, it is logged at once.
@@ -150,6 +159,7 @@ impl Tracker {
         {
             write.adopt_records(records, tree);
         }
+
         self.closing = match &entry.txn {
             Txn::CloseSession(_) => Some(entry.header.session),
             // A session with very many ephemerals loses them in the server's own multis (C-051).
@@ -176,11 +186,13 @@ impl Tracker {
             let verdict = if is_forced { Verdict::Success } else { Verdict::Invoked };
             self.log_forced_close(actor, header.session, verdict);
         }
+
         let Some(mut writes) = self.pending.remove(&header.session) else { return };
         let position = match outcome {
             Outcome::Session => None,
             _ => writes.iter().position(|write| write.xid == header.cxid),
         };
+
         // A session's writes are applied in order, so the skipped ones never will be.
         let count = if is_closed { writes.len() } else { position.map_or(0, |at| at + 1) };
         for (index, write) in writes.drain(..count).enumerate() {
@@ -190,6 +202,7 @@ impl Tracker {
                 false => self.log_invoked(write),
             }
         }
+
         if !writes.is_empty() {
             self.pending.insert(header.session, writes);
         }
@@ -225,6 +238,7 @@ impl Tracker {
         if outcomes.iter().any(is_failed) {
             return self.queue.push(Record::new(actor, event, Verdict::Failure));
         }
+
         for (part, outcome) in parts.into_iter().zip(outcomes) {
             let Some(mut event) = part else { continue };
             // Java looks the type up by the created path, and so finds none for a sequential znode.

@@ -48,6 +48,7 @@ impl MembershipFiles {
         let files = ensemble.files.clone()?;
         let own = ensemble.address.clone();
         let this = MembershipFiles { files, me: ensemble.me(), committed, pending, own };
+
         if let Err(Failure { path, error }) = this.prepare() {
             let path = path.display();
             tracing::error!(
@@ -89,17 +90,21 @@ impl MembershipFiles {
         if *config == self.committed {
             return Ok(());
         }
+
         let main = &self.files.main;
         let path = self.files.committed(config.version);
         let invalid = |text: &str| failure_at(main)(io::Error::other(text));
         let own = config.addresses.get(&self.me);
         let client_keys = own.map_or([ClientKeys::Keep; 2], |own| plan_client_keys(&self.own, own));
         let name = path.to_str().ok_or_else(|| invalid("the path is not UTF-8"))?;
+
         // The file is read again, so that an operator's edits since the start are kept.
         let text = rewrite_main(&self.read_main()?, name, client_keys)
             .map_err(|bad| invalid(&format!("line {} has a malformed \\u escape", bad.line)))?;
+
         self.replace(&path, format_dynamic(config, false).as_bytes())?;
         self.replace(main, &text)?;
+
         if let Some(own) = own {
             self.own.clone_from(own);
         }

@@ -82,6 +82,7 @@ impl DiskThread {
     pub(crate) fn run(mut self, mut worker: DiskWorker) -> Result<(), Error> {
         let _deferred = DeferEncryption::on_this_thread();
         let mut commit_delay = CommitDelay::default();
+
         while let Some(work) = self.next_work(&mut worker)? {
             let started = Instant::now();
             let reloads =
@@ -91,10 +92,12 @@ impl DiskThread {
             if reloads {
                 self.driver.metrics.sample_time(Summary::DbInitTime, written - started);
             }
+
             let Some(synced) = worker.sync()? else { continue };
             let now = Instant::now();
             self.record_synced(&synced, now - started, now - written);
             self.watermark.log_fsync = now - written;
+
             let delay = commit_delay.next_delay(synced.bytes, now - started);
             worker.finish(&synced, &mut self)?;
             if let Some(delay) = delay {
@@ -102,6 +105,7 @@ impl DiskThread {
                 commit_delay.record_outcome(arrived, synced.txns);
             }
         }
+
         worker.stop(&mut self)
     }
 
@@ -109,16 +113,19 @@ impl DiskThread {
     /// once the queue is closed and empty.
     fn next_work(&mut self, worker: &mut DiskWorker) -> Result<Option<Work>, Error> {
         self.start_requested_snapshot(worker)?;
+
         if !worker.is_watermark_synced() {
             if let Some(delay) = self.watermark.idle_delay(self.watermark_synced.elapsed())
                 && let Some(work) = self.driver.log.take(Some(delay))
             {
                 return Ok(Some(work));
             }
+
             let started = Instant::now();
             worker.sync_watermark()?;
             self.watermark.watermark_fsync = started.elapsed();
         }
+
         let mut work = None;
         while work.is_none() && worker.is_snapshot_due_when_idle() && !self.driver.log.is_closed() {
             // Take the snapshot even if no more writes arrive; otherwise a restart has much to
@@ -128,12 +135,14 @@ impl DiskThread {
                 worker.snapshot_or_roll(self)?;
             }
         }
+
         while work.is_none() && !self.driver.log.is_closed() {
             self.start_requested_snapshot(worker)?;
             worker.check_files(self.now_ms(), self)?;
             let log = &self.driver.log;
             work = log.take(log.has_snapshot_request().then_some(SNAPSHOT_REQUEST_INTERVAL));
         }
+
         let work = work.or_else(|| self.driver.log.take(None));
         self.watermark_synced = Instant::now();
         Ok(work)
@@ -158,6 +167,7 @@ impl DiskThread {
         let fsync_us = u64::try_from(fsync.as_micros()).unwrap_or(u64::MAX);
         self.logged.last_fsync_us.store(fsync_us, Ordering::Relaxed);
         self.logged.bytes.fetch_add(synced.bytes as u64, Ordering::Release);
+
         let now_ms = self.now_ms();
         let total_ms = whole_ms(total);
         let took_ms = whole_ms(fsync);
@@ -174,6 +184,7 @@ impl DiskThread {
                 "slow fsync of the transaction log; check the disk's load"
             );
         }
+
         self.driver.metrics.local(|recorder| {
             recorder.log_synced(fsync);
             recorder.sample(Summary::SyncProcessorQueueSize, synced.txns);
@@ -218,6 +229,7 @@ impl DiskHost for DiskThread {
             let _ = requester.map(|it| it.send(file.clone()));
             Some(file)
         };
+
         match thread::Builder::new().name("snapshot".into()).spawn(write) {
             Ok(running) => self.snapshot = Some(running),
             Err(error) => tracing::error!(%error, "failed to spawn snapshot thread"),
@@ -253,6 +265,7 @@ fn write_snapshot(
     let shared = SharedDiskThrottle::new(logged.bytes.load(Ordering::Relaxed));
     let mut throttle = SnapshotThrottle { shared, logged, driver, chunk_started: started };
     let written = snapshot.write(&mut throttle);
+
     match &written {
         Ok(file) => {
             let took = started.elapsed();
@@ -289,6 +302,7 @@ impl Throttle for SnapshotThrottle<'_> {
             log_fsync_us: self.logged.last_fsync_us.load(Ordering::Relaxed),
             is_urgent: pre_image_bytes > MemoryBudget::PRE_IMAGES.bytes(),
         });
+
         if !delay.is_zero() && !self.driver.log.is_closed() {
             thread::sleep(delay);
         }

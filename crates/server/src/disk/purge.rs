@@ -35,6 +35,7 @@ pub(crate) fn spawn_purge(
         purged_at: skip_first.then(Instant::now),
         snapshot: (None, 0),
     };
+
     let runtime = single_threaded()?;
     let purging = async move {
         while tokio::time::timeout(purger.step(), closing(&mut stage)).await.is_err() {}
@@ -61,6 +62,7 @@ impl Purger {
         let retention = self.history.retention_at(wall_ms());
         let is_due = self.purged_at.is_none_or(|at| at.elapsed() >= self.interval);
         let mut pause = SPACE_INTERVAL;
+
         if is_due || retention.is_some() && self.is_short_of_space() {
             self.purged_at = Some(Instant::now());
             let myid = self.myid;
@@ -74,6 +76,7 @@ impl Purger {
                 }
             }
         }
+
         if retention.is_some() { pause } else { self.interval }
     }
 

@@ -58,6 +58,7 @@ pub(crate) fn spawn_space_monitor(directory: &Arc<DataDirectory>) -> std::io::Re
     let directory = Arc::downgrade(directory);
     let mut dirs = vec![layout.snap_dir, layout.log_dir];
     dirs.dedup();
+
     let watch = move || {
         let mut monitors = [SpaceMonitor::default(); 2];
         while directory.strong_count() > 0 {

@@ -40,6 +40,7 @@ impl WritersThread {
         let queue = config.history.records_writers.then(Arc::<WriterQueue>::default);
         let tracker = WriterTracker::new(queue.clone(), member, recovered);
         let Some(queue) = queue else { return Ok((tracker, None)) };
+
         let file = WritersFile::new(directory, recovered);
         let entries = queue.clone();
         let (running, exited) = mpsc::channel();
@@ -68,11 +69,13 @@ fn run(mut file: WritersFile, queue: &WriterQueue) {
             tracing::warn!(%reason, "writers not recorded; `rookeeper history` may not name some clients");
         }
     };
+
     loop {
         let batch = queue.take(check_at.saturating_duration_since(Instant::now()));
         if batch.dropped > 0 {
             warn("the disk does not keep up");
         }
+
         // A connection may write for months, so its entry waits for the disk to recover.
         while let Err(error) = file.append(&batch.writers) {
             warn(&error.to_string());
@@ -83,6 +86,7 @@ fn run(mut file: WritersFile, queue: &WriterQueue) {
         if batch.is_last {
             return;
         }
+
         if Instant::now() >= check_at {
             check_at = Instant::now() + CHECK_INTERVAL;
             if let Err(error) = file.purge() {
@@ -90,6 +94,7 @@ fn run(mut file: WritersFile, queue: &WriterQueue) {
                 warn(&error.to_string());
             }
         }
+
         thread::sleep(APPEND_INTERVAL);
     }
 }

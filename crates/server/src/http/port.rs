@@ -74,16 +74,19 @@ impl Port {
             sleep(BIND_RETRY).await;
             listener = self.bind().await.ok();
         };
+
         let service = Service::new(handler, self.idle_timeout, MemoryBudget::ANSWER.bytes());
         let name = self.name;
         let shared = Rc::new((self, service, HandshakeFailures::default()));
         let mut tasks = ConnectionTasks::default();
         let mut flood = LogLimiter::default();
+
         loop {
             let Ok((socket, peer)) = listener.accept().await else {
                 sleep(ACCEPT_RETRY).await;
                 continue;
             };
+
             let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
             let shared = shared.clone();
             let task = spawn_local(async move {
@@ -93,6 +96,7 @@ impl Port {
                     service.serve(&HttpConnection(transport), peer).await;
                 }
             });
+
             if let Some(from) = tasks.add(peer.ip(), task.abort_handle())
                 && flood.should_log()
             {
@@ -113,6 +117,7 @@ impl Port {
     ) -> Option<Transport> {
         socket.set_nodelay(true).ok()?;
         let Some(tls) = &self.tls else { return Some(Transport::Plain(socket)) };
+
         let cause = match is_tls_next(&socket).await.ok()? {
             false if tls.is_unified => {
                 tls.metrics.add(Counter::InsecureAdminCount, 1);
@@ -127,6 +132,7 @@ impl Port {
                 Err(error) => describe_failure(&error),
             },
         };
+
         if failures.should_log(peer.ip(), &cause) {
             tracing::warn!(%peer, %cause, port = self.name, "TLS handshake failed");
         }

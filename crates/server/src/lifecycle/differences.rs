@@ -39,6 +39,7 @@ pub(super) fn find(config: &ServerConfig, data: DataFacts) -> Vec<String> {
     let ensemble = config.ensemble.as_ref();
     let client_tls = config.tls.client.as_ref();
     let admin = config.http.admin.as_ref();
+
     let warnings = [
         (
             ensemble.is_some_and(|it| it.failover_timeout_ms.is_some() && it.oracle_path.is_none()),
@@ -82,6 +83,7 @@ pub(super) fn find(config: &ServerConfig, data: DataFacts) -> Vec<String> {
              auditLinesDropped (C-115)",
         ),
     ];
+
     let warnings =
         warnings.into_iter().chain(http_warnings(config)).chain(refusal_warnings(config));
     warnings.filter(|(applies, _)| *applies).map(|(_, text)| text.into()).collect()

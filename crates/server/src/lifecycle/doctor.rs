@@ -103,6 +103,7 @@ impl DoctorReport {
             longest_acl: tree.longest_acl(),
             needed_logs: directory.count_needed_logs()?,
         };
+
         Ok(DoctorReport {
             differences: differences::find(config, facts),
             problems: quarantine
@@ -208,6 +209,7 @@ fn check_writable(data_dir: &Path) -> Result<(), Error> {
             what: "its drive does not exist".into(),
             remedy: "correct the path",
         })?;
+
     file::check_writable(nearest).map_err(|error| Error::Directory {
         path: nearest.to_owned(),
         what: format!("not writable by this user: {error}"),

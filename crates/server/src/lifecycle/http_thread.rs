@@ -41,6 +41,7 @@ impl HttpThread {
         if config.http.admin.is_none() && config.http.prometheus.is_none() {
             return Ok(HttpThread { running: None, admin_address: None, metrics_address: None });
         }
+
         let runtime = single_threaded()?;
         let admin = config.http.admin.as_ref().map(|admin| {
             let authorizer = Authorizer {
@@ -54,6 +55,7 @@ impl HttpThread {
         });
         let admin_address =
             admin.as_ref().and_then(|(listener, ..)| listener.as_ref()?.local_addr().ok());
+
         let mut exporters = Vec::new();
         if let Some(prometheus) = &config.http.prometheus {
             let handler = Exporter::new(prometheus, metrics.clone(), status.clone());
@@ -63,6 +65,7 @@ impl HttpThread {
         }
         let metrics_address =
             exporters.first().and_then(|(listener, ..)| listener.as_ref()?.local_addr().ok());
+
         let (stop, stopped) = oneshot::channel();
         let thread = thread::Builder::new().name("http".into()).spawn(move || {
             let tasks = LocalSet::new();
@@ -72,11 +75,13 @@ impl HttpThread {
             for (listener, port, handler) in exporters {
                 tasks.spawn_local(port.serve(listener, handler));
             }
+
             // Nothing is ever sent; the sender is dropped.
             let _ = tasks.block_on(&runtime, stopped);
             drop(tasks);
             runtime.shutdown_background();
         })?;
+
         Ok(HttpThread { running: Some((stop, thread)), admin_address, metrics_address })
     }
 }
@@ -94,6 +99,7 @@ impl Drop for HttpThread {
 fn admin_port(admin: &Admin, tls: &ServerTls, metrics: &Metrics) -> Port {
     let is_unified = admin.scheme == Scheme::Unified;
     assert_eq!(tls.admin.is_some(), admin.scheme != Scheme::Http, "HTTPS needs loaded stores");
+
     Port {
         name: "admin server",
         path: admin.command_url.clone(),

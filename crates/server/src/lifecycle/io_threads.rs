@@ -43,6 +43,7 @@ pub(super) fn io_threads(
 ) -> std::io::Result<(Vec<JoinHandle<()>>, LivenessProbe)> {
     let mut probe = LivenessProbe::default();
     let ids = Arc::new(ConnIds::default());
+
     let mut workers = Vec::new();
     let mut threads = Vec::new();
     let mut receivers = Vec::new();
@@ -51,15 +52,19 @@ pub(super) fn io_threads(
         workers.push(worker);
         receivers.push(receiver);
     }
+
     let limiter = ConnectionLimiter::new(config.limits.max_client_cnxns, config.limits.max_cnxns);
     let is_unified = config.tls.client.as_ref().is_some_and(|client| client.is_unified);
+
     let Listeners { runtime, ports, members } = listeners;
     let bind = || runtime.block_on(async { operators::bind(&config.dirs.data_dir) });
     let local_socket = config.access.has_local_operators.then(bind).flatten();
     let mut first = Some((ports, members, workers, local_socket));
+
     // Create all runtimes first, so that a failure occurs before any client is served.
     let others = (1..receivers.len()).map(|_| single_threaded());
     let runtimes = std::iter::once(Ok(runtime)).chain(others).collect::<Result<Vec<_>, _>>()?;
+
     for (number, (receiver, runtime)) in receivers.into_iter().zip(runtimes).enumerate() {
         let ids = ids.clone();
         let listen = config.listen.clone();
@@ -68,12 +73,14 @@ pub(super) fn io_threads(
         let mut stage = stage.clone();
         let listeners = first.take();
         let probes = probe.add_thread(connection_context.driver.clone());
+
         let name = format!("io-{number}");
         threads.push(thread::Builder::new().name(name).spawn(move || {
             let local = LocalSet::new();
             let driver = connection_context.driver.clone();
             local.spawn_local(async move { driver.run().await });
             local.spawn_local(probes);
+
             let serving = serve_clients(connection_context.clone(), ids, listen.clone(), receiver);
             if let Some((ports, members, workers, local_socket)) = listeners {
                 if let Some(socket) = local_socket {
@@ -83,12 +90,14 @@ pub(super) fn io_threads(
                     local.spawn_local(endpoint.clone().reload_forever());
                 }
                 local.spawn_local(tick(connection_context.driver.clone(), stage.clone()));
+
                 let context = connection_context.clone();
                 let stage = stage.clone();
                 let acceptors =
                     ClientAcceptors { listen, is_unified, limiter, context, workers, stage };
                 local.spawn_local(acceptors.run(ports, members));
             }
+
             // Dropping the `LocalSet` closes the remaining connections.
             let _ended = runtime.block_on(local.run_until(async {
                 let ended = stage.wait_for(|stage| *stage == Stage::Ended);
@@ -98,5 +107,6 @@ pub(super) fn io_threads(
             runtime.shutdown_background();
         })?);
     }
+
     Ok((threads, probe))
 }

@@ -55,6 +55,7 @@ impl LimitsFile {
         // A strong reference would keep the data directory locked after the server has stopped.
         let runtime = single_threaded()?;
         let driver = Arc::downgrade(driver);
+
         let reloading = async move {
             while tokio::time::timeout(POLL_INTERVAL, closing(&mut stage)).await.is_err() {
                 if self.reload()
@@ -66,6 +67,7 @@ impl LimitsFile {
                 }
             }
         };
+
         thread::Builder::new()
             .name("limits".into())
             .spawn(move || runtime.block_on(reloading))
@@ -100,6 +102,7 @@ impl LimitsFile {
             }
             Ok(())
         });
+
         *self.limits.file_error.lock() = result.clone().err();
         if let Err(error) = &result {
             let rules = self.rule_count();

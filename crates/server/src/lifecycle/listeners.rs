@@ -111,11 +111,13 @@ impl<A: Acceptors> ListenerSet<A> {
                     "cannot listen on an address of this server's line; keeping the others and retrying"
                 );
             }
+
             tokio::select! {
                 result = &mut changed => return result,
                 () = sleep(backoff), if !failures.is_empty() => {}
             }
-            (logged, backoff) = (failures, (2 * backoff).min(BACKOFF_MAX));
+            logged = failures;
+            backoff = (2 * backoff).min(BACKOFF_MAX);
         }
     }
 
@@ -129,6 +131,7 @@ impl<A: Acceptors> ListenerSet<A> {
                 failures.push((binding.clone(), error.to_string()));
             }
         }
+
         let moved: Vec<_> = wanted.iter().filter(|it| self.is_open(it)).map(|it| it.0).collect();
         let is_replaced = |it: &Listener| {
             moved.contains(&it.binding.0.successor(wanted)) && is_obsolete(it, wanted)
@@ -136,6 +139,7 @@ impl<A: Acceptors> ListenerSet<A> {
         for ((kind, address), _) in self.close(is_replaced).await {
             tracing::info!(port = kind.name(), %address, "closed a former address of this server");
         }
+
         failures
     }
 
@@ -153,6 +157,7 @@ impl<A: Acceptors> ListenerSet<A> {
             }
             return Ok(());
         }
+
         let backlog = self.acceptors.backlog(*kind);
         let mut bound = resolved.bind(backlog);
         if bound.as_ref().is_err_and(|error| error.kind() == ErrorKind::AddrInUse) {
@@ -164,6 +169,7 @@ impl<A: Acceptors> ListenerSet<A> {
                 closed.into_iter().for_each(|(binding, local)| self.reopen(binding, local));
             }
         }
+
         self.add(binding.clone(), bound?);
         tracing::info!(port = kind.name(), %address, "listening on a new address of this server");
         Ok(())
@@ -178,12 +184,13 @@ impl<A: Acceptors> ListenerSet<A> {
 
     /// Closes the selected listeners. Their addresses are free on return.
     async fn close(&mut self, select: impl Fn(&Listener) -> bool) -> Vec<(Binding, SocketAddr)> {
-        let (selected, mut closed): (Vec<_>, _) =
-            (self.open.extract_if(.., |it| select(it)).collect(), Vec::new());
+        let selected: Vec<_> = self.open.extract_if(.., |it| select(it)).collect();
+        let mut closed = Vec::new();
         for Listener { binding, local, task } in selected {
             task.abort();
             // The task has dropped its socket, whatever its result.
             let _ = task.await;
+
             if self.open.iter().all(|it| it.binding.0 != binding.0) {
                 self.acceptors.handle_closed(binding.0);
             }

@@ -197,6 +197,7 @@ impl Server {
         let tls = ServerTls::load(&config.tls)?;
         let status = Arc::new(StatusSlot::new());
         let http = HttpThread::start(config, &tls, &metrics, &status)?;
+
         // Bind first, so that a port in use is reported before any data file is touched.
         let runtime = single_threaded()?;
         let settings = engine_settings(config);
@@ -205,15 +206,18 @@ impl Server {
         let loading = bind_ports_during(config, &tls, loading);
         let ((directory, recovered), client_ports, ports) = runtime.block_on(loading)?;
         remove_spool(directory.layout());
+
         let no_port = || std::io::Error::other("no client port is configured");
         let address = client_ports.first().ok_or_else(no_port)?.listener.local_addr()?;
         let secure_port = client_ports.get(usize::from(config.listen.has_plain_port));
         let secure_address = secure_port.map(|it| it.listener.local_addr()).transpose()?;
+
         let is_lost = recovered.origin == Origin::Unformatted;
         let zxid = recovered.tree.last_zxid();
         let (writers, writers_thread) = WritersThread::start(config, &directory, zxid)?;
         let (engine, worker) =
             engine::boot(directory.clone(), &settings, recovered, clock.now(), random_seed())?;
+
         let tasks = config.ensemble.as_ref().zip(ports);
         let tick_ms = settings.core.tick_ms;
         let shared = engine.shared().clone();
@@ -230,19 +234,23 @@ impl Server {
                 let _ = fail.try_send(error);
             }
         })?;
+
         let (stages, stage) = watch::channel(Stage::Serving);
         spawn_purge(config, &directory, stage.clone(), is_lost)?;
         record_retention(config);
         spawn_space_monitor(&directory)?;
+
         let limits_file = LimitsFile::load(config);
         let limits = limits_file.limits.clone();
         limits_file.spawn_reloader(&driver, stage.clone())?;
+
         let connection_context =
             Arc::new(connection_context(config, &driver, tls, limits, settings.core, address));
         let listeners = Listeners { runtime, ports: client_ports, members: tasks };
         before_serving();
         let (threads, probe) = io_threads(config, &connection_context, listeners, &stage)?;
         status.get_or_init(|| connection_context.status.clone());
+
         Ok(Server {
             address,
             secure_address,
@@ -300,8 +308,10 @@ impl Server {
                 never = systemd.report_serving(self.driver.mode.subscribe(), &self.probe) => match never {},
             }
         };
+
         signals.wait_for(failure, || log_status(&self.driver)).unwrap_or_else(|end| {
             if let Some(systemd) = &self.systemd { systemd.report_stopping(); }
+
             let signal = match end {
                 ExitReason::Interrupted => "SIGINT",
                 ExitReason::HungUp => "SIGHUP",
@@ -310,6 +320,7 @@ impl Server {
             };
             let myid = self.driver.myid();
             tracing::info!(%signal, myid, "shutting down; sending pending replies and closing the log");
+
             self.stop();
             end
         })
@@ -321,6 +332,7 @@ impl Server {
         if let Some(audit) = &self.audit {
             audit.record_stop();
         }
+
         let voters = self.driver.lock().engine.core.voters();
         if let Some(links) = self.driver.links.as_ref().filter(|_| voters > Some(1)) {
             // A leader hands over first, so that the others elect at once and clients reconnect
@@ -332,9 +344,11 @@ impl Server {
         if let Some(links) = &self.driver.links {
             links.wait_for_lingering(LEAVE_TIMEOUT);
         }
+
         self.stages.send_replace(Stage::Closing);
         self.driver.log.update(DiskQueue::close);
         join(self.disk);
+
         // Let the last durable transactions be answered. Clients may keep sending, hence the
         // deadline.
         let deadline = Instant::now() + DRAIN_TIMEOUT;
@@ -344,6 +358,7 @@ impl Server {
                 break;
             }
         }
+
         close_connections(&self.driver);
         self.stages.send_replace(Stage::Ended);
         self.threads.into_iter().for_each(join);
@@ -368,9 +383,11 @@ async fn load(
                 "cannot lock rookeeper.lock; a second server on this directory may not be refused"
             );
         }
+
         let recovered = recover(&owned, &settings, &directory, &metrics, systemd.as_deref());
         recovered.map(|recovered| (directory, recovered))
     });
+
     tokio::select! {
         recovered = recovering => recovered.map_err(std::io::Error::from)?,
         never = announce_loading(config.ensemble.as_ref(), &tls.peers) => match never {},

@@ -34,6 +34,7 @@ pub(super) async fn bind_ports_during<T>(
     let plain = bind_plain_port(config)?;
     // A member's secure port stays closed while it loads, because its clients have other servers.
     let secure = bind_secure_port(config)?.filter(|_| !is_member);
+
     let mut waiting = Vec::new();
     let startup = StartupPort { whitelist: config.whitelist, is_member, is_loaded: false };
     let load = async {
@@ -41,10 +42,12 @@ pub(super) async fn bind_ports_during<T>(
         load.await
     };
     let loaded = serve_during(startup, plain.as_ref(), &mut waiting, load).await?;
+
     let startup = StartupPort { is_loaded: true, ..startup };
     let bind = bind_peer_ports(config);
     let peer_ports = serve_during(startup, plain.as_ref(), &mut waiting, bind).await?;
     let secure = if is_member { bind_secure_port(config)? } else { secure };
+
     let handshakes_max = config.tls.client.as_ref().map_or(0, |it| it.handshakes_max);
     let handshakes = Arc::new(Semaphore::new(handshakes_max as usize));
     let settings = |is_unified: bool| {
@@ -56,6 +59,7 @@ pub(super) async fn bind_ports_during<T>(
         let port = SecurePort { endpoint, is_unified, handshakes, pending_max, timeout };
         (client.is_unified || !is_unified).then(|| Arc::new(port))
     };
+
     let plain = plain.map(|listener| ClientPort { listener, waiting, secure: settings(true) });
     // The secure port is never opened without TLS.
     let secure = secure.zip(settings(false)).map(|(listener, secure)| ClientPort {
@@ -63,6 +67,7 @@ pub(super) async fn bind_ports_during<T>(
         waiting: Vec::new(),
         secure: Some(secure),
     });
+
     Ok((loaded, plain.into_iter().chain(secure).collect(), peer_ports))
 }
 
@@ -105,6 +110,7 @@ fn bind_client_port(
         Some(ip) => bind_to(SocketAddr::new(ip, port), backlog),
         None => listen_everywhere(port, backlog),
     };
+
     bound.map_err(|source| {
         let ip = ip.map_or_else(|| "*".to_owned(), |ip| ip.to_string());
         let hint = match source.kind() {
@@ -156,6 +162,7 @@ async fn bind_peer_ports(config: &ServerConfig) -> Result<Option<Ports>, ServerE
             }
             opened => return opened,
         }
+
         attempt += 1;
         sleep(RETRY).await;
     }
@@ -188,6 +195,7 @@ pub(crate) fn probe_ports(config: &ServerConfig) -> Result<Vec<String>, ServerEr
             try_bind_peer_ports(config).await.map(drop),
         ]
     });
+
     let is_taken = |source: &Error| source.kind() == ErrorKind::AddrInUse;
     let mut taken = Vec::new();
     for attempt in attempts {

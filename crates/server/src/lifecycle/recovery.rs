@@ -36,9 +36,11 @@ impl Stopwatch {
         if let Some(systemd) = systemd.filter(|_| is_first || is_due) {
             systemd.report_progress(progress);
         }
+
         if matches!(progress, Progress::Log { .. }) {
             self.replay_started.get_or_insert(now);
         }
+
         if is_due {
             self.reported = now;
             match progress {
@@ -96,15 +98,18 @@ fn record_recovery(metrics: &Metrics, stopwatch: &Stopwatch, recovered: &Recover
     let whole_ms = |took: Duration| u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
     let took = stopwatch.started.elapsed();
     let replay = stopwatch.replay_started.map_or(Duration::ZERO, |begun| begun.elapsed());
+
     metrics.sample_time(Summary::DbInitTime, took);
     metrics.sample_time(Summary::StartupSnapLoadTime, took.saturating_sub(replay));
     if recovered.origin != Origin::FirstStart {
         metrics.sample(Summary::StartupTxnsLoaded, recovered.replayed_txns);
         metrics.sample_time(Summary::StartupTxnsLoadTime, replay);
     }
+
     let is_mismatch = |case| matches!(case, Case::LogDigest | Case::SnapshotDigest);
     let mismatches = recovered.findings.iter().filter(|finding| is_mismatch(finding.case));
     metrics.add(Counter::DigestMismatchesCount, mismatches.count() as u64);
+
     tracing::info!(
         zxid = %recovered.tree.last_zxid(),
         nodes = recovered.tree.node_count(),

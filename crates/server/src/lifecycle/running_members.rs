@@ -18,6 +18,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 pub fn find_running_members(ensemble: &Ensemble) -> std::io::Result<Vec<String>> {
     let runtime = single_threaded()?;
     let mut probes = JoinSet::new();
+
     let membership = &ensemble.membership;
     let configs = std::iter::once(&membership.committed).chain(&membership.pending);
     let others = configs.flat_map(|it| &it.addresses).filter(|(id, _)| **id != ensemble.me());
@@ -31,10 +32,12 @@ pub fn find_running_members(ensemble: &Ensemble) -> std::io::Result<Vec<String>>
             probes.spawn_on(probe, runtime.handle());
         }
     }
+
     let mut running: Vec<String> =
         runtime.block_on(probes.join_all()).into_iter().flatten().collect();
     // A name lookup may still be blocked.
     runtime.shutdown_background();
+
     running.sort_unstable();
     running.dedup();
     Ok(running)

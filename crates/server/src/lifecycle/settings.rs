@@ -49,6 +49,7 @@ fn core_settings(config: &ServerConfig) -> Settings {
         config.limits.jute_max_buffer_bytes,
         config.limits.jute_max_buffer_extra_bytes,
     );
+
     Settings {
         server_id: config.ensemble.as_ref().map_or(STANDALONE_ID, |ensemble| {
             // As in Java, session ids contain only the lowest byte of the server id.
@@ -100,6 +101,7 @@ pub(super) fn recovery_options(config: &ServerConfig) -> RecoveryOptions {
         // Logged transactions were accepted once, so no size limit applies to them.
         limits: wire::Limits::new(i32::MAX.cast_unsigned(), 0),
     };
+
     RecoveryOptions {
         tree,
         snapshot: SnapshotOptions {
@@ -123,6 +125,7 @@ pub(super) fn engine_settings(config: &ServerConfig) -> EngineSettings {
     let log = &config.txn_log;
     let limits = &config.limits;
     let bytes = |kb: u64| kb.saturating_mul(1024);
+
     EngineSettings {
         core: core_settings(config),
         quorum: config.ensemble.as_ref().map(|ensemble| quorum_settings(ensemble, config)),
@@ -175,6 +178,7 @@ pub(super) fn connection_context(
             },
         ),
     };
+
     let throttle = ConnectionThrottle::new(config.connection_throttle, driver.clock.mono_ms());
     let throttle = throttle.into();
     let busiest = driver.busiest.clone();
@@ -186,6 +190,7 @@ pub(super) fn connection_context(
         auth_failed: 0.into(),
         large_lists: IntervalLimiter::default(),
     });
+
     ConnectionContext {
         driver: driver.clone(),
         services: services.clone(),

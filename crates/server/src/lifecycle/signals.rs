@@ -50,6 +50,7 @@ impl Signals {
         // Like a JVM, this handles SIGQUIT even in a background job, where the shell ignores it.
         let quit = Listener::new(Signal::Quit)?;
         drop(context);
+
         Ok(Signals {
             runtime,
             terminate,
@@ -77,6 +78,7 @@ impl Signals {
             }
             input_end.notify_one();
         };
+
         thread::Builder::new().name("stdin".into()).spawn(read_all).map(drop)
     }
 
@@ -95,8 +97,10 @@ impl Signals {
         let is_deferring = Arc::new(AtomicBool::new(false));
         let flag = is_deferring.clone();
         let defer_signals = move || flag.store(true, Ordering::SeqCst);
+
         let thread = thread::Builder::new().name("start".into()).stack_size(STACK_BYTES);
         thread.spawn(move || drop(done.send(start(&defer_signals))))?;
+
         let log_status = || tracing::info!(mode = "starting", "status");
         let started = match self.wait_for(&mut result, log_status) {
             Ok(started) => started,
@@ -119,6 +123,7 @@ impl Signals {
         if let Some(end) = deferred.take() {
             return Err(end);
         }
+
         runtime.block_on(async {
             let mut event = std::pin::pin!(event);
             loop {

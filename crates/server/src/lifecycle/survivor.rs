@@ -54,10 +54,12 @@ impl Survivor {
         let refusal = |what: String, remedy| {
             Err(Error::Directory { path: directory.layout().snap_dir.clone(), what, remedy })
         };
+
         if let Some(reason) = directory.quarantine_reason()? {
             let remedy = "to use its data, run `rookeeper recover keep-history` first";
             return refusal(format!("this member is quarantined: {reason}"), remedy);
         }
+
         let recovered = directory.recover(&recovery_options(config), progress)?;
         let tree = &recovered.tree;
         let zxid = recovered.tree.last_zxid();
@@ -65,12 +67,14 @@ impl Survivor {
             let remedy = "use another member, or restore a backup";
             return refusal("this member has no transactions".to_owned(), remedy);
         }
+
         let current_epoch = recovered.epochs.current.unwrap_or(0).max(zxid.epoch().into());
         let known = recovered.epochs.accepted.unwrap_or(0).max(current_epoch);
         let new_epoch = Epoch::clamped(known.saturating_add(EPOCH_GAP));
         if new_epoch == Epoch::MAX {
             return refusal(format!("epoch {known} is too high"), "check the epoch files");
         }
+
         Ok(Survivor {
             zxid,
             time_ms: find_time_ms(&directory, zxid),
@@ -99,8 +103,10 @@ impl Survivor {
         tree.restart_without_sessions(self.new_epoch.start_zxid());
         // The list names the lost machines. A member fills it in when it starts.
         tree.set_config_node("", Zxid::ZERO, 0);
+
         let staged =
             directory.stage_snapshot(1, &mut FrozenTree::new(&mut tree), options.snapshot)?;
+
         // The id comes first: with the old id and the new epoch, it would overwrite the old members.
         let id = EnsembleId(random_seed());
         let epoch = self.new_epoch.into();
@@ -120,6 +126,7 @@ fn find_time_ms(directory: &DataDirectory, zxid: Zxid) -> Option<i64> {
     let names = RealDisk.list(dir).ok()?.into_iter().filter_map(|it| FileName::parse(&it.name));
     let logs = names.filter(|name| matches!(name, FileName::Log(first) if *first <= zxid));
     let path = dir.join(logs.max_by_key(|name| name.zxid())?.to_string());
+
     let mut reader = LogReader::open(&RealDisk, &path).ok()?;
     while let LogStep::Entry(entry) = reader.step().ok()? {
         let header: TxnHeader = Reader::new(entry.payload, Limits::default()).read().ok()?;

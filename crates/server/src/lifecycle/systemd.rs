@@ -91,6 +91,7 @@ impl ServiceManager {
                 sleep(RESEND_BACKOFF).await;
                 continue;
             }
+
             ready = None;
             if modes.changed().await.is_err() {
                 return;
@@ -101,6 +102,7 @@ impl ServiceManager {
     async fn ping_watchdog(&self, probe: &LivenessProbe) {
         let Some(watchdog_timeout) = self.watchdog_timeout else { return };
         let interval = watchdog_timeout / PINGS_PER_TIMEOUT;
+
         loop {
             let mut probing = pin!(probe.run());
             if timeout(interval, &mut probing).await.is_err() {
@@ -112,6 +114,7 @@ impl ServiceManager {
                 // The watchdog is the deadline of this wait.
                 probing.await;
             }
+
             self.send(&["WATCHDOG=1"]);
             sleep(interval).await;
         }
@@ -140,6 +143,7 @@ fn watchdog_timeout() -> Option<Duration> {
             return None;
         }
     }
+
     let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
     let is_ours = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
     number("WATCHDOG_USEC").filter(|_| is_ours).map(Duration::from_micros)

@@ -68,6 +68,7 @@ pub(crate) fn answer_bytes_max() -> usize {
 pub(crate) fn reserve_reply(out: &mut Vec<u8>, bytes: usize) -> bool {
     static RESERVING: Mutex<()> = Mutex::new(());
     let _turn = RESERVING.lock();
+
     let len = out.len();
     let must_move = out.capacity() - len <= bytes;
     let needed = if must_move { len + bytes } else { bytes };
@@ -76,6 +77,7 @@ pub(crate) fn reserve_reply(out: &mut Vec<u8>, bytes: usize) -> bool {
         tracing::warn!(bytes, free, "refused a long reply; the memory limit is almost reached");
         return false;
     }
+
     if must_move {
         // Untouched capacity takes no memory, and saves a copy when more output follows.
         out.reserve(2 * bytes);

@@ -110,11 +110,13 @@ impl InputPermit {
         let InputPermit::Granted { check_timer, last_bytes, .. } = self else {
             return Poll::Pending;
         };
+
         loop {
             ready!(check_timer.as_mut().poll(cx));
             if bytes < *last_bytes + MIN_PROGRESS.0 && budget.is_full() {
                 return Poll::Ready(());
             }
+
             *last_bytes = bytes;
             check_timer.as_mut().reset(Instant::now() + MIN_PROGRESS.1);
         }

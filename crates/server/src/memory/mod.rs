@@ -152,6 +152,7 @@ impl Memory {
         if is_short == was_short || self.backpressure.set_memory_short(is_short) == is_short {
             return;
         }
+
         let used = used_bytes / MIB;
         let limit = self.limit_bytes / MIB;
         match is_short {

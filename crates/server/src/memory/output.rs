@@ -97,8 +97,10 @@ impl OutputUsage {
         if new == old {
             return;
         }
+
         self.long_reply = self.long_reply.map(|it| if new > 0 { it } else { 0 });
         let backlog = new.saturating_sub(self.long_reply.unwrap_or(0) as usize);
+
         let recount = |sum: &AtomicUsize, of: fn(usize) -> usize| {
             sum.fetch_add(of(backlog).wrapping_sub(of(self.backlog)), Ordering::Relaxed)
         };
@@ -106,7 +108,9 @@ impl OutputUsage {
         total.bytes.fetch_add(new.wrapping_sub(old), Ordering::Relaxed);
         recount(&total.slow_bytes, |bytes| beyond(SLOW_CLIENT_BYTES, bytes));
         recount(&total.slow_clients, |bytes| usize::from(bytes > SLOW_CLIENT_BYTES));
-        (self.bytes, self.backlog) = (new, backlog);
+
+        self.bytes = new;
+        self.backlog = backlog;
         self.since = (new > 0).then(|| self.since.unwrap_or_else(Instant::now));
     }
 

@@ -86,9 +86,11 @@ impl<K: Clone + Hash + Ord> Table<K> {
             *if is_write { &mut counts.writes } else { &mut counts.reads } += weight;
             counts.rank += weight;
         };
+
         if let Some(counts) = current.get_mut(key) {
             return add(counts);
         }
+
         if current.len() == KEYS_MAX {
             let mut ranks: Vec<u64> = current.values().map(|counts| counts.rank).collect();
             let median = *ranks.select_nth_unstable(KEYS_MAX / 2).1;
@@ -97,6 +99,7 @@ impl<K: Clone + Hash + Ord> Table<K> {
                 counts.rank > 0
             });
         }
+
         add(current.entry(key.to_owned()).or_default());
     }
 
@@ -159,6 +162,7 @@ impl Busiest {
         if matches!(request.op, OpCode::Ping | OpCode::Admin) {
             return;
         }
+
         self.advance(now_ms);
         let count = (request.op.is_write(), request.weight);
         if let Some(path) = request.path() {
@@ -223,6 +227,7 @@ impl Busiest {
             self.recent_clients.begin_period();
         }
         self.recent_period = recent_period;
+
         let period = self.period.max(now_ms / PERIOD_MS);
         for _ in 0..(period - self.period).min(2) {
             self.paths.begin_period();

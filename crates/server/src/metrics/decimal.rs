@@ -39,6 +39,7 @@ impl fmt::Display for JavaDouble {
         if !size.is_finite() {
             return f.write_str(if self.0.is_nan() { "NaN" } else { self.infinity() });
         }
+
         let shortest = format!("{:E}", self.0);
         match shortest.split_once('E') {
             Some((digits, exponent)) if !digits.contains('.') => {

@@ -25,6 +25,7 @@ impl Snapshot {
             let sum = approximate(sampled.sum) + approximate(fraction_us) / 1000.0;
             Sample::Summary { quantiles, count: sampled.count, sum }
         };
+
         let counters = Counter::ALL.iter().map(|it| {
             Family::single(it.name(), it.meaning(), Sample::Counter(approximate(self.counter(*it))))
         });
@@ -35,6 +36,7 @@ impl Snapshot {
             }
             family
         });
+
         let summaries = Summary::ALL.iter().map(|it| {
             let sample = summary(it.name(), "", self.summary(*it), self.fraction_us(*it));
             Family::single(it.name(), it.meaning(), sample)
@@ -46,6 +48,7 @@ impl Snapshot {
             }
             family
         });
+
         counters.chain(counter_sets).chain(summaries).chain(summary_sets).collect()
     }
 
@@ -106,6 +109,7 @@ pub fn process_families(started_ms: u64) -> Vec<Family> {
         ),
         ("process_resident_memory_bytes", "Resident memory.", resident_bytes().map(approximate)),
     ];
+
     let gauges = gauges
         .into_iter()
         .filter_map(|(name, help, value)| Some(Family::single(name, help, Sample::Gauge(value?))));

@@ -111,6 +111,7 @@ impl QuorumGauges {
     fn entries(&self) -> Vec<Entry> {
         let mut named: Vec<(&str, Value)> = vec![("quorum_size", self.size.into())];
         named.extend(self.served_observers.map(|count| ("synced_observers", count.into())));
+
         if let Some(leader) = &self.leader {
             let size = |index: usize| {
                 let bytes = leader.proposal_bytes.map(|bytes| bytes[index]);
@@ -128,6 +129,7 @@ impl QuorumGauges {
                 ("max_proposal_size", size(2)),
             ]);
         }
+
         named.into_iter().map(|(name, value)| Entry::new(name, value)).collect()
     }
 }
@@ -236,6 +238,7 @@ impl GaugeValues {
             ("min_client_response_size", responses.min),
             ("non_mtls_local_conn_count", self.connections.non_mtls_local_count.into()),
         ];
+
         let named = named.into_iter().map(|(name, value)| Entry::new(name, value));
         let quorum = self.quorum.iter().flat_map(QuorumGauges::entries);
         let quotas = self.quotas.iter().flat_map(NamespaceQuota::entries);

@@ -95,6 +95,7 @@ impl OwnCells {
         let durations = Operation::ALL
             .iter()
             .map(|op| ([op.name().into()], histogram(all, |it| &it.durations[op.index()])));
+
         let errors = (1..ERROR_CODES).filter_map(|index| {
             let error = ErrorCode::from_code(-i32::try_from(index).ok()?)?;
             // The variant's name is part of the client's public API, so it never changes.
@@ -103,6 +104,7 @@ impl OwnCells {
         let refusals = Refusal::ALL
             .iter()
             .map(|cause| ([cause.name().into()], counter(all, |it| &it.refusals[cause.index()])));
+
         vec![
             OwnMetric::Requests.family(requests),
             OwnMetric::RequestDuration.family(durations),

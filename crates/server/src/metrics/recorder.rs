@@ -364,9 +364,11 @@ impl Recorder {
         if let Some(keyed) = sets[set.index()].get(key).filter(|keyed| is_live(keyed)) {
             return record(keyed);
         }
+
         if sets[set.index()].len() >= SET_KEYS_MAX && shard.has_released.swap(false, Acquire) {
             sets.iter_mut().for_each(|keys| keys.retain(|_, keyed| is_live(keyed)));
         }
+
         let keys = &mut sets[set.index()];
         if keys.len() < SET_KEYS_MAX
             && key.len() <= super::LABEL_BYTES_MAX

@@ -42,12 +42,15 @@ impl Sampler {
     #[cold]
     fn advance(&mut self, now_ms: i64) -> u64 {
         if now_ms >= self.window_end_ms {
-            (self.window_end_ms, self.stride, self.picks) = (now_ms + WINDOW_MS, 1, 0);
+            self.window_end_ms = now_ms + WINDOW_MS;
+            self.stride = 1;
+            self.picks = 0;
         }
         let weight = self.stride;
         self.picks += 1;
         if self.picks == PICKS_PER_STRIDE {
-            (self.stride, self.picks) = (STRIDE_MAX.min(2 * self.stride), 0);
+            self.stride = STRIDE_MAX.min(2 * self.stride);
+            self.picks = 0;
         }
         self.skips = self.draw_skips();
         weight

@@ -59,10 +59,12 @@ impl Snapshot {
         // The keys of sets outlive a reset, as in Apache ZooKeeper; their values do not.
         let (live, stale): (Vec<_>, Vec<_>) =
             shards.iter().map(Arc::as_ref).partition(|shard| shard.has_generation(generation));
+
         let mut sets = KeyedSums::default();
         stale.iter().for_each(|shard| shard.keyed().iter().for_each(|keyed| sets.add_empty(keyed)));
         live.iter().for_each(|shard| shard.keyed().iter().for_each(|keyed| sets.add(keyed)));
         let (counter_sets, summary_sets) = sets.finish();
+
         Self {
             counters: Counter::ALL.iter().map(|counter| count(&live, *counter)).collect(),
             summaries: Summary::ALL.iter().map(|summary| sampled(&live, *summary)).collect(),
@@ -113,6 +115,7 @@ impl Snapshot {
     #[must_use]
     pub fn entries(&self, gauges: &GaugeValues) -> Vec<Entry> {
         let mut entries = gauges.entries(&self.server);
+
         for counter in Counter::ALL {
             entries.push(Entry::new(counter.name(), self.counter(*counter)));
         }
@@ -121,6 +124,7 @@ impl Snapshot {
                 entries.push(Entry::new(format!("{key}_{}", set.name()), *value));
             }
         }
+
         for summary in Summary::ALL {
             self.summary(*summary).push_entries(summary.name(), &mut entries);
         }
@@ -129,6 +133,7 @@ impl Snapshot {
                 sampled.push_entries(&format!("{key}_{}", set.name()), &mut entries);
             }
         }
+
         entries
     }
 }
@@ -143,6 +148,7 @@ impl ServerStats {
             shards.iter().for_each(|shard| sampled.merge(cells(shard)));
             sampled
         };
+
         let last = shards.iter().find(|shard| read(&shard.server.response_bytes.count) > 0);
         Self {
             packets_received: sum(|shard| &shard.server.packets_received),
@@ -184,11 +190,13 @@ impl Sampled {
         let mut push = |prefix, value: Value| {
             entries.push(Entry::new(format!("{prefix}_{name}"), value));
         };
+
         push("avg", self.average().into());
         push("min", self.min.into());
         push("max", self.max.into());
         push("cnt", self.count.into());
         push("sum", self.sum.into());
+
         let percentiles = ["p50", "p95", "p99", "p999"].into_iter();
         for (prefix, value) in percentiles.zip(self.percentiles.into_iter().flatten()) {
             push(prefix, value.into());

@@ -12,10 +12,12 @@ pub fn render_text(families: &[Family], names: &[String]) -> String {
         let name = line.split(['{', ' ']).next().unwrap_or_default();
         names.is_empty() || names.iter().any(|wanted| wanted == name)
     };
+
     let mut page = String::new();
     for family in families.iter().filter_map(to_model) {
         let text = TextEncoder::new().encode_to_string(&[family]);
         let text = text.expect("a family has a name and a series");
+
         let (comments, mut samples): (Vec<_>, Vec<_>) =
             text.split_inclusive('\n').partition(|line| line.starts_with('#'));
         samples.retain(is_wanted);
@@ -60,6 +62,7 @@ fn to_metric(labels: &Labels, sample: &Sample) -> proto::Metric {
             bucket.set_cumulative_count(*count);
         })
     };
+
     let mut metric = proto::Metric::from_label(labels.iter().map(label).collect());
     match sample {
         Sample::Counter(value) => {

@@ -63,12 +63,14 @@ impl QuantileWindow {
     pub fn advance(&mut self, mut total: Distributions, now_ms: i64) -> Distributions {
         self.checkpoints.retain(|(_, old)| old.generation == total.generation);
         self.baseline.take_if(|old| old.generation != total.generation);
+
         while let Some((_, old)) = self.checkpoints.pop_front_if(|it| now_ms - it.0 >= WINDOW_MS) {
             self.baseline = Some(old);
         }
         if self.checkpoints.back().is_none_or(|last| now_ms - last.0 >= CHECKPOINT_INTERVAL_MS) {
             self.checkpoints.push_back((now_ms, total.clone()));
         }
+
         for (name, old) in self.baseline.iter().flat_map(|old| &old.by_name) {
             if let Some(new) = total.by_name.get_mut(name) {
                 new.subtract(old);

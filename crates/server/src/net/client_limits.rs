@@ -108,12 +108,14 @@ impl ClientLimits {
                 (labels.map(String::from), Sample::Counter(approximate(it.exceeded(kind))))
             })
         });
+
         let listed = self.listed.lock().clone();
         let clients = listed.into_iter().filter(|(_, last_ms)| now_ms - last_ms < LISTED_MS).map(
             |((rule, mode, address), _)| {
                 ([rule, address.to_string(), mode.into()], Sample::Gauge(1.0))
             },
         );
+
         let is_valid = self.file_error.lock().is_none();
         [
             OwnMetric::LimitExceeded.family(exceeded),

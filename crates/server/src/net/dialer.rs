@@ -121,6 +121,7 @@ impl Host {
             // After a timeout too, the addresses known by then are tried.
             let _ = timeout(limit, lookup_ended).await;
         }
+
         let addresses = self.addresses.borrow().clone();
         if addresses.is_empty() {
             let error = self.lookup_error.borrow().clone();
@@ -128,6 +129,7 @@ impl Host {
                 error.unwrap_or_else(|| "the name lookup timed out".into()),
             ));
         }
+
         let (socket, address) = connect_to_any(addresses, port, self.connect_timeout).await?;
         self.addresses.borrow_mut().sort_by_key(|known| *known != address);
         tls.connect(super::socket::for_peer(socket)?, unbracketed(&self.name)).await
@@ -193,6 +195,7 @@ async fn first_success<T, F: Future<Output = io::Result<T>>>(
         if attempts.is_empty() {
             return Err(first_error.unwrap_or_else(|| io::Error::other("no address is known")));
         }
+
         let any_ended = poll_fn(|cx| {
             let ended = attempts.iter_mut().enumerate().find_map(|(index, attempt)| {
                 let Poll::Ready(result) = attempt.as_mut().poll(cx) else { return None };

@@ -23,6 +23,7 @@ impl Identities {
             free_bytes = rest;
             names.push(format!("{}:{}", id.scheme(), public_name(schemes, id)));
         }
+
         names.extend((!is_complete).then(|| "...".to_owned()));
         Identities(names.into())
     }

@@ -208,9 +208,11 @@ impl Link {
                 Err(_) => self.abort(outbox),
             }
         }
+
         if outbox.unsent_bytes() < before {
             self.drained.notify_all();
         }
+
         outbox.buffer.compact();
         outbox.buffer.shrink(2 * SNAPSHOT_BUFFER_BYTES);
     }
@@ -284,6 +286,7 @@ impl Link {
             }
             self.transport.shutdown(Shutdown::Write);
         };
+
         let discard = async {
             let mut received = BytesMut::new();
             while self.transport.read_more(&mut received).await.is_ok() {
@@ -291,6 +294,7 @@ impl Link {
                 tokio::task::yield_now().await;
             }
         };
+
         if self.outbox.lock().is_lingering {
             // A peer that takes longer finds the leader by an election.
             let _ = timeout(LINGER_TIMEOUT, async { tokio::join!(send, discard) }).await;
@@ -301,7 +305,8 @@ impl Link {
     fn abort(&self, outbox: &mut Outbox) {
         outbox.is_closed = true;
         outbox.buffer = SendBuffer::default();
-        (outbox.backlog, outbox.backlog_bytes) = (VecDeque::new(), 0);
+        outbox.backlog = VecDeque::new();
+        outbox.backlog_bytes = 0;
         self.drained.notify_all();
         self.blocked.notify_one();
         // This gives the reader an EOF.
@@ -317,7 +322,8 @@ impl Link {
         while let Some(chunk) = outbox.backlog.pop_front() {
             outbox.buffer.bytes.extend(chunk);
         }
-        (outbox.backlog_bytes, outbox.is_syncing) = (0, true);
+        outbox.backlog_bytes = 0;
+        outbox.is_syncing = true;
         SyncWriter(self.clone())
     }
 
@@ -368,6 +374,7 @@ impl Write for SyncWriter {
         if outbox.is_closed {
             return Err(io::ErrorKind::BrokenPipe.into());
         }
+
         outbox.buffer.bytes.extend_from_slice(bytes);
         link.send(&mut outbox);
         Ok(bytes.len())

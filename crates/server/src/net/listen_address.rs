@@ -71,6 +71,7 @@ impl Resolved {
             Resolved::Everywhere(port) => return listen_everywhere(*port, backlog),
             Resolved::FirstOf(addresses) => addresses,
         };
+
         let mut last_error = io::Error::new(ErrorKind::NotFound, "the name has no address");
         for address in addresses {
             match bind_to(*address, backlog) {

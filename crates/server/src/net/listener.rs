@@ -50,6 +50,7 @@ pub(crate) async fn accept_peers<F: Future<Output = io::Result<()>> + 'static>(
     let failures = Rc::new(HandshakeFailures::default());
     let mut pending = ConnectionTasks::default();
     let mut flood = LogLimiter::default();
+
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -59,6 +60,7 @@ pub(crate) async fn accept_peers<F: Future<Output = io::Result<()>> + 'static>(
             sleep(ACCEPT_RETRY).await;
             continue;
         };
+
         let from = SocketAddr::new(from.ip().to_canonical(), from.port());
         let tls = tls.clone();
         let handshake = handshake.clone();
@@ -68,6 +70,7 @@ pub(crate) async fn accept_peers<F: Future<Output = io::Result<()>> + 'static>(
             let result = timeout(HANDSHAKE_TIMEOUT, handshake(transport)).await;
             result.unwrap_or_else(|_| Err(io::Error::other("handshake timed out")))
         };
+
         let task = spawn_local(async move {
             let Err(error) = admit.await else { return failures.record_success(from.ip()) };
             // Health probes connect and disconnect constantly, so that is not logged.
@@ -77,6 +80,7 @@ pub(crate) async fn accept_peers<F: Future<Output = io::Result<()>> + 'static>(
                 tracing::warn!(%from, "refused on the {port} port: {error}");
             }
         });
+
         if let Some(from) = pending.add(from.ip(), task.abort_handle())
             && flood.should_log()
         {

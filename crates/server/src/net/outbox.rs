@@ -206,6 +206,7 @@ impl<S: Socket> Outbox<S> {
                 return Flushed::Ended;
             }
         }
+
         self.pool.put(std::mem::take(&mut self.buffer).bytes);
         self.update_usage();
         if self.stage == Stage::Closing {

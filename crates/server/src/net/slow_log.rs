@@ -54,12 +54,14 @@ impl SlowLog {
         let queue_ms = until(times.started_ms);
         let ends = [times.prepared_ms, times.durable_ms, times.committed_ms, times.ordered_ms];
         let [prepare_ms, disk_ms, commit_ms, order_ms] = ends.map(|end| end.map(&mut until));
+
         let path = subject.path.filter(|path| path.starts_with(b"/"));
         let path = path.map(shorten_path);
         // The variants have the names of ZooKeeper's operations.
         let mut op = format!("{:?}", subject.op);
         op[..1].make_ascii_lowercase();
         let identity = client.identities.lock().joined();
+
         tracing::info!(
             peer = %client.peer,
             session = %client.state.session(),

@@ -34,6 +34,7 @@ impl ConnectionThrottle {
         // With weights, the configured counts are in units of new global sessions.
         let unit = settings.weights.map_or(1, |weights| u64::from(weights.global_session));
         let tokens_max = u64::from(settings.tokens) * unit;
+
         ConnectionThrottle {
             tokens_max,
             fill_count: u64::from(settings.fill_count) * unit,
@@ -100,6 +101,7 @@ impl ConnectionThrottle {
                 self.drop_probability = less.max(0.0);
             }
         }
+
         random < self.drop_probability
     }
 

@@ -28,12 +28,14 @@ fn record_packet(recorder: &Recorder, payload: &[u8]) {
     let bytes = payload.len() as u64;
     recorder.packet_sent();
     recorder.response_encoded(bytes);
+
     match payload.first_chunk().map(|xid| i32::from_be_bytes(*xid)) {
         Some(ReplyHeader::NOTIFICATION_XID) => recorder.add(Counter::WatchBytes, bytes),
         // As in Java, ping and auth replies do not count as response bytes.
         Some(ReplyHeader::PING_XID | ReplyHeader::AUTH_XID) | None => {}
         Some(_) => recorder.add(Counter::ResponseBytes, bytes),
     }
+
     let error = payload.get(ERROR_OFFSET..).and_then(|rest| rest.first_chunk());
     if let Some(code) = error.map(|code| i32::from_be_bytes(*code)).filter(|code| *code != 0) {
         recorder.error_sent(code);

@@ -68,6 +68,7 @@ impl PeerAuth {
         received: &mut BytesMut,
     ) -> io::Result<()> {
         let Some(sasl) = &self.sasl else { return Ok(()) };
+
         let begins = begins_exchange(transport, received);
         if !sasl.is_required {
             // A callback request ends here. Other errors recur on the caller's next read.
@@ -79,6 +80,7 @@ impl PeerAuth {
                 "it did not authenticate; set quorum.auth.learnerRequireSasl=true on that server",
             ));
         }
+
         match self.run_acceptor(&sasl.server, transport, received).await {
             Err(error) if error.kind() == ErrorKind::Other => {
                 // The connection is closed whether or not the peer learns why.
@@ -116,6 +118,7 @@ impl PeerAuth {
             let (_, token) = receive(transport, received).await?;
             let step;
             (step, acceptor) = self.run_step(acceptor, token).await?;
+
             match step {
                 Step::Challenge(token) => {
                     send(transport, QuorumAuthStatus::InProgress, Some(&token)).await?
@@ -149,6 +152,7 @@ impl PeerAuth {
         let (Some(sasl), Some(initiators)) = (&self.sasl, &self.initiators) else {
             return Ok(BytesMut::new());
         };
+
         let principal = sasl.principal_of(unbracketed(host));
         let result =
             timeout(EXCHANGE_TIMEOUT, run_initiator(initiators, &principal, transport)).await;
@@ -211,6 +215,7 @@ async fn run_initiator(
                 "the peer refused the credentials; its log has the cause",
             ));
         }
+
         // A peer that reports success early has not shown its own credentials.
         match (status, initiator.step(&reply).map_err(io::Error::other)?) {
             (QuorumAuthStatus::InProgress, Some(next)) => token = next,
@@ -249,6 +254,7 @@ async fn receive(
                 "the peer does not use SASL; it may lack quorum.auth.enableSasl",
             ));
         }
+
         if let Some((packet, length)) =
             QuorumAuthPacket::read(received).map_err(io::Error::other)?
         {
@@ -256,6 +262,7 @@ async fn receive(
             received.advance(length);
             return Ok(message);
         }
+
         transport.read_more(received).await?;
     }
 }

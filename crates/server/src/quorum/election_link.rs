@@ -168,20 +168,18 @@ impl ElectionLink {
         inbound: mpsc::Receiver<Inbound>,
     ) -> ElectionLink {
         let view = context.directory.view.clone();
-        let claimed = Vec::new();
-        let (unreachable, failure, backoff, caller, rival) = Default::default();
         ElectionLink {
             context,
             peer,
             vote,
             inbound,
             view,
-            claimed,
-            unreachable,
-            failure,
-            backoff,
-            caller,
-            rival,
+            claimed: Vec::new(),
+            unreachable: None,
+            failure: Rc::default(),
+            backoff: Duration::ZERO,
+            caller: None,
+            rival: Rival::default(),
         }
     }
 
@@ -242,12 +240,14 @@ impl ElectionLink {
             let claimed = std::mem::take(&mut self.claimed).into_iter();
             endpoints.extend(claimed.filter(|it| !endpoints.contains(it)).collect::<Vec<_>>());
         }
+
         let LinkContext { directory, auth, me, multi_address, .. } = &*self.context;
         match dial_and_greet(directory, auth, *me, *multi_address, &endpoints).await {
             Ok(connection) => {
                 if self.unreachable.take().is_some() {
                     tracing::info!(server = self.peer.0, "peer reachable again");
                 }
+
                 if self.context.me > self.peer {
                     return Some(connection);
                 }
@@ -267,6 +267,7 @@ impl ElectionLink {
                         "cannot connect to peer's election port"
                     );
                 }
+
                 self.unreachable = Some(why);
                 self.submit(Input::Unreachable(self.peer));
                 None
@@ -292,6 +293,7 @@ impl ElectionLink {
             Ok(next) => return next,
             Err(error) => self.failure.log(self.peer, &error),
         }
+
         if let Some(call) = waiting {
             return self.handle_inbound(Inbound::Established(call)).await;
         }
@@ -299,6 +301,7 @@ impl ElectionLink {
             self.submit(Input::Unreachable(self.peer));
             return None;
         }
+
         self.backoff = match started.elapsed() < SHORT_LIVED {
             true => (2 * self.backoff).clamp(BACKOFF_MIN, BACKOFF_MAX),
             false if self.context.me < self.peer => BACKOFF_MIN,
@@ -308,12 +311,14 @@ impl ElectionLink {
         if is_long {
             self.submit(Input::Unreachable(self.peer));
         }
+
         tokio::select! {
             biased;
             Some(call) = self.inbound.recv() => return self.handle_inbound(call).await,
             Ok(()) = self.vote.changed(), if is_long => {}
             () = sleep(self.backoff) => {}
         }
+
         // If the peer is down, the failed attempt keeps the election from waiting for it.
         self.connect().await
     }
@@ -325,9 +330,11 @@ impl ElectionLink {
     ) -> io::Result<Option<Connection>> {
         transport.set_user_timeout(self.user_timeout_ms())?;
         let mut addresses = self.committed_addresses();
+
         // Resend the vote: the peer may have restarted or missed it.
         self.vote.mark_changed();
         let started = Instant::now();
+
         loop {
             self.receive_votes(&mut received)?;
             tokio::select! {
@@ -421,6 +428,7 @@ impl ElectionLink {
             WrongProtocol::detect(received)
                 .map_or_else(|| io::Error::other(error), io::Error::other)
         };
+
         while let Some(payload) = frames.next_frame().map_err(unreadable)? {
             match ElectionNotification::read(payload) {
                 Ok(message) => {
@@ -436,6 +444,7 @@ impl ElectionLink {
                 }
             }
         }
+
         received.advance(frames.consumed());
         Ok(())
     }

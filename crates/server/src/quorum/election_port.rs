@@ -71,6 +71,7 @@ impl ElectionPort {
         let Some(links) = &self.context.driver.links else { return };
         let (sender, inbound) = mpsc::channel(INBOUND_MAX);
         self.peers.borrow_mut().insert(peer, sender);
+
         let port = self.clone();
         let mut stage = self.stage.clone();
         let mut link =
@@ -82,6 +83,7 @@ impl ElectionPort {
                 () = link.run() => {}
                 () = closing(&mut stage) => {}
             }
+
             port.peers.borrow_mut().remove(&peer);
             if let Some(links) = &port.context.driver.links {
                 links.unsubscribe_votes(peer);
@@ -95,11 +97,13 @@ impl ElectionPort {
         let (greeting, mut rest) = read_greeting(&transport).await?;
         let LinkContext { directory, auth, me, .. } = &*self.context;
         auth.accept_after_greeting(&transport, &mut rest).await?;
+
         let initiator = greeting.server;
         if initiator == *me {
             let reason = format!("its myid is {}, like this server's", initiator.0);
             return Err(io::Error::other(reason));
         }
+
         let is_running = self.peers.borrow().contains_key(&initiator);
         // An unlisted server gets a task too, so that it finds the leader and follows without a vote.
         if !directory.is_listed(initiator) {
@@ -110,9 +114,11 @@ impl ElectionPort {
                 return Err(io::Error::other(reason));
             }
         }
+
         if !is_running {
             self.start_peer(initiator);
         }
+
         let caller = identify(&transport, initiator, greeting.addresses.clone(), directory)?;
         let call = if initiator > *me {
             Inbound::Established(Call { caller, transport, received: rest })
@@ -146,6 +152,7 @@ pub(super) async fn read_greeting(
         {
             return Ok((greeting, received.split_off(consumed)));
         }
+
         transport.read_more(&mut received).await?;
         if let Some(protocol) = WrongProtocol::detect(&received) {
             return Err(io::Error::other(protocol));

@@ -26,18 +26,21 @@ fn run(driver: &Weak<Driver>, interval: Duration, mut detector: BusyDetector) {
     loop {
         thread::sleep(interval);
         let Some(driver) = driver.upgrade() else { return };
+
         let sample = CoreSample {
             now_ms: driver.clock.mono_ms(),
             cpu_ms: cpu_time().as_millis().try_into().unwrap_or(i64::MAX),
             ticked_at_ms: driver.ticked_at_ms.load(Ordering::Relaxed),
             has_progress: driver.has_progress.swap(false, Ordering::Relaxed),
         };
+
         // On an overloaded machine, a busy core may get as little CPU time as a blocked one.
         let Some(links) =
             driver.links.as_ref().filter(|_| detector.check(sample, has_runnable_thread))
         else {
             continue;
         };
+
         for link in links.admitted() {
             link.send_keepalive();
             // The overdue tick runs the next turn, and must not find this peer silent.

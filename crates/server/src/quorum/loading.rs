@@ -60,10 +60,12 @@ impl Announcer {
         let view = MembershipView { membership, own };
         let auth = PeerAuth::new(ensemble);
         auth.set_members(ensemble.me(), &view);
+
         let (_, views) = watch::channel(view.clone());
         let directory = Directory::new(views, ensemble.connect_timeout(), tls.clone());
         let tasks = RefCell::default();
         let announcer = Rc::new(Announcer { ensemble: ensemble.clone(), directory, auth, tasks });
+
         view.members().for_each(|(peer, _)| announcer.serve(peer, None));
         for (_, listener) in ports.election {
             let announcer = announcer.clone();
@@ -103,6 +105,7 @@ impl Announcer {
                 dial_and_greet(directory, auth, me, ensemble.multi_address, &endpoints).await?.0
             }
         };
+
         if is_kept {
             let vote = Vote { epoch: Epoch::ZERO, zxid: Zxid::NONE, leader: me };
             let abstention = Notification { state: State::Looking, vote, round: 0 };
@@ -110,6 +113,7 @@ impl Announcer {
             let frame = frame_notification(abstention, &ensemble.membership, Some(&report));
             transport.write_all(frame).await?;
         }
+
         loop {
             transport.read_more(&mut BytesMut::new()).await?;
         }

@@ -34,6 +34,7 @@ impl MasterPort {
         let mut followed = links.followed.subscribe();
         let mut stage = self.stage.clone();
         let mut view = self.quorum.directory.view.clone();
+
         loop {
             let addresses = self.addresses(&view.borrow());
             let mut listeners = JoinSet::new();
@@ -42,6 +43,7 @@ impl MasterPort {
                     listeners.spawn_local(self.clone().listen(address.clone()));
                 }
             }
+
             tokio::select! {
                 Ok(()) = followed.changed() => {}
                 Ok(_) = view.wait_for(|view| self.addresses(view) != addresses) => {}

@@ -51,6 +51,7 @@ pub(super) fn spawn(driver: Arc<Driver>, path: PathBuf) {
             thread::sleep(POLL_INTERVAL);
         }
     });
+
     match spawned {
         Ok(_) => drop(tokio::task::spawn_local(report(driver, path, answers))),
         Err(error) => log(&path, &Answer::Unreadable(error.to_string())),
@@ -67,6 +68,7 @@ async fn report(driver: Arc<Driver>, path: PathBuf, mut answers: mpsc::Receiver<
             Ok(None) => return,
             Err(_) => (0, Answer::Unreadable("the read has not returned in time".into())),
         };
+
         let has_changed = last.as_ref() != Some(&answer);
         if has_changed || answer == Answer::Yes {
             let until_ms = (answer == Answer::Yes).then(|| read_ms + i64::from(LEASE_MS));

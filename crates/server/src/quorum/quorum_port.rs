@@ -170,6 +170,7 @@ pub(super) async fn admit_learner(
             "admitting a server that no server.N line names; it has no vote"
         );
     }
+
     tokio::task::spawn_local(async move {
         let Some(links) = &quorum.driver.links else { return };
         links.add_pending(&link, message, &quorum.driver.inbox);
@@ -187,11 +188,13 @@ async fn read_handshake(
 ) -> io::Result<(Arc<Link>, PeerMessage, BytesMut)> {
     let mut received = BytesMut::new();
     quorum.auth.accept(&transport, &mut received).await?;
+
     loop {
         reject_unexpected_sasl(&received)?;
         if let Some(wrong_protocol) = WrongProtocol::detect(&received) {
             return Err(io::Error::other(wrong_protocol));
         }
+
         let run = Bytes::copy_from_slice(&received);
         let mut packets = Packets::new(&run, Limits::default());
         if let Some(packet) = packets.next_packet().map_err(io::Error::other)? {
@@ -199,17 +202,20 @@ async fn read_handshake(
             if !matches!(kind, Some(PacketKind::FollowerInfo | PacketKind::ObserverInfo)) {
                 return Err(io::Error::other("it sent no server id"));
             }
+
             let info = LearnerInfo::read_any(packet.data.unwrap_or_default());
             let LearnerInfo { server: learner, protocol, .. } = info.map_err(io::Error::other)?;
             if protocol < LearnerInfo::PROTOCOL {
                 return Err(io::Error::other("it is a ZooKeeper before 3.4, too old to join"));
             }
+
             let is_follower = kind == Some(PacketKind::FollowerInfo);
             if role == PeerRole::Learner {
                 quorum.wait_for_hand_over().await;
             }
             quorum.check_port(learner, !is_follower, role).map_err(io::Error::other)?;
             quorum.check_learner(learner).map_err(io::Error::other)?;
+
             let message = PeerMessage::decode_from_learner(&packet).map_err(io::Error::other)?;
             let link = Link::new(learner, transport);
             if packet.announces_extensions() {
@@ -217,6 +223,7 @@ async fn read_handshake(
             }
             return Ok((link, message, BytesMut::from(&run[packets.consumed()..])));
         }
+
         if received.len() > READ_BYTES {
             return Err(io::Error::other("it sent no server id"));
         }
@@ -234,11 +241,13 @@ async fn serve(quorum: &QuorumContext, link: Arc<Link>, role: PeerRole, remainde
         ended = read(quorum, &link, role, remainder) => ended,
         () = sending => Ok(()),
     };
+
     if let Some(links) = &quorum.driver.links {
         links.on_closed(&link, &quorum.driver.inbox);
         quorum.driver.drive();
     }
     link.finish().await;
+
     match ended {
         Err(error) if error.kind() == io::ErrorKind::Other => {
             tracing::warn!(server = link.peer.0, %error, "malformed packet from peer");
@@ -278,6 +287,7 @@ async fn read(
             if packet.announces_extensions() {
                 link.enable_extensions();
             }
+
             match message {
                 PeerMessage::HandOver if quorum.refuse_restore_beside_java(link) => continue,
                 PeerMessage::HandOverRefused => {
@@ -290,22 +300,27 @@ async fn read(
                 ),
                 _ => {}
             }
+
             is_snapshot_next = matches!(message, PeerMessage::Zab(Packet::Snap(_)));
             inputs.push(PeerInput::Message(link.peer, message));
         }
+
         received.advance(packets.consumed());
         link.stats.received.fetch_add(inputs.len() as u64, Ordering::Relaxed);
+
         if inputs.is_empty() && !received.is_empty() {
             inputs.push(PeerInput::Zab(Input::Receiving(link.peer)));
         }
         if !inputs.is_empty() && !quorum.driver.submit_from_link(link, inputs.drain(..)) {
             return Ok(());
         }
+
         spent += started.elapsed();
         if spent >= READ_TIME_MAX {
             spent = Duration::ZERO;
             tokio::task::yield_now().await;
         }
+
         if is_snapshot_next {
             let position = link.wait_for_snapshot_request().await;
             let remainder = SnapshotReceiver { driver: quorum.driver.clone() }
@@ -316,6 +331,7 @@ async fn read(
                 continue;
             }
         }
+
         if role == PeerRole::Leader {
             // Only learners apply backpressure. A leader must read acknowledgments even while its
             // own disk is slow, and learners limit the requests that they forward.
@@ -326,6 +342,7 @@ async fn read(
                 sleep(RELAY_POLL_INTERVAL).await;
             }
         }
+
         let more = link.transport.read_more(&mut received).await;
         more.map_err(|error| WrongProtocol::detect(&received).map_or(error, io::Error::other))?;
     }
@@ -380,6 +397,7 @@ fn spawn_transfer(quorum: &QuorumContext, run: impl FnOnce(SyncSource<'_>) + Sen
 async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
     let driver = &quorum.driver;
     let Some(links) = &driver.links else { return };
+
     let endpoints = || quorum.directory.endpoints(leader, |peer| peer.quorum_port);
     let mut last_error = None;
     for backoff_ms in RETRIES_MS {
@@ -394,6 +412,7 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
             }
         }
     }
+
     if let Some(error) = last_error {
         let address = describe(&endpoints());
         tracing::warn!(server = leader.0, address, %error, "cannot connect to leader's quorum port");
@@ -407,6 +426,7 @@ async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
 async fn observe(quorum: Rc<QuorumContext>, master: ServerId, attempt: Attempt) {
     let driver = &quorum.driver;
     let (Some(links), Some(port)) = (&driver.links, quorum.master_port) else { return };
+
     let endpoints = quorum.directory.endpoints(master, |_| port);
     match connect(&quorum, &endpoints).await {
         Ok(connected) => learn(&quorum, master, attempt, connected).await,

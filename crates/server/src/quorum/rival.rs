@@ -47,6 +47,7 @@ pub(super) fn identify(
         }
         _ => directory.election_addresses(server).contains(address),
     };
+
     Ok(Caller {
         source,
         names_listed_address: addresses.iter().any(is_listed),

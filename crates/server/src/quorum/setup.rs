@@ -76,6 +76,7 @@ pub(crate) async fn open_ports(ensemble: &Ensemble) -> Result<Ports, (String, io
         }
         failure.filter(|_| listeners.is_empty()).map_or(Ok(listeners), Err)
     };
+
     let [election, quorum] = peer_addresses(&ensemble.address, ensemble.listen_on_all_ips);
     Ok(Ports { election: open(election).await?, quorum: open(quorum).await? })
 }
@@ -100,6 +101,7 @@ pub(crate) fn quorum_settings(ensemble: &Ensemble, config: &ServerConfig) -> Quo
     let tick_ms = i64::from(config.sessions.tick_time_ms);
     let ticks = |count: u32| tick_ms * i64::from(count);
     let outstanding_max = config.limits.global_outstanding_limit;
+
     QuorumSettings {
         me: ensemble.me(),
         ensemble: (*ensemble.membership.committed).clone(),
@@ -169,8 +171,10 @@ impl QuorumTasks {
             let sync_limit_ms = tick_ms * i64::from(ensemble.sync_limit);
             keepalive::spawn(&driver, Duration::from_millis(timeout_ms.into()), sync_limit_ms);
         }
+
         let directory = Rc::new(Directory::new(view, ensemble.connect_timeout(), tls));
         let auth = Rc::new(PeerAuth::new(&ensemble));
+
         let context = Rc::new(LinkContext {
             auth: auth.clone(),
             driver: driver.clone(),
@@ -183,6 +187,7 @@ impl QuorumTasks {
         let peers = RefCell::default();
         let election = Rc::new(ElectionPort { context, is_strict, stage, peers });
         election.start();
+
         let quorum = Rc::new(QuorumContext {
             driver,
             me: ensemble.me(),
@@ -195,12 +200,14 @@ impl QuorumTasks {
             master_port: ensemble.observer_master_port,
         });
         spawn_local(run_jobs(quorum.clone(), jobs));
+
         let listens_everywhere = ensemble.listen_on_all_ips;
         if let Some(port) = ensemble.observer_master_port {
             let quorum = quorum.clone();
             let stage = election.stage.clone();
             spawn_local(Rc::new(MasterPort { quorum, port, listens_everywhere, stage }).run());
         }
+
         if let Some(path) = ensemble.oracle_path {
             let voters = &ensemble.membership.committed.quorum;
             if !matches!(voters, Quorum::Majority(voters) if voters.len() == 2) {
@@ -210,6 +217,7 @@ impl QuorumTasks {
             }
             oracle::spawn(quorum.driver.clone(), path);
         }
+
         (PeerAcceptors { election, quorum, listens_everywhere }, ports)
     }
 }

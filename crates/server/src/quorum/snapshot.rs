@@ -44,6 +44,7 @@ impl Read for ChunkReader {
                 None => return Ok(0),
             }
         }
+
         let taken = into.len().min(self.first.len());
         self.first.copy_to_slice(&mut into[..taken]);
         Ok(taken)
@@ -72,6 +73,7 @@ impl SnapshotReceiver {
         let is_starved = Arc::new(AtomicBool::new(false));
         let into = ChunkReader { first: prefix, rest, is_starved: is_starved.clone() };
         let mut taken = pin!(self.clone().spawn_exclusive(link.clone(), position, into));
+
         let mut chunk = vec![0; 64 << 10];
         let mut has_progress = false;
         let mut time = tokio::time::interval(REPORT_INTERVAL);
@@ -92,6 +94,7 @@ impl SnapshotReceiver {
                     continue;
                 }
             };
+
             match link.transport.try_read(&mut chunk) {
                 Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
                 Ok(read) => {
@@ -114,6 +117,7 @@ impl SnapshotReceiver {
     ) -> io::Result<Remainder> {
         let links = self.driver.links.as_ref().ok_or(io::ErrorKind::NotConnected)?;
         let transfer_guard = links.transfer.clone().lock_owned().await;
+
         let (done, is_done) = oneshot::channel();
         std::thread::Builder::new().name("take-state".into()).spawn(move || {
             let mut remainder = self
@@ -126,10 +130,12 @@ impl SnapshotReceiver {
                     }
                     Vec::new()
                 });
+
             remainder.extend_from_slice(&chunks.first);
             // The link's task may have ended.
             let _ = done.send((remainder, chunks.rest));
         })?;
+
         is_done.await.map_err(io::Error::other)
     }
 
@@ -146,11 +152,13 @@ impl SnapshotReceiver {
         let ids = (*number, random_seed());
         let (tree, remainder) =
             shared.stage_snapshot(chunks, position, ids, &|| link.is_closed())?;
+
         tracing::info!(
             zxid = %position.zxid,
             nodes = tree.node_count(),
             "received snapshot from leader"
         );
+
         if !self.driver.submit_from_link(link, [PeerInput::SnapshotReceived(position, tree)]) {
             shared.staging.lock().discard(&position)?;
         }

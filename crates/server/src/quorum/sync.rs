@@ -48,8 +48,10 @@ impl SyncSource<'_> {
     ) {
         let driver = self.driver;
         let Some((writer, links)) = writer.zip(driver.links.as_ref()) else { return };
+
         let upto = state.view().last_zxid();
         let start = since.and_then(|since| self.find_diff(writer.link(), since, upto, is_in_epoch));
+
         self.transfer(writer, |writer| {
             let counter = match start {
                 Some(start) => links.diffs.run(Summary::InflightDiffCount, &driver.metrics, || {
@@ -70,6 +72,7 @@ impl SyncSource<'_> {
         let server = writer.link().peer.0;
         let started = Instant::now();
         let cursor = writer.link().log_cursor.lock().unwrap_or(LogCursor::after(since));
+
         self.transfer(writer, |writer| {
             let transactions = self.send_log(cursor, upto, writer)?;
             let took_ms = started.elapsed().as_millis();
@@ -114,12 +117,14 @@ impl SyncSource<'_> {
         let share = u64::from(self.log_share?);
         let started = Instant::now();
         self.driver.log.wait_until_written(LOG_WRITE_TIMEOUT);
+
         // The newest snapshot file may be compressed, or much older than the tree.
         let snapshot = tree_bytes(&self.driver.shared.replica.read().tree) as u64;
         let bytes_max = if share == 0 { u64::MAX } else { snapshot / 1000 * share };
         // Other learners hold the whole DIFF. A Java leader sends up to a third of a snapshot.
         let held_max = if is_in_epoch && link.has_extensions() { u64::MAX } else { snapshot / 3 };
         let small = MemoryBudget::HISTORY.bytes() as u64;
+
         let found = self.driver.shared.find_diff(since, upto, &|bytes| {
             bytes <= bytes_max
                 && (bytes <= small || bytes <= held_max && started.elapsed() < DIFF_CHECK_TIMEOUT)
@@ -156,6 +161,7 @@ impl SyncSource<'_> {
         writer: &mut ProgressWriter,
     ) -> io::Result<u64> {
         *writer.writer.link().log_cursor.lock() = Some(cursor);
+
         let mut chunk = Vec::with_capacity(2 * CHUNK_BYTES);
         let mut count = 0;
         let end = self.driver.shared.send_log(cursor, upto, &mut |packet| {
@@ -167,6 +173,7 @@ impl SyncSource<'_> {
             }
             Ok(())
         })?;
+
         *writer.writer.link().log_cursor.lock() = Some(end);
         writer.write_all(&chunk).map(|()| count)
     }

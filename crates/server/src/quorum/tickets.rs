@@ -63,6 +63,7 @@ impl Initiators {
                 tracing::error!(%error, "failed to spawn Kerberos thread; cannot join the ensemble");
             }
         }
+
         Self { login, requests, principals }
     }
 
@@ -110,6 +111,7 @@ impl Renewer {
                 renewed = Instant::now();
                 due = renewed + pause;
             }
+
             match requests.recv_timeout(due.saturating_duration_since(Instant::now())) {
                 Ok(Request::Start { principal, reply }) if !reply.is_closed() => {
                     // The connection may have timed out meanwhile.
@@ -140,6 +142,7 @@ impl Renewer {
                 Err(error) => failure = failure.or(Some(error)),
             }
         }
+
         match &failure {
             Some(error) if self.failure != failure => {
                 tracing::warn!(%error, "cannot get Kerberos tickets; retrying");
@@ -148,6 +151,7 @@ impl Renewer {
             _ => {}
         }
         self.failure = failure;
+
         if self.failure.is_some() {
             pause = pause.min(self.backoff);
             self.backoff = (2 * self.backoff).min(BACKOFF_MAX);

@@ -54,11 +54,13 @@ impl Authorizer {
         let header = request.head.headers.get("authorization");
         let header = header.ok_or_else(|| unauthorized("Auth info is missing for the command"))?;
         let header = String::from_utf8_lossy(header.as_bytes());
+
         let identities = self.authenticate(&header, request.peer.ip(), request.subject.as_deref());
         let identities = identities.ok_or_else(|| unauthorized("Not authenticated"))?;
         if self.is_granted(&identities, access, root_acl) {
             return Ok(());
         }
+
         let mut error = "Not authorized".to_owned();
         if !self.policy.is_satisfied_by(&identities) {
             error += "; the server enforces another scheme, so use the superuser, or name this \

@@ -45,6 +45,7 @@ pub(super) fn busiest(
         request.query("limit").next().map_or(Some(LIMIT_DEFAULT), parse).ok_or_else(|| {
             Refusal::new(StatusCode::BAD_REQUEST, format!("limit must be from 1 to {LIMIT_MAX}"))
         })?;
+
     let view = status.busiest(limit);
     Ok(reply.show(Lists {
         window_ms: view.window_ms,

@@ -59,6 +59,7 @@ pub(super) fn connections(status: &StatusCollector, has_details: bool) -> Connec
             details: has_details.then(|| details(&client, idle_timeout_ms)),
         }
     };
+
     let list = |is_tls| -> LazyList<Box<dyn Iterator<Item = Connection>>> {
         let clients = status.clients(None).filter(move |client| client.is_tls == is_tls);
         LazyList(RefCell::new(Box::new(clients.map(describe))))
@@ -71,6 +72,7 @@ fn details(client: &ClientView, idle_timeout_ms: i64) -> Details {
     let Some(session) = &client.connection.session else {
         return Details { established, session_timeout: idle_timeout_ms, ..Details::default() };
     };
+
     Details {
         session_id: session.id.0,
         last_operation: Some(session.last_operation.map_or("NA", OpCode::letters)),

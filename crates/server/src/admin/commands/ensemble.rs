@@ -46,6 +46,7 @@ pub(super) fn observers(status: &StatusCollector) -> Value {
             "last_zxid": last_zxid.0,
         })
     });
+
     json!({"synced_observers": links.len(), "observers": observers.collect::<Value>()})
 }
 
@@ -55,6 +56,7 @@ pub(super) fn voting_view(status: &StatusCollector, mode: Mode) -> Value {
         let config = &member.view.membership.committed;
         config.addresses.iter().filter(|(id, _)| config.is_voter(**id))
     });
+
     let voters = voters.map(|(id, member)| {
         let own_port = status.client_address().filter(|_| id.0 == status.conf.server_id);
         let voter = json!({
@@ -65,6 +67,7 @@ pub(super) fn voting_view(status: &StatusCollector, mode: Mode) -> Value {
         });
         (id.0, voter)
     });
+
     json!({"current_config": voters.collect::<BTreeMap<_, _>>()})
 }
 
@@ -73,6 +76,7 @@ pub(super) fn zab_state(status: &StatusCollector, mode: Option<Mode>) -> Value {
     let Some((mode, member)) = mode.and_then(|mode| Some((mode, status.member(mode)?))) else {
         return json!({"voting": false, "zabstate": ""});
     };
+
     let own = &member.view.own;
     let zxid = status.server(mode).zxid;
     json!({
@@ -101,6 +105,7 @@ fn client_address(member: &MemberAddress) -> Option<String> {
 fn address_bean(member: &MemberAddress, port: PortOf) -> Value {
     let all = addresses(member, port);
     let ports: Vec<u16> = member.peers.iter().map(port).collect();
+
     json!({
         "empty": all.is_empty(),
         "all_addresses": all,

@@ -26,6 +26,7 @@ impl AdminServer {
                 "the command is disabled by admin.restore.enabled or admin.snapshot.enabled";
             return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, error));
         }
+
         let layout = status.driver.shared.directory.layout().clone();
         let parameters = request.head.uri.query().unwrap_or_default();
         if parameters == "writers" {
@@ -33,13 +34,16 @@ impl AdminServer {
             let bytes = read.map_err(|error| Refusal::internal(error.to_string()))?;
             return Ok(respond(StatusCode::OK, "application/octet-stream", bytes.into()));
         }
+
         let query =
             Query::decode(parameters).map_err(|it| Refusal::new(StatusCode::BAD_REQUEST, it))?;
+
         let committed = Some(status.driver.shared.replica.read().tree.last_zxid());
         // Without a leader, the tree may hold transactions that were only logged.
         if matches!(status.mode(), None | Some(Mode::ReadOnly)) {
             return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, NOT_SERVING));
         }
+
         tracing::info!(peer = %request.peer, path = query.selection().path, "history requested");
         let (sender, chunks) = mpsc::channel(1);
         let output = Output { sender: sender.clone(), chunk: Vec::new() };
@@ -48,6 +52,7 @@ impl AdminServer {
             let options = ScanOptions { committed, session: None, is_current: true, bytes_max };
             output.scan(&layout, &query, options);
         });
+
         tokio::spawn(async move {
             let ran = tokio::select! { ran = scan => ran, () = sender.closed() => Ok(()) };
             if let Err(error) = ran {
@@ -57,6 +62,7 @@ impl AdminServer {
                 let _ = sender.send(line).await;
             }
         });
+
         Ok(respond(StatusCode::OK, "application/x-ndjson", Body::from_channel(chunks)))
     }
 }

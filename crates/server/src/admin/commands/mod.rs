@@ -51,6 +51,7 @@ impl Handler for AdminServer {
                         rookeeper.adminCheckHost=false";
             return respond_text(StatusCode::FORBIDDEN, text);
         }
+
         let uri = request.head.uri.clone();
         match (uri.path(), uri.path().strip_prefix(&self.config.command_url)) {
             ("/health/live", _) => health(StatusCode::OK, &json!({"live": true})),
@@ -96,6 +97,7 @@ impl AdminServer {
             Ok(admitted) => admitted,
             Err(refusal) => return Reply(name).refuse(&refusal),
         };
+
         let reply = Reply(primary);
         let result = match (command, mode) {
             (Command::Snapshot, _) => self.snapshot(status, request, reply).await,
@@ -116,6 +118,7 @@ impl AdminServer {
             (_, Some(mode)) => Self::query_in_lane(command, status.clone(), mode, reply).await,
             (_, None) => Err(Refusal::internal(NOT_SERVING)),
         };
+
         result.unwrap_or_else(|refusal| reply.refuse(&refusal))
     }
 
@@ -128,16 +131,19 @@ impl AdminServer {
             Command::Monitor => Refusal::internal(NOT_SERVING),
             _ => Refusal::ok(NOT_SERVING),
         })?;
+
         let mode = status.mode();
         if command.needs_serving() && mode.is_none() {
             return Err(Refusal::ok(NOT_SERVING));
         }
+
         if let Some(access) = command.access() {
             let acl = status.root_acl().ok_or_else(|| Refusal::ok(NOT_SERVING))?;
             self.authorizer.check(request, access, &acl).inspect_err(|refusal| {
                 tracing::warn!(peer = %request.peer, why = refusal.error, "admin command refused");
             })?;
         }
+
         match (command.is_post(), request.head.method == Method::POST) {
             (true, false) => Err(Refusal::internal("this command needs POST")),
             (false, true) => Err(Refusal::internal("this command needs GET")),

@@ -27,6 +27,7 @@ impl RateLimiter {
         let refuse = |error: String| Refusal::new(StatusCode::TOO_MANY_REQUESTS, error);
         let running = self.running.try_borrow_mut();
         let running = running.map_err(|_| refuse("the command is already running".into()))?;
+
         if let Some(next) = self.admitted.get().map(|last| last + self.interval)
             && now < next
         {
@@ -35,6 +36,7 @@ impl RateLimiter {
                 "rate limited by admin.rateLimiterIntervalInMS; try again in {wait_ms} ms"
             )));
         }
+
         self.admitted.set(Some(now));
         Ok(Permit { _running: running })
     }

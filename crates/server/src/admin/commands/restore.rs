@@ -69,15 +69,19 @@ impl AdminServer {
             let error = "the command is disabled by admin.restore.enabled";
             return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, error));
         }
+
         // A request to the wrong member sends no body, and does not count for the rate limit.
         check_server(&status.driver)
             .map_err(|error| Refusal::new(StatusCode::CONFLICT, error.to_string()))?;
+
         let count = |counter| move |_: &Refusal| status.driver.metrics.add(counter, 1);
         let permit = self.restores.admit(Instant::now());
         let _permit = permit.inspect_err(count(Counter::RestoreRateLimitedCount))?;
+
         let path = spool_path(status.driver.shared.directory.layout());
         let received = receive(request, path, self.config.restore_bytes_max).await;
         let spool = received.inspect_err(count(Counter::RestoreErrorCount))?;
+
         let driver = status.driver.clone();
         let restored = spawn_blocking(move || replace_state(&driver, &spool.path)).await;
         let zxid = restored.map_err(|error| Refusal::internal(error.to_string()))??;
@@ -91,6 +95,7 @@ fn replace_state(driver: &Driver, snapshot: &Path) -> Result<Zxid, Refusal> {
         if error.is_refusal() {
             return Refusal::new(StatusCode::CONFLICT, error.to_string());
         }
+
         driver.metrics.add(Counter::RestoreErrorCount, 1);
         match error {
             RestoreError::TooLarge { .. } => {

@@ -35,6 +35,7 @@ pub(super) fn stats(
     let sizes = status.sizes();
     let gauges = status.gauges();
     let client_response = status.response_sizes();
+
     let server_stats = json!({
         "packets_sent": server.sent,
         "packets_received": server.received,
@@ -55,6 +56,7 @@ pub(super) fn stats(
         "non_mtlsremote_conn_count": gauges.connections.non_mtls_remote_count,
         "non_mtlslocal_conn_count": gauges.connections.non_mtls_local_count,
     });
+
     Stats {
         version: server.version,
         read_only: mode == Mode::ReadOnly,

@@ -28,11 +28,14 @@ impl AdminServer {
             let error = "the command is disabled by admin.snapshot.enabled";
             return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, error));
         }
+
         let permit = self.snapshots.admit(Instant::now());
         let count = |_: &Refusal| status.driver.metrics.add(Counter::SnapshotRateLimitedCount, 1);
         let _permit = permit.inspect_err(count)?;
+
         let failed = || Refusal::internal("no snapshot was written; see the server's log");
         let snapshot = take_snapshot(status).await.ok_or_else(failed)?;
+
         let is_streaming =
             request.query("streaming").next().is_none_or(|it| it.eq_ignore_ascii_case("true"));
         let mut response = if is_streaming {
@@ -46,9 +49,11 @@ impl AdminServer {
         } else {
             reply.show(())
         };
+
         let zxid = HeaderValue::try_from(snapshot.zxid.to_string()).expect("a zxid is ASCII");
         response.headers_mut().insert("last_zxid", zxid);
         response.headers_mut().insert("snapshot_size", snapshot.bytes.into());
+
         tracing::info!(peer = %request.peer, zxid = %snapshot.zxid, "snapshot taken on request");
         Ok(response)
     }

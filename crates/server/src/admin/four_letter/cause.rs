@@ -16,11 +16,13 @@ pub(crate) fn explain_refusals(status: &StatusCollector, peer: IpAddr) -> String
     if status.driver.memory.is_short() {
         lines.push("Memory: it is low on memory, and refuses writes that add data; delete znodes, or give it more\n".into());
     }
+
     let limits = &status.services.limits;
     let rules = limits.exceeded_by(peer, status.driver.clock.mono_ms()).join(", ");
     if !rules.is_empty() {
         lines.push(format!("Limit: {peer} has exceeded its client limits ({rules})\n"));
     }
+
     // The rest quotes the file, and anyone can send this word.
     if let Some(place) = limits.file_error.lock().as_ref().and_then(|it| it.split(':').next()) {
         lines.push(format!(
@@ -28,6 +30,7 @@ pub(crate) fn explain_refusals(status: &StatusCollector, peer: IpAddr) -> String
              run `rookeeper doctor zoo.cfg` there\n"
         ));
     }
+
     let kept = *status.driver.shared.kept_history.lock();
     lines.extend(kept.and_then(|kept| explain_kept(kept, status.driver.clock.now().wall_ms)));
     lines.concat()

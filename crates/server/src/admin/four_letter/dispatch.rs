@@ -65,6 +65,7 @@ pub(crate) fn answer_word(
     if !status.whitelist.allows(word) {
         return word.not_in_whitelist();
     }
+
     let bytes_max = headroom::answer_bytes_max();
     match (word, status.mode()) {
         (Word::Ruok, _) => IMOK.into(),
@@ -115,16 +116,19 @@ fn write_digest(status: &StatusCollector, out: &mut BoundedText) -> fmt::Result 
         let voters: Vec<_> = config.quorum.voters().map(|voter| voter.0.to_string()).collect();
         writeln!(out, "Voters: {}", voters.join(","))?;
     }
+
     let identity = status.driver.lock().engine.core.identity_report().and_then(|it| it.identity);
     if let Some(identity) = identity.filter(|it| it.is_committed) {
         writeln!(out, "Ensemble id: {}", identity.id)?;
     }
+
     if let Some((zxid, digest, is_portable)) = status.digest() {
         if !is_portable {
             writeln!(out, "Path charset: UTF-8")?;
         }
         writeln!(out, "Digest: {digest:#x} at {zxid}")?;
     }
+
     let mismatches = status.driver.metrics.snapshot().counter(Counter::DigestMismatchesCount);
     writeln!(out, "Digest mismatches: {mismatches}")
 }

@@ -49,6 +49,7 @@ pub fn dump<Path: AsRef<str>, Paths: IntoIterator<Item = Path>>(
                 .try_for_each(|(id, timeout_ms)| writeln!(out, "{id}\t{timeout_ms}ms"))?;
         }
     }
+
     writeln!(out, "ephemeral nodes dump:")?;
     let ephemerals = ephemerals.into_iter();
     writeln!(out, "Sessions with Ephemerals ({}):", ephemerals.len())?;
@@ -56,6 +57,7 @@ pub fn dump<Path: AsRef<str>, Paths: IntoIterator<Item = Path>>(
         writeln!(out, "{session}:")?;
         paths.into_iter().try_for_each(|path| writeln!(out, "\t{}", path.as_ref()))?;
     }
+
     writeln!(out, "Connections dump:")?;
     write!(out, "Connections ")?;
     write_sets(out, connections)

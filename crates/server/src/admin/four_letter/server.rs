@@ -82,6 +82,7 @@ pub fn conf(out: &mut BoundedText, conf: &ConfView) -> fmt::Result {
     writeln!(out, "maxSessionTimeout={}", conf.max_session_timeout_ms)?;
     writeln!(out, "clientPortListenBacklog={}", conf.client_port_listen_backlog)?;
     writeln!(out, "serverId={}", conf.server_id)?;
+
     let Some(quorum) = &conf.quorum else { return Ok(()) };
     writeln!(out, "initLimit={}", quorum.init_limit)?;
     writeln!(out, "syncLimit={}", quorum.sync_limit)?;

@@ -158,6 +158,7 @@ impl TlsEndpoint {
         let mut connection = Box::new(connection);
         let mut received_bytes = 0;
         let mut large_permit = None;
+
         loop {
             while !stream::write_records(&mut connection, &socket)? {
                 socket.writable().await?;
@@ -165,6 +166,7 @@ impl TlsEndpoint {
             if !connection.is_handshaking() {
                 return Ok(Box::new(TlsStream::new(socket, *connection)?));
             }
+
             socket.readable().await?;
             if received_bytes >= SMALL_HANDSHAKE_BYTES_MAX && large_permit.is_none() {
                 large_permit =
@@ -175,12 +177,14 @@ impl TlsEndpoint {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => continue,
                 read => read?,
             };
+
             // The permit goes with the step, which continues if this task is dropped.
             let permit = self.steps.clone().acquire_owned().await.map_err(io::Error::other)?;
             let step = spawn_blocking(move || {
                 let _permit = permit;
                 (connection.process_new_packets().map(drop), connection)
             });
+
             let processed;
             (processed, connection) = step.await?;
             if let Err(error) = processed {

@@ -24,6 +24,7 @@ impl NameWarnings {
         if checked.len() >= CHECKS_MAX || !checked.insert((check.clone(), names)) {
             return;
         }
+
         spawn_blocking(move || {
             if let Err(cause) = check.verify(&info) {
                 tracing::warn!(

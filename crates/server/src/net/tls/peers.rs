@@ -41,6 +41,7 @@ impl PeerTls {
     /// Runs the handshake, if any, on an inbound connection.
     pub(crate) async fn accept(&self, socket: TcpStream) -> io::Result<Transport> {
         let Some(endpoint) = &self.endpoint else { return Ok(Transport::Plain(socket)) };
+
         let settings = endpoint.context.settings();
         let detected = timeout(settings.detection_timeout, is_tls_next(&socket));
         match detected.await.ok().transpose()? {

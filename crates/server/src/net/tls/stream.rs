@@ -148,11 +148,13 @@ impl TlsStream {
         if DeferEncryption::is_active() {
             return Err(ErrorKind::WouldBlock.into());
         }
+
         let mut session = self.session.lock();
         if session.encrypted_bytes == 0 {
             session.encrypted_bytes = session.encrypt(bytes)?;
         }
         assert!(session.encrypted_bytes <= bytes.len(), "a blocked write was not repeated");
+
         match write_records(&mut session.connection, &self.socket)? {
             true => Ok(std::mem::take(&mut session.encrypted_bytes)),
             false => Err(ErrorKind::WouldBlock.into()),
@@ -181,6 +183,7 @@ impl Session {
             encrypted_bytes: 0,
             frames: None,
         };
+
         session.take_plaintext()?;
         session.shrink_read_buffer();
         Ok(session)
@@ -193,6 +196,7 @@ impl Session {
             if len == bytes.len() || len >= WRITE_BYTES_MAX {
                 break;
             }
+
             let rest = &bytes[len..];
             let piece = match &mut self.frames {
                 Some(frames) => frames.take(rest, WRITE_BYTES_MAX),
@@ -216,6 +220,7 @@ impl Session {
                 let problem = "the peer sent too many TLS records without data";
                 return Err(io::Error::new(ErrorKind::InvalidData, problem));
             }
+
             let len = read(ciphertext)?;
             read_bytes += len;
             match len {
@@ -252,6 +257,7 @@ impl Session {
             };
             reader.consume(len);
         }
+
         self.has_ended = true;
         Ok(())
     }
