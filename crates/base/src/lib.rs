@@ -2,6 +2,13 @@
 //! random number generator.
 //!
 //! This crate reads no clock and no source of entropy: callers pass both in as values.
+//!
+//! # Modules
+//! - `ids`: epochs, zxids, session ids and server ids.
+//! - `now`, `prng`: time and randomness as values.
+//! - `capabilities`: the requests beyond Apache ZooKeeper's that a leader can prepare.
+//! - `host`: host names as Java prints them.
+//! - `mutant`: bugs that a test can switch on, to prove that the checkers find them.
 #![no_std]
 
 #[cfg(rookeeper_mutants)]
