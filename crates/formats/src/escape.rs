@@ -58,6 +58,7 @@ fn escape<'a>(text: &'a str, allowed: &[char]) -> Cow<'a, str> {
     if !text.contains(needs_escape) {
         return Cow::Borrowed(text);
     }
+
     let mut escaped = String::with_capacity(text.len() + 8);
     for character in text.chars() {
         if needs_escape(character) {

@@ -124,6 +124,7 @@ pub fn remove_entries(
             lines[line.number - 1..line.last_number].fill("");
         }
     }
+
     let mut text = lines.concat();
     if text.ends_with(|last| last != '\n') {
         text.push('\n');

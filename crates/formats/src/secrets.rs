@@ -31,6 +31,7 @@ pub fn may_be_password(scheme: &str, text: &str) -> bool {
     /// The hashes of MD5, SHA-1, SHA-2 and SHA-3 in Base64: their lengths without and with padding.
     const HASHES: [(usize, usize); 6] =
         [(22, 24), (27, 28), (38, 40), (43, 44), (64, 64), (86, 88)];
+
     match scheme {
         "ip" | "x509" => false,
         "digest" => {
@@ -77,11 +78,13 @@ fn in_credentials(word: &str) -> Vec<Secret<'_>> {
     let is_permissions = |rest: &str| {
         rest.split(',').next().is_some_and(|it| it.chars().all(|it| "cdrwa".contains(it)))
     };
+
     let lower = word.to_ascii_lowercase();
     let schemes =
         ["digest:", "digest ", "auth:"].into_iter().flat_map(|it| lower.match_indices(it));
     let schemes = schemes.filter(|(at, _)| !word[..*at].ends_with(char::is_alphanumeric));
     let schemes = schemes.filter(|(at, _)| !word[..*at].ends_with("://"));
+
     let secret = |(at, scheme): (usize, &str)| {
         let id = &word[at + scheme.len()..];
         let end = id.match_indices(':').map(|it| it.0).find(|at| is_permissions(&id[at + 1..]));
@@ -89,6 +92,7 @@ fn in_credentials(word: &str) -> Vec<Secret<'_>> {
         let (name, value) = id.split_at(id.find(':')? + 1);
         may_be_password(&scheme[..scheme.len() - 1], value).then_some(Secret { name, value })
     };
+
     // A bound keeps the time linear in the length of the word.
     schemes.take(1000).filter_map(secret).collect()
 }
