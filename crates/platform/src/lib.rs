@@ -3,6 +3,14 @@
 //! # Invariants
 //! - Every item exists on every system. Where one does less than on Linux, [`gaps`] says so.
 //! - The code for macOS uses only POSIX, so the feature `portable` runs it on Linux.
+//!
+//! # Modules
+//! - `file/`: durable replacement, identity, permissions and positioned I/O.
+//! - `process/`: this process, its children, and other processes.
+//! - `host`, `memory`: the machine, the user, and the memory limit.
+//! - `socket`, `local_socket`: options that tokio lacks, and Unix sockets that name their peer.
+//! - `signal`, `terminal`: signals and the standard streams.
+//! - `windows`: safe wrappers of Win32 calls.
 
 pub mod file;
 pub mod host;

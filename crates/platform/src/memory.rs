@@ -56,6 +56,7 @@ fn cgroup_limit(read: impl Fn(&Path) -> Option<String>) -> Option<usize> {
             "memory" => &["memory.limit_in_bytes", "memory.stat"],
             _ => return None,
         };
+
         let root = Path::new("/sys/fs/cgroup").join(controller);
         let folders = Path::new(group).ancestors().map(|group| root.join(group));
         let paths = folders.flat_map(|folder| files.iter().map(move |file| folder.join(file)));

@@ -103,6 +103,7 @@ pub fn on_termination(mut handle: impl FnMut() + Send + 'static) -> io::Result<(
     let signals = [Signal::Interrupt, Signal::Terminate, Signal::HangUp];
     let mut listeners: Vec<Listener> = runtime
         .block_on(async { signals.into_iter().map(Listener::new).collect::<io::Result<_>>() })?;
+
     let forever = poll_fn(move |cx| {
         for Listener(poll) in &mut listeners {
             while poll(cx).is_ready() {
@@ -111,6 +112,7 @@ pub fn on_termination(mut handle: impl FnMut() + Send + 'static) -> io::Result<(
         }
         Poll::<()>::Pending
     });
+
     std::thread::Builder::new()
         .name("signals".into())
         .spawn(move || runtime.block_on(forever))

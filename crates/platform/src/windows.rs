@@ -111,7 +111,9 @@ pub(crate) fn machine_bytes() -> Option<usize> {
 
 /// Decodes the system's ANSI code page, such as GBK.
 pub(crate) fn decode_code_page(bytes: &[u8]) -> Option<String> {
-    let (len, mut units) = (i32::try_from(bytes.len()).ok()?, vec![0; bytes.len()]);
+    let len = i32::try_from(bytes.len()).ok()?;
+    let mut units = vec![0; bytes.len()];
+
     // SAFETY: both buffers have `len` elements.
     let written = unsafe {
         MultiByteToWideChar(

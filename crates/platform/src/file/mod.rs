@@ -74,6 +74,7 @@ pub fn open_any(path: &Path) -> io::Result<File> {
 /// Returns an error if the directory is missing or the disk fails.
 pub fn sync_dir(dir: &Path) -> io::Result<()> {
     static WARNING: Once = Once::new();
+
     let opened = cfg_select! {
         unix => File::open(dir),
         _ => File::options().write(true).custom_flags(FILE_FLAG_BACKUP_SEMANTICS).open(dir),
@@ -83,6 +84,7 @@ pub fn sync_dir(dir: &Path) -> io::Result<()> {
         // Invalid function, access denied, not supported, and invalid parameter.
         _ => [1, 5, 50, 87],
     };
+
     match opened.and_then(|dir| dir.sync_all()) {
         Err(error) if error.raw_os_error().is_some_and(|code| unsupported.contains(&code)) => {
             WARNING.call_once(|| {

@@ -63,6 +63,7 @@ impl NewFile {
             // A lock would keep readers out. A failure means that there is none.
             let _ = file.unlock();
         }
+
         match temporary {
             // Unlike `persist`, this replaces an open file on Windows.
             Some(temporary) if overwrite => fs::rename(&temporary, &path)?,
@@ -77,6 +78,7 @@ impl NewFile {
                 linked => linked?,
             },
         }
+
         sync_dir(parent(&path))
     }
 }
@@ -117,6 +119,7 @@ pub fn save(
     mut write: impl FnMut(&File) -> io::Result<()>,
 ) -> io::Result<()> {
     use ErrorKind::{PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
+
     if is_regular(path) {
         let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         let replaced = NewFile::create(&path, mode).and_then(|new| {
@@ -124,11 +127,13 @@ pub fn save(
             write(new.file())?;
             new.publish(true)
         });
+
         let kind = replaced.as_ref().map_err(io::Error::kind);
         if !matches!(kind, Err(PermissionDenied | ReadOnlyFilesystem | ResourceBusy)) {
             return replaced;
         }
     }
+
     write(&write_options(mode).create(true).truncate(true).open(path)?)
 }
 

@@ -16,6 +16,7 @@ pub(super) fn open_as(pid: u32, path: &Path) -> Option<File> {
         let is_shared = tables.is_none_or(|(its, own)| locate(&its, &real) == locate(&own, &real));
         return is_shared.then(|| open(&real).ok())?;
     }
+
     if path.is_absolute() {
         match open_in_root(&start, path) {
             // An old kernel, a system call filter, or a path through `/proc`.
@@ -23,6 +24,7 @@ pub(super) fn open_as(pid: u32, path: &Path) -> Option<File> {
             opened => return opened.ok(),
         }
     }
+
     open(&start.join(path.strip_prefix("/").unwrap_or(path))).ok()
 }
 
