@@ -69,11 +69,13 @@ impl ElectionGreeting {
             let value = i32::try_from(version).unwrap_or(i32::MIN);
             return Err(DecodeError::Unknown { what: "election handshake version", value });
         }
+
         let server = ServerId(input.read()?);
         let length: i32 = input.clone().read()?;
         if !usize::try_from(length).is_ok_and(|len| (1..=ADDRESSES_BYTES_MAX).contains(&len)) {
             return Err(DecodeError::UnreasonableLength(length));
         }
+
         let addresses = input.buffer()?.unwrap_or_default();
         let addresses = text(addresses).split('|').map(String::from).collect();
         Ok(ElectionGreeting { server, addresses })
@@ -117,6 +119,7 @@ impl ElectionNotification {
         self.peer_epoch.write(out);
         Self::VERSION.write(out);
         Some(self.config.as_deref().unwrap_or_default().as_bytes()).write(out);
+
         if self.pending_config.is_some() || self.identity.is_some() {
             self.pending_config.as_deref().map(str::as_bytes).write(out);
         }
@@ -137,6 +140,7 @@ impl ElectionNotification {
         if !(0..=4).contains(&state) {
             return Err(DecodeError::Unknown { what: "server state", value: state });
         }
+
         let leader = ServerId(input.read()?);
         let zxid = input.read::<Zxid>()?;
         let round = input.read()?;
@@ -150,6 +154,7 @@ impl ElectionNotification {
             pending_config: None,
             identity: None,
         };
+
         if !input.rest().is_empty() {
             notification.peer_epoch = input.read()?;
         }
@@ -158,11 +163,13 @@ impl ElectionNotification {
             if version >= Self::VERSION {
                 let config = input.buffer()?.ok_or(DecodeError::UnreasonableLength(-1))?;
                 notification.config = Some(text(config).into_owned());
+
                 let mut extension = || input.buffer().ok()?.map(|it| text(it).into_owned());
                 notification.pending_config = extension();
                 notification.identity = extension();
             }
         }
+
         Ok(notification)
     }
 }

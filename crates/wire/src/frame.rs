@@ -64,6 +64,7 @@ impl<'a> Frames<'a> {
         let Some((head, rest)) = self.bytes[self.consumed..].split_first_chunk::<4>() else {
             return Ok(None);
         };
+
         let length = i32::from_be_bytes(*head);
         let len = length.cast_unsigned();
         if length < 0 || len > self.limit {
@@ -80,6 +81,7 @@ impl<'a> Frames<'a> {
                 return Err(FrameError { length, limit });
             }
         }
+
         let Some(payload) = rest.get(..len as usize) else {
             return Ok(None);
         };

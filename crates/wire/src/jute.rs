@@ -285,6 +285,7 @@ fn lossy(mut bytes: &[u8]) -> String {
         let (valid, rest) = bytes.split_at(bad.valid_up_to());
         decoded.push_str(core::str::from_utf8(valid).unwrap_or_default());
         decoded.push('\u{fffd}');
+
         let skip = match rest {
             [0xed, 0xa0..=0xbf, 0x80..=0xbf, ..] => 3,
             [0xed, 0xa0..=0xbf, ..] => 2,
@@ -292,6 +293,7 @@ fn lossy(mut bytes: &[u8]) -> String {
         };
         bytes = &rest[skip..];
     }
+
     decoded.push_str(core::str::from_utf8(bytes).unwrap_or_default());
     decoded
 }

@@ -3,6 +3,16 @@
 //!
 //! Decoding borrows from the input, never panics, and never sizes an allocation by an untrusted
 //! length. Only this crate implements jute. It does not depend on trees, sessions or sockets.
+//!
+//! # Modules
+//! - `jute`, `frame`: the encoding. One declaration per record yields its encoder and decoder.
+//! - `connect`, `request`, `response`, `multi`, `watch`: the messages of the client port.
+//! - `op`, `error_code`, `acl`, `stat`, `path`, `password`: the values in those messages.
+//! - `txn`: transactions, as the log and proposals hold them.
+//! - `election`, `quorum`, `quorum_auth`: the messages between servers.
+//! - `admin`, `counter`, `lease`: Rookeeper's extensions.
+//! - `keeper/`: ClickHouse Keeper's extensions.
+//! - `legacy`: what ZooKeeper 3.4 knows of the protocol.
 #![no_std]
 #![deny(clippy::host_endian_bytes, clippy::little_endian_bytes)]
 

@@ -89,6 +89,7 @@ fn validate_slowly(path: &str) -> Result<(), PathError> {
             }
             index += character.len_utf16();
         }
+
         // Java reports the position of the second slash, or of the last dot.
         let wrong = match name {
             "" => Some(("empty node name specified", index)),
@@ -98,6 +99,7 @@ fn validate_slowly(path: &str) -> Result<(), PathError> {
         if let Some((reason, index)) = wrong {
             return Err(PathError::At { reason, index });
         }
+
         index += 1;
     }
     Ok(())

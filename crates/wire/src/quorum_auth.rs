@@ -63,6 +63,7 @@ impl<'a> QuorumAuthPacket<'a> {
             let value = i32::try_from(magic >> 32).unwrap_or_default();
             return Err(DecodeError::Unknown { what: "SASL packet's magic number", value });
         }
+
         let status = match input.read::<i32>()? {
             0 => QuorumAuthStatus::InProgress,
             1 => QuorumAuthStatus::Success,

@@ -290,6 +290,7 @@ impl<'a> SetWatchesRequest<'a> {
             child: paths(input)?,
             ..SetWatchesRequest::default()
         };
+
         if op == OpCode::SetWatches2 {
             request.persistent = paths(input)?;
             request.persistent_recursive = paths(input)?;

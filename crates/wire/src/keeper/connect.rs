@@ -41,6 +41,7 @@ impl KeeperConnect {
             WIDE_XIDS_VERSION => {}
             _ => return None,
         }
+
         let version = WIDE_XIDS_VERSION.to_be_bytes();
         Some(match input.rest().get(..=length - version.len()) {
             None => KeeperConnect::Incomplete,

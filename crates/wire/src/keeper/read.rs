@@ -84,6 +84,7 @@ impl<'a> KeeperRead<'a> {
             if op != OpCode::KeeperMultiRead {
                 return Some(KeeperRead::read(op.code(), &mut input));
             }
+
             let part = match input.read::<MultiHeader>() {
                 Ok(header) if header.done => return None,
                 header => header.and_then(|header| KeeperRead::read(header.op, &mut input)),
