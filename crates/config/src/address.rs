@@ -93,6 +93,7 @@ fn resolve(setting: &Setting, host: &str, env: &impl HostEnv) -> Result<ScopedIp
     if let Ok(ip) = host.parse::<IpAddr>() {
         return Ok((ip.to_canonical(), 0));
     }
+
     if host.contains('%') {
         // Not a DNS query: the C library only converts the interface name to its index.
         return match (host, 0).to_socket_addrs().ok().and_then(|mut found| found.next()) {
@@ -103,6 +104,7 @@ fn resolve(setting: &Setting, host: &str, env: &impl HostEnv) -> Result<ScopedIp
             }
         };
     }
+
     env.resolve(host).map(|ip| (ip, 0)).map_err(|error| {
         setting.invalid(format!(
             "cannot resolve this host ({error}); write an address of this machine"

@@ -5,6 +5,15 @@
 //! [`ServerConfig::from_file`] and [`ServerConfig::default_for`] build the configuration. This
 //! crate opens no socket and writes no file; it reads files and resolves hosts through
 //! [`HostEnv`].
+//!
+//! # Modules
+//! - `topics/`: each key as one typed constant, beside the struct that it fills.
+//! - `key`, `typed`, `table`, `settings`: how keys are declared, listed and looked up.
+//! - `read`, `server_config`: build the complete configuration.
+//! - `jvm/`: the arguments, variables and files from which a JVM takes its properties.
+//! - `members/`: the `server.N` lines, `myid` and the dynamic configuration files.
+//! - `reports/`: warnings and upgrade notes.
+//! - `limits_file`, `limits_place`: parse and find the file of client limits.
 
 mod address;
 mod error;

@@ -36,6 +36,7 @@ const UNKNOWN_WORD: &str = "write identity=, address=, sessionId=, path=, per=, 
 /// Names the first bad line, and its remedy.
 pub fn parse(bytes: &[u8]) -> Result<Vec<LimitRule>, String> {
     let text = formats::text::decode_text(bytes)?.replace("\r\n", "\n");
+
     let mut rules = Vec::<LimitRule>::new();
     let mut limits = 0;
     for (number, line) in (1..).zip(text.split(['\n', '\r'])) {
@@ -44,10 +45,12 @@ pub fn parse(bytes: &[u8]) -> Result<Vec<LimitRule>, String> {
         if rules.iter().any(|other| other.name == rule.name) {
             return Err(at_line(format!("another rule is already named {}", rule.name)));
         }
+
         limits += rule.kinds().count().max(1);
         if limits > LIMITS_MAX {
             return Err(at_line(format!("a file may have at most {LIMITS_MAX} limits")));
         }
+
         rules.push(rule);
     }
     Ok(rules)
@@ -71,6 +74,7 @@ pub fn parse_replacement(bytes: &[u8], previous: usize) -> Result<Vec<LimitRule>
 pub fn edit(bytes: &[u8], name: &str, words: Option<&[String]>) -> Result<String, String> {
     let mut rule = words.map(|words| join_words(name, words)).transpose()?;
     let old = formats::text::decode_text(bytes)?;
+
     let mut new = String::new();
     let mut is_found = false;
     for line in old.replace("\r\n", "\n").split_terminator(['\n', '\r']) {
@@ -84,9 +88,11 @@ pub fn edit(bytes: &[u8], name: &str, words: Option<&[String]>) -> Result<String
             new.extend([line, "\n"]);
         }
     }
+
     if words.is_none() && !is_found {
         return Err(format!("no rule is named {}", show(name)));
     }
+
     new.extend(rule);
     if new.is_empty() {
         new += "# client limits\n";
@@ -105,6 +111,7 @@ fn join_words(name: &str, words: &[String]) -> Result<String, String> {
             shlex::try_quote(word).map_err(|it| it.to_string())?
         });
     }
+
     let line = quoted.join(" ") + "\n";
     parse_line(&line).map(|_| line)
 }
@@ -118,6 +125,7 @@ pub fn format_rule(rule: &LimitRule) -> String {
     words.extend(rule.addresses.iter().map(|range| format!("address={}", range.trunc())));
     words.extend(rule.session_ids.iter().map(|id| format!("sessionId={id}")));
     words.extend(rule.paths.iter().map(|path| format!("path={path:?}")));
+
     let scope = SCOPES.iter().find(|it| it.1 == rule.scope && it.1 != LimitScope::default());
     words.extend(scope.map(|(name, _)| format!("per={name}")));
     words.extend(rule.requests_per_second.map(|rate| format!("requestsPerSecond={rate}")));
@@ -125,6 +133,7 @@ pub fn format_rule(rule: &LimitRule) -> String {
     words.extend(rule.watches.map(|count| format!("watches={count}")));
     words.extend(rule.ephemerals.map(|count| format!("ephemerals={count}")));
     words.extend(rule.sessions.map(|count| format!("sessions={count}")));
+
     let flags = FLAGS.into_iter().zip([rule.denies, rule.exempts, rule.is_report_only]);
     words.extend(flags.filter(|(_, is_set)| *is_set).map(|(flag, _)| flag.into()));
     words.join(" ")
@@ -157,15 +166,18 @@ fn parse_line(line: &str) -> Result<Option<LimitRule>, String> {
     let words =
         shlex::split(line.trim()).ok_or("a quote is not closed, or the line ends with \\")?;
     let Some((name, words)) = words.split_first() else { return Ok(None) };
+
     if name.parse::<IpAddr>().is_ok() && !words.iter().any(|word| word.starts_with("address=")) {
         return Err(format!("{name} is only the rule's name; add address={name}"));
     }
+
     let typed = line.split(" #").next().unwrap_or_default();
     let escapes_letter =
         typed.split('\\').skip(1).any(|rest| rest.starts_with(char::is_alphanumeric));
     if escapes_letter && !words.iter().any(|word| word.contains('\\')) {
         return Err("put a name with \\ in single quotes".into());
     }
+
     let is_plain = name.chars().all(|it| it.is_alphanumeric() || "-_.".contains(it));
     if !is_plain || !(1..=NAME_BYTES_MAX).contains(&name.len()) || FLAGS.contains(&name.as_str()) {
         return Err(format!(
@@ -174,6 +186,7 @@ fn parse_line(line: &str) -> Result<Option<LimitRule>, String> {
             show(name)
         ));
     }
+
     let mut rule = LimitRule { name: name.clone(), ..LimitRule::default() };
     let mut scope = None;
     for word in words {
@@ -181,6 +194,7 @@ fn parse_line(line: &str) -> Result<Option<LimitRule>, String> {
             .map_err(|error| format!("{}: {error}", show(word)))?;
     }
     rule.scope = scope.unwrap_or_default();
+
     find_conflict(&rule, scope).map_or(Ok(Some(rule)), |conflict| Err(conflict.into()))
 }
 
@@ -234,6 +248,7 @@ fn check_characters(word: &str) -> Result<(), &'static str> {
     };
     let value = word.split_once('=').map_or("", |(_, value)| value);
     let has_any = |texts: &[&str]| texts.iter().any(|text| value.contains(text));
+
     let keys = [
         "identity=",
         "address=",
@@ -247,6 +262,7 @@ fn check_characters(word: &str) -> Result<(), &'static str> {
         ",exempt",
         ",reportOnly",
     ];
+
     let mistakes = [
         (value.contains(['“', '”', '‘', '’', '„', '`']), "use straight quotes"),
         (value.contains(is_invisible), "remove the invisible character"),
@@ -304,12 +320,14 @@ fn parse_range(text: &str) -> Result<IpNet, &'static str> {
     let range = text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from));
     let range =
         range.ok_or("write one IP address without a port, or a range such as 10.1.0.0/16")?;
+
     if range != range.trunc() {
         return Err("write the first address of the range, or one address without /");
     }
     if range.addr().is_unspecified() && range.prefix_len() == range.max_prefix_len() {
         return Err("no client has this address; add /0 for all addresses");
     }
+
     // Clients never have an IPv4-mapped address.
     let is_canonical = range.addr().to_canonical() == range.addr();
     is_canonical.then_some(range).ok_or("write the IPv4 address without ::ffff:")
@@ -344,6 +362,7 @@ fn find_conflict(rule: &LimitRule, scope: Option<LimitScope>) -> Option<&'static
     let is_shared =
         rule.requests_per_second.or(rule.bytes_per_second).is_some() || rule.sessions.is_some();
     let is_per_session = scope == Some(LimitScope::Session);
+
     let conflicts = [
         (
             rule.exempts && (selects_all || limits > 0 || has_path || rule.is_report_only),

@@ -65,10 +65,12 @@ impl LimitsPlace {
         if !fs::metadata(path)?.is_file() || self.trusted_uid.is_some() && path.is_symlink() {
             return Err(io::Error::other("not a regular file"));
         }
+
         let file = match self.trusted_uid {
             Some(uid) => platform::file::open_trusted(path, uid)?,
             None => File::open(path)?,
         };
+
         let mut bytes = Vec::new();
         match file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 {
             ..=FILE_BYTES_MAX => Ok(bytes),

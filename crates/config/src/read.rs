@@ -149,6 +149,7 @@ fn from_operands(
             word(key, value).invalid("write a whole number in decimal digits, at most 2147483647")
         })
     };
+
     let port =
         port.parse().map_err(|_| word("port", port).invalid("write a port from 0 to 65535"))?;
     if data_dir.trim().is_empty() {
@@ -156,6 +157,7 @@ fn from_operands(
     }
     let tick = rest.first().map(|tick| number(TICK_TIME.name, tick)).transpose()?;
     let cnxns = rest.get(1).map(|cnxns| number(MAX_CLIENT_CNXNS.name, cnxns)).transpose()?;
+
     let settings = Settings::without_file(line.properties.clone());
     let data_dir = env.working_dir().join(data_dir);
     let mut config = ServerConfig::standalone(&settings, None, port, data_dir, tick)?;

@@ -98,13 +98,16 @@ impl ServerConfig {
         let txn_log = TxnLog::read(settings);
         let snapshots = Snapshots::read(settings);
         let audit = Audit::read(settings)?;
+
         let admin = admin::is_on(settings).then(|| admin::read(settings, &listen)).transpose()?;
         let prometheus = prometheus::read(settings)?;
         let console = console::read(settings, &listen)?;
+
         let tls = Tls::read(settings, &mut listen, ensemble.is_some(), admin.as_ref())?;
         let tls = Tls { metrics: prometheus::read_tls(settings, prometheus.as_ref())?, ..tls };
         let access = Access::read(settings, tls.has_x509_scheme)?;
         let features = Features::read(settings);
+
         Ok(Self {
             limits,
             request_throttle,

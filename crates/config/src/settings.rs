@@ -79,6 +79,7 @@ impl Settings {
         if matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, _, 0, ..] | [_, 0, _, 0, ..]) {
             return Err(ConfigError::Utf16 { path: path.to_owned() });
         }
+
         let mut settings = Self { path: Some(path.to_owned()), ..Self::without_file(properties) };
         let bytes = crate::windows_paths::prepare(bytes, |line, escaped| {
             let text =
@@ -87,10 +88,12 @@ impl Settings {
         });
         let file = Properties::parse(&bytes)
             .map_err(|bad| ConfigError::Malformed { origin: at(bad.line) })?;
+
         for old in file.shadowed() {
             let text = "is set again later; the last value wins";
             settings.add_notice(Notice::warning(format!("{}: {} {text}", at(old.line), old.key)));
         }
+
         for entry in file.entries() {
             let key = &entry.key;
             let value = &entry.value;
@@ -103,6 +106,7 @@ impl Settings {
             settings.notices.get_mut().extend(pitfalls::check_entry(entry, &setting));
             settings.file.push(setting);
         }
+
         Ok(settings)
     }
 
@@ -120,6 +124,7 @@ impl Settings {
             }
             _ => None,
         });
+
         let origin = self.path.clone().map_or(Origin::CommandLine, Origin::File);
         ConfigError::Missing { origin, key: key.into(), wanted: cause.unwrap_or(remedy.into()) }
     }

@@ -93,12 +93,14 @@ impl CommandLine {
             script_variables: &SERVER_VARIABLES,
         };
         let mut line = Self::read_from(arguments, sources)?;
+
         if variable(NO_AUTOCREATE).is_some_and(|value| !value.is_empty())
             && let Some(autocreate) = AUTOCREATE.property_name()
             && line.properties.get(&autocreate).is_none()
         {
             line.properties.set(autocreate, "false", Origin::Variable(NO_AUTOCREATE));
         }
+
         for source in FOREIGN_VARIABLES {
             for word in split_words(&variable(source).unwrap_or_default(), QUOTES) {
                 if let JvmArg::Define { name, value } = parse_jvm_arg(&word) {
@@ -106,6 +108,7 @@ impl CommandLine {
                 }
             }
         }
+
         Ok(line)
     }
 
@@ -156,6 +159,7 @@ impl CommandLine {
             if self.include_file(word, place, sources)? {
                 continue;
             }
+
             match parse_jvm_arg(word) {
                 JvmArg::Define { name, value } => self.define(name, value, origin, &mut ignored),
                 JvmArg::Flag(flag) => ignored.word(&without_value(flag)),
@@ -173,6 +177,7 @@ impl CommandLine {
                 JvmArg::Operand(_) | JvmArg::Unknown(_) => ignored.word("..."),
             }
         }
+
         self.has_heap_limit |= ignored.0.iter().any(|flag| flag.starts_with("-Xmx"));
         self.notices.extend(ignored.notice(origin));
         Ok(())
@@ -189,11 +194,13 @@ impl CommandLine {
         let Some(name) = argument_file.or_else(|| word.strip_prefix("-XX:VMOptionsFile=")) else {
             return Ok(false);
         };
+
         let origin = &place.origin;
         let path = Path::new(name);
         if place.depth == FILE_DEPTH_MAX {
             return Err(ConfigError::Usage(format!("{origin}: files of options nest too deeply")));
         }
+
         let text = match (sources.read_file)(path) {
             Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
             // Java does not start, but earlier releases did (C-190).
@@ -206,6 +213,7 @@ impl CommandLine {
             }
             Err(error) => return Err(ConfigError::Unreadable { path: path.to_owned(), error }),
         };
+
         let text = text.trim_start_matches('\u{feff}');
         let words = match argument_file {
             Some(_) => split_argument_file(text),

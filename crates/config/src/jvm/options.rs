@@ -39,6 +39,7 @@ pub(crate) fn split_words(text: &str, quotes: &str) -> Vec<String> {
             _ => word.push(c),
         }
     }
+
     words.push(word);
     words.retain(|word| !word.is_empty());
     words
@@ -57,6 +58,7 @@ pub(crate) fn split_argument_file(text: &str) -> Vec<String> {
             _ => word.push(c),
         }
     }
+
     words.push(word);
     words.retain(|word| !word.is_empty());
     words

@@ -96,6 +96,7 @@ pub fn parse_jvm_arg(word: &str) -> JvmArg<'_> {
     if FLAGS_WITH_VALUE.contains(&word) {
         return JvmArg::FlagWithValue(word);
     }
+
     let stem = word.split('=').next().unwrap_or(word);
     if FLAGS_WITH_VALUE.contains(&stem)
         || FLAGS.iter().any(|flag| word.starts_with(flag))
@@ -104,6 +105,7 @@ pub fn parse_jvm_arg(word: &str) -> JvmArg<'_> {
     {
         return JvmArg::Flag(word);
     }
+
     // A negative number is an invalid operand, which gets a better error than an unknown option.
     if word.starts_with('-') && word.parse::<i64>().is_err() {
         JvmArg::Unknown(word)

@@ -73,6 +73,7 @@ pub(crate) fn read_committed(
 ) -> Result<MemberLines, ConfigError> {
     let mut entries: Vec<Setting> = settings.file_entries().collect();
     entries.retain(|setting| is_membership_key(&setting.key));
+
     let Some(dynamic) = settings.get(&DYNAMIC_FILE) else {
         return Ok(MemberLines { entries, version: Zxid::ZERO });
     };
@@ -81,6 +82,7 @@ pub(crate) fn read_committed(
             setting.invalid(format!("it belongs in the dynamicConfigFile {}", dynamic.value))
         );
     }
+
     let path = env.working_dir().join(&dynamic.value);
     let entries = parse_entries(&path, &read_file(env, &path)?)?;
     let version = dynamic.value.rsplit_once('.').and_then(|(_, suffix)| parse_version(suffix));
@@ -96,12 +98,14 @@ pub(crate) fn read_pending(
     if files.is_static {
         return Ok(None);
     }
+
     let path = files.pending();
     let mut entries = match env.read(&path) {
         Ok(bytes) => parse_entries(&path, &bytes)?,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(ConfigError::Unreadable { path, error }),
     };
+
     let version = match entries.iter().position(|setting| setting.key == "version") {
         Some(index) => {
             let setting = entries.remove(index);

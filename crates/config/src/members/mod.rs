@@ -59,6 +59,7 @@ pub fn is_ensemble(members: &[Member], settings: &Settings) -> Result<bool, Conf
         let remedy = "it needs at least one server line with a participant; add one, or write true";
         return Err(it.invalid(remedy));
     }
+
     match (voters, observer) {
         (0, Some(observer)) => {
             Err(observer.setting.invalid("an observer needs participants; add at least two"))
@@ -155,6 +156,7 @@ fn groups(
     if weights.is_empty() {
         return Ok(None);
     }
+
     for setting in entries.iter().filter(|setting| setting.key.starts_with("weight.")) {
         let weight = setting
             .value
@@ -164,11 +166,13 @@ fn groups(
             voter.weight = weight;
         }
     }
+
     if let Some(ungrouped) =
         members.iter().find(|member| member.votes && !weights.contains_key(&ServerId(member.id)))
     {
         return Err(ungrouped.setting.invalid("there are groups, and this participant is in none"));
     }
+
     weights.retain(|id, _| members.iter().any(|member| member.id == id.0 && member.votes));
     Ok(Some(weights))
 }

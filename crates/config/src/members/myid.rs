@@ -24,14 +24,17 @@ pub fn read_myid(
         Err(error) if is_absent(error.kind()) => return Ok(None),
         Err(error) => return Err(ConfigError::Unreadable { path, error }),
     };
+
     // Windows PowerShell writes UTF-16 for `echo 1 > myid`.
     let text = formats::text::decode_lossy(&bytes);
     let lines = (1..).zip(text.split(['\n', '\r']).map(str::trim));
     let mut lines = lines.filter(|(_, line)| !line.is_empty());
     let Some((line, value)) = lines.next() else { return Err(ConfigError::EmptyMyid { path }) };
+
     let origin = Origin::Line { file: path.clone(), line };
     let setting = Setting { key: "myid".into(), value: value.escape_debug().to_string(), origin };
     let id = value.parse().map_err(|_| setting.invalid("write only the number of this server"))?;
+
     if bytes.split(|byte| matches!(byte, b'\n' | b'\r')).next() != Some(value.as_bytes()) {
         settings.add_notice(setting.warning(format!(
             "accepted, but Apache ZooKeeper refuses a byte order mark or white space here; \
@@ -42,6 +45,7 @@ pub fn read_myid(
     if lines.any(|(_, other)| other != value) {
         settings.add_notice(setting.warning("the file has more lines; only this one is used"));
     }
+
     Ok(Some(id))
 }
 

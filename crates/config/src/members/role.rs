@@ -21,17 +21,21 @@ pub fn read_server_lines(
     env: &impl HostEnv,
 ) -> Result<(Option<Member>, Option<Ensemble>), ConfigError> {
     QuorumSasl::check_switches(settings)?;
+
     // ZooKeeper reads only the system property here.
     let multi_address = settings.enabled(&MULTI_ADDRESS).is_some();
     let lines = read_committed(settings, env)?;
     let listed = members(&lines.entries, multi_address)?;
+
     let my_id = read_myid(&dirs.data_dir, env, settings)?;
     let find_mine = |all: &[Member]| all.iter().find(|it| Some(it.id) == my_id).cloned();
     let mut mine = find_mine(&listed);
+
     let mut ensemble = None;
     if is_ensemble(&listed, settings)? {
         let my_id = my_id.ok_or_else(|| settings.missing("myid", MYID))?;
         let files = ConfigFiles::locate(settings, env);
+
         let next = files.as_ref().map(|files| read_pending(files, lines.version, env));
         let mut pending = None;
         if let Some(next) = next.transpose()?.flatten() {
@@ -40,16 +44,19 @@ pub fn read_server_lines(
             mine = mine.or_else(|| find_mine(&listed));
             pending = Some(quorum_config(&listed, &next)?.into());
         }
+
         let own = mine.as_ref().ok_or_else(|| unlisted_error(settings, my_id, files.as_ref()))?;
         if files.is_some() && own.has_wildcard_host() {
             settings.add_notice(own.setting.warning(WILDCARD));
         }
+
         let membership = Membership { committed: quorum_config(&listed, &lines)?.into(), pending };
         ensemble = Some(Ensemble::read(settings, my_id, own.address.clone(), membership, files)?);
     } else if let Some(member) = listed.first() {
         let text = "a single server line is not an ensemble; this server runs standalone";
         settings.add_notice(member.setting.warning(text));
     }
+
     if let Some((setting, member)) = settings.get(&PEER_TYPE).zip(mine.as_ref())
         && setting.value.eq_ignore_ascii_case("observer") == member.votes
     {
@@ -57,6 +64,7 @@ pub fn read_server_lines(
             setting.warning(format!("the line server.{} differs and takes precedence", member.id)),
         );
     }
+
     Ok((mine, ensemble))
 }
 

@@ -23,6 +23,7 @@ pub fn diagnostics(settings: &Settings, is_member: bool) -> Vec<Notice> {
             _ => {}
         }
     }
+
     for (name, property) in settings.properties().iter() {
         let in_file = matches!(property.origin, Origin::Line { .. });
         let written = if in_file { name.strip_prefix("zookeeper.").unwrap_or(name) } else { name };
@@ -38,6 +39,7 @@ pub fn diagnostics(settings: &Settings, is_member: bool) -> Vec<Notice> {
             None => diagnostics.warn_unknown_property(written, &property.origin),
         }
     }
+
     diagnostics.into_notices()
 }
 

@@ -30,6 +30,7 @@ impl Disclosed {
             let is_known = table::find_property(name).is_some();
             (name.to_owned(), disclose(name, &property.value, is_known).to_owned())
         });
+
         Disclosed {
             file: settings.path().map(|_| lines.collect()),
             properties: properties.collect(),

@@ -67,6 +67,7 @@ impl JavaComparison {
             gaps.push(format!("cannot read its environment ({error}); run doctor as its user"));
             Default::default()
         });
+
         let sources = JvmSources {
             variable: &|name| environment.get(name).cloned(),
             read_file: &|path| java.read_file(path),
@@ -76,6 +77,7 @@ impl JavaComparison {
         arguments.retain(|word| !matches!(parse_jvm_arg(word), JvmArg::Unknown(_)));
         let line = CommandLine::read_from(&arguments, sources)?;
         gaps.extend(line.warnings().map(ToString::to_string));
+
         let theirs = load(&line, sources.read_file)?;
         let mut lost = compare(&theirs, &load(own, &read_options_file)?);
         if let Some(cache) = environment.get(TICKET_CACHE)
@@ -84,6 +86,7 @@ impl JavaComparison {
             let text = format!("environment: {TICKET_CACHE}={cache} would be lost");
             lost.push(LostSetting { text, is_protection: false });
         }
+
         let charset =
             Charset::of_flags(&line).or_else(|| Some(Charset::of_process(java, &environment)));
         Ok(Self { lost, gaps, charset })
@@ -121,6 +124,7 @@ fn compare(theirs: &Settings, own: &Settings) -> Vec<LostSetting> {
         let key = table::find(&setting.key).filter(|key| matches!(key.scope, Scope::File(_)))?;
         describe(&setting, Some(key), own.in_file(&setting.key))
     });
+
     let properties = theirs.properties().iter().filter_map(|(name, _)| {
         let key = table::find_property(name);
         let is_relevant = key.is_some() || PLATFORM_SECURITY.iter().any(|it| name.starts_with(it));
@@ -132,6 +136,7 @@ fn compare(theirs: &Settings, own: &Settings) -> Vec<LostSetting> {
             && own.get(&SSL_QUORUM);
         Some(lost)
     });
+
     in_file.chain(properties).collect()
 }
 
@@ -147,6 +152,7 @@ fn describe(theirs: &Setting, key: Option<&Key>, own: Option<Setting>) -> Option
         (_, Some(own)) => (format!("would become {}", disclose(name, own, true)), true),
         (_, None) => ("would be lost".to_owned(), true),
     };
+
     let is_off = |value: &str| value.is_empty() || value.eq_ignore_ascii_case("false");
     // A path or a password may differ with good reason.
     let is_turned_off = is_supported && !is_off(value) && own.as_deref().is_none_or(is_off);

@@ -22,10 +22,12 @@ pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> 
         };
         Some((change, setting))
     });
+
     let in_file = table::all().filter_map(|key| {
         let setting = settings.in_file(key.name).filter(|_| matches!(key.scope, Scope::File(_)))?;
         Some((describe_change(key, &setting, config)?, setting))
     });
+
     let note = |((change, release), Setting { origin, key, .. }): (Change, Setting)| {
         format!("{origin}: {key} {change} (if you upgrade from {})", release.describe())
     };

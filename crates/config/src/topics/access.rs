@@ -72,6 +72,7 @@ impl Access {
             sasl: ClientSasl::read(settings, is_registered(settings, "SASL"))?,
             policy: AuthPolicy::default(),
         };
+
         let required_schemes = required_schemes(settings, |scheme| match scheme {
             "ip" => true,
             "digest" => access.digest_provider_enabled,
@@ -81,8 +82,10 @@ impl Access {
             _ => false,
         })?;
         let allow_sasl_failure = settings.get(&ALLOW_FAILED);
+
         check_unknown_providers(settings, &required_schemes)?;
         access.sasl.warn_if_unusable(settings, required_schemes.iter().any(|it| it == "sasl"));
+
         let loopback_access = loopback_access(settings, &access)?;
         access.policy = AuthPolicy { required_schemes, allow_sasl_failure, loopback_access };
         Ok(access)
@@ -163,6 +166,7 @@ fn required_schemes(
             (list.clone(), list.value)
         }
     };
+
     // Java's `split` drops empty names at the end.
     let schemes = list.trim_end_matches(',').split(',').map(|scheme| scheme.trim().to_owned());
     let schemes: Vec<String> = schemes.collect();

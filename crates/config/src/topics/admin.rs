@@ -94,6 +94,7 @@ pub(crate) fn read(settings: &Settings, listen: &Listen) -> Result<Admin, Config
         Some(_) => (ADDRESS.default, PORT.default),
         None => ("127.0.0.1", if listen.port == USUAL_PORT { PORT.default } else { 0 }),
     };
+
     let scheme = match (settings.get(&FORCE_HTTPS)?, settings.get(&UNIFICATION)?) {
         (true, _) => Scheme::Https,
         (false, true) => Scheme::Unified,
@@ -102,6 +103,7 @@ pub(crate) fn read(settings: &Settings, listen: &Listen) -> Result<Admin, Config
     if let Some(setting) = settings.enabled(&CLIENT_AUTH).filter(|_| scheme == Scheme::Http) {
         return Err(setting.invalid("the port has no TLS; set admin.forceHttps=true"));
     }
+
     let is_default_port = settings.path().is_none()
         && scheme == Scheme::Http
         && settings.find(&ADDRESS).or(settings.find(&PORT)).is_none();

@@ -37,6 +37,7 @@ impl Audit {
             }
             return Ok(None);
         }
+
         match settings.get(&CLASS) {
             Some(class) if !LOGGERS.contains(&class.value.trim()) => Err(class.invalid(
                 "Java classes cannot be loaded; remove the key, and collect the lines from the \

@@ -35,6 +35,7 @@ pub(crate) fn read(
     let is_read_only = settings.get(&READ_ONLY)?;
     let hosts = settings.get(&ALLOW_HOSTS);
     let allowed_hosts = hosts.as_ref().map(host_names).transpose()?.unwrap_or_default();
+
     let port = match settings.find(&PORT) {
         Some(setting) if setting.value == "off" => None,
         Some(setting) if !listen.has_plain_port => {
@@ -48,11 +49,13 @@ pub(crate) fn read(
         None if listen.port == USUAL_PORT => Some(PORT.default),
         None => Some(0),
     };
+
     let options = [settings.enabled(&READ_ONLY), hosts];
     for setting in options.into_iter().flatten().filter(|_| port.is_none()) {
         let text = format!("ignored: {} (the console is off)", setting.key);
         settings.add_notice(Notice::note(text));
     }
+
     Ok(port.map(|port| WebConsole {
         port,
         is_read_only,

@@ -58,6 +58,7 @@ fn directory(
     if setting.value.is_empty() {
         return Err(setting.invalid("write the path of a directory"));
     }
+
     let path = Path::new(&setting.value);
     let absolute = env.working_dir().join(path);
     if !path.has_root() && !setting.value.replace(MAIN_SEPARATOR, "/").starts_with("./") {

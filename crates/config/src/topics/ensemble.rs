@@ -110,6 +110,7 @@ impl Ensemble {
                 "sessions of server {my_id} would be mistaken for TTL znode owners; give it a number up to {TYPED_ID_MAX}"
             )));
         }
+
         let limit = |key: &Int| {
             let setting = settings.get(key);
             let key = key.name;
@@ -119,6 +120,7 @@ impl Ensemble {
             let above_zero = u32::try_from(ticks).ok().filter(|ticks| *ticks > 0);
             above_zero.ok_or_else(|| setting.invalid("write a number of ticks above 0"))
         };
+
         Ok(Ensemble {
             my_id,
             membership,
@@ -203,6 +205,7 @@ pub(crate) fn check_quorum_keys(settings: &Settings) -> Result<(), ConfigError> 
             setting.invalid("there is only one election algorithm; write 3 or leave the key out")
         );
     }
+
     if let Some(setting) = settings.get(&PEER_TYPE)
         && !["participant", "observer"].iter().any(|role| setting.value.eq_ignore_ascii_case(role))
     {

@@ -39,6 +39,7 @@ impl History {
             .ok_or_else(|| {
                 invalid(&RETENTION_SIZE, "write a size of at least 1m, such as 500m or 20g")
             })?;
+
         Ok(History {
             retention_ms: (ms > 0).then_some(ms),
             retention_bytes_max: bytes as u64,

@@ -68,6 +68,7 @@ impl Limits {
         if let Some(setting) = settings.find(&MAX_BUFFER).filter(|_| buffer_bytes == 0) {
             return Err(setting.invalid("write a number of bytes above 0"));
         }
+
         let extra_bytes = settings.unsigned(&EXTRA_SIZE).unwrap_or(buffer_bytes);
         Ok(Self {
             max_client_cnxns: settings.get(&MAX_CLIENT_CNXNS),

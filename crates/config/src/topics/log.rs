@@ -49,10 +49,12 @@ pub(crate) fn check_java_logging(
     let beside = ["logback.xml", "log4j.properties"].map(|name| zoo_cfg.with_file_name(name));
     let read = |path: PathBuf| Some((decode_lossy(&env.read(&path).ok()?), path));
     let files: Vec<_> = named.chain(beside).filter_map(read).collect();
+
     if let Some((_, path)) = files.first().filter(|_| settings.get(&FORMAT).is_none()) {
         let text = format!("{} is not read; {}", path.display(), LogFormat::ADVICE);
         settings.add_notice(Notice::note(text));
     }
+
     if config.audit.as_ref().is_some_and(|audit| audit.file.is_none())
         && let Some((_, path)) = files.iter().find(|(text, _)| has_audit_logger(text))
     {

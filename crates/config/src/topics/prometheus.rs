@@ -80,6 +80,7 @@ pub(crate) fn read(settings: &Settings) -> Result<Option<Prometheus>, ConfigErro
             exports_process: is_true(&settings.get(&EXPORT_JVM_INFO)),
         }));
     }
+
     let unused = [*HOST, *PORT, *HTTPS_PORT, *EXPORT_JVM_INFO]
         .into_iter()
         .filter_map(|key| settings.find(&key));
@@ -88,6 +89,7 @@ pub(crate) fn read(settings: &Settings) -> Result<Option<Prometheus>, ConfigErro
         let text = format!("ignored: {unused} (metricsProvider.className is not {PROMETHEUS})");
         settings.add_notice(Notice::note(text));
     }
+
     if class.ends_with(".NullMetricsProvider") {
         let text = "ignored: metricsProvider.className (metrics are always collected)";
         settings.add_notice(Notice::note(text));

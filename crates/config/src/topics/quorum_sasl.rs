@@ -74,12 +74,14 @@ impl QuorumSasl {
     /// while the KDC is down (C-070).
     pub(crate) fn read(settings: &Settings) -> Result<Option<Self>, ConfigError> {
         let Some(enabled) = settings.enabled(&ENABLE) else { return Ok(None) };
+
         let properties = |name: &str| settings.property(name).map(|setting| setting.value);
         let jaas = Jaas::from_properties(&properties)
             .map_err(|error| enabled.invalid(error.to_string()))?;
         let jaas = jaas.ok_or_else(|| {
             enabled.invalid(format!("name a JAAS file with -D{}", Jaas::PROPERTY))
         })?;
+
         let server_name = settings.get(&SERVER_SECTION);
         let learner_name = settings.get(&LEARNER_SECTION);
         let section = |name: &str| {
@@ -87,6 +89,7 @@ impl QuorumSasl {
             jaas.section(name).cloned().ok_or_else(missing)
         };
         let sections = [section(&server_name)?, section(&learner_name)?];
+
         let unusable = |name: &str, error| enabled.invalid(format!("JAAS section {name}: {error}"));
         let server = ServerLogin::new(&sections[0], Service::Quorum, &properties)
             .map_err(|error| unusable(&server_name, error))?;
@@ -95,12 +98,14 @@ impl QuorumSasl {
             .enabled(&LEARNER_REQUIRES)
             .map(|_| ClientLogin::new(&sections[1], &properties));
         let learner = learner.transpose().map_err(|error| unusable(&learner_name, error))?;
+
         if sections.iter().any(|section| section.mechanism() == Mechanism::Kerberos)
             && let Some(setting) = settings.enabled(&CANONICALIZE_HOSTS)
         {
             let remedy = "it is not supported; write the canonical names in the server.N lines";
             return Err(setting.invalid(remedy));
         }
+
         Ok(Some(Self {
             server,
             is_required: settings.get(&SERVER_REQUIRES),

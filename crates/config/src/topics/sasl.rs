@@ -122,6 +122,7 @@ fn login(settings: &Settings) -> Result<Option<SaslLogin>, ConfigError> {
     let Some(file) = settings.get(&JAAS_FILE) else { return Ok(None) };
     let invalid = |error: sasl::Error| file.invalid(error.to_string());
     let properties = |name: &str| settings.property(name).map(|setting| setting.value);
+
     let name = settings.get(&SERVER_SECTION);
     let jaas = Jaas::from_properties(&properties).map_err(invalid)?.unwrap_or_default();
     let Some(section) = jaas.section(&name) else {
@@ -129,6 +130,7 @@ fn login(settings: &Settings) -> Result<Option<SaslLogin>, ConfigError> {
         settings.add_notice(Notice::note(text));
         return Ok(None);
     };
+
     let server = ServerLogin::new(section, Service::Client, &properties).map_err(invalid)?;
     Ok(Some(SaslLogin { section: section.clone(), server }))
 }

@@ -43,6 +43,7 @@ pub(crate) fn read(
             })
             .ok_or_else(|| setting.invalid("write milliseconds from 1 to 107374182"))?,
     };
+
     let min = settings.get(&MIN_TIMEOUT);
     let max = settings.get(&MAX_TIMEOUT);
     let or_ticks = |number: &Option<(i32, Setting)>, ticks: u32| match number {
@@ -51,6 +52,7 @@ pub(crate) fn read(
     };
     let min_session_timeout_ms = or_ticks(&min, 2);
     let max_session_timeout_ms = or_ticks(&max, 20);
+
     if min_session_timeout_ms > max_session_timeout_ms
         && let Some((_, setting)) = max.or(min)
     {
@@ -58,6 +60,7 @@ pub(crate) fn read(
             "minSessionTimeout ({min_session_timeout_ms} ms) must not be above maxSessionTimeout ({max_session_timeout_ms} ms)"
         )));
     }
+
     Ok(Sessions { tick_time_ms, min_session_timeout_ms, max_session_timeout_ms })
 }
 

@@ -48,6 +48,7 @@ impl Snapshots {
         if count.is_some_and(|count| count < min) {
             settings.warn(&SNAP_COUNT, format!("the minimum, {min}, is used"));
         }
+
         Self {
             snap_count: count.map(|count| count.max(min)),
             size_limit_kb: settings.get(&SIZE_LIMIT),

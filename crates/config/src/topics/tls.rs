@@ -117,6 +117,7 @@ impl Tls {
             // An empty value would match every certificate that has only alternative names.
             x509_super_user: settings.value(&SUPER_USER).filter(|it| !it.is_empty()),
         };
+
         reader.report_unused(&tls);
         Ok(tls)
     }
@@ -158,6 +159,7 @@ impl Reader<'_> {
         if !is_unified && listen.secure.is_none() {
             return Ok(None);
         }
+
         // Such a file started earlier releases. Java starts too, and serves no TLS client (C-060).
         if listen.has_plain_port && self.get("ssl.keyStore.location").is_none() {
             let key = listen.secure.take().map_or(CLIENT_UNIFICATION.name, |_| SECURE_PORT.name);
@@ -166,10 +168,12 @@ impl Reader<'_> {
             )));
             return Ok(None);
         }
+
         if self.get("ssl.authProvider").is_some_and(|scheme| scheme.trim() != "x509") {
             let problem = "Java classes cannot be loaded, so only x509 is supported";
             return Err(self.error("ssl.authProvider", problem));
         }
+
         let limit = self.settings.get(&HANDSHAKE_LIMIT);
         let handshakes_max = limit.unwrap_or(HANDSHAKE_LIMIT.default);
         let is_handshake_limit_set = limit.is_some();
@@ -183,6 +187,7 @@ impl Reader<'_> {
         if !dials_tls && !is_unified {
             return Ok(None);
         }
+
         let reloads = self.settings.get(&QUORUM_RELOAD);
         Ok(Some(QuorumTls {
             settings: self.parse(Purpose::Quorum)?,
@@ -233,6 +238,7 @@ impl Reader<'_> {
         let keys = self.settings.properties().iter().map(|(name, _)| name);
         let keys = keys.filter_map(|name| name.strip_prefix("zookeeper."));
         let unused = keys.filter(|key| key.starts_with("ssl.") && !used.contains(*key));
+
         let is_on = |key: &&str| match key.starts_with("ssl.quorum.") {
             true => tls.quorum.is_some() || tls.admin.is_some(),
             false => tls.client.is_some(),
@@ -241,6 +247,7 @@ impl Reader<'_> {
         let list = |keys: Vec<&str>| (!keys.is_empty()).then(|| keys.join(", "));
         let unknown = list(unknown);
         let off = list(off);
+
         if let Some(keys) = unknown {
             let text = format!("no effect: {keys}; check the spelling, and the store's location");
             self.settings.add_notice(Notice::warning(text));
