@@ -72,12 +72,14 @@ impl Body {
             }
             Source::File { file, reading } => (file, reading),
         };
+
         let task = reading.get_or_insert_with(|| {
             let file = file.clone();
             let offset = self.sent;
             let mut chunk = vec![0; len];
             spawn_blocking(move || read_exact_at(&file, &mut chunk, offset).map(|()| chunk.into()))
         });
+
         let chunk = ready!(Pin::new(task).poll(cx));
         *reading = None;
         Poll::Ready(chunk.unwrap_or_else(|_| Err(ErrorKind::Interrupted.into())))

@@ -72,6 +72,7 @@ impl Service {
         if let Err(error) = served {
             tracing::debug!(%peer, %error, "HTTP connection closed");
         }
+
         connection.close_output();
         let discard = async {
             let mut buffer = vec![0; BUFFER_BYTES_MAX];
@@ -105,10 +106,12 @@ impl Service {
                 response
             }
         };
+
         if !response.body_mut().reserve(&self.budget) {
             let text = "too many large responses are waiting for their clients; try again";
             response = respond_text(StatusCode::SERVICE_UNAVAILABLE, text);
         }
+
         if connection.sends_hsts() {
             let policy = HeaderValue::from_static("max-age=86400; includeSubDomains");
             response.headers_mut().insert(STRICT_TRANSPORT_SECURITY, policy);

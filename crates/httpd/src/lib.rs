@@ -4,6 +4,11 @@
 //! # Invariants
 //! - Headers, request bodies and unsent responses are bounded.
 //! - Every wait for a client ends after the service's idle timeout.
+//!
+//! # Modules
+//! - `connection`: serves the requests of one connection, which `stream` adapts to hyper.
+//! - `request`, `body`: a request as a handler sees it, and the body of a response.
+//! - `host`: the check of the `Host` header that stops DNS rebinding.
 
 mod body;
 mod connection;

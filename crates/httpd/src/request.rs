@@ -62,11 +62,13 @@ impl Request {
         if self.received_bytes.saturating_add(self.body.size_hint().lower()) > bytes_max {
             return Err(BodyError::TooLarge(bytes_max));
         }
+
         let frame = poll_fn(|cx| Pin::new(&mut self.body).poll_frame(cx));
         let frame = timeout(self.idle_timeout, frame).await.map_err(|_| BodyError::TimedOut)?;
         // A frame without data holds the trailers, which end the body.
         let frame = frame.transpose().map_err(|_| BodyError::Broken)?;
         let Some(chunk) = frame.and_then(|frame| frame.into_data().ok()) else { return Ok(None) };
+
         self.received_bytes += chunk.len() as u64;
         if self.received_bytes > bytes_max {
             return Err(BodyError::TooLarge(bytes_max));
