@@ -78,6 +78,7 @@ impl CertificateInfo {
             allows_server: allows(certificate, Side::Server),
             allows_client: allows(certificate, Side::Client),
         };
+
         let alternatives = certificate.subject_alternative_name().ok()?;
         for name in alternatives.iter().flat_map(|names| &names.value.general_names) {
             match *name {
@@ -136,6 +137,7 @@ fn allows(certificate: &X509Certificate<'_>, side: Side) -> bool {
     else {
         return false;
     };
+
     let pick = |server, client| if side == Side::Server { server } else { client };
     let netscape =
         certificate.extensions().iter().all(|extension| match extension.parsed_extension() {
@@ -144,6 +146,7 @@ fn allows(certificate: &X509Certificate<'_>, side: Side) -> bool {
             }
             _ => true,
         });
+
     netscape
         && basic.is_none_or(|usage| usage.value.digital_signature())
         && extended.is_none_or(|usage| {
@@ -177,12 +180,14 @@ pub(crate) fn canonical_parts(der: &[u8]) -> Option<Vec<String>> {
         let words: Vec<_> = text.split_whitespace().collect();
         Some(format!("{oid}={}", escape(&words.join(" ").to_lowercase())))
     };
+
     let part_text = |part: Element<'_>| {
         let attributes = part.fields()?.into_iter().map(attribute_text);
         let mut attributes = attributes.collect::<Option<Vec<_>>>()?;
         attributes.sort();
         Some(attributes.join("+"))
     };
+
     Element::parse(der)?.fields()?.into_iter().map(part_text).collect()
 }
 
@@ -231,6 +236,7 @@ fn escape(value: &str) -> String {
     let blanks = [' ', '\r'];
     let inner =
         value.len() - value.trim_start_matches(blanks).len()..value.trim_end_matches(blanks).len();
+
     let mut text = String::new();
     for (at, character) in value.char_indices() {
         if character == '\0' {

@@ -54,6 +54,7 @@ impl Context {
             None if settings.purpose == Purpose::Client => Some(system_bundle()?),
             file => file.clone(),
         };
+
         let key_store = settings.key_store.clone();
         let keys =
             Reloadable::load(format!("{prefix}keyStore"), key_store, store::parse_identities)?;
@@ -61,9 +62,11 @@ impl Context {
             Reloadable::load(format!("{prefix}trustStore"), trust_store, |bytes, password| {
                 TrustStore::new(store::parse_trusted(bytes, password)?)
             })?;
+
         let mut provider =
             CryptoProvider { cipher_suites: settings.suites.clone(), ..default_provider() };
         provider.kx_groups.push(&P521);
+
         let revocation =
             (settings.crl || settings.ocsp).then(|| RevocationChecker::new(settings.ocsp));
         Ok(Self {
@@ -129,12 +132,14 @@ impl Context {
         let settings = &self.settings;
         let name_check =
             settings.checks_client_name().then(|| NameCheck::of_client(settings, peer));
+
         let builder = ServerConfig::builder_with_provider(self.provider.clone())
             .with_protocol_versions(&settings.versions())?;
         let builder = match settings.client_auth {
             ClientAuth::None => builder.with_no_client_auth(),
             _ => builder.with_client_cert_verifier(self.verifier(name_check)),
         };
+
         let mut config = builder.with_cert_resolver(self.resolver());
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
@@ -157,12 +162,14 @@ impl Context {
         let name_check = settings
             .checks_server_name()
             .then(|| NameCheck::of_server(settings, host, Some(address)));
+
         let mut config = ClientConfig::builder_with_provider(self.provider.clone())
             .with_protocol_versions(&settings.versions())?
             .dangerous()
             .with_custom_certificate_verifier(self.verifier(name_check))
             .with_client_cert_resolver(self.resolver());
         config.resumption = Resumption::disabled();
+
         // The name is only for SNI. Java rejects one with an underscore.
         let name = ServerName::try_from(host.to_owned()).ok().filter(|_| !host.contains('_'));
         Ok((Arc::new(config), name.unwrap_or_else(|| address.into())))
@@ -224,6 +231,7 @@ impl<T: Default> Reloadable<T> {
     fn reload(&self) -> Option<Result<PathBuf, Error>> {
         let file = self.file.as_ref()?;
         let mut last_read = lock(&self.last_read);
+
         let read = self.read(file);
         let hash = read.as_ref().map_err(Error::clone).map(|(bytes, password)| {
             [digest(&SHA256, bytes).as_ref(), digest(&SHA256, password.as_bytes()).as_ref()]
@@ -233,6 +241,7 @@ impl<T: Default> Reloadable<T> {
             return None;
         }
         *last_read = hash;
+
         Some(read.and_then(|(bytes, password)| {
             let parsed = (self.parse)(&bytes, &password).or_else(|problem| {
                 // The exact text comes first, because a store may have been made with it.
@@ -242,6 +251,7 @@ impl<T: Default> Reloadable<T> {
                     _ => Err(problem),
                 }
             });
+
             let parsed = parsed.map_err(|problem| self.error("location", &file.path, problem))?;
             *lock(&self.current) = Arc::new(parsed);
             Ok(file.path.clone())
@@ -254,6 +264,7 @@ impl<T: Default> Reloadable<T> {
                 self.error(name, path, format!("{error}; check the path and its permissions"))
             })
         };
+
         let password = match &file.password {
             Password::Text(text) => text.clone(),
             Password::File(path) => {

@@ -8,6 +8,13 @@
 //! resumed, so every connection is checked against the current trust store. Only
 //! [`Context::load`], [`Context::reload`], name checks and the handshakes of a context that
 //! [may block](Context::may_block) do I/O.
+//!
+//! # Modules
+//! - `settings`, `context`: Java's properties, and the stores that are loaded from them.
+//! - `store/`: reads JKS, PKCS12 and PEM files.
+//! - `verify/`: checks a certificate's path, usage, name and revocation, in that order.
+//! - `certificate`, `der`: what a certificate says, and its encoding.
+//! - `p521`: key exchange on P-521, which rustls lacks.
 
 mod certificate;
 mod context;

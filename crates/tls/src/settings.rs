@@ -147,6 +147,7 @@ impl Settings {
             let problem = "Java classes cannot be loaded; remove it and set keyStore.location";
             return Err(purpose.error("context.supplier.class", problem));
         }
+
         let is_quorum = purpose == Purpose::Quorum;
         let fips_mode = parse_flag("fips-mode", property("fips-mode"), true)?;
         let (server_names, client_names) = parser.name_policies(fips_mode)?;
@@ -165,6 +166,7 @@ impl Settings {
             suites: parser.suites()?,
             notices: parser.notices,
         };
+
         settings.require_stores()?;
         Ok(settings)
     }
@@ -177,6 +179,7 @@ impl Settings {
             let problem = "not set; name the file with this server's key and certificate";
             return Err(purpose.error("keyStore.location", problem));
         }
+
         let problem = match purpose {
             Purpose::Quorum => "not set; name the file with the members' CA or certificates",
             Purpose::ClientPort if self.client_auth == ClientAuth::Need => {
@@ -244,6 +247,7 @@ impl Parser<'_> {
         let is_quorum = self.purpose == Purpose::Quorum;
         let checks_servers = self.flag(any, true)?;
         let checks_clients = self.flag(clients, is_quorum)? && checks_servers;
+
         // Before 3.9.6, members checked no names in FIPS mode. Enforcing a mere default could cost
         // such an ensemble its quorum (C-170).
         let is_default = is_quorum && fips_mode && self.get(any).is_none();
@@ -258,12 +262,14 @@ impl Parser<'_> {
 
     fn store(&self, store: &str) -> Result<Option<StoreFile>, Error> {
         let Some(path) = self.get(&format!("{store}.location")) else { return Ok(None) };
+
         let type_key = format!("{store}.type");
         let kind = self.get(&type_key).map(|kind| kind.to_ascii_uppercase());
         if !matches!(kind.as_deref(), None | Some("JKS" | "PKCS12" | "PEM")) {
             let problem = "use JKS, PKCS12 or PEM; keytool -importkeystore converts other stores";
             return Err(self.purpose.error(&type_key, problem));
         }
+
         let text = (self.property)(&self.key(&format!("{store}.password")));
         let password = match self.get(&format!("{store}.passwordPath")) {
             Some(path) => Password::File(path.into()),
@@ -302,6 +308,7 @@ impl Parser<'_> {
             // `ssl.protocol=TLSv1.3` excludes 1.2, as it does in Java before 3.9.6 (C-066).
             (None, Some(protocol), _) => ("protocol", protocol.to_owned()),
         };
+
         let versions = self.select(key, &list, |name| match name {
             "TLSv1.3" => Some(&TLS13),
             "TLSv1.2" => Some(&TLS12),
@@ -322,6 +329,7 @@ impl Parser<'_> {
             None => SUITES.iter().map(|suite| *suite.1).collect(),
         };
         suites.retain(|suite| versions.contains(&suite.version()));
+
         if suites.is_empty() {
             let usable = SUITES.iter().filter(|suite| versions.contains(&suite.1.version()));
             let names: Vec<_> = usable.map(|suite| suite.0).collect();

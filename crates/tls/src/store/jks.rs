@@ -36,6 +36,7 @@ pub(crate) fn parse_entries(body: &[u8], password: &[u8]) -> Option<Entries> {
     if !matches!(version, 1 | 2) {
         return None;
     }
+
     let mut entries = Entries::default();
     for _ in 0..count {
         let tag = reader.int()?;
@@ -65,12 +66,14 @@ fn decrypt_key(protected: &[u8], password: &[u8]) -> Option<PrivateKeyDer<'stati
     algorithm.first_oid().filter(|oid| oid == KEY_PROTECTOR)?;
     let (salt, rest) = data.content.split_first_chunk::<SHA1_OUTPUT_LEN>()?;
     let (encrypted, sum) = rest.split_last_chunk::<SHA1_OUTPUT_LEN>()?;
+
     let mut block = salt.to_vec();
     let mut key = Vec::with_capacity(encrypted.len());
     for chunk in encrypted.chunks(SHA1_OUTPUT_LEN) {
         block = sha1(&[password, &block]);
         key.extend(chunk.iter().zip(&block).map(|(byte, mask)| byte ^ mask));
     }
+
     verify_slices_are_equal(&sha1(&[password, &key]), sum).ok()?;
     Some(PrivateKeyDer::Pkcs8(key.into()))
 }

@@ -79,6 +79,7 @@ pub(crate) fn parse_identities(bytes: &[u8], password: &str) -> Result<Vec<Ident
         Format::Pkcs12 => pkcs12::parse_keys(bytes, &Secret::new(password))?,
         Format::Pem => vec![pem::parse_key(bytes, &Secret::new(password))],
     };
+
     let mut problem = "it has no private key; name the key store, not the trust store".to_owned();
     let mut identities = Vec::new();
     for entry in entries {
@@ -95,6 +96,7 @@ pub(crate) fn load_identity(entry: KeyEntry) -> Result<Identity, String> {
     let chain: Option<Vec<_>> = entry.chain.iter().map(|der| CertificateInfo::parse(der)).collect();
     let chain = chain.ok_or(malformed)?;
     let leaf = entry.chain.first().and_then(|der| certificate::parse(der)).ok_or(malformed)?;
+
     // C-062
     let key = any_supported_type(&entry.key)
         .map_err(|_| format!("the key's type or size is not supported; use {SUPPORTED_KEYS}"))?;
@@ -106,6 +108,7 @@ pub(crate) fn load_identity(entry: KeyEntry) -> Result<Identity, String> {
     if !is_pair {
         return Err("the key does not match its certificate; put the key's own one first".into());
     }
+
     Ok(Identity { key: Arc::new(CertifiedKey::new(entry.chain, key)), chain })
 }
 

@@ -78,6 +78,7 @@ impl<'a> Secret<'a> {
             let key = self.derive::<Sha1>(with, Pkcs12KeyType::EncryptionKey, key_bytes)?;
             decrypt(&key, &self.derive::<Sha1>(with, Pkcs12KeyType::Iv, 8)?, data)
         };
+
         let plain = match oid.as_str() {
             PBES2 => self.decrypt_pbes2(&parameters, data),
             "1.2.840.113549.1.12.1.3" => decrypt_pkcs12(24, decrypt_cbc::<des::TdesEde3>),
@@ -92,6 +93,7 @@ impl<'a> Secret<'a> {
             }
             _ => Err(Unsupported),
         }?;
+
         // One wrong password in 256 yields valid padding.
         match Element::parse_ber(&plain) {
             Some(element) if element.raw.len() == plain.len() => Ok(plain),
@@ -117,12 +119,14 @@ impl<'a> Secret<'a> {
             "1.2.840.113549.3.7" => (24, decrypt_cbc::<des::TdesEde3>),
             _ => return Err(Unsupported),
         };
+
         let (kdf, parameters) = kdf.typed_value().ok_or(Unsupported)?;
         let derive = match kdf.as_str() {
             PBKDF2 => Self::derive_pbkdf2,
             SCRYPT => Self::derive_scrypt,
             _ => return Err(Unsupported),
         };
+
         let mut key = vec![0; key_bytes];
         derive(self, &parameters.fields().ok_or(Malformed)?, &mut key)?;
         decrypt(&key, iv.content, data)
@@ -148,6 +152,7 @@ impl<'a> Secret<'a> {
             Some(algorithm) => algorithm.first_oid().ok_or(Malformed)?,
             None => HMAC_SHA1.into(),
         };
+
         let text = self.text.as_bytes();
         let mut derive = |algorithm| native::derive(algorithm, rounds, salt, text, key);
         match hmac.as_str() {
@@ -169,6 +174,7 @@ impl<'a> Secret<'a> {
         let fields = mac.fields().ok_or(Malformed)?;
         let (info, parameters) = fields.split_first().ok_or(Malformed)?;
         let [hash, sum] = info.fields().ok_or(Malformed)?[..] else { return Err(Malformed) };
+
         let verify = match hash.first_oid().ok_or(Malformed)?.as_str() {
             "1.3.14.3.2.26" => Self::verify_hmac::<Sha1>,
             "2.16.840.1.101.3.4.2.1" => Self::verify_hmac::<Sha256>,

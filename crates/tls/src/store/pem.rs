@@ -23,6 +23,7 @@ fn parse_blocks(bytes: &[u8]) -> Result<Vec<Pem>, String> {
     let is_header = |line: &str| ENCRYPTION_HEADERS.iter().any(|name| line.starts_with(name));
     let lines = text.split(['\r', '\n']).map(str::trim).filter(|line| !is_header(line));
     let text = lines.collect::<Vec<_>>().join("\n");
+
     let blocks: Result<Vec<_>, _> = Pem::iter_from_buffer(text.as_bytes()).collect();
     match blocks {
         Ok(blocks) if !blocks.is_empty() => Ok(blocks),
@@ -47,9 +48,11 @@ pub(crate) fn parse_key(bytes: &[u8], secret: &Secret<'_>) -> Result<KeyEntry, S
     if String::from_utf8_lossy(bytes).contains(ENCRYPTION_HEADERS[0]) {
         return Err(UNSUPPORTED.into());
     }
+
     let blocks = parse_blocks(bytes)?;
     let block = blocks.iter().find(|block| block.label.ends_with("PRIVATE KEY"));
     let block = block.ok_or("it has no private key; put the key and its chain in one file")?;
+
     let der = block.contents.clone();
     let key = match block.label.as_str() {
         "RSA PRIVATE KEY" => PrivateKeyDer::Pkcs1(der.into()),

@@ -57,8 +57,10 @@ fn read_bags(bytes: &[u8], secret: &Secret<'_>) -> Result<Vec<Bag>, Unreadable> 
     if version.content != [3] {
         return Err(Malformed);
     }
+
     let safes = read_content(content, secret)?;
     mac.first().map(|mac| secret.verify_mac(*mac, &safes)).transpose()?;
+
     let mut bags = Vec::new();
     for safe in Element::parse_ber(&safes).ok_or(Malformed)?.items() {
         let safe = read_content(safe.ok_or(Malformed)?, secret)?;
@@ -93,6 +95,7 @@ fn parse_bag(bag: Element<'_>) -> Option<Bag> {
         CERTIFICATE_BAG => value.typed_value()?.1.inner()?.octets()?,
         _ => value.raw.to_vec(),
     };
+
     let mut bag = Bag { kind, value, ..Bag::default() };
     for attribute in attributes.iter().flat_map(|set| set.items()) {
         let (kind, values) = attribute?.typed_value()?;
@@ -115,11 +118,13 @@ pub(crate) fn parse_keys(
     let bags = with_password(secret, |secret| read_bags(bytes, secret))?;
     let certificates: Vec<_> = bags.iter().filter(|bag| bag.kind == CERTIFICATE_BAG).collect();
     let keys = bags.iter().filter(|bag| matches!(bag.kind.as_str(), KEY_BAG | ENCRYPTED_KEY_BAG));
+
     let entries = keys.map(|key| {
         let der = with_password(secret, |secret| match key.kind.as_str() {
             KEY_BAG => Ok(key.value.clone()),
             _ => secret.decrypt_key(Element::parse_ber(&key.value).ok_or(Malformed)?),
         })?;
+
         let leaf = certificates.iter().copied().min_by_key(|bag| {
             (key.key_id.is_none() || bag.key_id != key.key_id, bag.is_trusted, bag.name != key.name)
         });

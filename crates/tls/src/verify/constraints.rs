@@ -110,6 +110,7 @@ impl Constraints {
                 EXPLICIT_1 => &mut constraints.excluded,
                 _ => return None,
             };
+
             for subtree in list.items() {
                 let fields = subtree?.fields()?;
                 let (base, distances) = fields.split_first()?;
@@ -141,12 +142,14 @@ fn collect_names(certificate: &X509Certificate<'_>, is_leaf: bool) -> Option<Vec
         }
     };
     listed.extend(subject.iter().next().map(|_| GeneralName::DirectoryName(subject.clone())));
+
     let convert = |name: &GeneralName<'_>| match name {
         GeneralName::URI(uri) => Name::new(&GeneralName::URI(uri_host(uri))),
         _ => Name::new(name),
     };
     let names = listed.iter().map(|name| Some((convert(name)?, name.to_string())));
     let mut names = names.collect::<Option<Vec<_>>>()?;
+
     // A CA's common name never stands for a host, although Java constrains it too (C-172).
     if let Some(text) = common_name(certificate).filter(|_| is_leaf)
         && let Some(host) = as_host(&text)
@@ -173,6 +176,7 @@ pub(crate) fn check(path: &[X509Certificate<'_>]) -> Result<(), String> {
         let extension = issuer.get_extension_unique(&OID_X509_EXT_NAME_CONSTRAINTS);
         let Some(extension) = extension.map_err(|_| malformed())? else { continue };
         let constraints = Constraints::parse(extension.value).ok_or_else(malformed)?;
+
         let below = path[..depth].iter().enumerate();
         for (index, subject) in below.filter(|(index, it)| *index == 0 || !is_self_issued(it)) {
             let names =

@@ -107,6 +107,7 @@ impl Crl {
         {
             return Err("the CRL is out of date");
         }
+
         let covers = crl.extensions().iter().all(|extension| match extension.parsed_extension() {
             ParsedExtension::IssuingDistributionPoint(scope) => {
                 let point = scope.distribution_point.as_ref();
@@ -124,6 +125,7 @@ impl Crl {
         if !covers {
             return Err("the CRL is partial, indirect or a delta");
         }
+
         let is_listed = self.serials.binary_search(&self.hash(subject.raw_serial())).is_ok();
         Ok(if is_listed { Status::Revoked } else { Status::Good })
     }

@@ -48,6 +48,7 @@ impl CrlCache {
         let path = file_path(url);
         let version = path.clone().map(|path| read_version(path, deadline)).transpose();
         let entry = self.find_or_add(url, issuer.as_raw(), version.map_err(|it| it.to_string())?);
+
         let crl = entry.crl.get_or_init(|| {
             let download = match path {
                 Some(path) => read_file(path, deadline),
@@ -56,6 +57,7 @@ impl CrlCache {
             let download = download.map_err(|error| error.to_string())?;
             Ok(Arc::new(Crl::parse(&download.bytes, issuer)?))
         });
+
         self.evict();
         crl.clone()
     }
@@ -68,6 +70,7 @@ impl CrlCache {
         if let Some(entry) = entries.iter().find(|it| it.url == url && it.issuer == issuer) {
             return entry.clone();
         }
+
         let url = url.into();
         let issuer = issuer.into();
         let created = Instant::now();

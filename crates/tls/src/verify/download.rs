@@ -54,6 +54,7 @@ impl Download {
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 result => result?,
             };
+
             let total = download.bytes.len() + length;
             if total > bytes_max {
                 return Err(io::Error::other(format!("larger than {} KiB", bytes_max >> 10)));
@@ -63,6 +64,7 @@ impl Download {
                 // Growing in steps would leave copies behind. Untouched pages cost nothing.
                 download.bytes.reserve_exact(bytes_max - download.bytes.len());
             }
+
             download.bytes.extend_from_slice(&chunk[..length]);
         }
     }

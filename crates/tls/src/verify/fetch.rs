@@ -59,10 +59,12 @@ pub(super) fn http(url: &str, ocsp: Option<&[u8]>, deadline: Instant) -> io::Res
     if !url.starts_with("http://") || !url.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(io::Error::other("not an http: URL"));
     }
+
     let config = Config::builder().proxy(None).max_redirects(0).http_status_as_error(false);
     let config = config.input_buffer_size(BUFFER_BYTES).output_buffer_size(BUFFER_BYTES);
     let config = config.timeout_global(Some(time_left(deadline)?)).build();
     let agent = Agent::with_parts(config, TcpConnector::default(), LimitedResolver(deadline));
+
     let post = || agent.post(url).content_type("application/ocsp-request");
     let (reply, bytes_max) = match ocsp {
         Some(body) => (post().version(Version::HTTP_10).send(body), SMALL_BYTES_MAX),
@@ -72,6 +74,7 @@ pub(super) fn http(url: &str, ocsp: Option<&[u8]>, deadline: Instant) -> io::Res
     if reply.status() != 200 {
         return Err(io::Error::other("the HTTP status is not 200"));
     }
+
     let mut body = reply.into_body().into_reader();
     Download::read(bytes_max, deadline, |chunk| body.read(chunk).map_err(|it| to_io(it.into())))
 }

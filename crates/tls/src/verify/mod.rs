@@ -80,6 +80,7 @@ impl Verifier {
     ) -> Result<HandshakeSignatureValid, Error> {
         let leaf = certificate::parse_without_extensions(leaf).ok_or_else(malformed)?;
         let key = SubjectPublicKeyInfoDer::from(leaf.public_key().raw);
+
         let is_valid = if is_tls13 {
             verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms).is_ok()
         } else {
@@ -88,6 +89,7 @@ impl Verifier {
             let mut algorithms = schemes.flat_map(|entry| entry.1);
             algorithms.any(|&with| key.verify_signature(with, message, signed.signature()).is_ok())
         };
+
         if !is_valid {
             let cause = format!(
                 "invalid handshake signature: the peer lacks its certificate's key, \

@@ -56,6 +56,7 @@ impl NameCheck {
             }
             tried.push(host);
         }
+
         let tried = tried.join(" or ");
         let mut names = info.dns_names.clone();
         names.extend(info.addresses.iter().map(IpAddr::to_string));

@@ -59,9 +59,11 @@ pub(super) fn read_status(reply: &[u8], query: &Query<'_>) -> Result<Status, &'s
     if !is_authorized(&response, query) {
         return Err("the OCSP response is not signed by the issuer or its responder");
     }
+
     let id = certificate_id(query);
     let answer = response.answers.into_iter().find(|answer| id == answer.id);
     let answer = answer.ok_or("the OCSP response is about another certificate")?;
+
     let until = answer.next_update.unwrap_or(answer.this_update);
     if !(answer.this_update - CLOCK_SKEW..=until + CLOCK_SKEW).contains(&query.now) {
         return Err("the OCSP response is out of date");
@@ -89,12 +91,14 @@ pub(crate) fn parse_response(reply: &[u8]) -> Option<Response<'_>> {
     if status.content != [0] || kind.oid()? != BASIC_RESPONSE {
         return None;
     }
+
     let basic = basic.inner()?.fields()?;
     let [data, algorithm, signature, ref certificates @ ..] = basic[..] else { return None };
     let mut fields = data.fields()?;
     fields.retain(|field| field.identifier() != EXPLICIT_0);
     let [_responder, _produced_at, answers, ref optional @ ..] = fields[..] else { return None };
     refuse_critical_extensions(optional)?;
+
     Some(Response {
         signed: data.raw,
         algorithm: algorithm.first_oid()?,
@@ -112,6 +116,7 @@ fn parse_answer(answer: Element<'_>) -> Option<Answer<'_>> {
     let [id, status, this_update, ref optional @ ..] = fields[..] else { return None };
     let [_algorithm, name, key, serial] = id.fields()?[..] else { return None };
     refuse_critical_extensions(optional)?;
+
     Some(Answer {
         id: [name.content, key.content, serial.content],
         status: match status.identifier() {

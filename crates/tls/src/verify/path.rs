@@ -43,6 +43,7 @@ impl TrustStore {
             store.hints.push(parsed.subject().as_raw().to_vec().into());
             store.anchors.push(Anchor { der, name, info });
         }
+
         if store.hints.iter().map(|hint| hint.as_ref().len() + 2).sum::<usize>() > HINT_BYTES_MAX {
             store.hints.clear();
         }
@@ -86,6 +87,7 @@ impl TrustStore {
             check_dates(&parsed, seconds).map_err(|problem| format!("it {problem}"))?;
             return Ok(vec![parsed]);
         }
+
         if intermediates.len() >= CHAIN_MAX {
             return Err(format!("its chain has more than {CHAIN_MAX} certificates"));
         }
@@ -95,6 +97,7 @@ impl TrustStore {
             Side::Client if !info.allows_client => return Err("its usage excludes clients".into()),
             _ => {}
         }
+
         let mut search = Search {
             anchors: &self.anchors,
             intermediates: intermediates.iter().filter_map(|der| certificate::parse(der)).collect(),
@@ -129,6 +132,7 @@ impl<'a> Search<'a> {
         let Some(name) = path.last().map(|last| canonical_name(last.issuer())) else {
             return false;
         };
+
         let anchors = self.anchors.iter().filter(|anchor| anchor.name == name);
         for anchor in anchors.filter_map(|anchor| certificate::parse(&anchor.der)) {
             if self.accepts(path, &anchor, true) && self.meets_constraints(path) {
@@ -136,6 +140,7 @@ impl<'a> Search<'a> {
                 return true;
             }
         }
+
         for index in 0..self.intermediates.len() {
             let issuer = self.intermediates[index].clone();
             let is_candidate = canonical_name(issuer.subject()) == name
@@ -148,6 +153,7 @@ impl<'a> Search<'a> {
                 path.pop();
             }
         }
+
         false
     }
 
@@ -185,6 +191,7 @@ fn check_issuer(
     if is_anchor && issuer.version() == X509Version::V1 {
         return Ok(());
     }
+
     let constraints = issuer.basic_constraints().ok().flatten().map(|found| found.value);
     let Some(constraints) = constraints.filter(|constraints| constraints.ca) else {
         return Err("is not a CA".into());
@@ -193,10 +200,12 @@ fn check_issuer(
     {
         return Err("may not sign certificates".into());
     }
+
     // Java takes only the name and the key from an anchor.
     if is_anchor {
         return Ok(());
     }
+
     let below = path.iter().skip(1).filter(|ca| !is_self_issued(ca));
     if constraints.path_len_constraint.is_some_and(|limit| below.count() > limit as usize) {
         return Err("allows fewer CAs below it".into());
@@ -220,6 +229,7 @@ pub(super) fn check_dates_and_extensions(
     now: i64,
 ) -> Result<(), String> {
     check_dates(certificate, now)?;
+
     for extension in certificate.extensions() {
         let is_understood = match extension.parsed_extension() {
             ParsedExtension::PolicyConstraints(_)

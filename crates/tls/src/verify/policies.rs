@@ -39,6 +39,7 @@ pub(crate) fn check(path: &[X509Certificate<'_>]) -> Result<(), String> {
         }
         state.count(certificate, is_counted);
     }
+
     if state.optional_left == 0 && state.expected.is_empty() {
         return Err("it lacks a certificate policy that its issuers require".into());
     }
@@ -53,6 +54,7 @@ impl<'a> State<'a> {
                 valid.extend(list.iter().map(|policy| policy.policy_id.as_bytes()));
             }
         }
+
         let has_any = valid.remove(ANY_POLICY);
         valid.retain(|policy| self.is_expected(policy));
         if has_any && allows_any {
@@ -75,6 +77,7 @@ impl<'a> State<'a> {
             });
             let (from, to): (Policies<'_>, Policies<'_>) =
                 pairs.filter(|(from, _)| self.is_expected(from)).unzip();
+
             self.expected.retain(|policy| !from.contains(policy));
             // A mapping from or to `anyPolicy` is invalid.
             if self.mapping_left > 0 && !from.contains(ANY_POLICY) && !to.contains(ANY_POLICY) {
@@ -87,6 +90,7 @@ impl<'a> State<'a> {
         for left in [&mut self.optional_left, &mut self.mapping_left, &mut self.any_left] {
             *left = left.saturating_sub(is_counted.into());
         }
+
         let lower = |left: &mut u32, limit: Option<u32>| *left = limit.unwrap_or(*left).min(*left);
         for extension in certificate.extensions() {
             match extension.parsed_extension() {

@@ -64,6 +64,7 @@ impl RevocationChecker {
     fn find_status(&self, query: &Query<'_>, deadline: Instant) -> Result<Status, String> {
         let lookup_deadline = || deadline.min(Instant::now() + LOOKUP_TIMEOUT);
         let mut causes = Vec::new();
+
         for url in responder_urls(query.subject).into_iter().filter(|_| self.uses_ocsp) {
             let reply = fetch::http(url, Some(&ocsp::encode_request(query)), lookup_deadline());
             let reply = reply.map_err(|error| error.to_string());
@@ -72,6 +73,7 @@ impl RevocationChecker {
                 Err(cause) => causes.push(format!("{url:?}: {cause}")),
             }
         }
+
         for url in crl_urls(query.subject) {
             let crl = self.crls.get(url, query.issuer, lookup_deadline());
             match crl.and_then(|crl| Ok(crl.status(url, query)?)) {
@@ -79,6 +81,7 @@ impl RevocationChecker {
                 Err(cause) => causes.push(format!("{url:?}: {cause}")),
             }
         }
+
         if causes.is_empty() {
             return Err("it names no source that the crl and ocsp settings allow".into());
         }

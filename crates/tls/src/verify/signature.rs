@@ -83,6 +83,7 @@ pub(super) fn describe_mismatch(
     let key = issuer.public_key();
     let oid = oid_text(&subject.signature_algorithm.algorithm);
     let is_small = matches!(key.parsed(), Ok(PublicKey::RSA(rsa)) if rsa.modulus.len() < 256);
+
     if is_small || algorithms(key, &oid).next().is_none() {
         format!(
             "has a weak or unsupported key or signature algorithm ({oid}); \
