@@ -43,6 +43,7 @@ impl ClientLogin {
             let tickets = Box::new(Tickets::new(module, properties)?);
             return Ok(Self(Arc::new(Credentials::Kerberos(tickets))));
         }
+
         if is_true(properties("zookeeper.fips-mode")) {
             bail!("zookeeper.fips-mode=true forbids DIGEST-MD5; use Kerberos, or set it to false");
         }
@@ -148,6 +149,7 @@ impl Initiator {
         if token.len() > TOKEN_BYTES_MAX {
             bail!("the SASL token is longer than {TOKEN_BYTES_MAX} bytes");
         }
+
         match (state, &*self.login.0) {
             (State::DigestStarted(service), Credentials::Digest { user, password }) => {
                 let (response, rspauth) =

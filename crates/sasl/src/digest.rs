@@ -54,6 +54,7 @@ pub(crate) fn verify(
     let response = Directives::parse(response)?;
     let user = response.required("username")?;
     let digest_uri = response.required("digest-uri")?;
+
     for (name, expected) in [("realm", realm(service)), ("nonce", nonce), ("nc", FIRST_USE)] {
         if response.required(name)? != expected {
             bail!("the DIGEST-MD5 response has the wrong {name}");
@@ -65,6 +66,7 @@ pub(crate) fn verify(
     if response.get("qop").is_some_and(|qop| qop != "auth") {
         bail!("the DIGEST-MD5 response asks for a security layer; only qop=auth is supported");
     }
+
     // An unknown user costs the same work as a wrong password.
     let password = users.get(user);
     let inputs = Inputs {
@@ -76,6 +78,7 @@ pub(crate) fn verify(
         authzid: response.get("authzid"),
         uri: digest_uri,
     };
+
     let matches = inputs.response().as_bytes().ct_eq(response.required("response")?.as_bytes());
     match (password, bool::from(matches)) {
         (None, _) => bail!("unknown user {user}"),
@@ -99,6 +102,7 @@ pub(crate) fn respond(
     if challenge.get("qop").is_some_and(|list| !list.split(',').any(|qop| qop.trim() == "auth")) {
         bail!("the server requires a DIGEST-MD5 security layer; only qop=auth is supported");
     }
+
     let inputs = Inputs {
         user,
         password,
@@ -108,6 +112,7 @@ pub(crate) fn respond(
         authzid: Some(user),
         uri: uri(service),
     };
+
     let [user, realm, nonce] = [user, inputs.realm, inputs.nonce].map(quote);
     let response = format!(
         "charset=utf-8,username={user},realm={realm},nonce={nonce},nc={FIRST_USE},\
@@ -194,6 +199,7 @@ impl Directives {
             if rest.is_empty() {
                 return Some(directives);
             }
+
             let (name, after) = rest.split_once('=')?;
             let value;
             (value, rest) = Self::value(after.trim_start())?;
@@ -209,6 +215,7 @@ impl Directives {
             let (value, rest) = text.split_once(',').unwrap_or((text, ""));
             return Some((value.trim_end().into(), rest));
         };
+
         let mut chars = quoted.chars();
         let mut value = String::new();
         loop {

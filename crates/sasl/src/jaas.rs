@@ -193,6 +193,7 @@ impl Parser<'_> {
                 modules.push(self.module()?);
             }
             self.expect(';')?;
+
             let missing_property = self.missing_property.take();
             if sections.insert(name, Section { modules, missing_property }).is_some() {
                 bail!("an earlier section has the same name");
@@ -203,11 +204,13 @@ impl Parser<'_> {
 
     fn module(&mut self) -> Result<Module> {
         const FLAGS: &str = "required, requisite, sufficient or optional";
+
         let class = self.text("a login module class or `}`")?;
         let flag = self.text(FLAGS)?.to_ascii_lowercase();
         if !["required", "requisite", "sufficient", "optional"].contains(&flag.as_str()) {
             bail!("expected {FLAGS}");
         }
+
         let mut options = BTreeMap::new();
         while !self.accept(';')? {
             let key = self.text("an option or `;`")?;

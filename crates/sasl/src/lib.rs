@@ -6,6 +6,13 @@
 //!
 //! Acceptors and initiators never use the network. The functions that contact a KDC say so: they
 //! block, so they must not run on an I/O thread. No error and no `Debug` output contains a secret.
+//!
+//! # Modules
+//! - `server`, `client`: the accepting and the initiating side.
+//! - `digest`: DIGEST-MD5.
+//! - `kerberos/`: GSSAPI, with keytabs, ticket caches, `krb5.conf` and the calls to a KDC.
+//! - `jaas`, `properties`: JAAS files, and the JVM's own properties that they may refer to.
+//! - `names`: turns an authenticated name into an id of the `sasl` scheme.
 
 mod client;
 mod digest;

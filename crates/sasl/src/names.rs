@@ -43,6 +43,7 @@ impl NameMapping {
             rules.push(rule);
             rest = after.trim_start();
         }
+
         let is_set = |name| properties(name).as_deref() == Some("true");
         Ok(Self {
             rules,
@@ -65,6 +66,7 @@ impl NameMapping {
         if id.contains(['/', '@']) {
             return None;
         }
+
         if let Some(host) = host.filter(|_| !self.removes_host) {
             id.extend(["/", host]);
         }
@@ -92,8 +94,10 @@ impl Rule {
         if let Some(rest) = text.strip_prefix("DEFAULT") {
             return Some((Self::Default, rest));
         }
+
         let (components, rest) = text.strip_prefix("RULE:[")?.split_once(':')?;
         let (format, mut rest) = rest.split_once(']')?;
+
         let mut filter = None;
         let mut edit = None;
         if let Some(after) = rest.strip_prefix('(') {
@@ -108,6 +112,7 @@ impl Rule {
             rest = after.strip_prefix('g').unwrap_or(after);
             edit = Some(Edit { from: regex(&expand_quotes(from))?, to: replacement(to)?, limit });
         }
+
         let components = components.parse().ok()?;
         // An invalid reference would otherwise disable the rule silently.
         if components <= 2 {

@@ -36,6 +36,7 @@ impl ServerLogin {
     /// `requireKerberosConfig`.
     pub fn new(section: &Section, service: Service, properties: Properties<'_>) -> Result<Self> {
         section.check_complete()?;
+
         let requires_config = is_true(properties("zookeeper.requireKerberosConfig"));
         let (credentials, config) = match section.kerberos_module() {
             Some(module) => {
@@ -51,9 +52,11 @@ impl ServerLogin {
                 (Credentials::Digest(users(section, service, properties)), config)
             }
         };
+
         if requires_config && config.default_realm().is_none() {
             bail!("requireKerberosConfig is set, and krb5.conf has no default_realm");
         }
+
         let names = NameMapping::new(properties, config.default_realm())?;
         Ok(Self(Arc::new(Shared { service, names, credentials })))
     }
@@ -156,11 +159,13 @@ impl Acceptor {
         if token.len() > TOKEN_BYTES_MAX {
             bail!("the SASL token is longer than {TOKEN_BYTES_MAX} bytes");
         }
+
         let Shared { service, names, credentials } = &*self.login.0;
         let done = |token, name: String, authzid| Step::Done {
             token,
             identity: Identity { id: names.id(&name), name, authzid },
         };
+
         match (state, credentials) {
             (State::Start, Credentials::Digest(_)) => {
                 let nonce = digest::nonce()?;

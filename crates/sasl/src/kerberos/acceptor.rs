@@ -70,6 +70,7 @@ impl Verifier {
         let own = &self.keytab.principal;
         check_enctype(enctype, &self.permitted)
             .map_err(|error| error.context(format_args!("ticket for {server}")))?;
+
         let entries = self.keytab.entries();
         let mut keys: Vec<_> = entries.iter().filter(|it| it.key.enctype() == enctype).collect();
         // Other versions are tried too, because `ktutil` and `ktpass` often record a wrong one.
@@ -83,6 +84,7 @@ impl Verifier {
             let path = self.keytab.path.display();
             bail!("no key in {path} decrypts the ticket (version {version}, type {enctype})");
         };
+
         decode::ticket_part(&plain)
     }
 
@@ -134,10 +136,12 @@ impl Verifier {
     ) -> Result<()> {
         let now = now().as_secs();
         let skew = self.skew_seconds;
+
         let sent = parse_time(&authenticator.ctime)?;
         if sent.abs_diff(now) > skew {
             bail!("the clocks differ by {} s; clockskew is {skew} s", sent.abs_diff(now));
         }
+
         let start = parse_time(ticket.starttime.as_ref().unwrap_or(&ticket.authtime))?;
         if start > now + skew || ticket.flags & TICKET_INVALID != 0 {
             bail!("the ticket is not yet valid");
@@ -145,6 +149,7 @@ impl Verifier {
         if parse_time(&ticket.endtime)? + skew < now {
             bail!("the ticket expired at {}", ticket.endtime);
         }
+
         // The end of the ciphertext is its verified MAC, which identifies the authenticator.
         let mac = request.enc_auth.cipher.last_chunk().copied().unwrap_or_default();
         lock(&REPLAYS).insert(&Principal::new(&ticket.cname, &ticket.crealm), sent + skew, mac, now)

@@ -147,6 +147,7 @@ pub(crate) fn parse_time(text: &str) -> Result<u64> {
         let days = (days + field(6, 8)?).checked_sub(719_469)?;
         Some(days * 86_400 + field(8, 10)? * 3600 + field(10, 12)? * 60 + field(12, 14)?)
     };
+
     let canonical = seconds().filter(|&seconds| encode::time(seconds) == text);
     canonical.ok_or_else(|| Error::new("malformed Kerberos time"))
 }

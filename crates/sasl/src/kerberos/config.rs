@@ -58,6 +58,7 @@ impl Config {
             (None, None) => {}
             _ => bail!("java.security.krb5.realm and java.security.krb5.kdc must be set together"),
         }
+
         match properties("java.security.krb5.conf") {
             Some(path) => config.include(Include::File(Path::new(&path)))?,
             None if Path::new(SYSTEM_FILE).exists() => {
@@ -77,6 +78,7 @@ impl Config {
                     .try_for_each(|file| self.include(Include::File(file)));
             }
         };
+
         self.files_read += 1;
         if self.files_read > FILES_MAX {
             bail!("krb5.conf includes itself, or more than {FILES_MAX} files");
@@ -103,7 +105,8 @@ impl Config {
                 include(self, Include::Directory(Path::new(path.trim())))?;
             } else if let Some((name, _)) = line.strip_prefix('[').and_then(|it| it.split_once(']'))
             {
-                (section, depth) = (Section::named(name), 0);
+                section = Section::named(name);
+                depth = 0;
             } else if line.starts_with('}') {
                 depth = depth.saturating_sub(1);
                 if depth == 0 && matches!(section, Section::Realm(_)) {
@@ -195,6 +198,7 @@ impl Config {
                 }
             }
         }
+
         if enctypes.is_empty() {
             bail!("{key} in krb5.conf has no AES type, and no other is supported; add aes256-cts");
         }

@@ -22,6 +22,7 @@ impl Exchange {
         let Credential { client, ticket, key, .. } = credential;
         let keyvalue = random::<32>()?[..key.bytes().len()].to_vec();
         let subkey = EncryptionKey { keytype: key.enctype(), keyvalue };
+
         // The length of the channel bindings, 16 zero bytes for none, and the flags.
         let checksum = [&[16, 0, 0, 0][..], &[0; 16], &[FLAGS, 0, 0, 0]].concat();
         let sequence = random_number()?;
@@ -30,12 +31,14 @@ impl Exchange {
             sender: Sender::Acceptor,
             sequence,
         };
+
         let authenticator = Authenticator {
             cksum: Some(Checksum { cksumtype: GSS_CHECKSUM, checksum }),
             subkey: Some(subkey),
             seq_number: Some(sequence),
             ..credential.authenticator()
         };
+
         let exchange = Self { client: client.to_string(), from_server };
         Ok((exchange, encode::request(ticket, key, &authenticator)))
     }

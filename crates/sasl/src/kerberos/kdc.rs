@@ -35,10 +35,12 @@ impl Kdc<'_> {
         };
         let mut enctypes = self.config.enctypes("default_tkt_enctypes")?;
         enctypes.retain(|&enctype| key_of(enctype).is_some());
+
         let server = Principal::tgs(&client.realm, &client.realm);
         let body = KdcReqBody { cname: Some(client.name()), ..request_body(&server, enctypes)? };
         let mut request = KdcReq { msg_type: AS_REQ, padata: Vec::new(), req_body: body };
         let mut reply = self.send(&request)?;
+
         if let Some(error) = decode::kdc_error(&reply)
             && error.error_code == PREAUTH_REQUIRED
         {
@@ -52,6 +54,7 @@ impl Kdc<'_> {
             request.padata.push(encode::timestamp_preauth(key, timestamp()));
             reply = self.send(&request)?;
         }
+
         let reply = parse_reply(&reply)?;
         let mut keys = entries.iter().map(|entry| &entry.key);
         let plain = keys.find_map(|key| key.decrypt(KU_AS_REP_ENC_PART, &reply.enc_part.cipher));
@@ -74,6 +77,7 @@ impl Kdc<'_> {
                 current = self.grant(&current, &Principal::tgs(&server.realm, realm), 0)?;
                 continue;
             }
+
             let ticket = self.grant(&current, server, 0)?;
             if !ticket.server.matches(server) {
                 bail!("the KDC issued a ticket for {} instead", ticket.server);
@@ -135,6 +139,7 @@ fn parse_reply(reply: &[u8]) -> Result<KdcRep> {
     let Some(KrbError { error_code, .. }) = decode::kdc_error(reply) else {
         return decode::kdc_reply(reply);
     };
+
     let cause = match error_code {
         6 => "the client is not in its database",
         7 => "the server is not in its database",

@@ -60,13 +60,16 @@ impl Keytab {
         if !is_true(module.option("useKeyTab")) {
             return Ok(None);
         }
+
         let name = module.option("keyTab").or_else(|| config.default_value("default_keytab_name"));
         let (Some(name), Some(principal)) = (name, module.option("principal")) else {
             bail!("useKeyTab=true needs the options keyTab and principal");
         };
+
         let principal = Principal::parse(principal, config.default_realm())?;
         let loaded = Mutex::new(Loaded { stamp: None, entries: Arc::new([]) });
         let keytab = Self { principal, path: file_path(name), loaded };
+
         let entries = keytab.read()?;
         if entries.is_empty() {
             let path = keytab.path.display();
@@ -76,6 +79,7 @@ impl Keytab {
                 Key::REMEDY
             );
         }
+
         lock(&keytab.loaded).entries = entries;
         Ok(Some(keytab))
     }
@@ -113,16 +117,19 @@ pub(crate) fn parse(bytes: &[u8], principal: &Principal) -> Option<Vec<Entry>> {
             ..0 => continue,
             1.. => {}
         }
+
         let owner = record.principal(2)?;
         let _name_type_and_time = record.take(8)?;
         let short_version = record.number(1)?;
         let enctype = record.number(2)?.cast_signed();
         let bytes = record.counted(2)?;
         let version = record.number(4).filter(|&version| version != 0).unwrap_or(short_version);
+
         if owner.matches(principal) {
             entries.extend(Key::new(enctype, bytes, &ENCTYPES).map(|key| Entry { version, key }));
         }
     }
+
     entries.sort_by_key(|entry| Reverse(entry.version));
     Some(entries)
 }

@@ -50,10 +50,12 @@ impl ReplayCache {
         if self.swept != now {
             self.remove_expired(now);
         }
+
         let owner = owner_of(client);
         if self.shares.len() >= self.capacity && !self.shares.contains_key(&owner) {
             bail!("the replay cache is full; too many principals log in within clockskew");
         }
+
         let share = self.shares.entry(owner).or_default();
         if expiry <= share.forgotten_until {
             bail!("this principal has filled the replay cache with newer authenticators");
@@ -61,6 +63,7 @@ impl ReplayCache {
         if !self.seen.insert((owner, expiry, mac)) {
             bail!("the authenticator is a replay");
         }
+
         share.entries += 1;
         if self.seen.len() > self.capacity {
             self.shrink_largest_share();

@@ -56,11 +56,13 @@ fn entry(file: &mut Reader<'_>, version: u32) -> Option<Option<Credential>> {
         let _enctype_again = file.take(2)?;
     }
     let key = Key::new(enctype, file.counted(4)?, &ENCTYPES);
+
     let mut time = || file.number(4).map(u64::from);
     let authenticated = time()?;
     let start = time()?;
     let end = time()?;
     let renew_until = time()?;
+
     let _flags = file.take(5)?;
     // Addresses, then authorization data.
     for _ in 0..2 {
@@ -68,8 +70,10 @@ fn entry(file: &mut Reader<'_>, version: u32) -> Option<Option<Credential>> {
             let _type_and_data = (file.take(2)?, file.counted(4)?);
         }
     }
+
     let ticket = decode::ticket(file.counted(4)?);
     let _second_ticket = file.counted(4)?;
+
     let start = start.max(authenticated);
     let usable = key.ok().zip(ticket.ok());
     Some(usable.map(|(key, ticket)| Credential {

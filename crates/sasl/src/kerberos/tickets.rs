@@ -58,6 +58,7 @@ impl Tickets {
             services: Mutex::default(),
             config,
         };
+
         let realm = match (&tickets.keytab, cache) {
             (Some(keytab), _) => keytab.principal.realm.clone(),
             (None, Some(name))
@@ -79,7 +80,8 @@ impl Tickets {
 
     pub(crate) fn mark_refused(&self, server: &str) {
         if let Some(ticket) = lock(&self.services).get_mut(server) {
-            (ticket.is_refused, ticket.has_new_refusal) = (true, true);
+            ticket.is_refused = true;
+            ticket.has_new_refusal = true;
         }
     }
 
@@ -95,6 +97,7 @@ impl Tickets {
             }
             ticket.has_new_refusal = false;
         }
+
         let kdc = self.kdc();
         let tgt = self.tgt(&kdc)?;
         let principal = self.server_principal(server, &tgt.client)?;
@@ -109,6 +112,7 @@ impl Tickets {
             }
             error.context(format_args!("no ticket for {principal}"))
         })?;
+
         let mut services = lock(&self.services);
         services.retain(|_, ticket| ticket.credential.is_valid());
         let credential = ticket.clone();
@@ -145,6 +149,7 @@ impl Tickets {
         if let Some(tgt) = stored.clone().filter(Credential::is_fresh) {
             return Ok(tgt);
         }
+
         let cached = self.read_cache();
         let best = stored.into_iter().chain(cached.clone()).max_by_key(|tgt| tgt.end);
         let tgt = match (best, &self.keytab) {
@@ -160,6 +165,7 @@ impl Tickets {
             (Some(tgt), None) => tgt,
             (None, None) => cached?,
         };
+
         *lock(&self.tgt) = Some(tgt.clone());
         Ok(tgt)
     }

@@ -36,6 +36,7 @@ pub(crate) fn send(
     } else {
         &[over_tcp]
     };
+
     let mut failure = String::from("timed out");
     for timeout in ATTEMPT_TIMEOUTS {
         for kdc in kdcs.iter().take_while(|_| Instant::now() < deadline) {
@@ -45,6 +46,7 @@ pub(crate) fn send(
             }
         }
     }
+
     Err(Error { transient: true, ..Error::new(format!("no KDC of {realm} answers ({failure})")) })
 }
 
@@ -60,6 +62,7 @@ fn ask(
     let with_port = kdc.to_socket_addrs();
     let addresses =
         with_port.or_else(|_| (kdc.trim_matches(['[', ']']), PORT).to_socket_addrs())?;
+
     let mut failure = io::ErrorKind::NotFound.into();
     for address in addresses {
         for protocol in protocols {
@@ -105,12 +108,14 @@ fn over_tcp(address: SocketAddr, request: &[u8], deadline: Instant) -> io::Resul
     stream.set_write_timeout(Some(remaining(deadline)?))?;
     let length = u32::try_from(request.len()).map_err(io::Error::other)?;
     stream.write_all(&[&length.to_be_bytes(), request].concat())?;
+
     let mut length = [0; 4];
     read_exact(&mut stream, &mut length, deadline)?;
     let length = u32::from_be_bytes(length) as usize;
     if length > REPLY_BYTES_MAX {
         return Err(io::Error::other("the reply is too long"));
     }
+
     let mut reply = vec![0; length];
     read_exact(&mut stream, &mut reply, deadline)?;
     Ok(reply)

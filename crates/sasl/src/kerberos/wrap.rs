@@ -44,6 +44,7 @@ impl Channel {
         if flags & 1 != self.sender as u8 || header[8..] != u64::from(self.sequence).to_be_bytes() {
             bail!("the Kerberos wrap token has the wrong direction or sequence number");
         }
+
         let data = match flags & SEALED {
             0 => self.verify_checksum(*header, body),
             _ => self.key.unseal(token),

@@ -66,6 +66,7 @@ pub fn kdc_reply_examples() -> Vec<Vec<u8>> {
         (5, encode::ticket(&example_ticket())),
         (6, to_signed(&example_ticket().enc_part.encode(), &[1])),
     ];
+
     let part = |key: Key| {
         [
             (0, key.to_sent().encode()),
@@ -78,6 +79,7 @@ pub fn kdc_reply_examples() -> Vec<Vec<u8>> {
             (10, example_name().encode()),
         ]
     };
+
     let parts = example_keys().map(|key| message(25, &part(key)));
     [message(11, &reply)].into_iter().chain(parts).collect()
 }

@@ -26,10 +26,12 @@ fn rewrite(value: &[u8], path: &[u8], convert: fn(i64) -> Option<i64>) -> Option
     let Some((&number, rest)) = path.split_first() else {
         return convert(Der::new(value).read_integer().ok()?).map(encode_integer);
     };
+
     let (outer, mut content) = Der::new(value).read_tlv().ok()?;
     if outer != TAG_SEQUENCE {
         content = Der::new(content).expect(TAG_SEQUENCE).ok()?;
     }
+
     let mut fields = Der::new(content);
     let mut rewritten = Vec::new();
     while !fields.is_empty() {
@@ -39,6 +41,7 @@ fn rewrite(value: &[u8], path: &[u8], convert: fn(i64) -> Option<i64>) -> Option
             false => tlv(tag, field),
         });
     }
+
     let sequence = tlv(TAG_SEQUENCE, &rewritten);
     Some(if outer == TAG_SEQUENCE { sequence } else { tlv(outer, &sequence) })
 }
