@@ -8,6 +8,13 @@
 //! - [`Outcome::Answered`]: the server applied the request, or rejected it with an error code.
 //! - [`Outcome::ConnectionLost`]: the request was sent, and may or may not have been applied.
 //! - [`Outcome::Unreachable`], [`Outcome::SessionOver`]: the request was never sent.
+//!
+//! # Modules
+//! - `session/`: the state machine. The shell supplies its SASL tokens.
+//! - `request`, `effect`: requests with their outcomes, and the session's other outputs.
+//! - `servers`: server selection, rebalancing and reconnect backoff.
+//! - `watches`: the watches to restore after a reconnect.
+//! - `chroot`: translates between client paths and server paths.
 #![no_std]
 #![deny(clippy::wildcard_enum_match_arm)]
 

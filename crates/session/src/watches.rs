@@ -116,6 +116,7 @@ impl Watches {
                     if kind == WatchKind::Exist { WatchKind::Data } else { kind });
                 mutant!(RecursiveWatchRestoredFlat, let kind =
                     if kind == WatchKind::Recursive { WatchKind::Persistent } else { kind });
+
                 let path = Text::Borrowed(path);
                 match kind {
                     WatchKind::Data => request.data.push(path),
@@ -125,6 +126,7 @@ impl Watches {
                     WatchKind::Recursive => request.persistent_recursive.push(path),
                 }
             }
+
             let is_old = request.persistent.is_empty() && request.persistent_recursive.is_empty();
             // Servers before 3.6 do not support SetWatches2.
             let op = if is_old { OpCode::SetWatches } else { OpCode::SetWatches2 };

@@ -80,11 +80,14 @@ impl Session {
         if !matches!(self.conn.link, Link::Opening { .. }) {
             return;
         }
+
         self.conn.link = Link::Handshaking { until_ms: now_ms + self.handshake_timeout_ms() };
         if !self.is_global {
             // Only a read-only or unresponsive server knew the session, so request a new one.
-            (self.id, self.password) = (SessionId::NONE, [0; PASSWORD_LEN]);
+            self.id = SessionId::NONE;
+            self.password = [0; PASSWORD_LEN];
         }
+
         let request = ConnectRequest {
             protocol_version: 0,
             last_zxid_seen: self.zxid,
@@ -111,12 +114,14 @@ impl Session {
         self.versions.forget_connection();
         self.conn.sasl_event = None;
         self.conn.move_by_ms = None;
+
         for sent in core::mem::take(&mut self.requests.sent) {
             self.forget_removed(&sent.watching);
             if let Some(request_id) = sent.request_id {
                 self.effects.push_back(Effect::Done(request_id, Outcome::ConnectionLost));
             }
         }
+
         mutant!(HalfFrameKept, return);
         self.conn.input.clear();
     }
@@ -130,10 +135,12 @@ impl Session {
             // The server closes the session, either on this request or by expiry.
             return self.finish(State::Closed);
         }
+
         if matches!(self.state, State::Connected(_) | State::ReadOnly(_)) {
             self.set_state(State::Suspended);
             self.check_session_lost(now_ms);
         }
+
         let backoff_ms = i64::try_from(self.servers.backoff_ms(&mut self.prng)).unwrap_or(0);
         self.conn.link = Link::Down { retry_ms: now_ms + backoff_ms };
     }

@@ -32,7 +32,8 @@ impl KeepAlive {
     /// Records the connect response. The deadlines have no meaning before the first one.
     pub(super) fn record_granted(&mut self, now_ms: i64, timeout_ms: i32) {
         self.timeout_ms = timeout_ms.into();
-        (self.confirmed_ms, self.last_reply_ms) = (self.last_sent_ms, now_ms);
+        self.confirmed_ms = self.last_sent_ms;
+        self.last_reply_ms = now_ms;
     }
 
     pub(super) fn record_sent(&mut self, now_ms: i64, xid: i32) {

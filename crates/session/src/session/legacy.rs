@@ -28,7 +28,8 @@ pub(super) struct Versions {
 
 impl Versions {
     pub(super) fn forget_connection(&mut self) {
-        (self.is_recent, self.trial) = (false, None);
+        self.is_recent = false;
+        self.trial = None;
     }
 }
 
@@ -60,6 +61,7 @@ impl Session {
                 }
                 versions.trial = Some(next.clone());
             }
+
             let Some((id, request, _)) = self.requests.waiting.pop_front() else { return };
             match is_lacking {
                 true => self.send_to_old_server(now_ms, id, request),
@@ -85,6 +87,7 @@ impl Session {
     /// Handles the reply to a trial that has failed. Returns false for any other reply.
     pub(super) fn end_trial(&mut self, now_ms: i64, id: RequestId, header: ReplyHeader) -> bool {
         let Some(request) = self.versions.trial.take() else { return false };
+
         // A refusal of a known operation has a zxid.
         let is_unknown = header.err == ErrorCode::Unimplemented.code() && header.zxid.0 < 0;
         let is_undecodable =
@@ -93,6 +96,7 @@ impl Session {
             self.versions.is_recent = true;
             return false;
         }
+
         // The operations from createTTL on may also be unknown to later versions.
         if request.op.code() < OpCode::CreateTtl.code() {
             self.versions.old.insert(self.conn.server);
@@ -102,6 +106,7 @@ impl Session {
             let reply = Reply { zxid: header.zxid, err: header.err, body: Vec::new() };
             self.effects.push_back(Effect::Done(id, Outcome::Answered(reply)));
         }
+
         if is_unknown {
             self.servers.prefer(self.conn.server);
             self.disconnect(now_ms);

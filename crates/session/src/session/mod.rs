@@ -137,6 +137,7 @@ impl Session {
             is_closing: false,
             is_global: false,
         };
+
         session.connect(now_ms);
         session
     }
@@ -179,6 +180,7 @@ impl Session {
         if servers.is_empty() || self.is_closing || self.conn.link == Link::Finished {
             return;
         }
+
         let is_down = matches!(self.conn.link, Link::Down { .. });
         let is_leaving = is_down || self.conn.move_by_ms.is_some();
         let home = if is_leaving { self.servers.peek() } else { self.conn.server };
@@ -186,6 +188,7 @@ impl Session {
         if is_down {
             return;
         }
+
         if self.servers.peek() == self.conn.server {
             self.servers.skip();
             if self.conn.move_by_ms.take().is_some() {
@@ -233,6 +236,7 @@ impl Session {
         if self.requests.waiting.len() + self.requests.sent.len() >= self.settings.requests_max {
             return Err(Full);
         }
+
         let until_ms = now_ms.saturating_add(self.settings.connect_timeout_ms);
         self.requests.waiting.push_back((request_id, request, until_ms));
         if self.conn.link == Link::Up && self.conn.move_by_ms.is_none() {
@@ -352,6 +356,7 @@ impl Session {
             Link::Up => self.keep_alive.read_deadline_ms().min(self.keep_alive.ping_due_ms()),
             Link::Finished => return None,
         };
+
         let waits_ms = self.requests.waiting.front().map_or(i64::MAX, |(.., until_ms)| *until_ms);
         let is_suspended = self.state == State::Suspended;
         let ends_ms = if is_suspended { self.keep_alive.session_deadline_ms() } else { i64::MAX };
@@ -364,17 +369,20 @@ impl Session {
 
     fn handle_timeouts(&mut self, now_ms: i64) {
         self.check_session_lost(now_ms);
+
         while let Some((request_id, request, _)) =
             self.requests.waiting.pop_front_if(|(.., until)| *until <= now_ms)
         {
             self.forget_removed(&request.watching);
             self.effects.push_back(Effect::Done(request_id, Outcome::Unreachable));
         }
+
         if self.is_read_only() && now_ms >= self.conn.probe.0 {
             let (_, backoff_ms) = self.conn.probe;
             self.conn.probe = (now_ms + backoff_ms, PROBE_MS_MAX.min(2 * backoff_ms));
             self.effects.push_back(Effect::Probe(self.servers.next()));
         }
+
         match self.conn.link {
             Link::Down { retry_ms } if now_ms >= retry_ms => self.connect(now_ms),
             Link::Opening { until_ms }

@@ -20,6 +20,7 @@ impl Session {
         if !self.is_receiving() {
             return;
         }
+
         let mut input = core::mem::take(&mut self.conn.input);
         input.extend_from_slice(bytes);
         let mut frames = Frames::new(&input, self.settings.limits);
@@ -32,6 +33,7 @@ impl Session {
                     None
                 }
             };
+
             // Disconnect from a server that violates the protocol.
             if taken.is_none() {
                 self.conn.protocol_errors += 1;
@@ -42,11 +44,13 @@ impl Session {
                 return;
             }
         }
+
         let consumed = frames.consumed();
         input.drain(..consumed);
         if !input.is_empty() || input.capacity() <= KEPT_INPUT_BYTES_MAX {
             self.conn.input = input;
         }
+
         if self.conn.move_by_ms.is_some() && self.requests.sent.is_empty() {
             self.disconnect(now_ms);
         } else if self.conn.link == Link::Up && self.requests.sent.is_empty() {
@@ -65,6 +69,7 @@ impl Session {
         else {
             return;
         };
+
         let path = read_body.and_then(|body| {
             let request: PathRequest<'_> = Reader::new(&body, Limits::default()).read().ok()?;
             Some(request.path.into_owned())
@@ -95,14 +100,18 @@ impl Session {
             self.finish(State::Expired);
             return Some(());
         }
+
         let is_another = self.id != SessionId::NONE && response.session != self.id;
         if response.timeout_ms < TIMEOUT_MS_MIN || is_another {
             return None;
         }
-        (self.id, self.password) = (response.session, response.password);
+
+        self.id = response.session;
+        self.password = response.password;
         self.keep_alive.record_granted(now_ms, response.timeout_ms);
         let is_read_only = response.read_only == Some(true);
         self.is_global |= !is_read_only;
+
         if self.conn.requires_sasl {
             let until_ms = now_ms + self.handshake_timeout_ms();
             self.conn.link = Link::Authenticating { until_ms, xid: None, is_read_only };
@@ -120,6 +129,7 @@ impl Session {
         if xid.take()? != header.xid {
             return None;
         }
+
         // A SASL request does not renew the session.
         self.keep_alive.record_reply(now_ms, None);
         self.conn.sasl_event = Some(match header.err {
@@ -138,6 +148,7 @@ impl Session {
         } else {
             self.set_state(State::Connected(self.id));
         }
+
         let credentials = core::mem::take(&mut self.credentials);
         for auth_body in &credentials {
             mutant!(
@@ -149,15 +160,18 @@ impl Session {
             self.send(now_ms, ReplyHeader::AUTH_XID, OpCode::Auth, auth_body);
         }
         self.credentials = credentials;
+
         for (op, body) in self.watches.restore_requests(self.zxid) {
             self.send(now_ms, ReplyHeader::SET_WATCHES_XID, op, &body);
         }
+
         self.send_waiting(now_ms);
     }
 
     fn handle_message(&mut self, now_ms: i64, payload: &[u8]) -> Option<()> {
         let mut input = Reader::new(payload, self.settings.limits);
         let header: ReplyHeader = input.read().ok()?;
+
         if header.xid == ReplyHeader::NOTIFICATION_XID {
             return self.handle_event(header.zxid, &mut input);
         }
@@ -166,6 +180,7 @@ impl Session {
             self.keep_alive.record_reply(now_ms, None);
             return Some(());
         }
+
         if header.xid < 0 {
             let sent_ms = self.keep_alive.take_unnumbered(header.xid)?;
             self.confirm(now_ms, sent_ms);
@@ -178,12 +193,14 @@ impl Session {
             }
             return Some(());
         }
+
         let sent = self.requests.sent.pop_front_if(|sent| sent.xid == header.xid)?;
         self.confirm(now_ms, sent.sent_ms);
         if header.zxid.0 > 0 {
             self.zxid = self.zxid.max(header.zxid);
         }
         self.update_watches(&sent, header.err);
+
         if sent.op == OpCode::CloseSession {
             self.finish(State::Closed);
         } else if let Some(request_id) = sent.request_id
