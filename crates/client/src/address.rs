@@ -73,6 +73,7 @@ fn parse_server(text: &str) -> Result<Server, AddressError> {
     if host.is_empty() {
         return Err(AddressError::NoHost);
     }
+
     let number = |port: &str| port.parse().map_err(|_| AddressError::Port(port.to_owned()));
     let port = port.map_or(Ok(DEFAULT_PORT), number)?;
     Ok(Server { host: host.to_owned(), port })

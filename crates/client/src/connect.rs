@@ -201,6 +201,7 @@ impl ClientBuilder {
         if let Some(last) = &self.followed {
             last.add_to(&mut servers);
         }
+
         let settings = Settings {
             servers: servers.len(),
             timeout_ms: i32::try_from(self.session_timeout.as_millis()).unwrap_or(i32::MAX),
@@ -211,6 +212,7 @@ impl ClientBuilder {
             may_be_read_only: self.allow_read_only,
             limits: Limits::new(self.response_bytes_max, self.response_bytes_max),
         };
+
         let runtime = self.runtime;
         let now_ms = i64::try_from(runtime.now().as_millis()).unwrap_or(i64::MAX);
         let mut session = Session::new(settings, runtime.random(), now_ms);
@@ -221,10 +223,12 @@ impl ClientBuilder {
         if self.security.has_sasl() {
             session.require_sasl();
         }
+
         let shared =
             Shared::new(runtime, (servers, chroot), session, self.requests_max, self.security);
         let shared = Arc::new(shared);
         shared.runtime.spawn(Box::pin(Driver::new(shared.clone())));
+
         let client = Client::new(shared);
         if let Some(last) = self.followed {
             client.runtime().spawn(Box::pin(tracker::run(client.unowned(), last)));
@@ -236,6 +240,7 @@ impl ClientBuilder {
         let servers = self.servers.clone();
         let patience = self.connect_timeout;
         let client = self.start()?;
+
         match client.wait_until_connected(patience).await {
             Ok(()) => Ok(client),
             Err(RequestError::SessionOver(end)) => Err(match client.last_connect_error() {

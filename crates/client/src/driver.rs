@@ -120,6 +120,7 @@ impl Driver {
     fn continue_sasl(&mut self) {
         let Some(exchange) = &mut self.exchange else { return };
         let Some(event) = self.shared.core().session.poll_sasl() else { return };
+
         match exchange(event) {
             Ok(token) => {
                 let now_ms = self.shared.now_ms();
@@ -153,7 +154,8 @@ impl Driver {
             Link::Opening(opening) => match opening.as_mut().poll(cx) {
                 Poll::Pending => false,
                 Poll::Ready(Ok(Opened { transport, exchange })) => {
-                    (self.link, self.exchange) = (Link::Open(transport), exchange);
+                    self.link = Link::Open(transport);
+                    self.exchange = exchange;
                     self.shared.handle_input(Input::Connected);
                     true
                 }
@@ -214,6 +216,7 @@ impl Driver {
                 let was_full = buffer.remaining() == 0;
                 self.shared.handle_input(Input::Received(&self.input[..received]));
                 self.continue_sasl();
+
                 if was_full && self.input.len() < READ_BYTES_MAX {
                     self.input = vec![0; 4 * self.input.len()];
                 }
@@ -236,6 +239,7 @@ impl Driver {
             let wait = Duration::from_millis(wait_ms + 1);
             self.timer = Some((due_ms, self.shared.runtime.sleep(wait)));
         }
+
         let has_fired =
             self.timer.as_mut().is_some_and(|(_, timer)| timer.as_mut().poll(cx).is_ready());
         if has_fired {
@@ -278,6 +282,7 @@ impl Future for Driver {
             for command in std::mem::take(&mut driver.commands) {
                 driver.execute(command);
             }
+
             let Some(due_ms) = due_ms else { return Poll::Ready(()) };
             if !driver.poll_io(cx) && !driver.poll_timer(cx, due_ms) {
                 return Poll::Pending;

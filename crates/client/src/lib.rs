@@ -57,6 +57,16 @@
 //! The client runs on Tokio by default. Implement [`Runtime`] to supply your own connections,
 //! clock, tasks and randomness, for example for a proxy or simulation.
 
+// Modules:
+// - `connect`, `client`: the options of a session, and its handle.
+// - `operations/`: the ZooKeeper operations and their builders.
+// - `shared`: the state in which callers enqueue requests, under a lock.
+// - `driver`: the task that does the session's I/O.
+// - `watch`, `status`: streams of watch events and of session states.
+// - `runtime`: the source of connections, time, tasks and randomness.
+// - `security/`: TLS and SASL, as cargo features. Their blocking work runs on separate threads.
+// - `ensemble/`: parses `/zookeeper/config`, and has the task that follows it.
+
 mod address;
 mod client;
 mod connect;

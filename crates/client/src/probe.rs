@@ -40,6 +40,7 @@ async fn send(
         transport.write_all(word).await.and(transport.flush().await).ok()?;
         transport.take(bytes_max).read_to_end(&mut response).await.ok()
     };
+
     tokio::select! {
         biased;
         _ = exchange => {}

@@ -106,6 +106,7 @@ impl Runtime for Tokio {
         // Unlock first: a runtime that is shutting down drops the task at once, and its destructors
         // may call `spawn` again.
         drop(last);
+
         // The task is detached. If there has never been a runtime, it is dropped.
         if let Some(runtime) = runtime {
             drop(runtime.spawn(task));
@@ -137,6 +138,7 @@ async fn connect_to_any(addresses: Vec<SocketAddr>) -> io::Result<TcpStream> {
     let mut attempts = JoinSet::new();
     let mut error =
         io::Error::new(io::ErrorKind::NotFound, "the host name did not resolve to any address");
+
     loop {
         if let Some(address) = untried.next() {
             attempts.spawn(TcpStream::connect(address));

@@ -171,6 +171,7 @@ impl Shared {
             self.permits.add_permits(1);
             return Err(end);
         }
+
         core.remove_unused_watches(now_ms);
         let persistent = match &request.watching {
             Watching::Adds(watch) if watch.kind.is_one_shot() => {
@@ -179,12 +180,14 @@ impl Shared {
             }
             Watching::Adds(_) | Watching::Removes(..) | Watching::Unchanged => Vec::new(),
         };
+
         let key = core.submit(now_ms, request, watcher, true);
         for request in persistent {
             // Before 3.9, a one-shot watch replaces the persistent one, so add that again. Later
             // servers ignore the duplicate.
             core.submit(now_ms, request, None, false);
         }
+
         unlock_and_wake(core);
         Ok(ResponseFuture { shared: self, key: Some(key) })
     }
@@ -200,11 +203,13 @@ impl Shared {
         let now_ms = self.now_ms();
         let mut woken = Vec::new();
         let mut changes = Vec::new();
+
         let mut core = self.core();
         if core.session.poll_timeout().is_some_and(|due_ms| due_ms <= now_ms) {
             core.session.handle(now_ms, Input::TimePassed);
         }
         core.remove_unused_watches(now_ms);
+
         while let Some(effect) = core.session.poll_effect() {
             match effect {
                 // If the server has been removed since, a `Disconnect` follows.
@@ -230,11 +235,13 @@ impl Shared {
                 }
             }
         }
+
         if output.is_empty() {
             core.session.swap_output(output);
         } else {
             output.extend_from_slice(&core.session.take_output());
         }
+
         core.driver = Some(driver.clone());
         let due_ms = core.session.poll_timeout();
         drop(core);
@@ -333,12 +340,14 @@ impl Core {
         let key = usize::try_from(id.0).unwrap_or(usize::MAX);
         let Some(slot) = self.slots.get_mut(key) else { return false };
         let has_permit = slot.has_permit;
+
         if let (Some(watcher), Outcome::Answered(reply)) = (slot.watcher, &outcome) {
             let is_absent = reply.err == ErrorCode::NoNode.code();
             if reply.err == 0 || is_absent {
                 self.watchers.arm(watcher, is_absent);
             }
         }
+
         match std::mem::replace(&mut slot.stage, Stage::Done(outcome)) {
             Stage::Waiting(waker) => woken.extend(waker),
             Stage::Abandoned | Stage::Done(_) => {
@@ -366,10 +375,12 @@ impl Future for ResponseFuture<'_> {
             *waker = Some(cx.waker().clone());
             return Poll::Pending;
         }
+
         let slot = core.slots.try_remove(key);
         let end = core.end().unwrap_or(SessionEnd::Closed);
         drop(core);
         self.key = None;
+
         Poll::Ready(match slot.map(|slot| slot.stage) {
             Some(Stage::Done(Outcome::Answered(Reply { err, body, zxid }))) => {
                 Ok(Response { err, zxid, body })
@@ -391,7 +402,8 @@ impl Drop for ResponseFuture<'_> {
         match core.slots.get_mut(key) {
             Some(slot) if was_sent && matches!(slot.stage, Stage::Waiting(_)) => {
                 // The watcher's key may be reused soon.
-                (slot.stage, slot.watcher) = (Stage::Abandoned, None);
+                slot.stage = Stage::Abandoned;
+                slot.watcher = None;
             }
             _ => {
                 core.slots.try_remove(key);

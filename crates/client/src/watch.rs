@@ -262,9 +262,11 @@ impl Watchers {
         let Some(Watcher { path, kind, state, .. }) = self.all.try_remove(key) else { return };
         let Some(others) = self.by_path.get_mut(&path) else { return };
         others.retain(|other| *other != key);
+
         let registered = others.iter().filter_map(|other| self.all.get(*other));
         let registered: Vec<WatchKind> =
             registered.filter(|other| other.is_registered()).map(|other| other.kind).collect();
+
         // Servers before 3.9 keep one watch per path, so removing a one-shot watch would also
         // remove a persistent one.
         let is_persistent = |other: &WatchKind| kind.is_one_shot() && !other.is_one_shot();
@@ -272,6 +274,7 @@ impl Watchers {
             !registered.iter().any(|other| group(*other) == group(kind) || is_persistent(other));
         // Those servers can remove a persistent watch only with the kind `Any`.
         let watched_kind = if registered.is_empty() { WatchedKind::Any } else { group(kind) };
+
         if others.is_empty() {
             self.by_path.remove(&path);
         }

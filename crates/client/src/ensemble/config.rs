@@ -74,6 +74,7 @@ impl FromStr for EnsembleConfig {
                 config.add_setting(key, value).ok_or_else(|| invalid("expected a number"))?;
             }
         }
+
         config.members.sort_by_key(|member| member.id);
         match config.members.windows(2).find(|pair| pair[0].id == pair[1].id) {
             Some(pair) => Err(ParseConfigError::new(&pair[1].to_string(), "the id appears twice")),

@@ -130,8 +130,10 @@ fn parse(line: &str) -> Result<Member, &'static str> {
     if value.contains(|it: char| it == ',' || it == '=' || it.is_whitespace() || it.is_control()) {
         return Err(FORM);
     }
+
     let (peers, client) = value.split_once(';').unwrap_or((value, ""));
     let (client, extension) = client.split_at(client.find(';').unwrap_or(client.len()));
+
     let mut is_observer = None;
     let mut peer_addresses = Vec::new();
     for peer in peers.split('|') {
@@ -143,6 +145,7 @@ fn parse(line: &str) -> Result<Member, &'static str> {
         is_observer = is_observer.or(named);
         peer_addresses.push(PeerAddress { host: host.to_owned(), quorum_port, election_port });
     }
+
     Ok(Member {
         id,
         role: if is_observer == Some(true) { Role::Observer } else { Role::Participant },

@@ -49,6 +49,7 @@ pub(crate) async fn run(client: Client, last: LastServers) {
         if before.state.is_terminal() {
             return;
         }
+
         let mut is_settled = false;
         match client.config_and_watch().await {
             Ok((node, next)) => {
@@ -57,6 +58,7 @@ pub(crate) async fn run(client: Client, last: LastServers) {
             }
             Err(_) => drop(watch.take()),
         }
+
         // A configuration that arrives with a new leader fires no watch, so read it after each
         // reconnect too.
         tokio::select! {
@@ -77,12 +79,14 @@ async fn adopt(client: &Client, node: &Node, last: &LastServers) -> bool {
     #[cfg(not(feature = "tls"))]
     let uses_tls = false;
     let Some(servers) = usable_servers(&config, &client.servers(), uses_tls) else { return true };
+
     // The addresses may be private to the ensemble's network, or be plaintext ports while this
     // client uses TLS.
     let has_own_server = client.connected_server().is_some_and(|own| servers.contains(&own));
     if !has_own_server && !is_any_serving(client, &servers).await {
         return false;
     }
+
     client.shared().update_servers(&servers);
     last.set(servers);
     true

@@ -132,6 +132,7 @@ impl<'a, C> Create<'a, C> {
             Container, Ephemeral, EphemeralSequential, Persistent, PersistentSequential,
             PersistentSequentialWithTtl, PersistentWithTtl,
         };
+
         let (op, mode) = match (self.lifetime, self.is_sequential) {
             (Lifetime::Persistent, false) => (OpCode::Create2, Persistent),
             (Lifetime::Persistent, true) => (OpCode::Create2, PersistentSequential),
@@ -144,6 +145,7 @@ impl<'a, C> Create<'a, C> {
                 return Err(RequestError::Refused(ErrorCode::BadArguments));
             }
         };
+
         let ttl = if let Lifetime::Ttl(ttl) = self.lifetime { ttl } else { Duration::ZERO };
         let acl = self.acl.map_or_else(|| vec![Acl::world(Perms::ALL)], <[_]>::to_vec);
         Ok(WriteRequest::Create(CreateRequest {
@@ -240,6 +242,7 @@ impl<'a> Create<'a, &'a Client> {
         let prefix = unique_prefix(client);
         let protected_path = format!("{}/{prefix}{name}", parent.trim_end_matches('/'));
         let request = self.request_for_path(protected_path.into())?;
+
         let guard = ProtectedPrefix { client: client.clone(), parent: parent.to_owned(), prefix };
         let mut may_exist = false;
         // Limit the attempts: the request itself may be why the server closes the connection.
@@ -266,6 +269,7 @@ impl<'a> Create<'a, &'a Client> {
                     Err(_) => continue,
                 }
             }
+
             match client.send_create(&request).await {
                 Err(CreateError::Failed(RequestError::ConnectionLost)) => may_exist = true,
                 // An earlier attempt may have been applied.
@@ -276,6 +280,7 @@ impl<'a> Create<'a, &'a Client> {
                 }
             }
         }
+
         Err(RequestError::ConnectionLost.into())
     }
 }
@@ -334,10 +339,12 @@ impl Drop for ProtectedPrefix {
         if self.prefix.is_empty() {
             return;
         }
+
         let client = self.client.clone();
         let parent = std::mem::take(&mut self.parent);
         let prefix = std::mem::take(&mut self.prefix);
         let runtime = client.shared().runtime.clone();
+
         runtime.spawn(Box::pin(async move {
             let guard = ProtectedPrefix { client, parent, prefix };
             let found = Retry::exponential().run(&guard.client, || guard.find()).await;
@@ -405,6 +412,7 @@ impl Client {
         let owner = self.status().session.filter(|_| is_ephemeral);
         let current = self.exists(path).await.ok().flatten().filter(|stat| stat.czxid == zxid);
         let time = current.map_or(0, |stat| stat.ctime);
+
         Stat {
             czxid: zxid,
             mzxid: zxid,

@@ -76,6 +76,7 @@ impl<'a> Multi<'a> {
         WriteRequest::Multi(self.parts?).write(&mut body);
         let response = self.client.call::<MultiError>(OpCode::Multi, body).await?;
         let results = results(&response.body)?;
+
         // Operations before the failed one report 0, and those after it a generic error.
         let refusal = |(part, result): (usize, &MultiResult<'_>)| match result {
             MultiResult::Error(code) if *code != 0 => Some((part, *code)),
@@ -85,6 +86,7 @@ impl<'a> Multi<'a> {
             let code = ErrorCode::from_code(code).ok_or(RequestError::RefusedWith(code))?;
             return Err(MultiError::Part { part, code });
         }
+
         Ok(results.into_iter().map(|result| self.client.op_result(result)).collect())
     }
 }
@@ -150,6 +152,7 @@ impl Client {
             WatchRequest { path: self.server_path(path)?, watch: false }.write(&mut body);
         }
         MultiHeader::END.write(&mut body);
+
         let response = self.call::<AccessError>(OpCode::MultiRead, body).await?;
         let node = |result| match result {
             MultiResult::Data(data, stat) => {

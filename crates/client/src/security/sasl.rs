@@ -100,6 +100,7 @@ impl Sasl {
             ),
             is_refusal: !error.is_transient(),
         })?;
+
         Ok(Box::new(move |event| {
             step(&mut initiator, &mut first, event).map_err(|cause| {
                 login.mark_ticket_refused(&server);

@@ -65,6 +65,7 @@ impl Tls {
         // Without a trust store of its own, Java's client uses the JVM's, not the public CAs.
         let location = get("zookeeper.ssl.trustStore.location").unwrap_or_default();
         let jvm_store = location.trim().is_empty().then(|| get(JVM_TRUST_STORE)).flatten();
+
         let settings = Settings::parse(Purpose::Client, &|key| {
             let own = get(&format!("zookeeper.{key}"));
             match (key, &jvm_store) {
@@ -73,6 +74,7 @@ impl Tls {
                 _ => own,
             }
         });
+
         let context = settings.and_then(Context::load);
         Ok(Tls(Arc::new(context.map_err(|error| SecurityError(error.to_string()))?)))
     }
@@ -126,11 +128,13 @@ impl Security {
         let Some(Tls(context)) = &self.tls else { return Ok(transport) };
         let failure =
             |text: &str| io::Error::other(ConnectFailure::new(ConnectCause::Handshake, text));
+
         let settings = context.settings();
         if peer.is_none() && settings.checks_server_name() && !settings.fips_mode {
             let cause = "TLS with zookeeper.fips-mode=false needs Runtime::connect_with_peer";
             return Err(failure(cause));
         }
+
         let peer = peer.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
         let shared = context.clone();
         let host = host.to_owned();
@@ -141,6 +145,7 @@ impl Security {
             shared.connect(&host, peer)
         });
         let connection = connection.await?.map_err(|error| failure(&error.to_string()))?;
+
         Ok(Box::new(TlsStream::handshake(transport, connection, context.may_block()).await?))
     }
 }

@@ -39,6 +39,7 @@ impl TlsStream {
                      check that this is its TLS port, and that it trusts the client's certificate",
                 )));
             }
+
             let process = move || (stream.connection.process_new_packets(), stream);
             let processed;
             (processed, stream) = if may_block { unblock(process).await? } else { process() };
@@ -98,6 +99,7 @@ impl AsyncRead for TlsStream {
                 }
                 Err(error) => return Poll::Ready(Err(error)),
             }
+
             ready!(self.poll_receive(cx))?;
             self.connection.process_new_packets().map_err(|error| failure(&error))?;
         }
