@@ -39,6 +39,18 @@
 //! Dropping a future removes it from the wait queue and releases anything that it had just
 //! acquired. You can use these futures in `select!` or with a timeout.
 
+// Modules:
+// - `sessions/`: replaces a session that has expired or can never resume.
+// - `internal/`: `OwnedNode`, an ephemeral znode, and `NamedEphemeral`, one with a reusable name.
+// - `layout`: the znode names of Curator and kazoo.
+// - `cache/`: a copy of a subtree, kept current by watches.
+// - `locks/`: locks, semaphores, elections and barriers. `waiter` puts a znode in a wait queue.
+// - `nodes/`: znodes that a background task keeps alive.
+// - `configuration/`, `discovery/`, `naming`: application settings, services and names.
+// - `groups/`: groups of live processes, and the distribution of work among them.
+// - `queue/`: queues and jobs.
+// - `values/`: counters and other values that change by compare-and-set.
+
 // What every recipe builds on.
 mod error;
 mod sessions;

@@ -59,6 +59,7 @@ impl Backlog {
                     collected.changed.notify_one();
                 }
             }
+
             collected.pending().has_ended = true;
             collected.changed.notify_one();
         });

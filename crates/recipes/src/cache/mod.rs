@@ -261,8 +261,10 @@ impl CacheTask {
         let (reader, events) = Reader::begin(session, &self.shared.root, self.depth).await?;
         let is_wanted = move |path: &str| updater.depth.includes(updater.levels(path));
         let backlog = Backlog::collect(&client, events, is_wanted);
+
         self.read_all(&reader).await?;
         self.complete();
+
         let _end = StaleOnDrop(&self.progress);
         while let Some(stale) = backlog.next().await {
             match stale {
@@ -317,6 +319,7 @@ impl CacheTask {
             let lists = self.depth.includes(self.levels(path) + 1);
             reads.push(Box::pin(reader.read(path, lists)));
         }
+
         let mut reads = stream::iter(reads).buffered(READS_MAX);
         let mut paths = paths.iter();
         while let (Some(read), Some(path)) = (reads.next().await, paths.next()) {
@@ -335,6 +338,7 @@ impl CacheTask {
             Some(new) => entries.by_path.insert(path.to_owned(), new.clone()),
             None => entries.by_path.remove(path),
         };
+
         let changes = match (old, new) {
             // Zxids repeat after the servers have lost their data, so the times count too.
             (Some(old), Some(new)) if creation(&old.stat) != creation(&new.stat) => {
@@ -347,6 +351,7 @@ impl CacheTask {
             (Some(old), None) => vec![Change::Removed(old)],
             (None, None) | (Some(_), Some(_)) => vec![],
         };
+
         for change in changes {
             entries.revision += 1;
             // Sending fails only if there are no listeners.

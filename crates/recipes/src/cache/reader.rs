@@ -48,6 +48,7 @@ impl Reader {
                 session.with_retry(|| session.client.watch_subtree(root)).await
             }
         };
+
         let unknown = AccessError::Failed(RequestError::Refused(ErrorCode::Unimplemented));
         let (events, armed): (Events, _) = match watch {
             Err(error) if error == unknown => {
@@ -55,6 +56,7 @@ impl Reader {
             }
             watch => (Box::pin(watch.at(root)?), None),
         };
+
         let too_long = Mutex::default();
         Ok((Reader { session, root: root.to_owned(), armed, too_long }, events))
     }
@@ -74,10 +76,12 @@ impl Reader {
                 return Ok((None, Vec::new()));
             }
         }
+
         let read = match &self.armed {
             None => self.read_unwatched(path, with_children).await,
             Some(_) => self.read_and_arm(path, with_children).await,
         };
+
         match read {
             // One unreadable descendant must not block the rest of the cache.
             Err(Error::Failed { failure: RequestError::Refused(ErrorCode::NoAuth), .. })
@@ -136,6 +140,7 @@ impl Reader {
             }
             false => Vec::new(),
         };
+
         let children = names.iter().map(|name| join(path, name)).collect();
         let entry = Entry { path: path.to_owned(), data: node.data, stat: node.stat };
         Ok((Some(entry), children))
@@ -163,11 +168,13 @@ impl Reader {
                 read => break read.at(path)?,
             }
         };
+
         let entry = Entry { path: path.to_owned(), data: node.data, stat: node.stat };
         if !with_children {
             self.arm(path, (Some(watch), None));
             return Ok((Some(entry), Vec::new()));
         }
+
         match self.session.with_retry(|| client.children_and_watch(path)).await {
             Err(ReadError::NoNode) => Ok((None, Vec::new())),
             read => {

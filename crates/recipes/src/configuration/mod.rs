@@ -128,11 +128,13 @@ impl Configuration {
                 return Ok(cached);
             }
         }
+
         let contexts = self.contexts();
         let read = self.sessions.run_across_sessions(|session| {
             let contexts = contexts.clone();
             Box::pin(async move { subtree::read(&session, &contexts).await })
         });
+
         match read.await {
             Ok(nodes) => {
                 let mut settings = Settings::from_nodes(&contexts, &nodes);
@@ -219,6 +221,7 @@ impl Configuration {
             if self.if_version.is_some_and(|since| version_of(&existing) > since) {
                 return Err(Error::Changed { path: context });
             }
+
             let wanted = wanted(&context, &existing, changes, keep_others);
             match publish(&session, &context, &existing, &wanted).await {
                 // Another client wrote concurrently. Retry.
@@ -245,6 +248,7 @@ fn wanted<'v>(
     if !keep_others {
         wanted.extend(below().map(|path| (path.clone(), None)));
     }
+
     for (key, value) in changes {
         let key = key.replace('/', ".");
         // The key `a.b` may be stored as `a.b`, as `a/b`, or as both.
@@ -287,6 +291,7 @@ fn steps<'v>(
             }
             None => continue,
         };
+
         if let Step::Delete(_) = step
             && let Some(count) = children.get_mut(parent_of(path))
         {
@@ -294,6 +299,7 @@ fn steps<'v>(
         }
         steps.push((path.clone(), step));
     }
+
     let new = wanted.iter().filter(|(path, _)| !existing.contains_key(*path));
     steps.extend(new.filter_map(|(path, value)| Some((path.clone(), Step::Create((*value)?)))));
     steps
@@ -318,6 +324,7 @@ async fn publish(
             Step::Delete(version) => multi.delete(Delete::new(path).version(*version)),
         };
     }
+
     // Every publication ends by rewriting the context's znode, which notifies all watchers. Its
     // data is not a setting.
     let (own, version) =

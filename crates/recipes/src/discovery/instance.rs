@@ -148,6 +148,7 @@ impl ServiceInstance {
         if self.payload.is_some() && self.spring_payload().is_none() {
             return;
         }
+
         let class = SPRING_CLASS.to_owned();
         let name = self.name.clone();
         let payload = match self.spring_payload() {
@@ -155,6 +156,7 @@ impl ServiceInstance {
             // Spring's default id of the application context.
             None => SpringPayload { class, id: "application-1".into(), name, metadata },
         };
+
         // Serializing strings cannot fail.
         self.payload = to_raw_value(&payload).ok();
     }

@@ -85,6 +85,7 @@ impl Services {
                 names.push(dir.trim_matches('/').to_owned());
             }
         }
+
         names.sort();
         Ok(names)
     }
@@ -127,6 +128,7 @@ impl Services {
     ) -> Result<bool, Error> {
         let session = self.sessions.current();
         let name = to_node_name(id);
+
         let mut exists = false;
         for child in session.children(&self.path(service)).await? {
             let is_match = match child.strip_prefix(&*name) {

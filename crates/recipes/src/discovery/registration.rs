@@ -33,6 +33,7 @@ impl Registration {
             let number = sessions.client().runtime().random() % 10_000_000_000;
             path = format!("{path}{number:010}");
         }
+
         let node = match instance.service_type {
             ServiceType::Dynamic | ServiceType::DynamicSequential => {
                 Some(PersistentNode::create(sessions, &path, json.as_bytes()).await?)
@@ -67,6 +68,7 @@ impl Registration {
         };
         let current = current.and_then(|json| ServiceInstance::from_json(&json));
         self.instance = change(current.unwrap_or_else(|| self.instance.clone()));
+
         let json = self.instance.to_json();
         match &self.node {
             Some(node) => node.set(json.as_bytes()),
@@ -120,6 +122,7 @@ pub(super) async fn update(
         let instance = ServiceInstance::from_json(&node.data);
         let instance =
             instance.ok_or_else(|| Error::foreign(path, "the data is not a service instance"))?;
+
         let json = change(instance).to_json();
         let set = session.client.set(path, json.as_bytes()).version(node.stat.version).await;
         match set {

@@ -29,6 +29,7 @@ impl UriSpec {
                 parts.push(Part { value: value.to_owned(), variable });
             }
         };
+
         let mut rest = text;
         while let Some((before, (variable, after))) =
             rest.split_once('{').and_then(|(before, after)| Some((before, after.split_once('}')?)))

@@ -126,6 +126,7 @@ impl Member {
             if entry.path == self.others.root() || entry.path == self.node.path() {
                 continue;
             }
+
             let name = name_of(&entry.path);
             let (id, data) = match name.ends_with("__party__") {
                 true => (String::from_utf8_lossy(&entry.data).into_owned(), Vec::new()),

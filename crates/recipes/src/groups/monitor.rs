@@ -101,6 +101,7 @@ impl Source for Detector {
             if let Some(event) = self.pending.pop_front() {
                 return Some(event);
             }
+
             let runtime = self.sessions.client().runtime().clone();
             let now = runtime.now();
             let trusted = self.members.values().filter(|member| !member.is_suspected);
@@ -109,6 +110,7 @@ impl Source for Detector {
                 Some(due) => runtime.sleep(due.saturating_sub(now)),
                 None => Box::pin(std::future::pending()),
             };
+
             tokio::select! {
                 biased;
                 change = self.changes.next() => self.handle_change(change?, runtime.now()),
@@ -153,11 +155,13 @@ impl Detector {
             self.members.insert(id.clone(), member);
             return self.pending.push_back(MemberChange::Joined(id, data));
         };
+
         member.is_present = true;
         let before = std::mem::replace(&mut member.entry, entry);
         if before.stat.mzxid == member.entry.stat.mzxid {
             return;
         }
+
         member.at = now;
         if std::mem::take(&mut member.is_suspected) {
             self.pending.push_back(MemberChange::Recovered(id.clone()));

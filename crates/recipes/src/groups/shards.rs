@@ -122,15 +122,18 @@ async fn follow(
         let entries = workers.entries();
         let below = entries.iter().filter(|entry| entry.path != workers.root());
         let names: Vec<&str> = below.map(|entry| name_of(&entry.path)).collect();
+
         let index = names.iter().position(|name| *name == me);
         let mine =
             index.map(|index| shards.iter().skip(index).step_by(names.len()).cloned().collect());
         let mine: BTreeSet<String> = mine.unwrap_or_default();
+
         share.send_if_modified(|share| {
             let has_changed = *share != mine;
             *share = mine;
             has_changed
         });
+
         if changes.next().await.is_none() {
             return;
         }
@@ -159,6 +162,7 @@ impl ShardTask {
                 },
                 held = self.lock.acquire() => held,
             };
+
             let held = match held {
                 Ok(held) => held,
                 Err(error) => {
@@ -171,6 +175,7 @@ impl ShardTask {
                     continue;
                 }
             };
+
             let (back, released) = oneshot::channel();
             let shard = Shard {
                 name: self.name.clone(),
@@ -181,6 +186,7 @@ impl ShardTask {
             if self.sender.send(shard).await.is_err() {
                 return;
             }
+
             // Wait until the `Shard` is dropped.
             let _ = released.await;
         }

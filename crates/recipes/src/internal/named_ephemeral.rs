@@ -43,6 +43,7 @@ impl NamedEphemeral {
         let owned = OwnedNode { session: session.clone(), path: path.to_owned() };
         let mut named = NamedEphemeral { owned, own: Ownership::None };
         session.wait_for_cleanup(path).await;
+
         let start = session.client.runtime().now();
         loop {
             let before = std::mem::replace(&mut named.own, Ownership::Unconfirmed);

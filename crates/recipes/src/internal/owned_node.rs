@@ -34,6 +34,7 @@ impl OwnedNode {
             Ok(()) => Poll::Pending,
             Err(_) => Poll::Ready(()),
         });
+
         tokio::select! {
             biased;
             () = has_lapsed => {}

@@ -135,12 +135,14 @@ impl DoubleBarrier {
     async fn enter_in(&self, session: SessionHandle, name: &str) -> Result<BarrierGuard, Error> {
         let ready = self.ready();
         let path = join(&self.dir, name);
+
         // The watch is set first, and its event is enough: kazoo deletes `ready` as soon as one
         // participant starts to leave.
         let lookup = session.with_retry(|| session.client.exists_and_watch(&ready)).await;
         let (stat, mut change) = lookup.at(&ready)?;
         let node =
             NamedEphemeral::create(&session, &path, session.name.as_bytes()).await.at(&path)?;
+
         if stat.is_none() {
             // Like Curator, this counts `ready` too.
             if session.children(&self.dir).await?.len() >= self.count {
@@ -177,6 +179,7 @@ impl BarrierGuard {
         let BarrierGuard { node, barrier } = self;
         let OwnedNode { session, path } = &node.owned;
         let ready = barrier.ready();
+
         loop {
             let mut others: Vec<String> = session
                 .children(&barrier.dir)
@@ -186,6 +189,7 @@ impl BarrierGuard {
                 .filter(|child| *child != ready)
                 .collect();
             others.sort();
+
             let lowest = others.first().is_some_and(|first| first == path);
             let watched = match others.as_slice() {
                 [] => break,
@@ -196,12 +200,14 @@ impl BarrierGuard {
                     first.clone()
                 }
             };
+
             match session.with_retry(|| session.client.get_and_watch(&watched)).await {
                 Ok((_, mut change)) => drop(change.next().await),
                 Err(ReadError::NoNode) => {}
                 Err(error) => return Err(error).at(&watched),
             }
         }
+
         session.remove(&ready).await
     }
 }

@@ -61,6 +61,7 @@ async fn acquire_in_order(locks: &[Mutex]) -> Result<Option<Vec<LockGuard>>, Err
                 next = lock.acquire() => next?,
             },
         };
+
         held.push(next);
         last = Some(lock);
     }

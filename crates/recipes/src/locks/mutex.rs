@@ -211,6 +211,7 @@ impl LockGuard {
         let mut lost = pin!(self.lost());
         let mut status = self.0.owned.session.client.status_watch();
         let is_connected = |status: Status| status.state == State::Connected;
+
         loop {
             tokio::select! {
                 biased;
@@ -221,12 +222,14 @@ impl LockGuard {
                     None => return Ok(done),
                 },
             }
+
             tokio::select! {
                 biased;
                 () = &mut lost => break,
                 _ = status.wait_for(is_connected) => {}
             }
         }
+
         Err(Error::Lost { path: self.0.owned.path.clone() })
     }
 

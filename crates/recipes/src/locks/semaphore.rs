@@ -120,6 +120,7 @@ impl Semaphore {
                 }
                 read => read.at(&self.leases)?,
             };
+
             if !children.names.iter().any(|name| name == name_of(&lease.owned.path)) {
                 return Err(Error::Lost { path: lease.owned.path.clone() });
             }

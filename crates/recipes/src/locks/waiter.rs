@@ -84,6 +84,7 @@ impl WaiterNode {
         let wanted = join(dir, marker);
         let create = session.create(&wanted, data).ephemeral().sequential().protected();
         let created = session.create_with_parents(dir, create).await.at(dir)?;
+
         let name = name_of(&created.path);
         let number = Waiter::parse(name, &[marker]).map(|waiter| waiter.number);
         let number = number
@@ -93,6 +94,7 @@ impl WaiterNode {
                 "sequence numbers almost exhausted under {dir}; Curator and kazoo misorder negative ones, so delete the znode while it is unused"
             );
         }
+
         Ok(WaiterNode::at(session, dir, (created.path, created.stat.czxid), number))
     }
 
@@ -128,6 +130,7 @@ impl WaiterNode {
         if !names.iter().any(|name| name == name_of(&self.owned.path)) {
             return Err(Error::Lost { path: self.owned.path.clone() });
         }
+
         let mut last: Option<Waiter> = None;
         for name in &names {
             match Waiter::parse(name, markers) {
@@ -149,6 +152,7 @@ impl WaiterNode {
                 }
             }
         }
+
         Ok(last.map(|waiter| join(&self.dir, &waiter.name)))
     }
 

@@ -75,10 +75,12 @@ impl PersistentNode {
         let data = Arc::new(data);
         let current = data.clone();
         let initial = data.borrow().clone();
+
         let (exists_tx, exists) = watch::channel(first.is_some());
         let node_path = path.to_owned();
         let was_created = Arc::new(AtomicBool::new(first.is_some()));
         let failures = Failures::default();
+
         let task = Task::with_each_session(sessions, &failures, move |session| {
             let node = first.take().filter(|node| node.belongs_to(&session));
             let node = node.map(|node| (node, initial.clone()));
@@ -89,6 +91,7 @@ impl PersistentNode {
                 NodeTask { session, path, exists_tx, was_created, current: current.clone() };
             node_task.run(node, desired.clone())
         });
+
         PersistentNode { path: path.to_owned(), data, exists, failures, _task: task }
     }
 
@@ -200,6 +203,7 @@ impl NodeTask {
             };
             self.was_created.store(true, Ordering::Relaxed);
             self.exists_tx.send_replace(true);
+
             loop {
                 match self.sync_once(&own, &mut last, &mut desired).await {
                     Ok(exists) if exists => {}
@@ -284,6 +288,7 @@ impl NodeTask {
                 Ok(_) | Err(ReadError::NoNode) => return Ok(true),
                 Err(error) => return Err(error).at(path),
             };
+
             tokio::select! {
                 biased;
                 event = change.next() => {

@@ -82,6 +82,7 @@ async fn keep(
         }
         Err(error) => return Err(error).at(&path),
     }
+
     // A TTL znode with a child does not expire, so only the child needs refreshing.
     let touch = join(&path, "touch");
     loop {

@@ -85,6 +85,7 @@ impl QueueItem {
         let claim = owned(&self.claim.0);
         let item = owned(&self.item);
         let claim_id = self.claim.1.clone();
+
         async move {
             tokio::select! {
                 biased;
@@ -115,6 +116,7 @@ impl QueueItem {
         let client = &self.session.client;
         let claim = &self.claim.0;
         let delete = Delete::new(&self.item).version(self.version);
+
         let mut may_be_done = false;
         let runtime = client.runtime();
         let start = runtime.now();
@@ -142,6 +144,7 @@ impl QueueItem {
                 Err(error) => return Err(error).at(&self.item),
             }
         }
+
         self.is_done = true;
         Ok(())
     }

@@ -98,6 +98,7 @@ impl Jobs {
         let report = self.report(id);
         let (item, data) = self.queue.item(&ById::name(id), &[id.as_bytes(), work]);
         let waiting = JobStatus::default().to_json();
+
         loop {
             let multi = session.client.multi();
             let multi = multi.create(Create::new(&report, &waiting).acl(&session.acl));
@@ -148,12 +149,14 @@ impl Jobs {
             self.queue.dead_letter(taken, "it is not a job").await?;
             return Ok(None);
         };
+
         let id = String::from_utf8_lossy(id).into_owned();
         let work = work.clone();
         let path = self.report(&id);
         let before = taken.session().get(&path).await?;
         let before: JobStatus =
             before.and_then(|node| serde_json::from_slice(&node.data).ok()).unwrap_or_default();
+
         let worker = self.sessions.current().name.to_string();
         let state = JobState::Running;
         let attempts = before.attempts.saturating_add(1);
@@ -161,6 +164,7 @@ impl Jobs {
         let written = Duration::ZERO;
         let queue = self.queue.clone();
         let mut job = Job { id, work, taken, report, path, written, queue };
+
         match job.write().await {
             // Another worker has the job, or its status znode was deleted. Recreate that, or the
             // job could never start.
@@ -182,6 +186,7 @@ impl Jobs {
     pub async fn reports(&self) -> Result<Vec<(String, JobStatus)>, Error> {
         let session = self.sessions.current();
         let claimed = self.queue.claimed().await?;
+
         let mut reports = Vec::new();
         for id in session.children(&self.reports).await? {
             let Some(node) = session.get(&join(&self.reports, &id)).await? else { continue };
@@ -193,6 +198,7 @@ impl Jobs {
             }
             reports.push((id, report));
         }
+
         reports.sort_by(|(one, _), (other, _)| one.cmp(other));
         Ok(reports)
     }
@@ -273,7 +279,8 @@ impl Job {
     /// # Errors
     /// Returns [`Error::Lost`] if another worker has the job. This worker should then abandon it.
     pub async fn progress(&mut self, percent: u8, text: &str) -> Result<bool, Error> {
-        (self.report.percent, self.report.text) = (percent.min(100), text.to_owned());
+        self.report.percent = percent.min(100);
+        self.report.text = text.into();
         let now = self.taken.session().client.runtime().now();
         match now.saturating_sub(self.written) < PROGRESS_INTERVAL {
             true => Ok(false),

@@ -161,11 +161,13 @@ impl<O: Order> Queue<O> {
         if self.items_max == i32::MAX {
             return Ok(());
         }
+
         loop {
             let stat = session.with_retry(|| client.exists(dir)).await.at(dir)?;
             if stat.is_none_or(|stat| stat.num_children < self.items_max) {
                 return Ok(());
             }
+
             let listed = session.with_retry(|| client.children_and_watch(dir)).await;
             let (children, mut change) = listed.at(dir)?;
             if children.stat.num_children >= self.items_max {
@@ -228,13 +230,16 @@ impl<O: Order> Queue<O> {
                 }
                 claims => claims.at(&self.claims)?,
             };
+
             let claimed: HashSet<String> = claims.names.into_iter().collect();
             if let Some(taken) = self.take_listed(&session, claimed.clone()).await? {
                 return Ok(Some(taken));
             }
+
             let lookup = self.list_and_watch(&session).await?;
             let items = in_order::<O>(&lookup.children.names);
             *self.listing() = Listing::new(&items, &lookup.children.stat);
+
             let mut next_ms = i64::MAX;
             let now_ms = unix_time_ms(client.runtime().time_of_day());
             for (rank, name) in items {
@@ -247,6 +252,7 @@ impl<O: Order> Queue<O> {
                     return Ok(Some(taken));
                 }
             }
+
             if !waits {
                 return Ok(None);
             }
@@ -273,6 +279,7 @@ impl<O: Order> Queue<O> {
         if !stat.is_some_and(|stat| self.listing().is_usable::<O>(&stat)) {
             return Ok(None);
         }
+
         let now_ms = unix_time_ms(session.client.runtime().time_of_day());
         loop {
             let Some(name) = self.listing().first::<O>(now_ms, &skipped) else { return Ok(None) };
@@ -349,6 +356,7 @@ impl<O: Order> Queue<O> {
         let item = taken.path().to_owned();
         let session = taken.session();
         session.create_if_absent(&self.dead_letters, session.name.as_bytes()).await?;
+
         match move_to_tail(taken, &self.dead_letters, &[]).await {
             // Another consumer has the item now.
             Err(Error::Lost { .. }) => Ok(()),

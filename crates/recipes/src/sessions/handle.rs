@@ -127,6 +127,7 @@ impl SessionHandle {
         let session = self.clone();
         let path = path.to_owned();
         let cleanups = Cleanup::begin(&self.cleanups, &path);
+
         self.client.runtime().clone().spawn(Box::pin(async move {
             let _cleanup = cleanups;
             loop {
@@ -135,6 +136,7 @@ impl SessionHandle {
                     Ok(Some(node)) if is_own(&node) => session.client.delete(&path).await.at(&path),
                     lookup => lookup.map(drop),
                 };
+
                 // Stop on success or a permanent error.
                 if !deleted.is_err_and(|error| error.is_transient_in_session()) {
                     return;
@@ -206,6 +208,7 @@ impl SessionHandle {
         if made.as_ref().err() == Some(&unknown) {
             made = self.with_retry(|| self.create(path, b"")).await;
         }
+
         match made {
             Ok(_) | Err(CreateError::NodeExists) => Ok(()),
             Err(error) => Err(error),

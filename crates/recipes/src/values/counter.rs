@@ -208,10 +208,12 @@ impl IdAllocator {
             if let Some(number) = self.take() {
                 return Ok(number);
             }
+
             let last = match self.counter.add(self.batch_size.into()).await {
                 Err(Error::Failed { failure: RequestError::ConnectionLost, .. }) => continue,
                 last => last?,
             };
+
             let mut range = self.range.lock().unwrap_or_else(PoisonError::into_inner);
             // Another task may have reserved a batch meanwhile. Keep the later one.
             if last > range.1 {

@@ -75,6 +75,7 @@ impl SharedValue {
             let Some(data) = next(node.as_ref().map(|node| node.data.as_slice()))? else {
                 return Ok(node.map(|node| node.data));
             };
+
             let version = version_of(node.as_ref());
             match self.compare_and_set(&session, version, &data).await {
                 Ok(true) => return Ok(Some(data)),
