@@ -1,8 +1,11 @@
 //! The programs of the container image, which the scripts in `deploy/docker/scripts` call.
 //!
-//! `plan` turns variables and existing files into the files to write, messages, or an error. It
-//! changes nothing, and sees the container only through `Host`. `founding` decides how a pod of
-//! the Helm chart starts, and `tasks` what its jobs and probes do. `run` has all I/O.
+//! # Modules
+//! - `plan/`: turns variables and existing files into the files to write, messages, or an error.
+//!   It changes nothing, and sees the container only through `Host`.
+//! - `founding/`: decides how a pod of the Helm chart starts.
+//! - `tasks/`: decides about the chart's votes, jobs and probes.
+//! - `run/`: the programs, with all I/O.
 
 #![cfg(target_os = "linux")]
 

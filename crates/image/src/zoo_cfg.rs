@@ -49,12 +49,14 @@ impl ZooCfg {
         let dynamic = self.get("dynamicConfigFile").and_then(|path| ZooCfg::read(host, path));
         let id = self.get("dataDir").and_then(|dir| host.read_myid(dir)).unwrap_or_default();
         let line = dynamic.as_ref().unwrap_or(self).get(&format!("server.{id}"));
+
         let address = self.get(&format!("{key}Address")).unwrap_or_default();
         let (address, port) = match line.and_then(|line| split_parts(line).ok()?.1[part]) {
             Some(client) if client.contains(':') => split_client(client, |_| true).ok()?,
             Some(port) => (address, port),
             None => (address, self.get(key)?),
         };
+
         Some(match address.trim_matches(['[', ']']) {
             "" | "0.0.0.0" | "::" | "0:0:0:0:0:0:0:0" => format!("{local}:{port}"),
             address if address.contains(':') => format!("[{address}]:{port}"),

@@ -149,6 +149,7 @@ pub(crate) fn decide(
         let conflict = find_conflict(release, id, &volume.report(release, id, false), reports);
         return conflict.filter(|_| volume.has_history).map_or(Decision::Resume, Decision::Stop);
     }
+
     // Server 1 adopts its copy only if no pod has history of this release.
     let may_adopt = is_clone && volume.has_history && id == 1;
     let agrees = |it: &Report| it.founders == Some(release.count) || may_adopt && it.is_clone;
@@ -159,6 +160,7 @@ pub(crate) fn decide(
     } else if missing.is_none() && id <= release.count && !volume.has_history {
         return Decision::Found;
     }
+
     let was_configured = volume.source != Source::Nothing;
     match read_members().filter(|it| !it.lines.is_empty() && !release.is_stranger_to(&it.lines)) {
         Some(members) => {

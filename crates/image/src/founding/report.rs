@@ -50,6 +50,7 @@ impl Report {
         let lines = ZooCfg::parse(text.as_bytes());
         let empty =
             lines.get("dataDir").and_then(|it| it.strip_prefix(EMPTY_PREFIX)?.split_once('/'));
+
         Some(Report {
             host: lines.get("host").or(empty.map(|(host, _)| host))?.into(),
             founders: empty.and_then(|(_, rest)| rest.split_once('/')?.0.parse().ok()),

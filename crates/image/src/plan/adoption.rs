@@ -27,11 +27,13 @@ pub(super) fn record(context: &Context<'_>, data_dir: &str, starts_server: bool)
     if starts_server && context.host.read(&guard).is_some_and(|it| !it.is_empty()) {
         context.remove(&guard);
     }
+
     let writes_guard = |it: &Action| matches!(it, Action::Write { path, .. } if *path == guard);
     let has_guard = context.keeps(&guard) || context.actions.borrow().iter().any(writes_guard);
     if !has_guard {
         create(guard);
     }
+
     if !context.host.exists(&record) {
         create(record.clone());
     }

@@ -46,6 +46,7 @@ pub(super) fn find(name: &str) -> Option<(Owner, Kind)> {
         _ if SECURITY_SWITCHES.contains(&name) => return Some((Bitnami, Switch)),
         _ => {}
     }
+
     Some(match name.strip_prefix("ZOO_")? {
         "CONF_DIR" | "DATA_DIR" | "DATA_LOG_DIR" | "LOG_DIR" => (Both, Path),
         "TICK_TIME" | "INIT_LIMIT" | "SYNC_LIMIT" | "MAX_CLIENT_CNXNS" => (Both, Number),
@@ -110,6 +111,7 @@ impl Kind {
         if value.contains(|c: char| c.is_ascii_control()) {
             return Err(format!("{name} has a line break or another control character"));
         }
+
         let invalid = |wanted: &str| Err(format!("{name}={value}: write {wanted}"));
         let lower = value.to_ascii_lowercase();
         let number = if value == "-1" { Some(-1) } else { parse_digits(&value) };

@@ -32,6 +32,7 @@ pub(super) fn configure(context: &Context<'_>, layout: &Layout, starts_server: b
     let logins = Logins::read(context, conf_dir)?;
     let settings = translate(context, layout, &logins, generated, &id)?;
     let jaas_file = logins.write(context, generated, conf_dir);
+
     let dir = if layout.existing.is_some() { conf_dir } else { generated };
     let path = format!("{dir}/zoo.cfg");
     if let Some(file) = &layout.existing {
@@ -44,6 +45,7 @@ pub(super) fn configure(context: &Context<'_>, layout: &Layout, starts_server: b
         }
         provisional::write(context, &path, &settings.render(dynamic_file), true, starts_server);
     }
+
     if logins.plan_acls(context, data_dir, &id)? && starts_server {
         context.add(Action::SetInitialAcls(path.clone()));
     }
@@ -63,6 +65,7 @@ pub(super) fn configure(context: &Context<'_>, layout: &Layout, starts_server: b
     exports::export_log_level(context, defaults.image);
     context.export("ZOOCFGDIR", dir);
     context.export("ZOO_LOG_DIR", &context.script_log_dir());
+
     report_unused(context);
     let image = defaults.image.name();
     if let Some(cause) = &defaults.cause {
@@ -87,6 +90,7 @@ fn translate(
     translator.translate_authentication(logins)?;
     translator.translate_tls(dir)?;
     translator.translate_servers(id)?;
+
     if layout.reads_confluent {
         confluent::translate(context, layout, &mut translator.settings)?;
     }
@@ -104,10 +108,12 @@ fn select_id(context: &Context<'_>, layout: &Layout, starts_server: bool) -> Res
     let path = format!("{data_dir}/myid");
     // With the members in the other image's form, either id may be the stray one.
     let variables = &context.variables;
+
     if variables.has("ZOO_SERVERS") && variables.has_bitnami_servers() != (image == Image::Bitnami)
     {
         check_synonyms(context, names)?;
     }
+
     let given = take_either(context, image, names);
     let forced = if image == Image::Confluent { confluent::take_id(context)? } else { None };
     if (given.is_some() || forced.is_some())
@@ -115,6 +121,7 @@ fn select_id(context: &Context<'_>, layout: &Layout, starts_server: bool) -> Res
     {
         provisional::discard(context, &path);
     }
+
     if context.keeps(&path) && context.host.read(&path).is_none() {
         return Err(context.unreadable(&path));
     }
@@ -123,6 +130,7 @@ fn select_id(context: &Context<'_>, layout: &Layout, starts_server: bool) -> Res
     if let Some((name, value)) = given.filter(|(_, value)| *value != id) {
         context.warn(format!("{name}={value} has no effect: {path} has {id}"));
     }
+
     if stored.as_deref() != Some(id) {
         provisional::write(context, &path, &format!("{id}\n"), false, starts_server);
     }
@@ -142,6 +150,7 @@ fn report_overridden(
             settings.put(key, dir, name);
         }
     }
+
     for setting in settings.iter().filter(|it| !it.origin.is_empty() && !it.is_in(file)) {
         let name = &setting.origin;
         let key = &setting.key;

@@ -86,6 +86,7 @@ pub(super) fn check_template(context: &Context<'_>, image: Image) -> Result {
     if !context.host.exists(&path) {
         return Ok(());
     }
+
     let text = decode_lossy(&context.host.read(&path).unwrap_or_default());
     let message = format!("{path} is not used; remove it, and put its settings into ZOO_CFG_EXTRA");
     let keys = text.lines().filter_map(|line| Some(line.split_once('=')?.0.trim()));
@@ -95,6 +96,7 @@ pub(super) fn check_template(context: &Context<'_>, image: Image) -> Result {
     {
         return Err(format!("{key:?} would be lost: {message}"));
     }
+
     context.warn(message);
     Ok(())
 }
@@ -127,6 +129,7 @@ pub(super) fn take_id(context: &Context<'_>) -> Result<Option<String>> {
 pub(super) fn translate(context: &Context<'_>, layout: &Layout, settings: &mut Settings) -> Result {
     let variables = &context.variables;
     let keeps_mode = layout.defaults.image != Image::Confluent;
+
     let mut withheld = Vec::new();
     for name in variables.names() {
         let Some((key, is_security)) = find_key(name) else { continue };
@@ -146,15 +149,18 @@ pub(super) fn translate(context: &Context<'_>, layout: &Layout, settings: &mut S
             }
         }
     }
+
     if !keeps_mode {
         return translate_members(context, settings);
     }
+
     let members = LISTS.iter().map(|(name, _)| *name).chain([ID]);
     withheld.extend(members.filter(|name| variables.take(name).is_some()));
     let data_dir = &layout.data_dir;
     for name in withheld {
         context.warn(format!("{name} has no effect: the data in {data_dir} was served without it"));
     }
+
     if lists_members(variables) {
         context.warn(format!(
             "this server does not join the members of {SERVERS}: each may hold other data, and an \
@@ -183,6 +189,7 @@ fn translate_members(context: &Context<'_>, settings: &mut Settings) -> Result {
     if lists_members(variables) && variables.has("ZOO_SERVERS") {
         return Err(format!("{SERVERS} and ZOO_SERVERS both list the members; set only one"));
     }
+
     for (name, prefix) in LISTS {
         let entries = variables.take(name).map(entries).unwrap_or_default();
         if name == SERVERS && entries.len() == 1 && !lists_members(variables) {
@@ -194,6 +201,7 @@ fn translate_members(context: &Context<'_>, settings: &mut Settings) -> Result {
                  with semicolons"
             ));
         }
+
         // A single server is standalone, so its name need not resolve.
         if name != SERVERS || entries.len() > 1 {
             for (number, entry) in (1..).zip(entries) {

@@ -47,12 +47,14 @@ pub(super) fn select(context: &Context<'_>) -> Defaults {
         Some(_) => return select(Image::Official, SELECTOR),
         None => {}
     }
+
     // Bitnami's image does not start without such a switch, nor the official one with such a list.
     let switch = SECURITY_SWITCHES[..3].iter().find(|it| variables.get(it) == Some("true"));
     let strong = switch.copied().or(variables.has_bitnami_servers().then_some("ZOO_SERVERS"));
     let any =
         strong.or(variables.first(&SECURITY_SWITCHES)).or(variables.first(&["ZOO_SERVER_ID"]));
     let has_volume = context.is_provided(BITNAMI_DATA);
+
     match (any.filter(|_| has_volume), variables.find_official(), strong) {
         (Some(name), _, _) | (None, None, Some(name)) => select(Image::Bitnami, name),
         (None, Some(name), _) => select(Image::Official, name),
@@ -74,6 +76,7 @@ pub(super) fn find_confluent(context: &Context<'_>, other: &Defaults) -> Option<
     } else if confluent::lists_members(variables) {
         return Some(confluent::SERVERS);
     }
+
     // Confluent's image does not start without a port.
     let port = variables.first(&["ZOOKEEPER_CLIENT_PORT", "ZOOKEEPER_SECURE_CLIENT_PORT"])?;
     let is_bitnami =

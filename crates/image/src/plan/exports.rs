@@ -25,6 +25,7 @@ pub(super) fn export_properties(context: &Context<'_>, layout: &Layout, jaas_fil
             .note("the data has no snapshot yet, as with ZooKeeper 3.4; replaying the whole log");
         flags.push("-Dzookeeper.snapshot.trust.empty=true".to_owned());
     }
+
     let lacks_words =
         layout.existing.as_ref().is_some_and(|it| it.get("4lw.commands.whitelist").is_none());
     if lacks_words
@@ -33,6 +34,7 @@ pub(super) fn export_properties(context: &Context<'_>, layout: &Layout, jaas_fil
     {
         flags.push(format!("-Dzookeeper.4lw.commands.whitelist={WORDS_OF_3_4}"));
     }
+
     if let Some(file) = jaas_file {
         // The file of an earlier pass through the entry point may be elsewhere.
         let flag = format!("-D{}=", Jaas::PROPERTY);
@@ -42,6 +44,7 @@ pub(super) fn export_properties(context: &Context<'_>, layout: &Layout, jaas_fil
         }
         flags.push(format!("'{flag}{file}'"));
     }
+
     if !flags.is_empty() {
         context.export(PROPERTIES, format!("{} {inherited}", flags.join(" ")).trim_end());
     }
@@ -70,6 +73,7 @@ pub(super) fn export_kafka_flags(context: &Context<'_>, starts_server: bool) {
             context.add(Action::Export(name, None));
         }
     }
+
     if names.len() > 1 {
         context.export("SERVER_JVMFLAGS", &context.variables.join(&names));
     }
@@ -86,6 +90,7 @@ pub(super) fn export_log_level(context: &Context<'_>, image: Image) {
         Some(Err(reason)) => return context.warn(format!("{name} has no effect: {reason}")),
         None => return,
     };
+
     match variables.get("RUST_LOG") {
         Some(own) if own != level => context.warn(format!("{name} has no effect: RUST_LOG is set")),
         _ => context.export("RUST_LOG", &level),

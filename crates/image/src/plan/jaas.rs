@@ -38,6 +38,7 @@ impl Logins {
         {
             return Logins::read_mounted(context, &path);
         }
+
         if for_clients {
             let accounts = read_accounts(variables, "ZOO_SERVER", CLIENT_SWITCH)?;
             logins.add_accounts("Server", &accounts)?;
@@ -51,6 +52,7 @@ impl Logins {
                 (!accounts.contains(&login)).then(|| problem.into())
             };
         }
+
         if for_quorum {
             let accounts = read_accounts(variables, "ZOO_QUORUM_SERVER", QUORUM_SWITCH)?;
             logins.add_accounts("QuorumServer", &accounts)?;
@@ -68,6 +70,7 @@ impl Logins {
                 );
             }
         }
+
         Ok(logins)
     }
 
@@ -75,11 +78,13 @@ impl Logins {
         const OVERRIDDEN: &str = "ZOO_SERVER_USERS ZOO_SERVER_PASSWORDS ZOO_CLIENT_PASSWORD \
             ZOO_QUORUM_SERVER_USERS ZOO_QUORUM_SERVER_PASSWORDS ZOO_QUORUM_LEARNER_USER \
             ZOO_QUORUM_LEARNER_PASSWORD";
+
         let variables = &context.variables;
         let text = context.host.read_text(path).ok_or_else(|| context.unreadable(path))?;
         for name in OVERRIDDEN.split(' ').filter(|name| variables.take(name).is_some()) {
             context.warn(format!("{name} has no effect: {path} exists, and is used as it is"));
         }
+
         let mut logins = Logins { mounted: Some(path.into()), ..Logins::default() };
         if variables.is_on(CLIENT_SWITCH) {
             let file = parse_jaas(&text).map_err(|error| format!("{path}: {error}"))?;
@@ -178,6 +183,7 @@ impl Logins {
                 return Ok(true);
             }
         }
+
         context.remove(&record);
         Ok(false)
     }
@@ -202,12 +208,14 @@ fn read_accounts<'a>(
         |list: &'a str| Vec::from_iter(list.split([',', ';', ' ']).filter(|it| !it.is_empty()));
     let users = split(variables.require(&format!("{prefix}_USERS"), switch)?);
     let list = variables.require(&format!("{prefix}_PASSWORDS"), switch)?;
+
     // Spaces and semicolons separate passwords only if that gives each user one.
     let passwords = match split(list) {
         _ if users.len() == 1 => vec![list],
         passwords if passwords.len() == users.len() => passwords,
         _ => list.split_terminator(',').collect(),
     };
+
     let count = users.len();
     let found = passwords.len();
     if count == 0 || count != found {
@@ -222,5 +230,6 @@ fn read_accounts<'a>(
             return Err(format!("{prefix}_USERS has {user} twice"));
         }
     }
+
     Ok(users.into_iter().zip(passwords).collect())
 }

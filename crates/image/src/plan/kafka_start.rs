@@ -15,15 +15,18 @@ pub(super) fn decide(context: &Context<'_>, path: &str) -> Result {
         let remedy = "mount it, or run /etc/confluent/docker/run to use the variables";
         format!("{}; {remedy}", context.unreadable(path))
     })?;
+
     export_kafka_flags(context, true);
     // The server reads this one itself.
     let _ = context.variables.take("JVMFLAGS");
     for name in context.variables.unused() {
         context.warn(format!("{name} has no effect: zookeeper-server-start uses {path} as it is"));
     }
+
     if host.uid() != 0 {
         return Ok(());
     }
+
     // Confluent's older images run as root, and the later ones as uid 1000.
     let is_owner = |dir| {
         let files = Path::new(dir).join("version-2");

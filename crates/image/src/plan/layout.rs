@@ -55,7 +55,9 @@ pub(super) fn select(
         && let Some(dir) =
             context.wurstmeister_dirs("conf").into_iter().find(|it| has_config(context, it))
     {
-        (existing, conf_dir, is_adopted) = (read_config(context, &dir)?, dir, true);
+        existing = read_config(context, &dir)?;
+        conf_dir = dir;
+        is_adopted = true;
     }
 
     let [data_dir, log_dir] = configured_dirs(context, existing.as_ref());
@@ -148,6 +150,7 @@ fn select_data_dir(
     if found.is_empty() && (configured.is_none() || defaults.image == Image::Confluent) {
         found = with_data(context, context.secondary_dirs(), log_dir);
     }
+
     match (configured, &found[..]) {
         (Some(dir), [other, ..]) if !context.host.has_data(&dir) => Err(format!(
             "the data directory {dir} is empty, but {other} has data; use that directory, or \
@@ -167,6 +170,7 @@ fn select_new_data_dir(context: &Context<'_>, defaults: &Defaults) -> String {
     let may_be_confluent = defaults.image == Image::Confluent || defaults.cause.is_none();
     // ZooKeeper 3.4 has only a log until its first snapshot.
     let has_log = context.host.has_logs(&context.path(CONFLUENT_LOG));
+
     if context.is_provided(BITNAMI_DATA) {
         context.path(BITNAMI_DATA)
     } else if has_log || may_be_confluent && context.is_on_volume(&confluent) {
@@ -191,6 +195,7 @@ fn select_log_dir(
     let confluent = context.path(CONFLUENT_LOG);
     let has_confluent_log = is_secondary && context.is_provided(CONFLUENT_LOG)
         || host.has_logs(&confluent) && !host.has_logs(&official);
+
     if host.has_logs(data_dir) {
         Ok(data_dir.into())
     } else if is_confluent && has_confluent_log {
@@ -216,6 +221,7 @@ impl Layout {
         let host = context.host;
         let volumes = context.volumes();
         let is_used = |dir: &str| host.is_same(dir, data_dir) || host.is_same(dir, log_dir);
+
         let mut dirs = [context.primary_dirs(), context.secondary_dirs()].concat();
         for volume in &volumes {
             dirs.extend(["", "/data", "/log", "/datalog"].map(|name| format!("{volume}{name}")));
@@ -229,18 +235,21 @@ impl Layout {
                  and ZOO_DATA_LOG_DIR select other directories"
             ));
         }
+
         for volume in volumes.iter().filter(|it| is_data_volume(it) && !is_used(it)) {
             if !dirs.iter().chain([data_dir, log_dir, conf_dir]).any(|it| is_within(it, volume)) {
                 context
                     .warn(format!("the volume at {volume} is not used: the data is in {data_dir}"));
             }
         }
+
         let files = context.wurstmeister_dirs("conf/zoo.cfg").into_iter();
         for file in files.chain([context.path("/etc/kafka/zookeeper.properties")]) {
             if host.exists(&file) && !host.is_same(&file, &format!("{conf_dir}/zoo.cfg")) {
                 context.warn(format!("{file} is not used: the configuration is in {conf_dir}"));
             }
         }
+
         let is_java_data = host.has_data(data_dir) && !host.has_files(data_dir, "rookeeper.");
         if *data_dir == context.path(CONFLUENT_DATA) && is_java_data && !host.has_logs(log_dir) {
             context.warn(format!(

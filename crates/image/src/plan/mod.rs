@@ -91,12 +91,14 @@ fn decide(context: &Context<'_>, command: &[String]) -> Result {
         }
         _ => (false, false),
     };
+
     let defaults = defaults::select(context);
     defaults::check_values(context, &defaults)?;
     // As in Bitnami's image, a wrapper script runs first, because it may set the variables.
     if !is_ours && defaults.image == Image::Bitnami && !mentions("/run.sh") {
         return Ok(());
     }
+
     let layout = layout::select(context, defaults, &provisional::discard_config(context))?;
     if !is_ours
         && layout.defaults.image == Image::Confluent
@@ -104,10 +106,12 @@ fn decide(context: &Context<'_>, command: &[String]) -> Result {
     {
         return Ok(());
     }
+
     if is_ours && context.host.uid() == 0 && users::drop_root(context, &layout) {
         // The next pass repeats them.
         context.messages.take();
         return Ok(());
     }
+
     configure::configure(context, &layout, starts_server)
 }

@@ -67,6 +67,7 @@ pub(super) fn discard_config(context: &Context<'_>) -> String {
     if !context.variables.names().any(is_setting) {
         return official;
     }
+
     let own = context.variables.get("ZOO_CONF_DIR").map(String::from);
     for dir in own.into_iter().chain([official.clone(), context.path(BITNAMI_CONF)]) {
         let path = format!("{dir}/zoo.cfg");
@@ -74,6 +75,7 @@ pub(super) fn discard_config(context: &Context<'_>) -> String {
         if !is_provisional(context, &path, file.get("dataDir").unwrap_or_default()) {
             continue;
         }
+
         // This file is written again anyway, and may name the members of a reconfiguration.
         if file_name(&dir) == FALLBACK_CONF {
             context.add(Action::Export("ZOOCFGDIR", None));

@@ -31,6 +31,7 @@ pub(super) fn check_protection(context: &Context<'_>, file: &ZooCfg, path: &str)
     let has_provider = file.has_value(SASL_PROVIDER)
         || context.variables.join(&["JVMFLAGS"]).contains(SASL_PROVIDER);
     let is_true = |key| file.get(key) == Some("true");
+
     for (switch, is_present, line) in [
         (CLIENT_SWITCH, has_provider, format!("authProvider.1={SASL_PROVIDER}").as_str()),
         (QUORUM_SWITCH, is_true("quorum.auth.enableSasl"), "quorum.auth.enableSasl=true"),
@@ -55,6 +56,7 @@ impl Translator<'_> {
                 self.settings.put(&format!("quorum.auth.{key}"), "true", QUORUM_SWITCH);
             }
         }
+
         if !logins.is_empty() && variables.is_on("ZOO_FIPS_MODE") {
             self.context.warn(
                 "ZOO_FIPS_MODE has no effect: it would forbid DIGEST-MD5, which the accounts use",
@@ -62,6 +64,7 @@ impl Translator<'_> {
         } else {
             self.map("fips-mode", "ZOO_FIPS_MODE", "");
         }
+
         let flags = self.jvm_flags();
         let flag = format!("-D{}=", Jaas::PROPERTY);
         let mut files = flags.split_whitespace().filter_map(|word| word.strip_prefix(&flag));
@@ -84,6 +87,7 @@ impl Translator<'_> {
             self.map("ssl.clientAuth", "ZOO_TLS_CLIENT_AUTH", "need");
             self.translate_stores("ZOO_TLS_CLIENT", "ssl", dir)?;
         }
+
         if self.context.variables.is_on(QUORUM_TLS) {
             self.settings.put("sslQuorum", "true", QUORUM_TLS);
             let names = ["ZOO_TLS_QUORUM_AUTH", "ZOO_TLS_QUORUM_CLIENT_AUTH"];
@@ -99,6 +103,7 @@ impl Translator<'_> {
         let factory = "org.apache.zookeeper.server.NettyServerCnxnFactory";
         self.settings.put_default("serverCnxnFactory", factory);
         variables.require(&format!("{side}_KEYSTORE_FILE"), &format!("{side}_ENABLE"))?;
+
         for store in ["keyStore", "trustStore"] {
             let key = format!("{prefix}.{store}");
             let [file, format, password] = ["FILE", "TYPE", "PASSWORD"]
@@ -107,6 +112,7 @@ impl Translator<'_> {
             if host.read(path).is_none() {
                 return Err(format!("{file}={path}: uid {} cannot read this file", host.uid()));
             }
+
             self.settings.put(&format!("{key}.location"), path, &file);
             if let Some(value) = variables.take(&format) {
                 self.settings.put(&format!("{key}.type"), &value.to_uppercase(), &format);

@@ -78,6 +78,7 @@ impl Translator<'_> {
         if log_dir != data_dir {
             self.settings.put_default("dataLogDir", log_dir);
         }
+
         let is_found = !self.context.variables.has("ZOO_DATA_DIR");
         if is_found && self.context.wurstmeister_dirs("data").contains(data_dir) {
             self.settings.put_default("autopurge.purgeInterval", "1");
@@ -85,6 +86,7 @@ impl Translator<'_> {
                 self.settings.put_default("4lw.commands.whitelist", WORDS_OF_3_4);
             }
         }
+
         for (key, name, defaults) in BASICS {
             self.map(key, name, self.image().pick(defaults));
         }
@@ -105,6 +107,7 @@ impl Translator<'_> {
         };
         let switches = ["ZOO_ADMINSERVER_ENABLED", "ZOO_ENABLE_ADMIN_SERVER"];
         self.map_either("admin.enableServer", switches, default);
+
         if self.settings.value("admin.enableServer") == Some("true") {
             // It has no login, and the security variables come from an image that hides it.
             let is_hidden =
@@ -112,6 +115,7 @@ impl Translator<'_> {
             self.map("admin.serverAddress", address, if is_hidden { LOOPBACK } else { "" });
             self.map("admin.serverPort", port, image.pick(["", "8080", ""]));
         }
+
         let switch = "ZOO_ENABLE_PROMETHEUS_METRICS";
         if variables.is_on(switch) {
             let class = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
@@ -146,6 +150,7 @@ impl Translator<'_> {
         if servers.contains('=') {
             return self.put_words(name);
         }
+
         let port = self.settings.value("clientPort").unwrap_or("2181").to_owned();
         let entries: Vec<_> = servers.split([' ', ',', ';']).filter(|it| !it.is_empty()).collect();
         let is_member = entries.len() > 1
@@ -155,6 +160,7 @@ impl Translator<'_> {
                 entry.rsplit_once("::").and_then(|(it, id)| Some((it, parse_digits(id)?)));
             let (address, id) = with_id.unwrap_or((entry, position));
             let key = format!("server.{id}");
+
             if parse_peer(address, |host| !host.is_empty()).is_err() {
                 return Err(format!(
                     "{name} has '{entry}'; write HOST:2888:3888[:observer][::ID], or \
@@ -166,6 +172,7 @@ impl Translator<'_> {
                 self.settings.put(&key, &format!("{address};{port}"), name);
             }
         }
+
         if self.image() == Image::Official && !is_member {
             let line = format!("localhost:2888:3888;{port}");
             self.settings.put_default(&format!("server.{own_id}"), &line);
@@ -177,6 +184,7 @@ impl Translator<'_> {
     pub(super) fn translate_overrides(&mut self) -> Result {
         let variables = &self.context.variables;
         self.put_words("ZOO_CFG_EXTRA")?;
+
         for name in variables.names() {
             let key = name.strip_prefix("ZOO_CFG_").filter(|key| is_key(key) && *key != "EXTRA");
             let Some(key) = key.map(|key| key.replace('_', ".")) else { continue };
@@ -206,6 +214,7 @@ impl Translator<'_> {
         if !self.settings.iter().any(decides_client_port) {
             self.settings.put_default("clientPort", "2181");
         }
+
         // Health checks rely on the admin server of Confluent's image and of Bitnami's older ones.
         let decides_admin_port = |it: &Setting| {
             it.key.starts_with("admin.") && !it.origin.is_empty()

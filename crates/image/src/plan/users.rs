@@ -15,6 +15,7 @@ pub(super) fn drop_root(context: &Context<'_>, layout: &Layout) -> bool {
     let is_bitnami = layout.defaults.image == Image::Bitnami
         || is_within(&layout.data_dir, &context.path(BITNAMI_VOLUME));
     let user = if is_bitnami { User::BITNAMI } else { User::ZOOKEEPER };
+
     // Without capabilities, root cannot give its files away.
     let files = Path::new(&layout.data_dir).join("version-2");
     let nearest = files.ancestors().find_map(|it| context.host.metadata(it.to_str()?));
@@ -28,12 +29,14 @@ pub(super) fn drop_root(context: &Context<'_>, layout: &Layout) -> bool {
         ));
         return false;
     };
+
     if switch == Switch::Capabilities {
         let dirs = [layout.data_dir.clone(), layout.log_dir.clone(), context.script_log_dir()];
         for path in dirs.into_iter().chain(config_files(context, &layout.conf_dir)) {
             context.add(Action::HandOver(path, user));
         }
     }
+
     context.export("HOME", "/");
     context.add(Action::Restart(user, switch));
     true
@@ -46,6 +49,7 @@ fn config_files(context: &Context<'_>, dir: &str) -> Vec<String> {
     if !volumes.iter().any(|volume| is_within(volume, dir)) {
         return vec![dir.into()];
     }
+
     // An earlier pass through the entry point may have generated these as root.
     let is_generated = |name: &String| match name.as_str() {
         "zoo.cfg" | JAAS_FILE => {

@@ -40,6 +40,7 @@ impl<'a> Variables<'a> {
             .filter(|(name, value)| catalog::is_key(name) && !value.is_empty())
             .filter(|(name, value)| !is_service_link(name, value))
             .collect();
+
         let mut given = BTreeMap::new();
         let mut invalid = Vec::new();
         for (&variable, &value) in &raw {
@@ -56,6 +57,7 @@ impl<'a> Variables<'a> {
                 Err(reason) => invalid.push((name, reason)),
             }
         }
+
         let used = RefCell::new(READ_ELSEWHERE.map(String::from).into());
         Variables { raw, given, invalid, used }
     }
@@ -148,6 +150,7 @@ fn read_value(host: &dyn Host, variable: &str, path: &str, kind: Kind) -> Result
         true => String::from_utf8_lossy(&bytes).into_owned(),
         false => decode_lossy(&bytes),
     };
+
     let text = text.trim_end_matches('\n');
     match text.strip_suffix('\r').unwrap_or(text) {
         "" => Err(format!("{variable} names an empty file")),

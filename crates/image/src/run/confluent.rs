@@ -26,10 +26,12 @@ pub(super) fn start_server(system: &System<'_>, arguments: &[String]) -> Result<
     let [path] = arguments else {
         return Err("usage: zookeeper-server-start FILE; in place of -daemon, append &".into());
     };
+
     let plan = plan_kafka_start(system, system.root, &environment(), path);
     for message in &plan.messages {
         log(message);
     }
+
     let actions = plan.actions?;
     let mut command = match actions.last() {
         Some(&Action::Restart(user, switch)) => system.as_user(user, switch),
@@ -38,6 +40,7 @@ pub(super) fn start_server(system: &System<'_>, arguments: &[String]) -> Result<
     for action in &actions {
         entrypoint::apply(system, action, &mut command)?;
     }
+
     command.arg("env").arg(system.program("rookeeper").get_program());
     // The health check reads the file from another working directory.
     let path = std::path::absolute(path).map_err(|error| format!("{path}: {error}"))?;
@@ -50,11 +53,13 @@ pub(super) fn run_shell(system: &System<'_>, arguments: &[OsString]) -> Result<E
     let mut shell = system.program("rookeeper");
     let mut arguments = arguments.to_vec();
     shell.env("CLIENT_JVMFLAGS", flags.join(" ")).arg("shell");
+
     let is_option = |it: &OsString| it == "-zk-tls-config-file" || it == "--zk-tls-config-file";
     if let Some(index) = arguments.iter().position(is_option) {
         add_tls(system, &mut shell, &arguments.get(index + 1).ok_or(usage)?.to_string_lossy())?;
         arguments.drain(index..index + 2);
     }
+
     if arguments.is_empty() {
         return Err(usage.into());
     }
@@ -67,6 +72,7 @@ fn add_tls(system: &System<'_>, shell: &mut Command, path: &str) -> Result {
     if settings.is_empty() {
         log(&format!("warning: {path} has no effect: it has no key zookeeper.ssl.*"));
     }
+
     for setting in settings {
         match setting {
             Setting::Argument(word) => _ = shell.arg(word),
@@ -83,6 +89,7 @@ pub(super) fn run_cub(arguments: &[String]) -> Result<ExitCode> {
     let [command, servers, seconds] = arguments else { return Err(usage.into()) };
     let seconds: u32 = seconds.parse().ok().filter(|_| command == "zk-ready").ok_or(usage)?;
     let servers = servers.split_once('/').map_or(servers.as_str(), |(servers, _chroot)| servers);
+
     let is_serving = |server: &str| {
         let port = if server.contains(':') && !server.ends_with(']') { "" } else { ":2181" };
         let reply =

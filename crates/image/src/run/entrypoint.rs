@@ -22,6 +22,7 @@ pub(super) fn run(system: &System<'_>, words: &[OsString]) -> Result<ExitCode> {
     for message in &plan.messages {
         log(message);
     }
+
     let actions = plan.actions?;
     let mut command = match actions.last() {
         Some(&Action::Restart(user, switch)) => {
@@ -36,6 +37,7 @@ pub(super) fn run(system: &System<'_>, words: &[OsString]) -> Result<ExitCode> {
             command
         }
     };
+
     for action in &actions {
         apply(system, action, &mut command)?;
     }
@@ -46,6 +48,7 @@ pub(super) fn apply(system: &System<'_>, action: &Action, command: &mut Command)
     let check = |path: &str, result: io::Result<()>| {
         result.map_err(|error| format!("uid {} cannot write {path}: {error}", system.uid()))
     };
+
     match action {
         Action::CreateDir(path) => check(path, fs::create_dir_all(path))?,
         // A restart on a full volume must reach the server, which purges.

@@ -33,6 +33,7 @@ pub(super) fn run(system: &System<'_>, words: &[String]) -> ExitCode {
     if let Some(mut again) = Server::find(system).and_then(|it| it.restart_as_owner(system)) {
         return exec(&mut again);
     }
+
     let result = match words.join(" ").as_str() {
         "" => check(system, Level::Alive),
         "--loaded" => check(system, Level::Loaded),
@@ -40,6 +41,7 @@ pub(super) fn run(system: &System<'_>, words: &[String]) -> ExitCode {
         "--serving" => check(system, Level::Serving),
         _ => Err("usage: healthcheck.sh [--loaded | --ready | --serving]".into()),
     };
+
     let code = if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     // The exit code is the result, also if the output is closed.
     let _ = writeln!(io::stdout(), "{}", result.unwrap_or_else(|it| format!("unhealthy: {it}")));
@@ -54,6 +56,7 @@ pub(super) fn check(system: &System<'_>, level: Level) -> Result<String> {
         Some(0) => 24 * 3600,
         seconds => seconds.unwrap_or(DEFAULT_TIMEOUT_SECONDS),
     };
+
     let server = Server::find(system).ok_or("no server is running")?;
     let config = match server.operand().unwrap_or("2181") {
         port if port.parse::<u16>().is_ok() => {
@@ -61,6 +64,7 @@ pub(super) fn check(system: &System<'_>, level: Level) -> Result<String> {
         }
         path => ZooCfg::read(system, path).ok_or_else(|| format!("cannot read {path}"))?,
     };
+
     let (reply, address) = if let Some(address) = config.client_address(system) {
         let ask =
             |word| request(word, &address, Duration::from_secs(seconds.into())).unwrap_or_default();
@@ -78,6 +82,7 @@ pub(super) fn check(system: &System<'_>, level: Level) -> Result<String> {
             ["4lw", "srvr", "--tls", "--server", &address, "--timeout", &seconds.to_string()];
         (output_of(system.program("rookeeper").args(words).stderr(io::stderr())), address)
     };
+
     let verdict = judge(&reply, level, system.exists(&config.in_data_dir(ACLS_PENDING)));
     verdict.unwrap_or_else(|| Err(format!("no reply from {address} within {seconds} seconds")))
 }
@@ -115,6 +120,7 @@ pub(super) fn request(word: &str, address: &str, timeout: Duration) -> Option<St
     let mut addresses = address.to_socket_addrs().ok()?;
     let mut stream = addresses.find_map(|it| TcpStream::connect_timeout(&it, left()).ok())?;
     stream.write_all(word.as_bytes()).ok()?;
+
     let mut reply = Vec::new();
     let mut buffer = [0; 4096];
     while reply.len() < REPLY_BYTES_MAX

@@ -30,6 +30,7 @@ fn convert(words: &[String]) -> Result {
             return Err("unsupported option".into());
         }
     }
+
     let get = |name: &str| options.get(name).copied().ok_or_else(|| format!("give {name}"));
     let (target, content) = match command {
         Some("-importkeystore") => {
@@ -38,6 +39,7 @@ fn convert(words: &[String]) -> Result {
             if password != get("-deststorepass").unwrap_or_default() {
                 return Err("both stores must have the same password".into());
             }
+
             let check = ["pkcs12", "-in", source, "-passin", "env:PASSWORD", "-noout"];
             let store = openssl(&check, password).and_then(|_| fs::read(source).ok());
             (get("-destkeystore")?, store.ok_or_else(|| format!("cannot read {source} as PKCS12"))?)
@@ -50,12 +52,14 @@ fn convert(words: &[String]) -> Result {
             {
                 return Err(format!("{target} exists, and is not a PEM file"));
             }
+
             let added = openssl(&["x509", "-in", source], "");
             let added = added.ok_or_else(|| format!("cannot read a certificate from {source}"))?;
             (target, [store, added].concat())
         }
         _ => return Err("unsupported command".into()),
     };
+
     fs::write(target, content).map_err(|error| format!("cannot write {target}: {error}"))
 }
 

@@ -57,6 +57,7 @@ pub fn run(Arguments { program, scripts, words }: &Arguments) -> ExitCode {
     {
         log(&format!("warning: signals are ignored until the server starts: {error}"));
     }
+
     let system = System { root: scripts.strip_suffix(SCRIPTS).unwrap_or_default(), scripts };
     let result = match program {
         Program::Chart => Ok(chart::run(&system, words)),
@@ -66,6 +67,7 @@ pub fn run(Arguments { program, scripts, words }: &Arguments) -> ExitCode {
         Program::Keytool => Ok(keytool::run(&lossy(words))),
         Program::Wrap => wrappers::run(&system, words),
     };
+
     result.unwrap_or_else(|error| {
         log(&format!("error: {error}"));
         EXIT_INVALID.into()

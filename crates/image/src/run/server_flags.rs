@@ -20,11 +20,13 @@ pub fn restart_with_server_flags() -> Option<ExitCode> {
     if let Some(mut again) = server.restart_as_owner(&system) {
         return Some(exec(&mut again));
     }
+
     let environment = server.read_environment(&system)?;
     let changes = Vec::from_iter(VARIABLES.into_iter().filter_map(|name| {
         let flags = environment.split('\0').find_map(|it| it.strip_prefix(name)?.strip_prefix('='));
         Some((name, merge(flags?, &variable(name).unwrap_or_default())?))
     }));
+
     let arguments = std::env::args_os().skip(1);
     (!changes.is_empty()).then(|| exec(Command::new(program).args(arguments).envs(changes)))
 }

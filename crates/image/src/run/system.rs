@@ -44,6 +44,7 @@ impl System<'_> {
                 (self.program(&format!("setuid/{uid}")), "--keep-groups".into())
             }
         };
+
         command.args([format!("--reuid={uid}"), format!("--regid={gid}"), groups]);
         command
     }

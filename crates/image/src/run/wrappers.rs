@@ -28,6 +28,7 @@ fn run_script(system: &System<'_>, name: &str, arguments: &[OsString]) -> Result
     if let Some(mut again) = server.as_ref().and_then(|it| it.restart_as_owner(system)) {
         return Ok(exec(&mut again));
     }
+
     let mut command = Command::new("env");
     command.env("ZOO_LOG_DIR", variable("ZOO_LOG_DIR").unwrap_or_else(|| format!("{root}/logs")));
     let mut dir = variable("ZOOCFGDIR").unwrap_or_default();
@@ -37,6 +38,7 @@ fn run_script(system: &System<'_>, name: &str, arguments: &[OsString]) -> Result
         command.env("ZOOCFGDIR", running);
         dir = running.into();
     }
+
     let path = format!("{dir}/zoo.cfg");
     if let Some(config) = ZooCfg::read(system, &path) {
         add_login(system, &mut command, &dir, &config);
@@ -45,5 +47,6 @@ fn run_script(system: &System<'_>, name: &str, arguments: &[OsString]) -> Result
             initial_acls::spawn(system, &path)?;
         }
     }
+
     Ok(exec(command.arg(format!("{root}/opt/rookeeper/libexec/{name}")).args(arguments)))
 }

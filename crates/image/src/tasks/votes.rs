@@ -34,6 +34,7 @@ pub(crate) fn describe_orphans(
     let orphans = voters.iter().filter(|id: &&u8| **id > count && !is_running(**id)).count();
     let all = voters.len();
     let highest = voters.last()?;
+
     let remove = format!("run `/chart/scale.sh before {count} 240` in this pod");
     let remedy = match orphans {
         0 => return None,

@@ -49,9 +49,11 @@ pub(super) fn read_members_from(
             capture(command_on(system, hosts.to_vec())?.args(arguments), input),
         )
     };
+
     // Unlike the shell, `stat` fails at once if no server accepts it.
     ask(["stat", "/zookeeper/config"], "")?;
     let reply = ask(["shell", "--stop-on-error"], "sync /\nconfig\n")?;
+
     let lines = volume::server_lines(&reply);
     match reply.lines().find_map(|line| line.strip_prefix("version=")) {
         // An outdated DNS record can lead to a pod of another release.

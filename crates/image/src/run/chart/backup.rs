@@ -26,12 +26,14 @@ pub(super) fn run(system: &System<'_>, keep: usize, retry_seconds: u32) -> Resul
     // A job that was killed may have left a partial download.
     remove_dir(&unfinished)?;
     at(&unfinished, fs::create_dir(&unfinished))?;
+
     let path = format!("{unfinished}/{name}");
     let result = download(system, &release, &path, retry_seconds)
         .and_then(|()| at(&path, fs::rename(&path, format!("{VOLUME}/{name}"))));
     result.and(remove_dir(&unfinished))?;
     at(VOLUME, platform::file::sync_dir(VOLUME.as_ref()))?;
     log(&format!("wrote {name}"));
+
     for old in select_expired(&release.name, at(VOLUME, system.list(VOLUME))?, &name, keep) {
         at(&old, fs::remove_file(format!("{VOLUME}/{old}")))?;
         log(&format!("removed {old}"));
@@ -56,6 +58,7 @@ fn download(system: &System<'_>, release: &Release, path: &str, seconds: u32) ->
 fn download_from(system: &System<'_>, host: &str, path: &str) -> Result {
     let client = || command_on(system, [host.to_owned()]);
     succeed(client()?.args(["shell", "--stop-on-error", "sync", "/"]).stdout(Stdio::null()))?;
+
     let mut backup = client()?;
     backup.args(["backup", "--no-sync", "--url"]);
     if let Some(secret) = variable("CHART_ADMIN_TLS") {
@@ -66,5 +69,6 @@ fn download_from(system: &System<'_>, host: &str, path: &str) -> Result {
     } else {
         backup.arg(format!("http://{host}:8080"));
     }
+
     succeed(backup.arg(path))
 }

@@ -77,6 +77,7 @@ pub(super) fn own_report(has_server: bool) -> Result<Report> {
     let is_leader = status.as_ref().is_some_and(|it| it.contains("\nMode: leader"));
     let is_serving =
         status.is_some_and(|it| it.contains("\nMode: ") && !it.contains("Mode: read-only"));
+
     // The volume is read last, so that it has the identity of the ensemble that is served.
     let report = volume::read()?.report(&pod::release()?, pod::server_id()?, has_server);
     Ok(Report {
@@ -93,6 +94,7 @@ pub(super) fn own_report(has_server: bool) -> Result<Report> {
 pub(super) fn serve(has_server: bool) {
     let bind = || TcpListener::bind(("::", PORT)).or_else(|_| TcpListener::bind(("0.0.0.0", PORT)));
     let mut listener = bind();
+
     thread::spawn(move || {
         loop {
             match listener.as_ref().map(TcpListener::accept) {

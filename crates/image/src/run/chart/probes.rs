@@ -35,6 +35,7 @@ fn find_dns_expiry_us(now_us: i64, cache_seconds: u32) -> Result<i64> {
     let addresses = pod::require("POD_IPS")?;
     let path = format!("/tmp/dns-expiry-{addresses}");
     let id = pod::server_id()?;
+
     let stored = pod::read(&path).ok();
     let stored = stored.and_then(|it| it.trim().parse::<i64>().ok());
     let has_reached = |other| beacon::last_reached_by(other).is_some();
@@ -45,6 +46,7 @@ fn find_dns_expiry_us(now_us: i64, cache_seconds: u32) -> Result<i64> {
     } else if let Some(stored) = stored {
         return Ok(stored);
     }
+
     let release = pod::release()?;
     let host = release.host(id);
     // The final dot bypasses the line that the kubelet writes to /etc/hosts.
@@ -55,6 +57,7 @@ fn find_dns_expiry_us(now_us: i64, cache_seconds: u32) -> Result<i64> {
         Some(seconds) => now_us + i64::from(seconds) * 1_000_000,
         None => return Err(format!("DNS does not show the address {addresses} for {host}")),
     };
+
     at(&path, fs::write(&path, format!("{expiry_us}\n")))?;
     Ok(expiry_us)
 }

@@ -29,6 +29,7 @@ pub(super) fn run(system: &System<'_>, phase: Phase, count: u8, seconds: u32) ->
     if let Some(revision) = variable("CHART_NEW_REVISION") {
         check_rollout(&Release { count: installed.min(count), ..pod::release()? }, &revision)?;
     }
+
     let pods = Release { count: installed.max(count), ..pod::release()? };
     let record_shrink = |target| votes::update_shrinks(system, &pods.hosts(), target, |_| true);
     if phase == Phase::Before && count >= installed {
@@ -42,18 +43,22 @@ pub(super) fn run(system: &System<'_>, phase: Phase, count: u8, seconds: u32) ->
             return Ok(ExitCode::SUCCESS);
         }
     }
+
     let shrink = (count < installed).then_some(count);
     let attempt = || {
         if phase == Phase::After {
             check_pods()?;
         }
+
         record_shrink(shrink)?;
         if shrink.is_some() && beacon::ask_all(&pods, None).iter().any(|it| it.is_asking) {
             return Err("a pod is asking for its vote; waiting".into());
         }
+
         let lines = admin::read_members(system, &pods)?.lines;
         Ok(reconcile(phase, count, &lines, |it| log_failure(apply(system, &pods, it)).is_some()))
     };
+
     if !poll(seconds, BACKOFF, || log_failure(attempt()) == Some(true)) {
         // A shrink that has removed no server must not keep later pods from their votes.
         let is_whole = |lines: &str| (1..=installed).all(|id| lists(lines, id));
@@ -62,6 +67,7 @@ pub(super) fn run(system: &System<'_>, phase: Phase, count: u8, seconds: u32) ->
         }
         return Err(format!("the members are not servers 1 to {count} after {seconds} s"));
     }
+
     log(&format!("the members are servers 1 to {count}"));
     Ok(ExitCode::SUCCESS)
 }
@@ -72,6 +78,7 @@ fn check_rollout(pods: &Release, revision: &str) -> Result {
         rollout = judge_rollout(pods, revision, &beacon::ask_all(pods, None));
         rollout == Rollout::Safe
     });
+
     match rollout {
         Rollout::Safe => {}
         Rollout::Unknown => log("no pod reports that it serves; the upgrade goes on"),

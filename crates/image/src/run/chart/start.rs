@@ -31,6 +31,7 @@ pub(super) fn run(system: &System<'_>, restore_options: &[String]) -> Result<Exi
     if let Some(path) = variable("CHART_RESTORE_PATH") {
         restore(system, id, &format!("/restore/{path}"), restore_options)?;
     }
+
     beacon::serve(false);
     let membership = loop {
         match select_membership(system, id)? {
@@ -38,17 +39,20 @@ pub(super) fn run(system: &System<'_>, restore_options: &[String]) -> Result<Exi
             None => thread::sleep(BACKOFF),
         }
     };
+
     let digest = DigestScheme::default().identity(&pod::super_user()?);
     let mut config = pod::require("CHART_CONFIG")?.replace(pod::CHART_LIMITS, pod::LIMITS);
     config.extend(volume::log_dir().map(|dir| format!("\ndataLogDir={dir}")));
     config += &format!(
         "\ndataDir={MEMBER}\nDigestAuthenticationProvider.superDigest={digest}\n{membership}"
     );
+
     volume::set_old_logs_aside()?;
     write_or_purge(system, &format!("{MEMBER}/myid"), &format!("{id}\n"))?;
     write_or_purge(system, CONFIG, &config)?;
     pod::write_key_stores()?;
     pod::copy_limits()?;
+
     at("chart.sh", system.program("chart.sh").arg("watch").spawn())?;
     at(PREPARING, fs::remove_file(PREPARING))?;
     Ok(exec(system.program("rookeeper").args(["server", CONFIG])))
@@ -63,6 +67,7 @@ fn select_membership(system: &System<'_>, id: u8) -> Result<Option<String>> {
         Ok(reason) => Decision::Hold(reason),
         Err(_) => decide(&release, id, &volume, &beacon::ask_all(&release, None), read_members),
     };
+
     pod::set_problem(match &decision {
         Decision::Hold(reason) | Decision::Stop(reason) => Some(reason),
         _ => None,
@@ -70,6 +75,7 @@ fn select_membership(system: &System<'_>, id: u8) -> Result<Option<String>> {
     if matches!(decision, Decision::Join { sets_aside: false, .. } | Decision::AwaitMembers) {
         if_exists(FOUNDERS, fs::remove_file(FOUNDERS))?;
     }
+
     Ok(Some(match decision {
         Decision::Resume => match volume.source {
             Source::Dynamic(file) => format!("dynamicConfigFile={file}\n"),
@@ -117,10 +123,12 @@ fn join(
         log("moving the data of a former member to /data/stale");
         volume::set_aside()?;
     }
+
     if !lists(&members.lines, id) {
         log(&format!("server {id} is not a member; it follows without a vote until it is added"));
         return Ok(members.lines + &release.line(id));
     }
+
     log(&format!("server {id} is a member; it votes once it has the leader's data"));
     let file = format!("{CONFIG}.dynamic.{}", members.version);
     write_or_purge(system, &file, &members.lines)?;
@@ -138,6 +146,7 @@ fn write_or_purge(system: &System<'_>, path: &str, text: &str) -> Result {
     {
         return at(path, result);
     }
+
     log("the volume is full; purging old snapshots and logs");
     let count = number("autopurge.snapRetainCount").max(3).to_string();
     let logs = volume::log_dir().unwrap_or_else(|| MEMBER.into());
@@ -157,6 +166,7 @@ fn restore(system: &System<'_>, id: u8, source: &str, options: &[String]) -> Res
     } else if (id, release.count) != (1, 1) {
         return Err("a restore needs replicaCount=1".into());
     }
+
     log(&format!("restoring {source}"));
     restore_to_new(system, source, options)?;
     volume::found(&release.line(id))
@@ -166,12 +176,14 @@ fn restore(system: &System<'_>, id: u8, source: &str, options: &[String]) -> Res
 fn restore_to_new(system: &System<'_>, source: &str, options: &[String]) -> Result {
     let mut restore = system.program("rookeeper");
     restore.args(["restore", "--data-dir", NEW]).args(options);
+
     if Path::new(source).is_dir() {
         let mut backup = system.program("rookeeper");
         backup.args(["backup", "--full-speed", "--data-dir", source, "-"]).stdout(Stdio::piped());
         if let Some(logs) = volume::log_dir().filter(|_| source == MEMBER) {
             backup.args(["--data-log-dir", &logs]);
         }
+
         let mut backup = at(source, backup.spawn())?;
         succeed(restore.arg("-").stdin(backup.stdout.take().ok_or("the backup has no output")?))?;
         drop(restore);
@@ -181,5 +193,6 @@ fn restore_to_new(system: &System<'_>, source: &str, options: &[String]) -> Resu
     } else {
         succeed(restore.arg(source))?;
     }
+
     at(NEW, volume::write(&format!("{NEW}/restored"), &format!("{source}\n")))
 }

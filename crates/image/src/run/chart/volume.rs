@@ -48,6 +48,7 @@ pub(super) fn read() -> Result<Volume> {
         (None, None, Some(config)) => (Source::Guest, Some(config)),
         (None, None, None) => (Source::Nothing, None),
     };
+
     let epoch = read_optional(&format!("{MEMBER}/version-2/currentEpoch"))?;
     let is_restored = source == Source::Founders && pod::read(RESTORED).is_ok();
     let identity = Layout::new(MEMBER.as_ref(), MEMBER.as_ref()).read_ensemble_file(&RealDisk);

@@ -63,16 +63,19 @@ pub(super) fn run(system: &System<'_>, id: u8) {
         if !is_new && handled_count == Some(count) || !beacon::own_report(true)?.is_serving {
             return Ok(());
         }
+
         if is_new {
             IS_ASKING.store(true, Ordering::SeqCst);
             let asked = ask(system, &release, id);
             IS_ASKING.store(false, Ordering::SeqCst);
             asked?;
         }
+
         update_shrinks(system, &[release.host(id)], None, |target| count <= target)?;
         handled_count = Some(count);
         Result::Ok(())
     };
+
     loop {
         let problem = step().err();
         if let Some(text) = problem.as_ref().filter(|_| problem != logged) {
@@ -94,6 +97,7 @@ fn ask(system: &System<'_>, release: &Release, id: u8) -> Result {
     } else if id > release.count {
         return Err(format!("server {id} has no vote, because replicaCount is {}", release.count));
     }
+
     log(&format!("server {id} has caught up; asking for its vote"));
     scale::apply(system, release, Change::Add(id)).and_then(|()| finish())
 }

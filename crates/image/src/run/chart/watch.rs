@@ -19,6 +19,7 @@ pub(super) fn run(system: &System<'_>) -> Result<ExitCode> {
     let id = pod::server_id()?;
     let mut orphans = None;
     beacon::serve(true);
+
     thread::scope(|scope| {
         scope.spawn(|| votes::run(system, id));
         loop {
