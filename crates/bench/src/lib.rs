@@ -21,6 +21,13 @@
 //! println!("{}", report.table());
 //! # Ok::<(), bench::BenchError>(())
 //! ```
+//!
+//! # Modules
+//! - `protocol/`: a minimal client.
+//! - `workloads/`: the benchmarks. A `Phase` drives connections through a `Workload`.
+//! - `workloads/application/`: the models of Kafka and ClickHouse.
+//! - `report/`: records and formats the results.
+//! - `null/`: the null server, which returns constants and fsyncs writes.
 
 #![cfg(target_os = "linux")]
 

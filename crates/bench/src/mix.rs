@@ -118,6 +118,7 @@ impl Mix {
         if rest.is_empty() {
             return *first;
         }
+
         let mut drawn = random.below(self.total.into());
         for (operation, weight) in &self.weights {
             match drawn.checked_sub(u64::from(*weight)) {
@@ -144,11 +145,13 @@ impl FromStr for Mix {
             if weights.iter().any(|(existing, _)| *existing == operation) {
                 return Err(format!("`{}` appears twice", operation.name()));
             }
+
             total = total.checked_add(weight).ok_or("the weights are too large")?;
             if weight > 0 {
                 weights.push((operation, weight));
             }
         }
+
         if weights.is_empty() {
             Err("all weights are zero".to_owned())
         } else {

@@ -62,12 +62,14 @@ impl Client {
             return Ok(None);
         }
         let Some(request) = self.input.next_frame()? else { return Ok(None) };
+
         if !self.has_session {
             self.has_session = true;
             responder.handle_handshake(request, &mut self.output)?;
             log.append(request);
             return Ok(Some(Effect::Write));
         }
+
         let outcome = responder.handle_request(request, &mut self.output, &mut self.watched)?;
         self.closing = outcome.closes;
         if !matches!(outcome.effect, Effect::Read) {
@@ -87,6 +89,7 @@ impl Client {
                 Err(error) => return Err(error),
             }
         }
+
         self.output.drain(..sent);
         Ok(())
     }

@@ -79,10 +79,12 @@ impl NullServer {
         // The standard library uses a backlog of 128; a burst of sessions needs more.
         rustix::net::listen(&listener, 4096).map_err(io::Error::from)?;
         listener.set_nonblocking(true)?;
+
         let poll = Poll::new()?;
         let mut listener = mio::net::TcpListener::from_std(listener);
         poll.registry().register(&mut listener, LISTENER, Interest::READABLE)?;
         let waker = Arc::new(Waker::new(poll.registry(), WAKER)?);
+
         Ok(Self {
             poll,
             listener,
@@ -122,6 +124,7 @@ impl NullServer {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 other => other?,
             }
+
             for event in &events {
                 match event.token() {
                     LISTENER => self.accept()?,
@@ -129,6 +132,7 @@ impl NullServer {
                     Token(slot) => self.handle_client(slot),
                 }
             }
+
             self.log.sync()?;
             while let Some(slot) = self.waiting.pop() {
                 self.send(slot);
@@ -162,6 +166,7 @@ impl NullServer {
     fn handle_client(&mut self, slot: usize) {
         let Some(client) = self.clients.get_mut(slot).and_then(Option::as_mut) else { return };
         let open = client.receive();
+
         let mut writes = false;
         let mut changed = None;
         while let Ok(Some(effect)) = client.handle_next(&mut self.responder, &mut self.log) {
@@ -174,9 +179,11 @@ impl NullServer {
                 }
             }
         }
+
         if !open || client.is_broken() {
             return self.drop_client(slot);
         }
+
         if writes {
             self.waiting.push(slot);
         } else {
@@ -194,6 +201,7 @@ impl NullServer {
             if !client.fires(path) {
                 continue;
             }
+
             Encoder::new(client.output()).frame(|e| {
                 e.int(EVENT_XID);
                 e.long(-1);

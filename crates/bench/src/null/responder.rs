@@ -73,6 +73,7 @@ impl Responder {
         request.int()?;
         request.long()?;
         let timeout_ms = request.int()?;
+
         self.sessions += 1;
         self.zxid += 1;
         Encoder::new(out).frame(|e| {
@@ -94,6 +95,7 @@ impl Responder {
         let mut body = Decoder::new(request, "request");
         let xid = body.int()?;
         let opcode = body.int()?;
+
         let effect = match opcode {
             opcode::GET | opcode::EXISTS | opcode::CHILDREN | opcode::CHILDREN2 => {
                 let path = body.buffer()?;
@@ -112,6 +114,7 @@ impl Responder {
             }
             _ => Effect::Read,
         };
+
         if !matches!(effect, Effect::Read) {
             self.zxid += 1;
         }
@@ -155,6 +158,7 @@ impl Responder {
             Body::Multi => self.multi_results(request, e)?,
             Body::Stat | Body::Empty | Body::Unknown => {}
         }
+
         if matches!(
             what,
             Body::ValueAndStat | Body::NoNamesAndStat | Body::PathAndStat | Body::Stat
@@ -175,6 +179,7 @@ impl Responder {
             e.buffer(request.buffer()?);
             return Ok(());
         }
+
         let before = request.rest();
         let path = skip_multi_op(request, opcode)?;
         // The flags come last; 2, 3 and 6 are the sequential modes.
@@ -187,6 +192,7 @@ impl Responder {
         } else {
             String::new()
         };
+
         e.buffer_with(|out| {
             out.extend_from_slice(path);
             out.extend_from_slice(number.as_bytes());
@@ -205,6 +211,7 @@ impl Responder {
                 e.multi_end();
                 return Ok(());
             }
+
             e.multi_header(opcode);
             match opcode {
                 opcode::CREATE | opcode::CREATE2 => self.body(opcode, request, e)?,

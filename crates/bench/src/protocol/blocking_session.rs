@@ -79,6 +79,7 @@ impl BlockingSession {
         let sent = Instant::now();
         self.connection.ping();
         self.connection.flush()?;
+
         while sent.elapsed() < self.timeout {
             self.connection.receive()?;
             match self.connection.next_message()? {
@@ -120,6 +121,7 @@ impl BlockingSession {
                 Some(Message::Event(_) | Message::Pong) => continue,
                 None => {}
             }
+
             if started.elapsed() >= self.timeout {
                 return Err(BenchError::Timeout(self.timeout));
             }

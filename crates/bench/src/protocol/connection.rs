@@ -101,9 +101,11 @@ impl<T> Connection<T, std::net::TcpStream> {
         socket.set_nodelay(true)?;
         socket.set_read_timeout(Some(timeout))?;
         socket.set_write_timeout(Some(timeout))?;
+
         let mut connection = Self::from_socket(socket, READ_BYTES_MAX);
         connection.queue_handshake(target, index)?;
         connection.flush()?;
+
         let started = Instant::now();
         while started.elapsed() < timeout {
             if connection.receive_handshake()? {
@@ -205,17 +207,20 @@ impl<T, S: Read + Write> Connection<T, S> {
             let timeout_ms = Decoder::new(payload, "connect response").connect_response()?;
             self.session_timeout = Duration::from_millis(timeout_ms.into());
         }
+
         if self.authenticates {
             if self.next_auth_reply()?.is_none() {
                 return Ok(false);
             }
             self.authenticates = false;
         }
+
         while let Some(exchange) = &mut self.sasl {
             if let Some(token) = exchange.unsent.take() {
                 let xid = self.next_xid();
                 Encoder::new(&mut self.output).request(xid, opcode::SASL, |e| e.buffer(&token));
             }
+
             let Some(body) = self.next_auth_reply()? else { return Ok(false) };
             let Some(mut exchange) = self.sasl.take() else { break };
             // The token follows its length, which is -1 for none.
@@ -275,6 +280,7 @@ impl<T, S: Read + Write> Connection<T, S> {
                 _ => self.close_state = CloseState::Closed,
             }
         }
+
         if self.is_closed() { Ok(()) } else { received }
     }
 
@@ -298,6 +304,7 @@ impl<T, S: Read + Write> Connection<T, S> {
         if let Some(tls) = &mut self.tls {
             return Ok(tls.send(&mut self.output, &mut self.socket)?);
         }
+
         let mut sent = 0;
         while sent < self.output.len() {
             match self.socket.write(&self.output[sent..]) {
@@ -308,6 +315,7 @@ impl<T, S: Read + Write> Connection<T, S> {
                 Err(error) => return Err(error.into()),
             }
         }
+
         self.output.drain(..sent);
         Ok(())
     }
@@ -327,6 +335,7 @@ impl<T, S: Read + Write> Connection<T, S> {
         let Some(payload) = self.input.next_frame()? else {
             return Ok(None);
         };
+
         let header = Decoder::new(payload, "reply").reply_header()?;
         let body = Decoder::new(&payload[REPLY_HEADER_BYTES..], "reply");
         match header.xid {
@@ -337,6 +346,7 @@ impl<T, S: Read + Write> Connection<T, S> {
         if header.code == super::frame::code::UNIMPLEMENTED && header.zxid < 0 {
             return Err(BenchError::UnknownOperation);
         }
+
         let request = self
             .outstanding
             .pop_front()
@@ -347,6 +357,7 @@ impl<T, S: Read + Write> Connection<T, S> {
         if header.zxid < self.last_zxid {
             return Err(BenchError::ZxidDecreased { before: self.last_zxid, after: header.zxid });
         }
+
         self.last_zxid = header.zxid;
         let tag = request.tag;
         let since = request.since;

@@ -34,6 +34,7 @@ impl ReadBuffer {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 Err(error) => return Err(error),
             }
+
             // A short read drained the socket, and epoll reports later data, so no second call is
             // needed to see `WouldBlock`.
             if self.filled < self.bytes.len() {

@@ -54,6 +54,7 @@ impl TlsLayer {
     pub(crate) fn send(&mut self, output: &mut Vec<u8>, socket: &mut impl Write) -> io::Result<()> {
         self.connection.writer().write_all(output)?;
         output.clear();
+
         while self.connection.wants_write() {
             match self.connection.write_tls(socket) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),

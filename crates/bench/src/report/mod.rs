@@ -67,6 +67,7 @@ impl Report {
                 by_operation.push((*operation, histogram));
             }
         }
+
         Self {
             name,
             operations: latency_us.len(),
@@ -97,6 +98,7 @@ impl Report {
         } else {
             format!("{}\n{}\n", Self::heading(), self.row())
         };
+
         if self.by_operation.len() > 1 {
             for (operation, latency_us) in &self.by_operation {
                 let per_second = rate(latency_us.len(), self.elapsed);
@@ -105,6 +107,7 @@ impl Report {
                 table.push('\n');
             }
         }
+
         if self.missed > 0 {
             let _ = writeln!(
                 table,

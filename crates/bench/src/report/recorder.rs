@@ -117,6 +117,7 @@ impl<'a> Recorder<'a> {
         if now < self.begin || self.is_over(if by_due { since } else { now }) {
             return;
         }
+
         if self.kinds.len() <= kind {
             self.kinds.resize_with(kind + 1, || None);
         }
@@ -143,6 +144,7 @@ impl<'a> Recorder<'a> {
             self.cpu_before = cpu();
             return;
         }
+
         let second = self.fold();
         let progress = match self.end {
             Some(end) => Some((second.second + 1, (end - self.begin).as_secs())),
@@ -152,6 +154,7 @@ impl<'a> Recorder<'a> {
                 Some((before + second.operations, self.budget))
             }
         };
+
         (self.on_progress)(&ProgressUpdate {
             progress,
             stage: self.stage,
@@ -170,6 +173,7 @@ impl<'a> Recorder<'a> {
             kind.total.add(&kind.current).expect("equal bounds");
             kind.current.reset();
         }
+
         SecondStats {
             second: u64::try_from(self.timeline.len()).unwrap_or(u64::MAX),
             operations: all.len(),
@@ -183,6 +187,7 @@ impl<'a> Recorder<'a> {
         if rest.operations > 0 {
             self.timeline.push(rest);
         }
+
         let end = self.end.unwrap_or(self.last);
         PhaseStats {
             by_kind: self.kinds.into_iter().map(|kind| kind.map(|kind| kind.total)).collect(),

@@ -112,7 +112,9 @@ impl SubtreeDeletion {
 
     fn on_listed(&mut self, slot: usize, count: u32, names: &[u8]) {
         let directory = &mut self.directories[slot];
-        (directory.names, directory.next, directory.remaining) = (names.to_vec(), 0, count);
+        directory.names = names.to_vec();
+        directory.next = 0;
+        directory.remaining = count;
         if count == 0 {
             self.urgent.push(DeleteRequest::DeleteDirectory(slot));
         } else {
@@ -212,6 +214,7 @@ impl Workload for SubtreeDeletion {
                     reply.check_ok("delete")?;
                     self.deleted += 1;
                 }
+
                 let parent = self.directories[slot].parent;
                 self.directories[slot].names = Vec::new();
                 self.free.push(slot);

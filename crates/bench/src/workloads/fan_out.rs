@@ -92,6 +92,7 @@ impl FanOutReport {
             let name = format!("  event {}", number + 1);
             table += &format!("{name:<24} {first_us:>8} {median_us:>8} {last_us:>8}\n");
         }
+
         let (min, median, max) = self.last_us();
         table += &format!(
             "last watcher: min {min}, median {median}, max {max} us; pings took up to {} us meanwhile\n",
@@ -137,12 +138,14 @@ fn measure(
     let path = format!("{root}/watched");
     let mut writer = BlockingSession::open(&fan_out.target)?;
     writer.create(&path, "before", CreateMode::Persistent)?;
+
     let sessions =
         Sessions { target: fan_out.target.clone(), count: fan_out.watchers, in_flight: None };
     let (mut pool, opened) = open_sessions(&sessions, on_progress)?;
     if opened.refused > 0 {
         return Err(BenchError::Refused);
     }
+
     let prober = Prober::start(&fan_out.target)?;
     let mut events = Vec::with_capacity(fan_out.events);
     let started = Instant::now();
@@ -150,9 +153,11 @@ fn measure(
         if number == 0 || !fan_out.persistent {
             pool.run(&mut RegisterWatches::new(fan_out, &path))?;
         }
+
         prober.start_counting();
         let times = change(&mut pool, &mut writer, &path, fan_out.watchers)?;
         prober.stop_counting();
+
         on_progress(&ProgressUpdate {
             progress: Some((number as u64 + 1, fan_out.events as u64)),
             stage: "changing",
@@ -162,9 +167,11 @@ fn measure(
         });
         events.push(times);
     }
+
     let ping_late_us_max = in_us(prober.stop()?);
     pool.close()?;
     writer.close()?;
+
     let name = format!("fan-out {}", fan_out.watchers);
     Ok(FanOutReport { name, watchers: fan_out.watchers, events, ping_late_us_max })
 }
@@ -185,6 +192,7 @@ fn change(
     writer.begin_set(path, "after")?;
     pool.run(&mut awaiting)?;
     writer.end_set()?;
+
     // Recorded in arrival order, so already sorted.
     let us = awaiting.latencies_us;
     let at = |index: usize| us.get(index).copied().unwrap_or(0);
@@ -216,6 +224,7 @@ impl SessionTask for RegisterWatches<'_> {
         if std::mem::replace(&mut self.requested[index], true) {
             return false;
         }
+
         let path = text(self.path);
         if self.persistent {
             connection.request(opcode::ADD_WATCH, 0, since, |e| {

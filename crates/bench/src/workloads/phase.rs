@@ -136,6 +136,7 @@ impl<'a, P: Workload> Phase<'a, P> {
             .map(|index| Connection::open(target, index)?.into_nonblocking())
             .collect::<Result<Vec<_>, _>>()?;
         let poll = Poll::new()?;
+
         let now = Instant::now();
         let begin = now + config.warm_up;
         let (budget, end) = match config.limit {
@@ -146,6 +147,7 @@ impl<'a, P: Workload> Phase<'a, P> {
             Pace::Closed => None,
             Pace::Open { per_second } => Some(OpenLoop::new(&poll, now, per_second)?),
         };
+
         Ok(Self {
             workload,
             poll,
@@ -184,12 +186,14 @@ impl<'a, P: Workload> Phase<'a, P> {
             if interrupted.load(Ordering::Relaxed) {
                 self.budget = 0;
             }
+
             if self.open_loop.is_some() {
                 self.dispatch(Instant::now())?;
             }
             if self.unanswered == 0 && (self.open_loop.is_none() || self.budget == 0) {
                 return Ok(());
             }
+
             self.wait(&mut events)?;
             for event in &events {
                 if event.token() != TIMER {
@@ -204,6 +208,7 @@ impl<'a, P: Workload> Phase<'a, P> {
         self.connections[index].receive()?;
         let now = Instant::now();
         self.recorder.tick(now);
+
         while let Some(message) = self.connections[index].next_message()? {
             let reply = match message {
                 Message::Reply(reply) => reply,
@@ -213,12 +218,14 @@ impl<'a, P: Workload> Phase<'a, P> {
                     continue;
                 }
             };
+
             self.unanswered -= 1;
             self.last_received = now;
             let kind = self.workload.kind(&reply.tag);
             self.recorder.record(kind, reply.since, now, self.open_loop.is_some());
             self.workload.handle_reply(index, reply)?;
         }
+
         if self.open_loop.is_none() {
             if self.recorder.is_over(now) {
                 self.budget = 0;
@@ -242,6 +249,7 @@ impl<'a, P: Workload> Phase<'a, P> {
     /// Sends the open-loop requests that are due, while connections have capacity.
     fn dispatch(&mut self, now: Instant) -> Result<(), BenchError> {
         let Some(open_loop) = &mut self.open_loop else { return Ok(()) };
+
         let mut touched = Vec::new();
         while self.budget > 0 {
             let has_capacity = self.unanswered < self.connections.len() * self.outstanding;
@@ -253,12 +261,14 @@ impl<'a, P: Workload> Phase<'a, P> {
             if !has_capacity || self.budget == 0 {
                 break;
             }
+
             let Some(due) = open_loop.schedule.take(now) else { break };
             while self.connections[open_loop.cursor].outstanding() >= self.outstanding {
                 open_loop.cursor = (open_loop.cursor + 1) % self.connections.len();
             }
             let index = open_loop.cursor;
             open_loop.cursor = (index + 1) % self.connections.len();
+
             if !self.workload.queue_request(index, &mut self.connections[index], due) {
                 break;
             }
@@ -266,11 +276,13 @@ impl<'a, P: Workload> Phase<'a, P> {
             self.unanswered += 1;
             touched.push(index);
         }
+
         if now >= open_loop.next_ping {
             open_loop.next_ping = now + PING_INTERVAL;
             touched.extend(0..self.connections.len());
             self.connections.iter_mut().for_each(Connection::ping);
         }
+
         for index in touched {
             self.connections[index].flush()?;
         }
@@ -285,9 +297,11 @@ impl<'a, P: Workload> Phase<'a, P> {
             let has_capacity = self.unanswered < self.connections.len() * self.outstanding;
             open_loop.arm(now, has_capacity && self.budget > 0)?;
         }
+
         let until_tick = self.recorder.next_tick().saturating_duration_since(now);
         let timeout = if until_tick.is_zero() { self.timeout } else { until_tick };
         poll(&mut self.poll, events, timeout.min(self.timeout))?;
+
         if events.is_empty() {
             let now = Instant::now();
             self.recorder.tick(now);
@@ -304,6 +318,7 @@ impl<'a, P: Workload> Phase<'a, P> {
             connection.request_close();
             connection.flush()?;
         }
+
         let mut events = Events::with_capacity(1024);
         while self.connections.iter().any(|connection| !connection.is_closed()) {
             // A signal also ends the poll without events.
@@ -312,6 +327,7 @@ impl<'a, P: Workload> Phase<'a, P> {
             if events.is_empty() && since.elapsed() >= self.timeout {
                 return Err(BenchError::Timeout(self.timeout));
             }
+
             for event in events.iter().filter(|event| event.token() != TIMER) {
                 let connection = &mut self.connections[event.token().0];
                 if !connection.is_closed() {
@@ -344,6 +360,7 @@ impl OpenLoop {
         if !is_needed {
             return Ok(());
         }
+
         // Zero would disarm the timer.
         let wait =
             (self.schedule.next_due().saturating_duration_since(now)).max(Duration::from_nanos(1));

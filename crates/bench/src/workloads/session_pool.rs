@@ -122,15 +122,18 @@ impl SessionPool {
             timeout: target.timeout,
             interrupted: target.interrupted.clone(),
         };
+
         let opened = OpenStats { elapsed: Duration::ZERO, latency_us: new_histogram(), refused: 0 };
         let mut opening =
             OpenProgress { opened, started, in_flight: 0, reported_secs: 0, count, on_progress };
         let mut last_progress = started;
+
         while opening.done() < count {
             while opening.in_flight < in_flight && pool.sessions.len() < count {
                 opening.in_flight += 1;
                 pool.connect(target)?;
             }
+
             let before = opening.done();
             pool.wait()?;
             let events = std::mem::replace(&mut pool.events, Events::with_capacity(0));
@@ -138,6 +141,7 @@ impl SessionPool {
                 pool.advance(target, event.token().0, &mut opening)?;
             }
             pool.events = events;
+
             opening.report_progress();
             if opening.done() > before {
                 last_progress = Instant::now();
@@ -145,6 +149,7 @@ impl SessionPool {
                 return Err(BenchError::Timeout(pool.timeout));
             }
         }
+
         Ok((pool, opening.opened))
     }
 
@@ -186,6 +191,7 @@ impl SessionPool {
             self.poll.registry().reregister(session.connection.socket(), Token(index), interest)?;
             session.connection.flush()?;
         }
+
         let mut last_received = Instant::now();
         let mut left = self.sessions.len();
         while left > 0 {
@@ -201,6 +207,7 @@ impl SessionPool {
                     last_received = Instant::now();
                 }
             }
+
             if last_received.elapsed() > self.timeout {
                 return Err(BenchError::Timeout(self.timeout));
             }
@@ -213,6 +220,7 @@ impl SessionPool {
         for index in 0..self.sessions.len() {
             self.send_requests(index, task)?;
         }
+
         let mut last_received = Instant::now();
         while !task.is_done() {
             if !task.poll_delay().is_zero() {
@@ -250,6 +258,7 @@ impl SessionPool {
             // Established sessions are only pinged while the pool opens.
             return self.receive(index, &mut IdleTask).map(drop);
         };
+
         match session.step(target, index) {
             Ok(false) => {}
             Ok(true) => {
@@ -312,6 +321,7 @@ impl SessionPool {
         }
         session.connection.receive()?;
         session.connection.flush()?;
+
         let now = Instant::now();
         let mut received = false;
         while let Some(message) = session.connection.next_message()? {
@@ -351,6 +361,7 @@ impl PooledSession {
         if let Some(error) = socket.take_error()? {
             return Err(error.into());
         }
+
         if !self.handshake_sent {
             match socket.peer_addr() {
                 Err(error) if error.kind() == std::io::ErrorKind::NotConnected => return Ok(false),
@@ -360,6 +371,7 @@ impl PooledSession {
             self.handshake_sent = true;
             self.connection.queue_handshake(target, index)?;
         }
+
         self.connection.flush()?;
         self.connection.receive_handshake()
     }

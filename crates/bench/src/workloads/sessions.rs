@@ -80,6 +80,7 @@ pub fn open_sessions(
     if sessions.count == 0 || in_flight == 0 {
         return Err(BenchError::InvalidLoad("sessions must not be zero"));
     }
+
     let (pool, opened) =
         SessionPool::open(&sessions.target, sessions.count, in_flight, on_progress)?;
     let report = SessionsReport {

@@ -104,6 +104,7 @@ pub(crate) fn fill_tree(
         let config = PhaseConfig::unlimited("creating directories", 1, DIRECTORIES_OUTSTANDING);
         run_phase(&fill.target, &config, &mut CreateDirectories { tree, next: 1 }, on_progress)?;
     }
+
     let config = PhaseConfig {
         stage: "filling",
         connections: fill.connections,
@@ -191,6 +192,7 @@ impl Workload for CreateKeys<'_> {
             return false;
         }
         self.next += 1;
+
         connection.request(opcode::CREATE, (), since, |e| {
             e.create(
                 |out| tree.append_path(out, key),

@@ -121,12 +121,14 @@ impl Traffic {
         let created = &mut self.created[index];
         let number = created.next;
         created.next += 1;
+
         let name = Name { kind, number };
         let mode = match kind {
             Operation::CreateSequential => CreateMode::PersistentSequential,
             Operation::CreateEphemeral => CreateMode::Ephemeral,
             _ => CreateMode::Persistent,
         };
+
         let directory = &self.options.new_directory;
         let value_bytes = self.new_value_bytes(number);
         connection.request(opcode::CREATE, RequestTag { operation: kind, number }, since, |e| {
@@ -162,6 +164,7 @@ impl Traffic {
         let pairs = u64::from(self.options.multi_size / 2);
         let first = self.created[index].next;
         self.created[index].next += pairs;
+
         let tag = RequestTag { operation: Operation::Multi, number: first };
         let directory = &self.options.new_directory;
         let root = &self.tree.root;
@@ -177,6 +180,7 @@ impl Traffic {
                 e.multi_header(opcode::DELETE);
                 e.any_version(|out| append_name(out, directory, index, name));
             }
+
             if self.options.multi_size % 2 == 1 {
                 e.multi_header(opcode::CHECK);
                 e.any_version(text(root));
@@ -196,6 +200,7 @@ impl Traffic {
         let write = self.tree.next_write_number();
         let (outer, inner) = multi_opcodes(operation);
         let tag = RequestTag { operation, number: first.into() };
+
         connection.request(outer, tag, since, |e| {
             for key in self.keys_from(first, operation) {
                 let path = |out: &mut Vec<u8>| self.tree.append_path(out, key);
@@ -262,6 +267,7 @@ impl Traffic {
         let path = body.buffer()?;
         let kind = tag.operation;
         let directory = &self.options.new_directory;
+
         self.scratch.clear();
         let number = if kind == Operation::CreateSequential {
             append_prefix(&mut self.scratch, directory, index, kind);
@@ -270,6 +276,7 @@ impl Traffic {
             append_name(&mut self.scratch, directory, index, Name { kind, number: tag.number });
             (path == self.scratch).then_some(tag.number)
         };
+
         let what = "unexpected created path";
         let number = number.ok_or(BenchError::WrongReply { operation: kind.name(), what })?;
         self.created[index].live.push_back(Name { kind, number });
@@ -289,6 +296,7 @@ impl Traffic {
             }
             return body.expect_multi_end(operation);
         }
+
         let (_, inner) = multi_opcodes(tag.operation);
         let first = u32::try_from(tag.number).unwrap_or(0);
         for key in self.keys_from(first, tag.operation) {
@@ -337,6 +345,7 @@ impl Workload for Traffic {
     ) -> Result<(), BenchError> {
         let tag = reply.tag;
         reply.check_ok(tag.operation.name())?;
+
         let key = u32::try_from(tag.number).unwrap_or(u32::MAX);
         let body = &mut reply.body;
         match tag.operation {

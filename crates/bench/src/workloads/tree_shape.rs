@@ -87,11 +87,13 @@ impl Layout {
         match shape {
             TreeShape::Flat => {
                 layout.add_key_directory(0);
-                (layout.first_keys, layout.other_keys) = (keys, 1);
+                layout.first_keys = keys;
+                layout.other_keys = 1;
             }
             TreeShape::Deep => layout.build_deep(keys),
             TreeShape::Production => layout.build_production(keys),
         }
+
         for key in 0..keys {
             let directory = layout.directory_of(key);
             layout.directories[directory].children += 1;
@@ -118,7 +120,8 @@ impl Layout {
     }
 
     fn build_deep(&mut self, keys: u32) {
-        (self.first_keys, self.other_keys) = (DEEP_KEYS, DEEP_KEYS);
+        self.first_keys = DEEP_KEYS;
+        self.other_keys = DEEP_KEYS;
         let mut parent = 0;
         for number in 0..keys.div_ceil(DEEP_KEYS) {
             let level = number % DEEP_LEVELS;
@@ -134,12 +137,14 @@ impl Layout {
     fn build_production(&mut self, keys: u32) {
         self.first_keys = (keys / 10).max(LARGE_KEYS.min(keys.div_ceil(2)));
         self.other_keys = LEAF_KEYS;
+
         let mut parent = [0; 4];
         for (level, name) in ["services", "instances", "partitions"].into_iter().enumerate() {
             parent[level + 1] = self.add(parent[level], &directory_name(name, 0));
         }
         let large = self.add(parent[3], &directory_name("large", 0));
         self.add_key_directory(large);
+
         for leaf in 0..(keys - self.first_keys).div_ceil(LEAF_KEYS) {
             for (level, below) in LEAVES_BELOW.into_iter().enumerate() {
                 if leaf % below == 0 {

@@ -36,6 +36,7 @@ pub(crate) fn check(
     if value.len() != length {
         return Err(BenchError::ValueLength { expected: length, found: value.len() });
     }
+
     let Some((header, rest)) = value.split_first_chunk::<HEADER_BYTES>() else {
         return Ok(());
     };
@@ -49,6 +50,7 @@ pub(crate) fn check(
     if write > last_write {
         return Err(BenchError::Value { key, fault: "was never written" });
     }
+
     let mut filler = Filler::of(key, write);
     let (words, end) = rest.as_chunks();
     if words.iter().all(|word| filler.next() == *word) && filler.next().starts_with(end) {

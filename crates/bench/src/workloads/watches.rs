@@ -112,6 +112,7 @@ pub fn register_watches(
     if watches.count == 0 || watches.sessions == 0 {
         return Err(BenchError::InvalidLoad("watches and sessions must not be zero"));
     }
+
     let made = if watches.distribution == WatchDistribution::Missing { 1 } else { watches.count };
     let keys = Keys { count: made, value_bytes: Some(0), ..Keys::default() };
     let target = watches.target.clone();
@@ -119,6 +120,7 @@ pub fn register_watches(
         let tree = find(&target, path, keys, true)?;
         return register(watches, tree, on_progress);
     }
+
     let tree = create_root(&target, keys)?;
     let root = tree.root.clone();
     in_new_subtree(&watches.target, &root, || {
@@ -139,6 +141,7 @@ fn register(
     if opened.refused > 0 {
         return Err(BenchError::Refused);
     }
+
     let distribution = match watches.distribution {
         WatchDistribution::Shared => "shared",
         WatchDistribution::Spread => "spread",
@@ -146,9 +149,11 @@ fn register(
     };
     let name = format!("watches {distribution}");
     let path = tree.root.clone();
+
     let started = Instant::now();
     let mut task = RegisterTask::new(watches, tree);
     pool.run(&mut task)?;
+
     let report = WatchesReport {
         name,
         watches: task.answered,
@@ -202,6 +207,7 @@ impl SessionTask for RegisterTask {
             return false;
         }
         self.next[index] += self.step;
+
         let tree = &self.tree;
         let key = u32::try_from(number).unwrap_or(u32::MAX);
         match self.distribution {

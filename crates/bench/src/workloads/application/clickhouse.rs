@@ -78,12 +78,14 @@ impl Model for ClickHouse {
         if table.0 >= self.tables.len() {
             return false;
         }
+
         if part == 0 {
             request.create_empty(format_args!("{table}"));
             for path in FIXED.iter().chain(&LISTED) {
                 request.create_empty(format_args!("{table}/{path}"));
             }
         }
+
         add_part(request, &table, 2, part);
         commit(request, &table, part);
         true
@@ -94,6 +96,7 @@ impl Model for ClickHouse {
         let (inserts, step) = self.tables[connection];
         // Sequence numbers count the creates in a directory. Only the log has initial children.
         let part = self.parts + inserts;
+
         let (operation, number, next) = match step {
             Step::Allocate => {
                 request.create_empty(format_args!("{table}/blocks/{}", Block(part)));
@@ -135,6 +138,7 @@ impl Model for ClickHouse {
                 (Operation::Children, Some(self.parts), Step::Allocate)
             }
         };
+
         self.tables[connection] = (inserts + u32::from(matches!(next, Step::Allocate)), next);
         Expectation { operation, item: part, number }
     }

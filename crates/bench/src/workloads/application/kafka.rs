@@ -66,9 +66,11 @@ impl Kafka {
         let is_written =
             version <= partition.sent && is_text(results.value, format_args!("{state}"));
         require(is_written, "the state was never written")?;
+
         require(version >= partition.floor, "the state is older than a previous read or event")?;
         let is_announced = !partition.is_watched || version == partition.floor;
         require(is_announced, "a watched state changed without an event")?;
+
         partition.floor = version;
         partition.is_watched |= expected.number.is_some();
         Ok(())
@@ -80,12 +82,14 @@ impl Model for Kafka {
         if number as usize >= self.partitions.len() {
             return false;
         }
+
         if number == 0 {
             request.create(format_args!("controller_epoch"), format_args!("1"));
             for path in ["brokers", "brokers/topics", "config", "config/topics"] {
                 request.create_empty(format_args!("{path}"));
             }
         }
+
         if number.is_multiple_of(PARTITIONS_PER_TOPIC) {
             let topic = number / PARTITIONS_PER_TOPIC;
             let config = format_args!(r#"{{"version":1,"config":{{}}}}"#);
@@ -93,6 +97,7 @@ impl Model for Kafka {
             request.create(format_args!("{TOPICS}{topic}"), format_args!(r#"{{"version":3}}"#));
             request.create_empty(format_args!("{TOPICS}{topic}/partitions"));
         }
+
         let path = PartitionPath(number);
         request.create_empty(format_args!("{path}"));
         request.create(format_args!("{path}/state"), format_args!("{}", State(number, 0)));
@@ -107,10 +112,12 @@ impl Model for Kafka {
             request.get(format_args!("{}/state", PartitionPath(item)), unwatched.is_some());
             return Expectation { operation: Operation::Get, item, number: unwatched };
         }
+
         let operation = if draw == 2 { Operation::Set } else { Operation::MultiSet };
         if operation == Operation::MultiSet {
             request.check_unchanged(format_args!("controller_epoch"));
         }
+
         let item = self.pick((connection + 1) % self.unwatched.len());
         let sent = &mut self.partitions[item as usize].sent;
         let path = PartitionPath(item);

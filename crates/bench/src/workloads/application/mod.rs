@@ -74,9 +74,11 @@ pub fn run_application(
 ) -> Result<Report, BenchError> {
     let ApplicationLoad { ref target, connections, outstanding, warm_up, .. } = *load;
     check_concurrency(connections, outstanding)?;
+
     let (name, model) = new_model(load.application, connections)?;
     let root = create_numbered(target, name, "")?;
     let mut workload = ModelWorkload { model, request: Request::new(&root), initial: Some(0) };
+
     let measured = in_new_subtree(target, &root, || {
         let config = PhaseConfig::unlimited("filling", 1, INITIAL_OUTSTANDING);
         run_phase(target, &config, &mut workload, on_progress)?;
@@ -85,6 +87,7 @@ pub fn run_application(
         let config = PhaseConfig { limit: Limit::Time(load.duration), warm_up, ..unlimited };
         run_phase(target, &config, &mut workload, on_progress)
     })?;
+
     remove(target, &root, on_progress)?;
     Ok(Report::new(format!("{name} {connections}x{outstanding}"), root, measured, &Operation::ALL))
 }
@@ -142,6 +145,7 @@ impl Workload for ModelWorkload {
             }
             None => Some(self.model.build_next(index, &mut self.request)),
         };
+
         let (opcode, opcodes, body) = self.request.finish();
         connection.request(opcode, (opcodes, expected), since, |e| e.bytes(body));
         true

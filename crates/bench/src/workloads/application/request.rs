@@ -99,6 +99,7 @@ impl Request {
         }
         self.opcodes.all[self.opcodes.count] = opcode;
         self.opcodes.count += 1;
+
         let mut encoder = Encoder::new(&mut self.body);
         encoder.multi_header(opcode);
         encoder.buffer_with(|out| {
@@ -143,6 +144,7 @@ impl Opcodes {
                 results.version = body.stat()?.version.cast_unsigned();
             }
         }
+
         if is_multi {
             body.expect_multi_end(name)?;
         }
